@@ -63,7 +63,8 @@ function findCycles(modules) {
 function typescriptFiles(root, area) {
   return readdirSync(join(root, area), { recursive: true })
     .filter((file) => file.endsWith('.ts'))
-    .map((file) => join(area, file).replaceAll(sep, '/'));
+    .map((file) => join(area, file).replaceAll(sep, '/'))
+    .filter((file) => !new RegExp(options.exclude.path).test(file));
 }
 
 function rootDirectory() {

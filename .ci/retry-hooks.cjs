@@ -7,6 +7,8 @@ const FRAMES_MAX = 6;
 
 // Tests cause failures on purpose. FLOTILLA_LOG=warn shows the log output of nodes that have no logger.
 process.env.FLOTILLA_LOG ??= 'silent';
+// An addon from `flotilla engine build` must not change the engine of the tests, so this names a folder that does not exist.
+process.env.FLOTILLA_ADDON_DIR = require('node:path').join(__dirname, 'no-addons');
 
 exports.mochaHooks = {
   /** A commit gives the same result each time. `PROPERTY_SEED=N` or `PROPERTY_SEED=random` tries other inputs. */

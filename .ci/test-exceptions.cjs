@@ -9,7 +9,7 @@ const isLinuxRoot = isLinux && process.getuid() === 0;
 exports.skips = [
   { file: 'test/process/cli/full-disks.slow.ts', when: !isLinuxRoot, reason: 'Only root can mount a small tmpfs.' },
   {
-    file: 'test/process/cli/troubles.slow.ts',
+    file: 'test/process/cli/troubles.full.ts',
     title: 'names a full disk',
     when: !isLinuxRoot,
     reason: 'Only root can mount a small tmpfs.',
@@ -20,8 +20,8 @@ exports.skips = [
     reason: 'Only root can create named network namespaces.',
   },
   ...[
-    { file: 'test/process/benches/rpc-suite.slow.ts', title: 'network namespaces' },
-    { file: 'test/process/cli/data-dir-lock.slow.ts' },
+    { file: 'test/process/benches/rpc-suite.full.ts', title: 'network namespaces' },
+    { file: 'test/process/cli/data-dir-lock.full.ts' },
     { file: 'test/process/cli/watchdog.slow.ts', title: 'process 1' },
     { file: 'test/process/network/address-matrix.slow.ts' },
     { file: 'test/process/network/fallback.slow.ts' },
@@ -37,7 +37,7 @@ exports.skips = [
     { file: 'test/integration/cluster/gossip.test.ts', title: 'wildcard address' },
   ].map((test) => ({ ...test, when: !isLinux, reason: 'Only Linux routes all of 127.0.0.0/8 to loopback.' })),
   {
-    file: 'test/process/benches/rpc-suite.slow.ts',
+    file: 'test/process/benches/rpc-suite.full.ts',
     title: 'lossy link',
     when: !isLinuxRoot,
     reason: 'Some distributions deny user namespaces or /dev/net/tun to other users.',
@@ -51,11 +51,4 @@ exports.skips = [
 ];
 
 /** Entries are `{ file, title, suspectedCause }`. A flaky test is a defect of the product until its cause is known. */
-exports.quarantine = [
-  {
-    file: 'test/process/attack/attacks.slow.ts',
-    title: 'resists, and serves an honest client',
-    suspectedCause:
-      'On an overloaded machine, the attack with invented members can exceed the memory bound. It lasts longer there, so the nodes probe more of those members.',
-  },
-];
+exports.quarantine = [];

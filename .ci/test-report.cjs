@@ -1,6 +1,6 @@
 /**
- * Ends every run of mocha with the tests that were skipped and those that passed only on a retry. It listens in the main process,
- * so it works with every reporter and with --parallel.
+ * Ends every run of mocha with its slowest files, the tests that were skipped and those that passed only on a retry. It listens in
+ * the main process, so it works with every reporter and with --parallel.
  *
  * `.ci/run` sets TEST_TOTALS_FILE. Such tests then count as failed unless `test-exceptions.cjs` lists them, and the file gets a line
  * `PASSED FAILED SKIPPED` followed by the failures. It appears only if the run reached its end.
@@ -11,10 +11,13 @@ const { skips, quarantine } = require('./test-exceptions.cjs');
 
 const ROOT = join(__dirname, '..');
 const ERROR_LINES_MAX = 12;
+const SLOWEST_FILES = 20;
 /** The only conformance check of our own HTTP/2 server. No entry of the list can excuse it on Linux. */
 const H2SPEC_FILE = 'test/process/etcd/h2spec.slow.ts';
 
 const outcomes = { passed: 0, failed: [], skipped: [], retried: [] };
+/** The time that the tests and hooks of each file took, in milliseconds. */
+const durations = new Map();
 let totalsFile;
 
 /** `this` is the runner. */
@@ -26,6 +29,7 @@ exports.mochaGlobalSetup = function () {
   this.on('retry', (_test, error) => {
     firstError = error;
   });
+  for (const event of ['retry', 'test end', 'hook end']) this.on(event, addDuration);
   this.on('pass', (test) => {
     if (test.currentRetry() === 0) outcomes.passed += 1;
     else outcomes.retried.push(outcomeOf(test, excerpt(firstError)));
@@ -35,14 +39,33 @@ exports.mochaGlobalSetup = function () {
 };
 
 exports.mochaGlobalTeardown = () => {
+  printSlowest();
   printList('skipped', outcomes.skipped);
   printList('passed only on a retry', outcomes.retried);
   if (totalsFile !== undefined) writeTotals();
 };
 
 function outcomeOf(test, detail) {
-  const path = relative(ROOT, test.file ?? ROOT).replaceAll(sep, '/');
-  return { file: path.replace(/^dist\/(.*)\.js$/, '$1.ts'), title: test.fullTitle(), detail };
+  return { file: sourceOf(test.file ?? ROOT), title: test.fullTitle(), detail };
+}
+
+function sourceOf(compiled) {
+  return relative(ROOT, compiled)
+    .replaceAll(sep, '/')
+    .replace(/^dist\/(.*)\.js$/, '$1.ts');
+}
+
+/** Root hooks belong to no file. */
+function addDuration({ file, duration }) {
+  if (file) durations.set(file, (durations.get(file) ?? 0) + (duration ?? 0));
+}
+
+function printSlowest() {
+  if (durations.size < 2) return;
+  const slowest = [...durations].sort(([, a], [, b]) => b - a).slice(0, SLOWEST_FILES);
+  console.log(`  the ${slowest.length} slowest files:\n`);
+  for (const [file, ms] of slowest) console.log(`  ${(ms / 1000).toFixed(1).padStart(7)} s  ${sourceOf(file)}`);
+  console.log();
 }
 
 function excerpt(error) {

@@ -6,7 +6,7 @@ import { checkGoals } from './harness/goal.js';
 import { runHeader } from './harness/machine.js';
 import { profileChildren, profileReport } from './harness/profile.js';
 import { Progress } from './harness/progress.js';
-import type { Suite } from './harness/suite.js';
+import type { Suite, Timeline } from './harness/suite.js';
 import { renderTable } from './harness/table.js';
 import { useTransport } from './systems/flotilla/transport.js';
 
@@ -50,7 +50,8 @@ async function runSuite(suite: Suite, options: BenchOptions): Promise<number> {
   useTransport({ datagramBytesMax: datagramBytes, longPackets, socketBufferBytes, collectAfterBytes });
   if (options.profileDir !== undefined) await profileChildren(options.profileDir);
   const progress = new Progress();
-  const rows = await suite.run(options, progress).finally(() => progress.clear());
+  const timelines: Timeline[] = [];
+  const rows = await suite.run(options, progress, timelines).finally(() => progress.clear());
   // In a run that names the engines, the preferred one stands for Flotilla.
   const subject =
     ['flotilla', 'addon', 'matrixai'].find((name) => rows.some(({ system }) => system === name)) ?? 'flotilla';

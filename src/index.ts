@@ -156,7 +156,7 @@ export { type Clock, type Logger, type Random, silentLogger, type Timer } from '
 export type { TrafficClass } from './transport/index.js';
 export type { WorkerRegistration } from './registry/index.js';
 
-// Deprecated aliases. Editors read the tag only on individual names, so `.ci/package/types.mjs` copies each statement's
+// Deprecated aliases. Editors read the tag only on individual names, so `scripts/package/types.mjs` copies each statement's
 // comment to its names.
 /** @deprecated Import it from `flotilla-rpc/admin`. */
 export {

@@ -4,7 +4,7 @@ import { ClusterClient, type ClusterClientOptions } from './client/index.js';
 import { type Options, type OwnOptions, optionGroups } from './config/index.js';
 import { Director, type DirectorOptions, type UserGroup } from './director/index.js';
 import type { Implementation } from './rpc/index.js';
-import { grantToWorkers, neededRights, Worker, type WorkerOptions } from './worker/index.js';
+import { grantToWorkers, requiredPermissions, Worker, type WorkerOptions } from './worker/index.js';
 
 /** Options of a cluster within one process. The groups of `Options` apply to all its nodes. */
 export interface LocalClusterOptions extends Options {
@@ -107,7 +107,7 @@ export class Cluster implements AsyncDisposable {
   async addWorker(options: Partial<WorkerOptions> = {}): Promise<Worker> {
     const index = this.workersMade;
     this.workersMade += 1;
-    await this.grant(neededRights(options.services ?? this.options.services));
+    await this.grant(requiredPermissions(options.services ?? this.options.services));
     const worker = await Worker.start({
       // Workers with ids such as `thumbs-*` share a certificate.
       ...(await this.nodeOptions('worker', options.id?.replace(/-\*$/, '') ?? `w${index + 1}`)),

@@ -8,9 +8,10 @@ import type { TlsMaterial } from '../systems/types.js';
 export class BenchCertificates {
   private readonly ca = DevelopmentCa.ephemeral(60);
 
-  async issue(role: 'director' | 'worker' | 'client', id: string): Promise<TlsMaterial> {
+  /** @param hosts further hosts besides loopback */
+  async issue(role: 'director' | 'worker' | 'client', id: string, hosts: readonly string[] = []): Promise<TlsMaterial> {
     const ca = await this.ca;
-    const { certPem, keyPem } = await ca.issue({ role, id, hosts: ['localhost', '127.0.0.1'] });
+    const { certPem, keyPem } = await ca.issue({ role, id, hosts: ['localhost', '127.0.0.1', ...hosts] });
     return { ca: ca.certPem, cert: certPem, key: keyPem };
   }
 }
@@ -21,8 +22,12 @@ export class CertificateFiles {
   private readonly folder = mkdtempSync(join(tmpdir(), 'flotilla-bench-'));
 
   /** Resolves to the PEM texts and the paths of their files. */
-  async issue(role: 'director' | 'worker' | 'client', id: string): Promise<{ tls: TlsMaterial; files: TlsMaterial }> {
-    const tls = await this.certificates.issue(role, id);
+  async issue(
+    role: 'director' | 'worker' | 'client',
+    id: string,
+    hosts: readonly string[] = [],
+  ): Promise<{ tls: TlsMaterial; files: TlsMaterial }> {
+    const tls = await this.certificates.issue(role, id, hosts);
     const folder = mkdtempSync(join(this.folder, `${id}-`));
     const write = (part: keyof TlsMaterial): string => {
       const file = join(folder, `${part}.pem`);

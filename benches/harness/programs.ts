@@ -39,7 +39,7 @@ export async function packageEntry(name: string): Promise<string> {
     /\.(js|node)$/.test(file),
   );
   if (sources.some((file) => changedMs(join(compiled, file)) > builtMs)) {
-    await build('.', process.execPath, ['.ci/package/build.mjs']);
+    await build('.', process.execPath, ['scripts/package/build.mjs']);
   }
   return pathToFileURL(entry).href;
 }

@@ -12,7 +12,16 @@ export interface Suite extends SuiteNames {
   describe(options: BenchOptions): string;
   /** Describes what `--datagram` means in this run, for the header. Default: it is `transport.datagramBytesMax` of all nodes. */
   datagrams?(options: BenchOptions): string;
-  run(options: BenchOptions, progress: Progress): Promise<Row[]>;
+  /** @param timelines if the suite adds any, `--plot` draws them instead of the rows */
+  run(options: BenchOptions, progress: Progress, timelines: Timeline[]): Promise<Row[]>;
+}
+
+/** The heartbeat latency of one system over time. */
+export interface Timeline {
+  /** Timelines with the same title share a chart. */
+  readonly title: string;
+  readonly label: string;
+  readonly points: readonly (readonly [seconds: number, latencyMs: number])[];
 }
 
 /** The requested names in the order of the suite; all names when none was requested. */

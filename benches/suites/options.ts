@@ -96,7 +96,7 @@ async function runRaft(
     }
     const load = { ...job, warmupMs: options.warmupSeconds * 1_000, measureMs: options.seconds * 1_000 };
     const measure = (system: TestedSystem) => system.measure(load);
-    return await inTurn(name, tested, measure, options, progress);
+    return await runAlternately(name, tested, measure, options, progress);
   } finally {
     await Promise.all(tested.map((system) => system.stop()));
     await rm(dir, { recursive: true, force: true });
@@ -111,7 +111,7 @@ async function runLocks(options: BenchOptions, progress: Progress): Promise<Row[
     const dir = await makeDataDirectory();
     return await measureLocks(dir, name, load).finally(() => rm(dir, { recursive: true, force: true }));
   };
-  return await inTurn(LOCKS, systems, measure, options, progress);
+  return await runAlternately(LOCKS, systems, measure, options, progress);
 }
 
 async function runCompression(
@@ -127,7 +127,7 @@ async function runCompression(
     const result = await callOver(path, algorithm, certificates, load);
     return figuresOf(result, result.cpuUs, 'calls/s');
   };
-  return await inTurn(
+  return await runAlternately(
     name,
     algorithms.map((algorithm) => ({ name: algorithm })),
     measure,
@@ -137,7 +137,7 @@ async function runCompression(
 }
 
 /** Measures each system in each round. */
-async function inTurn<System extends { readonly name: string }>(
+async function runAlternately<System extends { readonly name: string }>(
   name: string,
   systems: readonly System[],
   measure: (system: System) => Promise<Figure[]>,

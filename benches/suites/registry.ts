@@ -15,6 +15,7 @@ import { raftSuite } from './raft.js';
 import { resumptionSuite } from './resumption.js';
 import { rpcSuite } from './rpc.js';
 import { scaleSuite } from './scale.js';
+import { snapshotSuite } from './snapshot.js';
 
 /** All suites by their names on the command line. */
 export const SUITES: Readonly<Record<string, Suite>> = {
@@ -23,6 +24,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   pool: poolSuite,
   actors: actorsSuite,
   isolation: isolationSuite,
+  snapshot: snapshotSuite,
   resumption: resumptionSuite,
   loss: lossSuite,
   memory: memorySuite,

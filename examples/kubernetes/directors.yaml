@@ -37,10 +37,18 @@ spec:
       labels: { app: flotilla-director }
     spec:
       terminationGracePeriodSeconds: 30
-      securityContext: { runAsUser: 1000, runAsNonRoot: true, fsGroup: 1000 }
+      # With the container's settings, this meets the `restricted` Pod Security Standard.
+      securityContext:
+        runAsUser: 1000
+        runAsNonRoot: true
+        fsGroup: 1000
+        seccompProfile: { type: RuntimeDefault }
       containers:
         - name: director
-          image: flotilla:0.3.0
+          image: flotilla:0.4.0
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: { drop: [ALL] }
           env:
             - name: POD
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
@@ -61,6 +69,11 @@ spec:
             - { name: bulk, containerPort: 7402, protocol: UDP }
             - { name: http, containerPort: 9100 }
           # Probes need no token. A director that is bootstrapping or joining a cluster is live, but not ready.
+          # Allows 5 minutes for reading a large data directory.
+          startupProbe:
+            httpGet: { path: /livez, port: http }
+            periodSeconds: 2
+            failureThreshold: 150
           livenessProbe:
             httpGet: { path: /livez, port: http }
             periodSeconds: 10

@@ -13,10 +13,18 @@ spec:
       labels: { app: thumbs }
     spec:
       terminationGracePeriodSeconds: 40
-      securityContext: { runAsUser: 1000, runAsNonRoot: true, fsGroup: 1000 }
+      # With the container's settings, this meets the `restricted` Pod Security Standard.
+      securityContext:
+        runAsUser: 1000
+        runAsNonRoot: true
+        fsGroup: 1000
+        seccompProfile: { type: RuntimeDefault }
       containers:
         - name: worker
           image: thumbs:1.0.0
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: { drop: [ALL] }
           env:
             - name: POD
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
@@ -39,6 +47,11 @@ spec:
             - { name: fallback, containerPort: 7410, protocol: TCP }
             - { name: bulk, containerPort: 7411, protocol: UDP }
             - { name: http, containerPort: 9100 }
+          # Allows 5 minutes for importing the services, which may load large files.
+          startupProbe:
+            httpGet: { path: /livez, port: http }
+            periodSeconds: 2
+            failureThreshold: 150
           livenessProbe:
             httpGet: { path: /livez, port: http }
             periodSeconds: 10

@@ -10,7 +10,7 @@ export interface AccessState {
 }
 
 /** An `Endpoint`, as far as it enforces the deny list. */
-export interface CertificateRefuser {
+export interface DenyListEnforcer {
   denyCertificates(fingerprints: readonly string[]): void;
 }
 
@@ -33,8 +33,8 @@ export class AccessControl implements AccessPolicy {
     return this.current;
   }
 
-  may(peer: PeerIdentity, right: string): boolean | undefined {
-    return peer.role === 'director' ? true : this.rules?.may(peer, right);
+  may(peer: PeerIdentity, permission: string): boolean | undefined {
+    return peer.role === 'director' ? true : this.rules?.may(peer, permission);
   }
 
   onForbidden(call: ForbiddenCall): void {
@@ -49,7 +49,7 @@ export class AccessControl implements AccessPolicy {
   }
 
   /** Applies the deny list to these endpoints, now and after each change. */
-  denyAt(endpoints: readonly (CertificateRefuser | undefined)[]): void {
+  denyAt(endpoints: readonly (DenyListEnforcer | undefined)[]): void {
     const apply = (): void => {
       for (const endpoint of endpoints) endpoint?.denyCertificates(this.current?.denied ?? []);
     };

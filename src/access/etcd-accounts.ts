@@ -67,7 +67,7 @@ export function withEtcdAccounts(rules: readonly AccessRule[], accounts: EtcdAcc
   const byRoles = new Map<string, readonly string[]>();
   const derived = [...accounts.users].map(([name, { roles }]) => {
     const key = JSON.stringify(roles);
-    const rights = byRoles.get(key) ?? rightsOfRoles(roles, accounts);
+    const rights = byRoles.get(key) ?? permissionsOfRoles(roles, accounts);
     byRoles.set(key, rights);
     return { who: `client:${etcdUserId(name)}`, rights };
   });
@@ -80,18 +80,18 @@ export function etcdUserId(name: string): NodeId {
   return `${ETCD_USERS.slice('client:'.length)}${escaped}` as NodeId;
 }
 
-function rightsOfRoles(names: readonly string[], { roles }: EtcdAccounts): readonly string[] {
-  if (names.includes(ETCD_ROOT)) return ROOT_RIGHTS;
-  return [...new Set(names.flatMap((name) => rightsOfRole(roles.get(name) ?? NO_ROLE)))];
+function permissionsOfRoles(names: readonly string[], { roles }: EtcdAccounts): readonly string[] {
+  if (names.includes(ETCD_ROOT)) return ROOT_PERMISSIONS;
+  return [...new Set(names.flatMap((name) => permissionsOfRole(roles.get(name) ?? NO_ROLE)))];
 }
 
-function rightsOfRole(role: EtcdRole): readonly string[] {
-  const rights = byRole.get(role) ?? role.permissions.flatMap(rightsOfPermission);
+function permissionsOfRole(role: EtcdRole): readonly string[] {
+  const rights = byRole.get(role) ?? role.permissions.flatMap(convertPermission);
   byRole.set(role, rights);
   return rights;
 }
 
-function rightsOfPermission({ permType, key, range_end: end }: EtcdPermission): string[] {
+function convertPermission({ permType, key, range_end: end }: EtcdPermission): string[] {
   const range = { from: key, to: end === '\0' ? undefined : end || `${key}\0` };
   return (KINDS[permType] ?? []).map((kind) => keyPermission(kind, range));
 }
@@ -102,7 +102,7 @@ export const ETCD_ROOT = 'root';
 export const ETCD_ACCOUNT_KEYS = { from: '\0etcd-auth/', to: '\0etcd-auth0' } as const;
 const INITIAL: EtcdAuthState = { isEnabled: false, revision: 1, enabledAt: 0 };
 const NO_ROLE: EtcdRole = { permissions: [] };
-const ROOT_RIGHTS = ['read:*', 'write:*', 'watch:*', ADMINISTER];
+const ROOT_PERMISSIONS = ['read:*', 'write:*', 'watch:*', ADMINISTER];
 /** For etcd's READ, WRITE and READWRITE. */
 const KINDS: readonly (readonly KeyAccess[])[] = [['read', 'watch'], ['write'], ['read', 'write', 'watch']];
 const byRole = new WeakMap<EtcdRole, readonly string[]>();

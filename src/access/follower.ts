@@ -1,15 +1,16 @@
 import {
+  Backoff,
   type Clock,
   deferred,
   formatAddress,
   IdleTimer,
   type Logger,
-  pause,
   type Random,
   RpcError,
   type SocketAddress,
+  waitAtMost,
 } from '../base/index.js';
-import { type BackoffOptions, backoffMs, CallCarrier, type ChannelPool, methodRef, watchAnswer } from '../rpc/index.js';
+import { type BackoffOptions, CallCarrier, type ChannelPool, methodRef, watchAnswer } from '../rpc/index.js';
 import type { AccessControl, AccessState } from './access-control.js';
 import { installedRules } from './rules.js';
 import { ACCESS_HEARTBEAT_MS, AccessService, decodeAccessState } from './service.js';
@@ -37,11 +38,12 @@ export class AccessFollower {
   private readonly ended = new AbortController();
   private running: Promise<void> | undefined;
   private readonly firstState = deferred<void>();
-  private backoff = new AbortController();
-  private failures = 0;
+  private readonly backoff: Backoff;
+  private skipBackoff = new AbortController();
 
   constructor(deps: AccessFollowerDependencies) {
     this.deps = deps;
+    this.backoff = new Backoff(deps, deps.reconnect);
   }
 
   start(): void {
@@ -56,10 +58,8 @@ export class AccessFollower {
   async known(timeoutMs: number): Promise<void> {
     const { control, clock, director } = this.deps;
     if (control.state !== undefined) return;
-    this.backoff.abort();
-    const answered = new AbortController();
-    const late = pause(clock, timeoutMs, AbortSignal.any([this.ended.signal, answered.signal]));
-    await Promise.race([this.firstState.promise, late]).finally(() => answered.abort());
+    this.skipBackoff.abort();
+    await waitAtMost(clock, timeoutMs, this.firstState.promise, this.ended.signal);
     if (control.state !== undefined) return;
     const address = director();
     const where = address === undefined ? '' : ` at ${formatAddress(address)}`;
@@ -72,7 +72,7 @@ export class AccessFollower {
   }
 
   private async run(): Promise<void> {
-    const { clock, random, reconnect, logger, director } = this.deps;
+    const { logger, director } = this.deps;
     while (!this.ended.signal.aborted) {
       const address = director();
       try {
@@ -82,10 +82,8 @@ export class AccessFollower {
         if (error.reason === 'METHOD_UNKNOWN') this.useInstalled();
         logger.debug({ error: error.message }, 'the access rules are not up to date');
       }
-      this.backoff = new AbortController();
-      const stop = AbortSignal.any([this.ended.signal, this.backoff.signal]);
-      await pause(clock, backoffMs(reconnect, this.failures, random.float()), stop);
-      this.failures += 1;
+      this.skipBackoff = new AbortController();
+      await this.backoff.wait(AbortSignal.any([this.ended.signal, this.skipBackoff.signal]));
     }
   }
 
@@ -115,7 +113,7 @@ export class AccessFollower {
         first.cancel();
         const state = decodeAccessState(message);
         if (state !== undefined) this.use(state);
-        this.failures = 0;
+        this.backoff.reset();
       }
     } finally {
       idle.stop();

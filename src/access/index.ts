@@ -18,7 +18,7 @@ export {
   type AccessRule,
   AccessRules,
   ADMINISTER,
-  CLIENT_RIGHTS,
+  CLIENT_PERMISSIONS,
   checkRule,
   checkSpelling,
   covers,
@@ -31,6 +31,6 @@ export {
   ACCESS_HEARTBEAT_MS,
   AccessService,
   type DeniedCertificate,
-  decodeAccessState,
   type KeyLimitUse,
 } from './service.js';
+export { withoutWrites } from './without-writes.js';

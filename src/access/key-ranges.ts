@@ -25,6 +25,11 @@ export function keyPermission(kind: KeyAccess, { from, to }: KeyInterval): strin
   return rangePermission(kind, { from, to });
 }
 
+/** The keys that a permission names; `undefined` if it is not one for keys. */
+export function keysOfPermission(permission: string): (KeyInterval & { readonly kind: KeyAccess }) | undefined {
+  return parseRangePermission(permission) ?? keysOf(permission);
+}
+
 interface GrantedKeys {
   /** In key order; no two overlap or touch. */
   readonly intervals: Readonly<Record<KeyAccess, readonly KeyInterval[]>>;
@@ -34,19 +39,19 @@ interface GrantedKeys {
 function grantedKeys(granted: readonly string[]): GrantedKeys {
   let known = byPermissions.get(granted);
   if (known === undefined) {
-    const all = granted.flatMap((right) => parseRangePermission(right) ?? keysOf(right) ?? []);
+    const all = granted.flatMap((permission) => keysOfPermission(permission) ?? []);
     const of = (kind: KeyAccess): KeyInterval[] =>
-      granted.some((right) => right.endsWith('*') && `${kind}:`.startsWith(right.slice(0, -1)))
+      granted.some((permission) => permission.endsWith('*') && `${kind}:`.startsWith(permission.slice(0, -1)))
         ? [{ from: '', to: undefined }]
-        : merged(all.filter((keys) => keys.kind === kind));
-    const hasRanges = granted.some((right) => parseRangePermission(right) !== undefined);
+        : mergeIntervals(all.filter((keys) => keys.kind === kind));
+    const hasRanges = granted.some((permission) => parseRangePermission(permission) !== undefined);
     known = { intervals: { read: of('read'), write: of('write'), watch: of('watch') }, hasRanges };
     byPermissions.set(granted, known);
   }
   return known;
 }
 
-function merged(intervals: KeyInterval[]): KeyInterval[] {
+function mergeIntervals(intervals: KeyInterval[]): KeyInterval[] {
   const result: KeyInterval[] = [];
   for (const next of intervals.sort((a, b) => (a.from < b.from ? -1 : 1))) {
     const last = result.at(-1);
@@ -59,8 +64,8 @@ function merged(intervals: KeyInterval[]): KeyInterval[] {
 }
 
 /** The keys of `read:KEY` or `read:PREFIX*`, and of the same for `write` and `watch`. */
-function keysOf(right: string): (KeyInterval & { readonly kind: KeyAccess }) | undefined {
-  const [, kind, target = ''] = /^(read|write|watch):(.*)$/s.exec(right) ?? [];
+function keysOf(permission: string): (KeyInterval & { readonly kind: KeyAccess }) | undefined {
+  const [, kind, target = ''] = /^(read|write|watch):(.*)$/s.exec(permission) ?? [];
   if (kind === undefined) return undefined;
   const isPrefix = target.endsWith('*');
   const from = Buffer.from(isPrefix ? target.slice(0, -1) : target).toString('latin1');

@@ -50,13 +50,13 @@ export class AccessRules {
     return pattern;
   }
 
-  may(holder: Holder, right: string): boolean {
+  may(holder: Holder, permission: string): boolean {
     if (holder.role === 'director') return true;
     const rights = this.ruleFor(holder)?.rights;
     if (rights === undefined) return false;
     // Compared as a string, a range could be covered by a custom permission such as `read-*`.
-    const isRange = parseRangePermission(right) !== undefined;
-    return (!isRange && rights.some((granted) => covers(granted, right))) || coverKeys(rights, right);
+    const isRange = parseRangePermission(permission) !== undefined;
+    return (!isRange && rights.some((granted) => covers(granted, permission))) || coverKeys(rights, permission);
   }
 }
 
@@ -72,7 +72,7 @@ export function isEtcdWho(who: string): boolean {
  */
 export function installedRules(operators: readonly string[] = [OPERATOR]): AccessRule[] {
   return [
-    { who: 'client:*', rights: CLIENT_RIGHTS },
+    { who: 'client:*', rights: CLIENT_PERMISSIONS },
     { who: 'worker:*', rights: [] },
     ...operators.map((id) => ({ who: `client:${id}`, rights: ['*'] })),
   ];
@@ -90,20 +90,20 @@ export function checkRule({ who, rights }: AccessRule): void {
       `${rights.length} permissions for ${who}; at most ${LIMITS.ruleRightsMax} are allowed`,
     );
   }
-  for (const right of rights) {
-    if (right === '' || right.length > LIMITS.rightCharsMax) {
+  for (const permission of rights) {
+    if (permission === '' || permission.length > LIMITS.rightCharsMax) {
       throw RpcError.of(
         'INPUT_INVALID',
-        `a permission has 1 to ${LIMITS.rightCharsMax} characters, not ${right.length}`,
+        `a permission has 1 to ${LIMITS.rightCharsMax} characters, not ${permission.length}`,
       );
     }
-    if (WITH_TARGET.includes(right)) {
+    if (WITH_TARGET.includes(permission)) {
       throw RpcError.of(
         'INPUT_INVALID',
-        `the permission "${right}" allows nothing without a target; write it like "${right}:*"`,
+        `the permission "${permission}" allows nothing without a target; write it like "${permission}:*"`,
       );
     }
-    checkSpelling(right);
+    checkSpelling(permission);
   }
 }
 
@@ -111,28 +111,28 @@ export function checkRule({ who, rights }: AccessRule): void {
  * Any string is a valid custom permission, so a misspelled built-in one would be stored and allow nothing. @throws RpcError
  * `INPUT_INVALID`
  */
-export function checkSpelling(right: string): void {
-  if (/^(?:read|write|watch)-range:/.test(right)) {
-    const range = parseRangePermission(right);
+export function checkSpelling(permission: string): void {
+  if (/^(?:read|write|watch)-range:/.test(permission)) {
+    const range = parseRangePermission(permission);
     if (range !== undefined && (range.to === undefined || range.from < range.to)) return;
     const form = 'write FROM..TO with FROM before TO, and bytes other than letters, digits and /_-: as in %2E';
-    throw RpcError.of('INPUT_INVALID', `the permission ${JSON.stringify(right)} would match nothing; ${form}`);
+    throw RpcError.of('INPUT_INVALID', `the permission ${JSON.stringify(permission)} would match nothing; ${form}`);
   }
-  const meant = right.split(
+  const meant = permission.split(
     /(?:\s*[,;]\s*|\s+)(?=(?:read|write|watch|call)\s*:|administer\s*(?:,|$))|(?<=^administer)\s*,\s*/i,
   );
-  const corrected = meant.filter((part) => part.trim() !== '').flatMap(respelled);
-  if (corrected.length === 1 && corrected[0] === right) return;
+  const corrected = meant.filter((part) => part.trim() !== '').flatMap(suggestSpellings);
+  if (corrected.length === 1 && corrected[0] === permission) return;
   const advice = corrected.map((each) => JSON.stringify(each)).join(' ') || 'none';
   const apart = corrected.length > 1 ? ', each as a separate permission' : '';
   throw RpcError.of(
     'INPUT_INVALID',
-    `the permission ${JSON.stringify(right)} would match nothing; did you mean ${advice}${apart}?`,
+    `the permission ${JSON.stringify(permission)} would match nothing; did you mean ${advice}${apart}?`,
   );
 }
 
-function respelled(right: string): string[] {
-  const text = right.trim();
+function suggestSpellings(permission: string): string[] {
+  const text = permission.trim();
   const [, verb, list = ''] = /^(read|write|watch|call)\s*(?:[:=]\s*(.*))?$/is.exec(text) ?? [];
   if (verb === undefined) return [text.toLowerCase() === ADMINISTER ? ADMINISTER : text];
   const kind = verb.toLowerCase();
@@ -170,7 +170,7 @@ export function covers(granted: string, wanted: string): boolean {
 /** The id of the client certificate that administers a new cluster. */
 export const OPERATOR = 'operator';
 /** What every client of a new cluster may do. */
-export const CLIENT_RIGHTS: readonly string[] = ['read:*', 'write:*', 'watch:*', 'call:*'];
+export const CLIENT_PERMISSIONS: readonly string[] = ['read:*', 'write:*', 'watch:*', 'call:*'];
 const WHO = /^(?:client|worker):(?:[A-Za-z0-9][A-Za-z0-9._-]{0,63}\*?|\*|O=[^\p{Cc}*]{1,64})$/u;
 const ETCD_WHO = /^client:etcd:(?:[^\s\p{Cc}*,]{1,1536}\*?|\*)$/u;
 /** etcd clients without credentials. */

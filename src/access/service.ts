@@ -1,6 +1,6 @@
 import * as v from 'valibot';
-import { isRecord, RpcError } from '../base/index.js';
-import { defineService, serverStream, unary } from '../rpc/index.js';
+import { isRecord } from '../base/index.js';
+import { checkReply, defineService, serverStream, unary } from '../rpc/index.js';
 import type { AccessState } from './access-control.js';
 
 const ruleSchema = v.object({ who: v.string(), rights: v.array(v.string()) });
@@ -53,7 +53,5 @@ export const ACCESS_HEARTBEAT_MS = 1_000;
 /** Returns the state in a message of `watch`, if it has one. @throws RpcError `PEER_VIOLATION` */
 export function decodeAccessState(message: unknown): AccessState | undefined {
   if (isRecord(message) && message.rules === undefined) return undefined;
-  const result = v.safeParse(stateSchema, message, { abortEarly: true });
-  if (result.success) return result.output;
-  throw RpcError.of('PEER_VIOLATION', `the director sent malformed access rules: ${result.issues[0].message}`);
+  return checkReply(stateSchema, message, 'the director sent malformed access rules');
 }

@@ -1,6 +1,6 @@
-import { deferred, FlotillaError, isRefusal, RpcError } from '../base/index.js';
+import { deferred, displacedBy, FlotillaError, isPermanentRejection, RpcError } from '../base/index.js';
 import { CHAIN_HEADER, type ChainedContext } from '../client/index.js';
-import { asRejection } from '../rpc/index.js';
+import { asRejection, isThenable } from '../rpc/index.js';
 import type { WorkerHost } from '../worker/index.js';
 import type { Actor, ActorHandler, ActorSettings } from './api.js';
 import { type ActorStore, decodeState, encodeState } from './store.js';
@@ -18,7 +18,7 @@ export interface ActivationHost {
 }
 
 /** The part of a `Shard` that an activation uses. */
-export interface ActivationHome {
+export interface ActivationShard {
   readonly host: ActivationHost;
   readonly token: number;
   readonly store: ActorStore;
@@ -29,12 +29,12 @@ export interface ActivationHome {
   drop(why: string): void;
 }
 
-export interface Subscriber {
+export interface StateSubscriber {
   notify(): void;
   end(error: RpcError): void;
 }
 
-interface Call {
+interface MailboxCall {
   readonly handler: ActorHandler;
   readonly input: unknown;
   readonly context: ChainedContext;
@@ -46,11 +46,13 @@ interface Call {
  */
 export class Activation implements Actor<unknown> {
   readonly key: string;
-  readonly home: ActivationHome;
+  readonly shard: ActivationShard;
+  /** The fingerprint of the certificate whose call activated it. */
+  readonly activatedBy: string;
   state: unknown = undefined;
   /** Exists until the state is loaded. */
-  loading: Call['answer'] | undefined = undefined;
-  subscribers: Set<Subscriber> | undefined = undefined;
+  loading: MailboxCall['answer'] | undefined = undefined;
+  subscribers: Set<StateSubscriber> | undefined = undefined;
   /** The value of `host.sweeps` at the last use. */
   usedAt = 0;
   /** Why the actor was deactivated. */
@@ -58,21 +60,22 @@ export class Activation implements Actor<unknown> {
   private isBusy = false;
   /** The number of the running call; 0 without one. */
   private turn = 0;
-  private running: Call['answer'] | undefined = undefined;
-  private mailbox: Call[] | undefined = undefined;
+  private running: MailboxCall['answer'] | undefined = undefined;
+  private mailbox: MailboxCall[] | undefined = undefined;
   private saving: Promise<void> | undefined = undefined;
 
-  constructor(home: ActivationHome, key: string) {
-    this.home = home;
+  constructor(shard: ActivationShard, key: string, activatedBy: string) {
+    this.activatedBy = activatedBy;
+    this.shard = shard;
     this.key = key;
   }
 
   get fencingToken(): number {
-    return this.home.token;
+    return this.shard.token;
   }
 
   get turnId(): string {
-    const { worker, settings } = this.home.host;
+    const { worker, settings } = this.shard.host;
     return `${worker.instance}/${settings.name}/${this.turn}`;
   }
 
@@ -121,7 +124,7 @@ export class Activation implements Actor<unknown> {
   }
 
   clear(): Promise<void> {
-    return this.beginSave(() => [this.home.host.settings.state(this.key), undefined]);
+    return this.beginSave(() => [this.shard.host.settings.state(this.key), undefined]);
   }
 
   /** Fails the calls that have not started. By default their clients retry them. */
@@ -135,18 +138,18 @@ export class Activation implements Actor<unknown> {
   deactivate(why: string, rejection?: RpcError): void {
     if (this.endedBecause !== undefined) return;
     this.endedBecause = why;
-    this.home.forget(this);
+    this.shard.forget(this);
     this.running?.reject(this.lost());
     this.loading?.reject(rejection ?? this.moved(why));
     this.rejectWaiting(why, rejection);
     for (const subscriber of this.subscribers ?? []) subscriber.end(this.lost());
-    if (this.saving !== undefined) this.home.taint();
+    if (this.saving !== undefined) this.shard.taint();
     this.setIdle();
   }
 
   /** Deactivates the actor if another worker may own it. Returns whether it may still answer. */
-  confirm(): boolean {
-    if (!this.home.isHeld) this.home.drop('its worker could not renew its lease');
+  confirmOwnership(): boolean {
+    if (!this.shard.isHeld) this.shard.drop('its worker could not renew its lease');
     return this.endedBecause === undefined;
   }
 
@@ -159,25 +162,28 @@ export class Activation implements Actor<unknown> {
   }
 
   private get title(): string {
-    return `actor ${this.home.host.settings.name} ${JSON.stringify(this.key)}`;
+    return `actor ${this.shard.host.settings.name} ${JSON.stringify(this.key)}`;
   }
 
-  private enqueue(call: Call): Promise<unknown> {
-    const { mailboxMax } = this.home.host.settings;
+  private enqueue(call: MailboxCall): Promise<unknown> {
+    const { mailboxMax } = this.shard.host.settings;
     if (call.context.headers[CHAIN_HEADER]?.split(',').includes(this.turnId) === true) {
       throw RpcError.of('ACTOR_CYCLE', `${this.title} waits for the call that calls its ${call.context.method}`);
     }
     this.mailbox ??= [];
     if (this.mailbox.length >= mailboxMax) {
       const message = `${mailboxMax} calls are queued for ${this.title} (mailboxMax), which is waiting for ${this.activity}`;
-      throw asRejection(RpcError.of('OVERLOADED', message));
+      const error = asRejection(RpcError.of('OVERLOADED', message));
+      const at = displacedBy(call.context.peer.fingerprint, this.mailbox, ({ context }) => context.peer.fingerprint);
+      if (at < 0) throw error;
+      this.mailbox.splice(at, 1)[0]?.answer.reject(error);
     }
     this.mailbox.push(call);
     return call.answer.promise;
   }
 
   private begin(handler: ActorHandler, input: unknown, context: ChainedContext): unknown {
-    const { host } = this.home;
+    const { host } = this.shard;
     host.turns += 1;
     this.turn = host.turns;
     this.usedAt = host.sweeps;
@@ -195,7 +201,7 @@ export class Activation implements Actor<unknown> {
     context.holder = undefined;
   }
 
-  private async finish(answer: Call['answer'], output: unknown, context: ChainedContext): Promise<void> {
+  private async finish(answer: MailboxCall['answer'], output: unknown, context: ChainedContext): Promise<void> {
     this.running = answer;
     this.setBusy();
     let hasFailed = false;
@@ -212,7 +218,7 @@ export class Activation implements Actor<unknown> {
     } catch (error) {
       [hasFailed, outcome] = [true, error];
     }
-    if (!this.confirm()) [hasFailed, outcome] = [true, this.lost()];
+    if (!this.confirmOwnership()) [hasFailed, outcome] = [true, this.lost()];
     this.running = undefined;
     if (hasFailed) answer.reject(afterHandler(outcome));
     else answer.resolve(outcome);
@@ -225,7 +231,7 @@ export class Activation implements Actor<unknown> {
     for (let call = this.mailbox?.shift(); call !== undefined; call = this.mailbox?.shift()) {
       const { handler, input, context, answer } = call;
       if (context.signal.aborted) answer.reject(context.signal.reason);
-      else if (!this.confirm()) answer.reject(this.moved('its worker could not renew its lease'));
+      else if (!this.confirmOwnership()) answer.reject(this.moved('its worker could not renew its lease'));
       else return void this.finish(answer, this.begin(handler, input, context), context);
     }
     this.mailbox = undefined;
@@ -233,22 +239,22 @@ export class Activation implements Actor<unknown> {
   }
 
   private setBusy(): void {
-    const { busy, worker } = this.home.host;
+    const { busy, worker } = this.shard.host;
     busy.set(this, worker.clock.nowMs());
-    if (!this.isBusy) this.home.countBusy(1);
+    if (!this.isBusy) this.shard.countBusy(1);
     this.isBusy = true;
   }
 
   private setIdle(): void {
     if (!this.isBusy) return;
     this.isBusy = false;
-    this.usedAt = this.home.host.sweeps;
-    this.home.host.busy.delete(this);
-    this.home.countBusy(-1);
+    this.usedAt = this.shard.host.sweeps;
+    this.shard.host.busy.delete(this);
+    this.shard.countBusy(-1);
   }
 
   private async readState(): Promise<unknown> {
-    const { store, token, host } = this.home;
+    const { store, token, host } = this.shard;
     const stored = await store.load(this.key, token);
     return stored === undefined || stored === null ? host.settings.state(this.key) : decodeState(stored);
   }
@@ -257,10 +263,10 @@ export class Activation implements Actor<unknown> {
     const why = 'its state could not be loaded';
     if (error instanceof RpcError) {
       if (error.reason === 'APPLICATION') return asRejection(error.copy({ maybeExecuted: false }));
-      if (!isRefusal(error)) return this.moved(`${why}: ${error.message}`);
+      if (!isPermanentRejection(error)) return this.moved(`${why}: ${error.message}`);
       return asRejection(error.copy({ maybeExecuted: false }, `${this.title}: ${why}: ${error.message}`));
     }
-    this.home.host.worker.logger.error({ actor: this.title, err: error }, 'the state of an actor could not be loaded');
+    this.shard.host.worker.logger.error({ actor: this.title, err: error }, 'the state of an actor could not be loaded');
     const isFinal = error instanceof FlotillaError;
     const message = `${this.title}: ${why}: ${isFinal ? error.message : 'see the log of the worker'}`;
     const options = { retryable: !isFinal, maybeExecuted: false };
@@ -283,16 +289,16 @@ export class Activation implements Actor<unknown> {
   }
 
   private async write(prepare: () => readonly [unknown, Uint8Array | undefined]): Promise<void> {
-    const { store, token, host } = this.home;
+    const { store, token, host } = this.shard;
     if (this.endedBecause !== undefined) throw this.lost();
     const [state, stored] = prepare();
     try {
-      if (!(await store.save(this.key, stored, token))) this.home.drop('the store has rejected its fencing token');
+      if (!(await store.save(this.key, stored, token))) this.shard.drop('the store has rejected its fencing token');
     } catch (err) {
       if (err instanceof RpcError && !err.maybeExecuted) throw err;
       host.worker.logger.warn({ actor: this.title, err }, 'the outcome of a save is unknown');
       this.deactivate('the outcome of its save is unknown');
-      this.home.taint();
+      this.shard.taint();
     }
     if (this.endedBecause !== undefined) throw this.lost();
     this.state = state;
@@ -303,8 +309,4 @@ export class Activation implements Actor<unknown> {
 /** The error of a save or nested call may report that nothing was executed, but the handler may have saved earlier. */
 function afterHandler(error: unknown): unknown {
   return error instanceof RpcError && error.reason !== 'APPLICATION' ? error.asMaybeExecuted() : error;
-}
-
-function isThenable(value: unknown): boolean {
-  return typeof value === 'object' && value !== null && typeof (value as { then?: unknown }).then === 'function';
 }

@@ -1,15 +1,24 @@
-import { deferred, FlotillaError, isRefusal, messageOf, pause, RpcError, type Timer } from '../base/index.js';
+import {
+  deferred,
+  FlotillaError,
+  isPermanentRejection,
+  messageOf,
+  pause,
+  RpcError,
+  type Timer,
+} from '../base/index.js';
 import { CHAIN_HEADER } from '../client/index.js';
 import { asRejection, type CallContext, type Service, type UntypedHandler } from '../rpc/index.js';
 import { type Attachment, grantCommand, type WorkerHost } from '../worker/index.js';
 import type { Activation } from './activation.js';
+import { ActiveActors } from './active-actors.js';
 import type { ActorHandler, ActorSettings } from './api.js';
 import { type KeyedInput, shardOfKey } from './definition/index.js';
 import type { ShardHost } from './shard.js';
+import { ShardMembership } from './shard-membership.js';
 import { subscribe } from './subscription.js';
-import { Tenure } from './tenure.js';
 
-/** One actor type on one worker. It dispatches calls to their actors, and starts a new `Tenure` whenever one ends. */
+/** One actor type on one worker. It dispatches calls to their actors, and starts a new `ShardMembership` whenever one ends. */
 export class ActorHost implements Attachment, ShardHost {
   readonly servesWhileDraining = true;
   readonly handlers: Record<string, UntypedHandler> = {};
@@ -18,11 +27,11 @@ export class ActorHost implements Attachment, ShardHost {
   readonly busy = new Map<Activation, number>();
   turns = 0;
   sweeps = 0;
-  activeCount = 0;
-  private tenure: Tenure | undefined;
-  /** Resolves when the latest tenure has ended and its lease is revoked. */
+  readonly active = new ActiveActors();
+  private membership: ShardMembership | undefined;
+  /** Resolves when the latest membership has ended and its lease is revoked. */
   private released: Promise<void> = Promise.resolve();
-  /** Why the last tenure could not begin or has failed. */
+  /** Why the last membership could not begin or has failed. */
   private problem: { readonly message: string; readonly rejection: RpcError | undefined } | undefined;
   private readonly stopping = new AbortController();
   private readonly settled = deferred<void>();
@@ -44,7 +53,7 @@ export class ActorHost implements Attachment, ShardHost {
   start(): void {
     this.sweptAtMs = this.worker.clock.nowMs();
     this.tick();
-    void this.runTenures();
+    void this.maintainMembership();
   }
 
   ready(): Promise<void> {
@@ -53,15 +62,15 @@ export class ActorHost implements Attachment, ShardHost {
 
   async drain(): Promise<void> {
     this.stopping.abort();
-    this.tenure?.leave();
-    if (this.tenure !== undefined) await this.released;
+    this.membership?.leave();
+    if (this.membership !== undefined) await this.released;
   }
 
   async close(): Promise<void> {
     this.stopping.abort();
     this.timer?.cancel();
-    if (this.tenure === undefined) return;
-    this.tenure.end();
+    if (this.membership === undefined) return;
+    this.membership.end();
     // Without the revocation, the next owners wait for the lease to expire.
     const waiting = new AbortController();
     await Promise.race([this.released, pause(this.worker.clock, REVOKE_MS, waiting.signal)]);
@@ -73,7 +82,7 @@ export class ActorHost implements Attachment, ShardHost {
     const key = (message as Partial<KeyedInput> | undefined)?.key;
     if (typeof key !== 'string') throw badKey(context);
     const number = shardOfKey(key);
-    const shard = this.tenure?.shards[number];
+    const shard = this.membership?.shards[number];
     if (shard === undefined || !shard.isHeld) throw this.redirection(number);
     if (!shard.isOpen && (context.headers[CHAIN_HEADER] === undefined || !shard.acceptsNested(key))) {
       throw this.redirection(number);
@@ -83,17 +92,19 @@ export class ActorHost implements Attachment, ShardHost {
     // Keys with lone surrogates would share their UTF-8 form, and so their state.
     if (key === '' || key.length > KEY_CHARS_MAX || /\p{Cs}/u.test(key)) throw badKey(context);
     const { name, actorsMax } = this.settings;
-    if (this.activeCount >= actorsMax) {
+    const { fingerprint } = context.peer;
+    if (this.active.size >= actorsMax && !this.active.makeRoomFor(fingerprint)) {
       throw asRejection(RpcError.of('OVERLOADED', `the worker has ${actorsMax} active actors of ${name} (actorsMax)`));
     }
-    return shard.activate(key);
+    return shard.activate(key, fingerprint);
   }
 
   private redirection(shard: number): RpcError {
-    const { tenure, problem, settings } = this;
-    if (problem?.rejection !== undefined && tenure?.hasJoined !== true) return asRejection(problem.rejection.copy());
-    const isCurrent = tenure?.lease.isHeld === true;
-    const owner = isCurrent ? tenure.ownerOf(shard) : undefined;
+    const { membership, problem, settings } = this;
+    if (problem?.rejection !== undefined && membership?.hasJoined !== true)
+      return asRejection(problem.rejection.copy());
+    const isCurrent = membership?.lease.isHeld === true;
+    const owner = isCurrent ? membership.ownerOf(shard) : undefined;
     const worker = owner === this.worker.id ? undefined : owner;
     let why = worker === undefined ? 'is changing its owner' : `belongs to worker ${worker}`;
     if (!isCurrent)
@@ -102,11 +113,11 @@ export class ActorHost implements Attachment, ShardHost {
     return asRejection(RpcError.of('ACTOR_MOVED', message, worker === undefined ? {} : { details: { worker } }));
   }
 
-  private async runTenures(): Promise<void> {
+  private async maintainMembership(): Promise<void> {
     const { signal } = this.stopping;
     while (!signal.aborted) {
       try {
-        await this.holdTenure();
+        await this.runMembership();
       } catch (error) {
         if (!signal.aborted) this.report(error);
       }
@@ -114,7 +125,7 @@ export class ActorHost implements Attachment, ShardHost {
     }
   }
 
-  private async holdTenure(): Promise<void> {
+  private async runMembership(): Promise<void> {
     const { signal } = this.stopping;
     const { name, prefix, leaseMs } = this.settings;
     const { metadata } = await this.worker.client();
@@ -123,16 +134,16 @@ export class ActorHost implements Attachment, ShardHost {
     const released = deferred<void>();
     try {
       if (signal.aborted) return;
-      this.tenure = new Tenure(this, metadata, lease, owners);
+      this.membership = new ShardMembership(this, metadata, lease, owners);
       this.released = released.promise;
-      await this.tenure.run(() => {
+      await this.membership.run(() => {
         this.problem = undefined;
         this.settled.resolve();
       });
       if (lease.lost.aborted) this.worker.logger.warn({ type: name, leaseMs }, 'the actors have lost their lease');
     } finally {
       await lease.revoke().catch(() => undefined);
-      this.tenure = undefined;
+      this.membership = undefined;
       released.resolve();
     }
   }
@@ -141,13 +152,13 @@ export class ActorHost implements Attachment, ShardHost {
    * Logs each problem once. A problem that needs an operator is returned to callers, so they do not wait for a timeout.
    */
   private report(error: unknown): void {
-    const { name, rights } = this.settings;
+    const { name, permissions } = this.settings;
     let message = messageOf(error);
     let rejection: RpcError | undefined;
     if (error instanceof RpcError && error.reason === 'FORBIDDEN') {
-      message = `worker ${this.worker.id} lacks the permissions for the actors of ${name}; run \`${grantCommand(rights)}\``;
+      message = `worker ${this.worker.id} lacks the permissions for the actors of ${name}; run \`${grantCommand(permissions)}\``;
     }
-    if (error instanceof FlotillaError || (error instanceof RpcError && isRefusal(error))) {
+    if (error instanceof FlotillaError || (error instanceof RpcError && isPermanentRejection(error))) {
       rejection = new RpcError('FAILED_PRECONDITION', message, { maybeExecuted: false });
       this.settled.resolve();
     }
@@ -174,7 +185,7 @@ export class ActorHost implements Attachment, ShardHost {
     if (nowMs - this.sweptAtMs >= idleMs / 2) {
       this.sweptAtMs = nowMs;
       this.sweeps += 1;
-      for (const shard of this.tenure?.shards ?? []) {
+      for (const shard of this.membership?.shards ?? []) {
         for (const actor of shard?.actors.values() ?? []) {
           if (actor.isIdle && this.sweeps - actor.usedAt > 2) actor.deactivate('it was idle');
         }

@@ -71,7 +71,7 @@ export interface ActorSettings {
   readonly name: string;
   /** The prefix of the type's metadata keys. */
   readonly prefix: string;
-  readonly rights: readonly string[];
+  readonly permissions: readonly string[];
   readonly state: (key: string) => unknown;
   readonly store: ActorStore | undefined;
   readonly leaseMs: number;

@@ -1,4 +1,4 @@
-import { FlotillaError, isRecord, parseDuration, parseNumber } from '../base/index.js';
+import { FlotillaError, isRecord, parseDuration, parseNumber, rejectUnknownOptions } from '../base/index.js';
 import { implement, type Service } from '../rpc/index.js';
 import type { AttachedImplementation } from '../worker/index.js';
 import { ActorHost } from './actor-host.js';
@@ -34,13 +34,13 @@ export function implementActor<M extends ActorMethods, State>(
   }
   const settings = settingsOf(type.name, options as ActorOptions<ActorMethods, unknown>);
   const { service, handlers } = implement(type as Service, options.handlers as never);
-  const notHere = (): never => {
+  const unattachedHandler = (): never => {
     throw new FlotillaError('SERVICE_INVALID', `${type.name} is an actor type, which only a Worker can serve`);
   };
   return {
     service,
-    handlers: Object.fromEntries(Object.keys(handlers).map((name) => [name, notHere])),
-    rights: settings.rights,
+    handlers: Object.fromEntries(Object.keys(handlers).map((name) => [name, unattachedHandler])),
+    rights: settings.permissions,
     attach: (worker) => new ActorHost(worker, settings, service, handlers as never),
   };
 }
@@ -50,9 +50,7 @@ function settingsOf(name: string, options: ActorOptions<ActorMethods, unknown>):
   if (typeof options?.state !== 'function' || !isRecord(options.handlers as unknown)) {
     throw invalid('the options need state, a function that returns the initial state, and handlers');
   }
-  const known = ['state', 'handlers', 'store', ...Object.keys(NUMBERS)];
-  const unknown = Object.keys(options).find((option) => !known.includes(option));
-  if (unknown !== undefined) throw invalid(`unknown option ${unknown}; known options: ${known.join(', ')}`);
+  rejectUnknownOptions(options, ['state', 'handlers', 'store', ...Object.keys(NUMBERS)], `actor type ${name}`);
   const { state, store } = options;
   if (store !== undefined && (typeof store?.load !== 'function' || typeof store.save !== 'function')) {
     throw invalid('option store needs the methods load and save');
@@ -68,7 +66,7 @@ function settingsOf(name: string, options: ActorOptions<ActorMethods, unknown>):
   return {
     name,
     prefix,
-    rights: [...['read', 'write', 'watch'].map((verb) => `${verb}:${prefix}*`), `call:${name}.*`],
+    permissions: [...['read', 'write', 'watch'].map((verb) => `${verb}:${prefix}*`), `call:${name}.*`],
     state,
     store,
     leaseMs: number('leaseMs'),

@@ -1,12 +1,13 @@
-import { Activation, type ActivationHome, type ActivationHost } from './activation.js';
+import { Activation, type ActivationHost, type ActivationShard } from './activation.js';
+import type { ActiveActors } from './active-actors.js';
 import type { ActorStore } from './store.js';
 
 export interface ShardHost extends ActivationHost {
-  /** The number of active actors in all shards. */
-  activeCount: number;
+  /** The active actors of all shards. */
+  readonly active: ActiveActors;
 }
 
-/** The part of a `Tenure` that a shard uses. */
+/** The part of a `ShardMembership` that a shard uses. */
 export interface ShardHolder {
   readonly lease: { readonly isHeld: boolean };
   readonly store: ActorStore;
@@ -17,14 +18,14 @@ export interface ShardHolder {
 /**
  * The active actors of one claim on a shard. The shard is open, then closing until its running calls end, then over.
  */
-export class Shard implements ActivationHome {
+export class Shard implements ActivationShard {
   readonly host: ShardHost;
   readonly number: number;
   /** The revision of the claim. */
   readonly token: number;
   readonly actors = new Map<string, Activation>();
   isOpen = true;
-  isOver = false;
+  isReleased = false;
   private readonly holder: ShardHolder;
   private busyCount = 0;
   private closedAtMs = 0;
@@ -44,7 +45,7 @@ export class Shard implements ActivationHome {
 
   /** Whether no other worker can own the shard now. It reads the clock, so it is correct even after a process pause. */
   get isHeld(): boolean {
-    return !this.isOver && this.holder.lease.isHeld;
+    return !this.isReleased && this.holder.lease.isHeld;
   }
 
   /**
@@ -57,16 +58,16 @@ export class Shard implements ActivationHome {
     return interval % 2 === 1 && (!this.isTainted || this.actors.has(key));
   }
 
-  activate(key: string): Activation {
-    const actor = new Activation(this, key);
+  activate(key: string, certificate: string): Activation {
+    const actor = new Activation(this, key, certificate);
     this.actors.set(key, actor);
-    this.host.activeCount += 1;
+    this.host.active.add(actor);
     actor.load();
     return actor;
   }
 
   forget(actor: Activation): void {
-    if (this.actors.delete(actor.key)) this.host.activeCount -= 1;
+    if (this.actors.delete(actor.key)) this.host.active.delete(actor);
   }
 
   countBusy(by: 1 | -1): void {
@@ -94,9 +95,9 @@ export class Shard implements ActivationHome {
 
   /** Deactivates all actors, even busy ones. */
   drop(why: string): void {
-    if (this.isOver) return;
+    if (this.isReleased) return;
     this.isOpen = false;
-    this.isOver = true;
+    this.isReleased = true;
     for (const actor of this.actors.values()) actor.deactivate(why);
     this.holder.wake();
   }

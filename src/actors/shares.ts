@@ -1,5 +1,5 @@
 /** What one worker must do to balance the shards. */
-export interface Plan {
+export interface SharePlan {
   /** The number of shards that it should own. */
   readonly share: number;
   /** The free shards that it should claim. */
@@ -15,14 +15,14 @@ export interface Plan {
  * @param members their leases, the oldest first
  * @param owners the lease of each shard's owner, which may not be a member any more
  */
-export function planFor(self: number, members: readonly number[], owners: readonly (number | undefined)[]): Plan {
+export function planFor(self: number, members: readonly number[], owners: readonly (number | undefined)[]): SharePlan {
   const free: number[] = [];
   const counts = new Map<number, number>();
   for (const [shard, owner] of owners.entries()) {
     if (owner === undefined) free.push(shard);
     else counts.set(owner, (counts.get(owner) ?? 0) + 1);
   }
-  let own: Omit<Plan, 'isSettled'> = { share: 0, claims: [] };
+  let own: Omit<SharePlan, 'isSettled'> = { share: 0, claims: [] };
   let isSettled = members.includes(self);
   for (const [index, member] of members.entries()) {
     const share = Math.floor(owners.length / members.length) + (index < owners.length % members.length ? 1 : 0);

@@ -1,6 +1,6 @@
 import { deferred, offAbort, onAbort, RpcError } from '../base/index.js';
 import type { CallContext } from '../rpc/index.js';
-import type { Activation, Subscriber } from './activation.js';
+import type { Activation, StateSubscriber } from './activation.js';
 import type { ActorHandler, ActorView } from './api.js';
 
 /** Runs a server stream of an actor. It ends with the activation, whatever its handler waits for. */
@@ -11,7 +11,7 @@ export async function* subscribe(
   context: CallContext,
 ): AsyncGenerator<unknown, void, undefined> {
   await actor.loading?.promise;
-  if (!actor.confirm()) throw actor.moved(String(actor.endedBecause));
+  if (!actor.confirmOwnership()) throw actor.moved(String(actor.endedBecause));
   const subscription = new Subscription(actor);
   const cancel = (): void => subscription.end(RpcError.from(context.signal.reason));
   const messages = (async function* (): AsyncGenerator<unknown, void, undefined> {
@@ -23,7 +23,7 @@ export async function* subscribe(
   try {
     while (!context.signal.aborted) {
       const { done, value } = await subscription.next(messages);
-      if (!actor.confirm()) throw actor.lost();
+      if (!actor.confirmOwnership()) throw actor.lost();
       if (done === true) return;
       yield value;
     }
@@ -32,12 +32,12 @@ export async function* subscribe(
     subscription.end(RpcError.of('CANCELLED_BY_CALLER', 'the stream has ended'));
     actor.subscribers?.delete(subscription);
     if (actor.subscribers?.size === 0) actor.subscribers = undefined;
-    actor.usedAt = actor.home.host.sweeps;
+    actor.usedAt = actor.shard.host.sweeps;
     messages.return().catch(() => undefined);
   }
 }
 
-class Subscription implements ActorView<unknown>, Subscriber {
+class Subscription implements ActorView<unknown>, StateSubscriber {
   private readonly actor: Activation;
   private changed = deferred<void>();
   private error: RpcError | undefined;

@@ -102,9 +102,9 @@ export function reportsByGroup<Answer extends { readonly status: Pick<ClusterSta
  */
 export function directorFor({ answering }: Survey, avoided: string | undefined): AnsweringDirector {
   const usable = answering.filter(({ status }) => status.id !== avoided);
-  const leads = ({ status }: AnsweringDirector): boolean =>
+  const isLeader = ({ status }: AnsweringDirector): boolean =>
     status.groups.some(({ id, role }) => id === 0 && role === 'leader');
-  const chosen = usable.find(leads) ?? usable.find(({ status }) => status.groups.length > 0) ?? answering[0];
+  const chosen = usable.find(isLeader) ?? usable.find(({ status }) => status.groups.length > 0) ?? answering[0];
   if (chosen === undefined) throw RpcError.of('CONNECT_FAILED', 'no director answered');
   return chosen;
 }

@@ -157,7 +157,7 @@ export interface ClusterMember {
   readonly address: string;
   readonly state: WorkerState;
   readonly tags: Readonly<Record<string, string>>;
-  /** Names of the methods that a worker serves. */
+  /** Names of the methods that a worker serves. Empty, like `tags`, for workers beyond 3 MiB of both in one list. */
   readonly methods: readonly string[];
   /** The node's state according to gossip; missing while gossip does not know the node. */
   readonly liveness?: 'alive' | 'suspected' | 'failed' | undefined;

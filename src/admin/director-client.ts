@@ -110,8 +110,8 @@ export class DirectorClient implements AsyncDisposable {
       if (asked.has(address)) return;
       asked.add(address);
       const answer = await this.statusOf(address, { timeoutMs, signal: ending });
-      if (graceMs !== undefined && answer.ok && leads(answer.status)) {
-        timer ??= this.deps.clock.setTimer(graceMs, () => grace.abort(lateAnswer()));
+      if (graceMs !== undefined && answer.ok && isLeader(answer.status)) {
+        timer ??= this.deps.clock.setTimer(graceMs, () => grace.abort(timeoutError()));
       }
       const key = answer.ok ? answer.status.id : address;
       const known = answers.get(key);
@@ -210,11 +210,11 @@ function directorAt(address: string): ChannelTarget {
   return { address: parseAddress(address), role: 'director', id: undefined };
 }
 
-function leads({ groups }: ClusterStatus): boolean {
+function isLeader({ groups }: ClusterStatus): boolean {
   return groups.some(({ id, role }) => id === METADATA_GROUP && role === 'leader');
 }
 
-function lateAnswer(): RpcError {
+function timeoutError(): RpcError {
   return RpcError.of('DEADLINE', 'no answer, although the leader answered long ago');
 }
 

@@ -1,6 +1,6 @@
 import * as v from 'valibot';
-import { type NodeId, RpcError } from '../base/index.js';
-import { defineService, serverStream, unary } from '../rpc/index.js';
+import type { NodeId } from '../base/index.js';
+import { checkReply, defineService, serverStream, unary } from '../rpc/index.js';
 import type { Reach } from './reach.js';
 
 const nodeIdSchema = v.pipe(
@@ -119,21 +119,15 @@ export const DirectorService = defineService('flotilla.director', {
 
 /** @throws RpcError `PEER_VIOLATION` */
 export function decodeIntroductionReply(reply: unknown): IntroductionReply {
-  return decode(introductionReplySchema, reply, 'introduction');
+  return checkReply(introductionReplySchema, reply, 'the director sent a malformed introduction');
 }
 
 /** @throws RpcError `PEER_VIOLATION` */
 export function decodeAdmissionReply(reply: unknown): AdmissionReply {
-  return decode(admissionReplySchema, reply, 'admission');
+  return checkReply(admissionReplySchema, reply, 'the director sent a malformed admission');
 }
 
 /** @throws RpcError `PEER_VIOLATION` */
 export function decodeMembershipReply(reply: unknown): MembershipReply {
-  return decode(changeReplySchema, reply, 'membership reply');
-}
-
-function decode<S extends v.GenericSchema>(schema: S, message: unknown, what: string): v.InferOutput<S> {
-  const result = v.safeParse(schema, message, { abortEarly: true });
-  if (result.success) return result.output;
-  throw RpcError.of('PEER_VIOLATION', `the director sent a malformed ${what}: ${result.issues[0].message}`);
+  return checkReply(changeReplySchema, reply, 'the director sent a malformed membership reply');
 }

@@ -38,4 +38,4 @@ export {
 } from './director-service.js';
 export { type Reach, reachAll, reasonForSilence } from './reach.js';
 export { fallbacksOf, formatTransports, transportName } from './transports.js';
-export { cutPairs, formatVerdict, isStarved, problemsOf } from './verdict.js';
+export { formatVerdict, isStarved, partitionedPairs, problemsOf } from './verdict.js';

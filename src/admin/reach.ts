@@ -38,8 +38,8 @@ export async function reachAll(
     members.map(async (member) => {
       const target = targetOf(member);
       const problems = await problemsTo(channels, target, timeoutMs);
-      const isCut = problems.some(({ trafficClass }) => trafficClass !== 'bulk');
-      const datagrams = isCut ? undefined : await datagramsTo(channels, target, timeoutMs);
+      const isPartitioned = problems.some(({ trafficClass }) => trafficClass !== 'bulk');
+      const datagrams = isPartitioned ? undefined : await datagramsTo(channels, target, timeoutMs);
       return { to: member.id, problems, ...(datagrams === undefined ? {} : { datagrams }) };
     }),
   );

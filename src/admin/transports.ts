@@ -2,7 +2,7 @@ import type { NodeActivity } from '../node/index.js';
 import type { NodeReport } from './director-client.js';
 
 /** A place where QUIC is unavailable. The cluster still works, so this is not a `Problem`. */
-export interface Fallback {
+export interface FallbackWarning {
   readonly what: string;
   readonly todo: string;
 }
@@ -22,7 +22,7 @@ export function formatTransports(reports: readonly NodeReport[]): string | undef
 }
 
 /** Where nodes use TCP instead of QUIC, or cannot fall back to it, and what to do about it. */
-export function fallbacksOf(reports: readonly NodeReport[]): Fallback[] {
+export function fallbacksOf(reports: readonly NodeReport[]): FallbackWarning[] {
   const withoutQuic = idsBy(reports, ({ whyNoQuic }) => whyNoQuic);
   const explained = [...withoutQuic.values()].flat();
   // A worker's id may be its certificate's id plus a suffix.

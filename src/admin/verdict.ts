@@ -32,7 +32,7 @@ export function problemsOf(
     ...fullMemories(survey),
     ...views.flatMap(leaderless),
     ...silentDirectors(survey, views, members),
-    ...(cutPairs(reports).length > 0 ? [] : cutLinks(survey, views)),
+    ...(partitionedPairs(reports).length > 0 ? [] : partitionedDirectors(survey, views)),
     ...problemsOfNodes(reports, wallMs),
     ...oldBackups(survey, wallMs),
     ...lostWorkers(survey),
@@ -90,7 +90,7 @@ function fullDisks({ answering }: Survey): Problem[] {
 }
 
 function isNearlyFull(disk: ClusterStatus['disk']): boolean {
-  return disk !== undefined && disk.freeBytes < Math.min(LEFT_BYTES, disk.sizeBytes * LEFT_SHARE);
+  return disk !== undefined && disk.freeBytes < Math.min(FREE_BYTES_MIN, disk.sizeBytes * FREE_SHARE_MIN);
 }
 
 function fullMemories({ answering }: Survey): Problem[] {
@@ -171,13 +171,13 @@ function silentDirectors(
 }
 
 /** Directors that respond to this command but have no contact with the leader. */
-function cutLinks({ answering }: Survey, views: readonly GroupView[]): Problem[] {
+function partitionedDirectors({ answering }: Survey, views: readonly GroupView[]): Problem[] {
   const [view] = views;
   const leader = view?.group.leader;
   if (view?.leader === undefined || leader === undefined) return [];
-  const isCut = ({ node, silentMs = 0 }: GroupMember): boolean =>
-    node !== leader && silentMs > CUT_MS && answering.some(({ status }) => status.id === node);
-  return view.group.members.filter(isCut).map(({ node, silentMs = 0 }) => ({
+  const isPartitioned = ({ node, silentMs = 0 }: GroupMember): boolean =>
+    node !== leader && silentMs > PARTITIONED_MS && answering.some(({ status }) => status.id === node);
+  return view.group.members.filter(isPartitioned).map(({ node, silentMs = 0 }) => ({
     state: 'degraded',
     what: `directors ${leader} and ${node} have had no contact for ${formatDuration(silentMs)}, though both answer here`,
     todo: 'allow UDP between their addresses in both directions',
@@ -194,7 +194,7 @@ function oldBackups({ answering }: Survey, wallMs: number): Problem[] {
     const what = `the scheduled backup at director ${failure.director} has failed, and ${age}`;
     return [{ state: 'degraded', what, todo: failure.message }];
   }
-  if (last === undefined || wallMs - last.atMs < 2 * intervalMs + LATE_MS) return [];
+  if (last === undefined || wallMs - last.atMs < 2 * intervalMs + BACKUP_GRACE_MS) return [];
   const todo = 'start a director with the `backup` options';
   return [{ state: 'degraded', what: `scheduled backups have stopped: ${age}`, todo }];
 }
@@ -242,14 +242,14 @@ function count(number: number, what: string): string {
 /** Problems in the nodes' own reports: CPU starvation, broken links, expiring certificates. */
 export function problemsOfNodes(reports: readonly NodeReport[], wallMs: number): Problem[] {
   return [
-    ...reports.flatMap(starved),
-    ...cutPaths(reports),
+    ...reports.flatMap(starvationProblems),
+    ...partitionedPaths(reports),
     ...reports.flatMap((report) => certificate(report, wallMs)),
   ];
 }
 
 /** The pairs of nodes that cannot exchange datagrams, although other nodes reach both. */
-export function cutPairs(reports: readonly NodeReport[]): (readonly [string, string])[] {
+export function partitionedPairs(reports: readonly NodeReport[]): (readonly [string, string])[] {
   const missedBy = new Map(
     reports.map(({ member, activity }) => [
       member.id,
@@ -278,7 +278,7 @@ export function isStarved({ loopDelayMs }: Pick<NodeActivity['stats'], 'loopDela
   return loopDelayMs !== undefined && (loopDelayMs.p99Ms >= STARVED_MS || loopDelayMs.maxMs >= STOPPED_MS);
 }
 
-function starved({ member: { id, role }, activity: { stats } }: NodeReport): Problem[] {
+function starvationProblems({ member: { id, role }, activity: { stats } }: NodeReport): Problem[] {
   if (!isStarved(stats)) return [];
   const late = formatDuration(stats.loopDelayMs?.maxMs ?? 0);
   return [
@@ -290,8 +290,8 @@ function starved({ member: { id, role }, activity: { stats } }: NodeReport): Pro
   ];
 }
 
-function cutPaths(reports: readonly NodeReport[]): Problem[] {
-  const pairs = cutPairs(reports).map(([from, to]) => `${from} and ${to}`);
+function partitionedPaths(reports: readonly NodeReport[]): Problem[] {
+  const pairs = partitionedPairs(reports).map(([from, to]) => `${from} and ${to}`);
   if (pairs.length === 0) return [];
   const more = pairs.length > NAMED_MAX ? `, and ${pairs.length - NAMED_MAX} more pairs` : '';
   const what = `no datagrams pass between ${pairs.slice(0, NAMED_MAX).join(', ')}${more}, though other nodes reach them`;
@@ -310,13 +310,13 @@ function certificate({ member: { id, role }, activity }: NodeReport, wallMs: num
 const RENEW = 'replace its files, which are reloaded without a restart: `flotilla certs init --renew`';
 const NEARLY_FULL = 0.85;
 /** Scheduled backups leave twice as much free. */
-const LEFT_BYTES = 512 * 2 ** 20;
-const LEFT_SHARE = 0.025;
+const FREE_BYTES_MIN = 512 * 2 ** 20;
+const FREE_SHARE_MIN = 0.025;
 const WARN_BEFORE_MS = 7 * 24 * 3_600_000;
 /** Allows for another director to take over the backup of a failed one and complete it. */
-const LATE_MS = 600_000;
+const BACKUP_GRACE_MS = 600_000;
 /** Members exchange heartbeats several times a second. */
-const CUT_MS = 5_000;
+const PARTITIONED_MS = 5_000;
 const NAMED_MAX = 3;
 /** Consecutive missed probes. A single one may be random packet loss. */
 const MISSED_MIN = 2;

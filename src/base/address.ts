@@ -61,19 +61,19 @@ export function isWildcard(host: string): boolean {
 }
 
 /** Returns `a.b.c.d` for `::ffff:a.b.c.d`, which is how a dual-stack socket reports IPv4 peers, and any other host unchanged. */
-export function unmapped(host: string): string {
+export function unmapIpv4(host: string): string {
   return host.startsWith('::ffff:') && host.includes('.') ? host.slice('::ffff:'.length) : host;
 }
 
-/** {@link unmapped} for an address. Returns the same object if nothing changes. */
+/** {@link unmapIpv4} for an address. Returns the same object if nothing changes. */
 export function unmappedAddress(address: SocketAddress): SocketAddress {
-  const host = unmapped(address.host);
+  const host = unmapIpv4(address.host);
   return host === address.host ? address : { host, port: address.port };
 }
 
 /** Whether a socket that is bound to the IP address `bound` has the address family of `ip`. `::` is dual-stack. */
 export function canReach(bound: string, ip: string): boolean {
-  return bound === '::' || unmapped(bound).includes(':') === unmapped(ip).includes(':');
+  return bound === '::' || unmapIpv4(bound).includes(':') === unmapIpv4(ip).includes(':');
 }
 
 /** Whether a host is this machine: 127.0.0.0/8, ::1 or `localhost`. */

@@ -13,13 +13,13 @@
  * full. One empty block is kept, so that a queue whose length varies around the end of a block allocates nothing.
  */
 export class FixedQueue<T> {
-  private oldest: Block<T>;
-  private newest: Block<T>;
-  private spare: Block<T> | undefined;
+  private oldest: QueueBlock<T>;
+  private newest: QueueBlock<T>;
+  private spare: QueueBlock<T> | undefined;
   private count = 0;
 
   constructor() {
-    this.oldest = new Block<T>();
+    this.oldest = new QueueBlock<T>();
     this.newest = this.oldest;
   }
 
@@ -52,20 +52,20 @@ export class FixedQueue<T> {
   }
 
   clear(): void {
-    this.oldest = new Block<T>();
+    this.oldest = new QueueBlock<T>();
     this.newest = this.oldest;
     this.spare = undefined;
     this.count = 0;
   }
 
   private addBlock(): void {
-    const block = this.spare ?? new Block<T>();
+    const block = this.spare ?? new QueueBlock<T>();
     this.spare = undefined;
     this.newest.next = block;
     this.newest = block;
   }
 
-  private release(block: Block<T>): void {
+  private release(block: QueueBlock<T>): void {
     block.start = 0;
     block.end = 0;
     if (block.next === undefined) return;
@@ -75,11 +75,11 @@ export class FixedQueue<T> {
   }
 }
 
-class Block<T> {
+class QueueBlock<T> {
   readonly items: (T | undefined)[] = new Array(BLOCK_LENGTH).fill(undefined);
   start = 0;
   end = 0;
-  next: Block<T> | undefined = undefined;
+  next: QueueBlock<T> | undefined = undefined;
 }
 
 /** Items per block: 64 references are 512 bytes, little for a stream that never has more than one message waiting. */

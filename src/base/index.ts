@@ -9,12 +9,13 @@ export {
   parseAddresses,
   type SocketAddress,
   sameAddress,
-  unmapped,
+  unmapIpv4,
   unmappedAddress,
   validAddresses,
 } from './address.js';
 export { assert, unreachable } from './assert.js';
 export type { Brand } from './brand.js';
+export { brandClass } from './brand-class.js';
 export { BlockPool, BlockPools } from './bytes/block-pool.js';
 export {
   BYTE_LIST_HEAD_BYTES,
@@ -29,7 +30,7 @@ export {
 } from './bytes/byte-list.js';
 export { ByteReader, MalformedBytes } from './bytes/byte-reader.js';
 export { ByteWriter, copyBytes, uintBytes } from './bytes/byte-writer.js';
-export { CRC_FRAME_BYTES, type Crc32, combineCrc32, tableCrc32 } from './bytes/crc32.js';
+export { CRC_FRAME_BYTES, type Crc32, combineCrc32 } from './bytes/crc32.js';
 export { SendBuffer } from './bytes/send-buffer.js';
 export { deferred, type Settle } from './deferred.js';
 export { CLOSE_CODES } from './errors/close-codes.js';
@@ -39,16 +40,19 @@ export {
   atCaller,
   type FailedAttempt,
   FlotillaError,
-  isRefusal,
+  isPermanentRejection,
   messageOf,
   RpcError,
   type RpcErrorOptions,
   rejectAtCaller,
+  rowOf,
   unsupportedFormat,
 } from './errors/errors.js';
 export { RPC_CODES, type RpcCode } from './errors/reason-row.js';
 export { SETUP_REASONS } from './errors/setup-reasons.js';
 export { escapeLines, escapeText } from './escape-text.js';
+export { FairQueue } from './fair-queue.js';
+export { displacedBy, FairTable, roundRobin } from './fair-table.js';
 export { FixedQueue } from './fixed-queue.js';
 export { forEachConcurrently } from './for-each-concurrently.js';
 export { formatDuration } from './format-duration.js';
@@ -66,20 +70,25 @@ export {
   serverNameOf,
 } from './identity.js';
 export { isRecord } from './is-record.js';
+export { KeyedSemaphore } from './keyed-semaphore.js';
 export { LatencyHistogram, type LatencySummary } from './latency-histogram.js';
 export { LIMITS } from './limits.js';
 export { type AbortSource, eitherSignal, linkSignals, offAbort, onAbort } from './linked-signals.js';
 export { Listeners } from './listeners.js';
 export { type Logger, silentLogger } from './logger.js';
-export { OPTION, OptionReader, type OptionRule, oneOf } from './option-reader.js';
+export { nearest } from './nearest.js';
+export { OPTION, OptionReader, type OptionRule, oneOf, rejectUnknownOptions } from './option-reader.js';
 export { Quota } from './quota.js';
 export { Prng, type Random, sample } from './random.js';
 export { type KeyAccess, type KeyInterval, parseRangePermission, rangePermission } from './range-permission.js';
+export { isDate, isError, isPromise, isRangeError, typeOf } from './realms.js';
 export {
   Attempts,
+  Backoff,
   type BackoffOptions,
   backoffMs,
   isTransient,
+  type RetryCost,
   type RetryExceptions,
   type RetryPolicy,
   retryTransient,
@@ -89,9 +98,11 @@ export { type Deadline, DeadlineHeap } from './time/deadline-heap.js';
 export { DeadlineTimer } from './time/deadline-timer.js';
 export { IdleTimer } from './time/idle-timer.js';
 export { type LoopBudget, loopBudget } from './time/loop-budget.js';
-export { patientTimer, pause, pollUntil, READ_MS, STALL_MS } from './time/waiting.js';
+export { SlicedQueue } from './time/sliced-queue.js';
+export { pause, pollUntil, READ_GRACE_MS, STALL_MS, stallTolerantTimer, waitAtMost } from './time/waiting.js';
 export { WorkSlices } from './time/work-slices.js';
-export { transportMark } from './transport-mark.js';
+export { TokenBucket } from './token-bucket.js';
+export { enterTransport, leaveTransport, transportMark } from './transport-mark.js';
 export {
   DURATION_FORMS,
   type Duration,

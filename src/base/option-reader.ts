@@ -1,4 +1,6 @@
 import { FlotillaError, RpcError } from './errors/errors.js';
+import { escapeText } from './escape-text.js';
+import { nearest } from './nearest.js';
 import { DURATION_FORMS, parseDuration, parseNumber } from './units.js';
 
 /** How the value of one option is read. */
@@ -30,7 +32,9 @@ export class OptionReader {
     // `items.map(method)` passes the index as the second argument.
     if (options === undefined || options === null || typeof options === 'number') return {} as Options;
     if (typeof options !== 'object' || isSignal(options)) {
-      throw this.error(`the options must be an object such as { ${[...this.rules.keys()][0]} }, not ${shown(options)}`);
+      throw this.error(
+        `the options must be an object such as { ${[...this.rules.keys()][0]} }, not ${formatValue(options)}`,
+      );
     }
     const given = options as Readonly<Record<string, unknown>>;
     const copy = { ...given };
@@ -40,6 +44,13 @@ export class OptionReader {
     return copy as Options;
   }
 
+  /** Like {@link read}, but rejects unrelated properties too; see {@link rejectUnknownOptions}. */
+  readStrictly<Options extends object>(options: Options | undefined, owner?: string): Options {
+    const copy = this.read(options);
+    rejectUnknownOptions(copy, [...this.rules.keys()], owner);
+    return copy;
+  }
+
   /** Reads an argument that is passed outside the options, by the rule of the option `name`. */
   argument<Value>(name: string, value: Value): Value {
     return this.parse(name, this.rules.get(name) as OptionRule, value) as Value;
@@ -47,7 +58,7 @@ export class OptionReader {
 
   private parse(name: string, rule: OptionRule, value: unknown): unknown {
     const parsed = rule.parse(value);
-    if (parsed === undefined) throw this.error(`${name} must be ${rule.expected}, not ${shown(value)}`);
+    if (parsed === undefined) throw this.error(`${name} must be ${rule.expected}, not ${formatValue(value)}`);
     return parsed;
   }
 
@@ -68,6 +79,19 @@ export class OptionReader {
     const { reason } = this;
     return reason === 'OPTION_INVALID' ? new FlotillaError(reason, message) : RpcError.of(reason, message);
   }
+}
+
+/**
+ * @param owner what takes the options, for the error message
+ * @throws FlotillaError `OPTION_INVALID` with the most similar known name, or else with all of them
+ */
+export function rejectUnknownOptions(options: object, known: readonly string[], owner?: string): void {
+  const unknown = Object.keys(options).find((name) => !known.includes(name));
+  if (unknown === undefined) return;
+  const similar = nearest(unknown, known);
+  const advice = similar === undefined ? `known options: ${known.join(', ')}` : `did you mean ${similar}?`;
+  const of = owner === undefined ? '' : ` of ${owner}`;
+  throw new FlotillaError('OPTION_INVALID', `unknown option ${escapeText(unknown)}${of}; ${advice}`);
 }
 
 /** The rules of common options. Strings are accepted, since values often come from environment variables or URLs. */
@@ -113,7 +137,7 @@ function unlessNaN(value: number): number | undefined {
   return Number.isNaN(value) ? undefined : value;
 }
 
-function shown(value: unknown): string {
+function formatValue(value: unknown): string {
   if (typeof value === 'string') return JSON.stringify(value);
   if (typeof value === 'bigint') return `${value}n`;
   if (typeof value === 'function') return 'a function';

@@ -30,6 +30,11 @@ export class Quota {
     return this.byUser.get(user) ?? 0;
   }
 
+  /** The users that hold slots, with their numbers. */
+  entries(): Iterable<[string, number]> {
+    return this.byUser.entries();
+  }
+
   /** Releases slots. */
   give(user: string, count = 1): void {
     const left = (this.byUser.get(user) ?? 0) - count;

@@ -36,7 +36,7 @@ export class Prng implements Random {
 
   /** Returns a uniform integer in [0, 2^32). */
   next(): number {
-    const s = this.state as unknown as State;
+    const s = this.state as unknown as PrngState;
     const result = Math.imul(rotateLeft(Math.imul(s[1], 5), 7), 9) >>> 0;
     const shifted = s[1] << 9;
     s[2] ^= s[0];
@@ -108,7 +108,7 @@ export class Prng implements Random {
   }
 }
 
-type State = [number, number, number, number];
+type PrngState = [number, number, number, number];
 
 /**
  * Hashes the UTF-16 units of the seed four times with FNV-1a, each time from another start value, and finishes each hash

@@ -1,8 +1,9 @@
 /**
  * Decides whether a failed attempt is retried, and after what delay. Callers only choose where the next attempt goes.
  */
-import { REASONS, type RpcReason } from './errors/error-table.js';
-import { type FailedAttempt, RpcError } from './errors/errors.js';
+import type { RpcReason } from './errors/error-table.js';
+import { type FailedAttempt, RpcError, rowOf } from './errors/errors.js';
+import type { Random } from './random.js';
 import type { Clock } from './time/clock.js';
 import { pause } from './time/waiting.js';
 
@@ -13,6 +14,8 @@ export interface RetryPolicy {
   /** Each retry takes a token from it. Default: none. */
   readonly budget?: { withdraw(): boolean } | undefined;
   readonly exceptions?: RetryExceptions | undefined;
+  /** Restricts retries to some of the transient errors. Default: all. */
+  readonly only?: ((error: RpcError) => boolean) | undefined;
 }
 
 /** Reasons that count as transient (true) or as final (false), whatever the error table says. */
@@ -20,20 +23,22 @@ export type RetryExceptions = Readonly<Partial<Record<RpcReason, boolean>>>;
 
 /** Whether a later attempt may succeed without intervention. A full disk, for example, is not transient. */
 export function isTransient({ reason, retryable }: RpcError, exceptions?: RetryExceptions): boolean {
-  return exceptions?.[reason] ?? (retryable && REASONS[reason].passing !== 'no');
+  return exceptions?.[reason] ?? (retryable && rowOf(reason).passing !== 'no');
 }
 
 /** The attempts of one operation under a {@link RetryPolicy}. */
 export class Attempts {
   /** Whether a failed attempt may have been executed. */
   maybeExecuted = false;
+  /** Whether the peer has rejected the operation as 0-RTT data. */
+  private waitsForHandshake = false;
   private readonly policy: RetryPolicy;
-  private readonly deadlineMs: number;
+  readonly deadlineMs: number;
   private retries = 0;
   /** Attempts that were started alongside another one. */
   private extras = 0;
   private failures = 0;
-  private readonly listed: FailedAttempt[] = [];
+  private readonly failedAttempts: FailedAttempt[] = [];
 
   /** @param deadlineMs the clock time after which no attempt starts */
   constructor(policy: RetryPolicy, deadlineMs: number) {
@@ -46,23 +51,59 @@ export class Attempts {
     this.maybeExecuted ||= maybeExecuted;
     this.failures += 1;
     // The first ones and the latest are kept.
-    this.listed[Math.min(this.listed.length, LISTED_MAX - 1)] = { node, reason, message, maybeExecuted };
+    this.failedAttempts[Math.min(this.failedAttempts.length, LISTED_MAX - 1)] = {
+      node,
+      reason,
+      message,
+      maybeExecuted,
+    };
   }
 
   /**
    * Decides whether another attempt follows `error`, and counts it if so. `overBudget` means that only the retry budget
    * prevents it.
    *
-   * @param isRepeatable whether the operation is idempotent
-   * @param cost `free` takes no token; `unlimited` may also exceed `attemptsMax`
+   * @param isSafeToRetry whether the operation is idempotent
+   * @param cost `free` takes no token; `unlimited` may also exceed `attemptsMax`; `uncounted` does not count towards it
    */
-  retry(error: RpcError, isRepeatable: boolean, cost: RetryCost = 'token'): 'yes' | 'no' | 'overBudget' {
-    const { exceptions, budget } = this.policy;
-    if (!isTransient(error, exceptions) || (error.maybeExecuted && !isRepeatable)) return 'no';
+  retry(error: RpcError, isSafeToRetry: boolean, cost: RetryCost = 'token'): 'yes' | 'no' | 'overBudget' {
+    const { exceptions, only, budget } = this.policy;
+    if (!isTransient(error, exceptions) || (error.maybeExecuted && !isSafeToRetry)) return 'no';
+    if (only?.(error) === false) return 'no';
+    if (cost === 'uncounted') return 'yes';
     if (cost !== 'unlimited' && !this.hasLeft) return 'no';
     if (cost === 'token' && budget?.withdraw() === false) return 'overBudget';
     this.retries += 1;
     return 'yes';
+  }
+
+  /**
+   * {@link retry} and {@link pauseMs} in one step. Returns `undefined` if no attempt follows.
+   *
+   * @param random the source of jitter. Default: no jitter.
+   */
+  retryDelayMs(
+    error: RpcError,
+    isIdempotent: boolean,
+    nowMs: number,
+    random?: Pick<Random, 'float'>,
+  ): number | undefined {
+    return this.retry(error, isIdempotent) === 'yes' ? this.pauseMs(error, nowMs, random?.float() ?? 1) : undefined;
+  }
+
+  /**
+   * Whether to resend immediately, with {@link optionsFor}, because the caller considers the operation idempotent and
+   * sent it as 0-RTT data, and the peer does not. This is true at most once, and uses no attempt.
+   */
+  resendsAfterHandshake({ reason }: RpcError): boolean {
+    if (reason !== 'EARLY_DATA_REFUSED' || this.waitsForHandshake) return false;
+    this.waitsForHandshake = true;
+    return true;
+  }
+
+  /** Returns the call options for the next attempt. Only idempotent calls are sent before the handshake. */
+  optionsFor<Options>(options: Options): Options {
+    return this.waitsForHandshake ? { ...options, idempotent: false } : options;
   }
 
   /** Whether `attemptsMax` allows one more attempt. */
@@ -72,6 +113,12 @@ export class Attempts {
 
   get hasRetried(): boolean {
     return this.retries > 0;
+  }
+
+  /** Stops counting the attempts so far towards `attemptsMax`. Their failures stay recorded. */
+  resetCount(): void {
+    this.retries = 0;
+    this.extras = 0;
   }
 
   /** Counts an attempt alongside a running one (1), or uncounts one that cost the peer nothing (-1). */
@@ -96,15 +143,15 @@ export class Attempts {
    */
   outcome(error: RpcError): RpcError {
     if (this.failures < 2) return this.maybeExecuted ? error.asMaybeExecuted() : error;
-    const names = this.listed.map(({ node, reason }) => (node === undefined ? reason : `${reason} at ${node}`));
+    const names = this.failedAttempts.map(({ node, reason }) => (node === undefined ? reason : `${reason} at ${node}`));
     if (this.failures > names.length) names.splice(-1, 0, '...');
     const list = error.reason === 'APPLICATION' ? '' : ` (${this.failures} attempts: ${names.join(', ')})`;
     const maybeExecuted = error.maybeExecuted || this.maybeExecuted;
-    return error.copy({ maybeExecuted, attempts: [...this.listed] }, error.message + list);
+    return error.copy({ maybeExecuted, attempts: [...this.failedAttempts] }, error.message + list);
   }
 }
 
-type RetryCost = 'token' | 'free' | 'unlimited';
+export type RetryCost = 'token' | 'free' | 'unlimited' | 'uncounted';
 
 /**
  * Calls `attempt` until it succeeds, fails for a reason that is not transient, or has no time left. Then it throws the last error.
@@ -118,13 +165,13 @@ export async function retryTransient<T>(
   deadlineMs: number,
   attempt: (leftMs: number) => Promise<T>,
 ): Promise<T> {
-  const attempts = new Attempts(STEADY, deadlineMs);
+  const attempts = new Attempts(CONSTANT_BACKOFF, deadlineMs);
   for (;;) {
     try {
       return await attempt(deadlineMs - clock.nowMs());
     } catch (thrown) {
       const error = RpcError.from(thrown);
-      const pauseMs = attempts.retry(error, true) === 'yes' ? attempts.pauseMs(error, clock.nowMs(), 1) : undefined;
+      const pauseMs = attempts.retryDelayMs(error, true, clock.nowMs());
       if (pauseMs === undefined) throw error;
       await pause(clock, pauseMs);
     }
@@ -159,5 +206,33 @@ export function backoffMs(options: BackoffOptions, attempt: number, random: numb
   return bound / 2 + (bound / 2) * random;
 }
 
-const STEADY: RetryPolicy = { backoff: { baseMs: 100, maxMs: 100 } };
+/** Paces a background loop that retries without a limit, with the delays of {@link backoffMs}. */
+export class Backoff {
+  /** The number of waits since the last {@link reset}. */
+  failures = 0;
+  private readonly host: { readonly clock: Clock; readonly random: Random };
+  private readonly options: BackoffOptions;
+
+  constructor(host: Backoff['host'], options: BackoffOptions) {
+    this.host = host;
+    this.options = options;
+  }
+
+  /**
+   * Counts a failure, and waits until the next attempt is due or `signal` is aborted. Does not keep the process alive.
+   *
+   * @param step how often the delay has grown; by default once for each earlier failure
+   */
+  wait(signal: AbortSignal, step = this.failures): Promise<void> {
+    this.failures += 1;
+    return pause(this.host.clock, backoffMs(this.options, step, this.host.random.float()), signal);
+  }
+
+  /** Call after a success, so that the next delay is the shortest. */
+  reset(): void {
+    this.failures = 0;
+  }
+}
+
+const CONSTANT_BACKOFF: RetryPolicy = { backoff: { baseMs: 100, maxMs: 100 } };
 const LISTED_MAX = 10;

@@ -3,7 +3,7 @@ import { FlotillaError, type NodeRole, serverNameOf } from '../base/index.js';
 import { parseCertificates, parseKey } from './pem.js';
 
 /** The certificate of a node, its key, and the authorities that the node trusts. */
-export interface Credentials {
+export interface ParsedCredentials {
   /** The certificate for the key, followed by its issuers in order, and then by the other certificates of its file. */
   readonly chain: readonly [X509Certificate, ...X509Certificate[]];
   readonly key: KeyObject;
@@ -24,7 +24,7 @@ export interface CredentialTexts {
  *
  * @throws FlotillaError `CERT_INVALID`, naming the file
  */
-export function parseCredentials(pem: CredentialTexts, names: CredentialTexts): Credentials {
+export function parseCredentials(pem: CredentialTexts, names: CredentialTexts): ParsedCredentials {
   const authorities = distinct(parseCertificates(pem.ca, names.ca));
   const given = distinct(parseCertificates(pem.cert, names.cert));
   const key = parseKey(pem.key, names.key);
@@ -58,7 +58,7 @@ export interface UsageProblems {
 }
 
 /** Nothing connects to a client, so its certificate need not be valid for a server. */
-export function usageProblems({ chain: [leaf], names }: Credentials, role: NodeRole): UsageProblems {
+export function usageProblems({ chain: [leaf], names }: ParsedCredentials, role: NodeRole): UsageProblems {
   // In Node.js `keyUsage` is the list of extended key usages. Without one a certificate may be used for everything.
   const lacks = (usage: keyof typeof EXTENDED_KEY_USAGES): string | undefined =>
     leaf.keyUsage?.includes(EXTENDED_KEY_USAGES[usage]) === false
@@ -76,7 +76,7 @@ export function usageProblems({ chain: [leaf], names }: Credentials, role: NodeR
  *
  * @param wallMs the time at which the issuers have to be valid; without it their validity is not checked
  */
-export function chainProblem({ chain, authorities, names }: Credentials, wallMs?: number): string | undefined {
+export function chainProblem({ chain, authorities, names }: ParsedCredentials, wallMs?: number): string | undefined {
   const follow = (certificate: X509Certificate, candidates: readonly X509Certificate[]): string | undefined => {
     if (isRoot(certificate) && authorities.includes(certificate)) return undefined;
     // A certificate may have several issuers while an authority is being replaced.
@@ -84,10 +84,13 @@ export function chainProblem({ chain, authorities, names }: Credentials, wallMs?
     for (const issuer of candidates.filter(
       (other) => certificate.checkIssued(other) && certificate.verify(other.publicKey),
     )) {
-      const flaw = issuerFlaw(issuer, wallMs);
+      const issuerProblem = problemOfIssuer(issuer, wallMs);
       const others = candidates.filter((other) => other !== issuer);
       const file = authorities.includes(issuer) ? names.ca : names.cert;
-      const problem = flaw === undefined ? follow(issuer, others) : `${file} has ${quoted(issuer.subject)}, ${flaw}`;
+      const problem =
+        issuerProblem === undefined
+          ? follow(issuer, others)
+          : `${file} has ${quoted(issuer.subject)}, ${issuerProblem}`;
       if (problem === undefined) return undefined;
       problems.push(problem);
     }
@@ -102,7 +105,7 @@ export function chainProblem({ chain, authorities, names }: Credentials, wallMs?
   return follow(chain[0], distinct([...authorities, ...chain.slice(1)]));
 }
 
-function issuerFlaw(issuer: X509Certificate, wallMs: number | undefined): string | undefined {
+function problemOfIssuer(issuer: X509Certificate, wallMs: number | undefined): string | undefined {
   if (!issuer.ca) return 'which is not an authority (CA:TRUE)';
   if (wallMs === undefined) return undefined;
   const [from, to] = [new Date(issuer.validFrom), new Date(issuer.validTo)];

@@ -5,7 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync, linkSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { FlotillaError } from '../base/index.js';
+import { FlotillaError, isError } from '../base/index.js';
 import { isMissingFile, readTextSync, syncNameOfSync } from '../system/index.js';
 import { PEM_FORMAT } from './pem.js';
 
@@ -67,12 +67,12 @@ function unusableError(file: string, verb: 'written' | 'created', error: unknown
   });
 }
 
-function writeViaTemporary<T>(file: string, text: string, mode: number, place: (temporary: string) => T): T {
+function writeViaTemporary<T>(file: string, text: string, mode: number, moveIntoPosition: (temporary: string) => T): T {
   makeDirectory(dirname(file));
   const temporary = `${file}.${randomBytes(6).toString('hex')}.tmp`;
   try {
     writeFileSync(temporary, text, { mode, flag: 'wx', flush: true });
-    const result = place(temporary);
+    const result = moveIntoPosition(temporary);
     rmSync(temporary, { force: true });
     syncNameOfSync(file);
     return result;
@@ -83,7 +83,7 @@ function writeViaTemporary<T>(file: string, text: string, mode: number, place: (
 }
 
 function errorCode(error: unknown): string | undefined {
-  return error instanceof Error && 'code' in error && typeof error.code === 'string' ? error.code : undefined;
+  return isError(error) && 'code' in error && typeof error.code === 'string' ? error.code : undefined;
 }
 
 /** The errors that Linux, macOS and Windows return on a file system without hard links, such as exFAT. */

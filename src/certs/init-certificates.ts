@@ -6,10 +6,10 @@ import { CERTIFICATE_MODE, readIfPresent, writeOnce } from './files.js';
 import {
   checkNodeCertificate,
   hostsOf,
+  isNearExpiry,
   issueOnce,
   type NodeCertificateFiles,
   type NodeCertificateOptions,
-  nearExpiry,
   nodeFiles,
   RENEW_BEFORE_MS,
   renew,
@@ -69,8 +69,8 @@ async function initAuthority(options: InitCertificatesOptions): Promise<[Develop
   const { certFile, keyFile } = caFiles(options.dir);
   const before = [certFile, keyFile].map((file) => readIfPresent(file) !== undefined);
   const ca = await DevelopmentCa.create({ dir: options.dir, replace: options.force === true });
-  const near = ca.notAfterMs - Date.now() < RENEW_BEFORE_MS;
-  const end = near ? { note: `expires ${dateText(ca.notAfterMs)}; --force creates a new authority` } : {};
+  const expiresSoon = ca.notAfterMs - Date.now() < RENEW_BEFORE_MS;
+  const end = expiresSoon ? { note: `expires ${dateText(ca.notAfterMs)}; --force creates a new authority` } : {};
   const files = [certFile, keyFile].map((file, index): InitializedFile => {
     if (before[index] !== true) return { file, action: 'created' };
     return options.force === true ? { file, action: 'replaced' } : { file, action: 'kept', ...end };
@@ -93,23 +93,23 @@ async function initNode(
   const certificate = checkNodeCertificate(files, node.role, node.id, { expired: true });
   const hosts = hostsOf(certificate, node.role);
   const otherHosts = node.hosts !== undefined && !sameHosts(node.hosts, hosts);
-  if (node.renew === true && (otherHosts || nearExpiry(certificate))) {
+  if (node.renew === true && (otherHosts || isNearExpiry(certificate))) {
     await renew(ca, files, { ...node, hosts: node.hosts ?? hosts });
     return [
       { file: files.certFile, action: 'renewed' },
       { file: files.keyFile, action: 'kept' },
     ];
   }
-  return resultsFor(files, 'kept', note(nearExpiry(certificate), otherHosts, certificate.validTo));
+  return resultsFor(files, 'kept', note(isNearExpiry(certificate), otherHosts, certificate.validTo));
 }
 
 function sameHosts(a: readonly string[], b: readonly string[]): boolean {
   return normalizeHosts(a).sort().join() === normalizeHosts(b).sort().join();
 }
 
-function note(near: boolean, otherHosts: boolean, validTo: string): string | undefined {
+function note(expiresSoon: boolean, otherHosts: boolean, validTo: string): string | undefined {
   const notes = [
-    ...(near ? [`expires ${dateText(Date.parse(validTo))}`] : []),
+    ...(expiresSoon ? [`expires ${dateText(Date.parse(validTo))}`] : []),
     ...(otherHosts ? ['names other hosts'] : []),
   ];
   return notes.length === 0 ? undefined : `${notes.join(', ')}; --renew reissues it`;

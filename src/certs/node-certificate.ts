@@ -49,7 +49,7 @@ export async function ensureNodeCertificate(options: NodeCertificateOptions): Pr
     await issueOnce(DevelopmentCa.load(dir), files, options);
   }
   const certificate = checkNodeCertificate(files, role, options.id, { expired: issuing });
-  if (issuing && nearExpiry(certificate)) {
+  if (issuing && isNearExpiry(certificate)) {
     const hosts = options.hosts ?? hostsOf(certificate, role);
     await renewIfPossible(certificate, files, { ...options, hosts });
   }
@@ -138,7 +138,7 @@ export function checkNodeCertificate(
   allow: { readonly expired: boolean },
 ): X509Certificate {
   const names = { cert: files.certFile, key: files.keyFile, ca: files.caFile };
-  const read = (file: string): string => readRequired(file, ISSUE_AGAIN);
+  const read = (file: string): string => readRequired(file, REISSUE_ADVICE);
   const credentials = parseCredentials({ cert: read(names.cert), key: read(names.key), ca: read(names.ca) }, names);
   const [certificate] = credentials.chain;
   const info = describeCertificate(certificate);
@@ -161,7 +161,7 @@ export function checkNodeCertificate(
 }
 
 /** Whether a certificate expires within 30 days. */
-export function nearExpiry(certificate: X509Certificate): boolean {
+export function isNearExpiry(certificate: X509Certificate): boolean {
   return Date.parse(certificate.validTo) - Date.now() < RENEW_BEFORE_MS;
 }
 
@@ -172,7 +172,7 @@ export function hostsOf(certificate: X509Certificate, role: NodeRole): string[] 
 }
 
 function readKey(file: string): KeyObject {
-  return parseKey(readRequired(file, ISSUE_AGAIN), file);
+  return parseKey(readRequired(file, REISSUE_ADVICE), file);
 }
 
 function missingError(file: string, dir: string, role: NodeRole, id: string): FlotillaError {
@@ -207,7 +207,7 @@ export function workerCertificateId(dir: string, id: string): string {
   return id;
 }
 
-const ISSUE_AGAIN = 'issue the pair again';
+const REISSUE_ADVICE = 'issue the pair again';
 
 /** Certificates that expire within this time are renewed or reported. */
 export const RENEW_BEFORE_MS = 30 * DAY_MS;

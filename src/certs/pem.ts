@@ -12,7 +12,7 @@ export function parseCertificates(pem: string, file: string): [X509Certificate, 
   const [first, ...rest] = blocks
     .filter(({ label }) => label === 'CERTIFICATE')
     .map((block) => parse(block, 'certificate', (text) => new X509Certificate(text)));
-  if (first === undefined) throw invalid(`${file} is not a PEM certificate${onlyOthers(blocks)}`);
+  if (first === undefined) throw invalid(`${file} is not a PEM certificate${describeOtherBlocks(blocks)}`);
   return [first, ...rest];
 }
 
@@ -20,7 +20,7 @@ export function parseCertificates(pem: string, file: string): [X509Certificate, 
 export function parseKey(pem: string, file: string): KeyObject {
   const blocks = blocksOf(pem, file);
   const block = blocks.find(({ label }) => label.endsWith('PRIVATE KEY') && !label.startsWith('OPENSSH'));
-  if (block === undefined) throw invalid(`${file} is not a PEM private key${onlyOthers(blocks)}`);
+  if (block === undefined) throw invalid(`${file} is not a PEM private key${describeOtherBlocks(blocks)}`);
   if (block.label.startsWith('ENCRYPTED') || block.body?.includes('Proc-Type:') === true) {
     throw invalid(`${file} is encrypted; remove the passphrase with \`openssl pkey\``);
   }
@@ -33,7 +33,7 @@ export const PEM_FORMAT: TextFormat = {
   advice: 'it must be PEM; `openssl` can convert DER and PKCS #12',
 };
 
-interface Block {
+interface PemBlock {
   readonly label: string;
   /** `undefined` if the block has no END line. */
   readonly body: string | undefined;
@@ -42,7 +42,7 @@ interface Block {
 }
 
 /** A block whose first line is commented out does not count. */
-function blocksOf(pem: string, file: string): Block[] {
+function blocksOf(pem: string, file: string): PemBlock[] {
   return [...pem.matchAll(/(?<!#[ \t]{0,8})-----BEGIN ([A-Z0-9 ]+)-----(?:((?:[^-]+-)*?[^-]*)-----END \1-----)?/g)].map(
     ({ 1: label = '', 2: body, index }) => ({
       label,
@@ -52,7 +52,7 @@ function blocksOf(pem: string, file: string): Block[] {
   );
 }
 
-function parse<T>({ label, body, where }: Block, what: string, read: (pem: string) => T): T {
+function parse<T>({ label, body, where }: PemBlock, what: string, read: (pem: string) => T): T {
   if (body === undefined) throw invalid(`${where()}: the ${what} has no END line; the file may be truncated`);
   const base64 = body.replaceAll(/\\[rn]|\s/g, '').replaceAll(/.{1,64}/g, '$&\n');
   try {
@@ -62,7 +62,7 @@ function parse<T>({ label, body, where }: Block, what: string, read: (pem: strin
   }
 }
 
-function onlyOthers(blocks: readonly Block[]): string {
+function describeOtherBlocks(blocks: readonly PemBlock[]): string {
   return blocks.length === 0 ? '' : `: it has only ${[...new Set(blocks.map(({ label }) => label))].join(', ')}`;
 }
 

@@ -6,6 +6,7 @@ import { addCall } from './commands/call.js';
 import { addCertificates } from './commands/certs.js';
 import { addDirector } from './commands/director.js';
 import { addDoctor } from './commands/doctor.js';
+import { addEngine } from './commands/engine.js';
 import { addGateway } from './commands/gateway.js';
 import { addKeys } from './commands/keys.js';
 import { addKeyValue } from './commands/kv.js';
@@ -57,6 +58,7 @@ export function createProgram(finish: Finish): Command {
   addAccess(program, finish);
   addTune(program, finish);
   addWal(program, finish);
+  addEngine(program, finish);
   return program;
 }
 

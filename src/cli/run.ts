@@ -38,12 +38,12 @@ export async function run(args: readonly string[]): Promise<number> {
     if (error instanceof CommanderError && error.code === 'commander.help') return EXIT_USAGE;
     const failedCode = exitCodeOf(error);
     if (failedCode === EXIT_OK) return EXIT_OK;
-    printError(wantsJson(args) ? toJson(errorJson(error)) : errorLine(error));
+    printError(hasJsonFlag(args) ? toJson(errorJson(error)) : errorLine(error));
     return failedCode;
   }
 }
 
-function wantsJson(args: readonly string[]): boolean {
+function hasJsonFlag(args: readonly string[]): boolean {
   const end = args.indexOf('--');
   return (end === -1 ? args : args.slice(0, end)).includes('--json');
 }

@@ -18,14 +18,14 @@ import { Router } from './balancing/router.js';
 import type { Strategy } from './balancing/strategy.js';
 import { createStrategy } from './balancing/strategy.js';
 import type { CallEnvironment } from './calls/environment.js';
-import { CallQueue } from './calls/queue/call-queue.js';
+import { CallQueue } from './calls/placements/queued/call-queue.js';
 import { WaitingCalls } from './calls/waiting-calls.js';
 import { ClientReporter } from './client-reporter.js';
-import type { CheckedOptions } from './options.js';
+import type { CheckedClientOptions } from './options.js';
 import { createListRouter, WorkerRegistry } from './worker-registry.js';
-import type { WorkerLink } from './workers/link.js';
-import { LinkSet } from './workers/link-set.js';
 import { OutlierDetector } from './workers/outlier-detection.js';
+import type { RemoteWorker } from './workers/remote-worker.js';
+import { WorkerSet } from './workers/worker-set.js';
 
 /** Dependencies shared by every kind of client. The sockets are already open. */
 export interface CommonParts {
@@ -67,7 +67,10 @@ export interface ClusterClientDependencies {
 }
 
 /** Creates the dependencies shared by every kind of client. The sockets may be simulated. */
-export function commonParts({ settings, directors, strategy }: CheckedOptions, runtime: NodeRuntime): CommonParts {
+export function commonParts(
+  { settings, directors, strategy }: CheckedClientOptions,
+  runtime: NodeRuntime,
+): CommonParts {
   const open = channelOpener(runtime, settings);
   const dispose = () => closeSockets(runtime, 'closed by the client');
   const access = new AccessControl();
@@ -85,12 +88,12 @@ export function assembleClient(
   const table = new WorkerTable();
   // The registry, metadata and admin clients share one pool of director connections.
   const channels = new ChannelPool(open, clock);
-  const watcher = registryWatcher(options, channels, table, () => workersToAsk(table, links.links()));
+  const watcher = registryWatcher(options, channels, table, () => workersToAsk(table, workers.list()));
   const reporter = new ClientReporter(watcher, clock);
   const waiting = new WaitingCalls(clock);
-  const router = new Router<WorkerLink>(strategyOf(options), random, () => links.links());
+  const router = new Router<RemoteWorker>(strategyOf(options), random, () => workers.list());
   const queue = new CallQueue({ router, waiting, clock, reporter, callsMax: settings.rpc.queuedCallsMax });
-  const links: LinkSet = new LinkSet({
+  const workers: WorkerSet = new WorkerSet({
     table,
     open: ({ address, id }) => open({ address, role: 'worker', id }),
     outliers: new OutlierDetector(settings.outlier),
@@ -99,26 +102,26 @@ export function assembleClient(
     warmMax: options.warmMax,
     slowStartMs: options.slowStartMs,
     silenceMs: settings.rpc.silenceMs,
-    onLinks: () => {
+    onWorkersChanged: () => {
       router.invalidate();
       queue.wake();
     },
-    onEjected: (worker) => reporter.ejects(worker),
+    onEjected: (id) => reporter.reportEjection(id),
     onUsable: () => queue.wake(),
   });
   const env: CallEnvironment = {
     router,
-    links,
+    workers,
     waiting,
     queue,
+    interrupted: { count: 0, countMax: settings.rpc.queuedCallsMax },
     budget: new RetryBudget(settings.retry.budget),
     clock,
     random,
     classTimeoutsMs: classTimeoutsMs(settings),
     attemptsMax: settings.retry.attemptsMax,
     backoff: settings.retry.backoff,
-    methods: new Map(),
-    owners: new WeakMap(),
+    shardOwners: new WeakMap(),
     reporter,
     counters: { retries: 0, rescues: 0, hedges: 0, retriesDenied: 0 },
     draining: false,
@@ -153,8 +156,8 @@ function registryWatcher(
 }
 
 /** Returns the connected workers, which are probably alive, or all workers if none is connected. */
-function workersToAsk(table: WorkerTable, links: readonly WorkerLink[]): readonly WorkerRecord[] {
-  const connected = links.filter(({ channel }) => channel.state === 'ready').map(({ record }) => record);
+function workersToAsk(table: WorkerTable, workers: readonly RemoteWorker[]): readonly WorkerRecord[] {
+  const connected = workers.filter(({ channel }) => channel.state === 'ready').map(({ record }) => record);
   return connected.length > 0 ? connected : table.list();
 }
 

@@ -32,28 +32,28 @@ export class ClientReporter {
   }
 
   /** Called for each call of a method that no worker serves. */
-  missed(method: string): void {
+  reportUnserved(method: string): void {
     const calls = this.missing.get(method);
     if (calls === undefined && this.missing.size >= ITEMS_MAX) return;
     this.missing.set(method, (calls ?? 0) + 1);
-    this.plan();
+    this.scheduleReport();
   }
 
-  ejects(worker: string): void {
+  reportEjection(worker: string): void {
     if (this.ejected.size < ITEMS_MAX) this.ejected.add(worker);
-    this.plan();
+    this.scheduleReport();
   }
 
   /** Reports the queue until it is empty. */
-  followQueues(queue: { report(): readonly QueueReport[] }): void {
+  reportQueues(queue: { report(): readonly QueueReport[] }): void {
     if (this.queueTimer !== undefined || this.isClosed) return;
     const report = (): void => {
       const queues = queue.report();
       this.queueTimer = undefined;
-      if (queues.length > 0) this.followQueues(queue);
+      if (queues.length > 0) this.reportQueues(queue);
       void this.sendQueues(queues, TIMEOUT_MS);
     };
-    this.queueTimer = this.clock.setTimer(QUEUES_MS, report, { unref: true });
+    this.queueTimer = this.clock.setTimer(QUEUE_REPORT_INTERVAL_MS, report, { unref: true });
   }
 
   /** Flushes the pending report and waits briefly for its delivery, because many programs exit after a failed call. */
@@ -61,12 +61,12 @@ export class ClientReporter {
     this.isClosed = true;
     this.queueTimer?.cancel();
     this.timer?.cancel();
-    await Promise.all([this.sendQueues([], LAST_TIMEOUT_MS), this.timer && this.send(LAST_TIMEOUT_MS)]);
+    await Promise.all([this.sendQueues([], CLOSE_TIMEOUT_MS), this.timer && this.send(CLOSE_TIMEOUT_MS)]);
   }
 
-  private plan(): void {
+  private scheduleReport(): void {
     if (this.timer !== undefined || this.isClosed) return;
-    const waitMs = Math.max(FIRST_MS, this.lastMs + PAUSE_MS - this.clock.nowMs());
+    const waitMs = Math.max(FIRST_REPORT_MS, this.lastMs + REPORT_INTERVAL_MS - this.clock.nowMs());
     this.timer = this.clock.setTimer(waitMs, () => void this.send(TIMEOUT_MS), { unref: true });
   }
 
@@ -96,10 +96,10 @@ export class ClientReporter {
 
 const REPORT = methodRef(RegistryService, 'report');
 /** The first report is sent early, so that an operator sees a new failure promptly. */
-const FIRST_MS = 500;
-const PAUSE_MS = 10_000;
+const FIRST_REPORT_MS = 500;
+const REPORT_INTERVAL_MS = 10_000;
 const TIMEOUT_MS = 5_000;
-const LAST_TIMEOUT_MS = 250;
+const CLOSE_TIMEOUT_MS = 250;
 const ITEMS_MAX = 64;
-const QUEUES_MS = 1_000;
+const QUEUE_REPORT_INTERVAL_MS = 1_000;
 const QUEUES_MAX = 256;

@@ -15,6 +15,7 @@ import {
   copyInput,
   endCapture,
   failedStream,
+  type Messages,
   type MethodKind,
   type MethodRef,
   type Methods,
@@ -24,20 +25,18 @@ import {
   serviceClient,
 } from '../rpc/index.js';
 import { assembleClient, type ClusterClientDependencies } from './assemble.js';
+import { noWorker } from './balancing/no-worker.js';
 import { broadcast, type WorkerResult } from './calls/broadcast.js';
-import { ClusterCall } from './calls/cluster-call.js';
-import { clusterBidiStream, clusterClientStream, clusterServerStream } from './calls/cluster-stream.js';
+import { ClusterCall } from './calls/call.js';
+import { CalledMethods } from './calls/called-methods.js';
 import type { CallEnvironment } from './calls/environment.js';
-import { type OwnedCallOptions, type OwnedMethod, resumedStream } from './calls/owner-search.js';
-import { noWorker } from './calls/retries.js';
+import { streamReplies, streamReply } from './calls/stream.js';
 import { openParts } from './connect.js';
+import { CurrentDirector } from './current-director.js';
 import { type DrainOptions, drainTimeoutMs } from './drain.js';
-import { FollowedDirector } from './followed-director.js';
 import { type ClusterClientOptions, clientNumbers } from './options.js';
 import { type ClientStats, clientMetrics, clientStats } from './stats.js';
 import type { WorkerRegistry } from './worker-registry.js';
-
-type Inputs = AsyncIterable<unknown> | Iterable<unknown>;
 
 /**
  * The client of a cluster. Each call goes directly to a worker: the balancing strategy picks one from those that serve
@@ -61,7 +60,8 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   readonly admin: ClusterAdmin;
   private readonly deps: ClusterClientDependencies;
   private readonly env: CallEnvironment;
-  private readonly director: FollowedDirector;
+  private readonly methods: CalledMethods;
+  private readonly director: CurrentDirector;
   private openedMetadata: Metadata | undefined;
   private readonly invoke: ClientInvoke<ClusterCallOptions>;
   private readonly services = new WeakMap<Service, unknown>();
@@ -69,8 +69,9 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   private constructor(deps: ClusterClientDependencies) {
     this.deps = deps;
     this.env = deps.env;
+    this.methods = new CalledMethods(deps.env);
     this.registry = deps.registry;
-    this.director = new FollowedDirector(deps.watcher, deps.env);
+    this.director = new CurrentDirector(deps.watcher, deps.env);
     this.admin = new ClusterAdmin(this.director);
     this.invoke = capturingChain<ClusterCallOptions>(deps.interceptors, (request) => this.dispatch(request));
   }
@@ -165,11 +166,11 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
       return [];
     }
     if (ref.definition.kind !== 'unary') throw kindMismatch(ref);
-    const links = router
+    const workers = router
       .route(method, checked.filter)
-      .links.filter((link) => link.record.state === 'active')
+      .workers.filter((worker) => worker.record.state === 'active')
       .sort((a, b) => (a.record.id < b.record.id ? -1 : 1));
-    return await broadcast(this.env, links, { method: ref, input, options: checked }, this.deps.interceptors);
+    return await broadcast(this.env, workers, { method: ref, input, options: checked }, this.deps.interceptors);
   }
 
   /** Returns the workers that are known now, like `registry.workers(filter)`. */
@@ -179,17 +180,17 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
 
   /** Returns the status of the connected director and of the cluster. */
   async status(options?: ClusterCallOptions): Promise<ClusterStatus> {
-    return (await this.askDirector(STATUS, options)) as ClusterStatus;
+    return (await this.queryDirector(STATUS, options)) as ClusterStatus;
   }
 
   /** Returns all directors and workers, as reported by the connected director. */
   async members(options?: ClusterCallOptions): Promise<readonly ClusterMember[]> {
-    return ((await this.askDirector(MEMBERS, options)) as { readonly members: readonly ClusterMember[] }).members;
+    return ((await this.queryDirector(MEMBERS, options)) as { readonly members: readonly ClusterMember[] }).members;
   }
 
   /** Returns the client's metrics. `formatMetrics` renders them as text. */
   metrics(): readonly Metric[] {
-    return [...this.deps.measure(), ...clientMetrics(this.env, this.stats())];
+    return [...this.deps.measure(), ...clientMetrics(this.env, this.methods, this.stats())];
   }
 
   /** Returns a snapshot of the client's counters and of each worker's state. */
@@ -198,17 +199,18 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   }
 
   unary(method: MethodRef, input: unknown, options?: ClusterCallOptions): Promise<unknown> {
-    const { shardOf }: OwnedMethod = method.definition;
+    const called = this.methods.get(method);
+    const { placement } = called;
     const isIntercepted = this.deps.interceptors.length > 0;
-    if (isIntercepted && shardOf === undefined) {
+    if (isIntercepted && placement.prepare === undefined) {
       return this.invoke({ method, input, options: options ?? {} }) as Promise<unknown>;
     }
     try {
       let checked = options === undefined ? undefined : CALL_OPTIONS.read(options);
-      if (shardOf !== undefined) checked = withShard(checked, shardOf(input));
+      if (placement.prepare !== undefined) checked = placement.prepare(checked, input);
       if (isIntercepted) return this.invoke({ method, input, options: checked ?? {} }) as Promise<unknown>;
       const message = beginCapture(input);
-      const result = this.call(method, message, checked);
+      const result = new ClusterCall(this.env, method, called, message, checked).start();
       endCapture(message);
       return result;
     } catch (error) {
@@ -217,30 +219,25 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   }
 
   serverStream(method: MethodRef, input: unknown, options?: ClusterCallOptions): AsyncIterable<unknown> {
-    const { shardOf, resume }: OwnedMethod = method.definition;
-    if (shardOf === undefined) return this.invoke({ method, input, options: options ?? {} }) as AsyncIterable<unknown>;
+    const { placement } = this.methods.get(method);
+    if (placement.prepare === undefined) {
+      return this.invoke({ method, input, options: options ?? {} }) as AsyncIterable<unknown>;
+    }
     try {
-      const checked = withShard(CALL_OPTIONS.read(options), shardOf(input));
+      const checked = placement.prepare(CALL_OPTIONS.read(options), input);
       const open = (message: unknown) =>
         this.invoke({ method, input: message, options: checked }) as AsyncIterable<unknown>;
-      if (resume === undefined) return open(input);
-      const first = copyInput('serverStream', input);
-      const { clock } = this.env;
-      const endMs = checked.timeoutMs ? clock.nowMs() + checked.timeoutMs : undefined;
-      return resumedStream((last) => {
-        if (endMs !== undefined) Object.assign(checked, { timeoutMs: Math.max(endMs - clock.nowMs(), Number.EPSILON) });
-        return open(last.length === 0 ? first : resume(first, last[0]));
-      });
+      return placement.serverStream?.(input, checked, open) ?? open(input);
     } catch (error) {
       return failedStream(error);
     }
   }
 
-  clientStream(method: MethodRef, inputs: Inputs, options?: ClusterCallOptions): Promise<unknown> {
+  clientStream(method: MethodRef, inputs: Messages, options?: ClusterCallOptions): Promise<unknown> {
     return this.invoke({ method, input: inputs, options: options ?? {} }) as Promise<unknown>;
   }
 
-  bidiStream(method: MethodRef, inputs: Inputs, options?: ClusterCallOptions): AsyncIterable<unknown> {
+  bidiStream(method: MethodRef, inputs: Messages, options?: ClusterCallOptions): AsyncIterable<unknown> {
     return this.invoke({ method, input: inputs, options: options ?? {} }) as AsyncIterable<unknown>;
   }
 
@@ -251,10 +248,10 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
    * @returns whether all calls ended in that time
    */
   async drain(options?: DrainOptions): Promise<boolean> {
-    const { clock, links, waiting } = this.env;
+    const { clock, workers, waiting } = this.env;
     const endMs = clock.nowMs() + drainTimeoutMs(options);
     this.env.draining = true;
-    const isBusy = (): boolean => links.outstanding() > 0 || waiting.size > 0;
+    const isBusy = (): boolean => workers.outstanding() > 0 || waiting.size > 0;
     while (isBusy() && clock.nowMs() < endMs) await pause(clock, DRAIN_POLL_MS);
     const idle = !isBusy();
     await this.openedMetadata?.heldLeases.surrender();
@@ -268,7 +265,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
     this.env.waiting.close();
     // The report is sent over the registry's director connection.
     const registryClosed = this.env.reporter.close().then(() => this.registry.close());
-    await Promise.all([registryClosed, this.env.links.close(), this.openedMetadata?.close()]);
+    await Promise.all([registryClosed, this.env.workers.close(), this.openedMetadata?.close()]);
     await this.deps.accessFollower?.close();
     await this.deps.dispose();
   }
@@ -286,7 +283,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
     this.deps.watcher.start();
     this.deps.accessFollower?.start();
     await this.deps.watcher.firstSnapshot(connectTimeoutMs);
-    this.env.links.start();
+    this.env.workers.start();
   }
 
   /**
@@ -298,33 +295,18 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
     return this.deps.interceptors.length > 0 ? copyInput(kind, input) : captureInput(kind, input);
   }
 
-  private call(method: MethodRef, input: unknown, options: ClusterCallOptions | undefined): Promise<unknown> {
-    const promise = new Promise(captureResolve);
-    new ClusterCall(this.env, method, input, options, options?.filter, capturedResolve).start();
-    return promise;
-  }
-
   /** Starts a call of any kind. With interceptors, this is what the last of them calls. */
-  private dispatch({
-    method,
-    input,
-    options,
-  }: ClientRequest<ClusterCallOptions>): Promise<unknown> | AsyncIterable<unknown> {
-    switch (method.definition.kind) {
-      case 'unary':
-        return this.call(method, input, options);
-      case 'serverStream':
-        return clusterServerStream(this.env, method, input, options);
-      case 'clientStream':
-        return clusterClientStream(this.env, method, input as Inputs, options);
-      case 'bidiStream':
-        return clusterBidiStream(this.env, method, input as Inputs, options);
-    }
+  private dispatch(request: ClientRequest<ClusterCallOptions>): Promise<unknown> | AsyncIterable<unknown> {
+    const { method, input, options } = request;
+    const { kind } = method.definition;
+    const called = this.methods.get(method);
+    if (kind === 'unary') return new ClusterCall(this.env, method, called, input, options).start();
+    return (kind === 'clientStream' ? streamReply : streamReplies)(this.env, called.placement, request);
   }
 
-  private async askDirector(method: MethodRef, options: ClusterCallOptions | undefined): Promise<unknown> {
+  private async queryDirector(method: MethodRef, options: ClusterCallOptions | undefined): Promise<unknown> {
     const checked = CALL_OPTIONS.read(options);
-    return await this.director.repeatable(method, {}, { ...checked, timeoutMs: checked.timeoutMs ?? ASK_TIMEOUT_MS });
+    return await this.director.repeatable(method, {}, { ...checked, timeoutMs: checked.timeoutMs ?? QUERY_TIMEOUT_MS });
   }
 }
 
@@ -335,26 +317,13 @@ function withFilter(options: ClusterCallOptions | undefined, filter: string | un
   return Object.assign(checked, { filter: CALL_OPTIONS.argument('filter', filter) });
 }
 
-/** @param options a copy, which is modified in place */
-function withShard(options: ClusterCallOptions | undefined, shard: number): OwnedCallOptions {
-  return options === undefined ? { shard } : Object.assign(options, { shard });
-}
-
 function kindMismatch({ name, definition }: MethodRef): RpcError {
   return RpcError.of('KIND_MISMATCH', `${name} is a ${definition.kind} method: call it through its service definition`);
-}
-
-// All calls share one executor function for their promises, because a closure per call would cost more than the
-// promise. `new Promise` runs it synchronously, so the captured function is that of the promise that was just created.
-let capturedResolve: (value: unknown) => void = () => undefined;
-
-function captureResolve(resolve: (value: unknown) => void): void {
-  capturedResolve = resolve;
 }
 
 const UNADVERTISED = { kind: 'unary' } as const;
 const STATUS = methodRef(ClusterService, 'status');
 const MEMBERS = methodRef(ClusterService, 'members');
 /** Timeout of cluster queries. They wait while the client fails over to another director. */
-const ASK_TIMEOUT_MS = 10_000;
+const QUERY_TIMEOUT_MS = 10_000;
 const DRAIN_POLL_MS = 10;

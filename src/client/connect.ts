@@ -1,6 +1,6 @@
 import type { DirectorClient } from '../admin/index.js';
 import { numberOption } from '../config/index.js';
-import { forgottenClients, openNode } from '../node/index.js';
+import { openNode, unclosedClients } from '../node/index.js';
 import type { NodeChannel } from '../rpc/index.js';
 import { assembleDirectors, assembleRegistry, type CommonParts, commonParts } from './assemble.js';
 import { type ClusterClientOptions, checkOptions, type DirectoryOptions } from './options.js';
@@ -42,7 +42,7 @@ export async function openParts(options: ClusterClientOptions): Promise<CommonPa
   const channels = new Set<NodeChannel>();
   const sockets = runtime.bulkEndpoint === undefined ? 1 : 2;
   const watches = { count: 0 };
-  const closed = forgottenClients.add({ sockets, logger: runtime.logger, channels, watches });
+  const closed = unclosedClients.add({ sockets, logger: runtime.logger, channels, watches });
   return {
     ...parts,
     watches,

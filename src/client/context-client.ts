@@ -5,6 +5,7 @@ import {
   type Caller,
   type ClusterCallOptions,
   failedStream,
+  type Messages,
   type MethodKind,
   type MethodRef,
   type Methods,
@@ -27,17 +28,15 @@ declare module '../rpc/service.js' {
 }
 
 /**
- * Comma-separated ids of the actor turns that are waiting for this call. An actor uses it to reject a call that would
- * deadlock.
+ * Comma-separated ids of the lock holders that are waiting for this call. A handler that needs one of those locks uses it
+ * to reject a call that would deadlock.
  */
 export const CHAIN_HEADER = 'flotilla-chain';
 
-/** The context of a call that an actor serves. */
+/** The context of a call whose handler holds a lock. */
 export interface ChainedContext extends CallContext {
   holder?: { readonly turnId: string } | undefined;
 }
-
-type Inputs = AsyncIterable<unknown> | Iterable<unknown>;
 
 /** The part of a node's client that handlers use. */
 export interface ClientOfNode {
@@ -54,6 +53,7 @@ export class ContextClient implements Caller<ClusterCallOptions> {
   private readonly node: ClientOfNode;
   private readonly context: CallContext;
 
+  /** Programs get instances from the library. @hidden */
   constructor(node: ClientOfNode, context: CallContext) {
     this.node = node;
     this.context = context;
@@ -71,8 +71,8 @@ export class ContextClient implements Caller<ClusterCallOptions> {
 
   /** Calls a unary method by its full name, as `ClusterClient.callWorker`. */
   async callWorker(method: string, input: unknown, filter?: string, options?: ClusterCallOptions): Promise<unknown> {
-    return await this.whenReady('unary', input, options, (client, held, within) =>
-      client.callWorker(method, held, filter, within),
+    return await this.whenReady('unary', input, options, (client, captured, within) =>
+      client.callWorker(method, captured, filter, within),
     );
   }
 
@@ -83,31 +83,33 @@ export class ContextClient implements Caller<ClusterCallOptions> {
     filter?: string,
     options?: ClusterCallOptions,
   ): Promise<WorkerResult[]> {
-    return await this.whenReady('unary', input, options, (client, held, within) =>
-      client.callAllWorkers(method, held, filter, within),
+    return await this.whenReady('unary', input, options, (client, captured, within) =>
+      client.callAllWorkers(method, captured, filter, within),
     );
   }
 
   async unary(method: MethodRef, input: unknown, options?: ClusterCallOptions): Promise<unknown> {
     if (this.node.isReady) return await this.node.client.unary(method, input, this.within(options));
-    return await this.whenReady('unary', input, options, (client, held, within) => client.unary(method, held, within));
+    return await this.whenReady('unary', input, options, (client, captured, within) =>
+      client.unary(method, captured, within),
+    );
   }
 
-  async clientStream(method: MethodRef, inputs: Inputs, options?: ClusterCallOptions): Promise<unknown> {
-    return await this.whenReady('clientStream', inputs, options, (client, held, within) =>
-      client.clientStream(method, held as Inputs, within),
+  async clientStream(method: MethodRef, inputs: Messages, options?: ClusterCallOptions): Promise<unknown> {
+    return await this.whenReady('clientStream', inputs, options, (client, captured, within) =>
+      client.clientStream(method, captured as Messages, within),
     );
   }
 
   serverStream(method: MethodRef, input: unknown, options?: ClusterCallOptions): AsyncGenerator<unknown> {
-    return this.replies('serverStream', input, options, (client, held, within) =>
-      client.serverStream(method, held, within),
+    return this.replies('serverStream', input, options, (client, captured, within) =>
+      client.serverStream(method, captured, within),
     );
   }
 
-  bidiStream(method: MethodRef, inputs: Inputs, options?: ClusterCallOptions): AsyncGenerator<unknown> {
-    return this.replies('bidiStream', inputs, options, (client, held, within) =>
-      client.bidiStream(method, held as Inputs, within),
+  bidiStream(method: MethodRef, inputs: Messages, options?: ClusterCallOptions): AsyncGenerator<unknown> {
+    return this.replies('bidiStream', inputs, options, (client, captured, within) =>
+      client.bidiStream(method, captured as Messages, within),
     );
   }
 
@@ -116,13 +118,13 @@ export class ContextClient implements Caller<ClusterCallOptions> {
     kind: MethodKind,
     input: unknown,
     options: ClusterCallOptions | undefined,
-    call: Call<Promise<Result>>,
+    call: ClientOperation<Promise<Result>>,
   ): Promise<Result> {
     const { node } = this;
     const within = this.within(options);
     if (node.isReady) return await call(node.client, input, within);
-    const held = node.client.capture(kind, input);
-    return await call(await node.ready(), held, within);
+    const captured = node.client.capture(kind, input);
+    return await call(await node.ready(), captured, within);
   }
 
   /** Like {@link whenReady}, for a call that begins when its first reply is read. */
@@ -130,11 +132,11 @@ export class ContextClient implements Caller<ClusterCallOptions> {
     kind: MethodKind,
     input: unknown,
     options: ClusterCallOptions | undefined,
-    call: Call<AsyncIterable<unknown>>,
+    call: ClientOperation<AsyncIterable<unknown>>,
   ): AsyncGenerator<unknown> {
     const { node } = this;
-    async function* read(held: unknown, within: ClusterCallOptions): AsyncGenerator<unknown> {
-      yield* call(await node.ready(), held, within);
+    async function* read(captured: unknown, within: ClusterCallOptions): AsyncGenerator<unknown> {
+      yield* call(await node.ready(), captured, within);
     }
     try {
       return read(node.client.capture(kind, input), this.within(options));
@@ -154,4 +156,4 @@ export class ContextClient implements Caller<ClusterCallOptions> {
   }
 }
 
-type Call<Result> = (client: ClusterClient, input: unknown, options: ClusterCallOptions) => Result;
+type ClientOperation<Result> = (client: ClusterClient, input: unknown, options: ClusterCallOptions) => Result;

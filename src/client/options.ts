@@ -63,7 +63,7 @@ export interface ClusterClientOptions extends DirectoryOptions {
 }
 
 /** The validated options that every kind of client uses. */
-export interface CheckedOptions {
+export interface CheckedClientOptions {
   readonly settings: ClientSettings;
   readonly directors: readonly SocketAddress[];
   /** Replaces the strategy that `settings` names. */
@@ -73,7 +73,7 @@ export interface CheckedOptions {
 }
 
 /** @throws FlotillaError `OPTION_INVALID`, `ADDRESS_INVALID` */
-export function checkOptions(options: ClusterClientOptions): CheckedOptions {
+export function checkOptions(options: ClusterClientOptions): CheckedClientOptions {
   const directors = parseDirectors(options.directors, 'directors');
   const strategy = typeof options.strategy === 'object' ? options.strategy : undefined;
   const settings = parseClientOptions(groupsOf(options));
@@ -107,7 +107,7 @@ export function clientNumbers({ connectTimeoutMs, slowStartMs, warmConnections }
 
 /** Returns the groups of `Options`. Short forms such as `timeoutMs` override the option of the group. */
 function groupsOf(options: ClusterClientOptions): Options {
-  const groups = optionGroups(options, OWN);
+  const groups = optionGroups(options, OWN_OPTIONS);
   const { strategy, zone, timeoutMs } = options;
   const named = typeof strategy === 'string' ? strategy : undefined;
   return {
@@ -117,7 +117,7 @@ function groupsOf(options: ClusterClientOptions): Options {
   };
 }
 
-const OWN: OwnOptions<ClusterClientOptions> = {
+const OWN_OPTIONS: OwnOptions<ClusterClientOptions> = {
   directors: true,
   tls: true,
   strategy: true,

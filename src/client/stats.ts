@@ -2,8 +2,9 @@ import { formatAddress } from '../base/index.js';
 import { callDurations } from '../node/index.js';
 import { countersOf, type Metric, single } from '../observability/index.js';
 import type { ClassLatencySummary, NodeChannelState } from '../rpc/index.js';
+import type { CalledMethods } from './calls/called-methods.js';
 import type { CallCounters, CallEnvironment } from './calls/environment.js';
-import type { WorkerLink } from './workers/link.js';
+import type { RemoteWorker } from './workers/remote-worker.js';
 
 export interface ClientStats extends CallCounters {
   /** The number of calls that wait for a worker or for their next attempt. */
@@ -39,16 +40,22 @@ export interface WorkerStats {
 }
 
 /** Returns a snapshot of a client's counters and of each worker's state. */
-export function clientStats({ counters, links, waiting }: CallEnvironment, directorConnected: boolean): ClientStats {
-  const workers = links
-    .links()
+export function clientStats({ counters, workers, waiting }: CallEnvironment, directorConnected: boolean): ClientStats {
+  const sorted = workers
+    .list()
     .map(statsOf)
     .sort((a, b) => (a.id < b.id ? -1 : 1));
-  return { ...counters, waiting: waiting.size, directorConnected, latencyMs: links.latency().snapshot(), workers };
+  return {
+    ...counters,
+    waiting: waiting.size,
+    directorConnected,
+    latencyMs: workers.latency().snapshot(),
+    workers: sorted,
+  };
 }
 
-function statsOf(link: WorkerLink): WorkerStats {
-  const { record, channel, outlier, outstanding, calls, liveness } = link;
+function statsOf(worker: RemoteWorker): WorkerStats {
+  const { record, channel, outlier, outstanding, calls, liveness } = worker;
   return {
     id: record.id,
     address: formatAddress(record.address),
@@ -57,15 +64,15 @@ function statsOf(link: WorkerLink): WorkerStats {
     calls,
     latencyMs: channel.latencyEwmaMs,
     ejected: outlier.ejectedUntilMs !== 0,
-    suspected: link.suspected || liveness !== 'alive',
+    suspected: worker.suspected || liveness !== 'alive',
     resumed: channel.resumed,
     earlyData: channel.earlyData,
   };
 }
 
 /** Returns a client's metrics: unary calls, including all attempts, and known workers. */
-export function clientMetrics({ methods, counters }: CallEnvironment, stats: ClientStats): Metric[] {
-  const calls = [...methods.values()].flatMap((method) => method.latencies());
+export function clientMetrics({ counters }: CallEnvironment, methods: CalledMethods, stats: ClientStats): Metric[] {
+  const calls = [...methods.byName.values()].flatMap((method) => method.calls?.latencies() ?? []);
   const workers = (matches: (worker: WorkerStats) => boolean): number => stats.workers.filter(matches).length;
   return [
     callDurations('client_call_duration_seconds', 'Duration of unary calls, including all attempts.', calls),

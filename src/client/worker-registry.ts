@@ -15,7 +15,7 @@ export interface SelectOptions {
   readonly hashKey?: string | undefined;
 }
 
-/** A worker that `WorkerRegistry` can select. In a `ClusterClient` it is the client's own link to the worker. */
+/** A worker that `WorkerRegistry` can select. In a `ClusterClient` it is the client's own `RemoteWorker`. */
 export interface SelectableWorker extends RoutedWorker {
   /** Counts the start of a use as an in-flight call. */
   countStart(): void;
@@ -40,6 +40,7 @@ export interface WorkerRegistryDependencies {
 export class WorkerRegistry implements AsyncDisposable {
   private readonly deps: WorkerRegistryDependencies;
 
+  /** Programs get instances from the library. @hidden */
   constructor(deps: WorkerRegistryDependencies) {
     this.deps = deps;
   }

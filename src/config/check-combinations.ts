@@ -65,18 +65,18 @@ function rulesOf({ transport, network, raft, gossip }: Settings): readonly Rule[
 /**
  * Returns warnings about option combinations that are valid but probably unintended. A director logs them at startup.
  */
-export function mistakesIn({ raft }: Pick<Settings, 'raft'>): string[] {
+export function optionWarnings({ raft }: Pick<Settings, 'raft'>): string[] {
   const { strategy, flushPolicy, journal } = raft.persistence;
-  const mistakes: string[] = [];
+  const warnings: string[] = [];
   if (strategy === 'memFirst' && flushPolicy === 'immediate') {
-    mistakes.push(
+    warnings.push(
       'raft.persistence: "memFirst" with the flush policy "immediate" calls fsync as often as "diskFirst", but can still ' +
         'lose acknowledged writes: use "diskFirst", or the policy "batch"',
     );
   }
   if (raft.heartbeatIntervalMs * 3 > raft.electionTimeoutMs) {
-    mistakes.push('raft.electionTimeoutMs is less than three heartbeats: two lost packets cause an election');
+    warnings.push('raft.electionTimeoutMs is less than three heartbeats: two lost packets cause an election');
   }
-  if (journal) mistakes.push('raft.persistence.journal is deprecated and has no effect: remove it');
-  return mistakes;
+  if (journal) warnings.push('raft.persistence.journal is deprecated and has no effect: remove it');
+  return warnings;
 }

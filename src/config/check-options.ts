@@ -1,6 +1,5 @@
 import * as v from 'valibot';
-import { FlotillaError } from '../base/index.js';
-import { nearest } from './nearest.js';
+import { FlotillaError, isDate, nearest } from '../base/index.js';
 import { type GroupSchema, isGroup, optionsSchema, type ParsedOptions } from './schema/options.js';
 
 /** An invalid or unknown option. */
@@ -47,7 +46,7 @@ function findListsAsGroups(
   group: GroupSchema,
   path: readonly string[],
 ): { path: readonly string[]; value: unknown }[] {
-  if (Array.isArray(input) || input instanceof Date) return [{ path, value: input }];
+  if (Array.isArray(input) || isDate(input)) return [{ path, value: input }];
   if (typeof input !== 'object' || input === null) return [];
   return Object.entries(input).flatMap(([key, value]) => {
     const inner = Object.hasOwn(group.entries, key) ? group.entries[key]?.wrapped : undefined;

@@ -1,5 +1,5 @@
 import { parse, TomlError } from 'smol-toml';
-import { FlotillaError, isRecord } from '../base/index.js';
+import { FlotillaError, isDate, isRecord } from '../base/index.js';
 import { readTextSync } from '../system/index.js';
 import { camelCase, snakeCase } from './camel-case.js';
 import { findProblems } from './check-options.js';
@@ -81,7 +81,7 @@ function camelKeys(
         `${where(keyPath)}: option ${repeated} is given twice, in two spellings`,
       );
     }
-    result[name] = isRecord(value) && !(value instanceof Date) ? camelKeys(value, keyPath, where) : value;
+    result[name] = isRecord(value) && !isDate(value) ? camelKeys(value, keyPath, where) : value;
   }
   return result;
 }

@@ -94,7 +94,7 @@ export function channelSettings(
     // A connection is replaced before the other side, which has the same settings, closes it.
     connectionAgeMsMax: connectionAgeMsMax === 0 ? Number.POSITIVE_INFINITY : connectionAgeMsMax,
     connectionStreamsMax: LIMITS.connectionStreamsMax / 2,
-    unreadStreamsMax: { main: halfOf(main), bulk: halfOf(bulk) },
+    unreadStreamsMax: { main: unreadStreamsMaxOf(main), bulk: unreadStreamsMaxOf(bulk) },
   };
 }
 
@@ -102,7 +102,7 @@ export function channelSettings(
  * The number of unread streams (at least 1) that fill half of a connection's guaranteed capacity. That capacity is half
  * of its window, because quiche extends the window only after half of it has been read.
  */
-function halfOf({ connectionWindowBytes, streamWindowBytes }: TransportSettings): number {
+function unreadStreamsMaxOf({ connectionWindowBytes, streamWindowBytes }: TransportSettings): number {
   return Math.max(1, Math.floor(connectionWindowBytes / (4 * streamWindowBytes)));
 }
 

@@ -1,4 +1,4 @@
-export { mistakesIn } from './check-combinations.js';
+export { optionWarnings } from './check-combinations.js';
 export { type ConfigFile, loadConfigFile, parseConfig } from './config-file.js';
 export {
   bufferBytesMax,
@@ -11,7 +11,6 @@ export {
   serverLimits,
 } from './endpoint-settings.js';
 export { mergeOptions } from './merge-options.js';
-export { nearest } from './nearest.js';
 export { OPTION_DOCS, type OptionDoc, type OptionRole } from './option-docs.js';
 export {
   type ClientSettings,

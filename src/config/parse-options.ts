@@ -1,10 +1,10 @@
 import { checkContradictions } from './check-combinations.js';
 import { checkOptions } from './check-options.js';
 import { endpointSettings } from './endpoint-settings.js';
-import { settleCompression } from './schema/calls.js';
-import { settleGossip } from './schema/gossip.js';
+import { resolveCompression } from './schema/calls.js';
+import { resolveGossip } from './schema/gossip.js';
 import type { ParsedOptions, Settings } from './schema/options.js';
-import { settleTransport, type TransportSettings } from './schema/transport.js';
+import { resolveTransport, type TransportSettings } from './schema/transport.js';
 
 export type ClientSettings = Pick<
   Settings,
@@ -24,9 +24,9 @@ export function parseOptions(input: unknown = {}): Settings {
   const parsed = checkOptions(input);
   const settings: Settings = {
     ...parsed,
-    transport: settleTransport(parsed.transport, sharedWindowBytes(parsed)),
-    compression: settleCompression(parsed.compression),
-    gossip: settleGossip(parsed.gossip),
+    transport: resolveTransport(parsed.transport, sharedWindowBytes(parsed)),
+    compression: resolveCompression(parsed.compression),
+    gossip: resolveGossip(parsed.gossip),
   };
   checkContradictions(settings);
   return settings;
@@ -34,7 +34,7 @@ export function parseOptions(input: unknown = {}): Settings {
 
 /** The smallest connection window that a stream can get, on the main or the bulk connection. */
 function sharedWindowBytes({ transport, network }: ParsedOptions): number {
-  const { main } = endpointSettings({ transport: settleTransport(transport), network });
+  const { main } = endpointSettings({ transport: resolveTransport(transport), network });
   return Math.min(main.connectionWindowBytes, transport.connectionWindowBytes);
 }
 

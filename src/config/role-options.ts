@@ -5,9 +5,9 @@ import {
   parseAddresses,
   parseDuration,
   parseNumber,
+  rejectUnknownOptions,
   type SocketAddress,
 } from '../base/index.js';
-import { nearest } from './nearest.js';
 import { type Options, optionsSchema } from './schema/options.js';
 
 /** The names of a role's own options, which are not groups of `Options`. The compiler reports a missing one. */
@@ -19,13 +19,7 @@ export type OwnOptions<T extends Options> = Readonly<Record<Exclude<keyof T, key
  * @throws FlotillaError `OPTION_INVALID` when an option is neither a group nor one of the role's own options
  */
 export function optionGroups<T extends Options>(options: T, own: OwnOptions<T>): Options {
-  const known = [...Object.keys(own), ...GROUPS];
-  for (const key of Object.keys(options)) {
-    if (known.includes(key)) continue;
-    const similar = nearest(key, known);
-    const advice = similar === undefined ? `known options: ${known.join(', ')}` : `did you mean ${similar}?`;
-    throw new FlotillaError('OPTION_INVALID', `unknown option ${key}; ${advice}`);
-  }
+  rejectUnknownOptions(options, [...Object.keys(own), ...GROUPS]);
   return definedOnly(Object.fromEntries(GROUPS.map((group) => [group, options[group]])) as Options);
 }
 

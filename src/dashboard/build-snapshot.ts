@@ -1,10 +1,10 @@
 import {
-  cutPairs,
   fallbacksOf,
   formatTransports,
   formatVerdict,
   isStarved,
   type NodeReport,
+  partitionedPairs,
   problemsOf,
   reportsByGroup,
   type Survey,
@@ -154,8 +154,8 @@ function ratesOf({ stats }: NodeActivity, previous: NodeActivity | undefined) {
  * pairs to show all. The faster direction is used, because a busy node's measurement includes its own delay.
  */
 function pathsOf(all: readonly (NodeReport & { readonly activity: NodeActivity })[]): PathView[] {
-  const pairs = cutPairs(all).slice(0, CUT_PAIRS_MAX);
-  const cut = new Set(pairs.map((pair) => pair.join(' ')));
+  const pairs = partitionedPairs(all).slice(0, PARTITIONED_PAIRS_MAX);
+  const partitioned = new Set(pairs.map((pair) => pair.join(' ')));
   const ends = new Set(pairs.flat());
   const reports = all.filter(({ member: { id } }, at) => at < PATH_NODES_MAX || ends.has(id));
   const between = new Map(
@@ -168,7 +168,7 @@ function pathsOf(all: readonly (NodeReport & { readonly activity: NodeActivity }
       const there = between.get(`${id} ${other}`);
       const back = between.get(`${other} ${id}`);
       const roundTripMs = Math.min(there ?? Number.POSITIVE_INFINITY, back ?? Number.POSITIVE_INFINITY);
-      const isCut = cut.has(`${id} ${other}`);
+      const isCut = partitioned.has(`${id} ${other}`);
       if (!Number.isFinite(roundTripMs)) return isCut ? [{ from: id, to: other, isCut }] : [];
       return [{ from: id, to: other, roundTripMs, isCut }];
     }),
@@ -237,5 +237,5 @@ const SILENT_MS = 6_000;
 const EVENTS_MAX = 100;
 const NODES_MAX = 200;
 const PATH_NODES_MAX = 24;
-const CUT_PAIRS_MAX = 16;
+const PARTITIONED_PAIRS_MAX = 16;
 const METHODS_MAX = 200;

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { FlotillaError, messageOf, RpcError, type Timer } from '../base/index.js';
+import { displacedBy, FlotillaError, messageOf, RpcError, type Timer } from '../base/index.js';
 import { certificateOf, type HttpPages, remoteOf } from '../observability/index.js';
 import { buildHistory } from './build-history.js';
 import { buildSnapshot } from './build-snapshot.js';
@@ -17,7 +17,7 @@ export class Dashboard implements HttpPages {
   private readonly source: DashboardSource;
   private readonly metadataAccess: MetadataAccess;
   private readonly answers: NodeAnswers;
-  private readonly subscribers = new Map<ServerResponse, Subscriber>();
+  private readonly subscribers = new Map<ServerResponse, LiveSubscriber>();
   private timer: Timer | undefined;
   private isRunning = false;
   private isClosed = false;
@@ -69,7 +69,8 @@ export class Dashboard implements HttpPages {
 
   /** @throws FlotillaError `OPTION_INVALID` when too many browsers are connected */
   private subscribe(request: IncomingMessage, response: ServerResponse): void {
-    if (this.subscribers.size >= READERS_MAX) {
+    const sender = certificateOf(request)?.fingerprint256 ?? remoteOf(request).host;
+    if (this.subscribers.size >= READERS_MAX && !this.makeRoomFor(sender)) {
       throw new FlotillaError(
         'OPTION_INVALID',
         `${READERS_MAX} browsers are already connected to this director; close some`,
@@ -77,7 +78,8 @@ export class Dashboard implements HttpPages {
     }
     const type = 'text/event-stream; charset=utf-8';
     response.writeHead(200, { ...HEADERS, 'content-type': type, 'cache-control': 'no-store' });
-    this.subscribers.set(response, { reader: this.readerOf(request), skipped: 0 });
+    response.flushHeaders();
+    this.subscribers.set(response, { reader: this.readerOf(request), sender, skipped: 0 });
     response.on('close', () => this.subscribers.delete(response));
     this.historyMs = Number.NEGATIVE_INFINITY;
     if (this.isRunning) return;
@@ -140,13 +142,21 @@ export class Dashboard implements HttpPages {
     sendJson(response, 200, {});
   }
 
+  /** Disconnects a browser of the sender that has the most, unless this one has its share. */
+  private makeRoomFor(sender: string): boolean {
+    const all = [...this.subscribers];
+    const [response] = all[displacedBy(sender, all, ([, subscriber]) => subscriber.sender)] ?? [];
+    response?.destroy();
+    return response !== undefined && this.subscribers.delete(response);
+  }
+
   /** The permissions of a request's sender. A client certificate also restricts them to its cluster permissions. */
   private readerOf(request: IncomingMessage): Reader {
     const certificate = certificateOf(request)?.raw;
     const holder = certificate === undefined ? undefined : this.source.holderOf(certificate);
-    const has = (right: string, key: string): boolean => {
+    const has = (permission: string, key: string): boolean => {
       if (certificate === undefined) return true;
-      return holder?.may(key === '' ? right : `${right}:${key}`) ?? false;
+      return holder?.may(key === '' ? permission : `${permission}:${key}`) ?? false;
     };
     const access = this.metadataAccess;
     return {
@@ -211,7 +221,9 @@ function assetAt(path: string): Asset {
 }
 
 /** A browser connected to the dashboard. It receives server-sent events as fast as it reads them. */
-interface Subscriber {
+interface LiveSubscriber {
+  /** The browser's certificate, or its address if it has none. */
+  readonly sender: string;
   /** Its permissions are checked again for each event, because they may change. */
   readonly reader: Reader;
   /** The number of consecutive skipped events. */
@@ -219,7 +231,7 @@ interface Subscriber {
 }
 
 /** Sends an event to one browser, or skips it while the connection is under backpressure. */
-function sendEvent(response: ServerResponse, subscriber: Subscriber, event: string, data: unknown): void {
+function sendEvent(response: ServerResponse, subscriber: LiveSubscriber, event: string, data: unknown): void {
   if (response.writableNeedDrain) {
     subscriber.skipped += 1;
     if (subscriber.skipped > SKIPPED_MAX) response.destroy();

@@ -1,4 +1,4 @@
 export { Dashboard } from './dashboard.js';
 export { EventFeed } from './event-feed.js';
-export type { EventType, EventView, MetadataAccess } from './snapshot.js';
+export type { EventView, MetadataAccess } from './snapshot.js';
 export type { DashboardSource } from './source.js';

@@ -65,8 +65,8 @@ export async function changeKey(
   await metadata.get(key, { timeoutMs: TIMEOUT_MS }).catch(() => undefined);
 }
 
-function forbidden(right: string, message: string): RpcError {
-  return RpcError.of('FORBIDDEN', message, { details: { right } });
+function forbidden(permission: string, message: string): RpcError {
+  return RpcError.of('FORBIDDEN', message, { details: { right: permission } });
 }
 
 function keyView({ key, value, modRevision, lease }: MetadataEntry, bytesMax: number): KeyView {

@@ -1,5 +1,5 @@
 import { type ClusterMember, ClusterService, type ClusterStatus, reasonForSilence } from '../admin/index.js';
-import { nodeId, parseAddress, pause, RpcError } from '../base/index.js';
+import { nodeId, parseAddress, RpcError, waitAtMost } from '../base/index.js';
 import { decodeNodeActivity, type NodeActivity, NodeService } from '../node/index.js';
 import { type ChannelTarget, methodRef } from '../rpc/index.js';
 import type { DashboardSource } from './source.js';
@@ -9,7 +9,7 @@ export interface NodeAnswer {
   readonly member: ClusterMember;
   /** When it was last polled. */
   askedMs: number;
-  isAsked: boolean;
+  isPending: boolean;
   /** When it last answered; `undefined` until the first answer. */
   answeredMs: number | undefined;
   activity: NodeActivity | undefined;
@@ -51,12 +51,12 @@ export class NodeAnswers {
     }
     const nowMs = this.source.clock.nowMs();
     const due = this.list()
-      .filter(({ isAsked }) => !isAsked)
+      .filter(({ isPending }) => !isPending)
       .sort((a, b) => a.askedMs - b.askedMs)
       .slice(0, Math.max(0, ASKED_MAX - this.running));
     const isFirst = due.some(({ answeredMs, error }) => answeredMs === undefined && error === undefined);
     const asking = Promise.all(due.map((answer) => this.ask(answer, nowMs)));
-    await Promise.race([asking, pause(this.source.clock, isFirst ? TIMEOUT_MS : GRACE_MS)]);
+    await waitAtMost(this.source.clock, isFirst ? TIMEOUT_MS : GRACE_MS, asking);
   }
 
   private async ask(answer: NodeAnswer, nowMs: number): Promise<void> {
@@ -67,7 +67,7 @@ export class NodeAnswers {
       accept(answer, nowMs, source.activity(), source.status());
       return;
     }
-    answer.isAsked = true;
+    answer.isPending = true;
     this.running += 1;
     let target: ChannelTarget | undefined;
     try {
@@ -84,7 +84,7 @@ export class NodeAnswers {
       const silence = RpcError.from(error);
       answer.error = target === undefined ? silence : await reasonForSilence(source.channels, target, silence);
     } finally {
-      answer.isAsked = false;
+      answer.isPending = false;
       this.running -= 1;
     }
   }
@@ -92,7 +92,7 @@ export class NodeAnswers {
 
 function newAnswer(member: ClusterMember): NodeAnswer {
   const nothing = { activity: undefined, previous: undefined, status: undefined, error: undefined };
-  return { member, askedMs: 0, isAsked: false, answeredMs: undefined, ...nothing };
+  return { member, askedMs: 0, isPending: false, answeredMs: undefined, ...nothing };
 }
 
 function accept(

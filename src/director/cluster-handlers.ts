@@ -5,9 +5,9 @@ import {
   type GroupMember,
   type GroupStatus,
 } from '../admin/index.js';
-import { formatAddress, type NodeId, type SocketAddress } from '../base/index.js';
+import { formatAddress, type NodeId, roundRobin, type SocketAddress } from '../base/index.js';
 import { datagramStatus, type NodeRuntime } from '../node/index.js';
-import type { Member, RaftStatus } from '../raft/index.js';
+import type { RaftMember, RaftStatus } from '../raft/index.js';
 import type { WorkerRecord } from '../registry/index.js';
 import { type Implementation, implement, type RpcServer } from '../rpc/index.js';
 import type { ClusterRuntime } from './cluster-runtime.js';
@@ -20,7 +20,7 @@ export interface ClusterHandlersDependencies {
   readonly version: string;
   readonly leaseMs: number;
   readonly etcd?: object | undefined;
-  readonly storage: Pick<DirectorStorage, 'room'>;
+  readonly storage: Pick<DirectorStorage, 'diskSpace'>;
   readonly startedAtMs: number;
   readonly watchers: { readonly count: number };
   readonly server: () => RpcServer;
@@ -32,7 +32,7 @@ export interface ClusterHandlersDependencies {
 export function implementCluster(deps: ClusterHandlersDependencies): Implementation {
   return implement(ClusterService, {
     status: () => statusOf(deps),
-    members: () => ({ members: membersOf(deps) }),
+    members: () => ({ members: membersOf(deps, DETAILS_BYTES_MAX) }),
   });
 }
 
@@ -41,7 +41,7 @@ export function statusOf(deps: ClusterHandlersDependencies): ClusterStatus {
   const { identity, clock, endpoint } = runtime;
   const nowMs = clock.nowMs();
   const cluster = deps.cluster();
-  const disk = deps.storage.room?.();
+  const disk = deps.storage.diskSpace?.();
   const workers = cluster?.registry.snapshot().workers ?? [];
   const draining = workers.filter((worker) => worker.state === 'draining').length;
   const waitingGroups = cluster?.joiningGroups.waiting() ?? [];
@@ -66,7 +66,7 @@ export function statusOf(deps: ClusterHandlersDependencies): ClusterStatus {
     ...(cluster === undefined ? {} : { clusterId: cluster.clusterId, featureLevel: cluster.metadata.machine.level }),
     groups: cluster === undefined ? [] : [...cluster.groups.all].map((entry) => groupStatus(cluster, entry, nowMs)),
     ...(waitingGroups.length === 0 ? {} : { waitingGroups }),
-    ...noticedBy(cluster),
+    ...failuresObservedBy(cluster),
     ...(queues.length === 0 ? {} : { queues }),
     ...(disk === undefined ? {} : { disk }),
     ...metadataOf(cluster),
@@ -79,15 +79,17 @@ export function statusOf(deps: ClusterHandlersDependencies): ClusterStatus {
 }
 
 /** Client and worker failures observed by this director. */
-function noticedBy(
+function failuresObservedBy(
   cluster: ClusterRuntime | undefined,
 ): Pick<ClusterStatus, 'missing' | 'ejections' | 'expiredWorkers' | 'lostWorkers'> {
   if (cluster === undefined) return {};
   const { reports, certificates, registry, gossip } = cluster;
   const { workers } = registry.snapshot();
-  const missing = reports.missing((method) =>
-    workers.some(({ methods }) => methods.some(({ name }) => name === method)),
-  );
+  let served: ReadonlySet<string> | undefined;
+  const missing = reports.missing((method) => {
+    served ??= new Set(workers.flatMap(({ methods }) => methods.map(({ name }) => name)));
+    return served.has(method);
+  });
   const { ejections } = reports;
   const expiredWorkers = certificates.expired(workers);
   // After a snapshot install, the registry does not show which workers left gracefully.
@@ -146,7 +148,7 @@ export function roleOf(
     configIndex,
     commit,
   }: Pick<RaftStatus, 'role' | 'config' | 'previousConfig' | 'configIndex' | 'commit'>,
-  { id }: Pick<Member, 'id'>,
+  { id }: Pick<RaftMember, 'id'>,
 ): GroupMember['role'] {
   const configs = role === 'leader' && configIndex > commit ? [config, previousConfig] : [config];
   const electorates = configs.flatMap(({ voters, outgoing }) => [voters, outgoing]).filter((ids) => ids.length > 0);
@@ -154,8 +156,11 @@ export function roleOf(
   return electorates.some((ids) => ids.includes(id)) ? 'leaving' : 'learner';
 }
 
-/** All nodes that this director knows. */
-export function membersOf({ runtime, address, version, cluster }: ClusterHandlersDependencies): ClusterMember[] {
+/** All nodes that this director knows. @param detailsBytesMax see {@link withinBytes} */
+export function membersOf(
+  { runtime, address, version, cluster }: ClusterHandlersDependencies,
+  detailsBytesMax = Number.POSITIVE_INFINITY,
+): ClusterMember[] {
   const { identity } = runtime;
   const member = cluster();
   const self = { id: identity.id, address: formatAddress(address), version };
@@ -177,10 +182,28 @@ export function membersOf({ runtime, address, version, cluster }: ClusterHandler
       methods: [],
       ...gossipOf(member, director.id),
     })),
-    ...workers
+    ...withinBytes(workers, detailsBytesMax)
       .map((worker) => ({ ...memberOf(worker), ...gossipOf(member, worker.id) }))
       .sort((a, b) => (a.id < b.id ? -1 : 1)),
   ];
+}
+
+/**
+ * Omits the methods and tags of the workers that exceed a total size, taking certificates round-robin. The records of one
+ * certificate can be larger than a message, and no member could be listed then.
+ */
+function withinBytes(workers: readonly WorkerRecord[], bytesMax: number): WorkerRecord[] {
+  let bytes = 0;
+  return Array.from(
+    roundRobin(workers, ({ id, certificate = id }) => certificate),
+    (worker) => {
+      const texts = [...worker.methods.map(({ name }) => name), ...Object.entries(worker.tags).flat()];
+      const total = texts.reduce((sum, text) => sum + Buffer.byteLength(text) + TEXT_OVERHEAD_BYTES, bytes);
+      if (total > bytesMax) return { ...worker, methods: [], tags: {} };
+      bytes = total;
+      return worker;
+    },
+  );
 }
 
 function gossipOf(cluster: ClusterRuntime | undefined, id: NodeId): Pick<ClusterMember, 'liveness' | 'health'> {
@@ -199,3 +222,8 @@ function memberOf(worker: WorkerRecord): ClusterMember {
 function versionOf(node: { readonly version?: string | undefined } | undefined): Pick<ClusterMember, 'version'> {
   return node?.version === undefined ? {} : { version: node.version };
 }
+
+/** Leaves a quarter of a default message for the other fields. */
+const DETAILS_BYTES_MAX = 3 * 1024 * 1024;
+/** This much per text also keeps a reply below `messageElementsMax`. */
+const TEXT_OVERHEAD_BYTES = 10;

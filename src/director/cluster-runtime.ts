@@ -1,6 +1,7 @@
 import type { AccessControl } from '../access/index.js';
 import { DirectorService } from '../admin/index.js';
 import {
+  Backoff,
   type FlotillaError,
   formatAddress,
   type NodeId,
@@ -40,8 +41,7 @@ import {
   type WorkerRecord,
 } from '../registry/index.js';
 import {
-  ALL_RIGHTS,
-  backoffMs,
+  ALLOW_ALL,
   CallingPeer,
   type CallOptions,
   type ChannelPool,
@@ -67,11 +67,11 @@ import { groupViewer } from './groups/views.js';
 import { startHousekeeping } from './housekeeping.js';
 import { type GossipKeySet, GossipKeys } from './keys/gossip-keys.js';
 import { TicketKeys } from './keys/ticket-keys.js';
-import { Admission } from './members/admission.js';
+import { MemberAdmission } from './members/admission.js';
 import { DirectorAddresses } from './members/director-addresses.js';
-import { askForDirectors, type DirectorPlace, DirectorSearch } from './members/director-search.js';
-import { Membership } from './members/membership.js';
-import type { ClusterRecord, NodeMemory } from './node-record.js';
+import { askForDirectors, DirectorSearch, type DirectorTarget } from './members/director-search.js';
+import { ClusterMembership } from './members/membership.js';
+import type { ClusterRecord, NodeRecordStore } from './node-record.js';
 import type { DirectorStorage, UserGroup } from './storage.js';
 
 export interface ClusterRuntimeDependencies {
@@ -88,7 +88,7 @@ export interface ClusterRuntimeDependencies {
   readonly cluster: ClusterRecord;
   /** True if this start bootstrapped the cluster. */
   readonly isNew: boolean;
-  readonly memory: NodeMemory;
+  readonly memory: NodeRecordStore;
   /** The initial directors and their addresses, from the current options. */
   readonly peers: ReadonlyMap<NodeId, SocketAddress> | undefined;
   /** Addresses of the cluster's directors, from the current options. */
@@ -113,6 +113,8 @@ export interface ClusterRuntimeDependencies {
   readonly operators: readonly string[] | undefined;
   readonly userGroups: readonly UserGroup[];
   readonly leaseMs: number;
+  /** The option `rpc.queuedCallsMax`. */
+  readonly queuedCallsMax: number;
   /** How often a watch sends a heartbeat when nothing changes. */
   readonly heartbeatMs: number;
   readonly ticketRotationMs: number;
@@ -135,11 +137,11 @@ export class ClusterRuntime {
   readonly registry: RegistryStore;
   readonly directory: DirectorDirectory;
   readonly access: AccessRecords;
-  readonly membership: Membership;
+  readonly membership: ClusterMembership;
   readonly groupRecords: GroupRecords;
   readonly tuning: GroupTuning;
   readonly joiningGroups: JoiningGroups;
-  readonly admission: Admission;
+  readonly admission: MemberAdmission;
   readonly backup: Backup;
   readonly addresses: DirectorAddresses;
   readonly network: PeerNetwork;
@@ -163,7 +165,7 @@ export class ClusterRuntime {
   private record: DirectorRecord | undefined;
   private readonly search: DirectorSearch;
   /** The directory records whose addresses have been learned, by director. */
-  private readonly learnt = new Map<NodeId, DirectorRecord>();
+  private readonly learnedRecords = new Map<NodeId, DirectorRecord>();
 
   private constructor(
     deps: ClusterRuntimeDependencies,
@@ -175,7 +177,6 @@ export class ClusterRuntime {
     const { id: clusterId } = cluster;
     const { metadata: group } = groups;
     this.deps = deps;
-    this.reports = new ClientReports(clock);
     this.certificates = new WorkerCertificates(clock);
     this.clusterId = clusterId;
     this.channels = channels;
@@ -183,20 +184,30 @@ export class ClusterRuntime {
     this.network = parts.network;
     this.groups = groups;
     this.tuning = tuning;
-    const { history, read: readPolicy } = raft;
+    const { history, read: readPolicy, uncommittedBytesMax } = raft;
     const isBatching = (): boolean => tuning.options.batch.enabled;
-    const metadata = new MetadataStore({ group, machine, history, readPolicy, isBatching, clock, logger });
+    const metadata = new MetadataStore({
+      group,
+      machine,
+      history,
+      readPolicy,
+      isBatching,
+      uncommittedBytesMax,
+      clock,
+      logger,
+    });
     this.metadata = metadata;
     tuning.follow(metadata);
-    const answers = (worker: WorkerRecord, timeoutMs: number) => workerAnswers(channels, worker, timeoutMs);
-    this.registry = new RegistryStore({ metadata, clusterId, answers, clock, logger });
+    const probeInstance = (worker: WorkerRecord, timeoutMs: number) => probeWorkerInstance(channels, worker, timeoutMs);
+    this.registry = new RegistryStore({ metadata, clusterId, probeInstance, clock, logger });
+    this.reports = new ClientReports({ clock, registry: this.registry, queuedCallsMax: deps.queuedCallsMax });
     this.lostWorkers = new LostWorkers(this.registry, clock);
     const directory = new DirectorDirectory({ metadata, reconnect: deps.reconnect, clock, random, logger });
     this.directory = directory;
     this.access = new AccessRecords({ metadata, directory, storage, control: deps.access, operators, clock, logger });
-    const allKnow = (level: number): boolean => this.allKnow(level);
-    this.guard = new RequestGuard({ machine, random, allKnow, limits: this.access.limits });
-    const user = new CallingPeer(runtime.identity, ALL_RIGHTS);
+    const allSupport = (level: number): boolean => this.allSupport(level);
+    this.guard = new RequestGuard({ machine, random, allSupport, limits: this.access.limits });
+    const user = new CallingPeer(runtime.identity, ALLOW_ALL);
     const backend = new LocalBackend({ store: metadata, guard: this.guard, user, clock });
     this.userMetadata = new Metadata({ backend, clock, random, logger });
     this.contact = new LeaderContact({ group, clock, graceMs: GRACE_ELECTIONS * raft.electionTimeoutMs });
@@ -212,14 +223,14 @@ export class ClusterRuntime {
     const stepMs = KEY_STEP_LEASES * deps.leaseMs;
     this.gossipKeys = new GossipKeys({ metadata, stepMs, onKeys, clock, random, logger });
     this.calls = new DirectorCalls({ channels, addressOf: (other) => this.addressOf(other) });
-    const ask = (place: DirectorPlace) => askForDirectors(channels, place);
+    const ask = (target: DirectorTarget) => askForDirectors(channels, target);
     const onFound = (other: NodeId): void => this.network.connect(other);
     this.search = new DirectorSearch({ node, addresses, seeds: deps.join, ask, onFound, clock });
     this.groupRecords = new GroupRecords(metadata);
     this.joiningGroups = this.makeJoiningGroups();
     groups.whyAbsent = (id) => this.joiningGroups.whyAbsent(id);
     this.membership = this.makeMembership();
-    this.admission = new Admission({ groups, metadata, records: this.groupRecords, cluster, addresses });
+    this.admission = new MemberAdmission({ groups, metadata, records: this.groupRecords, cluster, addresses });
     const backup = new Backup(metadata, clusterId, clock);
     this.backup = backup;
     const { backups: settings } = deps;
@@ -318,7 +329,7 @@ export class ClusterRuntime {
         contact: this.contact,
         reports: this.reports,
         certificates: this.certificates,
-        turns: this.metadata.reads,
+        readScheduler: this.metadata.reads,
         clock,
         logger,
         leaseMs,
@@ -404,9 +415,9 @@ export class ClusterRuntime {
    * Whether all directors support a command level. Until any has a record, a bootstrapping director assumes that all
    * match its own.
    */
-  private allKnow(level: number): boolean {
+  private allSupport(level: number): boolean {
     const { isNew, join, commandLevel = COMMAND_LEVEL } = this.deps;
-    return this.directory.allKnow(level) ?? (isNew && join.length === 0 && commandLevel >= level);
+    return this.directory.allSupport(level) ?? (isNew && join.length === 0 && commandLevel >= level);
   }
 
   private makeBusyWorkers(): BusyWorkers {
@@ -434,12 +445,12 @@ export class ClusterRuntime {
     });
   }
 
-  private makeMembership(): Membership {
+  private makeMembership(): ClusterMembership {
     const { node, runtime } = this.deps;
-    return new Membership({
+    return new ClusterMembership({
       node,
       groups: this.groups,
-      coming: () => this.joiningGroups.coming(),
+      startingSoon: () => this.joiningGroups.startingSoon(),
       stuck: () => this.joiningGroups.stuck(),
       forward: (to, request, timeoutMs, signal) =>
         this.calls.unary(to, CHANGE, request, { priority: 'control', timeoutMs, signal, waitForReady: true }),
@@ -480,8 +491,8 @@ export class ClusterRuntime {
    */
   private learnDirectors(): void {
     for (const record of this.directory.list()) {
-      if (this.learnt.get(record.id) === record) continue;
-      this.learnt.set(record.id, record);
+      if (this.learnedRecords.get(record.id) === record) continue;
+      this.learnedRecords.set(record.id, record);
       this.addresses.learn(record.id, record.address);
     }
   }
@@ -493,11 +504,11 @@ export class ClusterRuntime {
    */
   private async findLeader(): Promise<void> {
     const { runtime, reconnect, ending } = this.deps;
-    const { clock, random } = runtime;
-    for (let attempt = 0; !ending.aborted && this.groups.metadata.leadership.leader === undefined; attempt += 1) {
+    const backoff = new Backoff(runtime, reconnect);
+    while (!ending.aborted && this.groups.metadata.leadership.leader === undefined) {
       for (const node of this.otherNodes()) this.network.connect(node);
-      if (attempt >= SEARCH_AFTER) void this.search.run();
-      await pause(clock, backoffMs(reconnect, Math.min(attempt, BACKOFF_STEPS), random.float()), ending);
+      if (backoff.failures >= SEARCH_AFTER) void this.search.run();
+      await backoff.wait(ending, Math.min(backoff.failures, BACKOFF_STEPS));
     }
   }
 
@@ -510,7 +521,7 @@ export class ClusterRuntime {
  * Pings a worker at its registered address. Resolves to the instance that responds, to an empty string if it does not
  * report one, and to `undefined` if there is no response within `timeoutMs` or another node is at that address.
  */
-async function workerAnswers(
+async function probeWorkerInstance(
   channels: ChannelPool,
   { id, address }: WorkerRecord,
   timeoutMs: number,

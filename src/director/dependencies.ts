@@ -5,17 +5,17 @@ import {
   bufferBytesMax,
   directorCompression,
   type MetadataSettings,
-  mistakesIn,
+  optionWarnings,
   serverLimits,
 } from '../config/index.js';
 import type { EtcdGatewayOptions, EtcdHost } from '../etcd/index.js';
 import { KvMachine, type MemoryBudget } from '../metadata/index.js';
-import { type AuditEntry, channelPool, type NodeRuntime, VERSION, warnOfAdvertised } from '../node/index.js';
+import { type AuditEntry, channelPool, checkAdvertisedAddress, type NodeRuntime, VERSION } from '../node/index.js';
 import type { Implementation, ServerInterceptor, ServerLimits, ServerOptions } from '../rpc/index.js';
 import { heapBytesMax, systemCrc32, systemMemoryBytes } from '../system/index.js';
+import { parsePeers } from './bootstrap/peers.js';
 import type { ClusterRuntimeDependencies } from './cluster-runtime.js';
-import { parsePeers } from './founding/peers.js';
-import { type CheckedOptions, type DirectorOptions, ETCD_BUFFER_SHARE } from './options.js';
+import { type CheckedDirectorOptions, type DirectorOptions, ETCD_BUFFER_SHARE } from './options.js';
 import type { DirectorStorage } from './storage.js';
 
 /** The components of a director. Its sockets and storage are already open. */
@@ -46,14 +46,14 @@ export interface DirectorDependencies
  * @throws FlotillaError `ADDRESS_INVALID`, `ID_INVALID`, `OPTION_INVALID` when `advertise` or `peers` is not valid
  */
 export async function directorDependencies(
-  { given, settings, heartbeatMs, ticketRotationMs, join, userGroups, etcdTls }: CheckedOptions,
+  { given, settings, heartbeatMs, ticketRotationMs, join, userGroups, etcdTls }: CheckedDirectorOptions,
   runtime: NodeRuntime,
   storage: DirectorStorage,
 ): Promise<DirectorDependencies> {
   const { compression } = settings;
   const { interceptors = [] } = given;
   const peers = await peersOf(given, runtime.endpoint.address);
-  for (const mistake of mistakesIn(settings)) runtime.logger.warn({}, mistake);
+  for (const mistake of optionWarnings(settings)) runtime.logger.warn({}, mistake);
   const address = advertised(given.advertise, peers?.get(runtime.identity.id), runtime);
   return {
     runtime,
@@ -75,6 +75,7 @@ export async function directorDependencies(
     dataDir: given.dataDir,
     machine: new KvMachine(systemCrc32, memoryBudget(settings.metadata, systemMemoryBytes(), heapBytesMax())),
     leaseMs: settings.lease.ttlMs,
+    queuedCallsMax: settings.rpc.queuedCallsMax,
     operators: given.operators,
     audit: given.audit,
     etcd:
@@ -117,7 +118,7 @@ function advertised(given: string | undefined, asPeer: SocketAddress | undefined
     return { host: host === '::' ? '::1' : '127.0.0.1', port: bound.port };
   }
   const address = { host, port: port === 0 ? bound.port : port };
-  void warnOfAdvertised(runtime, address);
+  void checkAdvertisedAddress(runtime, address);
   return address;
 }
 

@@ -9,6 +9,7 @@ import {
   pause,
   RpcError,
   type SocketAddress,
+  waitAtMost,
 } from '../base/index.js';
 import { type DrainOptions, drainTimeoutMs } from '../client/index.js';
 import type { EtcdGateway } from '../etcd/index.js';
@@ -27,16 +28,16 @@ import type { Metric } from '../observability/index.js';
 import { RaftService, type ReplicatedGroup } from '../raft/index.js';
 import { RegistryService, type WorkerRecord } from '../registry/index.js';
 import { type Implementation, lateImplementation, RpcServer } from '../rpc/index.js';
+import { ClusterFormation } from './bootstrap/cluster-formation.js';
 import { type ClusterHandlersDependencies, implementCluster, membersOf, statusOf } from './cluster-handlers.js';
 import { ClusterRuntime } from './cluster-runtime.js';
 import { type DirectorHttp, openDirectorHttp } from './dashboard/endpoint.js';
 import { type DirectorDependencies, directorDependencies } from './dependencies.js';
 import { startEtcd } from './etcd.js';
-import { ClusterEntry } from './founding/cluster-entry.js';
 import { METADATA_GROUP } from './groups/director-groups.js';
 import { implementDirector } from './handlers.js';
 import { directorProblem, measureDirector, reporterOf } from './metrics.js';
-import { NodeMemory } from './node-record.js';
+import { NodeRecordStore } from './node-record.js';
 import { openStorage } from './open-storage.js';
 import { checkOptions, type DirectorOptions } from './options.js';
 import type { DirectorStorage } from './storage.js';
@@ -69,7 +70,7 @@ export class Director implements AsyncDisposable {
   private readonly watchers = { count: 0 };
   private readonly startedAtMs: number;
   private http: DirectorHttp | undefined;
-  private entry: ClusterEntry | undefined;
+  private entry: ClusterFormation | undefined;
   private beginning: Promise<void> | undefined;
   private opening: Promise<ClusterRuntime> | undefined;
   private cluster: ClusterRuntime | undefined;
@@ -96,7 +97,7 @@ export class Director implements AsyncDisposable {
       random,
       logger,
       limits: deps.limits,
-      ...runtime.forCalls,
+      ...runtime.callResources,
       access: this.access,
       interceptors: deps.interceptors,
       clientFor: (context) => deps.client.within(context),
@@ -260,8 +261,8 @@ export class Director implements AsyncDisposable {
 
   /**
    * Transfers leadership to another director, rejects new calls and watches, ends the existing watches, waits at most
-   * `timeoutMs` for in-flight calls, releases the locks and leaderships of `metadata`, and closes. Workers and clients
-   * continue with another director, or wait until this one returns.
+   * `timeoutMs` for in-flight calls, including those of etcd clients, releases the locks and leaderships of `metadata`,
+   * and closes. Workers and clients continue with another director, or wait until this one returns.
    *
    * @returns whether all calls had finished
    */
@@ -269,16 +270,17 @@ export class Director implements AsyncDisposable {
     const { clock } = this.deps.runtime;
     const timeoutMs = drainTimeoutMs(options);
     const endMs = clock.nowMs() + timeoutMs;
+    const etcdDrained = this.etcd?.drain(timeoutMs) ?? true;
     await this.cluster?.handOver(timeoutMs);
     await this.cluster?.gossip.leave(endMs - clock.nowMs());
     this.cluster?.network.startDraining();
     this.ending.abort();
-    this.etcd?.drain();
     const idle = await this.server.drain({ timeoutMs: Math.max(0, endMs - clock.nowMs()) });
     await this.cluster?.userMetadata.heldLeases.surrender();
     if (idle) await this.server.linger(LINGER_MS, endMs);
+    const isEtcdIdle = await etcdDrained;
     await this.close();
-    return idle;
+    return idle && isEtcdIdle;
   }
 
   /** Closes the director without waiting for in-flight calls. Idempotent. */
@@ -304,9 +306,9 @@ export class Director implements AsyncDisposable {
   private async enterCluster(): Promise<void> {
     const { runtime, node, storage, raft } = this.deps;
     const newDataId = () => Buffer.from(runtime.random.bytes(16)).toString('hex');
-    const memory = await NodeMemory.open(storage.record, node, newDataId);
+    const memory = await NodeRecordStore.open(storage.record, node, newDataId);
     const isNew = memory.record.cluster === undefined;
-    this.entry = new ClusterEntry({
+    this.entry = new ClusterFormation({
       ...this.deps,
       memory,
       timeoutMs: raft.foundingTimeoutMs,
@@ -325,16 +327,16 @@ export class Director implements AsyncDisposable {
       onFailed: (error) => this.end(error),
       onRemoved: (group) => {
         if (group === METADATA_GROUP) void this.leave();
-        else this.cluster?.joiningGroups.noticeRemoval(group);
+        else this.cluster?.joiningGroups.onRemoval(group);
       },
     });
-    this.cluster = await memory.usedBy(this.deps.version, this.opening);
+    this.cluster = await memory.recordRelease(this.deps.version, this.opening);
     this.assertNotClosing();
     this.raftService = this.cluster.network.service();
     await this.cluster.settle(SETTLE_ELECTIONS * raft.electionTimeoutMs);
     this.assertNotClosing();
     // The registry of a new cluster may lack live workers that were registered with a previous in-memory cluster.
-    const graceMs = isNew && this.deps.join.length === 0 ? this.deps.leaseMs + RETURN_MS : 0;
+    const graceMs = isNew && this.deps.join.length === 0 ? this.deps.leaseMs + RECONNECT_MS : 0;
     this.implementations = this.cluster.implementations(this.startedAtMs + graceMs);
     this.etcd = await startEtcd(this.deps, this.cluster, this.access, this.audit);
   }
@@ -427,10 +429,7 @@ export class Director implements AsyncDisposable {
       (cluster) => cluster?.close(),
       () => undefined,
     );
-    const waited = new AbortController();
-    const late = pause(clock, CLOSE_TIMEOUT_MS, waited.signal).then(() => true);
-    const isLate = await Promise.race([Promise.allSettled([closed]).then(() => false), late]);
-    waited.abort();
+    const isLate = !(await waitAtMost(clock, CLOSE_TIMEOUT_MS, Promise.allSettled([closed])));
     if (isLate)
       logger.error({ waitedMs: CLOSE_TIMEOUT_MS }, 'the disk is not responding: closed without waiting for it');
     await Promise.all([this.deps.channels.close(), this.http?.close()]);
@@ -445,7 +444,7 @@ const WAIT_OPTIONS = new OptionReader('OPTION_INVALID', { timeoutMs: OPTION.dura
 /** Time for the last replies to arrive. */
 const LINGER_MS = 100;
 /** Approximately the longest backoff of workers that are reconnecting to a director. */
-const RETURN_MS = 8_000;
+const RECONNECT_MS = 8_000;
 /** The number of election timeouts for which a starting director waits for a leader. */
 const SETTLE_ELECTIONS = 20;
 /** A healthy disk completes all pending writes in less time. */

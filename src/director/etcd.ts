@@ -21,11 +21,11 @@ export async function startEtcd(
   if (deps.etcd === undefined) return undefined;
   const { EtcdGateway } = await import('../etcd/index.js');
   const { clock, random, logger } = deps.runtime;
-  await untilCapable(cluster, clock);
+  await waitForFeatureLevel(cluster, clock);
   const gateway = await EtcdGateway.start({
     ...deps.etcd,
     access,
-    acted: (call, input, result) => audit.acted(call, input, result),
+    recordAction: (call, input, result) => audit.logAction(call, input, result),
     isDenied: (fingerprint) => deps.runtime.endpoint.trust.denied.has(fingerprint),
     host: {
       store: cluster.metadata,
@@ -53,8 +53,8 @@ export async function startEtcd(
  * etcd leases need commands that older directors do not support. A new cluster raises its feature level shortly after
  * it starts, so this waits briefly for that.
  */
-async function untilCapable({ metadata }: ClusterRuntime, clock: Clock): Promise<void> {
-  const endMs = clock.nowMs() + CAPABLE_MS;
+async function waitForFeatureLevel({ metadata }: ClusterRuntime, clock: Clock): Promise<void> {
+  const endMs = clock.nowMs() + FEATURE_LEVEL_WAIT_MS;
   while (metadata.machine.level < COMMAND_LEVEL && clock.nowMs() < endMs) await pause(clock, CHECK_MS);
 }
 
@@ -70,5 +70,5 @@ function membersOf(cluster: ClusterRuntime): EtcdMember[] {
   }));
 }
 
-const CAPABLE_MS = 3_000;
+const FEATURE_LEVEL_WAIT_MS = 3_000;
 const CHECK_MS = 20;

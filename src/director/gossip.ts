@@ -1,6 +1,14 @@
-import { deferred, formatAddress, type NodeId, pause, RpcError, type SocketAddress, sample } from '../base/index.js';
+import {
+  deferred,
+  formatAddress,
+  type NodeId,
+  RpcError,
+  type SocketAddress,
+  sample,
+  waitAtMost,
+} from '../base/index.js';
 import { type GossipSettings, gossipNodeOptions } from '../config/index.js';
-import { GossipNode, Keyring, type NodePlace } from '../gossip/index.js';
+import { GossipNode, Keyring, type NodeAddress } from '../gossip/index.js';
 import type { NodeRuntime } from '../node/index.js';
 import type { WorkerLiveness } from '../registry/index.js';
 import type { ChannelPool } from '../rpc/index.js';
@@ -17,7 +25,7 @@ export interface DirectorGossipDependencies {
   /** Returns the known addresses of the other directors. */
   readonly others: () => readonly SocketAddress[];
   /** Returns the registered workers. */
-  readonly workers: () => readonly NodePlace[];
+  readonly workers: () => readonly NodeAddress[];
   readonly liveness: WorkerLiveness;
   readonly knowsDenied: () => boolean;
   /** Called when gossip finds a director, with its address. */
@@ -62,7 +70,7 @@ export class DirectorGossip {
     const { others, runtime } = this.deps;
     const seeds = others();
     if (this.gossip === undefined) return;
-    this.gossip.meet(this.workersToMeet(this.gossip));
+    this.gossip.meet(this.workersToJoin(this.gossip));
     if (seeds.length === 0) return;
     this.gossip.join(seeds, { timeoutMs: 0 }).catch((error: unknown) => {
       runtime.logger.debug(
@@ -77,9 +85,7 @@ export class DirectorGossip {
    * probing.
    */
   async leave(timeoutMs: number): Promise<void> {
-    const waited = new AbortController();
-    await Promise.race([this.gossip?.leave(), pause(this.deps.runtime.clock, Math.max(0, timeoutMs), waited.signal)]);
-    waited.abort();
+    await waitAtMost(this.deps.runtime.clock, Math.max(0, timeoutMs), this.gossip?.leave());
   }
 
   close(): void {
@@ -113,12 +119,12 @@ export class DirectorGossip {
   }
 
   /** A sample of the registered workers that gossip does not consider alive. They spread the news to the others. */
-  private workersToMeet(gossip: GossipNode): NodePlace[] {
+  private workersToJoin(gossip: GossipNode): NodeAddress[] {
     const { workers, runtime } = this.deps;
     const unknown = workers().filter(({ id }) => gossip.member(id)?.state !== 'alive');
-    return sample(unknown, MET_MAX, runtime.random);
+    return sample(unknown, JOINED_WORKERS_MAX, runtime.random);
   }
 }
 
 /** A sample of three tolerates one or two failed workers. */
-const MET_MAX = 3;
+const JOINED_WORKERS_MAX = 3;

@@ -1,14 +1,14 @@
 import type { Clock, Logger, NodeId } from '../base/index.js';
 import type { RaftSettings } from '../config/index.js';
 import { levelPut, type MetadataStore } from '../metadata/index.js';
+import { startGroupBootstrap } from './groups/bootstrap.js';
 import type { DirectorGroups } from './groups/director-groups.js';
-import { startGroupFounder } from './groups/founding.js';
 import type { GroupRecords } from './groups/records.js';
 import { startMemberKeeper } from './members/member-keeper.js';
-import { type SharingCluster, startQueueSharing } from './queue-sharing.js';
+import { type QueueSharingParts, startQueueSharing } from './queue-sharing.js';
 import { RecurringTask } from './recurring-task.js';
 
-export interface KeptCluster extends SharingCluster {
+export interface HousekeepingTarget extends QueueSharingParts {
   readonly groups: DirectorGroups;
   readonly metadata: MetadataStore;
   readonly groupRecords: GroupRecords;
@@ -23,14 +23,14 @@ export interface HousekeepingDependencies {
 }
 
 /** Starts the tasks that a director runs in the background, most of them only while it is the leader. The caller closes them. */
-export function startHousekeeping(cluster: KeptCluster, deps: HousekeepingDependencies): { close(): void }[] {
+export function startHousekeeping(cluster: HousekeepingTarget, deps: HousekeepingDependencies): { close(): void }[] {
   const { groups, directory, groupRecords: records } = cluster;
   const { node, raft } = deps;
   const { clock, logger } = deps.runtime;
   const { metadata: group } = groups;
-  const isMine = (): boolean => group.leadership.isLeading;
+  const shouldRun = (): boolean => group.leadership.isLeading;
   const levelRaiser = new RecurringTask({
-    isMine,
+    shouldRun,
     work: () => raiseLevel(cluster, deps),
     whenFailed: 'the feature level could not be raised yet',
     triggers: (trigger) => [group.onLeadership(trigger), directory.onChange(trigger)],
@@ -39,7 +39,7 @@ export function startHousekeeping(cluster: KeptCluster, deps: HousekeepingDepend
   });
   levelRaiser.trigger();
   const directoryCleaner = new RecurringTask({
-    isMine,
+    shouldRun,
     work: () => cleanDirectory(cluster),
     whenFailed: 'the record of a removed director could not be deleted yet',
     triggers: (trigger) => [group.onLeadership(trigger)],
@@ -50,7 +50,7 @@ export function startHousekeeping(cluster: KeptCluster, deps: HousekeepingDepend
     levelRaiser,
     directoryCleaner,
     startQueueSharing(cluster, node, clock),
-    startGroupFounder({ group, status: () => group.status(), records, clock, logger }),
+    startGroupBootstrap({ group, status: () => group.status(), records, clock, logger }),
     startMemberKeeper({ node, groups: () => groups.all.values(), directory, raft, clock, logger }),
   ];
 }
@@ -59,7 +59,10 @@ export function startHousekeeping(cluster: KeptCluster, deps: HousekeepingDepend
  * Raises the feature level of the cluster as soon as all directors support a newer one; see `ClusterLevel`. Until then,
  * every director can be rolled back to its previous version.
  */
-async function raiseLevel(cluster: KeptCluster, { version, runtime }: HousekeepingDependencies): Promise<undefined> {
+async function raiseLevel(
+  cluster: HousekeepingTarget,
+  { version, runtime }: HousekeepingDependencies,
+): Promise<undefined> {
   const { groups, metadata, directory } = cluster;
   const directors = groups.metadata.status().config.members.map(({ node }) => node);
   const { level, unchanged } = directory.commandLevelOf(directors);
@@ -76,7 +79,7 @@ async function raiseLevel(cluster: KeptCluster, { version, runtime }: Housekeepi
  * Deletes the records of directors that are no longer members, so that clients are not sent to them. Usually the
  * director that handled the removal does this, but it cannot write after removing itself, and it may crash first.
  */
-async function cleanDirectory({ groups, directory }: KeptCluster): Promise<number> {
+async function cleanDirectory({ groups, directory }: HousekeepingTarget): Promise<number> {
   const { config, configIndex, commit } = groups.metadata.status();
   if (config.outgoing.length > 0 || configIndex > commit) return CHANGING_MS;
   const gone = directory.list().filter(({ id }) => !config.members.some(({ node }) => node === id));

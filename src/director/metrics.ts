@@ -246,9 +246,9 @@ export function directorProblem(
   isDraining: boolean,
   { groups }: Pick<ClusterStatus, 'groups'>,
 ): string | undefined {
-  const named = (isMeant: (group: GroupStatus) => boolean): string =>
+  const named = (matches: (group: GroupStatus) => boolean): string =>
     groups
-      .filter(isMeant)
+      .filter(matches)
       .map(({ name }) => name)
       .join(', ');
   const leaderless = named(({ leader }) => leader === undefined);

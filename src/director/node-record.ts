@@ -26,13 +26,13 @@ export type NodeRecord = v.InferOutput<typeof recordSchema>;
 export type ClusterRecord = v.InferOutput<typeof clusterSchema>;
 
 /** The record of one data directory. It is kept in memory and written after every change. */
-export class NodeMemory {
+export class NodeRecordStore {
   private readonly file: DurableRecord;
-  private present: NodeRecord;
+  private current: NodeRecord;
 
-  private constructor(file: DurableRecord, present: NodeRecord) {
+  private constructor(file: DurableRecord, current: NodeRecord) {
     this.file = file;
-    this.present = present;
+    this.current = current;
   }
 
   /**
@@ -40,10 +40,10 @@ export class NodeMemory {
    *
    * @throws FlotillaError `DATA_DIR_FOREIGN` when it belongs to another node or cannot be read
    */
-  static async open(file: DurableRecord, node: NodeId, newDataId: () => string): Promise<NodeMemory> {
+  static async open(file: DurableRecord, node: NodeId, newDataId: () => string): Promise<NodeRecordStore> {
     const found = await file.read();
     if (found === undefined) {
-      const memory = new NodeMemory(file, { version: 1, node, dataId: newDataId(), addresses: {} });
+      const memory = new NodeRecordStore(file, { version: 1, node, dataId: newDataId(), addresses: {} });
       await memory.write({});
       return memory;
     }
@@ -52,31 +52,31 @@ export class NodeMemory {
       const message = `the data directory belongs to director ${record.node}, not to ${node}; check --data and --id`;
       throw new FlotillaError('DATA_DIR_FOREIGN', message);
     }
-    return new NodeMemory(file, record);
+    return new NodeRecordStore(file, record);
   }
 
   /** Reads the record of any director. Returns `undefined` when there is none. @throws FlotillaError `DATA_DIR_FOREIGN` */
-  static async read(file: DurableRecord): Promise<NodeMemory | undefined> {
+  static async read(file: DurableRecord): Promise<NodeRecordStore | undefined> {
     const found = await file.read();
-    return found === undefined ? undefined : new NodeMemory(file, parseRecord(found));
+    return found === undefined ? undefined : new NodeRecordStore(file, parseRecord(found));
   }
 
   get record(): NodeRecord {
-    return this.present;
+    return this.current;
   }
 
   /** Records which version of Flotilla uses the directory, once it has been opened. Rejects as `opening` does. */
-  async usedBy<T>(release: string, opening: Promise<T>): Promise<T> {
+  async recordRelease<T>(release: string, opening: Promise<T>): Promise<T> {
     const opened = await opening.catch((error: unknown) => {
-      throw withRelease(error, this.present);
+      throw withRelease(error, this.current);
     });
-    if (this.present.release !== release) await this.write({ release });
+    if (this.current.release !== release) await this.write({ release });
     return opened;
   }
 
   async write(change: Partial<Pick<NodeRecord, 'cluster' | 'addresses' | 'release'>>): Promise<void> {
-    this.present = { ...this.present, ...change };
-    await this.file.write(this.present);
+    this.current = { ...this.current, ...change };
+    await this.file.write(this.current);
   }
 }
 

@@ -5,12 +5,12 @@ import { FlotillaError, isRecord } from '../base/index.js';
 import type { NodeRuntime } from '../node/index.js';
 import {
   DataDirLock,
+  type DataDirLockOptions,
   DiskLogStore,
   DiskSnapshotStore,
   type FileSystem,
   JOURNAL,
   JsonRecord,
-  type LockOptions,
   NodeFileSystem,
   replayJournal,
 } from '../storage/disk/index.js';
@@ -84,7 +84,7 @@ export interface DataDirectory {
   /** Opens one of its directories, which is created if it does not exist. The name of the data directory itself is ''. */
   directory(name: string): Promise<FileSystem>;
   /** Default: the clock and the processes of the system. */
-  readonly lock?: LockOptions;
+  readonly lock?: DataDirLockOptions;
 }
 
 /**
@@ -94,26 +94,26 @@ export interface DataDirectory {
  * @throws as {@link openStorage}
  */
 export async function openDiskStorage(
-  place: DataDirectory,
+  location: DataDirectory,
   { clock, random, logger }: Pick<NodeRuntime, 'clock' | 'random' | 'logger'>,
   segmentBytes: number,
 ): Promise<DirectorStorage> {
-  const files = await place.directory('');
-  const lock = await DataDirLock.acquire(files, place.lock);
+  const files = await location.directory('');
+  const lock = await DataDirLock.acquire(files, location.lock);
   try {
     const record = new JsonRecord(files, RECORD);
-    const logOf = (group: number) => place.directory(`groups/${group}/log`);
+    const logOf = (group: number) => location.directory(`groups/${group}/log`);
     const found = await record.read();
-    const isMarked = isRecord(found) && found.version === RECORD_VERSION_WITH_JOURNAL;
-    const wasJournalCut =
-      (isMarked || (await files.list()).includes(JOURNAL)) &&
-      (await replayJournal({ files: await place.directory(JOURNAL), logOf, clock, logger }));
-    if (isMarked) await record.write({ ...found, version: RECORD_VERSION });
+    const hasJournalVersion = isRecord(found) && found.version === RECORD_VERSION_WITH_JOURNAL;
+    const wasJournalTruncated =
+      (hasJournalVersion || (await files.list()).includes(JOURNAL)) &&
+      (await replayJournal({ files: await location.directory(JOURNAL), logOf, clock, logger }));
+    if (hasJournalVersion) await record.write({ ...found, version: RECORD_VERSION });
     return {
       record,
       group: async (id) => {
-        const snapshots = await place.directory(`groups/${id}/snapshots`);
-        const log = { files: await logOf(id), group: id, segmentBytes, wasJournalCut };
+        const snapshots = await location.directory(`groups/${id}/snapshots`);
+        const log = { files: await logOf(id), group: id, segmentBytes, wasJournalTruncated };
         return {
           store: new DiskLogStore({ clock, random, logger, ...log }),
           snapshots: new DiskSnapshotStore({ files: snapshots, group: id, logger }),
@@ -124,7 +124,7 @@ export async function openDiskStorage(
         const { header, checksum, snapshot } = openBackup(await files.read(INITIAL_BACKUP));
         return { checksum, release: header.release, chunks: () => inParts(snapshot) };
       },
-      room: () => spaceOf(files.path),
+      diskSpace: () => spaceOf(files.path),
       close: async () => {
         await record.settled();
         await lock.release();

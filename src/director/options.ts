@@ -12,8 +12,8 @@ import type { EtcdTlsOptions } from '../etcd/index.js';
 import type { AuditEntry, NodeOptions } from '../node/index.js';
 import type { Implementation, ServerInterceptor } from '../rpc/index.js';
 import type { TlsOptions } from '../transport/index.js';
+import type { Peers } from './bootstrap/peers.js';
 import type { DirectorHttpOption } from './dashboard/endpoint.js';
-import type { Peers } from './founding/peers.js';
 import { checkUserGroups, type UserGroup } from './storage.js';
 
 /**
@@ -96,7 +96,7 @@ export interface DirectorOptions extends Options {
 }
 
 /** The validated options of a director, with defaults applied. */
-export interface CheckedOptions {
+export interface CheckedDirectorOptions {
   readonly given: DirectorOptions;
   readonly settings: DirectorSettings;
   readonly heartbeatMs: number;
@@ -109,7 +109,7 @@ export interface CheckedOptions {
 }
 
 /** @throws FlotillaError `OPTION_INVALID`, `ADDRESS_INVALID` */
-export function checkOptions(given: DirectorOptions): CheckedOptions {
+export function checkOptions(given: DirectorOptions): CheckedDirectorOptions {
   const settings = parseDirectorOptions(optionGroups(given, OWN));
   const heartbeatMs = numberOption('heartbeatMs', given.heartbeatMs);
   const ticketRotationMs = numberOption('ticketRotationMs', given.ticketRotationMs);
@@ -137,12 +137,7 @@ export function checkOptions(given: DirectorOptions): CheckedOptions {
 
 /** @throws FlotillaError `OPTION_INVALID` */
 function etcdTlsOf({ etcd, etcdTls }: DirectorOptions): EtcdTlsOptions {
-  const options = ETCD_TLS.read(etcdTls);
-  const unknown = Object.keys(options).find((name) => !(name in ETCD_TLS_RULES));
-  if (unknown !== undefined) {
-    const known = Object.keys(ETCD_TLS_RULES).join(', ');
-    throw new FlotillaError('OPTION_INVALID', `option etcdTls has no ${JSON.stringify(unknown)}; allowed: ${known}`);
-  }
+  const options = ETCD_TLS.readStrictly(etcdTls, 'etcdTls');
   if ((options.certFile === undefined) !== (options.keyFile === undefined)) {
     const message =
       'etcdTls.certFile (--etcd-cert-file) and etcdTls.keyFile (--etcd-key-file) belong together; give both';
@@ -154,13 +149,12 @@ function etcdTlsOf({ etcd, etcdTls }: DirectorOptions): EtcdTlsOptions {
   return options;
 }
 
-const ETCD_TLS_RULES = {
+const ETCD_TLS = new OptionReader('OPTION_INVALID', {
   certFile: OPTION.key,
   keyFile: OPTION.key,
   clientCaFile: OPTION.key,
   allowsAnonymous: OPTION.flag,
-};
-const ETCD_TLS = new OptionReader('OPTION_INVALID', ETCD_TLS_RULES);
+});
 
 const OWN: OwnOptions<DirectorOptions> = {
   id: true,

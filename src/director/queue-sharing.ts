@@ -2,7 +2,7 @@ import type { Clock, NodeId, Timer } from '../base/index.js';
 import { type ClientReports, type DirectorDirectory, RegistryService } from '../registry/index.js';
 import { type ChannelPool, methodRef } from '../rpc/index.js';
 
-export interface SharingCluster {
+export interface QueueSharingParts {
   readonly reports: ClientReports;
   readonly directory: DirectorDirectory;
   readonly channels: ChannelPool;
@@ -13,7 +13,7 @@ export interface SharingCluster {
  * cluster-wide totals. It sends once per second, and nothing while all queues are empty.
  */
 export function startQueueSharing(
-  { reports, directory, channels }: SharingCluster,
+  { reports, directory, channels }: QueueSharingParts,
   node: NodeId,
   clock: Clock,
 ): { close(): void } {

@@ -2,7 +2,7 @@ import { type Clock, type Logger, RpcError, type Timer } from '../base/index.js'
 
 export interface RecurringTaskOptions {
   /** Whether the task applies to this director. Most tasks run only on the leader. */
-  readonly isMine: () => boolean;
+  readonly shouldRun: () => boolean;
   /**
    * Does the work that is due. Returns the delay until the next run in milliseconds, or `undefined` to wait for the
    * next call of `trigger`.
@@ -39,14 +39,14 @@ export class RecurringTask {
    * applied.
    */
   trigger(delayMs = 0): void {
-    const { clock, isMine } = this.options;
+    const { clock, shouldRun } = this.options;
     if (this.isWorking) {
       this.hasChanged = true;
       return;
     }
     this.timer?.cancel();
     this.timer = undefined;
-    if (this.isClosed || !isMine()) return;
+    if (this.isClosed || !shouldRun()) return;
     this.timer = clock.setTimer(delayMs, () => void this.run(), { unref: true });
   }
 
@@ -57,8 +57,8 @@ export class RecurringTask {
   }
 
   private async run(): Promise<void> {
-    const { isMine, work, whenFailed, logger } = this.options;
-    if (!isMine()) return;
+    const { shouldRun, work, whenFailed, logger } = this.options;
+    if (!shouldRun()) return;
     this.isWorking = true;
     this.hasChanged = false;
     let nextMs: number | undefined;

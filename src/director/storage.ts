@@ -10,7 +10,7 @@ export interface DirectorStorage {
   /** Returns the backup from which a new cluster is bootstrapped, or `undefined`. */
   initialState(): Promise<InitialState | undefined>;
   /** Returns the free and total disk space. Not implemented by in-memory storage. */
-  room?(): DiskSpace | undefined;
+  diskSpace?(): DiskSpace | undefined;
   /** Releases the storage for other processes. Idempotent. */
   close(): Promise<void>;
 }

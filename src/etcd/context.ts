@@ -1,5 +1,14 @@
 import type { EtcdAccounts } from '../access/index.js';
-import { type Clock, FixedQueue, LIMITS, type Logger, type NodeId, type Random, RpcError } from '../base/index.js';
+import {
+  type Clock,
+  KeyedSemaphore,
+  LIMITS,
+  type Logger,
+  type NodeId,
+  type Random,
+  RpcError,
+  type SocketAddress,
+} from '../base/index.js';
 import {
   decodeReply,
   encodeRequest,
@@ -15,21 +24,24 @@ import {
   type RequestGuard,
 } from '../metadata/index.js';
 import type { LeadershipView } from '../raft/index.js';
+import { Drain } from './drain.js';
 import { type EtcdReason, etcdError, etcdErrorOf } from './errors.js';
-import type { Call } from './grpc/method.js';
+import type { GrpcCall } from './grpc/method.js';
 import { CANCELLED, type GrpcError } from './grpc/status.js';
 import { LeaseIds } from './import/lease-ids.js';
 import { Alarms } from './kv/alarms.js';
-import { type EtcdMember, idOf, type MemberChange } from './members.js';
-import type { ClientMemory } from './memory.js';
+import { LeaseShares } from './lease/shares.js';
+import { type EtcdMember, type EtcdMemberChange, idOf } from './members.js';
+import type { ClientMemory, UserMemory } from './memory.js';
 import type { ResponseHeader } from './messages.js';
 import type { Draft } from './protobuf/schema.js';
+import { WatchSlots } from './watch/slots.js';
 
 /** The audit log for administrative actions and denied calls. */
 export interface CallAudit {
   /** @param method such as `etcdserverpb.KV/Put` */
   denied(user: MetadataUser, method: string, error: GrpcError): void;
-  acted(user: MetadataUser, method: string, input: object, result: string): void;
+  recordAction(user: MetadataUser, method: string, input: object, result: string): void;
 }
 
 export interface EtcdHost {
@@ -46,7 +58,7 @@ export interface EtcdHost {
   /** The directors of the cluster. */
   members(): readonly EtcdMember[];
   /** @throws RpcError as `flotilla member` */
-  changeMembers(change: MemberChange, askedBy: NodeId, timeoutMs: number): Promise<void>;
+  changeMembers(change: EtcdMemberChange, askedBy: NodeId, timeoutMs: number): Promise<void>;
   /** The users and roles, as this director knows them. */
   readonly accounts: () => EtcdAccounts;
   /** Calls `listener` after each change of the rules. Returns a function that removes the listener. */
@@ -59,16 +71,19 @@ export interface EtcdHost {
 /** State shared by the etcd services, and access to the metadata store with the caller's permissions. */
 export class EtcdContext {
   readonly host: EtcdHost;
-  readonly memory: ClientMemory;
   readonly audit: CallAudit;
   readonly alarms: Alarms;
   readonly leaseIds: LeaseIds;
-  readonly largeReads = new UserSemaphore();
-  private readonly queueWrites = new UserSemaphore(QUEUE_WRITES_MAX);
+  readonly leaseShares: LeaseShares;
+  readonly watchSlots = new WatchSlots();
+  readonly drain = new Drain();
+  /** One per user at a time. Interleaved reads would all hold memory until the first one completes. */
+  readonly largeReads = new KeyedSemaphore();
+  private readonly memory: ClientMemory;
+  private readonly queueWrites = new KeyedSemaphore(QUEUE_WRITES_MAX);
   private readonly clusterId: number;
   private readonly memberId: number;
-  private readonly names = new WeakMap<MetadataUser, string>();
-  private connections = 0;
+  private readonly shares = new WeakMap<MetadataUser, UserShare>();
   /** The leadership at the start of the last read barrier that succeeded. */
   private caughtUpAt: LeadershipView | undefined;
 
@@ -77,6 +92,7 @@ export class EtcdContext {
     this.memory = memory;
     this.audit = audit;
     this.leaseIds = new LeaseIds(host.store.machine);
+    this.leaseShares = new LeaseShares(host.store.machine, host.clock);
     this.clusterId = idOf(host.clusterId);
     this.memberId = idOf(host.node);
     this.alarms = new Alarms(host.store, this.memberId);
@@ -97,7 +113,7 @@ export class EtcdContext {
    */
   async execute<Command extends Exclude<KvCommand, { readonly type: 'grantLease' | 'openLease' }>>(
     command: Command,
-    call: Caller,
+    call: RequestOrigin,
     invalid?: EtcdReason,
   ): Promise<ReplyTo<Command>> {
     const { store, guard } = this.host;
@@ -161,7 +177,7 @@ export class EtcdContext {
    *
    * @throws GrpcError
    */
-  async schedule<Result>(call: Caller, read: () => Result): Promise<Result> {
+  async schedule<Result>(call: RequestOrigin, read: () => Result): Promise<Result> {
     try {
       return await this.host.store.reads.run(this.nameOf(call.user), call.timeoutMs, () => {
         if (call.isCancelled ?? call.signal?.aborted) throw CANCELLED;
@@ -173,7 +189,7 @@ export class EtcdContext {
   }
 
   /** Like {@link schedule}, for a longer slice: at most one of these runs per event-loop iteration. */
-  scheduleAlone<Result>({ user }: Caller, read: () => Result): Promise<Result> {
+  scheduleAlone<Result>({ user }: RequestOrigin, read: () => Result): Promise<Result> {
     return this.host.store.reads.runPart(this.nameOf(user), read);
   }
 
@@ -197,7 +213,7 @@ export class EtcdContext {
    *
    * @throws GrpcError
    */
-  async answer<Command extends ReadCommand>(command: Command, call: Caller): Promise<ReplyTo<Command>> {
+  async answer<Command extends ReadCommand>(command: Command, call: RequestOrigin): Promise<ReplyTo<Command>> {
     const { guard, store } = this.host;
     return await this.schedule(call, () => {
       guard.admitCommand(command, call.user).check?.();
@@ -205,8 +221,8 @@ export class EtcdContext {
     });
   }
 
-  /** Runs a large read after the caller's earlier ones; see {@link UserSemaphore}. @throws GrpcError */
-  queueLargeRead<Result>(call: Caller, read: () => Promise<Result>): Promise<Result> {
+  /** Runs a large read after the caller's earlier ones. @throws GrpcError */
+  queueLargeRead<Result>(call: RequestOrigin, read: () => Promise<Result>): Promise<Result> {
     return this.runLimited(this.largeReads, call, read);
   }
 
@@ -214,14 +230,14 @@ export class EtcdContext {
    * Runs the writes by which a client enters or leaves the queue of a lock, with a concurrency limit per user. Thousands of
    * concurrent ones would block all other writes. @throws GrpcError
    */
-  limitQueueWrite<Result>(call: Caller, write: () => Promise<Result>): Promise<Result> {
+  limitQueueWrite<Result>(call: RequestOrigin, write: () => Promise<Result>): Promise<Result> {
     return this.runLimited(this.queueWrites, call, write);
   }
 
   /** Skips work whose deadline has passed while it was queued. */
   private runLimited<Result>(
-    semaphore: UserSemaphore,
-    { user, timeoutMs }: Caller,
+    semaphore: KeyedSemaphore,
+    { user, timeoutMs }: RequestOrigin,
     work: () => Promise<Result>,
   ): Promise<Result> {
     const endMs = this.host.clock.nowMs() + timeoutMs;
@@ -231,7 +247,7 @@ export class EtcdContext {
     });
   }
 
-  private readerOf(call: Caller): ReplyReader {
+  private readerOf(call: RequestOrigin): ReplyReader {
     return {
       user: this.nameOf(call.user),
       get unsentBytes() {
@@ -240,67 +256,34 @@ export class EtcdContext {
     };
   }
 
-  /** The caller's name for fair scheduling and quotas. */
+  /** The caller's name for fair scheduling and quotas. Anonymous clients count by address, because connections cost them nothing. */
   nameOf(user: MetadataUser): string {
-    let name = this.names.get(user);
-    if (name === undefined) {
-      this.connections += 1;
-      name = user.id === ANONYMOUS_ID ? `etcd ${this.connections}` : `${user.role}:${user.id}`;
-      this.names.set(user, name);
+    return this.shareOf(user).name;
+  }
+
+  memoryOf(user: MetadataUser): UserMemory {
+    return this.shareOf(user).memory;
+  }
+
+  /** It stays the same when authentication is disabled during a call, so that the call releases what it has taken. */
+  private shareOf(user: MetadataUser & { readonly remote?: SocketAddress }): UserShare {
+    let share = this.shares.get(user);
+    if (share === undefined) {
+      const name = user.id === ANONYMOUS_ID ? `etcd ${user.remote?.host}` : `${user.role}:${user.id}`;
+      share = { name, memory: this.memory.of(name) };
+      this.shares.set(user, share);
     }
-    return name;
+    return share;
   }
 }
 
-/**
- * A per-user semaphore. Without it, the large reads of one user would be interleaved, and all of them would hold memory until the
- * first one completes.
- */
-export class UserSemaphore {
-  private readonly concurrency: number;
-  /** For each user who holds a slot: the number of slots held, and the waiters. */
-  private readonly users = new Map<string, { slots: number; readonly waiting: FixedQueue<() => void> }>();
-
-  constructor(concurrency = 1) {
-    this.concurrency = concurrency;
-  }
-
-  /** Acquires one of the user's slots if one is free. */
-  takeNow(user: string): boolean {
-    const known = this.users.get(user);
-    if (known === undefined) this.users.set(user, { slots: 1, waiting: new FixedQueue() });
-    else if (known.slots < this.concurrency) known.slots += 1;
-    else return false;
-    return true;
-  }
-
-  /** Resolves when the caller has a slot, which it holds until {@link give}. */
-  async take(user: string): Promise<void> {
-    if (this.takeNow(user)) return;
-    await new Promise<void>((resolve) => this.users.get(user)?.waiting.push(resolve));
-  }
-
-  give(user: string): void {
-    const known = this.users.get(user);
-    const next = known?.waiting.shift();
-    if (next !== undefined) next();
-    else if (known !== undefined && known.slots > 1) known.slots -= 1;
-    else this.users.delete(user);
-  }
-
-  /** Runs `work` while holding one of the user's slots. */
-  async run<Result>(user: string, work: () => Promise<Result>): Promise<Result> {
-    await this.take(user);
-    try {
-      return await work();
-    } finally {
-      this.give(user);
-    }
-  }
+interface UserShare {
+  readonly name: string;
+  readonly memory: UserMemory;
 }
 
 /** Calls that never read much need only these two fields. */
-export type Caller = Pick<Call<MetadataUser>, 'user' | 'timeoutMs'> & Partial<Call<MetadataUser>>;
+export type RequestOrigin = Pick<GrpcCall<MetadataUser>, 'user' | 'timeoutMs'> & Partial<GrpcCall<MetadataUser>>;
 /** The id of clients without a certificate. */
 export const ANONYMOUS_ID = 'etcd' as NodeId;
 const QUEUE_WRITES_MAX = 32;

@@ -7,6 +7,7 @@ import {
   formatAddress,
   isLoopback,
   type PeerIdentity,
+  pollUntil,
   Quota,
   RpcError,
   type SocketAddress,
@@ -15,14 +16,14 @@ import {
 import type { MetadataUser } from '../metadata/index.js';
 import type { ReplicatedGroup } from '../raft/index.js';
 import type { AccessPolicy, ForbiddenCall } from '../rpc/index.js';
-import { HttpTurns, isOwnHost, LongChunks, PacedSocket } from '../system/index.js';
+import { ChunkScheduler, HttpScheduler, isOwnHost, PacedSocket } from '../system/index.js';
 import type { TlsOptions } from '../transport/index.js';
 import { ANONYMOUS, Callers, EtcdCaller } from './auth/callers.js';
 import { authMethods } from './auth/service.js';
 import { type CallAudit, EtcdContext, type EtcdHost } from './context.js';
 import { etcdError, etcdErrorOf } from './errors.js';
 import { healthMethods } from './grpc/health.js';
-import type { Methods } from './grpc/method.js';
+import type { GrpcMethods } from './grpc/method.js';
 import { GrpcServer } from './grpc/server.js';
 import type { GrpcError } from './grpc/status.js';
 import { HttpApi } from './http/server.js';
@@ -35,6 +36,7 @@ import { maintenanceMethods } from './maintenance/service.js';
 import { ClientMemory, StalledClients, type WaitingClient } from './memory.js';
 import { recipeMethods } from './recipes/service.js';
 import { RejectionLog, remoteOf } from './rejections.js';
+import { retryableForm } from './retries.js';
 import { type EtcdTlsOptions, TlsAcceptor } from './tls.js';
 import { watchMethods } from './watch/service.js';
 
@@ -51,7 +53,7 @@ export interface EtcdGatewayOptions {
   /** Maximum size of the requests and replies that the director buffers for all clients together. */
   readonly bufferBytesMax: number;
   /** Records an administrative action in the audit log. Denied calls go to `access`. */
-  acted(call: Omit<ForbiddenCall, 'error'>, input: object, result: string): void;
+  recordAction(call: Omit<ForbiddenCall, 'error'>, input: object, result: string): void;
   /** Whether the cluster or the director's own deny list has revoked the certificate with this fingerprint. */
   isDenied(fingerprint: string): boolean;
 }
@@ -66,6 +68,7 @@ export class EtcdGateway {
   private readonly allowsPlaintext: boolean;
   private readonly server: Server;
   private readonly http: HttpServer;
+  private readonly httpApi: HttpApi;
   private readonly grpc: GrpcServer<EtcdCaller>;
   private readonly tls: TlsAcceptor;
   private readonly leaders: LeaderWatch;
@@ -77,8 +80,8 @@ export class EtcdGateway {
   private readonly context: EtcdContext;
   private readonly callers: Callers;
   private readonly rejections: RejectionLog;
-  private readonly longChunks: LongChunks;
-  private readonly httpTurns: HttpTurns;
+  private readonly chunkScheduler: ChunkScheduler;
+  private readonly httpScheduler: HttpScheduler;
   private readonly memory: ClientMemory;
   private readonly stalled = new StalledClients();
   private timer: Timer;
@@ -97,9 +100,12 @@ export class EtcdGateway {
     const listen = parseEtcdAddress(options.listen);
     this.allowsPlaintext = listen.allowsPlaintext;
     const { host } = options;
-    this.longChunks = new LongChunks(host.clock);
-    this.httpTurns = new HttpTurns(host.clock);
-    const memory = new ClientMemory(() => this.waitingBytes(), options.bufferBytesMax);
+    this.chunkScheduler = new ChunkScheduler(host.clock);
+    this.httpScheduler = new HttpScheduler(host.clock);
+    const memory = new ClientMemory(
+      { bytes: () => this.waitingBytes(), byUser: () => this.waitingByUser() },
+      options.bufferBytesMax,
+    );
     this.memory = memory;
     const context = new EtcdContext(host, memory, this.audit());
     this.context = context;
@@ -115,13 +121,15 @@ export class EtcdGateway {
       allowsHost: (connection, name) =>
         this.encrypted.has(connection) || !isLoopback(listen.host) || isOwnHost(name, listen.host),
     });
+    this.httpApi = httpApi;
     this.http = httpApi.createServer(({ socket }) => this.users.get(socket));
     this.leaders = new LeaderWatch(host.store.group, host.clock);
     this.grpc = new GrpcServer<EtcdCaller>({
-      methods: { ...methods, ...healthMethods() },
-      memory,
+      methods: { ...methods, ...healthMethods(context.drain) },
+      memoryOf: (user) => context.memoryOf(user),
       messageBytesMax: host.settings.requestBytesMax + GRPC_EXTRA_BYTES,
       errorOf: etcdErrorOf,
+      adapt: retryableForm,
       onLeaderLost: (end) => this.leaders.add(end),
       onDenied: context.audit.denied,
       callerOf: (connection, headers) => callers.ofRequest(connection, headers),
@@ -182,11 +190,37 @@ export class EtcdGateway {
     }
   }
 
-  /** Accepts no more calls. In-flight calls may finish. */
-  drain(): void {
+  /**
+   * Accepts no more calls, ends those that could wait indefinitely, and waits at most `timeoutMs` until the others are answered.
+   *
+   * @returns whether all calls were answered
+   */
+  async drain(timeoutMs: number): Promise<boolean> {
+    const { clock } = this.options.host;
+    const startMs = clock.nowMs();
+    const endMs = startMs + timeoutMs;
     this.server.close();
-    this.http.closeIdleConnections();
+    this.httpApi.drain();
+    // GOAWAY comes first, so that clients reopen their streams on another connection.
     for (const connection of this.connections.values()) if (connection instanceof Http2Connection) connection.drain();
+    this.context.drain.start();
+    const stalled = new StalledClients();
+    let checkMs = startMs;
+    await pollUntil(clock, DRAIN_POLL_MS, () => {
+      const nowMs = clock.nowMs();
+      // A request may be on its way over an idle connection, and its client could not tell whether it was executed.
+      if (nowMs >= Math.min(endMs, startMs + LINGER_MS)) this.endIdleHttp1();
+      if (nowMs >= checkMs) {
+        checkMs = nowMs + STALLED_MS;
+        stalled.check(this.interruptedClients(), Number.POSITIVE_INFINITY);
+      }
+      return nowMs >= endMs || this.hasSentAll();
+    });
+    const isIdle = this.hasAnsweredAll();
+    // Closing a socket with unread input resets the connection, which discards the replies that are still on their way.
+    const lingerEndMs = Math.min(endMs, clock.nowMs() + LINGER_MS);
+    await pollUntil(clock, DRAIN_POLL_MS, () => this.connections.size === 0 || clock.nowMs() >= lingerEndMs);
+    return isIdle;
   }
 
   close(): void {
@@ -199,6 +233,32 @@ export class EtcdGateway {
     for (const socket of this.connections.keys()) socket.destroy();
   }
 
+  private endIdleHttp1(): void {
+    for (const connection of this.connections.values()) {
+      if (connection instanceof PacedSocket && !this.httpApi.isAnswering(connection)) connection.end();
+    }
+  }
+
+  /** Whether each connection has been ended, and its last byte is with the operating system. */
+  private hasSentAll(): boolean {
+    return [...this.connections.keys()].every((socket) => socket.writableFinished);
+  }
+
+  private hasAnsweredAll(): boolean {
+    return [...this.connections].every(([socket, connection]) =>
+      connection instanceof PacedSocket
+        ? !this.httpApi.isAnswering(connection)
+        : socket.writableEnded && connection.waitingBytes === 0,
+    );
+  }
+
+  /** The connections on which the drain has ended a stream. */
+  private interruptedClients(): WaitingClient[] {
+    const callers = [...this.context.drain.interrupted].filter((user) => user instanceof EtcdCaller);
+    const peers = new Set<unknown>(callers.map(({ certified }) => certified));
+    return [...this.waitingClients()].filter(({ socket }) => peers.has(this.users.get(socket)?.certified));
+  }
+
   /** Bytes of replies that clients have not read. */
   private waitingBytes(): number {
     let bytes = 0;
@@ -206,7 +266,14 @@ export class EtcdGateway {
     return bytes;
   }
 
-  private *waitingClients(): IterableIterator<WaitingClient> {
+  private *waitingByUser(): IterableIterator<[string, number]> {
+    for (const [socket, { waitingBytes }] of this.connections) {
+      const connection = waitingBytes > 0 ? this.users.get(socket) : undefined;
+      if (connection !== undefined) yield [this.context.nameOf(this.callers.lastOf(connection)), waitingBytes];
+    }
+  }
+
+  private *waitingClients(): IterableIterator<WaitingClient & { readonly socket: Socket }> {
     for (const [socket, { waitingBytes }] of this.connections) yield { socket, waitingBytes };
   }
 
@@ -220,9 +287,9 @@ export class EtcdGateway {
         const cause = error.cause instanceof RpcError ? error.cause : RpcError.of('FORBIDDEN', error.message);
         if (caller !== undefined) access.onForbidden?.({ ...caller, method: method.replace(/^\//, ''), error: cause });
       },
-      acted: (user, method, input, result) => {
+      recordAction: (user, method, input, result) => {
         const caller = callerOf(user);
-        if (caller !== undefined) this.options.acted({ ...caller, method }, input, result);
+        if (caller !== undefined) this.options.recordAction({ ...caller, method }, input, result);
       },
     };
   }
@@ -233,7 +300,7 @@ export class EtcdGateway {
     const check = (): void => {
       this.closeDenied();
       this.callers.tokens.forgetExpired();
-      this.stalled.look(this.waitingClients(), this.memory.excessBytes);
+      this.stalled.check(this.waitingClients(), this.memory.excessBytes);
       this.timer = this.armCheck();
     };
     return this.options.host.clock.setTimer(CHECK_MS, check, { unref: true });
@@ -269,11 +336,14 @@ export class EtcdGateway {
     });
     if (protocol === 'http2') {
       const { clock } = this.options.host;
-      this.connections.set(socket, new Http2Connection(socket, this.grpc.callsOf(user), clock, this.longChunks));
+      const connection = new Http2Connection(socket, this.grpc.callsOf(user), clock, this.chunkScheduler);
+      this.connections.set(socket, connection);
+      if (this.context.drain.hasStarted) connection.drain();
       return;
     }
-    const paced = new PacedSocket(socket, this.httpTurns);
+    const paced = new PacedSocket(socket, this.httpScheduler);
     this.users.set(paced, user);
+    socket.on('close', () => this.httpApi.forget(paced));
     this.connections.set(socket, paced);
     this.http.emit('connection', paced);
   }
@@ -284,7 +354,7 @@ function denied({ id }: PeerIdentity): string {
 }
 
 /** All etcd services. */
-export function etcdMethods(context: EtcdContext, callers: Callers): Methods<MetadataUser> {
+export function etcdMethods(context: EtcdContext, callers: Callers): GrpcMethods<MetadataUser> {
   return {
     ...kvMethods(context),
     ...watchMethods(context),
@@ -341,6 +411,11 @@ export class LeaderWatch {
 
 /** How often the gateway checks for expired certificates and stalled clients. */
 const CHECK_MS = 5_000;
+const DRAIN_POLL_MS = 20;
+/** Time for bytes that are on their way to arrive. */
+const LINGER_MS = 250;
+/** A drain disconnects a watcher that has read nothing of its backlog for this long. */
+const STALLED_MS = 1_000;
 const CONNECTIONS_MAX = 10_000;
 const OPEN_TO_ALL =
   'etcd authentication is disabled, so everyone who reaches this port has the permissions of client:etcd; run `etcdctl auth enable`';

@@ -1,6 +1,6 @@
 import { METHODS } from 'node:http';
 import { createServer, type Server, type Socket } from 'node:net';
-import { formatAddress, parseAddress, type SocketAddress } from '../base/index.js';
+import { FairTable, formatAddress, parseAddress, type SocketAddress } from '../base/index.js';
 import { listenOn } from '../system/index.js';
 import { type RejectionLog, remoteOf } from './rejections.js';
 
@@ -13,8 +13,7 @@ export type OnConnection = (socket: Socket, protocol: Protocol, onKnown: () => v
 /**
  * Listens on one port for all protocols of etcd clients, and closes connections that use another.
  *
- * Anyone can open connections and send nothing. When too many are unidentified, the oldest are closed; real clients are identified
- * long before that.
+ * Anyone can open connections and send nothing. When too many are unidentified, the address with the most loses its oldest.
  *
  * @throws FlotillaError `ADDRESS_IN_USE`, `ADDRESS_UNREACHABLE`
  */
@@ -22,19 +21,18 @@ export async function listenForEtcd(
   address: SocketAddress,
   rejections: Pick<RejectionLog, 'add'>,
   onConnection: OnConnection,
+  unknownMax = UNKNOWN_MAX,
 ): Promise<{ readonly server: Server; readonly address: SocketAddress }> {
-  const unknown = new Set<Socket>();
+  const unknown = new FairTable<Socket, true>(unknownMax);
   const reject = (socket: Socket, cause: string): void => {
     rejections.add(remoteOf(socket), cause);
     socket.destroy();
   };
   const server = createServer({ pauseOnConnect: false }, (socket) => {
-    const onKnown = (): void => void unknown.delete(socket);
+    const onKnown = (): void => unknown.delete(socket);
     socket.once('close', onKnown);
-    unknown.add(socket);
-    const [oldest] = unknown;
-    if (unknown.size > UNKNOWN_MAX && oldest !== undefined)
-      reject(oldest, 'too many connections have not finished their handshake');
+    const evicted = unknown.set(remoteOf(socket).host, socket, true);
+    if (evicted !== undefined) reject(evicted, 'too many connections have not finished their handshake');
     socket.on('error', () => socket.destroy());
     socket.setTimeout(FIRST_BYTES_MS, () => reject(socket, 'it has sent nothing'));
     socket.once('data', (chunk: Buffer) => {

@@ -14,7 +14,7 @@ export interface EtcdMember {
 }
 
 /** A change of the directors, in the terms of `flotilla member`. */
-export interface MemberChange {
+export interface EtcdMemberChange {
   readonly action: 'add' | 'promote' | 'remove' | 'transfer';
   readonly node: NodeId;
   readonly address?: string;

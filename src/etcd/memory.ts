@@ -1,49 +1,64 @@
 import type { Socket } from 'node:net';
+import { Quota } from '../base/index.js';
 
-/** Limits the memory that all clients together can occupy on a director, with incomplete requests and unread replies. */
+/**
+ * Limits the memory that clients occupy on a director, with incomplete requests and unread replies. A user gets half of the request
+ * memory that the others leave. It may fill the reply memory, which one large range needs, but not the reserve beyond that.
+ */
 export class ClientMemory {
-  private readonly waitingBytes: () => number;
-  private readonly receivedBytesMax: number;
+  private readonly unread: UnreadReplies;
+  private readonly received: Quota;
+  private readonly prepared = new Quota(Number.POSITIVE_INFINITY);
   private readonly waitingBytesMax: number;
-  private receivedBytes = 0;
-  private preparedBytes = 0;
 
-  /**
-   * @param waitingBytes returns the bytes of all replies that clients have not read
-   * @param bytesMax the budget for these clients: half of it for requests, and half for replies
-   */
-  constructor(waitingBytes: () => number, bytesMax = Number.POSITIVE_INFINITY) {
-    this.waitingBytes = waitingBytes;
-    this.receivedBytesMax = Math.min(RECEIVED_BYTES_MAX, bytesMax / 2);
+  /** @param bytesMax the budget for these clients: half of it for requests, and half for replies */
+  constructor(unread: UnreadReplies, bytesMax = Number.POSITIVE_INFINITY) {
+    this.unread = unread;
+    this.received = new Quota(Math.min(RECEIVED_BYTES_MAX, bytesMax / 2));
     this.waitingBytesMax = Math.min(WAITING_BYTES_MAX, bytesMax / 2);
   }
 
-  /** Whether sending should pause until clients have read their pending replies. */
-  get isFull(): boolean {
-    return this.excessBytes > 0;
-  }
-
-  /** By how many bytes the limit is exceeded. Negative while below the limit. */
+  /** By how many bytes replies exceed their limit. Negative while below the limit. */
   get excessBytes(): number {
-    return this.waitingBytes() + this.preparedBytes - this.waitingBytesMax;
+    return this.unread.bytes() + this.prepared.total - this.waitingBytesMax;
   }
 
-  /** Counts bytes of a large reply that is not complete yet. A negative number releases them. */
-  prepare(bytes: number): void {
-    this.preparedBytes += bytes;
+  of(user: string): UserMemory {
+    return {
+      take: (bytes) => this.received.take(user, bytes),
+      give: (bytes) => this.received.give(user, bytes),
+      prepare: (bytes) => void (bytes > 0 ? this.prepared.take(user, bytes) : this.prepared.give(user, -bytes)),
+      isFull: () => this.excessBytes > 0 && !this.mayUseReserve(user),
+    };
   }
 
+  private mayUseReserve(user: string): boolean {
+    const held = new Map(this.prepared.entries());
+    for (const [name, bytes] of this.unread.byUser()) held.set(name, (held.get(name) ?? 0) + bytes);
+    let freeBytes = this.waitingBytesMax * (1 + RESERVE_SHARE);
+    // A user's last reply can exceed the limit by any amount, which must not cost the others their reserve.
+    for (const bytes of held.values()) freeBytes -= Math.min(bytes, this.waitingBytesMax);
+    return (held.get(user) ?? 0) < freeBytes;
+  }
+}
+
+/** The replies that clients have not read. */
+export interface UnreadReplies {
+  bytes(): number;
+  /** One entry per connection. */
+  byUser(): Iterable<readonly [user: string, bytes: number]>;
+}
+
+/** One user's part of {@link ClientMemory}. */
+export interface UserMemory {
   /** Reserves memory for received bytes. Returns false if they do not fit. */
-  take(bytes: number): boolean {
-    if (this.receivedBytes + bytes > this.receivedBytesMax) return false;
-    this.receivedBytes += bytes;
-    return true;
-  }
-
+  take(bytes: number): boolean;
   /** Releases memory that {@link take} has reserved. */
-  give(bytes: number): void {
-    this.receivedBytes -= bytes;
-  }
+  give(bytes: number): void;
+  /** Counts bytes of a large reply that is not complete yet. A negative number releases them. */
+  prepare(bytes: number): void;
+  /** Whether sending should pause until clients have read their pending replies. */
+  isFull(): boolean;
 }
 
 /** A client with unsent replies. */
@@ -64,7 +79,7 @@ export class StalledClients {
    * Call it periodically. Among the clients that have read nothing since the last call, it disconnects those with the largest
    * backlog until `excessBytes` are free.
    */
-  look(clients: Iterable<WaitingClient>, excessBytes: number): void {
+  check(clients: Iterable<WaitingClient>, excessBytes: number): void {
     const before = this.taken;
     this.taken = new Map();
     const stalled: WaitingClient[] = [];
@@ -87,3 +102,5 @@ export class StalledClients {
 
 const RECEIVED_BYTES_MAX = 128 * 1024 * 1024;
 const WAITING_BYTES_MAX = 256 * 1024 * 1024;
+/** In addition to the reply memory, for users that hold little while it is full. */
+const RESERVE_SHARE = 1 / 8;

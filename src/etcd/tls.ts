@@ -47,13 +47,13 @@ export interface TlsAcceptorOptions {
   readonly accept: (socket: TLSSocket, protocol: 'http2' | 'http1', client: PeerIdentity) => void;
 }
 
-type Credentials = ReturnType<typeof parseCredentials>;
+type TlsFiles = ReturnType<typeof parseCredentials>;
 
 interface PortCredentials {
   readonly node: Awaited<ReturnType<typeof loadTlsMaterial>>;
   readonly context: SecureContextOptions;
   /** With the authorities of `clientCaFile`. */
-  readonly forUsers: Credentials | undefined;
+  readonly forUsers: TlsFiles | undefined;
 }
 
 /** Terminates TLS on sockets that the listener has accepted. Changed certificate files are used within a minute. */
@@ -187,7 +187,7 @@ async function loadCredentials(
 }
 
 /** The certificate of a peer, followed by its issuers. */
-function chainOf(peer: DetailedPeerCertificate): Credentials['chain'] {
+function chainOf(peer: DetailedPeerCertificate): TlsFiles['chain'] {
   // The root is its own issuer.
   const issuers = new Set<DetailedPeerCertificate>();
   for (let next = peer.issuerCertificate; next !== undefined && !issuers.has(next); next = next.issuerCertificate) {

@@ -1,6 +1,6 @@
 import { FlotillaError, NODE_ROLES, type NodeId, type NodeRole, type SocketAddress } from '../base/index.js';
 import { checkTags } from './core/codec/fields.js';
-import type { ConflictEvent, Member, MemberEventType, PartitionEvent } from './core/effects.js';
+import type { ConflictEvent, GossipMember, MemberEventType, PartitionEvent } from './core/effects.js';
 import type { MemberState, Tags } from './core/messages.js';
 
 /** A member of the cluster as this node sees it. */
@@ -65,7 +65,7 @@ export function memberTags(tags: Tags, role: NodeRole): Tags {
   return all;
 }
 
-export function roleOf(member: Pick<Member, 'tags'>): NodeRole | undefined {
+export function roleOf(member: Pick<GossipMember, 'tags'>): NodeRole | undefined {
   const announced = member.tags[ROLE_TAG];
   return NODE_ROLES.find((role) => role === announced);
 }

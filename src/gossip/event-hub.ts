@@ -45,7 +45,7 @@ export class EventHub<E extends { readonly type: string }> {
   }
 }
 
-type Waiter<E> = {
+type EventWaiter<E> = {
   readonly resolve: (result: IteratorResult<E>) => void;
   readonly reject: (error: FlotillaError) => void;
 };
@@ -53,7 +53,7 @@ type Waiter<E> = {
 class EventReader<E> implements AsyncIterableIterator<E> {
   private readonly queueMax: number;
   private readonly onEnd: (reader: EventReader<E>) => void;
-  private readonly waiters: Waiter<E>[] = [];
+  private readonly waiters: EventWaiter<E>[] = [];
   private queue: E[] = [];
   private failure: FlotillaError | undefined;
   private isEnded = false;

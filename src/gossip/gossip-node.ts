@@ -24,12 +24,12 @@ import {
   roleOf,
   userTags,
 } from './cluster-member.js';
-import type { GossipEvent, Member } from './core/effects.js';
+import type { GossipEvent, GossipMember } from './core/effects.js';
 import { GossipCore } from './core/gossip-core.js';
 import type { Alive, Datagram, Tags } from './core/messages.js';
 import type { GossipOptions } from './core/options.js';
 import type { Keyring } from './core/sealing/keyring.js';
-import { DatagramLink } from './datagram-link.js';
+import { DatagramTransport } from './datagram-transport.js';
 import { EventHub } from './event-hub.js';
 import { implementGossip } from './handlers.js';
 import { MemberCalls } from './member-calls.js';
@@ -42,7 +42,7 @@ import { MemberCalls } from './member-calls.js';
  * Listeners are called synchronously when an event happens.
  */
 export class GossipNode {
-  /** The handlers for the calls of other members. Pass it to the node's `RpcServer`. */
+  /** The handlers for the calls of other members. Pass it to the node's `RpcServer`. @deprecated Internal. @hidden */
   readonly service: Implementation;
   readonly options: GossipOptions;
   /** The keyring from the constructor. Changes take effect with the next datagram. */
@@ -51,7 +51,7 @@ export class GossipNode {
   private readonly clock: Clock;
   private readonly logger: Logger;
   private readonly core: GossipCore;
-  private readonly link: DatagramLink;
+  private readonly transport: DatagramTransport;
   private readonly calls: MemberCalls;
   private readonly hub: EventHub<MembershipEvent>;
   private readonly timer: DeadlineTimer;
@@ -60,7 +60,7 @@ export class GossipNode {
   private hasLeft = false;
   private isClosed = false;
 
-  /** @throws FlotillaError `OPTION_INVALID` */
+  /** @throws FlotillaError `OPTION_INVALID` @deprecated Internal. @hidden */
   constructor(init: GossipNodeOptions) {
     const { id, address, clusterId, clock, logger, random, keyring } = init;
     this.init = init;
@@ -77,7 +77,7 @@ export class GossipNode {
     this.timer = new DeadlineTimer(clock, () => this.tick());
     const envelope = new ClusterEnvelope(clusterId);
     const pump = (): void => this.pump();
-    this.link = new DatagramLink(init, (datagram, from) => this.receive(datagram, from));
+    this.transport = new DatagramTransport(init, (datagram, from) => this.receive(datagram, from));
     this.calls = new MemberCalls({
       core: this.core,
       self: id,
@@ -126,7 +126,7 @@ export class GossipNode {
 
   /** Counters of the protocol, of datagrams with the reasons why some were dropped, and of calls over lanes. */
   get counters() {
-    const { sealer, counters } = this.link;
+    const { sealer, counters } = this.transport;
     return {
       core: this.core.counters,
       datagrams: { ...counters, ...sealer.counters },
@@ -158,8 +158,9 @@ export class GossipNode {
   /**
    * Runs one push-pull exchange with each of these workers. Use it for workers that may have a stale address of this
    * node.
+   * @deprecated Internal. @hidden
    */
-  meet(workers: readonly NodePlace[]): void {
+  meet(workers: readonly NodeAddress[]): void {
     this.checkNotClosed();
     for (const { id, address } of workers) this.calls.exchange({ to: address, peer: id, cause: 'join' }, 'worker');
   }
@@ -183,7 +184,7 @@ export class GossipNode {
     if (this.isClosed) return;
     this.isClosed = true;
     this.timer.stop();
-    this.link.close();
+    this.transport.close();
     this.calls.close();
     this.hub.end();
     for (const wake of [...this.joinWaiters]) wake();
@@ -256,7 +257,7 @@ export class GossipNode {
     if (this.isClosed) return;
     const { datagrams, exchanges, fallbacks, events, leaveDone } = this.core.drain();
     for (const datagram of datagrams) {
-      this.link.send(datagram);
+      this.transport.send(datagram);
       this.calls.resendOverTcp(datagram);
     }
     for (const exchange of exchanges) this.calls.exchange(exchange);
@@ -285,7 +286,7 @@ export class GossipNode {
     this.hub.emit({ type: event.type, member, atMs });
   }
 
-  private toClusterMember(member: Member): ClusterMember {
+  private toClusterMember(member: GossipMember): ClusterMember {
     const { id, address, otherAddress, tags, incarnation, state } = member;
     const { meanMs, missed } = this.core.pathTo(id);
     return {
@@ -325,7 +326,7 @@ export class GossipNode {
 }
 
 /** A node and where it listens. */
-export interface NodePlace {
+export interface NodeAddress {
   readonly id: NodeId;
   readonly address: SocketAddress;
 }

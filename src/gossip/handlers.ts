@@ -1,4 +1,4 @@
-import { type Clock, certifies, formatAddress, RpcError } from '../base/index.js';
+import { type Clock, certifies, formatAddress, RpcError, TokenBucket } from '../base/index.js';
 import { type CallContext, type Implementation, implement } from '../rpc/index.js';
 import type { ClusterEnvelope } from './cluster-envelope.js';
 import { decodeDatagram, encodeDatagram } from './core/codec/datagram-codec.js';
@@ -6,7 +6,6 @@ import { decodeExchangePush, decodeExchangeRequest, encodeExchangeReply } from '
 import type { GossipCore } from './core/gossip-core.js';
 import type { Keyring } from './core/sealing/keyring.js';
 import { mergeEntries } from './merge-entries.js';
-import { RateLimiter } from './rate-limiter.js';
 import { GossipService } from './service.js';
 
 export interface GossipHandlersDependencies {
@@ -24,14 +23,14 @@ export interface GossipHandlersDependencies {
 /** The handlers of {@link GossipService}. A caller can act only as the node that its certificate names. */
 export function implementGossip(deps: GossipHandlersDependencies): Implementation {
   const { core, envelope, clock, checkOpen } = deps;
-  const limiters = new Map<string, RateLimiter>();
-  const all = new RateLimiter(clock, ALL_MS_PER_SECOND);
+  const limiters = new Map<string, TokenBucket>();
+  const all = new TokenBucket(ALL_MS_PER_SECOND);
   const admit = ({ peer }: CallContext, costMs: number): void => {
     if (limiters.size >= LIMITERS_MAX) limiters.clear();
-    const own = limiters.get(peer.fingerprint) ?? new RateLimiter(clock, OWN_MS_PER_SECOND);
+    const own = limiters.get(peer.fingerprint) ?? new TokenBucket(PEER_MS_PER_SECOND);
     limiters.set(peer.fingerprint, own);
     // A large push puts only its sender's budget in debt, not the shared one.
-    if (own.admit(costMs) && all.admit(Math.min(costMs, OWN_MS_PER_SECOND))) return;
+    if (own.take(clock.nowMs(), costMs) && all.take(clock.nowMs(), Math.min(costMs, PEER_MS_PER_SECOND))) return;
     throw RpcError.of('OVERLOADED', 'the node has reached its rate limit for state exchanges');
   };
   return implement(GossipService, {
@@ -88,6 +87,6 @@ function checkMember({ peer }: CallContext): void {
 const MEMBERS_PER_MS = 1_000;
 const PUSHED_BYTES_PER_MS = 2_048;
 /** Time budget for exchanges in milliseconds per second, per certificate and in total. */
-const OWN_MS_PER_SECOND = 200;
+const PEER_MS_PER_SECOND = 200;
 const ALL_MS_PER_SECOND = 500;
 const LIMITERS_MAX = 4_096;

@@ -10,6 +10,6 @@ export type { Tags } from './core/messages.js';
 export type { GossipOptions } from './core/options.js';
 export { Keyring } from './core/sealing/keyring.js';
 export type { EventOptions } from './gossip-node.js';
-export { GossipNode, gossipMetrics, type NodePlace, pathsOf } from './gossip-node.js';
+export { GossipNode, gossipMetrics, type NodeAddress, pathsOf } from './gossip-node.js';
 export { fetchGossipSecrets } from './member-calls.js';
 export { GossipService } from './service.js';

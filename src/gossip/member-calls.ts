@@ -2,6 +2,7 @@ import {
   type Clock,
   FlotillaError,
   formatAddress,
+  isError,
   messageOf,
   type NodeId,
   type NodeRole,
@@ -14,9 +15,9 @@ import type { ClusterEnvelope } from './cluster-envelope.js';
 import { GOSSIP_BOUNDS } from './core/bounds.js';
 import { decodeDatagram, encodeDatagram } from './core/codec/datagram-codec.js';
 import { decodeExchangeReply, encodeExchangePush, encodeExchangeRequest } from './core/codec/exchange-codec.js';
-import type { Exchange, Fallback, OutgoingDatagram } from './core/effects.js';
+import type { FallbackProbe, OutgoingDatagram, PushPullExchange } from './core/effects.js';
 import type { GossipCore } from './core/gossip-core.js';
-import { mergeEntries, newTo } from './merge-entries.js';
+import { entriesUnknownTo, mergeEntries } from './merge-entries.js';
 import { type GossipSecrets, GossipService } from './service.js';
 
 export interface MemberCallsOptions {
@@ -51,7 +52,7 @@ export class MemberCalls {
   }
 
   /** @param role the peer's role, if it is not a member yet */
-  exchange({ to, peer }: Exchange, role?: NodeRole): void {
+  exchange({ to, peer }: PushPullExchange, role?: NodeRole): void {
     if (!this.admit()) return;
     this.counters.exchanges += 1;
     void this.run(to, peer, (channel) => this.pushPull(channel), role).then((error) => {
@@ -61,7 +62,7 @@ export class MemberCalls {
     });
   }
 
-  probe(fallback: Fallback): void {
+  probe(fallback: FallbackProbe): void {
     if (!this.admit()) return;
     this.counters.probes += 1;
     void this.run(fallback.to, fallback.peer, (channel) => this.ask(channel, fallback)).then((error) => {
@@ -70,8 +71,8 @@ export class MemberCalls {
   }
 
   /**
-   * Resends the pings and news of a datagram as a probe, if its receiver is called over TCP and has not answered the
-   * last datagram. Without UDP, news would otherwise use up its retransmissions on datagrams that never arrive.
+   * Resends the pings and updates of a datagram as a probe, if its receiver is called over TCP and has not answered the
+   * last datagram. Without UDP, updates would otherwise use up their retransmissions on datagrams that never arrive.
    */
   resendOverTcp({ to, receiver: peer, messages }: OutgoingDatagram): void {
     if (!this.overTcp.has(peer) || this.running >= RUNNING_MAX / 2) return;
@@ -79,7 +80,7 @@ export class MemberCalls {
     const { meanMs, missed } = core.pathTo(peer);
     if (meanMs !== undefined && missed === 0) return;
     const useful = messages.filter((message) => message.type === 'ping' || 'incarnation' in message);
-    if (useful.length > 0) this.probe({ to, peer, messages: useful, timeoutMs, accusedOf: 0 });
+    if (useful.length > 0) this.probe({ to, peer, messages: useful, timeoutMs, accusedIncarnation: 0 });
   }
 
   /** The member has failed or left. */
@@ -105,14 +106,14 @@ export class MemberCalls {
   private async run(
     to: SocketAddress,
     peer: NodeId | undefined,
-    act: (channel: Caller) => Promise<void>,
+    action: (channel: Caller) => Promise<void>,
     role = peer === undefined ? undefined : this.options.roleOf(peer),
   ) {
     this.running += 1;
     try {
       let failure: Error | undefined;
       for (const each of role === undefined ? SEED_ROLES : [role]) {
-        failure = await this.runAs({ address: to, role: each, id: peer }, act);
+        failure = await this.runAs({ address: to, role: each, id: peer }, action);
         if (failure === undefined || this.isClosed) return undefined;
         if (!didNotArrive(failure)) return failure;
       }
@@ -122,30 +123,30 @@ export class MemberCalls {
     }
   }
 
-  private async runAs(target: ChannelTarget, act: (channel: Caller) => Promise<void>): Promise<Error | undefined> {
+  private async runAs(target: ChannelTarget, action: (channel: Caller) => Promise<void>): Promise<Error | undefined> {
     try {
-      await this.options.channels.use(target, act);
+      await this.options.channels.use(target, action);
       return undefined;
     } catch (error) {
-      return error instanceof Error ? error : new Error(String(error));
+      return isError(error) ? error : new Error(String(error));
     }
   }
 
   private async pushPull(channel: Caller): Promise<void> {
     const { core, envelope, clock, exchangeTimeoutMs } = this.options;
-    const carried: Carried = {};
-    const options = { priority: 'control', timeoutMs: exchangeTimeoutMs, onCarrier: noteIn(carried) } as const;
+    const used: UsedProtocol = {};
+    const options = { priority: 'control', timeoutMs: exchangeTimeoutMs, onCarrier: recordProtocolIn(used) } as const;
     for (let round = 0; round < EXCHANGE_ROUNDS_MAX; round += 1) {
       const request = envelope.wrap(encodeExchangeRequest(core.beginExchange()));
       const answer = await channel.unary(EXCHANGE, request, options);
       const reply = envelope.decode(answer, decodeExchangeReply);
       if (this.isClosed) return;
-      this.noteProtocol(reply.sender, carried);
+      this.noteProtocol(reply.sender, used);
       await mergeEntries(reply, this.options);
       if (this.isClosed) return;
       const push = core.finishExchange({ ...reply, entries: [] }, clock.nowMs());
       this.options.pump();
-      const entries = newTo(reply, push?.entries ?? []);
+      const entries = entriesUnknownTo(reply, push?.entries ?? []);
       if (entries.length > 0) {
         await channel.unary(PUSH, envelope.wrap(encodeExchangePush({ sender: core.self.id, entries })), options);
       }
@@ -154,31 +155,31 @@ export class MemberCalls {
     }
   }
 
-  private async ask(channel: Caller, fallback: Fallback): Promise<void> {
+  private async ask(channel: Caller, fallback: FallbackProbe): Promise<void> {
     const { core, envelope, clock, self } = this.options;
     const request = envelope.wrap(encodeDatagram(self, fallback.messages));
-    const carried: Carried = {};
-    const options = { priority: 'control', timeoutMs: fallback.timeoutMs, onCarrier: noteIn(carried) } as const;
+    const used: UsedProtocol = {};
+    const options = { priority: 'control', timeoutMs: fallback.timeoutMs, onCarrier: recordProtocolIn(used) } as const;
     const answer = envelope.decode(await channel.unary(PROBE, request, options), decodeDatagram);
     if (this.isClosed) return;
-    this.noteProtocol(fallback.peer, carried);
+    this.noteProtocol(fallback.peer, used);
     core.finishFallback(fallback, answer, clock.nowMs());
     this.options.pump();
   }
 
-  private noteProtocol(peer: NodeId, { by }: Carried): void {
+  private noteProtocol(peer: NodeId, { by }: UsedProtocol): void {
     if (by?.protocol === 'tcp') this.overTcp.add(peer);
     else this.overTcp.delete(peer);
   }
 }
 
-interface Carried {
+interface UsedProtocol {
   by?: Carrier;
 }
 
-function noteIn(carried: Carried): (carrier: Carrier) => void {
+function recordProtocolIn(used: UsedProtocol): (carrier: Carrier) => void {
   return (carrier) => {
-    carried.by = carrier;
+    used.by = carrier;
   };
 }
 
@@ -231,8 +232,8 @@ export async function fetchGossipSecrets(options: FetchSecretsOptions): Promise<
 
 function checkSecrets(answer: unknown): GossipSecrets {
   const { clusterId, keys, observed } = (answer ?? {}) as Readonly<Record<string, unknown>>;
-  const isFit = typeof clusterId === 'string' && Array.isArray(keys) && keys.length > 0;
-  if (!isFit || !keys.every((key) => key instanceof Uint8Array && key.length === KEY_BYTES)) {
+  const isWellFormed = typeof clusterId === 'string' && Array.isArray(keys) && keys.length > 0;
+  if (!isWellFormed || !keys.every((key) => key instanceof Uint8Array && key.length === KEY_BYTES)) {
     throw RpcError.of('PEER_VIOLATION', 'the reply lacks the cluster id or the gossip keys');
   }
   const copies = keys.map((key: Uint8Array) => key.slice());

@@ -29,12 +29,14 @@ export async function mergeEntries(
  * Filters out the live members that the peer has just sent with identical data. Otherwise a joining node would send all
  * of them back.
  */
-export function newTo({ entries: received }: ExchangePush, entries: readonly StateEntry[]): StateEntry[] {
-  const alive = new Map(received.filter(({ state }) => state === 'alive').map(({ facts }) => [facts.id, facts]));
-  return entries.filter(({ state, facts }) => {
-    const known = alive.get(facts.id);
-    if (state !== 'alive' || known?.incarnation !== facts.incarnation) return true;
-    return !sameAddress(known.address, facts.address) || !sameTags(known.tags, facts.tags);
+export function entriesUnknownTo({ entries: received }: ExchangePush, entries: readonly StateEntry[]): StateEntry[] {
+  const alive = new Map(
+    received.filter(({ state }) => state === 'alive').map(({ lastAlive }) => [lastAlive.id, lastAlive]),
+  );
+  return entries.filter(({ state, lastAlive }) => {
+    const known = alive.get(lastAlive.id);
+    if (state !== 'alive' || known?.incarnation !== lastAlive.incarnation) return true;
+    return !sameAddress(known.address, lastAlive.address) || !sameTags(known.tags, lastAlive.tags);
   });
 }
 

@@ -1,4 +1,4 @@
-import { REASONS, type RpcCode, RpcError, type RpcReason } from '../base/index.js';
+import { REASONS, type RpcCode, RpcError, type RpcReason, rowOf } from '../base/index.js';
 import type { ErrorJson } from './browser/gateway-error.js';
 import { toJsonForm } from './browser/json-form.js';
 
@@ -26,9 +26,9 @@ export class Rejection extends RpcError {
 export function publicError(thrown: unknown): RpcError {
   if (thrown instanceof Rejection) return thrown;
   if (!(thrown instanceof RpcError) || isWrapped(thrown)) return new RpcError('INTERNAL', 'the gateway failed');
-  if (ABOUT_THE_REQUEST.has(thrown.reason)) return thrown;
+  if (PUBLIC_REASONS.has(thrown.reason)) return thrown;
   const { reason, maybeExecuted } = thrown;
-  if (reason !== 'CLOSED') return thrown.copy({ details: undefined }, REASONS[reason].meaning);
+  if (reason !== 'CLOSED') return thrown.copy({ details: undefined }, rowOf(reason).meaning);
   return new RpcError('UNAVAILABLE', 'the gateway is shutting down', { reason, retryable: true, maybeExecuted });
 }
 
@@ -62,7 +62,7 @@ function detailsJson(details: unknown): unknown {
   }
 }
 
-const ABOUT_THE_REQUEST: ReadonlySet<RpcReason> = new Set(['APPLICATION', 'INPUT_INVALID']);
+const PUBLIC_REASONS: ReadonlySet<RpcReason> = new Set(['APPLICATION', 'INPUT_INVALID']);
 
 /** As the Connect protocol defines them. */
 const STATUS: Readonly<Record<RpcCode, number>> = {

@@ -4,7 +4,7 @@ import { systemClock } from '../system/index.js';
 import { publicError, Rejection } from './errors.js';
 
 /** The lifetime of one request: it ends with its response, at its deadline, or when the HTTP client disconnects. */
-export class Exchange {
+export class HttpExchange {
   /** The headers of the response. */
   readonly headers: Headers = new Headers({ 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' });
   /** The handler's headers that the HTTP client may receive. */
@@ -70,7 +70,7 @@ export class Exchange {
     this.controller.abort();
   }
 
-  readonly end = (): void => this.abort(LEFT);
+  readonly end = (): void => this.abort(DISCONNECTED);
 
   /** Call this when the call has ended. */
   release(): void {
@@ -91,7 +91,7 @@ export class Exchange {
   }
 }
 
-const LEFT = new Rejection('CANCELLED_BY_CALLER', 'the HTTP client has disconnected');
+const DISCONNECTED = new Rejection('CANCELLED_BY_CALLER', 'the HTTP client has disconnected');
 const PREPARE_TIMEOUT_MS = 30_000;
 /**
  * The gateway cancels a call at its deadline, and the call's own timeout is this much longer. A timeout counts against the

@@ -2,9 +2,9 @@ import type { ClusterClient } from '../client/index.js';
 import type { CallContext, MethodRef } from '../rpc/index.js';
 import { stringifyMessage } from './browser/json-form.js';
 import { errorResponse, Rejection } from './errors.js';
-import { Exchange } from './exchange.js';
+import { HttpExchange } from './exchange.js';
 import { Exposure } from './exposure.js';
-import { type GatewayOptions, readSettings, type Settings } from './options.js';
+import { type GatewayOptions, type GatewaySettings, readSettings } from './options.js';
 import { admitOrigin } from './origin.js';
 import { ENVELOPES, EVENTS, endedResponse, streamResponse } from './reply-stream.js';
 import { type Format, formatOf, readInput, readInputs } from './request-body.js';
@@ -24,7 +24,7 @@ export function createGateway(client: ClusterClient, options: GatewayOptions): F
     if (typeof request?.headers?.get !== 'function') {
       throw new TypeError('the gateway takes a Fetch Request; for node:http or Express, use toNodeListener(gateway)');
     }
-    const exchange = new Exchange(request, settings.logger);
+    const exchange = new HttpExchange(request, settings.logger);
     let format: Format | undefined;
     try {
       const url = new URL(request.url);
@@ -59,16 +59,16 @@ function namesOf({ pathname }: URL, prefix: string): [service: string, method: s
   throw new Rejection('METHOD_UNKNOWN', `the path of a call is ${prefix}/SERVICE/METHOD`, 404);
 }
 
-interface Call {
+interface GatewayCall {
   readonly client: ClusterClient;
   readonly request: Request;
   readonly method: MethodRef;
   readonly format: Format;
-  readonly exchange: Exchange;
-  readonly settings: Settings;
+  readonly exchange: HttpExchange;
+  readonly settings: GatewaySettings;
 }
 
-async function respond({ client, request, method, format, exchange, settings }: Call): Promise<Response> {
+async function respond({ client, request, method, format, exchange, settings }: GatewayCall): Promise<Response> {
   const { kind } = method.definition;
   const { headers, input } = await exchange.prepare(async () => {
     const headers = await callHeaders(request, method.name, settings);
@@ -88,7 +88,11 @@ async function respond({ client, request, method, format, exchange, settings }: 
 }
 
 /** Authenticates the request, and returns the headers for the handler. */
-async function callHeaders(request: Request, method: string, settings: Settings): Promise<Record<string, string>> {
+async function callHeaders(
+  request: Request,
+  method: string,
+  settings: GatewaySettings,
+): Promise<Record<string, string>> {
   const headers: Record<string, string> = {};
   for (const name of settings.requestHeaders) {
     const value = request.headers.get(name);
@@ -103,7 +107,7 @@ async function callHeaders(request: Request, method: string, settings: Settings)
 }
 
 /** A truncated body cancels the call, so that the handler does not mistake partial input for complete input. */
-async function* abortOnError(inputs: AsyncIterable<unknown>, exchange: Exchange): AsyncGenerator<unknown> {
+async function* abortOnError(inputs: AsyncIterable<unknown>, exchange: HttpExchange): AsyncGenerator<unknown> {
   try {
     yield* inputs;
   } catch (thrown) {

@@ -1,13 +1,4 @@
-import {
-  FlotillaError,
-  type Logger,
-  OPTION,
-  OptionReader,
-  type OptionRule,
-  parseSize,
-  SIZE_FORMS,
-  type Size,
-} from '../base/index.js';
+import { type Logger, OPTION, OptionReader, type OptionRule, parseSize, SIZE_FORMS, type Size } from '../base/index.js';
 import { standardLogger } from '../system/index.js';
 import type { Exposed } from './exposure.js';
 
@@ -41,16 +32,12 @@ export interface GatewayOptions {
 type User = string | null | undefined;
 
 /** The options of a gateway, checked and with their defaults. */
-export type Settings = ReturnType<typeof readSettings>;
+export type GatewaySettings = ReturnType<typeof readSettings>;
 
 /** @throws FlotillaError `OPTION_INVALID` */
 export function readSettings(given: GatewayOptions) {
-  const options = READER.read(given);
   // The gateway would be open to everybody if a misspelt `authenticate` were ignored.
-  const unknown = Object.keys(options).find((name) => !Object.hasOwn(RULES, name));
-  if (unknown !== undefined) {
-    throw new FlotillaError('OPTION_INVALID', `there is no option ${unknown}; known: ${Object.keys(RULES).join(', ')}`);
-  }
+  const options = READER.readStrictly(given);
   return {
     services: READER.argument('services', options.services),
     authenticate: options.authenticate,

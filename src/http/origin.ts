@@ -1,14 +1,19 @@
 /** Keeps the pages of other sites from calling with a visitor's cookies, or from within a visitor's network. */
 import { isOwnHost } from '../system/index.js';
 import { Rejection } from './errors.js';
-import type { Settings } from './options.js';
+import type { GatewaySettings } from './options.js';
 
 /**
  * Checks where a request comes from, and adds the CORS headers for an allowed origin to `response`.
  *
  * @throws RpcError `FORBIDDEN`
  */
-export function admitOrigin({ headers, method }: Request, url: URL, settings: Settings, response: Headers): void {
+export function admitOrigin(
+  { headers, method }: Request,
+  url: URL,
+  settings: GatewaySettings,
+  response: Headers,
+): void {
   const { hosts, origins, responseHeaders } = settings;
   const host = (headers.get('host') ?? url.host).toLowerCase();
   if (!hosts.includes('*') && !isOwnHost(host, ...hosts)) {

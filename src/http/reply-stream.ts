@@ -2,7 +2,7 @@ import type { RpcError } from '../base/index.js';
 import { END_STREAM, encodeEnvelope } from './browser/envelope.js';
 import { stringifyMessage } from './browser/json-form.js';
 import { errorJson } from './errors.js';
-import type { Exchange } from './exchange.js';
+import type { HttpExchange } from './exchange.js';
 
 /** How the messages of a stream and its end are written. */
 export interface Framing {
@@ -30,7 +30,7 @@ export const EVENTS: Framing = {
  * Responds immediately, because a subscription may stay silent for a long time; the handler's headers therefore become
  * trailers. A reply is read from the worker only when the HTTP client has consumed the previous one.
  */
-export function streamResponse(exchange: Exchange, framing: Framing, replies: AsyncIterable<unknown>): Response {
+export function streamResponse(exchange: HttpExchange, framing: Framing, replies: AsyncIterable<unknown>): Response {
   const iterator = replies[Symbol.asyncIterator]();
   let timer: NodeJS.Timeout | undefined;
   let isOpen = true;
@@ -72,13 +72,13 @@ export function streamResponse(exchange: Exchange, framing: Framing, replies: As
 }
 
 /** The response to a streaming call that has ended: with its only reply, or with an error. */
-export function endedResponse(exchange: Exchange, replies: readonly unknown[], error?: RpcError): Response {
+export function endedResponse(exchange: HttpExchange, replies: readonly unknown[], error?: RpcError): Response {
   const messages = replies.map((reply) => ENVELOPES.message(stringifyMessage(reply)));
   const body = Buffer.concat([...messages, ENVELOPES.end(endJson(exchange, error))]);
   return new Response(body, { headers: headersOf(exchange, ENVELOPES) });
 }
 
-function headersOf({ headers }: Exchange, { contentType }: Framing): Headers {
+function headersOf({ headers }: HttpExchange, { contentType }: Framing): Headers {
   headers.set('content-type', contentType);
   // Otherwise nginx buffers the stream, and compressing middleware too.
   headers.set('x-accel-buffering', 'no');
@@ -86,7 +86,7 @@ function headersOf({ headers }: Exchange, { contentType }: Framing): Headers {
   return headers;
 }
 
-function endJson({ replyHeaders }: Exchange, error: RpcError | undefined): string {
+function endJson({ replyHeaders }: HttpExchange, error: RpcError | undefined): string {
   const trailers = Array.from(replyHeaders, ([name, value]) => [name, [value]]);
   const metadata = trailers.length === 0 ? undefined : Object.fromEntries(trailers);
   return JSON.stringify({ error: error && errorJson(error), metadata });

@@ -3,7 +3,7 @@ import type { MethodDefinition } from '../rpc/index.js';
 import { chunksOf, readEnvelopes } from './browser/envelope.js';
 import { parseMessage } from './browser/json-form.js';
 import { Rejection } from './errors.js';
-import type { Settings } from './options.js';
+import type { GatewaySettings } from './options.js';
 
 /** How a request carries its messages. A server stream responds to `json` and `query` with server-sent events. */
 export type Format = 'json' | 'query' | 'connect' | 'lines' | 'bytes';
@@ -35,7 +35,11 @@ export function formatOf({ method, headers }: Request, { kind, idempotent }: Met
 }
 
 /** Reads the input of a unary call or a server stream. A missing one is `{}`, as for `flotilla call`. */
-export async function readInput(request: Request, format: Format, { messageBytesMax }: Settings): Promise<unknown> {
+export async function readInput(
+  request: Request,
+  format: Format,
+  { messageBytesMax }: GatewaySettings,
+): Promise<unknown> {
   try {
     if (format === 'query') {
       const text = new URL(request.url).searchParams.get('message') || '{}';
@@ -44,11 +48,11 @@ export async function readInput(request: Request, format: Format, { messageBytes
     }
     if (format === 'json') {
       const chunks: Uint8Array[] = [];
-      for await (const chunk of limited(request, messageBytesMax, 'message')) chunks.push(chunk);
+      for await (const chunk of readUpToLimit(request, messageBytesMax, 'message')) chunks.push(chunk);
       return parseMessage(UTF8.decode(Buffer.concat(chunks)) || '{}');
     }
     const messages: unknown[] = [];
-    for await (const message of enveloped(chunksOf(request.body), messageBytesMax)) {
+    for await (const message of decodeEnvelopes(chunksOf(request.body), messageBytesMax)) {
       if (messages.push(message) > 1) break;
     }
     if (messages.length !== 1) throw new TypeError('a server stream takes exactly one message');
@@ -59,19 +63,23 @@ export async function readInput(request: Request, format: Format, { messageBytes
 }
 
 /** The inputs of a client stream. The body is read only as fast as the worker consumes them. */
-export async function* readInputs(request: Request, format: Format, settings: Settings): AsyncGenerator<unknown> {
+export async function* readInputs(
+  request: Request,
+  format: Format,
+  settings: GatewaySettings,
+): AsyncGenerator<unknown> {
   const { messageBytesMax, uploadBytesMax } = settings;
-  const chunks = limited(request, uploadBytesMax, 'upload');
+  const chunks = readUpToLimit(request, uploadBytesMax, 'upload');
   try {
-    if (format === 'connect') yield* enveloped(chunks, messageBytesMax);
+    if (format === 'connect') yield* decodeEnvelopes(chunks, messageBytesMax);
     else if (format === 'lines') yield* lines(chunks, messageBytesMax);
-    else yield* pieces(chunks);
+    else yield* splitChunks(chunks);
   } catch (error) {
     throw undecodable(error);
   }
 }
 
-async function* limited(request: Request, bytesMax: number, what: Limited): AsyncGenerator<Uint8Array> {
+async function* readUpToLimit(request: Request, bytesMax: number, what: Limited): AsyncGenerator<Uint8Array> {
   checkSize(Number(request.headers.get('content-length')), bytesMax, what);
   let bytes = 0;
   for await (const chunk of chunksOf(request.body)) {
@@ -81,7 +89,7 @@ async function* limited(request: Request, bytesMax: number, what: Limited): Asyn
   }
 }
 
-async function* enveloped(chunks: AsyncIterable<Uint8Array>, bytesMax: number): AsyncGenerator<unknown> {
+async function* decodeEnvelopes(chunks: AsyncIterable<Uint8Array>, bytesMax: number): AsyncGenerator<unknown> {
   for await (const { flags, text } of readEnvelopes(chunks, (bytes) => checkSize(bytes, bytesMax, 'message'))) {
     if (flags !== 0) throw new TypeError(`an envelope has the flags ${flags} instead of 0`);
     yield parseMessage(text);
@@ -112,7 +120,7 @@ async function* lines(chunks: AsyncIterable<Uint8Array>, bytesMax: number): Asyn
 }
 
 /** A server may deliver a whole body as one chunk, which could exceed the cluster's limit for a message. */
-async function* pieces(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+async function* splitChunks(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   for await (const chunk of chunks) {
     for (let at = 0; at < chunk.length; at += PIECE_BYTES) yield chunk.subarray(at, at + PIECE_BYTES);
   }

@@ -47,7 +47,7 @@ export {
   type TxnStep,
 } from './protocol/command.js';
 export { encodeRequest } from './protocol/command-codec.js';
-export { keyOfText, textOfKey } from './protocol/key-text.js';
+export { keyOfText } from './protocol/key-text.js';
 export {
   ALL_KEYS,
   contains,
@@ -62,13 +62,13 @@ export {
 } from './protocol/key-value.js';
 export type { KvReply, RangeReply, TxnOpReply, TxnReply } from './protocol/reply.js';
 export { decodeReply } from './protocol/reply-codec.js';
-export { demandRange, rangeRight } from './protocol/required-rights.js';
+export { demandRange, prefixPermission } from './protocol/required-permissions.js';
 export type { WatchEvent } from './protocol/watch-event.js';
 export { MetadataService } from './service.js';
 export { implementMetadata } from './store/handlers.js';
 export { KeyLimits, LIMIT_KEYS } from './store/key-limits.js';
 export { LocalBackend } from './store/local-backend.js';
 export { MetadataStore } from './store/metadata-store.js';
-export type { ReplyReader } from './store/reply-room.js';
+export type { ReplyReader } from './store/reply-budget.js';
 export { type MetadataUser, RequestGuard } from './store/request-guard.js';
 export { WatchedRecords, writeRecord } from './store/watched-records.js';

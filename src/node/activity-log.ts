@@ -24,7 +24,7 @@ export interface GroupWork {
   readonly latency: LatencyHistogram;
 }
 
-type Column = Exclude<keyof NodeHistory, 'stepMs' | 'ageMs'>;
+type HistoryColumn = Exclude<keyof NodeHistory, 'stepMs' | 'ageMs'>;
 
 /**
  * Records a node's activity over the last hour, in 240 steps of 15 seconds. It adds no cost per call: a timer samples
@@ -33,7 +33,7 @@ type Column = Exclude<keyof NodeHistory, 'stepMs' | 'ageMs'>;
 export class ActivityLog {
   private readonly sources: ActivitySources;
   private readonly columns = Object.fromEntries(COLUMNS.map((name) => [name, []])) as unknown as Record<
-    Column,
+    HistoryColumn,
     number[]
   >;
   private readonly methods = new RecentLatencies<MethodLatency>(({ method, trafficClass, code }) => {
@@ -89,7 +89,7 @@ export class ActivityLog {
     const handlers = new LatencyHistogram();
     handlers.merge(latency.data);
     handlers.merge(latency.bulk);
-    const values: Record<Column, number> = {
+    const values: Record<HistoryColumn, number> = {
       control: totals.control - before.control,
       data: totals.data - before.data,
       bulk: totals.bulk - before.bulk,

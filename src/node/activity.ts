@@ -1,5 +1,5 @@
 import * as v from 'valibot';
-import { RpcError } from '../base/index.js';
+import { checkReply } from '../rpc/index.js';
 import { statsSchema } from './stats.js';
 
 const number = v.pipe(v.number(), v.finite(), v.minValue(0));
@@ -82,7 +82,5 @@ export type NodePath = NodeActivity['paths'][number];
 
 /** Validates a node's activity report. @throws RpcError `PEER_VIOLATION` */
 export function decodeNodeActivity(reply: unknown): NodeActivity {
-  const result = v.safeParse(activitySchema, reply, { abortEarly: true });
-  if (result.success) return result.output;
-  throw RpcError.of('PEER_VIOLATION', `the node sent a malformed activity: ${result.issues[0].message}`);
+  return checkReply(activitySchema, reply, 'the node sent a malformed activity');
 }

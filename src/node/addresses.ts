@@ -46,7 +46,7 @@ export function checkBulkPorts(bulkPort: number, advertised: number | undefined)
 }
 
 /** Warns if traffic to a node's advertised address would not reach its socket. Never rejects. */
-export async function warnOfAdvertised(node: AddressedNode, advertised: SocketAddress): Promise<void> {
+export async function checkAdvertisedAddress(node: AddressedNode, advertised: SocketAddress): Promise<void> {
   const { endpoint, logger, resolve } = node;
   const { host } = advertised;
   if (resolve === undefined || isWildcard(host)) return;
@@ -70,7 +70,7 @@ export async function warnOfAdvertised(node: AddressedNode, advertised: SocketAd
 }
 
 /** Warns if the name in `listen` resolved to loopback, as the host name of a Debian machine does. */
-export function warnOfListen({ endpoint, logger }: AddressedNode, listen: SocketAddress): void {
+export function checkListenAddress({ endpoint, logger }: AddressedNode, listen: SocketAddress): void {
   if (isLoopback(listen.host) || !isLoopback(endpoint.address.host)) return;
   const fields = { listen: formatAddress(listen), bound: formatAddress(endpoint.address) };
   logger.warn(fields, 'the name resolves to loopback here: set listen to 0.0.0.0 or [::], and advertise the name');

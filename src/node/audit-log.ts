@@ -1,4 +1,12 @@
-import { type Clock, formatAddress, type Logger, type PeerIdentity, RpcError, type Timer } from '../base/index.js';
+import {
+  type Clock,
+  formatAddress,
+  isPromise,
+  type Logger,
+  type PeerIdentity,
+  RpcError,
+  type Timer,
+} from '../base/index.js';
 import type { CallContext, ForbiddenCall, Implementation, UntypedHandler } from '../rpc/index.js';
 
 /** One line of the audit log: an administrative action, or a call that was denied for lack of a permission. */
@@ -54,13 +62,14 @@ export class AuditLog {
     const isNew = !this.repeated.has(`${fingerprint} ${method} ${String(right)}`);
     const lines = this.linesOf.get(fingerprint) ?? 0;
     // Beyond its limit, a peer's denied calls share one line, so that it cannot crowd other peers out of the log.
-    const isRest = isNew && lines >= LINES_PER_PEER_MAX;
-    const key = isRest ? `${fingerprint} rest` : `${fingerprint} ${method} ${String(right)}`;
+    const isOverPeerLimit = isNew && lines >= LINES_PER_PEER_MAX;
+    const key = isOverPeerLimit ? `${fingerprint} rest` : `${fingerprint} ${method} ${String(right)}`;
     const known = this.repeated.get(key);
     if (known !== undefined) known.times += 1;
     if (known !== undefined || this.repeated.size >= LINES_PER_SECOND_MAX) return;
-    const about = right === undefined || isRest ? {} : { right: String(right).slice(0, RIGHT_LENGTH_MAX) };
-    const what = isRest ? 'other calls' : method;
+    const about =
+      right === undefined || isOverPeerLimit ? {} : { right: String(right).slice(0, PERMISSION_LENGTH_MAX) };
+    const what = isOverPeerLimit ? 'other calls' : method;
     const entry = { ...this.start(peer, formatAddress(remote), what), result: 'denied', ...about };
     this.repeated.set(key, { entry, times: 0 });
     this.linesOf.set(fingerprint, lines + 1);
@@ -84,7 +93,7 @@ export class AuditLog {
   }
 
   private run(handler: UntypedHandler, input: unknown, context: CallContext): unknown {
-    const note = (result: string): void => this.acted(context, input, result);
+    const note = (result: string): void => this.logAction(context, input, result);
     const fail = (thrown: unknown): never => {
       const { reason } = RpcError.from(thrown);
       if (reason !== 'FORBIDDEN') note(reason); // A denied call is already logged.
@@ -96,7 +105,7 @@ export class AuditLog {
     } catch (thrown) {
       return fail(thrown);
     }
-    if (output instanceof Promise) {
+    if (isPromise(output)) {
       return output.then((value: unknown) => {
         note('ok');
         return value;
@@ -107,7 +116,7 @@ export class AuditLog {
   }
 
   /** Logs an administrative action and its result. */
-  acted({ peer, remote, method }: Omit<ForbiddenCall, 'error'>, input: unknown, result: string): void {
+  logAction({ peer, remote, method }: Omit<ForbiddenCall, 'error'>, input: unknown, result: string): void {
     // The forwarding director has already logged the request.
     const isForwarded = (input as { readonly isForwarded?: unknown } | undefined)?.isForwarded === true;
     if (peer.role === 'director' && isForwarded) return;
@@ -140,4 +149,4 @@ const SECOND_MS = 1_000;
 const LINES_PER_SECOND_MAX = 1_000;
 const LINES_PER_PEER_MAX = 10;
 /** A permission can contain a key of 4 KiB. */
-const RIGHT_LENGTH_MAX = 256;
+const PERMISSION_LENGTH_MAX = 256;

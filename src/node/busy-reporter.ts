@@ -1,5 +1,5 @@
-import { type Clock, type Logger, type SocketAddress, type Timer, transportMark } from '../base/index.js';
-import type { Blockage, Watch, WatchedWorker, WatchHandlers } from '../system/index.js';
+import { type Clock, type Logger, leaveTransport, type SocketAddress, type Timer } from '../base/index.js';
+import type { BlockedPeriod, StartHandlerWatch, Watch, WatchedWorker } from '../system/index.js';
 
 export interface BusyReporterDependencies {
   readonly runtime: { readonly clock: Clock; readonly logger: Logger };
@@ -9,7 +9,7 @@ export interface BusyReporterDependencies {
   readonly busyMsMax: number;
   readonly directors: () => readonly SocketAddress[];
   /** `undefined` when there is no watchdog thread. */
-  readonly watch: WatchHandlers | undefined;
+  readonly watch: StartHandlerWatch | undefined;
 }
 
 /**
@@ -39,7 +39,7 @@ export class BusyReporter {
   start(): void {
     const { watch, runtime } = this.deps;
     this.watch ??= watch?.({
-      onBlockage: (blockage) => this.warn(blockage),
+      onBlocked: (period) => this.warn(period),
       onFailure: (error) =>
         runtime.logger.warn({ error }, 'the watchdog thread is not running: a blocked event loop looks like a crash'),
     });
@@ -56,7 +56,7 @@ export class BusyReporter {
         running[index] = (running[index] as number) + by;
         if (by === -1) return;
         started[index] = ++this.starts;
-        transportMark[0] = 0;
+        leaveTransport();
       },
     };
   };
@@ -84,7 +84,7 @@ export class BusyReporter {
     this.timer = this.deps.runtime.clock.setTimer(REFRESH_MS, () => this.refresh(ticketKey), { unref: true });
   }
 
-  private warn({ methods, blockedMs }: Blockage): void {
+  private warn({ methods, blockedMs }: BlockedPeriod): void {
     const [method = '', ...alsoRunning] = methods;
     if (this.warned.has(method)) return;
     this.warned.add(method);

@@ -14,7 +14,7 @@ export interface ExpiryWarningsOptions {
  * Logs a warning 30, 7 and 1 days before the node's certificate expires, and an error once it has. Returns a function
  * that stops the checks.
  */
-export function warnOfExpiry({ notAfterMs, clock, logger }: ExpiryWarningsOptions): () => void {
+export function startExpiryWarnings({ notAfterMs, clock, logger }: ExpiryWarningsOptions): () => void {
   let timer: Timer | undefined;
   /** The expiry time at the last check, and how many thresholds of {@link STEPS_MS} had passed. */
   let warned = { endMs: 0, steps: 0 };

@@ -1,10 +1,9 @@
 export { decodeNodeActivity, type NodeActivity, type NodeHistory } from './activity.js';
 export type { GroupWork } from './activity-log.js';
-export { listenAddress, warnOfAdvertised } from './addresses.js';
+export { checkAdvertisedAddress, listenAddress } from './addresses.js';
 export { type AuditEntry, AuditLog } from './audit-log.js';
 export { BusyReporter } from './busy-reporter.js';
 export { certificateProblem } from './certificate-expiry.js';
-export { forgottenClients } from './forgotten-clients.js';
 export { type HttpOption, serveHttp } from './http.js';
 export { callDurations, commonMetrics, serverMetrics } from './metrics.js';
 export { NodeReporter } from './reporter.js';
@@ -36,4 +35,5 @@ export {
   type TransportOptions,
 } from './standalone.js';
 export { decodeNodeStats, type NodeStats } from './stats.js';
+export { unclosedClients } from './unclosed-clients.js';
 export { VERSION } from './version.js';

@@ -73,7 +73,7 @@ function transportMetrics(endpoint: NodeEndpoint): Metric[] {
 function endpointMetrics(main: NodeEndpoint, bulk: NodeEndpoint | undefined): Metric[] {
   const endpoints = bulk === undefined ? [main] : [main, bulk];
   const [ofMain = [], ofBulk = []] = endpoints.map(({ counters }, at) => {
-    const sockets = Object.entries(counters).filter(([name]) => !OF_CLASSES.has(name));
+    const sockets = Object.entries(counters).filter(([name]) => !PER_CLASS_COUNTERS.has(name));
     return countersOf(Object.fromEntries(sockets), '', { socket: at === 0 ? 'main' : 'bulk' });
   });
   return [
@@ -84,14 +84,14 @@ function endpointMetrics(main: NodeEndpoint, bulk: NodeEndpoint | undefined): Me
 }
 
 /** Bytes by traffic class. The streams of a class may use both sockets. */
-function streamBytes(way: 'Sent' | 'Received', endpoints: readonly NodeEndpoint[]): Metric {
+function streamBytes(direction: 'Sent' | 'Received', endpoints: readonly NodeEndpoint[]): Metric {
   const samples = CLASSES.map((name): Sample => {
-    const value = endpoints.reduce((sum, { counters }) => sum + counters[`${name}Bytes${way}`], 0);
+    const value = endpoints.reduce((sum, { counters }) => sum + counters[`${name}Bytes${direction}`], 0);
     return { labels: { class: name }, value };
   });
-  const help = `Stream bytes ${way.toLowerCase()}, excluding QUIC overhead and retransmissions.`;
-  return { name: `stream_bytes_${way.toLowerCase()}_total`, type: 'counter', help, samples };
+  const help = `Stream bytes ${direction.toLowerCase()}, excluding QUIC overhead and retransmissions.`;
+  return { name: `stream_bytes_${direction.toLowerCase()}_total`, type: 'counter', help, samples };
 }
 
 const CLASSES: readonly TrafficClass[] = ['control', 'data', 'bulk'];
-const OF_CLASSES = new Set(CLASSES.flatMap((name) => [`${name}BytesSent`, `${name}BytesReceived`]));
+const PER_CLASS_COUNTERS = new Set(CLASSES.flatMap((name) => [`${name}BytesSent`, `${name}BytesReceived`]));

@@ -1,6 +1,6 @@
 import { FlotillaError, formatAddress, loopBudget, messageOf } from '../base/index.js';
 import { FallbackEndpoint } from '../transport/fallback/index.js';
-import { isQuicByte, newEndpointCounters } from '../transport/index.js';
+import { EndpointCounters, isQuicByte } from '../transport/index.js';
 import {
   createQuicEndpoint,
   DatagramSocket,
@@ -96,7 +96,7 @@ async function openTcp(options: OpenEndpointOptions) {
 /** A UDP socket without QUIC. Gossip and busy notices use it just as they use the QUIC socket. */
 async function openPlainSocket({ listen, clock, logger }: OpenEndpointOptions) {
   const socket = await DatagramSocket.bind(listen, { socketBufferBytes: 0, segmentation: false });
-  const counters = newEndpointCounters();
+  const counters = new EndpointCounters();
   const foreign = new ForeignDatagrams(socket, counters, logger, clock);
   socket.onDatagram(
     loopBudget(clock, 'data'),

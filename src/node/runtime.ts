@@ -36,17 +36,18 @@ import {
   systemRandom,
 } from '../system/index.js';
 import {
-  ClassScheduler,
+  BufferBudget,
   createFileSessionStore,
   createMemorySessionStore,
   loadTlsMaterial,
   type NodeEndpoint,
   type SessionStore,
   type TlsOptions,
+  TrafficClassScheduler,
 } from '../transport/index.js';
-import { BufferBudget, createQuicEndpoint, PeerCosts } from '../transport/quic/index.js';
-import { checkBulkPorts, peerCheck, warnOfListen } from './addresses.js';
-import { warnOfExpiry } from './certificate-expiry.js';
+import { createQuicEndpoint, PeerCosts } from '../transport/quic/index.js';
+import { checkBulkPorts, checkListenAddress, peerCheck } from './addresses.js';
+import { startExpiryWarnings } from './certificate-expiry.js';
 import { openEndpoint } from './open-endpoint.js';
 
 /** The sockets and other resources that the components of a node share. */
@@ -69,7 +70,7 @@ export interface NodeRuntime {
   /** How long the event loop has been busy since the process started, in milliseconds. Missing in simulated nodes. */
   readonly busyMs?: () => number;
   /** Resources that the calls of a node share. Missing in simulated nodes, which must not use threads. */
-  readonly forCalls?: Pick<ServerOptions, 'compressor' | 'requestMemory'>;
+  readonly callResources?: Pick<ServerOptions, 'compressor' | 'requestMemory'>;
   /** Writes pending TLS sessions to their file. */
   readonly flushSessions?: () => void;
   /** Stops the certificate expiry warnings. */
@@ -126,7 +127,7 @@ export async function openNode(options: NodeOptions): Promise<NodeRuntime> {
     random: systemRandom,
     buffers,
     peerCosts: new PeerCosts(systemClock),
-    scheduler: () => new ClassScheduler(scheduling),
+    scheduler: () => new TrafficClassScheduler(scheduling),
   };
   const ports = { listen, accepts: options.role !== 'client', reservedTcpPorts: portsOf(options.otherListeners) };
   const { endpoint, quic } = await openEndpoint({ ...common, ...ports, transport: transport.main });
@@ -136,7 +137,7 @@ export async function openNode(options: NodeOptions): Promise<NodeRuntime> {
     resolve: resolveHost,
     loop: systemLoopMeter,
     busyMs: systemBusyMs,
-    forCalls: { compressor: new BackgroundCompressor(), requestMemory: buffers },
+    callResources: { compressor: new BackgroundCompressor(), requestMemory: buffers },
   };
   try {
     const identity = ownIdentity(endpoint.identity, options.role, options.id);
@@ -150,14 +151,14 @@ export async function openNode(options: NodeOptions): Promise<NodeRuntime> {
       advertiseBulkPort,
       longPackets: quic?.longPackets,
     };
-    warnOfListen(runtime, listen);
+    checkListenAddress(runtime, listen);
     const warnings = { notAfterMs: () => endpoint.identity.notAfterMs, clock: systemClock, logger };
     const bulkListen = { host: listen.host, port: options.bulkPort };
     const bulkEndpoint =
       quic === undefined || settings.network.isolation === 'streams'
         ? undefined
         : await createQuicEndpoint({ ...common, listen: bulkListen, transport: transport.bulk, trafficClass: 'bulk' });
-    return { ...runtime, bulkEndpoint, stopWarnings: warnOfExpiry(warnings) };
+    return { ...runtime, bulkEndpoint, stopWarnings: startExpiryWarnings(warnings) };
   } catch (error) {
     await endpoint.close();
     throw error;
@@ -272,7 +273,7 @@ export function datagramStatus(sockets: Sockets): { segmentation?: string; longP
   const { endpoint, bulkEndpoint, longPackets } = sockets;
   const { segmentation } = endpoint;
   if (segmentation === undefined || longPackets === undefined) return {};
-  const reason = reasonAgainst(sockets);
+  const reason = whyNoLongPackets(sockets);
   const sum = (name: 'fragmentsSent' | 'fragmentsReceived'): number =>
     endpoint.counters[name] + (bulkEndpoint?.counters[name] ?? 0);
   const counts = { fragmentsSent: sum('fragmentsSent'), fragmentsReceived: sum('fragmentsReceived') };
@@ -280,7 +281,7 @@ export function datagramStatus(sockets: Sockets): { segmentation?: string; longP
   return { segmentation, longPackets: { ...use, ...counts } };
 }
 
-function reasonAgainst({ endpoint, bulkEndpoint, longPackets }: Sockets): string | undefined {
+function whyNoLongPackets({ endpoint, bulkEndpoint, longPackets }: Sockets): string | undefined {
   if (longPackets === 'off') {
     return `transport.longPackets is "off"${endpoint.engine === 'addon' ? ', the default with the addon' : ''}`;
   }

@@ -26,15 +26,15 @@ import {
 } from '../rpc/index.js';
 import { resolveHost, systemMemoryBytes } from '../system/index.js';
 import {
-  ClassScheduler as CompleteClassScheduler,
+  BufferBudget,
   type Endpoint,
   type NodeEndpoint,
   type SchedulerOptions,
   type StreamEndpoint,
   type TrafficClass,
+  TrafficClassScheduler,
 } from '../transport/index.js';
 import {
-  BufferBudget,
   type QuicEndpointOptions as CompleteQuicEndpointOptions,
   type TransportOptions as CompleteTransportOptions,
   createQuicEndpoint as createCompleteQuicEndpoint,
@@ -44,10 +44,12 @@ import { openEndpoint } from './open-endpoint.js';
 
 export type TransportOptions = Partial<CompleteTransportOptions>;
 
-export interface QuicEndpointOptions extends Omit<CompleteQuicEndpointOptions, 'transport' | 'buffers'> {
+export interface QuicEndpointOptions extends Omit<CompleteQuicEndpointOptions, 'transport' | 'buffers' | 'peerCosts'> {
   readonly transport?: TransportOptions | undefined;
-  /** Default: all endpoints of the process share one. */
+  /** Default: all endpoints of the process share one. @deprecated Internal. @hidden */
   readonly buffers?: BufferBudget | undefined;
+  /** @deprecated Internal. @hidden */
+  readonly peerCosts?: CompleteQuicEndpointOptions['peerCosts'];
 }
 
 /**
@@ -79,7 +81,7 @@ export async function createEndpoint(
 }
 
 /** The send scheduler of one connection. */
-export class ClassScheduler extends CompleteClassScheduler {
+export class ClassScheduler extends TrafficClassScheduler {
   /** @throws FlotillaError `OPTION_INVALID` */
   constructor(options?: Partial<SchedulerOptions>) {
     super(options === undefined ? SCHEDULING : schedulerOptions(options));
@@ -133,7 +135,7 @@ export interface ServerOptions extends Omit<CompleteServerOptions, 'limits' | 'c
 export class RpcServer extends CompleteRpcServer {
   /** @throws FlotillaError `SERVICE_INVALID` when two services define the same method */
   constructor(options: ServerOptions) {
-    const limits = { ...LIMITS_OF_SERVER, ...options.limits };
+    const limits = { ...SERVER_LIMITS, ...options.limits };
     super({ ...options, limits, compression: compressionPolicy(REPLIES, options.compression) });
   }
 }
@@ -198,5 +200,5 @@ const SETTINGS = parseOptions({ transport: { protocol: 'auto', engine: 'auto' } 
 const BUFFERS = new BufferBudget(bufferBytesMax(SETTINGS, systemMemoryBytes()));
 const SCHEDULING = schedulerSettings(SETTINGS);
 const CHANNEL = channelSettings(SETTINGS);
-const LIMITS_OF_SERVER = serverLimits(SETTINGS);
+const SERVER_LIMITS = serverLimits(SETTINGS);
 const REPLIES = replyCompression(SETTINGS);

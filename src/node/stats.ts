@@ -1,5 +1,5 @@
 import * as v from 'valibot';
-import { RpcError } from '../base/index.js';
+import { checkReply } from '../rpc/index.js';
 
 const numberSchema = v.pipe(v.number(), v.finite(), v.minValue(0));
 const latencySchema = v.object({ count: numberSchema, p50Ms: numberSchema, p99Ms: numberSchema });
@@ -36,7 +36,5 @@ export type ClassStats = NodeStats['calls']['data'];
 
 /** Validates the statistics that a node sent. @throws RpcError `PEER_VIOLATION` */
 export function decodeNodeStats(reply: unknown): NodeStats {
-  const result = v.safeParse(statsSchema, reply);
-  if (result.success) return result.output;
-  throw RpcError.of('PEER_VIOLATION', `the node sent malformed statistics: ${result.issues[0].message}`);
+  return checkReply(statsSchema, reply, 'the node sent malformed statistics');
 }

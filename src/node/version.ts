@@ -7,7 +7,7 @@ export const VERSION = PACKAGE_VERSION + buildOf();
 /** The build writes the commit to a file next to the compiled code. */
 function buildOf(): string {
   try {
-    return `+${readFileSync(new URL('../commit.txt', import.meta.url), 'utf8').trim()}`;
+    return `+${readFileSync(new URL('./commit.txt', import.meta.url), 'utf8').trim()}`;
   } catch {
     return '';
   }

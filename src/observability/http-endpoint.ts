@@ -2,7 +2,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { createServer as createTlsServer, Server as TlsServer } from 'node:https';
 import type { Socket } from 'node:net';
 import { setImmediate, setTimeout } from 'node:timers/promises';
-import { FlotillaError, formatAddress, type Logger, parseAddress } from '../base/index.js';
+import { FairTable, FlotillaError, formatAddress, type Logger, parseAddress } from '../base/index.js';
 import { listenOn, paceServer } from '../system/index.js';
 import { deprecatedMetrics, formatMetrics, formatProcessMetrics, type MeasuredNode } from './format-metrics.js';
 import { type HttpAccess, httpRejection } from './http-access.js';
@@ -105,17 +105,14 @@ async function serverFor(
 }
 
 /**
- * At the connection limit, closes the oldest connection for each new one. Refusing new ones would let idle connections
- * block `/healthz`, and a supervisor would then kill the node.
+ * At the connection limit, each new connection closes the oldest of the address that has the most. Refusing new ones
+ * would let idle connections block `/healthz`, and a supervisor would then kill the node.
  */
-function limitConnections(server: Server): void {
-  const sockets = new Set<Socket>();
+export function limitConnections(server: Server): void {
+  const sockets = new FairTable<Socket, undefined>(CONNECTIONS_MAX);
   server.on('connection', (socket: Socket) => {
-    sockets.add(socket);
     socket.once('close', () => sockets.delete(socket));
-    if (sockets.size <= CONNECTIONS_MAX) return;
-    const [oldest] = sockets;
-    oldest?.destroy();
+    sockets.set(socket.remoteAddress ?? '', socket, undefined)?.destroy();
   });
 }
 

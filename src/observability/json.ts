@@ -1,3 +1,5 @@
+import { isDate } from '../base/index.js';
+
 /** Writes any message as one line of JSON. Bytes become base64 text, and bigints become decimal text. */
 export function toJson(value: unknown): string {
   return JSON.stringify(toPlain(value)) ?? 'null';
@@ -6,7 +8,7 @@ export function toJson(value: unknown): string {
 /** Replaces the values that JSON cannot represent: bytes by base64 text, bigints by decimal text. */
 export function toPlain(value: unknown): unknown {
   if (typeof value === 'bigint') return value.toString();
-  if (typeof value !== 'object' || value === null || value instanceof Date) return value;
+  if (typeof value !== 'object' || value === null || isDate(value)) return value;
   if (value instanceof Uint8Array)
     return Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString('base64');
   if (Array.isArray(value)) return value.map(toPlain);

@@ -1,9 +1,15 @@
-export { type ClusterConfig, isMember, type Member } from './core/membership/cluster-config.js';
+export { type ClusterConfig, isMember, type RaftMember } from './core/membership/cluster-config.js';
 export type { MemberChange } from './core/membership/conf-change.js';
 export type { RaftStatus } from './core/status.js';
 export type { GroupDurations, RaftGroupStatus } from './group/counters.js';
 export type { GroupInbox, RaftNetwork } from './group/network.js';
-export { bootstrapGroup, type GroupRemains, prepareToJoin, readRemains, recoverGroup } from './group/offline.js';
+export {
+  bootstrapGroup,
+  prepareToJoin,
+  readMemberState,
+  recoverGroup,
+  type StoredMemberState,
+} from './group/offline.js';
 export type { RaftGroupOptions } from './group/options.js';
 export { RaftGroup } from './group/raft-group.js';
 export {
@@ -18,12 +24,12 @@ export {
   type Term,
   writeEntry,
 } from './log-entry.js';
-export { DISK_ROOM, type DiskRoom, type LogBatch, type LogStore, type StoredLog } from './log-store.js';
+export { type LogBatch, type LogStore, SPACE_LEVEL, type SpaceLevel, type StoredLog } from './log-store.js';
 export type { PeerNetworkOptions } from './network/options.js';
 export { PeerNetwork } from './network/peer-network.js';
 export { RaftService } from './network/service.js';
 export type { ChunkDeflate } from './network/snapshots/chunk-packer.js';
-export { callOptionsFor, priorityIn, type WritePriority } from './priority-header.js';
+export { callOptionsFor, priorityFromHeaders, type WritePriority } from './priority-header.js';
 export type {
   CommandSettle,
   Consistency,

@@ -49,9 +49,9 @@ export interface LogStore {
   /** Frees reserved disk space, as far as possible, so that a snapshot can be written on a full disk. Never rejects. */
   freeSpace?(): Promise<void>;
   /** The free space on the disk. Default: enough. */
-  readonly room?: DiskRoom;
-  /** Calls `listener` when `room` may have changed. */
-  onRoom?(listener: () => void): void;
+  readonly spaceLevel?: SpaceLevel;
+  /** Calls `listener` when `spaceLevel` may have changed. */
+  onSpaceLevel?(listener: () => void): void;
 }
 
 /**
@@ -61,6 +61,6 @@ export interface LogStore {
  * - `RESERVE`: also for commands that free space or keep something alive (see `StateMachine.mayUseReserve`)
  * - `ENOUGH`: for everything
  */
-export const DISK_ROOM = { NONE: 0, RESERVE: 1, ENOUGH: 2 } as const;
+export const SPACE_LEVEL = { NONE: 0, RESERVE: 1, ENOUGH: 2 } as const;
 
-export type DiskRoom = (typeof DISK_ROOM)[keyof typeof DISK_ROOM];
+export type SpaceLevel = (typeof SPACE_LEVEL)[keyof typeof SPACE_LEVEL];

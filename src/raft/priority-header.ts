@@ -16,7 +16,7 @@ export function callOptionsFor(priority: WritePriority): {
 }
 
 /** The priority that the headers of a call name. */
-export function priorityIn(headers: Readonly<Record<string, string>>): WritePriority {
+export function priorityFromHeaders(headers: Readonly<Record<string, string>>): WritePriority {
   const asked = headers[PRIORITY_HEADER];
   return asked === 'high' || asked === 'low' ? asked : 'normal';
 }

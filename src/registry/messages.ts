@@ -1,5 +1,6 @@
 import * as v from 'valibot';
-import { LIMITS, type NodeId, RpcError } from '../base/index.js';
+import { LIMITS, type NodeId } from '../base/index.js';
+import { checkReply } from '../rpc/index.js';
 import type { WorkerRecord } from './worker-record.js';
 
 /**
@@ -20,7 +21,7 @@ const stateSchema = v.picklist(['active', 'draining']);
 const ticketKeyIdSchema = v.pipe(v.string(), v.maxLength(64));
 
 const TAGS_MAX = 64;
-const DOUBTED_MAX = 100_000;
+const UNHEALTHY_MAX = 100_000;
 
 const tagsSchema = v.pipe(
   v.record(
@@ -167,13 +168,13 @@ const watchMessageSchema = v.variant('type', [
   /** All workers that the failure detector currently considers suspected or failed. Any other worker is alive. */
   v.object({
     type: v.literal('liveness'),
-    suspected: v.pipe(v.array(nodeIdSchema), v.maxLength(DOUBTED_MAX), v.readonly()),
-    failed: v.pipe(v.array(nodeIdSchema), v.maxLength(DOUBTED_MAX), v.readonly()),
+    suspected: v.pipe(v.array(nodeIdSchema), v.maxLength(UNHEALTHY_MAX), v.readonly()),
+    failed: v.pipe(v.array(nodeIdSchema), v.maxLength(UNHEALTHY_MAX), v.readonly()),
     /**
      * The workers whose event loop is blocked by a handler, each with the methods that have a running handler there, as
      * indexes into its record. They are in `suspected` too, so that clients before 0.3.0 avoid them.
      */
-    busy: v.exactOptional(v.pipe(v.array(busyWorkerSchema), v.maxLength(DOUBTED_MAX), v.readonly())),
+    busy: v.exactOptional(v.pipe(v.array(busyWorkerSchema), v.maxLength(UNHEALTHY_MAX), v.readonly())),
   }),
 ]);
 
@@ -193,17 +194,10 @@ export function decodeWatchMessage(message: unknown): WatchMessage {
   // A newer director may send types that this version does not know. They still show that it is alive.
   const type = (message as { readonly type?: unknown } | null | undefined)?.type;
   if (typeof type === 'string' && !WATCH_TYPES.has(type)) return { type: 'heartbeat', revision: 0 };
-  return decode(watchMessageSchema, message, 'registry watch message');
+  return checkReply(watchMessageSchema, message, 'the director sent a malformed registry watch message');
 }
 
 /** @throws RpcError `PEER_VIOLATION` */
 export function decodeLeaseReply(message: unknown): LeaseReply {
-  return decode(leaseReplySchema, message, 'registration reply');
-}
-
-function decode<S extends v.GenericSchema>(schema: S, message: unknown, what: string): v.InferOutput<S> {
-  const result = v.safeParse(schema, message, { abortEarly: true });
-  if (result.success) return result.output;
-  const [issue] = result.issues;
-  throw RpcError.of('PEER_VIOLATION', `the director sent a malformed ${what}: ${issue.message}`);
+  return checkReply(leaseReplySchema, message, 'the director sent a malformed registration reply');
 }

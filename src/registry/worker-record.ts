@@ -1,4 +1,4 @@
-import { FlotillaError, isRecord, LIMITS, type NodeId, type SocketAddress } from '../base/index.js';
+import { FlotillaError, isRecord, LIMITS, type NodeId, type SocketAddress, typeOf } from '../base/index.js';
 
 /** Identifies one process of one worker. */
 export interface WorkerKey {
@@ -66,7 +66,7 @@ export function workerWeight(tags: Readonly<Record<string, string>>): number {
 /** Rejects at startup what a director would reject or drop. @throws FlotillaError `OPTION_INVALID` */
 export function checkWorkerTags(tags: Readonly<Record<string, string>>): void {
   const invalid = (what: string): FlotillaError => new FlotillaError('OPTION_INVALID', what);
-  if (!isRecord(tags) || tags instanceof Map) throw invalid("option tags is not an object such as { zone: 'a' }");
+  if (!isRecord(tags) || typeOf(tags) === 'Map') throw invalid("option tags is not an object such as { zone: 'a' }");
   const entries = Object.entries(tags);
   if (entries.length > LIMITS.workerTagsMax)
     throw invalid(`there are ${entries.length} tags; at most ${LIMITS.workerTagsMax} are allowed`);

@@ -5,7 +5,7 @@ export interface AccessPolicy {
   /** Incremented when a peer may have gained or lost a permission, which invalidates cached decisions. */
   readonly version: number;
   /** `undefined` while the rules are not known yet. */
-  may(peer: PeerIdentity, right: string): boolean | undefined;
+  may(peer: PeerIdentity, permission: string): boolean | undefined;
   /** Calls `listener` after each change of `version`. Returns a function that removes it. */
   onChange?(listener: () => void): () => void;
   /** Called for each call that was answered with `FORBIDDEN`. It must not throw. */
@@ -27,13 +27,13 @@ export interface CallPeer extends PeerIdentity {
    * is a custom permission, which `flotilla access set` can grant. A server without a cluster has no rules, and grants
    * all permissions.
    */
-  may(right: string): boolean;
+  may(permission: string): boolean;
   /**
    * Like {@link may}, but throws.
    *
    * @throws RpcError `FORBIDDEN`; `details.right` names the missing permission
    */
-  demand(right: string): void;
+  demand(permission: string): void;
 }
 
 /** The peer of one connection. It caches its permissions, so that a call costs one lookup. */
@@ -45,7 +45,7 @@ export class CallingPeer implements CallPeer {
   readonly fingerprint: string;
   private readonly policy: AccessPolicy;
   private version = -1;
-  private readonly known = new Map<string, boolean>();
+  private readonly cache = new Map<string, boolean>();
 
   constructor({ id, role, organizations = [], notAfterMs, fingerprint }: PeerIdentity, policy: AccessPolicy) {
     this.id = id;
@@ -56,56 +56,59 @@ export class CallingPeer implements CallPeer {
     this.policy = policy;
   }
 
-  may(right: string): boolean {
-    const { policy, known } = this;
-    if (this.version !== policy.version || known.size >= KNOWN_MAX) {
-      known.clear();
+  may(permission: string): boolean {
+    const { policy, cache } = this;
+    if (this.version !== policy.version || cache.size >= CACHE_ENTRIES_MAX) {
+      cache.clear();
       this.version = policy.version;
     }
-    const before = known.get(right);
+    const before = cache.get(permission);
     if (before !== undefined) return before;
-    const answer = policy.may(this, right) ?? false;
-    if (right.length <= KNOWN_LENGTH_MAX) known.set(right, answer);
+    const answer = policy.may(this, permission) ?? false;
+    if (permission.length <= CACHED_LENGTH_MAX) cache.set(permission, answer);
     return answer;
   }
 
-  demand(right: string): void {
-    if (!this.may(right)) throw forbidden(this, right);
+  demand(permission: string): void {
+    if (!this.may(permission)) throw forbidden(this, permission);
   }
 }
 
 /** The error for a peer that lacks a permission. It names the command that grants it. */
-export function forbidden({ role, id }: Pick<PeerIdentity, 'role' | 'id'>, right: string): RpcError {
-  // A metadata method is checked before its keys are known. The caller knows them: see `withNeededRights`.
-  const wanted = ['read', 'write', 'watch'].includes(right) ? `${right}:KEY` : right;
-  const message = `${role} ${id} has no right ${JSON.stringify(right)}; ${grantHint(role, id, [wanted])}`;
-  return RpcError.of('FORBIDDEN', message, { details: { right } });
+export function forbidden({ role, id }: Pick<PeerIdentity, 'role' | 'id'>, permission: string): RpcError {
+  // A metadata method is checked before its keys are known. The caller knows them: see `withRequiredPermissions`.
+  const wanted = ['read', 'write', 'watch'].includes(permission) ? `${permission}:KEY` : permission;
+  const message = `${role} ${id} has no right ${JSON.stringify(permission)}; ${grantHint(role, id, [wanted])}`;
+  return RpcError.of('FORBIDDEN', message, { details: { right: permission } });
 }
 
 /**
  * Makes a `FORBIDDEN` error name all permissions that an operation needs, so that one command grants them. Returns
  * other errors unchanged.
  */
-export function withNeededRights<Thrown>(error: Thrown, rights: () => readonly string[]): Thrown | RpcError {
+export function withRequiredPermissions<Thrown>(
+  error: Thrown,
+  permissions: () => readonly string[],
+): Thrown | RpcError {
   if (!(error instanceof RpcError) || error.reason !== 'FORBIDDEN') return error;
   const [start, role = '', id = ''] =
     /^(client|worker) (\S+) has no right "(?:[^"\\]|\\.)*"; /.exec(error.message) ?? [];
-  const needed = [...new Set(rights())].filter((right) => right.includes(':'));
+  const needed = [...new Set(permissions())].filter((permission) => permission.includes(':'));
   if (start === undefined || needed.length === 0) return error;
   const { details, maybeExecuted } = error;
   return RpcError.of('FORBIDDEN', start + grantHint(role, id, needed), { details, maybeExecuted });
 }
 
-function grantHint(role: string, id: string, rights: readonly string[]): string {
-  const quoted = rights.map((right) => `'${right.replaceAll("'", `'\\''`)}'`).join(' ');
+function grantHint(role: string, id: string, permissions: readonly string[]): string {
+  const quoted = permissions.map((permission) => `'${permission.replaceAll("'", `'\\''`)}'`).join(' ');
   const all = role === 'worker' ? ' (worker:* names all workers)' : '';
   return `an operator can run \`flotilla access grant ${role}:${id} ${quoted}\`${all}`;
 }
 
 /** The policy of a server that belongs to no cluster. */
-export const ALL_RIGHTS: AccessPolicy = { version: 0, may: () => true };
+export const ALLOW_ALL: AccessPolicy = { version: 0, may: () => true };
 
 /** The cache is cleared at this size, so that a peer cannot exhaust memory. */
-const KNOWN_MAX = 1_000;
+const CACHE_ENTRIES_MAX = 1_000;
 /** A permission can name a key of 4 KiB, and a certificate can have 1,000 connections. */
-const KNOWN_LENGTH_MAX = 64;
+const CACHED_LENGTH_MAX = 64;

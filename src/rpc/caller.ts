@@ -90,20 +90,20 @@ export function methodRef<Name extends string>(service: Service<Record<Name, Any
   return { name: methodName(service.name, method), definition: service.methods[method] };
 }
 
+/** The messages that a caller sends on a stream. */
+export type Messages = AsyncIterable<unknown> | Iterable<unknown>;
+
+/** Whether a call is safe to retry. The call's option takes precedence over the method's definition. */
+export function isIdempotent(method: MethodRef, options: CallOptions | undefined): boolean {
+  return options?.idempotent ?? method.definition.idempotent ?? false;
+}
+
 /** Makes calls. An `RpcChannel` makes them to one node, and a `ClusterClient` chooses a worker for each. */
 export interface Caller<Options extends CallOptions = CallOptions> {
   unary(method: MethodRef, input: unknown, options?: Options): Promise<unknown>;
   serverStream(method: MethodRef, input: unknown, options?: Options): AsyncIterable<unknown>;
-  clientStream(
-    method: MethodRef,
-    inputs: AsyncIterable<unknown> | Iterable<unknown>,
-    options?: Options,
-  ): Promise<unknown>;
-  bidiStream(
-    method: MethodRef,
-    inputs: AsyncIterable<unknown> | Iterable<unknown>,
-    options?: Options,
-  ): AsyncIterable<unknown>;
+  clientStream(method: MethodRef, inputs: Messages, options?: Options): Promise<unknown>;
+  bidiStream(method: MethodRef, inputs: Messages, options?: Options): AsyncIterable<unknown>;
 }
 
 /** The part of `RpcChannel` that other modules use. Tests have other implementations. */
@@ -122,6 +122,8 @@ export interface NodeChannel extends Caller {
   rttMs(): number;
   /** The latency of unary calls by traffic class. */
   readonly latency: ClassLatency;
+  /** The hello of the peer; `undefined` until it has arrived on the current connection. */
+  readonly hello?: object | undefined;
   /** Whether the connection was resumed with a session ticket. */
   readonly resumed: boolean;
   /** Whether the connection offered 0-RTT data. */
@@ -191,17 +193,17 @@ function clientMethod<Options extends CallOptions>(ref: MethodRef, caller: Calle
       return (input: unknown, options?: Options) => caller.serverStream(ref, input, options);
     case 'clientStream':
       return async (inputs: unknown, options?: Options) =>
-        await caller.clientStream(ref, iterable(inputs, ref), options);
+        await caller.clientStream(ref, requireIterable(inputs, ref), options);
     case 'bidiStream':
-      return (inputs: unknown, options?: Options) => caller.bidiStream(ref, iterable(inputs, ref), options);
+      return (inputs: unknown, options?: Options) => caller.bidiStream(ref, requireIterable(inputs, ref), options);
   }
 }
 
 /** @throws RpcError `INPUT_INVALID` */
-function iterable(inputs: unknown, { name }: MethodRef): AsyncIterable<unknown> | Iterable<unknown> {
+function requireIterable(inputs: unknown, { name }: MethodRef): Messages {
   const isObject = typeof inputs === 'object' && inputs !== null;
   if (isObject && (Symbol.asyncIterator in inputs || Symbol.iterator in inputs)) {
-    return inputs as AsyncIterable<unknown> | Iterable<unknown>;
+    return inputs as Messages;
   }
   throw RpcError.of('INPUT_INVALID', `${name} takes an iterable or async iterable of messages`);
 }

@@ -1,11 +1,11 @@
 export {
   type AccessPolicy,
-  ALL_RIGHTS,
+  ALLOW_ALL,
   CallingPeer,
   type CallPeer,
   type ForbiddenCall,
   forbidden,
-  withNeededRights,
+  withRequiredPermissions,
 } from './access-policy.js';
 export {
   type Caller,
@@ -14,6 +14,8 @@ export {
   type ChannelTarget,
   type ClientMethod,
   type ClusterCallOptions,
+  isIdempotent,
+  type Messages,
   type MethodRef,
   methodRef,
   type NodeChannel,
@@ -22,12 +24,14 @@ export {
   type ServiceClient,
   serviceClient,
 } from './caller.js';
+export { watchSignals } from './channel/call.js';
 export { CALL_OPTIONS } from './channel/call-options.js';
 export { captureInput, capturingChain, copyInput, failedStream } from './channel/capture.js';
 export { type ChannelLease, ChannelPool } from './channel/channel-pool.js';
 export type { ChannelCounters, ChannelState } from './channel/connection-manager.js';
 export type { ChannelOptions, RetryOptions } from './channel/options.js';
-export { RpcChannel } from './channel/rpc-channel.js';
+export { CompleteRpcChannel as RpcChannel } from './channel/rpc-channel.js';
+export { checkReply } from './check-reply.js';
 export {
   type ClientInterceptor,
   type ClientInvoke,
@@ -38,13 +42,13 @@ export {
 export { lateImplementation } from './late-implementation.js';
 export { ClassLatency, type ClassLatencySummary, MethodCalls, type MethodLatency } from './latency.js';
 export { BackgroundCompressor, type CompressionPolicy } from './messages/payload.js';
-export { PendingAnswer } from './pending-answer.js';
+export { isThenable, PendingAnswer } from './pending-answer.js';
 export { type BackoffOptions, backoffMs, RetryBudget } from './retry.js';
 export { asRejection } from './server/handler-error.js';
 export type { ServerCounters, ServerLimits, ServerOptions } from './server/options.js';
-export { RpcServer } from './server/rpc-server.js';
+// The public subclass has the plain name. The package's bundle would number one of two classes with the same name.
+export { CompleteRpcServer as RpcServer } from './server/rpc-server.js';
 export {
-  type Accepted,
   type AnyMethod,
   bidiStream,
   type CallContext,
@@ -68,6 +72,7 @@ export {
   type UntypedHandler,
   unary,
 } from './service.js';
+export { isOwnerLost, isRedirect, redirectTarget, redirectTimeout } from './sharding.js';
 export { CallCarrier, silenceLimitMs, watchAnswer } from './silence.js';
 export {
   isSlotGrant,

@@ -1,3 +1,4 @@
+import { isPromise } from '../base/index.js';
 import type { CallOptions, ClusterCallOptions, MethodRef } from './caller.js';
 import type { MethodKind, UntypedHandler } from './service.js';
 
@@ -72,7 +73,7 @@ export function hasStreamResult(kind: MethodKind): boolean {
  * Converts the promise that an asynchronous interceptor returns to a stream. Any other result is returned unchanged.
  */
 function streamOf<Result>(result: Result): Result | AsyncGenerator<unknown, void, undefined> {
-  if (!(result instanceof Promise)) return result;
+  if (!isPromise(result)) return result;
   // The stream's reader gets the error, but the stream may never be read.
   result.catch(() => undefined);
   return delegate(result as Promise<AsyncIterable<unknown>>);

@@ -44,3 +44,8 @@ export class PendingAnswer<Out> implements Settle<Out>, PromiseLike<Out> {
     else listener.reject(this.result as RpcError);
   }
 }
+
+/** Whether the output of a handler has to be awaited. */
+export function isThenable(value: unknown): value is PromiseLike<unknown> {
+  return typeof value === 'object' && value !== null && typeof (value as { then?: unknown }).then === 'function';
+}

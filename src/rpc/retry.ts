@@ -17,7 +17,7 @@ export interface RetryBudgetOptions {
  * already failing. It is a token bucket, as in the retry throttling of gRPC's proposal A6.
  */
 export class RetryBudget {
-  private readonly tokensMax: number;
+  readonly tokensMax: number;
   private readonly tokensPerSuccess: number;
   private available: number;
 

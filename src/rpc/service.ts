@@ -52,6 +52,15 @@ export interface MethodDefinition<
   readonly forUsers?: boolean;
   /** Methods of a worker with the same group share their slots. @internal */
   readonly slotGroup?: string;
+  /**
+   * Set if only the owner of a shard accepts a call. Methods that share this function have the same owners. It is a
+   * plain function of the input, so that browsers and other copies of the package can use the definition.
+   *
+   * @internal
+   */
+  readonly shardOf?: (input: unknown) => number;
+  /** Returns the input with which a sharded stream continues after `last` at the next owner. @internal */
+  readonly resume?: (input: unknown, last: unknown) => unknown;
   /** The types of the messages. This field never has a value. */
   readonly types?: { readonly input: In; readonly output: Out };
 }

@@ -1,6 +1,6 @@
 import { type Duration, FlotillaError, messageOf, OPTION, OptionReader, oneOf, parseDuration } from '../base/index.js';
 import type { ClusterClient } from '../client/index.js';
-import type { Policy } from './plan.js';
+import type { OccurrencePolicy } from './plan.js';
 import { cronTimetable, intervalTimetable, type Timetable } from './timetable.js';
 
 /** Set either `every` or `cron`. */
@@ -46,7 +46,7 @@ export interface JobContext {
 
 export type JobHandler = (context: JobContext) => unknown;
 
-export interface Job extends Policy {
+export interface Job extends OccurrencePolicy {
   readonly name: string;
   readonly timeoutMs: number;
   readonly leaseMs: number;
@@ -60,13 +60,7 @@ export function checkJob(name: string, options: ScheduleOptions, handler: JobHan
       throw new Error('a name has 1 to 48 letters, digits, - and _, and begins with a letter');
     }
     if (typeof handler !== 'function') throw new Error('the third argument must be the function to run');
-    const read = OPTIONS.read(options);
-    const unknown = Object.keys(read).find((key) => !Object.hasOwn(RULES, key));
-    if (unknown !== undefined) {
-      throw new Error(
-        `there is no option ${JSON.stringify(unknown)}; the options are ${Object.keys(RULES).join(', ')}`,
-      );
-    }
+    const read = OPTIONS.readStrictly(options);
     const { missed = 'latest', interrupted = 'skip', graceMs = 10_000, leaseMs = 10_000 } = read;
     return {
       name,
@@ -99,7 +93,7 @@ function within(name: string, duration: Duration, minMs: number, maxMs: number):
 
 const NAME = /^[A-Za-z][A-Za-z0-9_-]{0,47}$/;
 const DAY_MS = 86_400_000;
-const RULES = {
+const OPTIONS = new OptionReader('OPTION_INVALID', {
   every: OPTION.duration,
   cron: OPTION.key,
   timeZone: OPTION.key,
@@ -108,5 +102,4 @@ const RULES = {
   interrupted: oneOf('skip', 'retry'),
   timeoutMs: OPTION.duration,
   leaseMs: OPTION.duration,
-};
-const OPTIONS = new OptionReader('OPTION_INVALID', RULES);
+});

@@ -2,20 +2,20 @@ import type { JobState } from './state.js';
 import { latestOccurrence, type Timetable } from './timetable.js';
 
 /** The validated job options that decide which occurrences run. */
-export interface Policy {
+export interface OccurrencePolicy {
   readonly timetable: Timetable;
   readonly missed: 'latest' | 'all' | 'skip';
   readonly graceMs: number;
   readonly interrupted: 'skip' | 'retry';
 }
 
-export type Plan =
+export type JobStep =
   | { readonly type: 'run'; readonly scheduledAtMs: number; readonly attempt: number }
   | { readonly type: 'skip'; readonly untilMs: number }
   | { readonly type: 'wait'; readonly untilMs: number };
 
 /** Decides the next step for a job that no worker is running. */
-export function planNext({ settledUntilMs, lastRun }: JobState, policy: Policy, nowMs: number): Plan {
+export function planNext({ settledUntilMs, lastRun }: JobState, policy: OccurrencePolicy, nowMs: number): JobStep {
   if (policy.interrupted === 'retry' && lastRun?.outcome === 'interrupted' && lastRun.attempt < ATTEMPTS_MAX) {
     return { type: 'run', scheduledAtMs: lastRun.scheduledAtMs, attempt: lastRun.attempt + 1 };
   }

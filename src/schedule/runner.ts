@@ -1,13 +1,13 @@
-import { backoffMs, isTransient, linkSignals, messageOf, pause, RpcError } from '../base/index.js';
+import { Backoff, isTransient, linkSignals, messageOf, pause, RpcError } from '../base/index.js';
 import type { ClusterClient } from '../client/index.js';
 import type { Metadata, MetadataLease } from '../metadata/index.js';
 import { type Attachment, grantCommand, type WorkerHost } from '../worker/index.js';
 import type { Job } from './job.js';
 import { planNext } from './plan.js';
-import { type JobState, keysOf, type RunStatus, SCHEDULE_FORMAT, SCHEDULE_RIGHTS, stateOf } from './state.js';
+import { type JobState, keysOf, type RunStatus, SCHEDULE_FORMAT, SCHEDULE_PERMISSIONS, stateOf } from './state.js';
 
 /** The keys of a job at one revision. */
-interface Seen {
+interface JobSnapshot {
   readonly state: JobState | undefined;
   readonly modRevision: number;
   readonly isClaimed: boolean;
@@ -15,7 +15,7 @@ interface Seen {
 }
 
 /** How a run ended. */
-interface Ending {
+interface RunResult {
   readonly run: RunStatus;
   readonly error: string | undefined;
 }
@@ -42,7 +42,7 @@ export class JobRunner implements Attachment {
   }
 
   start(): void {
-    this.loop = this.compete();
+    this.loop = this.runLoop();
   }
 
   /** Lets a run finish, and aborts it in time to record that. */
@@ -58,17 +58,17 @@ export class JobRunner implements Attachment {
     this.aborting.abort(RpcError.of('DRAINING', `worker ${this.host.id} shut down`));
   }
 
-  private async compete(): Promise<void> {
-    const { clock, random } = this.host;
+  private async runLoop(): Promise<void> {
+    const backoff = new Backoff(this.host, BACKOFF);
     const { signal } = this.stopping;
-    for (let failures = 0; !signal.aborted; ) {
+    while (!signal.aborted) {
       try {
         await this.step(await this.host.client());
-        failures = 0;
+        backoff.reset();
       } catch (thrown) {
         if (signal.aborted) return;
-        if (failures % FAILURES_PER_WARNING === 0) this.warn(thrown);
-        await pause(clock, backoffMs(BACKOFF, failures++, random.float()), signal);
+        if (backoff.failures % FAILURES_PER_WARNING === 0) this.warn(thrown);
+        await backoff.wait(signal);
       }
     }
   }
@@ -77,29 +77,29 @@ export class JobRunner implements Attachment {
     const { metadata } = client;
     const { clock, random } = this.host;
     const { timetable } = this.job;
-    const seen = await this.read(metadata, this.stopping.signal);
-    const { state } = seen;
+    const snapshot = await this.read(metadata, this.stopping.signal);
+    const { state } = snapshot;
     const nowMs = Math.floor(clock.wallMs());
     // A new timetable counts from now. Only a starting worker announces its own, so two versions do not overwrite each other endlessly.
     if (state === undefined || (!this.hasAnnounced && state.timetable !== timetable.text)) {
-      if (await this.replace(metadata, seen, this.settled(state, nowMs))) this.hasAnnounced = true;
+      if (await this.replace(metadata, snapshot, this.settled(state, nowMs))) this.hasAnnounced = true;
       return;
     }
     this.hasAnnounced = true;
-    if (seen.isClaimed) {
-      await this.claimEnded(metadata, seen.revision);
+    if (snapshot.isClaimed) {
+      await this.claimEnded(metadata, snapshot.revision);
       await pause(clock, random.float() * STAGGER_MS, this.stopping.signal);
       return;
     }
     const plan = planNext(state, this.job, nowMs);
-    if (plan.type === 'run') await this.claim(client, seen, plan);
-    else if (plan.type === 'skip') await this.replace(metadata, seen, this.settled(state, plan.untilMs));
+    if (plan.type === 'run') await this.claim(client, snapshot, plan);
+    else if (plan.type === 'skip') await this.replace(metadata, snapshot, this.settled(state, plan.untilMs));
     else await this.sleepUntil(plan.untilMs + random.float() * STAGGER_MS);
   }
 
   private async claim(
     client: ClusterClient,
-    seen: Seen,
+    snapshot: JobSnapshot,
     due: Pick<RunStatus, 'scheduledAtMs' | 'attempt'>,
   ): Promise<void> {
     const { metadata } = client;
@@ -111,9 +111,9 @@ export class JobRunner implements Attachment {
       const startedAtMs = Math.floor(host.clock.wallMs());
       const run: RunStatus = { scheduledAtMs, attempt, worker: host.id, startedAtMs, outcome: 'running' };
       const { succeeded, revision } = await metadata.txn({
-        if: [{ key: keys.state, modRevision: seen.modRevision }],
+        if: [{ key: keys.state, modRevision: snapshot.modRevision }],
         do: [
-          { put: keys.state, value: { json: { ...this.settled(seen.state, scheduledAtMs), lastRun: run } } },
+          { put: keys.state, value: { json: { ...this.settled(snapshot.state, scheduledAtMs), lastRun: run } } },
           { put: keys.claim, value: host.id, lease },
         ],
       });
@@ -124,7 +124,12 @@ export class JobRunner implements Attachment {
     }
   }
 
-  private async execute(client: ClusterClient, run: RunStatus, lease: MetadataLease, token: number): Promise<Ending> {
+  private async execute(
+    client: ClusterClient,
+    run: RunStatus,
+    lease: MetadataLease,
+    token: number,
+  ): Promise<RunResult> {
     const { clock, logger } = this.host;
     const { name, handler, timeoutMs } = this.job;
     const timeout = new AbortController();
@@ -153,23 +158,23 @@ export class JobRunner implements Attachment {
   }
 
   /** Retries until the worker shuts down, because a run without a recorded end counts as interrupted. */
-  private async record(metadata: Metadata, { run, error }: Ending): Promise<void> {
-    const { clock, random } = this.host;
-    for (let failures = 0; ; ) {
+  private async record(metadata: Metadata, { run, error }: RunResult): Promise<void> {
+    const backoff = new Backoff(this.host, BACKOFF);
+    for (;;) {
       try {
-        const seen = await this.read(metadata);
-        const { state } = seen;
+        const snapshot = await this.read(metadata);
+        const { state } = snapshot;
         if (state?.lastRun?.scheduledAtMs !== run.scheduledAtMs || state.lastRun.attempt !== run.attempt) return;
         const lastError = error === undefined ? state.lastError : { scheduledAtMs: run.scheduledAtMs, message: error };
-        if (await this.replace(metadata, seen, { ...state, lastRun: run, lastError })) return;
+        if (await this.replace(metadata, snapshot, { ...state, lastRun: run, lastError })) return;
       } catch (thrown) {
         if (this.aborting.signal.aborted || !isTransient(RpcError.from(thrown), { DEADLINE: true })) throw thrown;
-        await pause(clock, backoffMs(BACKOFF, failures++, random.float()), this.aborting.signal);
+        await backoff.wait(this.aborting.signal);
       }
     }
   }
 
-  private async read(metadata: Metadata, signal?: AbortSignal): Promise<Seen> {
+  private async read(metadata: Metadata, signal?: AbortSignal): Promise<JobSnapshot> {
     const { keys } = this;
     const { items, revision } = await metadata.range({ prefix: keys.prefix }, { consistency: 'linearizable', signal });
     const entry = items.find(({ key }) => key === keys.state);
@@ -177,7 +182,7 @@ export class JobRunner implements Attachment {
     return { state: entry && stateOf(entry, isClaimed), modRevision: entry?.modRevision ?? 0, isClaimed, revision };
   }
 
-  private async replace(metadata: Metadata, { modRevision }: Seen, state: JobState): Promise<boolean> {
+  private async replace(metadata: Metadata, { modRevision }: JobSnapshot, state: JobState): Promise<boolean> {
     const key = this.keys.state;
     return (await metadata.txn({ if: [{ key, modRevision }], do: [{ put: key, value: { json: state } }] })).succeeded;
   }
@@ -207,7 +212,7 @@ export class JobRunner implements Attachment {
 
   private warn(thrown: unknown): void {
     const isForbidden = thrown instanceof RpcError && thrown.reason === 'FORBIDDEN';
-    const remedy = isForbidden ? `; run ${grantCommand(SCHEDULE_RIGHTS)}` : '';
+    const remedy = isForbidden ? `; run ${grantCommand(SCHEDULE_PERMISSIONS)}` : '';
     this.host.logger.warn({ job: this.job.name, error: messageOf(thrown) }, `a job cannot be scheduled${remedy}`);
   }
 }

@@ -2,7 +2,7 @@ import { defineService, type Implementation, implement } from '../rpc/index.js';
 import type { AttachedImplementation } from '../worker/index.js';
 import { checkJob, type JobHandler, type ScheduleOptions } from './job.js';
 import { JobRunner } from './runner.js';
-import { SCHEDULE_RIGHTS } from './state.js';
+import { SCHEDULE_PERMISSIONS } from './state.js';
 
 /**
  * Defines a job that runs once per cluster. Put the result among the `services` of any number of workers: exactly one of them claims
@@ -21,7 +21,7 @@ export function schedule(name: string, options: ScheduleOptions, handler: JobHan
   const service = defineService(`schedule.${name.replaceAll('_', '__').replaceAll('-', '_0')}`, {});
   const attached: AttachedImplementation = {
     ...implement(service, {}),
-    rights: SCHEDULE_RIGHTS,
+    rights: SCHEDULE_PERMISSIONS,
     attach: (host) => new JobRunner(job, host),
   };
   return attached;

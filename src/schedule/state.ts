@@ -8,7 +8,7 @@ import type { Metadata, MetadataEntry } from '../metadata/index.js';
 
 const SCHEDULE_PREFIX = 'flotilla/schedules/';
 export const SCHEDULE_FORMAT = 1;
-export const SCHEDULE_RIGHTS: readonly string[] = ['read', 'write', 'watch'].map(
+export const SCHEDULE_PERMISSIONS: readonly string[] = ['read', 'write', 'watch'].map(
   (verb) => `${verb}:${SCHEDULE_PREFIX}*`,
 );
 
@@ -50,7 +50,7 @@ export function keysOf(name: string): { readonly prefix: string; readonly state:
 
 /** @throws FlotillaError `FORMAT_UNSUPPORTED`; RpcError `KV_INVALID` if something else has written the key */
 export function stateOf(entry: MetadataEntry, isClaimed: boolean): JobState {
-  const value = parsed(entry);
+  const value = parseEntry(entry);
   if (isRecord(value) && typeof value.format === 'number' && value.format !== SCHEDULE_FORMAT) {
     throw unsupportedFormat(entry.key, value.format, SCHEDULE_FORMAT);
   }
@@ -81,7 +81,7 @@ export async function listSchedules(metadata: Metadata): Promise<ScheduleStatus[
   return list;
 }
 
-function parsed(entry: MetadataEntry): unknown {
+function parseEntry(entry: MetadataEntry): unknown {
   try {
     return entry.json();
   } catch {

@@ -55,8 +55,8 @@ export class MemoryLogStore implements LogStore {
   }
 
   private readonly callBack = (): void => {
-    const answered = this.callbacks;
+    const completed = this.callbacks;
     this.callbacks = [];
-    for (const done of answered) done(undefined);
+    for (const done of completed) done(undefined);
   };
 }

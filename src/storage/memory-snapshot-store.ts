@@ -1,5 +1,5 @@
-import * as zlib from 'node:zlib';
-import { type Crc32, FlotillaError, tableCrc32 } from '../base/index.js';
+import { crc32 } from 'node:zlib';
+import { FlotillaError } from '../base/index.js';
 import type { LogIndex, SnapshotDraft, SnapshotMeta, SnapshotStore, StoredSnapshot } from '../raft/index.js';
 
 /** Snapshots for directors without a data directory. They are lost when the process exits. */
@@ -116,5 +116,3 @@ class MemoryDraft implements SnapshotDraft {
     return Promise.resolve();
   }
 }
-
-const crc32: Crc32 = (zlib as { readonly crc32?: Crc32 }).crc32 ?? tableCrc32;

@@ -19,7 +19,7 @@ export interface WatchedWorker {
 }
 
 /** A period during which handlers blocked the event loop. */
-export interface Blockage {
+export interface BlockedPeriod {
   /** The methods that had a running handler. The one that started last comes first, and is the likely cause. */
   readonly methods: readonly string[];
   readonly blockedMs: number;
@@ -27,12 +27,12 @@ export interface Blockage {
 
 export interface BusyOutput {
   send(notice: Uint8Array, to: SocketAddress): void;
-  /** Called when the event loop runs again after a blockage of a second or more. */
-  report(blockage: Blockage): void;
+  /** Called when the event loop runs again after being blocked for a second or more. */
+  report(period: BlockedPeriod): void;
 }
 
-/** How often the event loop increments its heartbeat and {@link BusyDetector.look} is called, in milliseconds. */
-export const BUSY_LOOK_MS = 100;
+/** How often the event loop increments its heartbeat and {@link BusyDetector.check} is called, in milliseconds. */
+export const BUSY_CHECK_MS = 100;
 
 /**
  * Detects from outside the event loop whether a worker is busy, and notifies the directors. A worker is busy while its
@@ -41,7 +41,7 @@ export const BUSY_LOOK_MS = 100;
 export class BusyDetector {
   worker: WatchedWorker;
   /** The method suspected of blocking the event loop; `undefined` while the loop runs. */
-  culprit: string | undefined;
+  suspectedMethod: string | undefined;
   private readonly output: BusyOutput;
   private lastBeat: number | undefined;
   /** Derived from the number of checks rather than a clock, to exclude time in which the whole process is suspended. */
@@ -55,24 +55,25 @@ export class BusyDetector {
   }
 
   /** Returns whether a handler accounts for the blocked time. `beat` is the event loop's heartbeat counter. */
-  look(beat: number, isInTransport: boolean, wallMs: number): boolean {
+  check(beat: number, isInTransport: boolean, wallMs: number): boolean {
     const { id, instance, methods: names, running, started, busyMsMax, ticketKey, directors } = this.worker;
     if (beat !== this.lastBeat) {
       const { methods, blockedMs } = this;
-      if (this.culprit !== undefined && blockedMs >= REPORTED_MS) this.output.report({ methods, blockedMs });
+      if (this.suspectedMethod !== undefined && blockedMs >= REPORT_AFTER_MS)
+        this.output.report({ methods, blockedMs });
       this.lastBeat = beat;
       this.blockedMs = 0;
-      this.culprit = undefined;
+      this.suspectedMethod = undefined;
       return false;
     }
-    this.blockedMs += BUSY_LOOK_MS;
+    this.blockedMs += BUSY_CHECK_MS;
     const methods = [...running.keys()].filter((index) => running[index] !== 0);
     if (isInTransport || methods.length === 0) return false;
     methods.sort((a, b) => (started[b] as number) - (started[a] as number));
     this.methods = methods.map((index) => names[index] as string);
-    this.culprit = this.methods[0];
+    this.suspectedMethod = this.methods[0];
     if (this.blockedMs > busyMsMax) return false;
-    if (this.blockedMs >= NOTICED_MS && ticketKey !== undefined) {
+    if (this.blockedMs >= NOTICE_AFTER_MS && ticketKey !== undefined) {
       this.sequence += 1;
       const notice = sealBusyNotice({ id, sequence: this.sequence, wallMs, methods }, instance, ticketKey);
       for (const director of directors) this.output.send(notice, director);
@@ -85,5 +86,5 @@ export class BusyDetector {
  * Early enough to reach clients before they suspect the worker, after 800 ms. A single check may miss a heartbeat by
  * chance.
  */
-const NOTICED_MS = 2 * BUSY_LOOK_MS;
-const REPORTED_MS = 1_000;
+const NOTICE_AFTER_MS = 2 * BUSY_CHECK_MS;
+const REPORT_AFTER_MS = 1_000;

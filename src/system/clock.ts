@@ -13,7 +13,8 @@ export const systemClock: Clock = {
       else handle = setTimeout(fire, leftMs);
       if (options?.unref === true) handle.unref();
     };
-    arm(delayMs);
+    // Newer versions of Node.js print a warning for a negative delay.
+    arm(Math.max(0, delayMs));
     return { cancel: () => clearTimeout(handle) };
   },
 };

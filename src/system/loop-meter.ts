@@ -15,9 +15,9 @@ export const systemLoopMeter: LoopMeter = {
     }
     if (histogram.count === 0) return undefined;
     const delay = {
-      p50Ms: lateness(histogram.percentile(50)),
-      p99Ms: lateness(histogram.percentile(99)),
-      maxMs: lateness(histogram.max),
+      p50Ms: loopDelayMs(histogram.percentile(50)),
+      p99Ms: loopDelayMs(histogram.percentile(99)),
+      maxMs: loopDelayMs(histogram.max),
     };
     if (nowMs - windowSinceMs >= WINDOW_MS) {
       histogram.reset();
@@ -36,7 +36,7 @@ let histogram: IntervalHistogram | undefined;
 let windowSinceMs = 0;
 
 /** The histogram records the intervals between timer callbacks. */
-function lateness(betweenNs: number): number {
+function loopDelayMs(betweenNs: number): number {
   return Math.max(0, betweenNs / 1e6 - RESOLUTION_MS);
 }
 

@@ -20,10 +20,12 @@ export function heapBytesMax(): number {
  * It helps processes whose data is mostly in buffers, such as directors. V8 counts external memory against a limit
  * derived from the heap size, which is small in such a process. Without this setting, a few megabytes of received
  * datagrams make a director at 60,000 writes/s collect its 22 MB heap 4 times a second, which takes about 33 % of its
- * CPU time. The cost is memory: the heap may contain 3 bytes of garbage for each live byte.
+ * CPU time. The cost is memory: the heap may contain 3 bytes of garbage for each live byte. It therefore does nothing
+ * under a small heap limit, which Node.js also derives from a container's memory limit.
  */
 export function letHeapGrow(): void {
-  setFlagsFromString(`--heap-growing-percent=${GROWTH_PERCENT}`);
+  if (heapBytesMax() >= LARGE_HEAP_BYTES) setFlagsFromString(`--heap-growing-percent=${GROWTH_PERCENT}`);
 }
 
 const GROWTH_PERCENT = 300;
+const LARGE_HEAP_BYTES = 2 ** 30;

@@ -2,7 +2,7 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import { Server as TlsServer } from 'node:https';
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
-import { type Clock, FixedQueue, type LoopBudget, loopBudget } from '../base/index.js';
+import { type Clock, SlicedQueue } from '../base/index.js';
 import { systemClock } from './clock.js';
 
 /**
@@ -10,16 +10,16 @@ import { systemClock } from './clock.js';
  * and closes a connection with too many unanswered requests. Each request's socket is then a `PacedSocket`.
  */
 export function paceServer(server: Server): void {
-  const turns = new HttpTurns(systemClock);
+  const scheduler = new HttpScheduler(systemClock);
   const event = server instanceof TlsServer ? 'secureConnection' : 'connection';
   const [serve] = server.listeners(event);
   server.removeAllListeners(event);
-  server.on(event, (socket: Socket) => serve?.call(server, new PacedSocket(socket, turns)));
-  endLongQueues(server);
+  server.on(event, (socket: Socket) => serve?.call(server, new PacedSocket(socket, scheduler)));
+  limitPipelining(server);
 }
 
 /** Normal clients do not pipeline requests, so a long queue would only fill memory. */
-export function endLongQueues(server: Server): void {
+export function limitPipelining(server: Server): void {
   const unanswered = new WeakMap<object, number>();
   server.prependListener('request', ({ socket }: IncomingMessage, response: ServerResponse) => {
     const count = (unanswered.get(socket) ?? 0) + 1;
@@ -39,18 +39,18 @@ export function endLongQueues(server: Server): void {
  */
 export class PacedSocket extends Duplex {
   readonly source: Socket;
-  private readonly turns: HttpTurns;
+  private readonly scheduler: HttpScheduler;
   /** Received data that has not been passed on yet. The source stays paused until it has. */
   private rest: Buffer | undefined;
   private isWaiting = false;
   /** Whether a part has been passed on. */
   private isKnown = false;
 
-  /** @param turns the scheduler that all connections of a server share */
-  constructor(source: Socket, turns: HttpTurns) {
+  /** @param scheduler the scheduler that all connections of a server share */
+  constructor(source: Socket, scheduler: HttpScheduler) {
     super({ allowHalfOpen: source.allowHalfOpen, readableHighWaterMark: PART_BYTES });
     this.source = source;
-    this.turns = turns;
+    this.scheduler = scheduler;
     source.on('data', (chunk: Buffer) => {
       source.pause();
       this.rest = chunk;
@@ -109,21 +109,21 @@ export class PacedSocket extends Duplex {
 
   /** Charges the estimated cost of a new request. Called by the server. */
   countRequest(): void {
-    this.turns.charge(REQUEST_MS);
+    this.scheduler.charge(REQUEST_MS);
   }
 
   /** Passes the next part on, now or later. */
   private proceed(): void {
     if (this.isWaiting) return;
     this.isWaiting = true;
-    this.turns.take(this.passOn);
+    this.scheduler.take(this.passOn);
   }
 
   private readonly passOn = (): void => {
     const { rest } = this;
     this.isWaiting = false;
     if (rest === undefined || this.destroyed) return;
-    if (!this.isKnown) this.turns.charge(CONNECTION_MS);
+    if (!this.isKnown) this.scheduler.charge(CONNECTION_MS);
     this.isKnown = true;
     this.rest = rest.length > PART_BYTES ? rest.subarray(PART_BYTES) : undefined;
     this.push(rest.subarray(0, PART_BYTES));
@@ -135,39 +135,32 @@ export class PacedSocket extends Duplex {
  * the event loop's time. A call in another protocol needs several event-loop iterations. Starting or aborting thousands
  * of requests in each of them would delay that call by 100 ms.
  */
-export class HttpTurns {
-  private readonly clock: Clock;
-  private readonly budget: LoopBudget;
-  private readonly waiting = new FixedQueue<() => void>();
-  private isScheduled = false;
-  /** The time recently spent on requests. It decays while none are being read. */
-  private spentMs = 0;
+export class HttpScheduler extends SlicedQueue {
   private lastMs = 0;
 
   constructor(clock: Clock) {
-    this.clock = clock;
-    this.budget = loopBudget(clock, 'data');
+    super(clock, 'http');
   }
 
   /** Calls `read`, which passes received bytes to the server: now if the budget allows, otherwise later. */
   take(read: () => void): void {
-    this.elapse();
-    if (this.waiting.length === 0 && this.spentMs < this.budget.sliceMs('http')) {
-      this.run(read);
-      return;
-    }
-    this.waiting.push(read);
-    this.schedule();
+    this.refill();
+    if (this.isFree) this.run(read);
+    else this.push(() => this.run(read));
   }
 
   /** Charges the cost of a request or connection other than reading: responding and closing. */
-  charge(ms: number): void {
-    this.elapse();
-    this.spentMs += ms;
-    this.budget.spend('http', ms);
+  override charge(ms: number): void {
+    this.refill();
+    super.charge(ms);
   }
 
-  private elapse(): void {
+  protected awaitSlice(runSlice: () => void): void {
+    this.clock.setTimer(Math.max(1, this.spentMs), runSlice);
+  }
+
+  /** The time spent on requests decays while none are being read. */
+  protected refill(): void {
     const nowMs = this.clock.nowMs();
     this.spentMs = Math.max(0, this.spentMs - (nowMs - this.lastMs));
     this.lastMs = nowMs;
@@ -177,23 +170,8 @@ export class HttpTurns {
     const startMs = this.clock.nowMs();
     read();
     this.lastMs = this.clock.nowMs();
-    this.spentMs += this.lastMs - startMs;
-    this.budget.spend('http', this.lastMs - startMs);
+    super.charge(this.lastMs - startMs);
   }
-
-  private schedule(): void {
-    if (this.isScheduled) return;
-    this.isScheduled = true;
-    this.clock.setTimer(Math.max(1, this.spentMs), this.runQueued);
-  }
-
-  private readonly runQueued = (): void => {
-    this.isScheduled = false;
-    this.elapse();
-    while (this.waiting.length > 0 && this.spentMs < this.budget.sliceMs('http'))
-      this.run(this.waiting.shift() as () => void);
-    if (this.waiting.length > 0) this.schedule();
-  };
 }
 
 const UNANSWERED_MAX = 10;

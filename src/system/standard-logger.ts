@@ -1,5 +1,5 @@
 import { inspect } from 'node:util';
-import { escapeLines, escapeText, type Logger } from '../base/index.js';
+import { escapeLines, escapeText, isError, type Logger } from '../base/index.js';
 
 /** The lowest level that is logged. */
 export type LogLevel = (typeof LOG_LEVELS)[number];
@@ -39,7 +39,7 @@ function logLine(level: LogLevel, who: string, fields: object, message: string):
   const errors: string[] = [];
   const rest: string[] = [];
   for (const [key, value] of Object.entries(fields)) {
-    if (value instanceof Error) errors.push(`${escapeLines(inspect(value)).replace(/^/gm, '  ')}\n`);
+    if (isError(value)) errors.push(`${escapeLines(inspect(value)).replace(/^/gm, '  ')}\n`);
     else if (value !== undefined) rest.push(`${key}=${typeof value === 'string' ? value : inspect(value, ONE_LINE)}`);
   }
   const time = new Date().toISOString().slice(11, 23);

@@ -7,27 +7,27 @@ import { runInThisContext } from 'node:vm';
 import { parentPort, workerData } from 'node:worker_threads';
 import type { SocketAddress } from '../base/index.js';
 import { BusyDetector } from './busy-detector.js';
-import { StallDetector, type Usage } from './stall-detector.js';
-import type { WatchdogOrders, WatchdogReport, WatchdogThreadData } from './watchdog.js';
+import { HangDetector, type TimeSample } from './hang-detector.js';
+import type { WatchdogReport, WatchdogThreadData, WatchList } from './watchdog.js';
 
 const { heartbeat, transportMark } = workerData as WatchdogThreadData;
 const workers = new Map<number, BusyDetector>();
-const stalls = new Map<number, StallDetector>();
+const stalls = new Map<number, HangDetector>();
 const sockets = new Map<number, Socket>();
-/** Caches the directors' resolved addresses during one blockage. */
+/** Caches the directors' resolved addresses while the event loop is blocked. */
 const hosts = new Map<string, Promise<{ readonly address: string; readonly family: number }[]>>();
 let timer: NodeJS.Timeout | undefined;
 
-parentPort?.on('message', ({ subjects, intervalMs }: WatchdogOrders) => {
+parentPort?.on('message', ({ subjects, intervalMs }: WatchList) => {
   for (const detectors of [workers, stalls]) {
     for (const watch of detectors.keys()) if (!subjects.has(watch)) detectors.delete(watch);
   }
   for (const [watch, subject] of subjects) {
     const known = workers.get(watch);
-    if ('stallMs' in subject) stalls.set(watch, new StallDetector(subject.stallMs, usage()));
+    if ('stallMs' in subject) stalls.set(watch, new HangDetector(subject.stallMs, usage()));
     else if (known !== undefined) known.worker = subject;
     else {
-      const report = (blockage: WatchdogReport['blockage']): void => parentPort?.postMessage({ watch, blockage });
+      const report = (period: WatchdogReport['period']): void => parentPort?.postMessage({ watch, period });
       workers.set(watch, new BusyDetector(subject, { send, report }));
     }
   }
@@ -39,16 +39,16 @@ function check(): void {
   const beat = Atomics.load(heartbeat, 0);
   const isInTransport = Atomics.load(transportMark, 0) === 1;
   let isBusy = false;
-  for (const detector of workers.values()) isBusy = detector.look(beat, isInTransport, Date.now()) || isBusy;
+  for (const detector of workers.values()) isBusy = detector.check(beat, isInTransport, Date.now()) || isBusy;
   if (!isBusy) hosts.clear();
   for (const detector of stalls.values()) {
-    if (detector.look(beat, usage(), isBusy)) endProcess(detector.stallMs, isInTransport);
+    if (detector.check(beat, usage(), isBusy)) endProcess(detector.stallMs, isInTransport);
   }
 }
 
-function usage(): Usage {
+function usage(): TimeSample {
   const { user, system } = process.cpuUsage();
-  return { atMs: performance.now(), processorMs: (user + system) / 1_000 };
+  return { atMs: performance.now(), cpuMs: (user + system) / 1_000 };
 }
 
 /**
@@ -74,7 +74,7 @@ function socketOf(family: number): Socket {
 function ignore(): void {}
 
 function endProcess(stallMs: number, isInTransport: boolean): void {
-  const method = [...workers.values()].find(({ culprit }) => culprit !== undefined)?.culprit;
+  const method = [...workers.values()].find(({ suspectedMethod }) => suspectedMethod !== undefined)?.suspectedMethod;
   const handler = method === undefined ? '' : ` beyond lease.busyMsMax, in a handler of ${method}`;
   const where = isInTransport ? ', in the transport' : handler;
   const what = `the event loop has been blocked for ${stallMs / 1_000} s of CPU time${where}`;

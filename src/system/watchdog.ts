@@ -1,7 +1,7 @@
 import { url as inspectorUrl } from 'node:inspector';
 import { Worker } from 'node:worker_threads';
 import { transportMark } from '../base/index.js';
-import { type Blockage, BUSY_LOOK_MS, type WatchedWorker } from './busy-detector.js';
+import { type BlockedPeriod, BUSY_CHECK_MS, type WatchedWorker } from './busy-detector.js';
 
 export interface WatchdogOptions {
   /** CPU time without an event-loop iteration after which the process is killed, in milliseconds. At least 500. */
@@ -29,13 +29,13 @@ export function startWatchdog({ stallMs, onFailure }: WatchdogOptions): () => vo
 }
 
 /** Watches one worker's handlers from outside the event loop. The simulation provides its own implementation. */
-export type WatchHandlers = (listener: WatchListener) => Watch<WatchedWorker>;
+export type StartHandlerWatch = (listener: WatchListener) => Watch<WatchedWorker>;
 
-export const watchHandlers: WatchHandlers = (listener) => thread.open(listener);
+export const watchHandlers: StartHandlerWatch = (listener) => thread.open(listener);
 
 export interface WatchListener {
   readonly onFailure: (error: Error) => void;
-  readonly onBlockage?: (blockage: Blockage) => void;
+  readonly onBlocked?: (period: BlockedPeriod) => void;
 }
 
 export interface Watch<Subject> {
@@ -54,7 +54,7 @@ export interface WatchdogThreadData {
 type Subject = WatchedWorker | { readonly stallMs: number };
 
 /** A message to the thread: everything to watch, keyed by watch number. */
-export interface WatchdogOrders {
+export interface WatchList {
   readonly subjects: ReadonlyMap<number, Subject>;
   readonly intervalMs: number;
 }
@@ -62,7 +62,7 @@ export interface WatchdogOrders {
 /** A message from the thread. */
 export interface WatchdogReport {
   readonly watch: number;
-  readonly blockage: Blockage;
+  readonly period: BlockedPeriod;
 }
 
 /**
@@ -84,7 +84,7 @@ class WatchdogThread {
       update: (subject) => {
         if (!this.listeners.has(watch)) return;
         this.subjects.set(watch, subject);
-        this.sendOrders();
+        this.sendWatchList();
       },
       close: () => this.close(watch),
     };
@@ -92,13 +92,13 @@ class WatchdogThread {
 
   private close(watch: number): void {
     this.listeners.delete(watch);
-    if (this.subjects.delete(watch)) this.sendOrders();
+    if (this.subjects.delete(watch)) this.sendWatchList();
   }
 
-  private sendOrders(): void {
+  private sendWatchList(): void {
     const { subjects } = this;
     const intervalsMs = [...subjects.values()].map((each) =>
-      'stallMs' in each ? each.stallMs / CHECKS_PER_STALL : BUSY_LOOK_MS,
+      'stallMs' in each ? each.stallMs / CHECKS_PER_STALL : BUSY_CHECK_MS,
     );
     const intervalMs = Math.min(1_000, ...intervalsMs);
     clearInterval(this.timer);
@@ -106,7 +106,7 @@ class WatchdogThread {
     if (subjects.size > 0) this.timer = setInterval(() => this.beat(), intervalMs).unref();
     try {
       this.worker ??= this.start();
-      this.worker.postMessage({ subjects, intervalMs } satisfies WatchdogOrders);
+      this.worker.postMessage({ subjects, intervalMs } satisfies WatchList);
     } catch (error) {
       this.fail(error as Error);
     }
@@ -130,7 +130,7 @@ class WatchdogThread {
       env: {},
     });
     worker.on('error', (error: Error) => this.fail(error));
-    worker.on('message', ({ watch, blockage }: WatchdogReport) => this.listeners.get(watch)?.onBlockage?.(blockage));
+    worker.on('message', ({ watch, period }: WatchdogReport) => this.listeners.get(watch)?.onBlocked?.(period));
     worker.unref();
     return worker;
   }

@@ -21,7 +21,7 @@ export function isClaimedOrderValid(operations: readonly KvOperation[]): boolean
   for (const operation of answered) {
     let writes: KvOperation[] | undefined;
     for (let count = 0; writes === undefined && count <= WRITES_MAX; count += 1) {
-      writes = explained(state, operation, unanswered, count);
+      writes = findExplainingWrites(state, operation, unanswered, count);
     }
     if (writes === undefined) return false;
     for (const write of writes) unanswered.splice(unanswered.indexOf(write), 1);
@@ -45,7 +45,7 @@ export function seenValues(operations: readonly KvOperation[]): Set<string | und
 }
 
 /** Looks for `count` writes with an unknown outcome that make the output of `operation` valid. */
-function explained(
+function findExplainingWrites(
   state: string | undefined,
   operation: KvOperation,
   unanswered: readonly KvOperation[],
@@ -56,7 +56,7 @@ function explained(
     const between = KV_MODEL.step(state, write.input, undefined);
     if (between === undefined || between.state === state || write.invokedAt > operation.returnedAt) continue;
     const others = count === 1 ? [] : unanswered.filter((other) => other !== write);
-    const later = explained(between.state, operation, others, count - 1);
+    const later = findExplainingWrites(between.state, operation, others, count - 1);
     if (later !== undefined) return [write, ...later];
   }
   return undefined;

@@ -1,4 +1,4 @@
-export type { MakePair, TransportPair } from './contract/harness.js';
+export type { MakePair, ShortTimeouts, TransportPair } from './contract/harness.js';
 export { openRecorded, RecordingConnection, RecordingStream, write } from './contract/recording-handlers.js';
 export { transportContract } from './contract/transport-contract.js';
 export { KV_MODEL, type KvInput, type KvOperation, type KvOutput } from './kv-model.js';

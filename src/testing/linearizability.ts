@@ -62,7 +62,7 @@ export function checkLinearizable<State, Input, Output>(
   model: SequentialModel<State, Input, Output>,
   options: LinearizabilityOptions = {},
 ): LinearizabilityResult<Input, Output> {
-  return new Search(operations, model).run(options.stepsMax ?? STEPS_MAX_DEFAULT);
+  return new LinearizationSearch(operations, model).run(options.stepsMax ?? STEPS_MAX_DEFAULT);
 }
 
 /**
@@ -78,7 +78,7 @@ interface HistoryEvent<Input, Output> {
   after: HistoryEvent<Input, Output> | undefined;
 }
 
-class Search<State, Input, Output> {
+class LinearizationSearch<State, Input, Output> {
   private readonly model: SequentialModel<State, Input, Output>;
   private readonly head: HistoryEvent<Input, Output>;
   /** Number of operations with a known outcome that are not linearized yet. */

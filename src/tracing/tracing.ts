@@ -1,6 +1,6 @@
 import { createRequire } from 'node:module';
 import type { Attributes, Context, Span, SpanKind } from '@opentelemetry/api';
-import { FlotillaError, type RpcCode, RpcError } from '../base/index.js';
+import { FlotillaError, isError, type RpcCode, RpcError } from '../base/index.js';
 import type {
   CallContext,
   Carrier,
@@ -48,12 +48,12 @@ function traceClient(api: OpenTelemetry, next: ClientInvoke<ClusterCallOptions>)
     const begin = () => new CallSpan(api, parent, request.method, api.SpanKind.CLIENT, {}, () => true);
     const { kind } = request.method.definition;
     if (kind === 'serverStream' || kind === 'bidiStream') {
-      return streamWithin(begin, (span) => next(carrying(api, request, span)) as AsyncIterable<unknown>);
+      return streamWithin(begin, (span) => next(withTraceContext(api, request, span)) as AsyncIterable<unknown>);
     }
     const span = begin();
     return untilSettled(
       span,
-      span.within(() => next(carrying(api, request, span)) as Promise<unknown>),
+      span.within(() => next(withTraceContext(api, request, span)) as Promise<unknown>),
     );
   };
 }
@@ -66,7 +66,7 @@ function parentOf({ context, trace }: OpenTelemetry, { options }: ClientRequest<
 }
 
 /** Adds the context of the span to the headers, and the server's address and transport protocol to the span. */
-function carrying(
+function withTraceContext(
   { propagation }: OpenTelemetry,
   request: ClientRequest<ClusterCallOptions>,
   { context, span }: CallSpan,
@@ -124,7 +124,8 @@ function handlerContext({ values }: CallContext): Context | undefined {
   return values.get(HANDLER_CONTEXT) as Context | undefined;
 }
 
-const HANDLER_CONTEXT = Symbol('context of the handler');
+/** A registered symbol, because the interceptors of the server and of the client may come from different copies of the package. */
+const HANDLER_CONTEXT = Symbol.for('flotilla-rpc.handlerContext');
 
 /** Codes that mean a failure of the server. The others are mistakes or decisions of the caller, as in the conventions for gRPC. */
 const SERVER_FAULTS: ReadonlySet<RpcCode> = new Set<RpcCode>([
@@ -184,7 +185,7 @@ class CallSpan {
     const { span } = this;
     const isOwn = !(thrown instanceof RpcError);
     const { code, reason, message } = isOwn ? RpcError.of('HANDLER_FAILED', String(thrown)) : thrown;
-    if (isOwn) span.recordException(thrown instanceof Error ? thrown : String(thrown));
+    if (isOwn) span.recordException(isError(thrown) ? thrown : String(thrown));
     span.setAttribute('flotilla.reason', reason);
     if (this.isFault(code)) {
       span.setAttribute('error.type', code);

@@ -1,21 +1,27 @@
-import { CLOSE_CODES, type Reason } from '../base/index.js';
+import { CLOSE_CODES, LIMITS, type Reason } from '../base/index.js';
 import type { CloseReason } from './connection.js';
 
 /** The reason for a close that this node initiated or detected. */
-export function closedHere(by: CloseReason['by'], code: number, message: string, wasOpen: boolean): CloseReason {
+export function closedLocally(by: CloseReason['by'], code: number, message: string, wasOpen: boolean): CloseReason {
   return { by, code, message, reason: wasOpen ? 'CONNECTION_LOST' : 'CONNECT_FAILED', wasOpen };
 }
 
 /** The reason for a close that carried one of `CLOSE_CODES` and a message. */
 export function closedWithCode(by: 'local' | 'peer', code: number, sent: Uint8Array, wasOpen: boolean): CloseReason {
   const message = printable(sent) || `closed by ${by === 'peer' ? 'the peer' : 'this node'} with code ${code}`;
-  const closed = closedHere(by, code, message, wasOpen);
+  const closed = closedLocally(by, code, message, wasOpen);
   return { ...closed, reason: APPLICATION_REASONS[code] ?? closed.reason };
 }
 
-export function certificateRefused(message: string, wasOpen: boolean): CloseReason {
+export function certificateRejected(message: string, wasOpen: boolean): CloseReason {
   return { by: 'local', code: CLOSE_CODES.UNAUTHENTICATED, message, reason: 'UNAUTHENTICATED', wasOpen };
 }
+
+export function overloaded(message: string): CloseReason {
+  return { by: 'local', code: CLOSE_CODES.EXCESSIVE_LOAD, message, reason: 'OVERLOADED', wasOpen: true };
+}
+
+export const UNSENT_LIMIT_MESSAGE = `more than ${LIMITS.connectionBufferBytesMax} bytes are buffered for a peer that does not read them`;
 
 /** The close message as sent to the peer, truncated to fit in one datagram. */
 export function peerText(message: string): Buffer {
@@ -33,7 +39,8 @@ export function printable(text: Uint8Array): string {
 
 const CLOSE_REASON_BYTES_MAX = 256;
 
-const APPLICATION_REASONS: Partial<Record<number, Reason>> = {
+/** The reasons that close codes stand for. */
+export const APPLICATION_REASONS: Partial<Record<number, Reason>> = {
   [CLOSE_CODES.UNAUTHENTICATED]: 'UNAUTHENTICATED',
   [CLOSE_CODES.EXCESSIVE_LOAD]: 'OVERLOADED',
   [CLOSE_CODES.PROTOCOL_VIOLATION]: 'PEER_VIOLATION',

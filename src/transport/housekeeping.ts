@@ -1,4 +1,4 @@
-import { type Clock, loopBudget, READ_MS, STALL_MS, type Timer } from '../base/index.js';
+import { type Clock, loopBudget, READ_GRACE_MS, STALL_MS, type Timer } from '../base/index.js';
 
 /**
  * Runs periodic maintenance on an endpoint's connections, while it has any. A connection whose peer has opened and
@@ -32,15 +32,15 @@ export class Housekeeping<Connection> {
     if (this.isDue) return;
     this.isDue = true;
     const dueMs = this.clock.nowMs() + this.intervalMs;
-    const runPass = (): void => this.runSome([...this.connections]);
+    const runPass = (): void => this.runSlice([...this.connections]);
     this.timers.after(this.intervalMs, () => {
       // After a pause of this process, read pending input first, so that no handshake times out spuriously.
-      if (this.clock.nowMs() - dueMs > STALL_MS) this.timers.after(READ_MS, runPass);
+      if (this.clock.nowMs() - dueMs > STALL_MS) this.timers.after(READ_GRACE_MS, runPass);
       else runPass();
     });
   }
 
-  private runSome(connections: readonly Connection[]): void {
+  private runSlice(connections: readonly Connection[]): void {
     const budget = loopBudget(this.clock, 'data');
     const startMs = this.clock.nowMs();
     let done = 0;
@@ -51,12 +51,20 @@ export class Housekeeping<Connection> {
     }
     budget.spend('housekeeping', this.clock.nowMs() - startMs);
     if (done < connections.length) {
-      this.timers.after(0, () => this.runSome(connections.slice(done)));
+      this.timers.after(0, () => this.runSlice(connections.slice(done)));
       return;
     }
     this.isDue = false;
     if (this.connections.size > 0) this.schedule();
   }
+}
+
+/** 25 % of the shortest timeout that housekeeping enforces, between 10 ms and 1 s. */
+export function housekeepingIntervalMs(
+  options: Readonly<Record<'idleTimeoutMs' | 'keepAliveMs' | 'handshakeTimeoutMs', number>>,
+): number {
+  const { idleTimeoutMs, keepAliveMs, handshakeTimeoutMs } = options;
+  return Math.max(10, Math.min(1_000, Math.min(idleTimeoutMs, keepAliveMs || idleTimeoutMs, handshakeTimeoutMs) / 4));
 }
 
 /** The timers of an endpoint. They do not keep the process alive, and are cancelled together. */

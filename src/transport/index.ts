@@ -1,3 +1,4 @@
+export { BufferBudget } from './buffer-budget.js';
 export {
   type CloseReason,
   type Connection,
@@ -19,9 +20,9 @@ export {
   type StreamEndpoint,
   type TransportStatus,
 } from './endpoint.js';
-export { type EndpointCounters, newEndpointCounters } from './endpoint-counters.js';
+export { EndpointCounters } from './endpoint-counters.js';
 export type { SchedulerOptions } from './scheduling/class-scheduler.js';
-export { ClassScheduler } from './scheduling/class-scheduler.js';
+export { TrafficClassScheduler } from './scheduling/class-scheduler.js';
 export type { SessionStore } from './session-store.js';
 export { createFileSessionStore } from './tls/file-session-store.js';
 export { loadTlsMaterial, type TlsFiles, type TlsOptions, type TlsPem } from './tls/key-material.js';

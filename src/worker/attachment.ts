@@ -47,20 +47,20 @@ export function isAttached(implementation: Implementation): implementation is At
 }
 
 /** The permissions that workers need for these services. */
-export function neededRights(services: readonly Implementation[]): string[] {
+export function requiredPermissions(services: readonly Implementation[]): string[] {
   // `Worker.start` reports a `services` option that is not an array of implementations.
   if (!Array.isArray(services)) return [];
   return services.filter(isAttached).flatMap(({ rights }) => rights);
 }
 
-/** The command that grants `rights` to all workers. */
-export function grantCommand(rights: readonly string[]): string {
-  return `flotilla access grant ${['worker:*', ...rights].map((word) => `'${word}'`).join(' ')}`;
+/** The command that grants `permissions` to all workers. */
+export function grantCommand(permissions: readonly string[]): string {
+  return `flotilla access grant ${['worker:*', ...permissions].map((word) => `'${word}'`).join(' ')}`;
 }
 
-/** Adds `rights` to the rule for all workers. @throws RpcError as `ClusterAdmin.setAccess` */
-export async function grantToWorkers(admin: ClusterClient['admin'], rights: readonly string[]): Promise<void> {
+/** Adds `permissions` to the rule for all workers. @throws RpcError as `ClusterAdmin.setAccess` */
+export async function grantToWorkers(admin: ClusterClient['admin'], permissions: readonly string[]): Promise<void> {
   const { all } = await admin.accessRules();
   const present = all.find(({ who }) => who === 'worker:*')?.rights ?? [];
-  await admin.setAccess('worker:*', [...new Set([...present, ...rights])]);
+  await admin.setAccess('worker:*', [...new Set([...present, ...permissions])]);
 }

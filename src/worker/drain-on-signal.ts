@@ -7,6 +7,13 @@
  * @returns a function that cancels this
  */
 export function drainOnSignal(drain: () => Promise<unknown>): () => void {
+  // Each copy of the package would take the listener of another for the program's, and none would exit.
+  const shared = process as { [ADD_DRAIN]?: typeof addDrain };
+  shared[ADD_DRAIN] ??= addDrain;
+  return shared[ADD_DRAIN](drain);
+}
+
+function addDrain(drain: () => Promise<unknown>): () => void {
   // First in the list, so that listeners which were added with `once` can still be counted.
   if (drains.size === 0) for (const name of SIGNALS) process.prependListener(name, onSignal);
   drains.add(drain);
@@ -30,5 +37,6 @@ function stopListening(): void {
   for (const name of SIGNALS) process.off(name, onSignal);
 }
 
+const ADD_DRAIN = Symbol.for('flotilla-rpc.drainOnSignal');
 const drains = new Set<() => Promise<unknown>>();
 const SIGNALS = ['SIGTERM', 'SIGINT'] as const;

@@ -1,4 +1,5 @@
 import {
+  Backoff,
   deferred,
   type FlotillaError,
   formatAddress,
@@ -8,12 +9,12 @@ import {
   pause,
   RpcError,
   type SocketAddress,
-  unmapped,
+  unmapIpv4,
 } from '../base/index.js';
 import { type GossipSettings, gossipNodeOptions } from '../config/index.js';
 import { fetchGossipSecrets, GossipNode, Keyring, type Tags } from '../gossip/index.js';
 import type { NodeRuntime } from '../node/index.js';
-import { type BackoffOptions, backoffMs, type ChannelPool } from '../rpc/index.js';
+import type { BackoffOptions, ChannelPool } from '../rpc/index.js';
 
 export interface WorkerGossipDependencies {
   readonly runtime: NodeRuntime;
@@ -26,7 +27,7 @@ export interface WorkerGossipDependencies {
   readonly seeds: () => readonly SocketAddress[];
   readonly settings: GossipSettings;
   /** Whether the worker has the deny list of the cluster yet. */
-  readonly knowsDenied: () => boolean;
+  readonly hasDenyList: () => boolean;
   /** Backoff between attempts to join. */
   readonly reconnect: BackoffOptions;
 }
@@ -122,7 +123,8 @@ export class WorkerGossip {
 
   private async run(): Promise<void> {
     const { runtime, reconnect } = this.deps;
-    for (let attempt = 0; !this.ended.signal.aborted; attempt += 1) {
+    const backoff = new Backoff(runtime, reconnect);
+    while (!this.ended.signal.aborted) {
       this.backingOff = new AbortController();
       try {
         const secrets = await this.fetchSecrets();
@@ -134,7 +136,7 @@ export class WorkerGossip {
         runtime.logger.debug({ error: message }, 'gossip not joined yet');
       }
       const { signal, unlink } = linkSignals(this.ended.signal, this.backingOff.signal);
-      await pause(runtime.clock, backoffMs(reconnect, attempt, runtime.random.float()), signal);
+      await backoff.wait(signal);
       unlink();
     }
   }
@@ -155,7 +157,7 @@ export class WorkerGossip {
       tags,
       clusterId,
       channels: this.deps.channels,
-      knowsDenied: this.deps.knowsDenied,
+      knowsDenied: this.deps.hasDenyList,
       keyring: new Keyring(clusterId, keys),
       ...gossipNodeOptions(settings),
     });
@@ -170,7 +172,7 @@ export class WorkerGossip {
     // The port is correct, because connections to seeds use the socket that this worker listens on.
     const host = observed?.replace(/:\d+$/, '').replace(/^\[|\]$/g, '');
     if (host === undefined || host === '') throw RpcError.of('NOT_CONNECTED', 'its own address is not known yet');
-    return { host: unmapped(host), port: advertise.port };
+    return { host: unmapIpv4(host), port: advertise.port };
   }
 
   private async refresh(): Promise<void> {

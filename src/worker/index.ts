@@ -4,7 +4,7 @@ export {
   grantCommand,
   grantToWorkers,
   isAttached,
-  neededRights,
+  requiredPermissions,
   type WorkerHost,
 } from './attachment.js';
 export type { WorkerOptions } from './options.js';

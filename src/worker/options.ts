@@ -72,7 +72,7 @@ export interface WorkerOptions extends WorkerGroups {
 }
 
 /** The validated options of a worker, with defaults filled in. */
-export interface CheckedOptions {
+export interface CheckedWorkerOptions {
   readonly given: WorkerOptions;
   readonly settings: WorkerSettings;
   readonly directors: readonly SocketAddress[];
@@ -88,7 +88,7 @@ export interface CheckedOptions {
  *
  * @throws FlotillaError `OPTION_INVALID`, `ADDRESS_INVALID`, `SERVICE_INVALID`
  */
-export function checkOptions(given: WorkerOptions): CheckedOptions {
+export function checkOptions(given: WorkerOptions): CheckedWorkerOptions {
   checkServices(given.services);
   const methods = given.services.reduce((sum, { service }) => sum + Object.keys(service.methods).length, 0);
   if (methods > LIMITS.workerMethodsMax) {
@@ -99,7 +99,7 @@ export function checkOptions(given: WorkerOptions): CheckedOptions {
   checkWorkerTags(tags);
   memberTags(tags, 'worker'); // throws when gossip cannot carry the tags
   const directors = parseDirectors(given.join, 'join');
-  const settings = parseWorkerOptions(optionGroups(given, OWN));
+  const settings = parseWorkerOptions(optionGroups(given, OWN_OPTIONS));
   const registerTimeoutMs = numberOption('registerTimeoutMs', given.registerTimeoutMs);
   const drainOnSignal = given.drainOnSignal ?? false;
   const signalDrain =
@@ -142,7 +142,7 @@ function checkServices(services: unknown): void {
   throw new FlotillaError('SERVICE_INVALID', 'services must be a list of results of implement(Service, handlers)');
 }
 
-const OWN: OwnOptions<WorkerOptions> = {
+const OWN_OPTIONS: OwnOptions<WorkerOptions> = {
   id: true,
   listen: true,
   bulkPort: true,

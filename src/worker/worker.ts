@@ -9,6 +9,7 @@ import {
   BusyReporter,
   certificateProblem,
   channelPool,
+  checkAdvertisedAddress,
   closeSockets,
   commonMetrics,
   implementNodeService,
@@ -19,7 +20,6 @@ import {
   serveHttp,
   serverMetrics,
   VERSION,
-  warnOfAdvertised,
 } from '../node/index.js';
 import { countersOf, type HttpEndpoint, type Metric, single } from '../observability/index.js';
 import {
@@ -38,12 +38,12 @@ import {
   RpcServer,
   type ServerCounters,
 } from '../rpc/index.js';
-import { type WatchHandlers, watchHandlers } from '../system/index.js';
+import { type StartHandlerWatch, watchHandlers } from '../system/index.js';
 import type { EndpointCounters } from '../transport/index.js';
 import { Attachments } from './attachments.js';
 import { drainOnSignal } from './drain-on-signal.js';
 import { WorkerGossip } from './gossip.js';
-import { advertisedAddress, type CheckedOptions, checkOptions, type WorkerOptions } from './options.js';
+import { advertisedAddress, type CheckedWorkerOptions, checkOptions, type WorkerOptions } from './options.js';
 import { ThreadPools } from './threads/thread-pools.js';
 
 export interface WorkerCounters {
@@ -91,7 +91,7 @@ export class Worker implements AsyncDisposable {
   private closing: Promise<void> | undefined;
 
   /** @throws FlotillaError `ADDRESS_INVALID` for `advertise`, `SERVICE_INVALID` when two services define the same method */
-  private constructor(options: CheckedOptions, runtime: NodeRuntime, { gossips = true, watch }: Assembly) {
+  private constructor(options: CheckedWorkerOptions, runtime: NodeRuntime, { gossips = true, watch }: Assembly) {
     const { given, settings } = options;
     const { services, tags = {}, interceptors = [] } = given;
     const { clock, random, logger, identity, endpoint, bulkEndpoint } = runtime;
@@ -106,7 +106,7 @@ export class Worker implements AsyncDisposable {
       methods: services.flatMap(methodsOf),
       version: VERSION,
     };
-    void warnOfAdvertised(runtime, this.self.address);
+    void checkAdvertisedAddress(runtime, this.self.address);
     this.channels = channelPool(runtime, settings);
     for (const warning of tagWarnings(given.tags ?? {})) logger.warn({}, warning);
     this.audit = new AuditLog({ node: `worker:${identity.id}`, write: given.audit, clock, logger });
@@ -131,7 +131,7 @@ export class Worker implements AsyncDisposable {
       random,
       logger,
       limits: serverLimits(settings),
-      ...runtime.forCalls,
+      ...runtime.callResources,
       access: this.access,
       runningOf: this.busy.runningOf,
       interceptors,
@@ -198,7 +198,7 @@ export class Worker implements AsyncDisposable {
    *
    * @internal
    */
-  static assemble(options: CheckedOptions, runtime: NodeRuntime, assembly: Assembly = {}): Worker {
+  static assemble(options: CheckedWorkerOptions, runtime: NodeRuntime, assembly: Assembly = {}): Worker {
     return new Worker(options, runtime, assembly);
   }
 
@@ -385,12 +385,12 @@ export class Worker implements AsyncDisposable {
    * periodically, so that a wrong address does not look like a hang.
    */
   private async firstRegistration(timeoutMs: number): Promise<void> {
-    const isEndless = timeoutMs === Number.POSITIVE_INFINITY;
+    const hasNoTimeout = timeoutMs === Number.POSITIVE_INFINITY;
     for (;;) {
       try {
-        return await this.ready(isEndless ? NOTICE_MS : timeoutMs);
+        return await this.ready(hasNoTimeout ? WAIT_LOG_INTERVAL_MS : timeoutMs);
       } catch (error) {
-        if (!isEndless || !(error instanceof RpcError) || error.reason !== 'CONNECT_FAILED') throw error;
+        if (!hasNoTimeout || !(error instanceof RpcError) || error.reason !== 'CONNECT_FAILED') throw error;
         this.runtime.logger.warn({ error: error.message }, 'the worker is waiting for a director');
       }
     }
@@ -401,7 +401,7 @@ export class Worker implements AsyncDisposable {
     return [...this.registration.directors.named().map(formatAddress), ...(this.gossip?.knownDirectors() ?? [])];
   }
 
-  private newGossip({ settings, directors }: CheckedOptions): WorkerGossip {
+  private newGossip({ settings, directors }: CheckedWorkerOptions): WorkerGossip {
     return new WorkerGossip({
       runtime: this.runtime,
       id: this.id,
@@ -410,12 +410,12 @@ export class Worker implements AsyncDisposable {
       settings: settings.gossip,
       reconnect: settings.reconnect,
       channels: this.channels,
-      knowsDenied: () => this.access.state !== undefined,
+      hasDenyList: () => this.access.state !== undefined,
       seeds: () => this.registration?.directors.list() ?? directors,
     });
   }
 
-  private newRegistration({ settings, directors }: CheckedOptions): Registration {
+  private newRegistration({ settings, directors }: CheckedWorkerOptions): Registration {
     const { clock, random, logger, endpoint, bulkEndpoint, resolve } = this.runtime;
     return new Registration({
       directors,
@@ -444,7 +444,7 @@ export class Worker implements AsyncDisposable {
 interface Assembly {
   readonly gossips?: boolean;
   /** Default: nothing watches the handlers. */
-  readonly watch?: WatchHandlers;
+  readonly watch?: StartHandlerWatch;
 }
 
 /** Returns the methods of a service for the registration. Services of the framework itself are not registered. */
@@ -463,4 +463,4 @@ const LEAVE_TIMEOUT_MS = 1_500;
 /** Time to find a director by gossip, when `join` contains only workers. */
 const FIND_TIMEOUT_MS = 10_000;
 /** How often the log reports that the worker waits for a director. */
-const NOTICE_MS = 10_000;
+const WAIT_LOG_INTERVAL_MS = 10_000;

@@ -7,7 +7,11 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import type * as flotilla from '../../src/index.js';
 
 /** The commit of each earlier release. */
-export const RELEASES: Readonly<Record<string, string>> = { '0.1.0': '6f84e689', '0.2.0': 'cd42dca0' };
+export const RELEASES: Readonly<Record<string, string>> = {
+  '0.1.0': '6f84e689',
+  '0.2.0': 'cd42dca0',
+  '0.3.0': 'b18a4fde',
+};
 
 /** The public API of a build. Earlier builds have only part of it. */
 export type Api = typeof flotilla;

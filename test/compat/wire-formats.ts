@@ -82,7 +82,9 @@ export function readWire(format: string, hex: string): unknown[] {
   return decoders.map((decode) => {
     try {
       const found = decode(Buffer.from(hex, 'hex'));
-      return found === undefined || typeof found === 'string' ? null : JSON.parse(JSON.stringify(toPlain(found)));
+      if (found === undefined || typeof found === 'string') return null;
+      // Captures never change, so they keep their own name for this field of a gossip entry.
+      return JSON.parse(JSON.stringify(toPlain(found)).replaceAll('"lastAlive":', '"facts":'));
     } catch {
       return null;
     }

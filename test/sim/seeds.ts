@@ -11,11 +11,10 @@ export interface SeedResult {
 }
 
 export interface SeedsOptions {
-  /** The program of one process. It gets `settings` as arguments, and answers each seed with a {@link SeedResult}. */
+  /** The program of one process. It answers each seed with a {@link SeedResult}. */
   readonly program: string;
   readonly first: number;
   readonly count: number;
-  readonly settings?: readonly string[] | undefined;
   readonly onResult?: ((result: SeedResult) => void) | undefined;
   /** Runs all seeds, even after a failure. */
   readonly goesOn?: boolean | undefined;
@@ -25,7 +24,7 @@ export interface SeedsOptions {
  * Runs many seeds in one process per CPU core, handing each process one seed at a time. Returns the first failure, and
  * stops there unless `goesOn` is set.
  */
-export async function runSeeds({ program, first, count, settings, onResult, goesOn = false }: SeedsOptions) {
+export async function runSeeds({ program, first, count, onResult, goesOn = false }: SeedsOptions) {
   const children = new Set<ChildProcess>();
   let next = first;
   let failed: SeedResult | undefined;
@@ -43,7 +42,7 @@ export async function runSeeds({ program, first, count, settings, onResult, goes
   };
   const work = async (): Promise<void> => {
     for (let seed = nextSeed(); seed !== undefined; seed = nextSeed()) {
-      const child = fork(program, settings, { execArgv: [...process.execArgv, ...HEAP] });
+      const child = fork(program, { execArgv: [...process.execArgv, ...HEAP] });
       children.add(child);
       await runProcess(child, seed, nextSeed, onDone).finally(() => children.delete(child));
     }

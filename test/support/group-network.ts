@@ -1,6 +1,6 @@
 import { type Clock, type NodeId, RpcError } from '../../src/base/index.js';
 import type { InstallSnapshot, RaftMessage } from '../../src/raft/core/message.js';
-import { deferringWith } from '../../src/raft/group/group-turns.js';
+import { deferringWith } from '../../src/raft/group/group-scheduler.js';
 import type {
   GroupId,
   GroupInbox,

@@ -39,15 +39,15 @@ export async function takeRecords(
 ): Promise<JournaledWrite[]> {
   const { name } = segmentsAmong(await log.list()).at(-1)!;
   const segment = Buffer.from(await log.read(name));
-  const place = decodeSegmentHeader(segment, systemCrc32);
-  if (typeof place === 'string') throw new Error(`${name}: ${place}`);
-  const { end } = scanSegment(segment, place, systemCrc32, () => undefined);
+  const segmentId = decodeSegmentHeader(segment, systemCrc32);
+  if (typeof segmentId === 'string') throw new Error(`${name}: ${segmentId}`);
+  const { end } = scanSegment(segment, segmentId, systemCrc32, () => undefined);
   const file = await log.open(name);
   await toPromise((done) => file.writeDurably(Buffer.alloc(Math.max(0, Math.min(to, end) - from)), from, done));
   await file.close();
   const writes: JournaledWrite[] = [];
   for (let position = from; position < end; position += pieceBytes) {
-    writes.push({ place, position, bytes: segment.subarray(position, Math.min(end, position + pieceBytes)) });
+    writes.push({ segmentId, position, bytes: segment.subarray(position, Math.min(end, position + pieceBytes)) });
   }
   return writes;
 }
@@ -58,10 +58,10 @@ export function encodeWrites(writes: readonly JournaledWrite[]): Buffer {
   for (const { bytes } of writes) size += 24 + bytes.length;
   const encoded = Buffer.allocUnsafe(size);
   let at = 0;
-  for (const { place, position, bytes } of writes) {
-    at = encoded.writeUInt32LE(place.group, at);
-    at = encoded.writeUInt32LE(place.incarnation, at);
-    at = encoded.writeDoubleLE(place.sequence, at);
+  for (const { segmentId, position, bytes } of writes) {
+    at = encoded.writeUInt32LE(segmentId.group, at);
+    at = encoded.writeUInt32LE(segmentId.incarnation, at);
+    at = encoded.writeDoubleLE(segmentId.sequence, at);
     at = encoded.writeUInt32LE(position, at);
     at = encoded.writeUInt32LE(bytes.length, at);
     at += bytes.copy(encoded, at);

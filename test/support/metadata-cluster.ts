@@ -20,7 +20,7 @@ import {
   RequestGuard,
 } from '../../src/metadata/index.js';
 import { RpcChannel, RpcServer } from '../../src/node/standalone.js';
-import { type AccessPolicy, ALL_RIGHTS, CallingPeer, ChannelPool, type Implementation } from '../../src/rpc/index.js';
+import { type AccessPolicy, ALLOW_ALL, CallingPeer, ChannelPool, type Implementation } from '../../src/rpc/index.js';
 import { createMemoryNetwork, SimulatedClock, testIdentity } from '../../src/testing/index.js';
 import type { MemoryEndpoint } from '../../src/transport/memory/endpoint.js';
 import { type FakeGroup, FakeRaft } from './fake-raft.js';
@@ -71,7 +71,7 @@ export class MetadataCluster {
   private clients = 0;
 
   constructor(options: MetadataClusterOptions = {}) {
-    this.access = options.access ?? ALL_RIGHTS;
+    this.access = options.access ?? ALLOW_ALL;
     this.random = new Prng(options.seed ?? 'metadata cluster');
     for (let count = options.directors ?? 3; count > 0; count -= 1) this.addDirector(count <= (options.earlier ?? 0));
     this.raft.elect(this.directors[0]?.group);
@@ -174,7 +174,7 @@ export class MetadataCluster {
       leaseKeyCount: (lease: number) => store.machine.leaseKeyCount(lease),
       range: (op: RangeOp) => store.machine.range(op),
       read: (command: ReadCommand) => store.machine.read(command),
-      hasRoomForLease: (owner: number | undefined) => store.machine.hasRoomForLease(owner),
+      isBelowLeaseQuota: (owner: number | undefined) => store.machine.isBelowLeaseQuota(owner),
     };
     const guard = new RequestGuard({ machine, random });
     const services = [
@@ -191,7 +191,7 @@ export class MetadataCluster {
     const server = new RpcServer({ identity, services, access, clock, random, logger: silentLogger });
     const listen = (): void => endpoint.listen((connection) => server.accept(connection));
     listen();
-    const backend = new LocalBackend({ store, guard, user: new CallingPeer(identity, ALL_RIGHTS), clock });
+    const backend = new LocalBackend({ store, guard, user: new CallingPeer(identity, ALLOW_ALL), clock });
     this.directors.push({
       address,
       group,

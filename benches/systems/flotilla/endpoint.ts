@@ -2,8 +2,12 @@ import { nodeId, silentLogger } from '../../../src/base/index.js';
 import { bufferBytesMax, endpointSettings, parseOptions } from '../../../src/config/index.js';
 import { ClassScheduler, createQuicEndpoint } from '../../../src/node/index.js';
 import { systemClock, systemMemoryBytes, systemRandom } from '../../../src/system/index.js';
-import type { NodeEndpoint, SessionStore, StreamEndpoint } from '../../../src/transport/index.js';
-import { BufferBudget } from '../../../src/transport/quic/index.js';
+import {
+  BufferBudget,
+  type NodeEndpoint,
+  type SessionStore,
+  type StreamEndpoint,
+} from '../../../src/transport/index.js';
 import type { TlsMaterial } from '../types.js';
 import { benchTransport } from './transport.js';
 

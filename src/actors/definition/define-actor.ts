@@ -1,6 +1,6 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec';
 import { FlotillaError } from '../../base/errors/flotilla-error.js';
-import type { OwnedMethod } from '../../client/index.js';
+import { isPromise } from '../../base/realms.js';
 import type { ClusterCallOptions, ServiceClient } from '../../rpc/index.js';
 import {
   type Accepted,
@@ -37,7 +37,7 @@ export function defineActor<const M extends ActorMethods>(
     const key = (message as Partial<KeyedInput> | undefined)?.key;
     return typeof key === 'string' ? shardOfKey(key) : 0;
   };
-  const keyed = Object.entries(methods).map(([method, definition]): [string, OwnedMethod] => {
+  const keyed = Object.entries(methods).map(([method, definition]): [string, MethodDefinition] => {
     const { kind, concurrency, input } = definition;
     if (kind !== 'unary' && kind !== 'serverStream') {
       const what = kind === undefined ? 'not a method' : `a ${kind}`;
@@ -46,18 +46,17 @@ export function defineActor<const M extends ActorMethods>(
     if (concurrency !== undefined)
       throw invalid(`${name}.${method} sets concurrency, but an actor runs one call at a time`);
     const resume = resumes[method];
-    return [
-      method,
-      { ...definition, shardOf, ...(input && { input: keyedSchema(input) }), ...(resume && keyedResume(resume)) },
-    ];
+    const wrapped = { ...(input && { input: keyedSchema(input) }), ...(resume && { resume: keyedResume(resume) }) };
+    return [method, { ...definition, shardOf, ...wrapped }];
   });
   const names = Object.keys(methods);
   const type: ActorType<M> = {
     ...(defineService(name, Object.fromEntries(keyed)) as Service<KeyedMethods<M>>),
     at(client, key) {
-      const service = client.service(type as never) as Record<string, Call>;
-      const actor: Record<string, Call> = {};
-      for (const method of names) actor[method] = (input, given) => (service[method] as Call)({ key, input }, given);
+      const service = client.service(type as never) as Record<string, UntypedMethod>;
+      const actor: Record<string, UntypedMethod> = {};
+      for (const method of names)
+        actor[method] = (input, given) => (service[method] as UntypedMethod)({ key, input }, given);
       return actor as ServiceClient<M, ClusterCallOptions>;
     },
   };
@@ -100,15 +99,13 @@ export type KeyedMethods<M extends ActorMethods> = {
 
 type SentInput<D> =
   D extends MethodDefinition<infer _Kind, infer _In, infer _Out, infer Raw> ? Accepted<Raw, InputOf<D>> : never;
-type Call = (input: unknown, options: unknown) => unknown;
+type UntypedMethod = (input: unknown, options: unknown) => unknown;
 type Resume = (input: unknown, last: unknown) => unknown;
 
-function keyedResume(resume: Resume): { readonly resume: Resume } {
-  return {
-    resume: (message, last) => {
-      const { key, input } = message as KeyedInput;
-      return { key, input: resume(input, last) };
-    },
+function keyedResume(resume: Resume): Resume {
+  return (message, last) => {
+    const { key, input } = message as KeyedInput;
+    return { key, input: resume(input, last) };
   };
 }
 
@@ -119,7 +116,7 @@ function keyedSchema(schema: StandardSchemaV1): StandardSchemaV1 {
     const wrap = (result: StandardSchemaV1.Result<unknown>): StandardSchemaV1.Result<unknown> =>
       result.issues === undefined ? { value: { key, input: result.value } } : result;
     const result = schema['~standard'].validate(input);
-    return result instanceof Promise ? result.then(wrap) : wrap(result);
+    return isPromise(result) ? result.then(wrap) : wrap(result);
   };
   return { '~standard': { version: 1, vendor: 'flotilla', validate } };
 }

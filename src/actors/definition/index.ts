@@ -5,6 +5,5 @@ export {
   type ActorTypeOptions,
   defineActor,
   type KeyedInput,
-  type KeyedMethods,
 } from './define-actor.js';
 export { SHARDS, shardOfKey } from './shard-of-key.js';

@@ -1,17 +1,8 @@
 /**
  * Computes the CRC-32 of zlib and Ethernet (polynomial 0xEDB88320). For data in several parts, `seed` is the result for the
- * parts before. `zlib.crc32` is such a function, from Node.js 20.15 and 22.2 on.
+ * parts before. Pure modules are given `zlib.crc32`, which they may not import.
  */
 export type Crc32 = (bytes: Uint8Array, seed?: number) => number;
-
-/** A much slower JavaScript fallback for runtimes without `zlib.crc32`. */
-export const tableCrc32: Crc32 = (bytes, seed = 0) => {
-  let crc = ~seed;
-  for (let at = 0; at < bytes.length; at += 1) {
-    crc = (crc >>> 8) ^ (TABLE[(crc ^ (bytes[at] as number)) & 0xff] as number);
-  }
-  return ~crc >>> 0;
-};
 
 /** The length of the parts whose checksums {@link combineCrc32} joins without reading them. */
 export const CRC_FRAME_BYTES = 64 * 1024;
@@ -44,12 +35,6 @@ function mapForZeros(count: number): readonly number[] {
   }
   return images;
 }
-
-const TABLE = new Uint32Array(256).map((_, byte) => {
-  let value = byte;
-  for (let bit = 0; bit < 8; bit += 1) value = (value & 1) === 1 ? (value >>> 1) ^ 0xedb8_8320 : value >>> 1;
-  return value;
-});
 
 /** The map for appending a frame of zeros. */
 const FRAME_OF_ZEROS = mapForZeros(8 * CRC_FRAME_BYTES);

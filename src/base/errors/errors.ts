@@ -1,3 +1,5 @@
+import { brandClass } from '../brand-class.js';
+import { isError } from '../realms.js';
 import { REASONS, type RpcReason } from './error-table.js';
 import { FlotillaError } from './flotilla-error.js';
 import type { RpcCode } from './reason-row.js';
@@ -35,6 +37,10 @@ export interface FailedAttempt {
  * `maybeExecuted` is false, no handler has run and the call is safe to retry.
  */
 export class RpcError extends Error {
+  static {
+    brandClass(RpcError, 'RpcError');
+  }
+
   override readonly name = 'RpcError';
   readonly code: RpcCode;
   readonly reason: RpcReason;
@@ -87,7 +93,7 @@ export class RpcError extends Error {
     if (error instanceof RpcError) return error;
     // The caller has passed a wrong option or filter, and nothing was sent.
     if (error instanceof FlotillaError) return RpcError.of('INPUT_INVALID', error.message, { cause: error });
-    if (error instanceof Error && error.name === 'AbortError') {
+    if (isError(error) && error.name === 'AbortError') {
       return RpcError.of('CANCELLED_BY_CALLER', error.message, { cause: error });
     }
     return new RpcError('UNKNOWN', messageOf(error), { cause: error });
@@ -98,13 +104,18 @@ export class RpcError extends Error {
  * Whether the request was rejected permanently: it fails until it, a certificate, an option or a version is changed.
  * Report such an error instead of retrying.
  */
-export function isRefusal({ reason, retryable }: RpcError): boolean {
-  return !retryable && REASONS[reason].passing === 'no';
+export function isPermanentRejection({ reason, retryable }: RpcError): boolean {
+  return !retryable && rowOf(reason).passing === 'no';
+}
+
+/** The row of a reason in the error table. An error from a newer copy of the package may have a reason without one. */
+export function rowOf(reason: RpcReason): (typeof REASONS)[RpcReason] {
+  return REASONS[reason] ?? REASONS.APPLICATION;
 }
 
 /** Returns the message of any thrown value. */
 export function messageOf(thrown: unknown): string {
-  return thrown instanceof Error ? thrown.message : String(thrown);
+  return isError(thrown) ? thrown.message : String(thrown);
 }
 
 /**

@@ -1,4 +1,5 @@
 // Browsers load this file with service definitions, so it does not import the error table.
+import { brandClass } from '../brand-class.js';
 import type { Reason } from './error-table.js';
 
 /**
@@ -6,6 +7,10 @@ import type { Reason } from './error-table.js';
  * stable and listed in the error reference. Its `message` is one line that says what to do.
  */
 export class FlotillaError extends Error {
+  static {
+    brandClass(FlotillaError, 'FlotillaError');
+  }
+
   override readonly name: string = 'FlotillaError';
   readonly code: Reason;
 

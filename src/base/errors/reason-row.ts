@@ -28,7 +28,7 @@ export type RpcCode = (typeof RPC_CODES)[number];
  * - `atNode`: the peer rejected it before a handler ran
  * - `atHandler`: the peer's handler replied
  */
-export type Arrival = 'no' | 'unknown' | 'atNode' | 'atHandler';
+export type RequestProgress = 'no' | 'unknown' | 'atNode' | 'atHandler';
 
 /** The properties of an error reason. They drive retry decisions and appear in the error reference. */
 export interface ReasonRow {
@@ -38,7 +38,7 @@ export interface ReasonRow {
   readonly retryable: boolean;
   /** Whether the request may have been executed. If false, it certainly was not. */
   readonly maybeExecuted: boolean;
-  readonly arrived: Arrival;
+  readonly arrived: RequestProgress;
   /** Whether the node that was called may be broken, so that other calls to it are likely to fail too. */
   readonly againstPeer: boolean;
   /**

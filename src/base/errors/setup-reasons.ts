@@ -44,7 +44,7 @@ export const SETUP_REASONS = {
   }),
   NATIVE_UNAVAILABLE: setup({
     meaning: 'the QUIC engine does not load on this platform or thread, and the options rule out TCP',
-    remedy: 'run `npm run build:engine`, or leave `transport.engine` and `transport.protocol` at `auto`',
+    remedy: 'run `flotilla engine build`, or leave `transport.engine` and `transport.protocol` at `auto`',
   }),
   PACKAGE_MISSING: setup({
     meaning: 'a feature needs an optional package',

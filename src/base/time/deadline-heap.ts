@@ -21,7 +21,7 @@ export interface Deadline<T> {
  * that simulations are deterministic.
  */
 export class DeadlineHeap<T> {
-  private readonly entries: Entry<T>[] = [];
+  private readonly entries: HeapEntry<T>[] = [];
   private added = 0;
 
   get size(): number {
@@ -35,7 +35,7 @@ export class DeadlineHeap<T> {
 
   /** Adds an entry in O(log n). `deadlineMs` may be any number except NaN. */
   add(deadlineMs: number, value: T): Deadline<T> {
-    const entry = new Entry(deadlineMs, value, this.added, this.entries.length);
+    const entry = new HeapEntry(deadlineMs, value, this.added, this.entries.length);
     this.added += 1;
     this.entries.push(entry);
     this.moveUp(entry);
@@ -55,9 +55,9 @@ export class DeadlineHeap<T> {
 
   /** Removes an entry in O(log n). Returns false when the heap does not contain it. */
   remove(handle: Deadline<T>): boolean {
-    const entry = handle as Entry<T>;
+    const entry = handle as HeapEntry<T>;
     if (this.entries[entry.index] !== entry) return false;
-    const last = this.entries.pop() as Entry<T>;
+    const last = this.entries.pop() as HeapEntry<T>;
     if (last !== entry) {
       last.index = entry.index;
       this.entries[last.index] = last;
@@ -73,15 +73,15 @@ export class DeadlineHeap<T> {
     this.entries.length = 0;
   }
 
-  private moveUp(entry: Entry<T>): void {
+  private moveUp(entry: HeapEntry<T>): void {
     while (entry.index > 0) {
-      const parent = this.entries[(entry.index - 1) >>> 1] as Entry<T>;
+      const parent = this.entries[(entry.index - 1) >>> 1] as HeapEntry<T>;
       if (!isBefore(entry, parent)) return;
       this.swap(entry, parent);
     }
   }
 
-  private moveDown(entry: Entry<T>): void {
+  private moveDown(entry: HeapEntry<T>): void {
     for (;;) {
       const left = this.entries[2 * entry.index + 1];
       if (left === undefined) return;
@@ -92,7 +92,7 @@ export class DeadlineHeap<T> {
     }
   }
 
-  private swap(a: Entry<T>, b: Entry<T>): void {
+  private swap(a: HeapEntry<T>, b: HeapEntry<T>): void {
     const index = a.index;
     a.index = b.index;
     b.index = index;
@@ -101,7 +101,7 @@ export class DeadlineHeap<T> {
   }
 }
 
-class Entry<T> implements Deadline<T> {
+class HeapEntry<T> implements Deadline<T> {
   readonly deadlineMs: number;
   readonly value: T;
   readonly order: number;
@@ -116,6 +116,6 @@ class Entry<T> implements Deadline<T> {
   }
 }
 
-function isBefore<T>(a: Entry<T>, b: Entry<T>): boolean {
+function isBefore<T>(a: HeapEntry<T>, b: HeapEntry<T>): boolean {
   return a.deadlineMs < b.deadlineMs || (a.deadlineMs === b.deadlineMs && a.order < b.order);
 }

@@ -51,6 +51,8 @@ const SLICES_MS = {
   metadataReads: 2,
   /** Large chunks from etcd clients. The calls in a chunk take several times as long as parsing it. */
   etcdChunks: 0.5,
+  /** The requests of one etcd stream. */
+  etcdRequests: 0.5,
   /** HTTP/1.1 requests. */
   http: 2,
   /** A long computation, such as a snapshot. With shorter slices, the pauses between them would dominate. */
@@ -64,7 +66,7 @@ const BULK_MS = 2.5;
 /** Slices shrink to no less than this fraction. Below it, the fixed cost of an iteration would dominate. */
 const SCALE_MIN = 0.25;
 /** Less work than this is carried over to the next iteration, so that a lightly loaded process pays for no callback. */
-const NOTABLE_MS = 0.5;
+const CARRY_OVER_MS = 0.5;
 
 const schedulers = new WeakMap<Clock, LoopScheduler>();
 
@@ -100,10 +102,10 @@ class ClassBudget implements LoopBudget {
   /** The time reported in this iteration. */
   spentMs = 0;
   private scale = 1;
-  private readonly onNotable: () => void;
+  private readonly requestRescale: () => void;
 
-  constructor(onNotable: () => void) {
-    this.onNotable = onNotable;
+  constructor(requestRescale: () => void) {
+    this.requestRescale = requestRescale;
   }
 
   sliceMs(work: SlicedWork): number {
@@ -113,7 +115,7 @@ class ClassBudget implements LoopBudget {
   spend(work: SlicedWork, ms: number): void {
     // One step that overruns its slice, such as a slow handler, would not become shorter with the slices.
     this.spentMs += Math.min(ms, this.sliceMs(work));
-    if (this.spentMs >= NOTABLE_MS) this.onNotable();
+    if (this.spentMs >= CARRY_OVER_MS) this.requestRescale();
   }
 
   /** Scales the next iteration's slices so that this iteration's work would have taken `allowedMs`. */

@@ -1,3 +1,4 @@
+import { deferred } from '../deferred.js';
 import { offAbort, onAbort } from '../linked-signals.js';
 import type { Clock, Timer } from './clock.js';
 
@@ -19,6 +20,30 @@ export function pause(clock: Clock, delayMs: number, signal?: AbortSignal): Prom
 }
 
 /**
+ * Waits for `work`, but at most `timeoutMs` or until `signal` is aborted. Returns whether it finished in time, and rejects
+ * if it did so with an error. Does not keep the process alive.
+ */
+export async function waitAtMost(
+  clock: Clock,
+  timeoutMs: number,
+  work: Promise<unknown> | undefined,
+  signal?: AbortSignal,
+): Promise<boolean> {
+  const { promise, resolve, reject } = deferred<boolean>();
+  const giveUp = (): void => resolve(false);
+  const timer = clock.setTimer(timeoutMs, giveUp, { unref: true });
+  if (signal?.aborted === true) giveUp();
+  onAbort(signal, giveUp);
+  Promise.resolve(work).then(() => resolve(true), reject);
+  try {
+    return await promise;
+  } finally {
+    timer.cancel();
+    offAbort(signal, giveUp);
+  }
+}
+
+/**
  * Calls `isDone` immediately and then every `everyMs`, and resolves when it returns true. Its timer keeps the process
  * alive, because nothing else may do so during a graceful shutdown.
  */
@@ -28,16 +53,16 @@ export async function pollUntil(clock: Clock, everyMs: number, isDone: () => boo
 
 /**
  * A timeout that tolerates stalls of this process. If the timer fires late, for example because of CPU starvation,
- * the awaited data may have arrived but be unread, so `giveUp` is delayed briefly and can still be cancelled.
+ * the awaited data may have arrived but be unread, so `onTimeout` is delayed briefly and can still be cancelled.
  * The timer does not keep the process alive.
  */
-export function patientTimer(clock: Clock, delayMs: number, giveUp: () => void): Timer {
+export function stallTolerantTimer(clock: Clock, delayMs: number, onTimeout: () => void): Timer {
   const dueMs = clock.nowMs() + delayMs;
   let timer = clock.setTimer(
     delayMs,
     () => {
-      if (clock.nowMs() - dueMs <= STALL_MS) giveUp();
-      else timer = clock.setTimer(READ_MS, giveUp, { unref: true });
+      if (clock.nowMs() - dueMs <= STALL_MS) onTimeout();
+      else timer = clock.setTimer(READ_GRACE_MS, onTimeout, { unref: true });
     },
     { unref: true },
   );
@@ -47,4 +72,4 @@ export function patientTimer(clock: Clock, delayMs: number, giveUp: () => void):
 /** A timer that is later than this indicates that the process was paused or starved of CPU. */
 export const STALL_MS = 100;
 /** Time to read data that arrived during a stall. */
-export const READ_MS = 5;
+export const READ_GRACE_MS = 5;

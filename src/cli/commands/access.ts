@@ -8,7 +8,7 @@ import { ADMIN_TIMEOUT, withAdmin } from '../connect-client.js';
 import { EXIT_FAILED, EXIT_OK, type Finish, UsageError } from '../failure.js';
 import { size, wholeNumber } from '../input/flags.js';
 import { addConnect, type ConnectFlags } from '../input/shared-options.js';
-import { type Column, formatBytes, formatTable } from '../output/format.js';
+import { formatBytes, formatTable, type TableColumn } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
 
 interface SetFlags extends ConnectFlags {
@@ -53,7 +53,7 @@ export function addAccess(program: Command, finish: Finish): void {
     )
     .argument('<RIGHT>', 'such as read:shop/prices or call:text.count')
     .description('Print whether WHO has a permission, and the rule that decides. The exit code is 1 if not.')
-    .action((who: string, right: string, flags: ConnectFlags) => finish(test(who, right, flags)));
+    .action((who: string, permission: string, flags: ConnectFlags) => finish(test(who, permission, flags)));
   addConnect(access.command('limit'))
     .argument('[PREFIX]', 'the key prefix; without it, all limits are printed')
     .description('Set a quota for the metadata keys that begin with PREFIX.')
@@ -129,11 +129,11 @@ async function grant(who: string, added: readonly string[], flags: ConnectFlags)
   return EXIT_OK;
 }
 
-async function test(who: string, right: string, flags: ConnectFlags): Promise<number> {
-  if (right.includes(':')) checkSpelling(right);
+async function test(who: string, permission: string, flags: ConnectFlags): Promise<number> {
+  if (permission.includes(':')) checkSpelling(permission);
   const holder = holderOf(who, flags.certs);
   const rules = await withAdmin(flags, (admin) => admin.accessRules(ADMIN_TIMEOUT));
-  const [allowed, rule] = [rules.may(holder, right), rules.ruleFor(holder)];
+  const [allowed, rule] = [rules.may(holder, permission), rules.ruleFor(holder)];
   const why =
     holder.role === 'director' ? 'directors have all permissions' : `the rule for ${rule?.who ?? 'nobody'} decides`;
   if (flags.json) printJson({ allowed, rule });
@@ -157,7 +157,7 @@ async function limit(prefix: string | undefined, flags: LimitFlags): Promise<num
 
 async function showLimits(flags: ConnectFlags): Promise<number> {
   const limits = await withAdmin(flags, (admin) => admin.keyLimits(ADMIN_TIMEOUT));
-  const columns: Column<KeyLimitUse>[] = [
+  const columns: TableColumn<KeyLimitUse>[] = [
     { title: 'PREFIX', value: ({ prefix }) => JSON.stringify(prefix) },
     { title: 'BYTES', value: ({ bytes }) => formatBytes(bytes), align: 'right' },
     { title: 'OF', value: ({ bytesMax }) => (bytesMax === undefined ? '-' : formatBytes(bytesMax)), align: 'right' },

@@ -11,7 +11,6 @@ import {
 } from '../../director/index.js';
 import { withDirectors } from '../connect-client.js';
 import { EXIT_OK, type Finish, systemCode } from '../failure.js';
-import { duration } from '../input/flags.js';
 import {
   addCerts,
   addConnect,
@@ -19,6 +18,7 @@ import {
   type CommonFlags,
   type ConnectFlags,
   type JsonFlags,
+  timeoutFlag,
 } from '../input/shared-options.js';
 import { formatBytes } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
@@ -35,12 +35,7 @@ export function addBackup(program: Command, finish: Finish): void {
     .command('backup')
     .description("Save the users' metadata to a file. The file is written only after the backup has been verified.")
     .argument('<FILE>', 'the file to write; an existing one is replaced')
-    .option(
-      '--timeout <MS>',
-      'timeout for the whole backup in milliseconds',
-      duration('milliseconds', 1, 86_400_000),
-      600_000,
-    );
+    .addOption(timeoutFlag('the whole backup', 600_000));
   addConnect(command).action((file: string, flags: BackupFlags) => finish(runBackup(file, flags)));
 }
 

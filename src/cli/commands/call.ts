@@ -4,9 +4,8 @@ import type { ClusterClient, WorkerResult } from '../../client/index.js';
 import type { ClusterCallOptions, MethodRef } from '../../rpc/index.js';
 import { CONNECT_TIMEOUT_MS, findMethod, withClient } from '../connect-client.js';
 import { EXIT_FAILED, EXIT_OK, errorJson, errorLine, type Finish, UsageError } from '../failure.js';
-import { duration, filter } from '../input/flags.js';
 import { readJson, readJsonLines } from '../input/read-input.js';
-import { addConnect, type ConnectFlags } from '../input/shared-options.js';
+import { addConnect, type ConnectFlags, filterFlag, timeoutFlag } from '../input/shared-options.js';
 import { print, printData, printJson, toReadable } from '../output/print.js';
 
 interface CallFlags extends ConnectFlags {
@@ -16,7 +15,7 @@ interface CallFlags extends ConnectFlags {
   readonly all: boolean;
 }
 
-interface Call {
+interface CallRequest {
   readonly client: ClusterClient;
   readonly method: string;
   readonly input: string;
@@ -30,17 +29,8 @@ export function addCall(program: Command, finish: Finish): void {
     .description('Call a method of a worker and print its reply. Each message of a stream is printed on its own line.')
     .argument('<METHOD>', 'SERVICE.METHOD')
     .argument('[JSON]', 'the input; - reads it from standard input', '{}')
-    .option(
-      '--filter <FILTER>',
-      'call only workers that match, such as role=worker,zone=a (default: any worker)',
-      filter,
-    )
-    .option(
-      '--timeout <MS>',
-      'timeout for the whole call in milliseconds',
-      duration('milliseconds', 1, 86_400_000),
-      30_000,
-    )
+    .addOption(filterFlag())
+    .addOption(timeoutFlag('the whole call', 30_000))
     .option('--stream', 'send each line of the input as one message, for methods that take a stream', false)
     .option('--all', 'call every worker that serves the method and matches the filter, and print each reply', false);
   addConnect(command).action((method: string, input: string, flags: CallFlags) =>
@@ -67,7 +57,7 @@ async function runCall(method: string, input: string, flags: CallFlags): Promise
   });
 }
 
-async function callOne(call: Call, message: unknown): Promise<number> {
+async function callOne(call: CallRequest, message: unknown): Promise<number> {
   const { client, method, flags, options } = call;
   const { kind, idempotent } = findMethod(client.workers(), method) ?? { kind: 'unary' as const, idempotent: false };
   if (kind === 'unary' && flags.stream) {
@@ -91,7 +81,7 @@ async function callOne(call: Call, message: unknown): Promise<number> {
   return EXIT_OK;
 }
 
-async function callAll({ client, method, flags, options }: Call, message: unknown): Promise<number> {
+async function callAll({ client, method, flags, options }: CallRequest, message: unknown): Promise<number> {
   const results = await client.callAllWorkers(method, message, flags.filter, options);
   if (results.length === 0) {
     const which = flags.filter === undefined ? '' : ` and matches ${flags.filter}`;
@@ -106,12 +96,12 @@ async function callAll({ client, method, flags, options }: Call, message: unknow
  * The messages to send to a method that takes a stream: with `--stream` the lines of the input, otherwise the elements
  * of an array, or the input itself as the only message.
  */
-function messagesOf({ flags, input }: Call, message: unknown): AsyncIterable<unknown> | Iterable<unknown> {
+function messagesOf({ flags, input }: CallRequest, message: unknown): AsyncIterable<unknown> | Iterable<unknown> {
   if (flags.stream) return readJsonLines(input);
   return Array.isArray(message) ? message : [message];
 }
 
-async function firstLine({ input }: Call): Promise<unknown> {
+async function firstLine({ input }: CallRequest): Promise<unknown> {
   for await (const line of readJsonLines(input)) return line;
   throw new UsageError('the input has no lines');
 }

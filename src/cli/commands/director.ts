@@ -21,12 +21,12 @@ import {
 } from '../input/flags.js';
 import {
   addServingNode,
-  HTTP,
-  HTTP_TOKEN,
+  HTTP_HELP,
+  HTTP_TOKEN_HELP,
   type HttpFlags,
+  type HttpMetadataFlag,
   httpMetadata,
   httpOption,
-  type MetadataAccess,
   type NodeServingFlags,
   servingOptionsOf,
 } from '../input/shared-options.js';
@@ -34,7 +34,7 @@ import { makeDataDirectory } from '../serving/data-directory.js';
 import { auditFile, createLogger } from '../serving/logging.js';
 import { serveNode } from '../serving/serve-node.js';
 
-interface DirectorFlags extends NodeServingFlags, HttpFlags, BackupFlags {
+interface DirectorFlags extends NodeServingFlags, HttpFlags, AutoBackupFlags {
   readonly id: string;
   readonly listen: string;
   readonly data?: string;
@@ -52,7 +52,7 @@ interface DirectorFlags extends NodeServingFlags, HttpFlags, BackupFlags {
   readonly etcdMaxTxnOps?: number;
   readonly etcdProgressInterval?: number;
   readonly autoCompact: boolean;
-  readonly httpMetadata: MetadataAccess;
+  readonly httpMetadata: HttpMetadataFlag;
   readonly operators?: readonly string[];
 }
 
@@ -90,8 +90,8 @@ export function addDirector(program: Command, finish: Finish): void {
       'memory for keys and values, such as 2GiB; writes beyond it are rejected (default: half the memory of the machine or container)',
       size(),
     )
-    .option('--http <HOST:PORT>', `${HTTP}, with the dashboard at /`, httpAddress)
-    .option('--http-token <FILE>', HTTP_TOKEN)
+    .option('--http <HOST:PORT>', `${HTTP_HELP}, with the dashboard at /`, httpAddress)
+    .option('--http-token <FILE>', HTTP_TOKEN_HELP)
     .addOption(httpMetadata())
     .option(
       '--no-auto-compact',
@@ -215,7 +215,7 @@ function checkMembership({ id, data, peers, join }: DirectorFlags): void {
 }
 
 /** Flags for the `backup` options. They override the `--config` file. */
-interface BackupFlags {
+interface AutoBackupFlags {
   readonly backupFolder?: string;
   readonly backupCommand?: string;
   readonly backupInterval?: number;
@@ -246,7 +246,7 @@ function addBackupFlags(command: Command): Command {
     );
 }
 
-function backupOptions(flags: BackupFlags): Options {
+function backupOptions(flags: AutoBackupFlags): Options {
   const { backupFolder: folder, backupCommand: command, backupInterval: intervalMs } = flags;
   const { backupKeep: keepCount, backupKeepFor: keepMs } = flags;
   const backup = definedOnly({ folder, command, intervalMs, keepCount, keepMs });

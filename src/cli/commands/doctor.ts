@@ -1,6 +1,7 @@
 import { open, readFile, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Command } from 'commander';
+import { type AccessRules, ADMINISTER, covers, ETCD_USERS, withoutWrites } from '../../access/index.js';
 import {
   type AnsweringDirector,
   type ClusterMember,
@@ -15,8 +16,9 @@ import {
 import { escapeText, formatDuration, messageOf } from '../../base/index.js';
 import { syncFileData } from '../../system/index.js';
 import { surveyCluster, withDirectors } from '../connect-client.js';
+import { engineInUse } from '../engine/engine-in-use.js';
 import { EXIT_FAILED, EXIT_OK, type Finish } from '../failure.js';
-import { addConnect, type ConnectFlags } from '../input/shared-options.js';
+import { addConnect, type ConnectFlags, optionsOf } from '../input/shared-options.js';
 import { print, printJson } from '../output/print.js';
 
 interface DoctorFlags extends ConnectFlags {
@@ -27,7 +29,7 @@ export function addDoctor(program: Command, finish: Finish): void {
   const command = program
     .command('doctor')
     .description(
-      'Check this machine and the cluster: directors, links in each traffic class and their datagram size, certificates, clocks, versions, QUIC engines and the TCP fallback, disk, socket buffers, open files. Suggests a fix for each problem.',
+      'Check this machine and the cluster: directors, links in each traffic class and their datagram size, certificates, access rules, clocks, versions, QUIC engines and the TCP fallback, disk, socket buffers, open files. Suggests a fix for each problem.',
     )
     .option('--data <DIR>', 'also measure the disk of this data directory (default: no disk)');
   addConnect(command).action((flags: DoctorFlags) => finish(runDoctor(flags)));
@@ -38,6 +40,7 @@ async function runDoctor(flags: DoctorFlags): Promise<number> {
   const findings = [
     ...(await socketBuffers()),
     ...(await fileLimit()),
+    await localEngine(flags),
     ...(flags.data === undefined ? [] : await diskSpeed(flags.data)),
     ...(await clusterFindings(flags)),
   ];
@@ -50,8 +53,11 @@ async function clusterFindings(flags: DoctorFlags): Promise<Finding[]> {
   try {
     return await withDirectors(flags, async (directors) => {
       const { survey, members, reports } = await surveyCluster(directors);
-      const links = await checkLinks(directors, survey.answering, members);
-      return [...checkCluster(survey, members, Date.now(), reports), ...links];
+      const [links, access] = await Promise.all([
+        checkLinks(directors, survey.answering, members),
+        checkAccess(directors, survey.answering),
+      ]);
+      return [...checkCluster(survey, members, Date.now(), reports), ...access, ...links];
     });
   } catch (error) {
     const found = messageOf(error);
@@ -124,6 +130,17 @@ async function fileLimit(): Promise<Finding[]> {
   ];
 }
 
+/** Reports the engine of nodes that this user starts here, which needs no cluster. */
+async function localEngine(flags: DoctorFlags): Promise<Finding> {
+  const check = 'QUIC engine of this machine';
+  try {
+    const { description, todo } = await engineInUse(optionsOf(flags).transport);
+    return todo === undefined ? ok(check, description) : warning(check, description, todo);
+  } catch (error) {
+    return { check, state: 'failed', found: messageOf(error), todo: 'correct --config or the environment variable' };
+  }
+}
+
 /** Measures the fsync latency of a data directory's disk. Every metadata write waits for an fsync. */
 async function diskSpeed(dir: string): Promise<Finding[]> {
   const path = join(dir, `.doctor-${process.pid}`);
@@ -165,9 +182,9 @@ function checkCluster(
   return [
     ...(problems.length === 0 ? [ok('cluster', 'no problems found')] : problems),
     ...certificates(reports, wallMs),
-    ...clocks(survey, wallMs),
+    ...checkClocks(survey, wallMs),
     versions(members),
-    ...transports(reports),
+    ...checkTransports(reports),
     ...segmentation(survey),
   ];
 }
@@ -184,7 +201,7 @@ function certificates(reports: readonly NodeReport[], wallMs: number): Finding[]
 }
 
 /** Checks clock skew: certificate validation and gossip compare timestamps from different machines. */
-function clocks({ answering }: Survey, wallMs: number): Finding[] {
+function checkClocks({ answering }: Survey, wallMs: number): Finding[] {
   return answering.flatMap(({ status }) => {
     if (status.wallMs === undefined) return [];
     const offMs = Math.abs(status.wallMs - wallMs);
@@ -205,7 +222,7 @@ function versions(members: readonly ClusterMember[]): Finding {
   );
 }
 
-function transports(reports: readonly NodeReport[]): Finding[] {
+function checkTransports(reports: readonly NodeReport[]): Finding[] {
   const engines = formatTransports(reports);
   return [
     ...(engines === undefined ? [] : [ok('transport', engines)]),
@@ -221,6 +238,34 @@ function segmentation({ answering }: Survey): Finding[] {
     if (state === 'on') return [ok(check, 'on')];
     return [warning(check, state, 'transfers use more CPU time; UDP GSO and GRO need Linux 5.0 or newer')];
   });
+}
+
+async function checkAccess(client: DirectorClient, [director]: readonly AnsweringDirector[]): Promise<Finding[]> {
+  if (director === undefined) return [];
+  try {
+    return checkRules(await client.admin(director.address).accessRules({ timeoutMs: REACH_MS }));
+  } catch (error) {
+    return [warning('access rules', `unknown: ${messageOf(error)}`, 'use an operator certificate (--as)')];
+  }
+}
+
+/**
+ * Reports the rules that let clients change the state and the claims of actors and schedules as a side effect, as the
+ * default does. Named administrators could undo any restriction, and the rules of etcd users may come from their roles.
+ */
+export function checkRules({ all }: AccessRules): Finding[] {
+  const check = 'access rules';
+  const prefixes = WORKER_PREFIXES.join(' and ');
+  const open = all.flatMap(({ who, rights }) => {
+    const isAdministrator = who !== 'client:*' && rights.some((right) => covers(right, ADMINISTER));
+    if (!who.startsWith('client:') || who.startsWith(ETCD_USERS) || isAdministrator) return [];
+    const closed = withoutWrites(rights, WORKER_PREFIXES);
+    if (closed === undefined) return [];
+    const found = `${who === 'client:*' ? 'every client' : who} may write ${prefixes}, claims included`;
+    const command = `flotilla access set ${[who, ...closed].map((word) => `'${word.replaceAll("'", `'\\''`)}'`).join(' ')}`;
+    return [warning(check, found, `unless these clients write there or compact the history, run \`${command}\``)];
+  });
+  return open.length > 0 ? open : [ok(check, `no general rule lets clients write ${prefixes}`)];
 }
 
 /** Pings all nodes in each traffic class, from this machine and from every director. */
@@ -266,6 +311,8 @@ function datagramSizes(from: string, reaches: readonly Reach[]): Finding[] {
   return [...nodesBySize].map(([size, nodes]) => ok(`datagrams from ${from}`, `${size} to ${nodes.join(', ')}`));
 }
 
+/** Only workers need to write these keys. */
+const WORKER_PREFIXES = ['flotilla/actors/', 'flotilla/schedules/'];
 const BUFFER_BYTES = 4_194_304;
 const FILES = 65_536;
 const WRITES = 200;

@@ -9,8 +9,8 @@ import type { GatewayOptions } from '../../http/index.js';
 import { listenOn } from '../../system/index.js';
 import { withClient } from '../connect-client.js';
 import { CommandFailure, EXIT_OK, type Finish, UsageError } from '../failure.js';
-import { duration, httpAddress } from '../input/flags.js';
-import { addConnect, type ConnectFlags } from '../input/shared-options.js';
+import { httpAddress } from '../input/flags.js';
+import { addConnect, type ConnectFlags, drainTimeoutFlag } from '../input/shared-options.js';
 import { print, printJson } from '../output/print.js';
 import { createLogger } from '../serving/logging.js';
 import { readyLine } from '../serving/ready-line.js';
@@ -44,12 +44,7 @@ export function addGateway(program: Command, finish: Finish): void {
     )
     .option('--hosts <NAME,...>', 'host names to serve besides localhost and IP addresses (default: none)', list)
     .option('--origins <ORIGIN,...>', 'other origins whose pages may call (default: none)', list)
-    .option(
-      '--drain-timeout <MS>',
-      'time that in-flight calls have to finish after SIGTERM, in milliseconds; 0 stops immediately',
-      duration('milliseconds', 1, 3_600_000, 'off'),
-      10_000,
-    );
+    .addOption(drainTimeoutFlag());
   addConnect(command).action((names: string[], flags: GatewayFlags) => finish(runGateway(names, flags)));
 }
 

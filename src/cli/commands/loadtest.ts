@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import type { Finish } from '../failure.js';
-import { duration, filter, positiveNumber, size, wholeNumber } from '../input/flags.js';
-import { addConnect } from '../input/shared-options.js';
+import { duration, positiveNumber, size, wholeNumber } from '../input/flags.js';
+import { addConnect, filterFlag, timeoutFlag } from '../input/shared-options.js';
 import type { LoadFlags } from '../load/run-loadtest.js';
 
 export function addLoadtest(program: Command, finish: Finish): void {
@@ -37,12 +37,8 @@ export function addLoadtest(program: Command, finish: Finish): void {
       '--input <JSON>',
       'the input of every call, instead of --payload; - reads it from standard input (default: none)',
     )
-    .option(
-      '--filter <FILTER>',
-      'call only workers that match, such as role=worker,zone=a (default: any worker)',
-      filter,
-    )
-    .option('--timeout <MS>', 'timeout for each call in milliseconds', duration('milliseconds', 1, 86_400_000), 30_000);
+    .addOption(filterFlag())
+    .addOption(timeoutFlag('each call', 30_000));
   addConnect(command).action(async (method: string, flags: LoadFlags) => {
     // Imported on demand, so that nodes and other commands do not load the histogram library.
     const { runLoadtest } = await import('../load/run-loadtest.js');

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import {
   type AdminOptions,
@@ -11,11 +12,12 @@ import {
   type MembershipChange,
   type Survey,
 } from '../../admin/index.js';
-import { formatDuration, isTransient, RpcError } from '../../base/index.js';
+import { Attempts, formatDuration, type RetryPolicy, RpcError } from '../../base/index.js';
+import { systemClock } from '../../system/index.js';
 import { withDirectors } from '../connect-client.js';
 import { EXIT_OK, type Finish } from '../failure.js';
-import { duration, identifier, reachableAddress, wholeNumber } from '../input/flags.js';
-import { addConnect, type ConnectFlags } from '../input/shared-options.js';
+import { identifier, reachableAddress, wholeNumber } from '../input/flags.js';
+import { addConnect, type ConnectFlags, timeoutFlag } from '../input/shared-options.js';
 import { formatCount } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
 import { ProgressLine } from '../output/progress-line.js';
@@ -58,12 +60,7 @@ function subcommand(member: Command, name: string, description: string): Command
     .description(description)
     .argument('<ID>', 'node id of the director', identifier)
     .option('--group <N>', 'change only this group; 0 is the metadata (default: all groups)', wholeNumber(0, 65_535))
-    .option(
-      '--timeout <MS>',
-      'timeout for the whole change in milliseconds',
-      duration('milliseconds', 1, 86_400_000),
-      60_000,
-    );
+    .addOption(timeoutFlag('the whole change', 60_000));
   return addConnect(command);
 }
 
@@ -113,41 +110,34 @@ async function changeMember(
   id: string,
   flags: MemberFlags,
 ): Promise<ChangedMember> {
-  const deadlineMs = performance.now() + flags.timeout;
-  /** An earlier attempt may have made the change although its reply was lost. */
-  let mayBeDone = false;
+  const deadlineMs = systemClock.nowMs() + flags.timeout;
+  const attempts = new Attempts(RETRY, deadlineMs);
   for (;;) {
     const survey = await askDirectors(client, GRACE_MS.any);
     const directors = survey.answering.map(({ status }) => status.address);
     // A director that is being removed is asked only if no other one answers.
     const { address } = directorFor(survey, action.name === 'remove' ? id : undefined);
-    const timeoutMs = Math.max(1, Math.round(deadlineMs - performance.now()));
+    const timeoutMs = Math.max(1, Math.round(deadlineMs - systemClock.nowMs()));
     const stop = action.name === 'promote' ? showCatchUp(client, id, leaderOf(survey) ?? address) : undefined;
+    let pauseMs: number | undefined;
     try {
       const groups = await action.request(client.admin(address), id, { timeoutMs, group: flags.group });
-      // Do not report "unchanged" if an earlier attempt may have made the change.
-      return { groups: mayBeDone ? groups.map(({ unchanged: _, ...group }) => group) : groups, directors };
+      // Do not report "unchanged" if an earlier attempt may have made the change although its reply was lost.
+      return { groups: attempts.maybeExecuted ? groups.map(({ unchanged: _, ...group }) => group) : groups, directors };
     } catch (thrown) {
       const error = RpcError.from(thrown);
-      mayBeDone ||= error.maybeExecuted;
-      if (!isWorthRetrying(error) || performance.now() >= deadlineMs - PAUSE_MS) throw error;
+      attempts.failed(error);
+      pauseMs = attempts.retryDelayMs(error, true, systemClock.nowMs());
+      if (pauseMs === undefined) throw error;
     } finally {
       stop?.();
     }
-    await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
+    await sleep(pauseMs);
   }
 }
 
 function leaderOf(survey: Survey): string | undefined {
   return groupViews(survey)[0]?.leader?.address;
-}
-
-/**
- * Whether another director, or the same one a little later, may accept the request. `GROUP_WAITING` is not retried,
- * because it requires the operator to restart or ask the directors that it names.
- */
-function isWorthRetrying(error: RpcError): boolean {
-  return isTransient(error, { GROUP_WAITING: false });
 }
 
 /**
@@ -161,7 +151,7 @@ function showCatchUp(client: DirectorClient, id: string, leader: string): () => 
   let isStopped = false;
   const timer = setTimeout(async () => {
     try {
-      const { groups } = await client.status(leader, { timeoutMs: ASK_TIMEOUT_MS });
+      const { groups } = await client.status(leader, { timeoutMs: STATUS_TIMEOUT_MS });
       const texts = groups.flatMap((group) => catchUpText(group, id) ?? []);
       if (!isStopped && texts[0] !== undefined) line.show(texts[0]);
     } catch {
@@ -219,7 +209,8 @@ const ACTIONS: readonly Action[] = [
     doneText: (id) => `${id} is the leader now`,
   },
 ];
-const PAUSE_MS = 200;
+/** `GROUP_WAITING` is not retried, because it requires the operator to restart or ask the directors that it names. */
+const RETRY: RetryPolicy = { backoff: { baseMs: 200, maxMs: 200 }, exceptions: { GROUP_WAITING: false } };
 const INTERVAL_MS = 250;
-const ASK_TIMEOUT_MS = 2_000;
+const STATUS_TIMEOUT_MS = 2_000;
 const SILENT_MS = 3_000;

@@ -3,7 +3,7 @@ import { type ClusterMember, noDirectorAnswered } from '../../admin/index.js';
 import { withDirectors } from '../connect-client.js';
 import { EXIT_OK, type Finish } from '../failure.js';
 import { addConnect, type ConnectFlags } from '../input/shared-options.js';
-import { type Column, formatTable } from '../output/format.js';
+import { formatTable, type TableColumn } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
 
 export function addMembers(program: Command, finish: Finish): void {
@@ -26,7 +26,7 @@ async function runMembers(flags: ConnectFlags): Promise<number> {
   return EXIT_OK;
 }
 
-const COLUMNS: readonly Column<ClusterMember>[] = [
+const COLUMNS: readonly TableColumn<ClusterMember>[] = [
   { title: 'ID', value: ({ id }) => id },
   { title: 'ROLE', value: ({ role }) => role },
   { title: 'VERSION', value: ({ version }) => version ?? '-' },
@@ -36,11 +36,11 @@ const COLUMNS: readonly Column<ClusterMember>[] = [
     value: ({ state, liveness }) => (liveness === undefined || liveness === 'alive' ? state : `${state}, ${liveness}`),
   },
   { title: 'HEALTH', value: ({ health }) => (health === undefined ? '-' : health.toFixed(2)), align: 'right' },
-  { title: 'TAGS', value: ({ tags }) => orDash(Object.entries(tags).map(([key, value]) => `${key}=${value}`)) },
-  { title: 'METHODS', value: ({ methods }) => orDash(methods) },
+  { title: 'TAGS', value: ({ tags }) => listOrDash(Object.entries(tags).map(([key, value]) => `${key}=${value}`)) },
+  { title: 'METHODS', value: ({ methods }) => listOrDash(methods) },
 ];
 const TIMEOUT_MS = 5_000;
 
-function orDash(values: readonly string[]): string {
+function listOrDash(values: readonly string[]): string {
   return values.length === 0 ? '-' : values.join(',');
 }

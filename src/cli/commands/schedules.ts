@@ -3,7 +3,7 @@ import type { ScheduleStatus } from '../../schedule/index.js';
 import { withClient } from '../connect-client.js';
 import { EXIT_OK, type Finish } from '../failure.js';
 import { addConnect, type ConnectFlags } from '../input/shared-options.js';
-import { type Column, formatTable } from '../output/format.js';
+import { formatTable, type TableColumn } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
 
 export function addSchedules(program: Command, finish: Finish): void {
@@ -21,7 +21,7 @@ async function runSchedules(flags: ConnectFlags): Promise<number> {
   return EXIT_OK;
 }
 
-const COLUMNS: readonly Column<ScheduleStatus>[] = [
+const COLUMNS: readonly TableColumn<ScheduleStatus>[] = [
   { title: 'NAME', value: ({ name }) => name },
   { title: 'TIMETABLE', value: ({ timetable }) => timetable },
   { title: 'LAST RUN', value: ({ lastRun }) => timeOf(lastRun?.startedAtMs) },

@@ -21,7 +21,7 @@ import { escapeText, formatDuration } from '../../base/index.js';
 import { surveyCluster, withDirectors } from '../connect-client.js';
 import { EXIT_OK, type Finish } from '../failure.js';
 import { addConnect, type ConnectFlags } from '../input/shared-options.js';
-import { type Column, formatBytes, formatCount, formatPairs, formatTable } from '../output/format.js';
+import { formatBytes, formatCount, formatPairs, formatTable, orDash, type TableColumn } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
 
 interface StatusFlags extends ConnectFlags {
@@ -190,10 +190,6 @@ function stateOf({ own }: MemberRow): string {
   return own.isDiskFull ? 'disk full' : 'up';
 }
 
-function orDash<T>(value: T | undefined, format: (value: T) => string): string {
-  return value === undefined ? '-' : format(value);
-}
-
 /** One text for each group in which some director does not take part yet; none when every director runs every group. */
 export function formatWaitingGroups({ answering }: Survey): string[] {
   const seen = answering.flatMap(({ status }) =>
@@ -218,7 +214,7 @@ function stateAt(director: string, { hasBegun, missing, problem }: WaitingGroup)
   return [`is waiting until these directors are restarted with the group in their options: ${missing.join(', ')}`];
 }
 
-const QUEUE_COLUMNS: readonly Column<QueueStatus>[] = [
+const QUEUE_COLUMNS: readonly TableColumn<QueueStatus>[] = [
   { title: 'METHOD', value: ({ method }) => method },
   { title: 'WAITING', value: ({ waiting }) => formatCount(waiting), align: 'right' },
   {
@@ -230,7 +226,7 @@ const QUEUE_COLUMNS: readonly Column<QueueStatus>[] = [
   { title: 'SLOTS', value: ({ slots }) => formatCount(slots), align: 'right' },
 ];
 
-const MEMBER_COLUMNS: readonly Column<MemberRow>[] = [
+const MEMBER_COLUMNS: readonly TableColumn<MemberRow>[] = [
   { title: 'DIRECTOR', value: ({ member }) => member.node },
   { title: 'MEMBER', value: ({ member }) => String(member.id), align: 'right' },
   { title: 'ROLE', value: roleOf },

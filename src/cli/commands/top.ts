@@ -7,7 +7,7 @@ import { withDirectors } from '../connect-client.js';
 import { EXIT_OK, errorLine, type Finish } from '../failure.js';
 import { duration } from '../input/flags.js';
 import { addConnect, type ConnectFlags } from '../input/shared-options.js';
-import { type Column, formatCount, formatTable } from '../output/format.js';
+import { formatCount, formatTable, orDash, type TableColumn } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
 import type { ProgressOutput } from '../output/progress-line.js';
 import { StopRequest } from '../serving/stop-request.js';
@@ -203,28 +203,24 @@ function summaryOf(rows: readonly NodeRow[]): string {
   return parts.join(', ');
 }
 
-const COLUMNS: readonly Column<NodeRow>[] = [
+const COLUMNS: readonly TableColumn<NodeRow>[] = [
   { title: 'ID', value: ({ id }) => id },
   { title: 'ROLE', value: ({ role }) => role },
   { title: 'STATE', value: ({ state, error }) => (error === undefined ? state : `${state} (${error.reason})`) },
-  { title: 'HEALTH', value: ({ health }) => shown(health, (score) => score.toFixed(2)), align: 'right' },
+  { title: 'HEALTH', value: ({ health }) => orDash(health, (score) => score.toFixed(2)), align: 'right' },
   {
     title: 'IN FLIGHT',
-    value: ({ inFlight }) => shown(inFlight, formatCount),
+    value: ({ inFlight }) => orDash(inFlight, formatCount),
     align: 'right',
   },
-  { title: 'CALLS/S', value: ({ callsPerS }) => shown(callsPerS, rateText), align: 'right' },
-  { title: 'FAILED/S', value: ({ failuresPerS }) => shown(failuresPerS, rateText), align: 'right' },
-  { title: 'P50 MS', value: ({ p50Ms }) => shown(p50Ms, msText), align: 'right' },
-  { title: 'P99 MS', value: ({ p99Ms }) => shown(p99Ms, msText), align: 'right' },
-  { title: 'LOOP P99 MS', value: ({ loopP99Ms }) => shown(loopP99Ms, msText), align: 'right' },
-  { title: 'UPTIME', value: ({ uptimeMs }) => shown(uptimeMs, formatDuration), align: 'right' },
+  { title: 'CALLS/S', value: ({ callsPerS }) => orDash(callsPerS, rateText), align: 'right' },
+  { title: 'FAILED/S', value: ({ failuresPerS }) => orDash(failuresPerS, rateText), align: 'right' },
+  { title: 'P50 MS', value: ({ p50Ms }) => orDash(p50Ms, msText), align: 'right' },
+  { title: 'P99 MS', value: ({ p99Ms }) => orDash(p99Ms, msText), align: 'right' },
+  { title: 'LOOP P99 MS', value: ({ loopP99Ms }) => orDash(loopP99Ms, msText), align: 'right' },
+  { title: 'UPTIME', value: ({ uptimeMs }) => orDash(uptimeMs, formatDuration), align: 'right' },
   { title: 'ADDRESS', value: ({ address }) => address },
 ];
-
-function shown(value: number | undefined, text: (value: number) => string): string {
-  return value === undefined ? '-' : text(value);
-}
 
 function rateText(perSecond: number): string {
   return perSecond >= 100 || perSecond === 0 ? formatCount(Math.round(perSecond)) : perSecond.toFixed(1);

@@ -3,13 +3,13 @@ import { join } from 'node:path';
 import type { Command } from 'commander';
 import { formatAddress, messageOf, parseAddress } from '../../base/index.js';
 import { initCertificates } from '../../certs/index.js';
-import { grantCommand, grantToWorkers, neededRights } from '../../worker/index.js';
+import { grantCommand, grantToWorkers, requiredPermissions } from '../../worker/index.js';
 import { withAdmin } from '../connect-client.js';
 import { EXIT_FAILED, EXIT_OK, EXIT_USAGE, errorLine, type Finish, UsageError } from '../failure.js';
 import { address, ETCD_HTTP_WRITES, etcdAddress, httpAddress, wholeNumber } from '../input/flags.js';
 import {
   addServing,
-  HTTP_TOKEN,
+  HTTP_TOKEN_HELP,
   httpMetadata,
   optionsOf,
   readToken,
@@ -58,7 +58,7 @@ export function addUp(program: Command, finish: Finish): void {
       httpAddress,
       DEFAULT_HTTP,
     )
-    .option('--http-token <FILE>', HTTP_TOKEN)
+    .option('--http-token <FILE>', HTTP_TOKEN_HELP)
     .addOption(httpMetadata())
     .option(
       '--etcd [HOST:PORT]',
@@ -75,21 +75,21 @@ async function runUp(flags: UpFlags): Promise<number> {
   // Mistakes in the options or the service file are reported here once, instead of by every process.
   optionsOf(flags);
   if (flags.httpToken !== undefined) readToken(flags.httpToken);
-  const rights = neededRights(await loadServices(flags.service));
+  const permissions = requiredPermissions(await loadServices(flags.service));
   await makeCertificates(flags);
   const { directors, listen, data: dir } = flags;
   const data = await ClusterData.open({ dir, directors, listen, isListenGiven: listen !== DEFAULT_LISTEN });
   try {
-    return await runCluster(flags, data, rights);
+    return await runCluster(flags, data, permissions);
   } finally {
     data.remove();
   }
 }
 
-async function runCluster(flags: UpFlags, data: ClusterData, rights: readonly string[]): Promise<number> {
+async function runCluster(flags: UpFlags, data: ClusterData, permissions: readonly string[]): Promise<number> {
   const cluster = new LocalCluster({
     directors: [...data.addresses.keys()].map((id, index) => directorSpec(flags, data, id, index)),
-    prepare: (ready) => grant(flags, ready, rights),
+    prepare: (ready) => grant(flags, ready, permissions),
     workers: (ready) => Array.from({ length: flags.workers }, (_, index) => workerSpec(flags, ready, index + 1)),
     stopTimeoutMs: flags.drainTimeout + STOP_GRACE_MS,
   });
@@ -137,13 +137,13 @@ async function makeCertificates({ certs, directors, workers }: UpFlags): Promise
 }
 
 /** Gives the workers the permissions that their actors and schedules need. */
-async function grant(flags: UpFlags, directors: readonly Ready[], rights: readonly string[]): Promise<void> {
-  if (rights.length === 0) return;
-  const connect = directors.map((director) => joinable(director.address));
+async function grant(flags: UpFlags, directors: readonly Ready[], permissions: readonly string[]): Promise<void> {
+  if (permissions.length === 0) return;
+  const connect = directors.map((director) => localAddressOf(director.address));
   try {
-    await withAdmin({ ...flags, connect, json: false }, (admin) => grantToWorkers(admin, rights));
+    await withAdmin({ ...flags, connect, json: false }, (admin) => grantToWorkers(admin, permissions));
   } catch (error) {
-    printError(`flotilla: the workers need permissions (${messageOf(error)}); run \`${grantCommand(rights)}\``);
+    printError(`flotilla: the workers need permissions (${messageOf(error)}); run \`${grantCommand(permissions)}\``);
   }
 }
 
@@ -156,7 +156,7 @@ function announce({ directors, workers }: UpFlags, [director]: readonly Ready[])
 
 function directorSpec(flags: UpFlags, data: ClusterData, id: string, index: number): ProcessSpec {
   const listen = data.addresses.get(id) ?? flags.listen;
-  const peers = [...data.addresses].map(([peer, at]) => `${peer}=${joinable(at)}`);
+  const peers = [...data.addresses].map(([peer, at]) => `${peer}=${localAddressOf(at)}`);
   return {
     name: `director ${id}`,
     args: (last) => [
@@ -185,7 +185,7 @@ function workerSpec(flags: UpFlags, directors: readonly Ready[], number: number)
       // A restarted worker keeps its address, so that clients find it immediately. If the port is taken, that start
       // fails and the next one picks a free port.
       ...['--listen', last?.address ?? anyPort],
-      ...['--join', directors.map((director) => joinable(director.address)).join(',')],
+      ...['--join', directors.map((director) => localAddressOf(director.address)).join(',')],
       ...(flags.service === undefined ? [] : ['--service', flags.service]),
       ...servingArgs(flags),
     ],
@@ -209,7 +209,7 @@ function offsetPort(first: string, index: number): string {
 }
 
 /** The address at which local processes reach a director: loopback when it listens on all interfaces. */
-function joinable(listening: string): string {
+function localAddressOf(listening: string): string {
   return listening.replace(/^0\.0\.0\.0:/, '127.0.0.1:').replace(/^\[::\]:/, '[::1]:');
 }
 

@@ -13,7 +13,7 @@ import {
 } from '../../storage/disk/index.js';
 import { EXIT_FAILED, EXIT_OK, type Finish } from '../failure.js';
 import { addCerts, addJson, type JsonFlags } from '../input/shared-options.js';
-import { type Column, formatBytes, formatPairs, formatTable } from '../output/format.js';
+import { formatBytes, formatPairs, formatTable, type TableColumn } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
 
 interface RepairFlags extends JsonFlags {
@@ -133,7 +133,7 @@ const JOURNAL_NOTE = [
   'in use: the last writes may not be in the logs until the director starts again',
 ] as const;
 
-const SEGMENT_COLUMNS: readonly Column<SegmentInspection>[] = [
+const SEGMENT_COLUMNS: readonly TableColumn<SegmentInspection>[] = [
   { title: 'SEGMENT', value: ({ file }) => basename(file) },
   { title: 'SIZE', value: ({ sizeBytes }) => formatBytes(sizeBytes), align: 'right' },
   { title: 'USED', value: ({ usedBytes }) => formatBytes(usedBytes), align: 'right' },
@@ -145,7 +145,7 @@ const SEGMENT_COLUMNS: readonly Column<SegmentInspection>[] = [
   { title: 'STATE', value: ({ state }) => state },
 ];
 
-const SNAPSHOT_COLUMNS: readonly Column<SnapshotInspection>[] = [
+const SNAPSHOT_COLUMNS: readonly TableColumn<SnapshotInspection>[] = [
   { title: 'SNAPSHOT', value: ({ file }) => basename(file) },
   { title: 'INDEX', value: ({ index }) => String(index), align: 'right' },
   { title: 'TERM', value: ({ term }) => String(term), align: 'right' },

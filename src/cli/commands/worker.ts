@@ -15,8 +15,8 @@ import {
 } from '../input/flags.js';
 import {
   addServingNode,
-  HTTP,
-  HTTP_TOKEN,
+  HTTP_HELP,
+  HTTP_TOKEN_HELP,
   type HttpFlags,
   httpOption,
   type NodeServingFlags,
@@ -58,8 +58,8 @@ export function addWorker(program: Command, finish: Finish): void {
       workerIdentifier,
     )
     .option('--tags <K=V,...>', 'tags for filters, added to role=worker (default: role=worker alone)', tagList)
-    .option('--http <HOST:PORT>', HTTP, httpAddress)
-    .option('--http-token <FILE>', HTTP_TOKEN)
+    .option('--http <HOST:PORT>', HTTP_HELP, httpAddress)
+    .option('--http-token <FILE>', HTTP_TOKEN_HELP)
     .option('--service <FILE>', 'ES module that exports implementations (default: built-in echo.echo and text.count)')
     .option(
       '--threads <N>',

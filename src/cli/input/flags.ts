@@ -22,13 +22,11 @@ export function wholeNumber(min: number, max: number): (text: string) => number 
   };
 }
 
-/** A number above 0, from `min` to `max`; it may have a fraction. */
-export function positiveNumber(max: number, min = 0): (text: string) => number {
+/** A number above 0, up to `max`; it may have a fraction. */
+export function positiveNumber(max: number): (text: string) => number {
   return (text) => {
     const value = /^\d{1,15}(?:\.\d+)?$/.test(text) ? Number(text) : Number.NaN;
-    if (!(value > 0 && value >= min && value <= max)) {
-      throw allowed(min === 0 ? `a number above 0, up to ${max}` : `a number from ${min} to ${max}`);
-    }
+    if (!(value > 0 && value <= max)) throw allowed(`a number above 0, up to ${max}`);
     return value;
   };
 }
@@ -67,7 +65,7 @@ export function durationWithUnit(text: string): number {
 }
 
 export function address(text: string): string {
-  return formatAddress(guarded(() => parseAddress(text), 'HOST:PORT, such as 127.0.0.1:7401 or [::1]:7401'));
+  return formatAddress(withAllowedValues(() => parseAddress(text), 'HOST:PORT, such as 127.0.0.1:7401 or [::1]:7401'));
 }
 
 /** An address to connect to: its port must not be 0. */
@@ -109,7 +107,7 @@ export function etcdAddress(text: string): string {
 }
 
 export function identifier(text: string): string {
-  return guarded(() => nodeId(text), '1-64 characters of A-Z a-z 0-9 . _ - starting with a letter or digit');
+  return withAllowedValues(() => nodeId(text), '1-64 characters of A-Z a-z 0-9 . _ - starting with a letter or digit');
 }
 
 /** An id with an optional `-*` suffix. */
@@ -164,7 +162,7 @@ export function oneOf(names: readonly string[]): (text: string) => string {
 }
 
 /** Replaces the error of a parser by one that names the allowed values. */
-function guarded<T>(read: () => T, what: string): T {
+function withAllowedValues<T>(read: () => T, what: string): T {
   try {
     return read();
   } catch {

@@ -1,7 +1,6 @@
 /** Warnings for input that is accepted but has no effect. They are not errors, because scripts may pass such input. */
 import type { Command } from 'commander';
-import { escapeText } from '../../base/index.js';
-import { nearest } from '../../config/index.js';
+import { escapeText, nearest } from '../../base/index.js';
 
 /** Makes `command` and its subcommands report repeated flags, and misspelled variables among the keys of `env`. */
 export function warnOfNearMisses(command: Command, env: object, warn: (line: string) => void): void {
@@ -34,4 +33,4 @@ function variableProblem(name: string, flags: readonly string[]): string | undef
   return flags.includes(flag) ? `the environment variable ${name} is ignored; use --${flag}` : undefined;
 }
 
-const VARIABLES = ['CONNECT', 'LOG', 'BACKUP', 'ENGINE', 'PROTOCOL'];
+const VARIABLES = ['CONNECT', 'LOG', 'BACKUP', 'ENGINE', 'PROTOCOL', 'ADDON_DIR'];

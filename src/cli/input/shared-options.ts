@@ -4,7 +4,7 @@ import { loadConfigFile, mergeOptions, type Options } from '../../config/index.j
 import { levelOfEnvironment, readTextSync } from '../../system/index.js';
 import { UsageError } from '../failure.js';
 import { LOG_LEVELS } from '../serving/logging.js';
-import { addressList, duration, identifier, oneOf, wholeNumber } from './flags.js';
+import { addressList, duration, filter, identifier, oneOf, wholeNumber } from './flags.js';
 
 /** Flags of every command. */
 export interface CommonFlags {
@@ -73,6 +73,24 @@ export function addConnect(command: Command): Command {
   return addJson(command);
 }
 
+/** The flag `--timeout`. @param what what it limits, such as `each call` */
+export function timeoutFlag(what: string, defaultMs: number): Option {
+  const option = new Option('--timeout <MS>', `timeout for ${what} in milliseconds`);
+  return option.argParser(duration('milliseconds', 1, 86_400_000)).default(defaultMs);
+}
+
+export function filterFlag(): Option {
+  const what = 'call only workers that match, such as role=worker,zone=a (default: any worker)';
+  return new Option('--filter <FILTER>', what).argParser(filter);
+}
+
+export function drainTimeoutFlag(): Option {
+  const what = 'time that in-flight calls have to finish after SIGTERM, in milliseconds; 0 stops immediately';
+  return new Option('--drain-timeout <MS>', what)
+    .argParser(duration('milliseconds', 1, 3_600_000, 'off'))
+    .default(10_000);
+}
+
 export interface NodeServingFlags extends ServingFlags {
   readonly bulkPort?: number;
   readonly advertiseBulkPort?: number;
@@ -106,12 +124,7 @@ export function addServing(command: Command, logLevel = 'info'): Command {
       '--audit <FILE>',
       'append a JSON line to this file for each administrative action and each denied call (default: they are logged)',
     )
-    .option(
-      '--drain-timeout <MS>',
-      'time that in-flight calls have to finish after SIGTERM, in milliseconds; 0 stops immediately',
-      duration('milliseconds', 1, 3_600_000, 'off'),
-      10_000,
-    )
+    .addOption(drainTimeoutFlag())
     .addOption(new Option('--exit-with-parent', 'stop when the parent process exits').hideHelp());
 }
 
@@ -131,7 +144,7 @@ export function servingOptionsOf(flags: NodeFlags): Options {
 }
 
 /** The description of the flag `--http-token`. */
-export const HTTP_TOKEN =
+export const HTTP_TOKEN_HELP =
   'file with the bearer token that --http requires for everything but /livez and /readyz (default: none on loopback; elsewhere HTTPS with a client certificate)';
 
 /** Reads a token and trims whitespace. @throws UsageError when it is missing or too weak */
@@ -152,10 +165,10 @@ export interface HttpFlags {
   readonly httpToken?: string;
 }
 
-export const HTTP =
+export const HTTP_HELP =
   'serve /livez, /readyz, /metrics and /status at this address; a port alone means 127.0.0.1 (default: off)';
 
-export type MetadataAccess = 'none' | 'read' | 'write';
+export type HttpMetadataFlag = 'none' | 'read' | 'write';
 
 /** The flag that sets the dashboard's access to metadata keys. */
 export function httpMetadata(): Option {
@@ -164,7 +177,7 @@ export function httpMetadata(): Option {
 }
 
 /** The `http` option of a node. It also rejects certificates on the local deny list. */
-export function httpOption({ certs, http, httpToken }: HttpFlags, metadata?: MetadataAccess) {
+export function httpOption({ certs, http, httpToken }: HttpFlags, metadata?: HttpMetadataFlag) {
   if (http === undefined) return undefined;
   const token = httpToken === undefined ? undefined : readToken(httpToken);
   const isDenied = (fingerprint: string): boolean => readDenyList(certs).includes(fingerprint);

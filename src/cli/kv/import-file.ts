@@ -5,7 +5,7 @@ import { UsageError } from '../failure.js';
 import { parseJson, STANDARD_INPUT } from '../input/read-input.js';
 import { bytesOfBase64 } from './entry-format.js';
 
-export interface Pair {
+export interface ImportedKey {
   readonly key: string;
   /** A buffer, so that a large file does not fill the heap. */
   readonly value: Buffer;
@@ -13,9 +13,9 @@ export interface Pair {
 
 export interface ImportFile {
   /** Each key once, with its last value. */
-  readonly pairs: Iterable<Pair>;
+  readonly pairs: Iterable<ImportedKey>;
   /** A note for the user, if keys occur more than once. */
-  readonly repeats: string | undefined;
+  readonly duplicates: string | undefined;
 }
 
 /**
@@ -25,8 +25,8 @@ export interface ImportFile {
  */
 export async function readImportFile(file: string): Promise<ImportFile> {
   const name = file === '-' ? STANDARD_INPUT : file;
-  const pairs = new Map<string, Pair>();
-  let [number, repeatCount, firstRepeat] = [0, 0, ''];
+  const pairs = new Map<string, ImportedKey>();
+  let [number, duplicateCount, firstDuplicate] = [0, 0, ''];
   for await (const line of readLines(file === '-' ? process.stdin : createReadStream(file), name)) {
     number += 1;
     if (line.trim() === '') continue;
@@ -34,21 +34,21 @@ export async function readImportFile(file: string): Promise<ImportFile> {
     if (/^\s*(?:\[|\{\s*$)/.test(line)) {
       throw new UsageError(`${where}: each line must be one whole JSON object; \`jq -c\` converts other layouts`);
     }
-    const pair = pairOf(parseJson(line, name, number), where);
+    const pair = importedKeyOf(parseJson(line, name, number), where);
     if (pairs.has(pair.key)) {
-      repeatCount += 1;
-      firstRepeat ||= `${where} repeats the key ${JSON.stringify(pair.key)}`;
+      duplicateCount += 1;
+      firstDuplicate ||= `${where} repeats the key ${JSON.stringify(pair.key)}`;
     }
     pairs.set(pair.key, pair);
   }
-  const more = repeatCount > 1 ? `, and ${repeatCount - 1} more lines repeat a key` : '';
+  const more = duplicateCount > 1 ? `, and ${duplicateCount - 1} more lines repeat a key` : '';
   return {
     pairs: pairs.values(),
-    repeats: repeatCount === 0 ? undefined : `${firstRepeat}${more}; the last value is used`,
+    duplicates: duplicateCount === 0 ? undefined : `${firstDuplicate}${more}; the last value is used`,
   };
 }
 
-function pairOf(line: unknown, where: string): Pair {
+function importedKeyOf(line: unknown, where: string): ImportedKey {
   const { key, value, base64 } = isRecord(line) ? line : ({} as Record<string, unknown>);
   const text = value ?? base64;
   if (typeof key !== 'string' || typeof text !== 'string') {

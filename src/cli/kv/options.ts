@@ -1,8 +1,8 @@
 import { type Command, Option } from 'commander';
 import type { KeySelector, ReadOptions } from '../../metadata/index.js';
 import { UsageError } from '../failure.js';
-import { duration, oneOf, wholeNumber } from '../input/flags.js';
-import { addConnect, type ConnectFlags } from '../input/shared-options.js';
+import { oneOf, wholeNumber } from '../input/flags.js';
+import { addConnect, type ConnectFlags, timeoutFlag } from '../input/shared-options.js';
 
 export interface KvFlags extends ConnectFlags {
   readonly timeout: number;
@@ -15,8 +15,7 @@ export interface ReadFlags extends KvFlags {
 
 /** Adds the flags of all subcommands of `kv` except `watch`, which runs until it is stopped. */
 export function addKv(command: Command): Command {
-  const what = 'timeout for the whole command in milliseconds';
-  return addConnect(command).option('--timeout <MS>', what, duration('milliseconds', 1, 86_400_000), 10_000);
+  return addConnect(command).addOption(timeoutFlag('the whole command', 10_000));
 }
 
 export function addRead(command: Command): Command {

@@ -134,7 +134,7 @@ function storedValue(value: unknown, where: string): string | Uint8Array | { jso
   throw wrong(where, 'must be text, { "json": ... } or { "base64": "..." }');
 }
 
-function operatorOf(is: unknown, where: string): Operator | undefined {
+function operatorOf(is: unknown, where: string): ComparisonName | undefined {
   if (is === undefined) return undefined;
   const operator = OPERATORS.find((candidate) => candidate === is);
   if (operator === undefined) throw wrong(where, `must be one of ${OPERATORS.join(' ')}`);
@@ -188,4 +188,4 @@ function wrong(where: string, what: string): UsageError {
 
 const TARGETS = ['exists', 'value', 'version', 'createRevision', 'modRevision', 'lease'] as const;
 const OPERATORS = ['=', '!=', '<', '>'] as const;
-type Operator = (typeof OPERATORS)[number];
+type ComparisonName = (typeof OPERATORS)[number];

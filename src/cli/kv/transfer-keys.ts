@@ -4,7 +4,7 @@ import { EXIT_OK } from '../failure.js';
 import { print, printError, printJson } from '../output/print.js';
 import { ProgressLine } from '../output/progress-line.js';
 import { valueJson } from './entry-format.js';
-import { type Pair, readImportFile } from './import-file.js';
+import { type ImportedKey, readImportFile } from './import-file.js';
 import { type KvFlags, type ReadFlags, readOptions, type SelectionFlags, selectionOf } from './options.js';
 
 export interface ExportFlags extends ReadFlags, SelectionFlags {
@@ -31,8 +31,8 @@ export async function runExport(prefix: string | undefined, flags: ExportFlags):
 
 /** Runs `kv import`, which puts the keys that `kv export` printed. It checks the whole file first, and can be retried after a failure. */
 export async function runImport(file: string, flags: KvFlags): Promise<number> {
-  const { pairs, repeats } = await readImportFile(file);
-  if (repeats !== undefined) printError(`flotilla: ${repeats}`);
+  const { pairs, duplicates } = await readImportFile(file);
+  if (duplicates !== undefined) printError(`flotilla: ${duplicates}`);
   const progress = new ProgressLine();
   return await withDirectors(flags, async ({ metadata }) => {
     let count = 0;
@@ -53,13 +53,13 @@ export async function runImport(file: string, flags: KvFlags): Promise<number> {
 }
 
 /** Puts issued in one event-loop iteration share a call and a log entry. Returns the last revision. */
-async function putAll(metadata: Metadata, pairs: readonly Pair[], timeoutMs: number): Promise<number> {
+async function putAll(metadata: Metadata, pairs: readonly ImportedKey[], timeoutMs: number): Promise<number> {
   const results = await Promise.all(pairs.map(({ key, value }) => metadata.put(key, value, { timeoutMs })));
   return Math.max(...results.map(({ revision }) => revision));
 }
 
-function* batchesOf(pairs: Iterable<Pair>): Generator<readonly Pair[]> {
-  let batch: Pair[] = [];
+function* batchesOf(pairs: Iterable<ImportedKey>): Generator<readonly ImportedKey[]> {
+  let batch: ImportedKey[] = [];
   let bytes = 0;
   for (const pair of pairs) {
     batch.push(pair);

@@ -115,7 +115,7 @@ function errorsText(errors: readonly ErrorCount[]): string {
 }
 
 /** Shows the progress of a load test: a bar that is redrawn on a terminal, or one line per second elsewhere. */
-export class Progress {
+export class LoadProgress {
   private readonly output: ProgressOutput;
   private readonly record: LoadRecord;
   private readonly durationMs: number;

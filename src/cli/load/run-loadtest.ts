@@ -10,7 +10,7 @@ import type { ConnectFlags } from '../input/shared-options.js';
 import { print, printJson } from '../output/print.js';
 import { StopRequest } from '../serving/stop-request.js';
 import { LoadRecord, WorkerCalls } from './record.js';
-import { createReport, formatReport, type LoadReport, Progress } from './report.js';
+import { createReport, formatReport, LoadProgress, type LoadReport } from './report.js';
 import { type LoadOutcome, type LoadPlan, runLoad, systemLoadClock } from './run-load.js';
 
 /** Runs `flotilla loadtest`. Resolves to the exit code. */
@@ -79,7 +79,7 @@ async function withProgress(
 ): Promise<LoadOutcome> {
   const stop = new StopRequest();
   setMaxListeners(0, stop.signal); // each caller listens while it pauses after a failure
-  const progress = new Progress(process.stderr, record, plan.durationMs);
+  const progress = new LoadProgress(process.stderr, record, plan.durationMs);
   const startMs = systemLoadClock.nowMs();
   const timer = setInterval(() => {
     onTick();

@@ -1,13 +1,13 @@
 import { escapeText } from '../../base/index.js';
 
-export interface Column<Row> {
+export interface TableColumn<Row> {
   readonly title: string;
   readonly value: (row: Row) => string;
   readonly align?: 'left' | 'right';
 }
 
 /** Formats rows as a table with titles. Cells are escaped. Columns are aligned and two spaces apart; lines have no trailing spaces. */
-export function formatTable<Row>(columns: readonly Column<Row>[], rows: readonly Row[]): string {
+export function formatTable<Row>(columns: readonly TableColumn<Row>[], rows: readonly Row[]): string {
   const cells = [
     columns.map(({ title }) => title),
     ...rows.map((row) => columns.map(({ value }) => escapeText(value(row)))),
@@ -30,6 +30,11 @@ export function formatTable<Row>(columns: readonly Column<Row>[], rows: readonly
 export function formatPairs(pairs: readonly (readonly [string, string])[]): string {
   const width = Math.max(...pairs.map(([name]) => name.length));
   return pairs.map(([name, value]) => escapeText(`${name.padEnd(width)}  ${value}`).trimEnd()).join('\n');
+}
+
+/** Formats a value that may be unknown. */
+export function orDash<T>(value: T | undefined, format: (value: T) => string): string {
+  return value === undefined ? '-' : format(value);
 }
 
 /** `1,234`, in every locale. */

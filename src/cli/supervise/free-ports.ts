@@ -22,14 +22,14 @@ export async function freePorts(host: string, count: number): Promise<number[]> 
       try {
         socket.bind(randomInt(FIRST_PORT, LAST_PORT), host);
         await once(socket, 'listening');
-        const server = createServer((stranger) => stranger.destroy());
+        const server = createServer((connection) => connection.destroy());
         await once(server.listen(socket.address().port, host), 'listening');
         servers.push(server);
         sockets.push(socket);
       } catch (error) {
         socket.close();
         tries += 1;
-        if (!TAKEN.includes(systemCode(error)) || tries > TRIES_MAX) throw error;
+        if (!IN_USE_CODES.includes(systemCode(error)) || tries > TRIES_MAX) throw error;
       }
     }
     return sockets.map((socket) => socket.address().port);
@@ -41,7 +41,7 @@ export async function freePorts(host: string, count: number): Promise<number[]> 
 }
 
 /** Windows reports `EACCES` for a port that is reserved, as Hyper-V does with whole ranges, or bound exclusively. */
-const TAKEN = ['EADDRINUSE', 'EACCES'];
+const IN_USE_CODES = ['EADDRINUSE', 'EACCES'];
 const FIRST_PORT = 10_000;
 const LAST_PORT = 32_768;
 const TRIES_MAX = 1_000;

@@ -58,7 +58,7 @@ export class LocalCluster {
 }
 
 /** How a process ended: `exit code 1`, `SIGKILL`. */
-export type Ending = string;
+export type ProcessExit = string;
 
 export interface ProcessSpec {
   /** The name of the process in messages: `worker w1`. */
@@ -110,7 +110,10 @@ class ManagedProcess {
     this.child?.kill('SIGKILL');
   }
 
-  private run(onFirstReady?: (ready: Ready) => void, onEarlyEnd?: (ending: Ending, code: number | null) => void): void {
+  private run(
+    onFirstReady?: (ready: Ready) => void,
+    onEarlyEnd?: (ending: ProcessExit, code: number | null) => void,
+  ): void {
     const startedMs = performance.now();
     let ready = false;
     const { last } = this;
@@ -129,7 +132,7 @@ class ManagedProcess {
       onFirstReady?.(parsed);
     });
     this.ended = new Promise((resolve) => {
-      const onEnd = (ending: Ending, exitCode: number | null): void => {
+      const onEnd = (ending: ProcessExit, exitCode: number | null): void => {
         if (this.child !== child) return;
         this.child = undefined;
         resolve();
@@ -143,7 +146,7 @@ class ManagedProcess {
     });
   }
 
-  private restartAfter(ending: Ending, readyForMs: number): void {
+  private restartAfter(ending: ProcessExit, readyForMs: number): void {
     const delayMs = this.backoff.next(readyForMs);
     printError(`flotilla: ${this.spec.name} exited (${ending}); restarting it in ${delayMs / 1_000} s`);
     this.restart = setTimeout(() => this.run(), delayMs);
@@ -155,7 +158,7 @@ export class EndedEarly extends Error {
   override readonly name = 'EndedEarly';
   readonly exitCode: number | null;
 
-  constructor(process: string, ending: Ending, exitCode: number | null) {
+  constructor(process: string, ending: ProcessExit, exitCode: number | null) {
     super(`${process} exited before it was ready (${ending})`);
     this.exitCode = exitCode;
   }

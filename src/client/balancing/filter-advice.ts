@@ -9,14 +9,14 @@ export function filterAdvice(text: string, workers: readonly Tags[]): string {
     /([\w./:@+*-]+)\s*=\s*([\w./:@+*-]+(?:\s*,\s*[\w./:@+*-]+(?=\s*(?:,|$)))+)/.exec(text) ?? [];
   const sample = workers.slice(0, SAMPLE_MAX);
   const asSet = list === undefined ? text : text.replace(list, `${key} in (${values})`);
-  if (asSet !== text && matching(asSet, sample) !== undefined) return `; did you mean ${JSON.stringify(asSet)}?`;
-  const similar = sample.find((tags) => matching(text.toLowerCase(), [normalised(tags)]) !== undefined);
+  if (asSet !== text && firstMatch(asSet, sample) !== undefined) return `; did you mean ${JSON.stringify(asSet)}?`;
+  const similar = sample.find((tags) => firstMatch(text.toLowerCase(), [normalised(tags)]) !== undefined);
   return similar === undefined
     ? ''
     : `; case and spaces are significant, and a worker has the tags ${JSON.stringify(similar)}`;
 }
 
-function matching(text: string, workers: readonly Tags[]): Tags | undefined {
+function firstMatch(text: string, workers: readonly Tags[]): Tags | undefined {
   try {
     return workers.find(parseFilter(text));
   } catch {

@@ -9,17 +9,17 @@ export interface RoutedWorker extends Candidate {
   readonly record: WorkerRecord;
 }
 
-/** The workers that serve a method and match a filter. Routes are cached; `Router.route` brings `links` up to date. */
-export interface Route<L extends RoutedWorker = RoutedWorker> {
+/** The workers that serve a method and match a filter. Routes are cached; `Router.route` brings `workers` up to date. */
+export interface WorkerRoute<L extends RoutedWorker = RoutedWorker> {
   /** The name of the method, empty for any. */
   readonly method: string;
   readonly filterText: string | undefined;
   readonly filter: Filter;
   version: number;
-  links: readonly L[];
-  /** Whether one of `links` advertises a `concurrency` for the method. */
+  workers: readonly L[];
+  /** Whether one of `workers` advertises a `concurrency` for the method. */
   isLimited: boolean;
-  /** Until this time, {@link Router.pickAlive} assumes that none of `links` is healthy. */
+  /** Until this time, {@link Router.pickAlive} assumes that none of `workers` is healthy. */
   noneAliveUntilMs: number;
 }
 
@@ -32,8 +32,8 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
   private readonly context: PickContext;
   private readonly routes = new Map<string, MethodRoutes<L>>();
   private readonly source: () => readonly L[];
-  private links: readonly L[] = [];
-  private linksVersion = 0;
+  private workers: readonly L[] = [];
+  private workersVersion = 0;
   private version = 1;
 
   /** @param source returns the workers to choose from; called by the first call after `invalidate` */
@@ -53,14 +53,14 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
    *
    * @throws FlotillaError `FILTER_INVALID`
    */
-  route(method: string, filterText: string | undefined): Route<L> {
+  route(method: string, filterText: string | undefined): WorkerRoute<L> {
     let routes = this.routes.get(method);
     if (routes === undefined) {
       if (this.routes.size >= ROUTES_MAX) this.routes.clear();
       routes = { unfiltered: newRoute(method, undefined), filtered: new Map(), ref: undefined, refVersion: -1 };
       this.routes.set(method, routes);
     }
-    let route: Route<L> | undefined = routes.unfiltered;
+    let route: WorkerRoute<L> | undefined = routes.unfiltered;
     if (filterText !== undefined && filterText !== '') {
       route = routes.filtered.get(filterText);
       if (route === undefined) {
@@ -75,21 +75,21 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
 
   /** All workers that `route` has chosen from. The list is replaced when it changes. */
   get known(): readonly L[] {
-    return this.links;
+    return this.workers;
   }
 
   /**
    * Picks the worker for a call, a suspected one only when no other is left. Returns `undefined` when none can be used.
    */
-  pick(route: Route<L>, options: ClusterCallOptions | undefined, excluded?: readonly L[]): L | undefined {
+  pick(route: WorkerRoute<L>, options: ClusterCallOptions | undefined, excluded?: readonly L[]): L | undefined {
     const { context, strategy } = this;
     context.hashKey = options?.hashKey;
     context.excluded = excluded;
     context.usabilityMin = USABILITY.alive;
-    const link = strategy.pick(route.links, context);
-    if (link !== undefined) return link;
+    const worker = strategy.pick(route.workers, context);
+    if (worker !== undefined) return worker;
     context.usabilityMin = USABILITY.suspected;
-    return strategy.pick(route.links, context);
+    return strategy.pick(route.workers, context);
   }
 
   /**
@@ -97,42 +97,42 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
    * unresponsive workers may look for an alternative in one event-loop iteration.
    */
   pickAlive(
-    route: Route<L>,
+    route: WorkerRoute<L>,
     options: ClusterCallOptions | undefined,
     excluded: readonly L[],
     nowMs: number,
   ): L | undefined {
     if (nowMs < route.noneAliveUntilMs) return undefined;
-    const link = this.pick(route, options, excluded);
-    if (link?.usability === USABILITY.alive) return link;
-    if (!route.links.some(({ usability }) => usability === USABILITY.alive))
+    const worker = this.pick(route, options, excluded);
+    if (worker?.usability === USABILITY.alive) return worker;
+    if (!route.workers.some(({ usability }) => usability === USABILITY.alive))
       route.noneAliveUntilMs = nowMs + NONE_ALIVE_MS;
     return undefined;
   }
 
   /** Returns a method's definition as the workers advertise it, for callers that only know its name. */
   advertised(name: string): MethodRef | undefined {
-    const { links, version } = this.route(name, undefined);
+    const { workers, version } = this.route(name, undefined);
     const routes = this.routes.get(name) as MethodRoutes<L>;
     if (routes.refVersion !== version) {
-      const method = links[0]?.record.methods.find((candidate) => candidate.name === name);
+      const method = workers[0]?.record.methods.find((candidate) => candidate.name === name);
       routes.ref = method && { name, definition: { kind: method.kind, idempotent: method.idempotent } };
       routes.refVersion = version;
     }
     return routes.ref;
   }
 
-  private renew(route: Route<L>): void {
-    if (this.linksVersion !== this.version) {
-      this.links = this.source();
-      this.linksVersion = this.version;
+  private renew(route: WorkerRoute<L>): void {
+    if (this.workersVersion !== this.version) {
+      this.workers = this.source();
+      this.workersVersion = this.version;
     }
-    route.links = this.links.filter(
+    route.workers = this.workers.filter(
       ({ record }) =>
         route.filter(record.tags) &&
         (route.method === '' || record.methods.some((method) => method.name === route.method)),
     );
-    route.isLimited = route.links.some(({ record }) =>
+    route.isLimited = route.workers.some(({ record }) =>
       record.methods.some(({ name, concurrency }) => concurrency !== undefined && name === route.method),
     );
     route.noneAliveUntilMs = 0;
@@ -141,20 +141,20 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
 }
 
 interface MethodRoutes<L extends RoutedWorker> {
-  readonly unfiltered: Route<L>;
-  readonly filtered: Map<string, Route<L>>;
+  readonly unfiltered: WorkerRoute<L>;
+  readonly filtered: Map<string, WorkerRoute<L>>;
   /** The method as the workers advertised it when the route had `refVersion`. */
   ref: MethodRef | undefined;
   refVersion: number;
 }
 
-function newRoute<L extends RoutedWorker>(method: string, filterText: string | undefined): Route<L> {
+function newRoute<L extends RoutedWorker>(method: string, filterText: string | undefined): WorkerRoute<L> {
   return {
     method,
     filterText,
     filter: parseFilter(filterText ?? ''),
     version: -1,
-    links: [],
+    workers: [],
     isLimited: false,
     noneAliveUntilMs: 0,
   };

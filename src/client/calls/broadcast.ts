@@ -6,8 +6,8 @@ import {
   captureMessage,
   capturingChain,
 } from '../../rpc/index.js';
-import type { WorkerLink } from '../workers/link.js';
-import { recordFailure, recordSuccess } from './cluster-call.js';
+import type { RemoteWorker } from '../workers/remote-worker.js';
+import { recordFailure, recordSuccess } from './call.js';
 import type { CallEnvironment } from './environment.js';
 
 /** The result of `callAllWorkers` at one worker: a value or an error. */
@@ -15,22 +15,22 @@ export type WorkerResult<T = unknown> =
   | { readonly worker: NodeId; readonly ok: true; readonly value: T }
   | { readonly worker: NodeId; readonly ok: false; readonly error: RpcError };
 
-/** Calls every worker in `links` once. Resolves when all calls have ended, and never rejects. */
+/** Calls every worker in `workers` once. Resolves when all calls have ended, and never rejects. */
 export function broadcast(
   env: CallEnvironment,
-  links: readonly WorkerLink[],
+  workers: readonly RemoteWorker[],
   request: ClientRequest<ClusterCallOptions>,
   interceptors: readonly ClientInterceptor<ClusterCallOptions>[],
 ): Promise<WorkerResult[]> {
   const shared = interceptors.length > 0 ? request : encodedOnce(request);
   return Promise.all(
-    links.map(async (link): Promise<WorkerResult> => {
-      const worker = link.record.id;
-      const invoke = capturingChain<ClusterCallOptions>(interceptors, (passed) => callOne(env, link, passed));
+    workers.map(async (worker): Promise<WorkerResult> => {
+      const id = worker.record.id;
+      const invoke = capturingChain<ClusterCallOptions>(interceptors, (passed) => callOne(env, worker, passed));
       try {
-        return { worker, ok: true, value: await invoke(shared) };
+        return { worker: id, ok: true, value: await invoke(shared) };
       } catch (error) {
-        return { worker, ok: false, error: RpcError.from(error) };
+        return { worker: id, ok: false, error: RpcError.from(error) };
       }
     }),
   );
@@ -47,18 +47,18 @@ function encodedOnce(request: ClientRequest<ClusterCallOptions>): ClientRequest<
 
 function callOne(
   env: CallEnvironment,
-  link: WorkerLink,
+  worker: RemoteWorker,
   { method, input, options }: ClientRequest<ClusterCallOptions>,
 ): Promise<unknown> {
   return new Promise((resolve, reject) => {
-    link.countStart();
-    link.channel.begin(method, input, options, {
+    worker.countStart();
+    worker.channel.begin(method, input, options, {
       resolve: (value) => {
-        recordSuccess(env, link);
+        recordSuccess(env, worker);
         resolve(value);
       },
       reject: (error) => {
-        recordFailure(env, link, error);
+        recordFailure(env, worker, error);
         reject(error);
       },
     });

@@ -1,19 +1,21 @@
 import type { Clock, NodeId, Random } from '../../base/index.js';
-import type { BackoffOptions, MethodCalls, RetryBudget } from '../../rpc/index.js';
+import type { BackoffOptions, RetryBudget } from '../../rpc/index.js';
 import type { TrafficClass } from '../../transport/index.js';
 import type { Router } from '../balancing/router.js';
 import type { ClientReporter } from '../client-reporter.js';
-import type { WorkerLink } from '../workers/link.js';
-import type { LinkSet } from '../workers/link-set.js';
-import type { CallQueue } from './queue/call-queue.js';
+import type { RemoteWorker } from '../workers/remote-worker.js';
+import type { WorkerSet } from '../workers/worker-set.js';
+import type { CallQueue } from './placements/queued/call-queue.js';
 import type { WaitingCalls } from './waiting-calls.js';
 
 /** Dependencies and settings shared by all calls of one client. */
 export interface CallEnvironment {
-  readonly router: Router<WorkerLink>;
-  readonly links: LinkSet;
+  readonly router: Router<RemoteWorker>;
+  readonly workers: WorkerSet;
   readonly waiting: WaitingCalls;
   readonly queue: CallQueue;
+  /** The idempotent calls that wait for a connection, and their limit. */
+  readonly interrupted: { count: number; readonly countMax: number };
   readonly budget: RetryBudget;
   readonly clock: Clock;
   readonly random: Random;
@@ -23,10 +25,8 @@ export interface CallEnvironment {
   readonly attemptsMax: number;
   readonly backoff: BackoffOptions;
   readonly counters: CallCounters;
-  /** Statistics of unary calls, by method name. */
-  readonly methods: Map<string, MethodCalls>;
-  /** The workers that were last known to own the shards of an actor type, by the type's `shardOf`. */
-  readonly owners: WeakMap<object, (NodeId | undefined)[]>;
+  /** The workers that were last known to own each shard, by the `shardOf` function of the methods. */
+  readonly shardOwners: WeakMap<object, (NodeId | undefined)[]>;
   /** Reports failures that only this client can observe to the director. */
   readonly reporter: ClientReporter;
   /** New calls are rejected, and in-flight calls continue. */

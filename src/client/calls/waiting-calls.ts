@@ -1,11 +1,10 @@
-import { type AbortSource, type Clock, eitherSignal, offAbort, onAbort, RpcError } from '../../base/index.js';
+import { type AbortSource, type Clock, offAbort, onAbort, RpcError } from '../../base/index.js';
 
 export interface PauseOptions {
   readonly pauseMs: number;
   /** The call's deadline on the clock; `Infinity` for none. */
   readonly deadlineMs: number;
-  /** The signals of the call and of its context, if any. */
-  readonly signals: readonly (AbortSignal | undefined)[];
+  readonly signal: AbortSource | undefined;
 }
 
 /**
@@ -31,8 +30,8 @@ export class WaitingCalls {
    *
    * @param done called once: with `undefined` if the call may continue, otherwise with the error that ends it
    */
-  wait({ pauseMs, deadlineMs, signals }: PauseOptions, done: (error: RpcError | undefined) => void): void {
-    const stop = this.hold(deadlineMs, eitherSignal(signals[0], signals[1]), pauseTimeout, (error) => {
+  wait({ pauseMs, deadlineMs, signal }: PauseOptions, done: (error: RpcError | undefined) => void): void {
+    const stop = this.watch(deadlineMs, signal, pauseTimeout, (error) => {
       timer?.cancel();
       done(error);
     });
@@ -49,7 +48,7 @@ export class WaitingCalls {
    *
    * @param timeoutError creates the error for the deadline
    */
-  hold(
+  watch(
     deadlineMs: number,
     signal: AbortSource | undefined,
     timeoutError: () => RpcError,

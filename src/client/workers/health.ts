@@ -2,7 +2,7 @@ import { REASONS, type RpcError, type Settle } from '../../base/index.js';
 import { NodeService } from '../../node/index.js';
 import type { Liveness } from '../../registry/index.js';
 import { methodRef } from '../../rpc/index.js';
-import type { WorkerLink } from './link.js';
+import type { RemoteWorker } from './remote-worker.js';
 
 /**
  * Detects a worker that has stopped responding although its connection is open. When calls are in flight and none is
@@ -12,7 +12,7 @@ import type { WorkerLink } from './link.js';
  * expires the load that a worker has reported.
  */
 export class WorkerHealth implements Settle {
-  private readonly link: WorkerLink;
+  private readonly worker: RemoteWorker;
   private answersSeen = 0;
   private checkedAtMs: number;
   private readonly silenceMs: number;
@@ -24,69 +24,88 @@ export class WorkerHealth implements Settle {
   /** Age of the load that the worker reported in its last reply. */
   private loadAgeMs = 0;
   private isPinging = false;
+  /** The callbacks that wait for the outcome of the ping. */
+  private probes: ProbeCallback[] = [];
 
   /** @param silenceMs time without packets after which a worker with outstanding calls has failed */
-  constructor(link: WorkerLink, nowMs: number, silenceMs: number) {
-    this.link = link;
+  constructor(worker: RemoteWorker, nowMs: number, silenceMs: number) {
+    this.worker = worker;
     this.silenceMs = silenceMs;
     this.checkedAtMs = nowMs;
   }
 
   /** Must be called about every 100 ms. */
   check(nowMs: number): Liveness {
-    const { link } = this;
+    const { worker } = this;
     // A long step means that this process was paused. Answers that arrived meanwhile have not been read yet.
     const stepMs = Math.min(nowMs - this.checkedAtMs, STEP_MAX_MS);
     this.checkedAtMs = nowMs;
-    if (link.answers !== this.answersSeen) {
+    if (worker.answers !== this.answersSeen) {
       this.loadAgeMs = 0;
       this.markAlive();
       return 'alive';
     }
     this.loadAgeMs += stepMs;
-    if (this.loadAgeMs > LOAD_VALID_MS) link.othersLoad = 0;
+    if (this.loadAgeMs > LOAD_VALID_MS) worker.othersLoad = 0;
     // No reply is expected without in-flight calls, or without a connection, which the channel restores automatically.
-    if (link.channel.state !== 'ready' || (link.outstanding === 0 && !link.suspected)) {
+    if (worker.channel.state !== 'ready' || (worker.outstanding === 0 && !worker.suspected)) {
       this.markAlive();
       return 'alive';
     }
     this.unansweredMs += stepMs;
-    const { heardMs } = link.channel;
-    this.silentMs = heardMs === this.heardMs && link.busyWith === undefined ? this.silentMs + stepMs : 0;
+    const { heardMs } = worker.channel;
+    this.silentMs = heardMs === this.heardMs && worker.busyWith === undefined ? this.silentMs + stepMs : 0;
     this.heardMs = heardMs;
     if (this.unansweredMs >= PING_AFTER_MS && !this.isPinging) this.ping();
-    if (!link.suspected) return 'alive';
+    if (!worker.suspected) return 'alive';
     return this.silentMs >= this.silenceMs ? 'failed' : 'suspected';
+  }
+
+  /** Pings the worker, unless a ping is in flight, and reports the outcome. */
+  probe(done: ProbeCallback | undefined): void {
+    if (done !== undefined) this.probes.push(done);
+    if (!this.isPinging) this.ping();
   }
 
   /** The worker has answered the ping. */
   resolve(): void {
     this.isPinging = false;
     this.markAlive();
+    this.report(true);
   }
 
   /** The ping has failed. An error sent by the worker also proves that it is alive. */
   reject(error: RpcError): void {
     this.isPinging = false;
     if (isAnswer(error)) this.markAlive();
-    else if (error.reason === 'DEADLINE') this.link.setSuspected(true);
+    else if (error.reason === 'DEADLINE') this.worker.setSuspected(true);
+    // Waiting does not help against a rejected certificate, so the call itself should get that error.
+    this.report(isAnswer(error) || error.reason === 'UNAUTHENTICATED');
+  }
+
+  private report(hasResponded: boolean): void {
+    const { probes } = this;
+    this.probes = [];
+    for (const done of probes) done(hasResponded);
   }
 
   private ping(): void {
     this.isPinging = true;
-    pingWorker(this.link, this);
+    pingWorker(this.worker, this);
   }
 
   private markAlive(): void {
-    this.answersSeen = this.link.answers;
+    this.answersSeen = this.worker.answers;
     this.unansweredMs = 0;
     this.silentMs = 0;
-    this.link.setSuspected(false);
+    this.worker.setSuspected(false);
   }
 }
 
+export type ProbeCallback = (hasResponded: boolean) => void;
+
 /** Pings a worker with a timeout of 500 ms. */
-export function pingWorker({ channel }: WorkerLink, settle: Settle): void {
+export function pingWorker({ channel }: RemoteWorker, settle: Settle): void {
   channel.begin(PING, {}, PING_OPTIONS, settle);
 }
 

@@ -43,7 +43,7 @@ export const rpcSchema = v.strictObject({
     integer(
       { min: 1, max: 10_000_000 },
       {
-        what: 'Maximum number of calls per method that wait in a client for a slot or a worker. Further calls fail with `QUEUE_FULL`.',
+        what: 'Maximum number of calls per method that wait in a client for a slot or a worker. Further calls fail with `QUEUE_FULL`. It also limits the idempotent calls that wait for a connection.',
       },
     ),
     100_000,
@@ -91,7 +91,8 @@ export const retrySchema = v.strictObject({
           { min: 0, max: 1_000_000 },
           {
             what: 'Number of retries available for a burst of failures.',
-            smaller: 'calls fail when a worker dies with more in-flight calls than this',
+            smaller:
+              'calls wait or fail when a worker dies with more in-flight calls than this; 0 disables retries of calls that may have run',
           },
         ),
         1_000,
@@ -241,7 +242,7 @@ export interface CompressionSettings {
   readonly snapshots: number;
 }
 
-export function settleCompression(parsed: v.InferOutput<typeof compressionSchema>): CompressionSettings {
+export function resolveCompression(parsed: v.InferOutput<typeof compressionSchema>): CompressionSettings {
   const above = (setting: 'off' | 'auto' | number): number => {
     if (setting === 'auto') return parsed.aboveBytes;
     return setting === 'off' ? Number.POSITIVE_INFINITY : setting;

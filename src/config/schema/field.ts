@@ -67,7 +67,10 @@ export function sizeOr<const Word extends string>(words: readonly Word[], range:
   const allowed = `${words.join(', ')} or ${rangeText(range)}`;
   const isWord = (input: unknown): input is Word => words.some((word) => word === input);
   return v.pipe(
-    v.custom<Word | Size>((input) => isWord(input) || within(parseSize(input), range), explained('size', allowed)),
+    v.custom<Word | Size>(
+      (input) => isWord(input) || within(parseSize(input), range),
+      numericErrorMessage('size', allowed),
+    ),
     v.transform((input): Word | number => (isWord(input) ? input : parseSize(input))),
     v.metadata({ ...text, kind: 'size', allowed } satisfies FieldMetadata),
   );
@@ -111,14 +114,17 @@ function numeric<Input>(
 ) {
   const allowed = rangeText(range);
   return v.pipe(
-    v.custom<Input>((input) => within(read(input), range), explained(kind, allowed)),
+    v.custom<Input>((input) => within(read(input), range), numericErrorMessage(kind, allowed)),
     v.transform((input): number => read(input)),
     v.metadata({ ...text, kind, allowed } satisfies FieldMetadata),
   );
 }
 
 /** The error message of a numeric option. It lists the units only if the value was a string. */
-function explained(kind: FieldMetadata['kind'], allowed: string): (issue: { readonly input: unknown }) => string {
+function numericErrorMessage(
+  kind: FieldMetadata['kind'],
+  allowed: string,
+): (issue: { readonly input: unknown }) => string {
   const forms = FORMS[kind] ?? 'a number without a unit';
   return ({ input }) => (typeof input === 'string' ? `${allowed} (${forms})` : allowed);
 }

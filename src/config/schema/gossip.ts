@@ -309,13 +309,13 @@ export const gossipSchema = v.strictObject({
   ),
 });
 
-type Parsed = v.InferOutput<typeof gossipSchema>;
+type ParsedGossip = v.InferOutput<typeof gossipSchema>;
 
 /** Options of the membership protocol with every value filled in. */
-export type GossipSettings = GossipProfileValues & Pick<Parsed, 'partitionPolicy' | 'clockToleranceMs'>;
+export type GossipSettings = GossipProfileValues & Pick<ParsedGossip, 'partitionPolicy' | 'clockToleranceMs'>;
 
 /** Fills in the values of the profile. */
-export function settleGossip({ profile, ...given }: Parsed): GossipSettings {
+export function resolveGossip({ profile, ...given }: ParsedGossip): GossipSettings {
   const set = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined));
   return { ...GOSSIP_PROFILES[profile], ...set } as GossipSettings;
 }

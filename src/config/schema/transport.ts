@@ -19,7 +19,7 @@ export const transportSchema = v.strictObject({
   ),
   engine: v.optional(
     choice(ENGINES, {
-      what: 'QUIC implementation: `addon` (built by `npm run build:engine`) or `matrixai` (the package `@matrixai/quic`). `auto` prefers the addon. Startup fails if a named engine does not load.',
+      what: 'QUIC implementation: `addon` (built by `flotilla engine build`) or `matrixai` (the package `@matrixai/quic`). `auto` prefers the addon. Startup fails if a named engine does not load.',
       defaultText: 'auto, or `FLOTILLA_ENGINE` if set',
     }),
   ),
@@ -160,10 +160,10 @@ export const transportSchema = v.strictObject({
   ),
 });
 
-type Parsed = v.InferOutput<typeof transportSchema>;
+type ParsedTransport = v.InferOutput<typeof transportSchema>;
 
 /** The options for `createQuicEndpoint`, with all defaults filled in. */
-export type TransportSettings = Omit<Parsed, 'protocol' | 'engine' | 'keepAliveMs' | 'streamWindowBytes'> & {
+export type TransportSettings = Omit<ParsedTransport, 'protocol' | 'engine' | 'keepAliveMs' | 'streamWindowBytes'> & {
   readonly protocol: (typeof PROTOCOLS)[number];
   readonly engine: (typeof ENGINES)[number];
   readonly keepAliveMs: number;
@@ -175,7 +175,10 @@ export type TransportSettings = Omit<Parsed, 'protocol' | 'engine' | 'keepAliveM
  *
  * @param sharedWindowBytes the window of the connection that control and data share
  */
-export function settleTransport(parsed: Parsed, sharedWindowBytes = parsed.connectionWindowBytes): TransportSettings {
+export function resolveTransport(
+  parsed: ParsedTransport,
+  sharedWindowBytes = parsed.connectionWindowBytes,
+): TransportSettings {
   const { idleTimeoutMs } = parsed;
   return {
     ...parsed,

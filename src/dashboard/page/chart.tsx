@@ -18,7 +18,7 @@ export function Chart(props: {
   readonly series: readonly Series[];
 }) {
   const { label, endMs, stepMs, series } = props;
-  const place = useRef<HTMLDivElement>(null);
+  const container = useRef<HTMLDivElement>(null);
   const chart = useRef<uPlot | undefined>(undefined);
   const steps = series[0]?.values.length ?? 0;
   const times = Array.from({ length: steps }, (_, at) => (endMs - (steps - 1 - at) * stepMs) / 1_000);
@@ -26,28 +26,28 @@ export function Chart(props: {
   const latest = useRef(data);
   latest.current = data;
   useEffect(() => {
-    const parent = place.current;
+    const parent = container.current;
     if (parent === null) return undefined;
-    const make = (): void => {
+    const create = (): void => {
       chart.current?.destroy();
       chart.current = new uPlot(optionsOf(parent, series), latest.current, parent);
       show(chart.current, latest.current);
     };
-    make();
+    create();
     const resized = new ResizeObserver(() => chart.current?.setSize({ width: parent.clientWidth, height: HEIGHT }));
     resized.observe(parent);
     const theme = matchMedia('(prefers-color-scheme: dark)');
-    theme.addEventListener('change', make);
+    theme.addEventListener('change', create);
     return () => {
       resized.disconnect();
-      theme.removeEventListener('change', make);
+      theme.removeEventListener('change', create);
       chart.current?.destroy();
     };
   }, []);
   useEffect(() => {
     if (chart.current !== undefined) show(chart.current, data);
   }, [data]);
-  return <div class="chart" ref={place} role="img" aria-label={label} />;
+  return <div class="chart" ref={container} role="img" aria-label={label} />;
 }
 
 /** While the pointer is outside the chart, the legend shows the latest values. */

@@ -2,7 +2,7 @@ import type { ClusterSnapshot, NodeView, PathView } from '../snapshot.js';
 import { ms } from './format.js';
 import { Panel } from './panel.js';
 
-type Place = { readonly x: number; readonly y: number };
+type Point = { readonly x: number; readonly y: number };
 
 /**
  * A diagram of the nodes, with round-trip times between directors and from the leader to each worker, and a table of
@@ -12,7 +12,7 @@ export function ClusterMap({ snapshot }: { readonly snapshot: ClusterSnapshot })
   const { nodes, paths, nodesLeftOut, transports } = snapshot;
   const directors = nodes.filter(({ role }) => role === 'director');
   const workers = nodes.filter(({ role }) => role === 'worker').slice(0, WORKERS_MAX);
-  const places = new Map<string, Place>([
+  const points = new Map<string, Point>([
     // The two rings point in opposite directions, so that fewer lines cross labels.
     ...(directors.length === 1 ? ring(directors, 0, 0, 0) : ring(directors, 62, 48, firstAngle(directors, -1))),
     ...ring(workers, 172, 104, firstAngle(workers, 1)),
@@ -33,13 +33,13 @@ export function ClusterMap({ snapshot }: { readonly snapshot: ClusterSnapshot })
         aria-label={`leader: ${leader?.id ?? 'none'}; the table lists the round-trip times`}
       >
         {drawn.map((path) => (
-          <Edge key={`${path.from} ${path.to}`} path={path} places={places} isLabelled={isBetween(path, directors)} />
+          <Edge key={`${path.from} ${path.to}`} path={path} points={points} isLabelled={isBetween(path, directors)} />
         ))}
         {[...directors, ...workers].map((node) => (
           <Node
             key={`${node.role} ${node.id}`}
             node={node}
-            place={places.get(node.id)}
+            point={points.get(node.id)}
             path={pathOf(paths, leader, node)}
           />
         ))}
@@ -53,11 +53,11 @@ export function ClusterMap({ snapshot }: { readonly snapshot: ClusterSnapshot })
 
 function Edge(props: {
   readonly path: PathView;
-  readonly places: ReadonlyMap<string, Place>;
+  readonly points: ReadonlyMap<string, Point>;
   readonly isLabelled: boolean;
 }) {
-  const { path, places, isLabelled } = props;
-  const [a, b] = [places.get(path.from), places.get(path.to)];
+  const { path, points, isLabelled } = props;
+  const [a, b] = [points.get(path.from), points.get(path.to)];
   if (a === undefined || b === undefined) return null;
   return (
     <g class={path.isCut ? 'edge cut' : 'edge'}>
@@ -73,19 +73,19 @@ function Edge(props: {
 
 function Node(props: {
   readonly node: NodeView;
-  readonly place: Place | undefined;
+  readonly point: Point | undefined;
   readonly path: PathView | undefined;
 }) {
-  const { node, place, path } = props;
-  if (place === undefined) return null;
+  const { node, point, path } = props;
+  if (point === undefined) return null;
   const { id, role, state, isLeader } = node;
   const isHealthy = state === 'well' || state === 'draining';
   const detail = detailOf(node, path);
-  const isAbove = place.y < CENTRE.y - 10;
+  const isAbove = point.y < CENTRE.y - 10;
   return (
     <g
       class={`node ${role} ${isHealthy ? '' : 'bad'} ${isLeader ? 'leader' : ''}`}
-      transform={`translate(${place.x} ${place.y})`}
+      transform={`translate(${point.x} ${point.y})`}
     >
       {role === 'director' ? <rect x={-7} y={-7} width={14} height={14} rx={3} /> : <circle r={5.5} />}
       <text y={isAbove ? -24 : 20}>{id}</text>
@@ -113,7 +113,7 @@ function firstAngle({ length }: readonly NodeView[], side: 1 | -1): number {
   return (side * Math.PI) / 2 + (length % 2 === 0 ? Math.PI / length : 0);
 }
 
-function ring(nodes: readonly NodeView[], radiusX: number, radiusY: number, first: number): [string, Place][] {
+function ring(nodes: readonly NodeView[], radiusX: number, radiusY: number, first: number): [string, Point][] {
   return nodes.map(({ id }, at) => {
     const angle = first + (at / nodes.length) * 2 * Math.PI;
     return [id, { x: CENTRE.x + radiusX * Math.cos(angle), y: CENTRE.y + radiusY * Math.sin(angle) }];

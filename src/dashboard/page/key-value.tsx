@@ -1,7 +1,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import type { KeyView, MetadataAccess } from '../snapshot.js';
 import { bytes } from './format.js';
-import { ask, troubleOf } from './live.js';
+import { ask, problemOf } from './live.js';
 
 /** The value of one key, which can be changed if the director allows it. */
 export function KeyValue(props: {
@@ -19,7 +19,7 @@ export function KeyValue(props: {
     const load = async (): Promise<void> => {
       const response = await ask(path);
       if (response.ok) setItem((await response.json()) as KeyView);
-      else if (response.status !== 404) setTrouble(await troubleOf(response));
+      else if (response.status !== 404) setTrouble(await problemOf(response));
     };
     load().catch(() => setTrouble('the director does not answer'));
   }, [path]);
@@ -28,7 +28,7 @@ export function KeyValue(props: {
     if (response?.ok === true) {
       onChange();
       onDone();
-    } else setTrouble(response === undefined ? 'the director does not answer' : await troubleOf(response));
+    } else setTrouble(response === undefined ? 'the director does not answer' : await problemOf(response));
   };
   const isWhole = item === undefined || (item.encoding === 'text' && item.sizeBytes <= SHOWN_BYTES);
   const canChange = access === 'write' && isWhole;

@@ -2,7 +2,7 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import type { KeysPage, KeyView, MetadataAccess } from '../snapshot.js';
 import { bytes, count } from './format.js';
 import { KeyValue } from './key-value.js';
-import { ask, troubleOf } from './live.js';
+import { ask, problemOf } from './live.js';
 import { Panel } from './panel.js';
 
 /** Lists metadata keys by prefix, and shows the value of the selected one. */
@@ -56,7 +56,7 @@ export function Keys({ access }: { readonly access: MetadataAccess }) {
       <ul class="keys">
         {keys.map((item) => (
           <li key={item.key}>
-            <Line
+            <KeyRow
               item={item}
               isOpen={open === item.key}
               onOpen={() => setOpen(open === item.key ? undefined : item.key)}
@@ -81,7 +81,7 @@ export function Keys({ access }: { readonly access: MetadataAccess }) {
   );
 }
 
-function Line(props: { readonly item: KeyView; readonly isOpen: boolean; readonly onOpen: () => void }) {
+function KeyRow(props: { readonly item: KeyView; readonly isOpen: boolean; readonly onOpen: () => void }) {
   const { item, isOpen, onOpen } = props;
   return (
     <button type="button" class="key" aria-expanded={isOpen} onClick={onOpen}>
@@ -95,5 +95,5 @@ function Line(props: { readonly item: KeyView; readonly isOpen: boolean; readonl
 }
 
 async function errorOf(response: Response): Promise<string | undefined> {
-  return response.ok ? undefined : await troubleOf(response);
+  return response.ok ? undefined : await problemOf(response);
 }

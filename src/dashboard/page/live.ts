@@ -57,7 +57,7 @@ async function run(onState: (change: Partial<LiveState>) => void, signal: AbortS
         onState({ connection: 'unauthorized' });
         return;
       }
-      if (!response.ok || response.body === null) throw new Error(await troubleOf(response));
+      if (!response.ok || response.body === null) throw new Error(await problemOf(response));
       const parser = createParser({
         onEvent: ({ event, data }) => {
           failures = 0;
@@ -84,7 +84,7 @@ async function run(onState: (change: Partial<LiveState>) => void, signal: AbortS
   }
 }
 
-export async function troubleOf(response: Response): Promise<string> {
+export async function problemOf(response: Response): Promise<string> {
   const text = await response.text();
   try {
     return (JSON.parse(text) as { readonly error: string }).error;

@@ -13,14 +13,14 @@ export function VerdictLine({ state: { snapshot, connection, trouble } }: { read
     document.title = verdict === undefined ? 'Flotilla' : `${SIGNS[verdict.state]} ${WORDS[verdict.state]} · Flotilla`;
   }, [verdict?.state]);
   if (isLost && snapshot === undefined)
-    return <Line level="down" word="No answer" text={`This director: ${trouble}`} />;
+    return <StatusLine level="down" word="No answer" text={`This director: ${trouble}`} />;
   if (verdict === undefined || snapshot === undefined) return <p class="verdict">Querying the nodes …</p>;
   const { state, summary, problems } = verdict;
   return (
     <div class="top">
       <div role="status" class="problems">
         {isLost && (
-          <Line
+          <StatusLine
             level="down"
             word="Connection lost"
             text={`Director ${snapshot.director}: ${trouble}`}
@@ -28,12 +28,12 @@ export function VerdictLine({ state: { snapshot, connection, trouble } }: { read
           />
         )}
         {problems.length === 0 ? (
-          <Line level={state} word={WORDS[state]} text={summary} />
+          <StatusLine level={state} word={WORDS[state]} text={summary} />
         ) : (
           problems
             .slice(0, SHOWN_MAX)
             .map((problem) => (
-              <Line
+              <StatusLine
                 key={problem.what}
                 level={problem.state}
                 word={WORDS[problem.state]}
@@ -44,7 +44,7 @@ export function VerdictLine({ state: { snapshot, connection, trouble } }: { read
         )}
         {problems.length > SHOWN_MAX && <p class="note">and {problems.length - SHOWN_MAX} more problems</p>}
         {snapshot.fallbacks?.slice(0, SHOWN_MAX).map(({ what, todo }) => (
-          <Line key={what} level="degraded" word="Fallback" text={what} todo={todo} />
+          <StatusLine key={what} level="degraded" word="Fallback" text={what} todo={todo} />
         ))}
       </div>
       <p class="source">
@@ -54,7 +54,7 @@ export function VerdictLine({ state: { snapshot, connection, trouble } }: { read
   );
 }
 
-function Line(props: {
+function StatusLine(props: {
   readonly level: 'well' | 'degraded' | 'down';
   readonly word: string;
   readonly text: string;

@@ -23,7 +23,7 @@ export function Workers(props: {
   const [isExpanded, setIsExpanded] = useState(false);
   const workers = nodes
     .filter(({ role }) => role === 'worker')
-    .sort((a, b) => Number(troubleOf(b) !== undefined) - Number(troubleOf(a) !== undefined));
+    .sort((a, b) => Number(problemOf(b) !== undefined) - Number(problemOf(a) !== undefined));
   const shown = isExpanded ? workers : workers.slice(0, COLLAPSED_ROWS);
   return (
     <Panel id="workers" title="Workers" note="now and over the last hour">
@@ -73,7 +73,7 @@ function Row(props: {
   readonly onOpen: () => void;
 }) {
   const { worker, history, isOpen, onOpen } = props;
-  const trouble = troubleOf(worker);
+  const trouble = problemOf(worker);
   return (
     <tr class={trouble === undefined ? '' : 'trouble'}>
       <th scope="row">
@@ -138,7 +138,7 @@ function Details({ worker, history }: { readonly worker: NodeView; readonly hist
   );
 }
 
-function troubleOf({ state, delayMs = 0 }: NodeView): string | undefined {
+function problemOf({ state, delayMs = 0 }: NodeView): string | undefined {
   if (state === 'starved') return `starved: ${ms(delayMs)} ms late`;
   return state === 'well' || state === 'draining' ? undefined : state;
 }

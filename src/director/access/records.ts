@@ -3,7 +3,7 @@ import {
   type AccessRule,
   AccessRules,
   ADMINISTER,
-  CLIENT_RIGHTS,
+  CLIENT_PERMISSIONS,
   type DeniedCertificate,
   decodeEtcdAccount,
   ETCD_ACCOUNT_KEYS,
@@ -194,7 +194,7 @@ function isInherited(rule: AccessRule | undefined): boolean {
 /** An unreadable rule grants no permissions, because ignoring it could grant more than it did. */
 function decodeRule({ key, value }: KeyValue): AccessRule {
   const rights = readJson(value, (json): unknown => json);
-  const isReadable = Array.isArray(rights) && rights.every((right) => typeof right === 'string');
+  const isReadable = Array.isArray(rights) && rights.every((permission) => typeof permission === 'string');
   return { who: key.slice(RULES_PREFIX.length), rights: isReadable ? rights : [] };
 }
 
@@ -224,8 +224,8 @@ const DENIED_PREFIX = ACCESS_KEYS.denied.from;
  */
 const INHERITED_KEY = `${RESERVED_PREFIX}inherited/access`;
 /** The permissions that Flotilla 0.1.0, which has no access rules, gives to every client unless `operators` is set. */
-const INHERITED_RULE: AccessRule = { who: 'client:*', rights: [...CLIENT_RIGHTS, ADMINISTER] };
-const ANONYMOUS_RULE: AccessRule = { who: 'client:etcd', rights: CLIENT_RIGHTS };
+const INHERITED_RULE: AccessRule = { who: 'client:*', rights: [...CLIENT_PERMISSIONS, ADMINISTER] };
+const ANONYMOUS_RULE: AccessRule = { who: 'client:etcd', rights: CLIENT_PERMISSIONS };
 const OPEN_TO_ALL =
   'every client certificate administers this cluster, as in Flotilla 0.1.0; to leave that to the operator certificate, run ' +
   "`flotilla access set 'client:*' --reset --as operator`";

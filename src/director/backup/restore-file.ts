@@ -34,7 +34,7 @@ export async function readRestorable(file: FileBytes, onProgress: RestoreProgres
     return { header: await tryBackup(bufferSource(backup), systemCrc32), parts: [backup] };
   }
   if (!head.subarray(BOLT_MAGIC_AT).equals(BOLT_MAGIC)) {
-    throw new FlotillaError('BACKUP_CORRUPT', `the file cannot be restored: ${whyForeign(head)}`);
+    throw new FlotillaError('BACKUP_CORRUPT', `the file cannot be restored: ${describeUnknownFormat(head)}`);
   }
   const { importSnapshot } = await import('../../etcd/index.js');
   const { state, ...etcd } = importSnapshot(file, VERSION, onProgress);
@@ -50,7 +50,7 @@ export async function readRestorable(file: FileBytes, onProgress: RestoreProgres
   return { header, etcd, parts: sealBackup(header, chunks()) };
 }
 
-function whyForeign(head: Buffer): string {
+function describeUnknownFormat(head: Buffer): string {
   if (head.length === 0) return 'it is empty; give a backup or an etcd snapshot';
   if (COMPRESSED.some((magic) => head.toString('hex').startsWith(magic))) return 'it is compressed; unpack it first';
   return 'it does not begin like a backup or an etcd snapshot; give what `flotilla backup` or `etcdctl snapshot save` wrote';

@@ -56,8 +56,8 @@ export class ScheduledBackups {
     const path = folder === '' ? join(dataDir ?? tmpdir(), 'outgoing-backups') : folder;
     this.folder = new BackupFolder({ path, clusterId, keepCount, keepMs, clock });
     this.task = new RecurringTask({
-      isMine: () => folder !== '' || command !== '',
-      work: () => this.makeWhenDue(),
+      shouldRun: () => folder !== '' || command !== '',
+      work: () => this.backUpWhenDue(),
       whenFailed: 'no backup yet',
       clock,
       logger,
@@ -80,14 +80,14 @@ export class ScheduledBackups {
     this.watched.close();
   }
 
-  private async makeWhenDue(): Promise<number> {
+  private async backUpWhenDue(): Promise<number> {
     const { node, clock } = this.deps;
     const by = this.watched.records.get(LOCK)?.by;
     const silentMs = clock.nowMs() - this.changedMs;
     if (by !== undefined && by !== node && silentMs < LOCK_TTL_MS) return LOCK_TTL_MS - silentMs;
     const waitMs = this.untilDueMs();
     if (waitMs > 0) return waitMs;
-    if (await this.acquireLock(this.unchanged())) await this.make();
+    if (await this.acquireLock(this.unchanged())) await this.backUp();
     return RECHECK_MS;
   }
 
@@ -120,13 +120,13 @@ export class ScheduledBackups {
     return answer.type === 'txn' && answer.succeeded;
   }
 
-  private async make(): Promise<void> {
+  private async backUp(): Promise<void> {
     const { node, metadata, clock, logger } = this.deps;
     const { intervalMs } = this;
     const { last } = this.status ?? {};
     // The other directors wait as long as the lock is renewed.
     const renewal = new RecurringTask({
-      isMine: () => !this.ending.signal.aborted,
+      shouldRun: () => !this.ending.signal.aborted,
       work: async () => ((await this.acquireLock([])) ? RENEWAL_MS : undefined),
       whenFailed: 'the backup lock could not be renewed',
       clock,

@@ -18,7 +18,7 @@ import type { TicketKeys } from '../keys/ticket-keys.js';
 import { RecurringTask } from '../recurring-task.js';
 
 export interface EventLogDependencies {
-  readonly cluster: FollowedCluster & {
+  readonly cluster: EventSources & {
     readonly metadata: Pick<MetadataStore, 'execute' | 'machine' | 'watch' | 'group'>;
   };
   readonly clock: Clock;
@@ -45,7 +45,7 @@ export class EventLog {
     this.deps = deps;
     this.stored = new WatchedRecords(metadata, EVENTS_PREFIX, decodeEvent, () => undefined);
     this.task = new RecurringTask({
-      isMine: () => metadata.group.leadership.isLeading,
+      shouldRun: () => metadata.group.leadership.isLeading,
       work: () => this.write(),
       whenFailed: 'events could not be saved yet',
       clock,
@@ -53,7 +53,7 @@ export class EventLog {
     });
     this.feed = new EventFeed(
       () => clock.wallMs(),
-      () => this.task.trigger(GATHER_MS),
+      () => this.task.trigger(BATCH_MS),
     );
     const follow = (): void => this.onLeadership();
     follow();
@@ -63,7 +63,7 @@ export class EventLog {
   /** The stored cluster events and those that only this director has seen, newest first. */
   latest(): readonly EventView[] {
     const stored = [...this.stored.records.values()];
-    const own = this.feed.latest().filter((event) => !isAmong(event, stored));
+    const own = this.feed.latest().filter((event) => !isStored(event, stored));
     const all = [...stored.map((event) => ({ ...event, id: `c${event.number}` })), ...own];
     return all.sort((a, b) => b.atMs - a.atMs).slice(0, EVENTS_MAX);
   }
@@ -80,12 +80,12 @@ export class EventLog {
     if (leader !== undefined && !isLeading) this.sinceMs = Number.POSITIVE_INFINITY;
     // The last leader may have failed before it could write its last events.
     else if (this.sinceMs === Number.POSITIVE_INFINITY) this.sinceMs = clock.wallMs() - OVERLAP_MS;
-    if (isLeading) this.task.trigger(GATHER_MS);
+    if (isLeading) this.task.trigger(BATCH_MS);
   }
 
   private async write(): Promise<undefined> {
     const stored = [...this.stored.records.values()];
-    const notes = this.feed.latest().filter((event) => event.atMs >= this.sinceMs && !isAmong(event, stored));
+    const notes = this.feed.latest().filter((event) => event.atMs >= this.sinceMs && !isStored(event, stored));
     if (notes.length === 0) return;
     const last = Math.max(-1, ...stored.map(({ number }) => number));
     const thenOps = notes.reverse().map(({ atMs, type, text }, at): TxnOp => {
@@ -97,10 +97,10 @@ export class EventLog {
 }
 
 /** Whether the event is already stored, possibly by another director with a slightly different time. */
-function isAmong({ type, text, atMs }: EventView, stored: readonly StoredEvent[]): boolean {
+function isStored({ type, text, atMs }: EventView, stored: readonly StoredEvent[]): boolean {
   return stored.some((event) => {
     // A term has one leader.
-    return event.text === text && (type === 'elected' || Math.abs(event.atMs - atMs) < SAME_MS);
+    return event.text === text && (type === 'elected' || Math.abs(event.atMs - atMs) < DUPLICATE_WINDOW_MS);
   });
 }
 
@@ -117,12 +117,12 @@ const eventSchema = v.object({ number: v.number(), atMs: v.number(), type: v.str
 const EVENTS_PREFIX = `${RESERVED_PREFIX}events/`;
 const EVENTS_MAX = 100;
 /** Events within this window are batched into one write. */
-const GATHER_MS = 1_000;
+const BATCH_MS = 1_000;
 const OVERLAP_MS = 5_000;
-const SAME_MS = 60_000;
+const DUPLICATE_WINDOW_MS = 60_000;
 
 /** The sources of events. */
-export interface FollowedCluster {
+export interface EventSources {
   readonly groups: DirectorGroups;
   readonly registry: RegistryStore;
   readonly gossip: DirectorGossip;
@@ -131,7 +131,7 @@ export interface FollowedCluster {
 }
 
 /** Writes the cluster events that this director observes to a feed. Returns a function that stops it. */
-function followCluster(cluster: FollowedCluster, feed: EventFeed): () => void {
+function followCluster(cluster: EventSources, feed: EventFeed): () => void {
   const stops = [...followLeaders(cluster, feed), followWorkers(cluster, feed), ...followKeys(cluster, feed)];
   let hasEnded = false;
   void cluster.gossip.started().then((gossip) => {
@@ -143,7 +143,7 @@ function followCluster(cluster: FollowedCluster, feed: EventFeed): () => void {
   };
 }
 
-function followLeaders({ groups }: FollowedCluster, feed: EventFeed): (() => void)[] {
+function followLeaders({ groups }: EventSources, feed: EventFeed): (() => void)[] {
   return [...groups.all.values()].map(({ name, group }) => {
     let known: string | undefined;
     const follow = (): void => {
@@ -158,7 +158,7 @@ function followLeaders({ groups }: FollowedCluster, feed: EventFeed): (() => voi
   });
 }
 
-function followWorkers({ registry }: FollowedCluster, feed: EventFeed): () => void {
+function followWorkers({ registry }: EventSources, feed: EventFeed): () => void {
   const known = new Map(registry.snapshot().workers.map(({ id, instance }) => [id, instance]));
   const watch = registry.watch(registry.revision, (change) => {
     if (change.type === 'removed') {
@@ -176,7 +176,7 @@ function followWorkers({ registry }: FollowedCluster, feed: EventFeed): () => vo
   return watch.type === 'watching' ? watch.stop : () => undefined;
 }
 
-function followKeys({ gossipKeys, ticketKeys }: FollowedCluster, feed: EventFeed): (() => void)[] {
+function followKeys({ gossipKeys, ticketKeys }: EventSources, feed: EventFeed): (() => void)[] {
   let { version } = gossipKeys.current ?? { version: undefined };
   let { currentId } = ticketKeys;
   return [

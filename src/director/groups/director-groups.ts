@@ -127,7 +127,7 @@ export class DirectorGroups {
 }
 
 /** Writes the initial state of every group of a new cluster. Call it again after a crash. */
-export async function foundGroups(
+export async function bootstrapGroups(
   deps: Pick<GroupsDependencies, 'storage' | 'machine' | 'userGroups'> & {
     readonly runtime: Pick<NodeRuntime, 'clock' | 'logger'>;
   },
@@ -194,7 +194,7 @@ async function openGroup(
     onFailed,
     isPrepared: true,
     // The metadata group never quiesces: its replies show that a director is alive, and it is rarely idle.
-    mayBeQuiet: id !== METADATA_GROUP,
+    mayQuiesce: id !== METADATA_GROUP,
     clock: runtime.clock,
     random: runtime.random,
     logger: runtime.logger,

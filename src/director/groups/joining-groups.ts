@@ -1,13 +1,21 @@
 import type { WaitingGroup } from '../../admin/index.js';
-import { deferred, FlotillaError, Listeners, type NodeId, pause, type Random, RpcError } from '../../base/index.js';
+import {
+  Backoff,
+  deferred,
+  FlotillaError,
+  Listeners,
+  type NodeId,
+  pause,
+  type Random,
+  RpcError,
+} from '../../base/index.js';
 import { bootstrapGroup, type ClusterConfig, type GroupId, type RaftGroup } from '../../raft/index.js';
-import { backoffMs } from '../../rpc/index.js';
 import type { DirectorStorage, UserGroup } from '../storage.js';
+import { notAnnounced } from './bootstrap.js';
 import { type DirectorGroups, groupName, METADATA_GROUP, prepareGroups } from './director-groups.js';
-import { notAnnounced } from './founding.js';
 import type { GroupRecords } from './records.js';
 import { GroupRemovals, type GroupRemovalsDependencies } from './removals.js';
-import { isFounderGone } from './views.js';
+import { isFounderRemoved } from './views.js';
 
 export interface JoiningGroupsDependencies extends GroupRemovalsDependencies {
   readonly node: NodeId;
@@ -50,30 +58,30 @@ export class JoiningGroups {
   /** Starts the work in the background. Call it when the director has started the metadata group. */
   start(): void {
     const { userGroups, groups } = this.deps;
-    for (const { id } of this.notRun()) {
+    for (const { id } of this.unconfigured()) {
       this.deps.logger.warn({ code: 'GROUP_UNKNOWN', group: id }, notRunMessage(id));
     }
-    const late = userGroups.filter(({ id }) => !groups.all.has(id as GroupId));
+    const unstarted = userGroups.filter(({ id }) => !groups.all.has(id as GroupId));
     this.working = Promise.all([
       this.keepRecords(),
       this.removals.watch(this.ended.signal),
-      ...late.map((group) => this.joinGroup(group)),
+      ...unstarted.map((group) => this.joinGroup(group)),
     ]);
   }
 
   /** Called when the log of a running group shows that this director was removed from it. */
-  noticeRemoval(id: GroupId): void {
-    this.removals.notice(id);
+  onRemoval(id: GroupId): void {
+    this.removals.onRemoval(id);
   }
 
   /** Returns the groups that have been bootstrapped and will run here soon. Membership changes must wait for them. */
-  coming(): GroupId[] {
-    return this.begun().filter((id) => !this.isStuck(id));
+  startingSoon(): GroupId[] {
+    return this.bootstrappedElsewhere().filter((id) => !this.isStuck(id));
   }
 
   /** Returns the groups that this director cannot join without operator intervention, so waiting is pointless. */
   stuck(): GroupId[] {
-    return [...this.begun().filter((id) => this.isStuck(id)), ...this.removals.ids()];
+    return [...this.bootstrappedElsewhere().filter((id) => this.isStuck(id)), ...this.removals.ids()];
   }
 
   /** Returns why a configured group does not run here, or `undefined` if the group is not configured. */
@@ -81,7 +89,7 @@ export class JoiningGroups {
     const { userGroups, records } = this.deps;
     if (!userGroups.some((group) => group.id === id)) return undefined;
     const problem = this.problems.get(id);
-    if (records.founding(id) !== undefined) {
+    if (records.bootstrapRecord(id) !== undefined) {
       const why = problem === undefined ? '' : `: ${problem.message}`;
       return RpcError.of('GROUP_WAITING', `group ${id} is running, but this director has not joined it yet${why}`);
     }
@@ -97,17 +105,17 @@ export class JoiningGroups {
    */
   waiting(): WaitingGroup[] {
     const { userGroups, groups, records } = this.deps;
-    const late = userGroups.filter(({ id }) => !groups.all.has(id as GroupId));
-    const ids = new Set([...late.map(({ id }) => id), ...records.announced()]);
+    const unstarted = userGroups.filter(({ id }) => !groups.all.has(id as GroupId));
+    const ids = new Set([...unstarted.map(({ id }) => id), ...records.announced()]);
     const waiting = [...ids].map((id): WaitingGroup => {
-      const named = late.find((group) => group.id === id) ?? records.announcements(id)[0];
-      const hasBegun = records.founding(id) !== undefined;
+      const named = unstarted.find((group) => group.id === id) ?? records.announcements(id)[0];
+      const hasBegun = records.bootstrapRecord(id) !== undefined;
       const common = { id, name: groupName({ id, name: named?.name }), hasBegun };
       const problem = this.problems.get(id);
       const missing = hasBegun ? [] : this.missing(id);
       return problem === undefined ? { ...common, missing } : { ...common, missing, problem: problem.message };
     });
-    return [...waiting, ...this.notRun(), ...this.removals.waiting()].sort((a, b) => a.id - b.id);
+    return [...waiting, ...this.unconfigured(), ...this.removals.waiting()].sort((a, b) => a.id - b.id);
   }
 
   /**
@@ -147,11 +155,11 @@ export class JoiningGroups {
   }
 
   /** Returns the configured groups that have been bootstrapped but do not run here. */
-  private begun(): GroupId[] {
+  private bootstrappedElsewhere(): GroupId[] {
     const { userGroups, groups, records } = this.deps;
     return userGroups
       .map(({ id }) => id as GroupId)
-      .filter((id) => !groups.all.has(id) && records.founding(id) !== undefined);
+      .filter((id) => !groups.all.has(id) && records.bootstrapRecord(id) !== undefined);
   }
 
   private isStuck(id: number): boolean {
@@ -160,7 +168,7 @@ export class JoiningGroups {
   }
 
   /** Returns the groups of which this data directory is a member, but which the options do not contain. */
-  private notRun(): WaitingGroup[] {
+  private unconfigured(): WaitingGroup[] {
     const { memory, userGroups } = this.deps;
     const ids = Object.keys(memory.record.cluster?.members ?? {}).map(Number);
     return ids
@@ -192,7 +200,7 @@ export class JoiningGroups {
   private async joinGroup(group: UserGroup): Promise<void> {
     const { records, groups, logger } = this.deps;
     let member: number | undefined;
-    while (records.founding(group.id) === undefined && !this.ended.signal.aborted) {
+    while (records.bootstrapRecord(group.id) === undefined && !this.ended.signal.aborted) {
       await this.retry(() => this.announce(group));
       // The announcement may have been withdrawn by an incomplete attempt to remove this director.
       await this.untilBootstrapped(group.id, ANNOUNCE_AGAIN_MS);
@@ -216,14 +224,14 @@ export class JoiningGroups {
   private async becomeMember({ id, machine }: UserGroup): Promise<number> {
     const { node, memory, storage, records, askForGroup, viewsOf } = this.deps;
     const { dataId } = memory.record;
-    const { founders = {} } = records.founding(id) ?? {};
+    const { founders = {} } = records.bootstrapRecord(id) ?? {};
     const nodes = Object.keys(founders).sort() as NodeId[];
     const founder = nodes.indexOf(node) + 1;
     let member = founder;
     // If another data directory of this director took part in the bootstrap, it may have voted as that member, so this
     // director must become a new member. The same holds if it was removed before it started the group.
     const isFounder = founders[node] === dataId;
-    if (!isFounder || isFounderGone(await viewsOf(id, this.ended.signal), founder, nodes.length)) {
+    if (!isFounder || isFounderRemoved(await viewsOf(id, this.ended.signal), founder, nodes.length)) {
       if (!this.prepared.has(id)) await prepareGroups(storage, [id], this.deps);
       this.prepared.add(id);
       member = await askForGroup(id, this.ended.signal);
@@ -258,16 +266,16 @@ export class JoiningGroups {
 
   /** Retries `attempt` until it succeeds or the director closes. */
   private async retry(attempt: () => Promise<void>, group?: number): Promise<void> {
-    const { clock, random } = this.deps;
+    const backoff = new Backoff(this.deps, BACKOFF);
     const { signal } = this.ended;
-    for (let attempts = 0; !signal.aborted; attempts += 1) {
+    while (!signal.aborted) {
       try {
         await attempt();
         return;
       } catch (thrown) {
         this.failed(thrown, group);
       }
-      await pause(clock, backoffMs(BACKOFF, attempts, random.float()), signal);
+      await backoff.wait(signal);
     }
   }
 
@@ -295,7 +303,7 @@ export class JoiningGroups {
     const { records, clock } = this.deps;
     const done = new AbortController();
     const check = (): void => {
-      if (records.founding(group) !== undefined || this.ended.signal.aborted) done.abort();
+      if (records.bootstrapRecord(group) !== undefined || this.ended.signal.aborted) done.abort();
     };
     const stopListening = records.onChange(check);
     this.ended.signal.addEventListener('abort', check, { once: true });

@@ -27,7 +27,7 @@ export interface GroupAnnouncement {
 }
 
 /** The record of a group that has been bootstrapped. */
-export interface GroupFounding {
+export interface BootstrapRecord {
   /** The data ids of the founders, by node. Their member ids are 1 to n, assigned in node name order. */
   readonly founders: Readonly<Record<string, string>>;
 }
@@ -39,7 +39,7 @@ export interface GroupFounding {
  */
 export class GroupRecords {
   private readonly metadata: GroupRecordsDependencies;
-  private readonly watched: WatchedRecords<Stored>;
+  private readonly watched: WatchedRecords<StoredGroupRecord>;
   private readonly listeners = new Listeners();
 
   constructor(metadata: GroupRecordsDependencies) {
@@ -50,7 +50,7 @@ export class GroupRecords {
   }
 
   /** Returns the record of a bootstrapped group, as far as this director knows. */
-  founding(group: number): GroupFounding | undefined {
+  bootstrapRecord(group: number): BootstrapRecord | undefined {
     const found = this.watched.records.get(String(group));
     return found?.type === 'founding' ? found : undefined;
   }
@@ -59,7 +59,7 @@ export class GroupRecords {
   announced(): number[] {
     const ids = new Set<number>();
     for (const record of this.watched.records.values()) if (record.type === 'announcement') ids.add(record.group);
-    return [...ids].filter((id) => this.founding(id) === undefined).sort((a, b) => a - b);
+    return [...ids].filter((id) => this.bootstrapRecord(id) === undefined).sort((a, b) => a - b);
   }
 
   announcements(group: number): readonly GroupAnnouncement[] {
@@ -87,10 +87,10 @@ export class GroupRecords {
    * Withdraws announcements of a director that leaves the cluster or was started without the groups. @throws RpcError
    * as `MetadataStore.execute`
    */
-  async withdraw(node: NodeId, isMeant: (group: number) => boolean): Promise<void> {
+  async withdraw(node: NodeId, matches: (group: number) => boolean): Promise<void> {
     await this.metadata.group.readBarrier('linearizable');
     for (const record of [...this.watched.records.values()]) {
-      if (record.type !== 'announcement' || record.node !== node || !isMeant(record.group)) continue;
+      if (record.type !== 'announcement' || record.node !== node || !matches(record.group)) continue;
       const range = singleKey(announcementKey(record.group, node));
       await this.metadata.execute({ type: 'delete', range, returnPrevious: false });
     }
@@ -111,7 +111,7 @@ export class GroupRecords {
     const founders = Object.fromEntries(by.map(({ node, dataId }) => [node, dataId]));
     const range = prefixRange(`${GROUPS_PREFIX}${group}/`);
     const forget = { type: 'delete', range, returnPrevious: false } as const;
-    return await this.writeOnce([group], [...foundingOps([group], founders), forget], compare);
+    return await this.writeOnce([group], [...bootstrapOps([group], founders), forget], compare);
   }
 
   /**
@@ -119,14 +119,14 @@ export class GroupRecords {
    * `MetadataStore.execute`
    */
   async ensure(groups: readonly number[], founders: Readonly<Record<string, string>>): Promise<void> {
-    const isMissing = (group: number) => this.founding(group) === undefined;
+    const isMissing = (group: number) => this.bootstrapRecord(group) === undefined;
     const perTxn = Math.floor(LIMITS.kvTxnOpsMax / (1 + Object.keys(founders).length));
     for (let at = 0; at < groups.length; at += perTxn) {
       const some = groups.slice(at, at + perTxn).filter(isMissing);
-      if (some.length === 0 || (await this.writeOnce(some, foundingOps(some, founders)))) continue;
+      if (some.length === 0 || (await this.writeOnce(some, bootstrapOps(some, founders)))) continue;
       // Another director has written some of the records, usually all.
       await this.metadata.group.readBarrier('linearizable');
-      for (const group of some.filter(isMissing)) await this.writeOnce([group], foundingOps([group], founders));
+      for (const group of some.filter(isMissing)) await this.writeOnce([group], bootstrapOps([group], founders));
     }
   }
 
@@ -146,10 +146,10 @@ export class GroupRecords {
     thenOps: readonly TxnOp[],
     also: readonly Comparison[] = [],
   ): Promise<boolean> {
-    const haveNotBegun = groups.map(
+    const notBootstrapped = groups.map(
       (group) => ({ target: 'exists', key: GROUPS_PREFIX + group, operand: false }) as const,
     );
-    const compare = [...haveNotBegun, ...also];
+    const compare = [...notBootstrapped, ...also];
     const { answer } = await this.metadata.execute({ type: 'txn', compare, thenOps, elseOps: [] });
     return answer.type === 'txn' && answer.succeeded;
   }
@@ -162,9 +162,9 @@ type StoredAnnouncement = GroupAnnouncement & {
   readonly group: number;
   readonly revision: number;
 };
-type Stored = (GroupFounding & { readonly type: 'founding' }) | StoredAnnouncement;
+type StoredGroupRecord = (BootstrapRecord & { readonly type: 'founding' }) | StoredAnnouncement;
 
-function isAnnouncement(record: Stored, group: number): record is StoredAnnouncement {
+function isAnnouncement(record: StoredGroupRecord, group: number): record is StoredAnnouncement {
   return record.type === 'announcement' && record.group === group;
 }
 
@@ -172,7 +172,7 @@ function isAnnouncement(record: Stored, group: number): record is StoredAnnounce
  * The same transaction claims the member ids for the founders' data directories, so that no other directory can claim
  * them.
  */
-function foundingOps(groups: readonly number[], founders: Readonly<Record<string, string>>): TxnOp[] {
+function bootstrapOps(groups: readonly number[], founders: Readonly<Record<string, string>>): TxnOp[] {
   return groups.flatMap((group) => [jsonPut(GROUPS_PREFIX + group, { founders }), ...founderClaims(group, founders)]);
 }
 
@@ -180,15 +180,15 @@ function announcementKey(group: number, node: NodeId): string {
   return `${GROUPS_PREFIX}${group}/${node}`;
 }
 
-function decodeRecord({ key, value, modRevision }: KeyValue): Stored | undefined {
+function decodeRecord({ key, value, modRevision }: KeyValue): StoredGroupRecord | undefined {
   const [id = '', node] = key.slice(GROUPS_PREFIX.length).split('/');
-  return readJson(value, (json): Stored => {
-    if (node === undefined) return { type: 'founding', ...v.parse(foundingSchema, json) };
+  return readJson(value, (json): StoredGroupRecord => {
+    if (node === undefined) return { type: 'founding', ...v.parse(bootstrapSchema, json) };
     const announced = v.parse(announcementSchema, json);
     return { type: 'announcement', group: Number(id), node: node as NodeId, ...announced, revision: modRevision };
   });
 }
 
-const foundingSchema = v.object({ founders: v.record(v.string(), v.string()) });
+const bootstrapSchema = v.object({ founders: v.record(v.string(), v.string()) });
 const announcementSchema = v.object({ member: v.number(), dataId: v.string(), name: v.string() });
 const GROUPS_PREFIX = `${RESERVED_PREFIX}groups/`;

@@ -1,12 +1,12 @@
 import type { WaitingGroup } from '../../admin/index.js';
 import { type Clock, type Logger, pause } from '../../base/index.js';
 import type { GroupId } from '../../raft/index.js';
-import type { NodeMemory } from '../node-record.js';
+import type { NodeRecordStore } from '../node-record.js';
 import { type DirectorGroups, groupName, METADATA_GROUP } from './director-groups.js';
-import { type GroupViews, isGone } from './views.js';
+import { type GroupViews, isRemoved } from './views.js';
 
 export interface GroupRemovalsDependencies {
-  readonly memory: NodeMemory;
+  readonly memory: NodeRecordStore;
   readonly groups: Pick<DirectorGroups, 'all'>;
   /** Called when this director was removed from the cluster. */
   readonly onRemoved: (group: GroupId) => void;
@@ -22,21 +22,21 @@ export interface GroupRemovalsDependencies {
  */
 export class GroupRemovals {
   private readonly deps: GroupRemovalsDependencies;
-  private readonly leftBy = new Set<GroupId>();
+  private readonly removedFrom = new Set<GroupId>();
 
   constructor(deps: GroupRemovalsDependencies) {
     this.deps = deps;
   }
 
   /** Called when a group has removed this director. */
-  notice(id: GroupId): void {
-    if (this.leftBy.has(id)) return;
-    this.leftBy.add(id);
+  onRemoval(id: GroupId): void {
+    if (this.removedFrom.has(id)) return;
+    this.removedFrom.add(id);
     this.deps.logger.error({ code: 'MEMBER_UNKNOWN', group: id }, removedMessage(id));
   }
 
   ids(): GroupId[] {
-    return [...this.leftBy];
+    return [...this.removedFrom];
   }
 
   /** Returns these groups for the status report. */
@@ -64,8 +64,8 @@ export class GroupRemovals {
     const wasRemoved = await this.wasRemoved(id, signal).catch(() => false);
     if (id === METADATA_GROUP) {
       if (wasRemoved) this.deps.onRemoved(id);
-    } else if (wasRemoved) this.notice(id);
-    else this.leftBy.delete(id);
+    } else if (wasRemoved) this.onRemoval(id);
+    else this.removedFrom.delete(id);
   }
 
   private async wasRemoved(id: GroupId, signal: AbortSignal): Promise<boolean> {
@@ -76,7 +76,7 @@ export class GroupRemovals {
     const { config, configIndex, commit } = group.status();
     const isDecided = configIndex >= member && configIndex <= commit;
     if (isDecided && !config.members.some((each) => each.id === member)) return true;
-    return group.leadership.leader === undefined && isGone(await viewsOf(id, signal), member);
+    return group.leadership.leader === undefined && isRemoved(await viewsOf(id, signal), member);
   }
 }
 

@@ -97,7 +97,7 @@ function check(option: string, value: unknown): void {
 function problemOf(option: string, value: unknown): string | undefined {
   if (!isTunable(option)) return `option ${option} cannot change at run time; these can: ${TUNABLE.join(', ')}`;
   try {
-    parseOptions(nested(option, value));
+    parseOptions(nestByPath(option, value));
     return undefined;
   } catch (error) {
     return error instanceof FlotillaError ? error.message : String(error);
@@ -111,12 +111,12 @@ function isTunable(option: string): boolean {
 /** Returns the settings with another value for one option. The value may be text with a unit, as in a file. */
 function withOption(settings: RaftSettings, option: string, value: unknown): RaftSettings {
   const [, group = '', name = ''] = option.split('.');
-  const parsed = parseOptions(nested(option, value)).raft as unknown as Record<string, Record<string, unknown>>;
+  const parsed = parseOptions(nestByPath(option, value)).raft as unknown as Record<string, Record<string, unknown>>;
   const present = settings as unknown as Record<string, Record<string, unknown>>;
   return { ...settings, [group]: { ...present[group], [name]: parsed[group]?.[name] } };
 }
 
-function nested(option: string, value: unknown): object {
+function nestByPath(option: string, value: unknown): object {
   return option.split('.').reduceRight<unknown>((inner, key) => ({ [key]: inner }), value) as object;
 }
 

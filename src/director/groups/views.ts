@@ -8,11 +8,11 @@ import type { GroupAdmissionDependencies } from './admission.js';
 export interface GroupViews {
   /** The number of directors that have answered, whether they run the group or not. */
   readonly answers: number;
-  readonly views: readonly GroupView[];
+  readonly views: readonly MembershipView[];
 }
 
 /** The state of a group on one director that runs it. */
-export interface GroupView {
+export interface MembershipView {
   readonly commitIndex: number;
   /** The ids of the group's members. Empty on a director that has received no configuration yet. */
   readonly members: readonly number[];
@@ -60,7 +60,7 @@ async function askAll(
  * Returns whether any director reports that `member` was removed, that is, has a later configuration without it. The
  * member id is the log index of the entry that added it, so views with a lower commit index are ignored.
  */
-export function isGone({ views }: GroupViews, member: number): boolean {
+export function isRemoved({ views }: GroupViews, member: number): boolean {
   return views.some(
     ({ commitIndex, members }) => commitIndex >= member && members.length > 0 && !members.includes(member),
   );
@@ -74,8 +74,8 @@ export function isGone({ views }: GroupViews, member: number): boolean {
  *
  * @throws RpcError `NO_LEADER` when too few answer
  */
-export function isFounderGone(views: GroupViews, member: number, founders: number): boolean {
-  if (isGone(views, member)) return true;
+export function isFounderRemoved(views: GroupViews, member: number, founders: number): boolean {
+  if (isRemoved(views, member)) return true;
   const needed = Math.floor(founders / 2);
   if (views.answers >= needed) return false;
   throw RpcError.of(

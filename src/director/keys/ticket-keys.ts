@@ -54,7 +54,7 @@ export class TicketKeys implements WorkerTicketKeys {
   private timer: Timer | undefined;
   /** The last two master keys that this process has seen, the current one first. */
   private recent: readonly MasterKey[] = [];
-  private isMaking = false;
+  private isCreating = false;
   private isClosed = false;
 
   constructor(deps: TicketKeysDependencies) {
@@ -142,12 +142,12 @@ export class TicketKeys implements WorkerTicketKeys {
     // Cluster time advances with the commands that contain it, so the time of a new leader may precede the creation of
     // the key.
     const ageMs = master === undefined ? rotationMs : Math.max(0, time.at(clock.nowMs()) - master.madeAtMs);
-    this.timer = clock.setTimer(Math.max(0, rotationMs - ageMs), () => void this.make(time), { unref: true });
+    this.timer = clock.setTimer(Math.max(0, rotationMs - ageMs), () => void this.createMaster(time), { unref: true });
   }
 
-  private async make(time: ClusterTime): Promise<void> {
-    if (this.isMaking) return;
-    this.isMaking = true;
+  private async createMaster(time: ClusterTime): Promise<void> {
+    if (this.isCreating) return;
+    this.isCreating = true;
     const { clock, logger } = this.deps;
     try {
       // This fails when another leader has created a key in the meantime.
@@ -157,7 +157,7 @@ export class TicketKeys implements WorkerTicketKeys {
       logger.debug({ error: RpcError.from(thrown).message }, 'no new session ticket keys yet');
       if (!this.isClosed) this.timer = clock.setTimer(RETRY_MS, () => this.plan(), { unref: true });
     } finally {
-      this.isMaking = false;
+      this.isCreating = false;
     }
   }
 

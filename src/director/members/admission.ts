@@ -5,7 +5,7 @@ import { type DirectorGroups, METADATA_GROUP } from '../groups/director-groups.j
 import type { GroupRecords } from '../groups/records.js';
 import type { ClusterRecord } from '../node-record.js';
 import type { DirectorAddresses } from './director-addresses.js';
-import { type Claim, claimKey, claimPut, decodeClaim } from './member-id-claims.js';
+import { claimKey, claimPut, decodeClaim, type MemberIdClaim } from './member-id-claims.js';
 
 export interface AdmissionDependencies {
   readonly groups: DirectorGroups;
@@ -23,7 +23,7 @@ export interface AdmissionDependencies {
  * the director must be removed and added again, which gives it a new id. The founders' claims are recorded before the
  * first director is added.
  */
-export class Admission {
+export class MemberAdmission {
   private readonly deps: AdmissionDependencies;
 
   constructor(deps: AdmissionDependencies) {
@@ -84,11 +84,11 @@ export class Admission {
   }
 
   /** @param only the group for which a running director asks */
-  private async claim(group: number, member: number, claim: Claim, only?: number): Promise<void> {
+  private async claim(group: number, member: number, claim: MemberIdClaim, only?: number): Promise<void> {
     const { metadata, cluster, records } = this.deps;
     const { node, dataId } = claim;
     // The ids of founders are never given to others, even before their claims are recorded.
-    const founder = records.founding(group) === undefined ? cluster.founders[node] : undefined;
+    const founder = records.bootstrapRecord(group) === undefined ? cluster.founders[node] : undefined;
     if (founder !== undefined && founder !== dataId && isFounderId(cluster, member)) {
       throw claimed(node, group, member, only);
     }

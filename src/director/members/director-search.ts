@@ -19,7 +19,7 @@ export interface DirectorLocation {
 }
 
 /** An address at which a director may answer. Without an id, it may be any director. */
-export interface DirectorPlace {
+export interface DirectorTarget {
   readonly id: NodeId | undefined;
   readonly address: SocketAddress;
 }
@@ -31,7 +31,7 @@ export interface DirectorSearchDependencies {
   /** Further addresses at which any of the directors may answer. */
   readonly seeds: readonly SocketAddress[];
   /** Asks a director for the addresses of all directors. Rejects if the expected director does not respond there. */
-  readonly ask: (director: DirectorPlace) => Promise<readonly DirectorLocation[]>;
+  readonly ask: (director: DirectorTarget) => Promise<readonly DirectorLocation[]>;
   readonly clock: Clock;
   /** Called when a director was found at an address that was not known. */
   readonly onFound: (node: NodeId) => void;
@@ -78,10 +78,10 @@ export class DirectorSearch {
     for (const id of addresses.nodes()) {
       if (id === node) continue;
       for (const address of addresses.candidates(id)) {
-        const place = `${id} ${formatAddress(address)}`;
-        if (this.asked.has(place)) continue;
+        const target = `${id} ${formatAddress(address)}`;
+        if (this.asked.has(target)) continue;
         const answer = this.ask({ id, address });
-        this.asked.set(place, answer);
+        this.asked.set(target, answer);
         this.tasks.push(this.learn(id, address, answer));
       }
     }
@@ -93,18 +93,18 @@ export class DirectorSearch {
     const known = addresses.get(id);
     if (known === undefined || sameAddress(known, address) || !(await answer)) return;
     const tooLate = pause(clock, GRACE_MS).then(() => false);
-    const isWhereKnown = await Promise.race([this.asked.get(`${id} ${formatAddress(known)}`), tooLate]);
-    if (isWhereKnown || addresses.get(id) !== known) return;
+    const isAtKnownAddress = await Promise.race([this.asked.get(`${id} ${formatAddress(known)}`), tooLate]);
+    if (isAtKnownAddress || addresses.get(id) !== known) return;
     addresses.learn(id, address);
     onFound(id);
   }
 
   /** Returns whether the director responds there. The addresses that it reports for others are only suggestions. */
-  private async ask(place: DirectorPlace): Promise<boolean> {
+  private async ask(target: DirectorTarget): Promise<boolean> {
     const { node, addresses, ask } = this.deps;
     try {
-      for (const { id, address } of await ask(place)) {
-        if (id !== node && id !== place.id) addresses.suggest(id, address);
+      for (const { id, address } of await ask(target)) {
+        if (id !== node && id !== target.id) addresses.suggest(id, address);
       }
       this.askEverywhere();
       return true;
@@ -117,7 +117,7 @@ export class DirectorSearch {
 /** Makes one call to a director, which may not be running yet. @throws RpcError the call's error */
 export async function askDirector(
   channels: ChannelPool,
-  { id, address }: DirectorPlace,
+  { id, address }: DirectorTarget,
   method: MethodRef,
   request: unknown,
 ): Promise<unknown> {
@@ -126,8 +126,8 @@ export async function askDirector(
 }
 
 /** Asks a director for the addresses of all directors. @throws RpcError the call's error */
-export async function askForDirectors(channels: ChannelPool, place: DirectorPlace): Promise<DirectorLocation[]> {
-  const reply = (await askDirector(channels, place, MEMBERS, {})) as { readonly members?: unknown };
+export async function askForDirectors(channels: ChannelPool, target: DirectorTarget): Promise<DirectorLocation[]> {
+  const reply = (await askDirector(channels, target, MEMBERS, {})) as { readonly members?: unknown };
   return Array.isArray(reply.members) ? reply.members.flatMap(locationIn) : [];
 }
 

@@ -5,7 +5,7 @@ import { METADATA_GROUP } from '../groups/director-groups.js';
 import { jsonPut, readJson } from '../json-records.js';
 
 /** The data directory that owns a member id. */
-export interface Claim {
+export interface MemberIdClaim {
   readonly node: NodeId;
   readonly dataId: string;
 }
@@ -15,7 +15,7 @@ export function claimKey(group: number, member: number): string {
   return `${CLAIM_PREFIX}${group === METADATA_GROUP ? '' : `${group}/`}${String(member).padStart(16, '0')}`;
 }
 
-export function claimPut(group: number, member: number, { node, dataId }: Claim): PutOp {
+export function claimPut(group: number, member: number, { node, dataId }: MemberIdClaim): PutOp {
   return jsonPut(claimKey(group, member), { node, dataId });
 }
 
@@ -26,8 +26,8 @@ export function founderClaims(group: number, founders: Readonly<Record<string, s
 }
 
 /** Returns `undefined` when the value is not a claim. */
-export function decodeClaim(value: Uint8Array): Claim | undefined {
-  return readJson(value, (json) => v.parse(claimSchema, json) as Claim);
+export function decodeClaim(value: Uint8Array): MemberIdClaim | undefined {
+  return readJson(value, (json) => v.parse(claimSchema, json) as MemberIdClaim);
 }
 
 const claimSchema = v.object({ node: v.string(), dataId: v.string() });

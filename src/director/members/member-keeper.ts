@@ -24,9 +24,9 @@ export interface MemberKeeperDependencies {
 export function startMemberKeeper(deps: MemberKeeperDependencies): RecurringTask {
   const { raft, clock, logger } = deps;
   const task = new RecurringTask({
-    isMine: () => raft.members.voters > 0 || raft.members.replaceAfterMs > 0,
+    shouldRun: () => raft.members.voters > 0 || raft.members.replaceAfterMs > 0,
     work: async () => {
-      for (const named of deps.groups()) if (named.group.leadership.isLeading) await improve(deps, named);
+      for (const named of deps.groups()) if (named.group.leadership.isLeading) await applyNextChange(deps, named);
       return CHECK_MS;
     },
     whenFailed: 'the members could not be changed yet',
@@ -37,7 +37,7 @@ export function startMemberKeeper(deps: MemberKeeperDependencies): RecurringTask
   return task;
 }
 
-async function improve(deps: MemberKeeperDependencies, { name, group }: NamedGroup): Promise<void> {
+async function applyNextChange(deps: MemberKeeperDependencies, { name, group }: NamedGroup): Promise<void> {
   const { raft, logger } = deps;
   const silenceMsMax = 2 * raft.electionTimeoutMs;
   const { config, configIndex, commit } = group.status();

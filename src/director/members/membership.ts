@@ -13,7 +13,7 @@ export interface MembershipDependencies {
   readonly node: NodeId;
   readonly groups: Pick<DirectorGroups, 'all' | 'get'>;
   /** Returns the groups that will run here soon. A change waits for them. */
-  readonly coming: () => readonly GroupId[];
+  readonly startingSoon: () => readonly GroupId[];
   /** Returns the groups that this director cannot join without operator intervention. It cannot change them. */
   readonly stuck: () => readonly GroupId[];
   /** Forwards a request to the leader of a group. */
@@ -33,7 +33,7 @@ type GroupResult = MembershipReply['groups'][number];
  * Changes the members of the cluster's groups. Any director can be asked, and the leader of each group makes the change
  * for that group. Requests are idempotent: completed changes are skipped, and the reply reports that.
  */
-export class Membership {
+export class ClusterMembership {
   private readonly deps: MembershipDependencies;
 
   constructor(deps: MembershipDependencies) {
@@ -83,7 +83,7 @@ export class Membership {
    */
   private groupsOf({ action, node, group }: MembershipRequest): GroupId[] {
     if (group !== undefined) return [group as GroupId];
-    const { groups, coming, node: self } = this.deps;
+    const { groups, startingSoon, node: self } = this.deps;
     const stuck = this.deps.stuck();
     // A director that is missing in a group can be added or promoted later. But a removed director that stays a voter
     // of a group may block that group forever. Only a director that removes itself may skip the groups that it has
@@ -93,7 +93,7 @@ export class Membership {
       const why = `this director has not joined group ${undecided.join(', ')} (see its status)`;
       throw RpcError.of('GROUP_WAITING', `${why}: ask another one, or name one group`);
     }
-    const own = [...groups.all.keys(), ...coming()];
+    const own = [...groups.all.keys(), ...startingSoon()];
     const ids = own.filter((id) => !stuck.includes(id)).sort((a, b) => a - b);
     return [...ids.filter((id) => id !== METADATA_GROUP), METADATA_GROUP];
   }
@@ -107,7 +107,7 @@ export class Membership {
     let isUncertain = false;
     const attempt = async (leftMs: number): Promise<GroupResult | undefined> => {
       try {
-        const result = await this.once(id, groups.get(id), request, leftMs);
+        const result = await this.attemptChange(id, groups.get(id), request, leftMs);
         if (result === undefined) return undefined;
         // An earlier attempt with an unknown outcome made the change.
         if (result.unchanged !== undefined && isUncertain) return { group: id };
@@ -124,7 +124,7 @@ export class Membership {
     return await retryTransient(clock, deadlineMs, attempt);
   }
 
-  private async once(
+  private async attemptChange(
     id: GroupId,
     group: RaftGroup,
     request: MembershipRequest,
@@ -174,15 +174,15 @@ async function changeHere(
   { action, node, group: only, askedBy }: MembershipRequest,
   timeoutMs: number,
 ): Promise<GroupResult | undefined> {
-  const isAsked = id === METADATA_GROUP || only === id;
+  const isRequested = id === METADATA_GROUP || only === id;
   if (action === 'transfer') {
     if (group.leadership.leader !== node) await group.transferLeadership(node, timeoutMs, askedBy);
     return { group: id, leader: node };
   }
   const changes = changesFor(group, action, node);
   if ('why' in changes) {
-    if (!isAsked) return undefined;
-    if (changes.isMet) return { group: id, unchanged: changes.why };
+    if (!isRequested) return undefined;
+    if (changes.isSatisfied) return { group: id, unchanged: changes.why };
     throw RpcError.of('MEMBERSHIP_INVALID', changes.why);
   }
   const { index } = await group.changeMembers(changes, timeoutMs);
@@ -199,21 +199,24 @@ function changesFor(
   const member = config.members.find((each) => each.node === node);
   if (action === 'add') {
     if (member === undefined) return [{ type: 'addLearner', node }];
-    return { isMet: true, why: `director ${node} is already a member; to replace its lost data, remove it first` };
+    return {
+      isSatisfied: true,
+      why: `director ${node} is already a member; to replace its lost data, remove it first`,
+    };
   }
   if (member === undefined) {
     const why = `director ${node} is not a member; the members are ${config.members.map((each) => each.node).join(', ')}`;
-    return { isMet: action === 'remove', why };
+    return { isSatisfied: action === 'remove', why };
   }
   const isVoter = config.voters.includes(member.id);
-  if (action === 'promote' && isVoter) return { isMet: true, why: `director ${node} is already a voter` };
-  if (action === 'demote' && !isVoter) return { isMet: true, why: `director ${node} is already a learner` };
+  if (action === 'promote' && isVoter) return { isSatisfied: true, why: `director ${node} is already a voter` };
+  if (action === 'demote' && !isVoter) return { isSatisfied: true, why: `director ${node} is already a learner` };
   return [{ type: action, id: member.id as MemberId }];
 }
 
 /** There is nothing to change in a group. */
 interface NoChange {
   /** The group is already in the requested state. */
-  readonly isMet: boolean;
+  readonly isSatisfied: boolean;
   readonly why: string;
 }

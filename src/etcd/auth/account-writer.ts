@@ -1,6 +1,7 @@
 import { type EtcdAccountRecord, type EtcdAccounts, etcdAccountKey } from '../../access/index.js';
+import { KeyedSemaphore } from '../../base/index.js';
 import { singleKey, type TxnOp } from '../../metadata/index.js';
-import { type EtcdContext, UserSemaphore } from '../context.js';
+import type { EtcdContext } from '../context.js';
 import { etcdError, etcdErrorOf } from '../errors.js';
 import type { Changes } from './changes.js';
 
@@ -10,7 +11,7 @@ import type { Changes } from './changes.js';
  */
 export class AccountWriter {
   private readonly context: EtcdContext;
-  private readonly queue = new UserSemaphore();
+  private readonly queue = new KeyedSemaphore();
 
   constructor(context: EtcdContext) {
     this.context = context;

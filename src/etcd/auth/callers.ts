@@ -47,6 +47,12 @@ export class Callers {
     return caller;
   }
 
+  /** The user that has last sent a valid token over a connection, or else the connection's own. */
+  lastOf(connection: EtcdCaller): EtcdCaller {
+    const last = this.context.host.accounts().isEnabled ? this.lastLogins.get(connection) : undefined;
+    return last ?? connection;
+  }
+
   /**
    * Returns a promise if the call has to wait: this director has not caught up since its start, or the token comes from one that is ahead.
    *
@@ -130,15 +136,15 @@ export class EtcdCaller implements MetadataUser {
     return this.login !== undefined && isCurrent(this.login, accounts) ? undefined : etcdError('invalidToken');
   }
 
-  may(right: string): boolean {
-    return this.rejection === undefined && this.peer.may(right);
+  may(permission: string): boolean {
+    return this.rejection === undefined && this.peer.may(permission);
   }
 
   /** @throws GrpcError as {@link rejection}; RpcError `FORBIDDEN` */
-  demand(right: string): void {
+  demand(permission: string): void {
     const { rejection } = this;
     if (rejection !== undefined) throw rejection;
-    this.peer.demand(right);
+    this.peer.demand(permission);
   }
 
   /** Returns a caller that keeps the current identity, for the audit log. */

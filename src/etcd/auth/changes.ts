@@ -80,7 +80,7 @@ export function grantPermission(accounts: EtcdAccounts, name: string, permission
   if (key === '' || (end !== '' && end !== '\0' && end <= key)) throw etcdError('invalidAuthManagement');
   const old = roleOf(accounts, name).permissions;
   const at = old.findIndex((other) => other.key === key && other.range_end === end);
-  if (at === -1 && old.length >= PERMISSIONS_MAX) throw exhausted(`a role has at most ${PERMISSIONS_MAX} permissions`);
+  if (at === -1 && old.length >= PERMISSIONS_MAX) throw limitError(`a role has at most ${PERMISSIONS_MAX} permissions`);
   const permissions = at === -1 ? [...old, permission] : old.map((other, i) => (i === at ? permission : other));
   permissions.sort((a, b) => Number(a.key > b.key) - Number(a.key < b.key));
   return [{ type: 'role', name, value: { permissions } }];
@@ -109,14 +109,14 @@ function checkNew({ users, roles }: EtcdAccounts, name: string): void {
   if (!isStorableName(name)) {
     throw new GrpcError(STATUS.invalidArgument, `flotilla: a name is UTF-8 of at most ${NAME_BYTES_MAX} bytes`);
   }
-  if (users.size + roles.size >= ACCOUNTS_MAX) throw exhausted(`there are at most ${ACCOUNTS_MAX} users and roles`);
+  if (users.size + roles.size >= ACCOUNTS_MAX) throw limitError(`there are at most ${ACCOUNTS_MAX} users and roles`);
 }
 
 export function isStorableName(name: string): boolean {
   return Buffer.byteLength(name) <= NAME_BYTES_MAX && !/\p{Surrogate}/u.test(name);
 }
 
-function exhausted(limit: string): GrpcError {
+function limitError(limit: string): GrpcError {
   return new GrpcError(STATUS.resourceExhausted, `flotilla: ${limit}`);
 }
 

@@ -2,8 +2,7 @@ import { randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
 import { once } from 'node:events';
 import { createRequire } from 'node:module';
 import { Worker } from 'node:worker_threads';
-import { Quota } from '../../base/index.js';
-import { UserSemaphore } from '../context.js';
+import { KeyedSemaphore, Quota } from '../../base/index.js';
 import { CANCELLED, TOO_MANY } from '../grpc/status.js';
 
 /** A caller that waits for a hash. */
@@ -19,8 +18,8 @@ export interface HashRequester {
  */
 export class Passwords {
   private readonly waiting = new Quota(WAITING_MAX);
-  private readonly requesters = new UserSemaphore();
-  private readonly all = new UserSemaphore();
+  private readonly requesters = new KeyedSemaphore();
+  private readonly all = new KeyedSemaphore();
 
   /** @throws GrpcError when the queue is full, or the requester has cancelled */
   hash(password: string, requester: HashRequester): Promise<string> {

@@ -2,28 +2,28 @@ import { ADMINISTER, ETCD_ROOT, type EtcdAccounts, type EtcdUser, etcdUserId } f
 import type { MetadataUser } from '../../metadata/index.js';
 import type { EtcdContext } from '../context.js';
 import { etcdError, etcdErrorOf } from '../errors.js';
-import { type Call, type Methods, unary } from '../grpc/method.js';
-import { GrpcError, STATUS } from '../grpc/status.js';
+import { type GrpcCall, type GrpcMethods, unary } from '../grpc/method.js';
+import { GrpcError, STATUS, TOO_MANY } from '../grpc/status.js';
 import * as pb from '../messages.js';
 import type { Draft, Message, Schema } from '../protobuf/schema.js';
 import { AccountWriter } from './account-writer.js';
 import { type Callers, EtcdCaller } from './callers.js';
 import * as changes from './changes.js';
 import { type HashRequester, isBcryptHash, Passwords } from './passwords.js';
-import { isCurrent } from './tokens.js';
+import { isCurrent, type Login } from './tokens.js';
 
-type AuthCall = Call<MetadataUser>;
-type Plan = (accounts: EtcdAccounts) => changes.Changes;
+type AuthCall = GrpcCall<MetadataUser>;
+type ChangePlanner = (accounts: EtcdAccounts) => changes.Changes;
 type HeaderOnly = Draft<typeof pb.AuthEnableResponse>;
 
 /**
  * etcd's Auth service. Managing users and roles needs the permission `administer`, also while authentication is disabled:
  * otherwise any client could make itself root.
  */
-export function authMethods(context: EtcdContext, callers: Callers): Methods<MetadataUser> {
+export function authMethods(context: EtcdContext, callers: Callers): GrpcMethods<MetadataUser> {
   const auth = new AuthService(context, callers);
   const header = () => context.header();
-  const methods: Methods<MetadataUser> = {
+  const methods: GrpcMethods<MetadataUser> = {
     Authenticate: unary(pb.AuthenticateRequest, pb.AuthenticateResponse, async ({ name, password }, call) => {
       const token = await auth.authenticate(name, password, call);
       return { header: header(), token };
@@ -56,12 +56,12 @@ export function authMethods(context: EtcdContext, callers: Callers): Methods<Met
   return Object.fromEntries(Object.entries(methods).map(([name, method]) => [`/${SERVICE}/${name}`, method]));
 }
 
-function changeMethods(auth: AuthService): Methods<MetadataUser> {
+function changeMethods(auth: AuthService): GrpcMethods<MetadataUser> {
   const change = <Request extends Schema>(
     name: string,
     request: Request,
-    planOf: (request: Message<Request>, call: AuthCall) => Plan | Promise<Plan>,
-  ): Methods<MetadataUser> => ({
+    planOf: (request: Message<Request>, call: AuthCall) => ChangePlanner | Promise<ChangePlanner>,
+  ): GrpcMethods<MetadataUser> => ({
     // All these responses have only the header.
     [name]: unary(request, pb.AuthEnableResponse, (input, call: AuthCall) =>
       auth.change(name, input, call, () => planOf(input, call)),
@@ -119,7 +119,7 @@ class AuthService {
       if (!isEnabled) throw etcdError('authNotEnabled');
       const user = users.get(name);
       const login = { name, password: user?.password ?? '', enabledAt };
-      if (!(await this.passwords.matches(password, login.password, requesterOf(call)))) {
+      if (!(await this.matches(login, password, call))) {
         throw this.failedLogin(name, user, call);
       }
       if (isBcryptHash(login.password)) {
@@ -132,6 +132,16 @@ class AuthService {
       }
       // The password may have been changed while it was checked.
       if (isCurrent(login, accounts())) return await this.callers.tokens.issue(login, call.timeoutMs);
+    }
+  }
+
+  /** Logs a full queue, because the error that gRPC clients get does not name it. */
+  private async matches(login: Omit<Login, 'usedMs'>, password: string, call: AuthCall): Promise<boolean> {
+    try {
+      return await this.passwords.matches(password, login.password, requesterOf(call));
+    } catch (error) {
+      if (error === TOO_MANY) this.callers.reject(call.user, 'too many of its logins are waiting');
+      throw error;
     }
   }
 
@@ -156,11 +166,17 @@ class AuthService {
   }
 
   /** Changes the accounts for an administrator, and writes that into the audit log. @throws GrpcError */
-  async change(method: string, input: object, call: AuthCall, planOf: () => Plan | Promise<Plan>): Promise<HeaderOnly> {
+  async change(
+    method: string,
+    input: object,
+    call: AuthCall,
+    planOf: () => ChangePlanner | Promise<ChangePlanner>,
+  ): Promise<HeaderOnly> {
     const { password: _, hashedPassword: __, ...shown } = input as Record<string, unknown>;
     // Disabling authentication changes who the caller is.
     const caller = call.user instanceof EtcdCaller ? call.user.pinned() : call.user;
-    const note = (result: string): void => this.context.audit.acted(caller, `${SERVICE}/${method}`, shown, result);
+    const note = (result: string): void =>
+      this.context.audit.recordAction(caller, `${SERVICE}/${method}`, shown, result);
     call.user.demand(ADMINISTER);
     try {
       const plan = await planOf();
@@ -178,7 +194,7 @@ class AuthService {
   }
 
   /** An older director would keep serving clients without credentials. @throws GrpcError */
-  enabling(): Plan {
+  enabling(): ChangePlanner {
     if (this.context.host.store.machine.level >= AUTH_LEVEL) return changes.enable;
     const message = 'flotilla: a director of the cluster is too old to enforce authentication; upgrade all of them';
     throw new GrpcError(STATUS.failedPrecondition, message);

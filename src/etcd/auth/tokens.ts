@@ -1,5 +1,6 @@
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { EtcdAccounts } from '../../access/index.js';
+import { FairTable } from '../../base/index.js';
 import { RESERVED_PREFIX, singleKey } from '../../metadata/index.js';
 import type { EtcdHost } from '../context.js';
 
@@ -21,10 +22,11 @@ export interface Login {
  */
 export class Tokens {
   private readonly host: Pick<EtcdHost, 'store' | 'clock' | 'accounts'>;
-  private readonly inUse = new Map<string, Login>();
+  private readonly inUse: FairTable<string, Login>;
 
-  constructor(host: Pick<EtcdHost, 'store' | 'clock' | 'accounts'>) {
+  constructor(host: Pick<EtcdHost, 'store' | 'clock' | 'accounts'>, inUseMax = IN_USE_MAX) {
     this.host = host;
+    this.inUse = new FairTable(inUseMax);
   }
 
   /** @throws RpcError as `MetadataStore.execute` */
@@ -47,7 +49,7 @@ export class Tokens {
     const login = known !== undefined && nowMs - known.usedMs < TTL_MS ? known : this.verify(token);
     if (login === undefined || !isCurrent(login, this.host.accounts())) return undefined;
     login.usedMs = nowMs;
-    if (login !== known && this.inUse.size < IN_USE_MAX) this.inUse.set(token, login);
+    if (login !== known) this.inUse.set(login.name, token, login);
     return login;
   }
 
@@ -58,7 +60,7 @@ export class Tokens {
 
   forgetExpired(): void {
     const nowMs = this.host.clock.nowMs();
-    for (const [token, { usedMs }] of this.inUse) if (nowMs - usedMs >= TTL_MS) this.inUse.delete(token);
+    for (const [token, { usedMs }] of this.inUse.entries()) if (nowMs - usedMs >= TTL_MS) this.inUse.delete(token);
   }
 
   private verify(token: string): Login | undefined {
@@ -95,5 +97,5 @@ const KEY = `${RESERVED_PREFIX}etcd-token-key`;
 const FORM = /^(([\w-]{1,700})\.(\d{1,16})\.(\d{1,16}))\.([\w-]{43})$/;
 /** etcd's default of `--auth-token-ttl`. */
 const TTL_MS = 300_000;
-/** Tokens beyond this number expire five minutes after they were issued. */
+/** Beyond this number, the oldest token of the user with the most expires five minutes after it was issued. */
 const IN_USE_MAX = 50_000;

@@ -1,5 +1,5 @@
 import { encodeHeaders } from '../http2/header-encoder.js';
-import type { ClientMemory } from '../memory.js';
+import type { UserMemory } from '../memory.js';
 import { GrpcError, STATUS, TOO_MANY } from './status.js';
 
 /**
@@ -75,8 +75,8 @@ export class MessageAssembler {
 export interface RequestLimits {
   /** Maximum size of a request. */
   readonly messageBytesMax: number;
-  /** The memory budget of all clients. */
-  readonly memory: Pick<ClientMemory, 'take' | 'give' | 'isFull'>;
+  /** The caller's share of the memory budget. */
+  readonly memory: Pick<UserMemory, 'take' | 'give' | 'isFull'>;
 }
 
 /** The prefix of a message of this size. */

@@ -4,7 +4,7 @@ import type { Draft, Message, Schema } from '../protobuf/schema.js';
 import type { GrpcError } from './status.js';
 
 /** The caller and the deadline of a call. */
-export interface Call<User> {
+export interface GrpcCall<User> {
   readonly user: User;
   /** The caller's timeout. */
   readonly timeoutMs: number;
@@ -22,9 +22,9 @@ export interface UnaryMethod<User> {
   readonly request: Schema;
   readonly response: Schema;
   /** @param headBytes how many bytes to leave free before the reply */
-  run(request: Buffer, call: Call<User>, headBytes: number): Promise<Buffer | LongResponse>;
+  run(request: Buffer, call: GrpcCall<User>, headBytes: number): Promise<Buffer | LargeResponse>;
   /** Like `run`, for a request that did not come as protobuf. */
-  runDecoded(request: Message<Schema>, call: Call<User>): Promise<Draft<Schema> | LongResponse>;
+  runDecoded(request: Message<Schema>, call: GrpcCall<User>): Promise<Draft<Schema> | LargeResponse>;
 }
 
 /** Any number of requests and replies. */
@@ -56,14 +56,14 @@ export interface MessageStream<Request extends Schema, Response extends Schema, 
 export type Method<User> = UnaryMethod<User> | StreamMethod<User>;
 
 /** The methods of one or more services by their path, such as `/etcdserverpb.KV/Put`. */
-export type Methods<User> = Readonly<Record<string, Method<User>>>;
+export type GrpcMethods<User> = Readonly<Record<string, Method<User>>>;
 
-type Reply<Response extends Schema> = Draft<Response> | LongResponse;
+type Reply<Response extends Schema> = Draft<Response> | LargeResponse;
 
 export function unary<Request extends Schema, Response extends Schema, User>(
   request: Request,
   response: Response,
-  run: (request: Message<Request>, call: Call<User>) => Reply<Response> | Promise<Reply<Response>>,
+  run: (request: Message<Request>, call: GrpcCall<User>) => Reply<Response> | Promise<Reply<Response>>,
 ): UnaryMethod<User> {
   return {
     kind: 'unary',
@@ -71,7 +71,7 @@ export function unary<Request extends Schema, Response extends Schema, User>(
     response,
     run: async (bytes, call, headBytes) => {
       const reply = await run(decodeMessage(request, bytes), call);
-      return reply instanceof LongResponse ? reply : encodeMessage(response, reply, headBytes);
+      return reply instanceof LargeResponse ? reply : encodeMessage(response, reply, headBytes);
     },
     runDecoded: async (decoded, call) => await run(decoded as Message<Request>, call),
   };
@@ -89,7 +89,7 @@ export function streaming<Request extends Schema, Response extends Schema, User>
  * A response that is encoded in parts, so that a large one does not block the event loop. Each part is the encoding of some of the
  * fields; concatenated they form the whole message, whose lists have the items of all parts.
  */
-export class LongResponse {
+export class LargeResponse {
   readonly parts: readonly Buffer[];
   readonly bytes: number;
 

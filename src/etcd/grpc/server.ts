@@ -1,7 +1,7 @@
 import { MalformedBytes } from '../../base/index.js';
 import type { AcceptStream } from '../http2/connection.js';
 import { encodeHeaders } from '../http2/header-encoder.js';
-import type { ServerStream, StreamReader } from '../http2/stream.js';
+import type { Http2StreamReader, ServerStream } from '../http2/stream.js';
 import {
   errorTrailers,
   MESSAGE_HEAD_BYTES,
@@ -14,18 +14,30 @@ import {
   type RequestLimits,
   withMessageHead,
 } from './framing.js';
-import { type Call, LongResponse, type Method, type Methods, type StreamMethod, type UnaryMethod } from './method.js';
+import {
+  type GrpcCall,
+  type GrpcMethods,
+  LargeResponse,
+  type Method,
+  type StreamMethod,
+  type UnaryMethod,
+} from './method.js';
 import { CANCELLED, GrpcError, STATUS, TOO_MANY } from './status.js';
 import { StreamCall } from './stream-call.js';
 
-export interface GrpcServerOptions<User> extends RequestLimits {
-  readonly methods: Methods<User>;
+export interface GrpcServerOptions<User> {
+  /** Maximum size of a request. */
+  readonly messageBytesMax: number;
+  readonly memoryOf: (user: User) => RequestLimits['memory'];
+  readonly methods: GrpcMethods<User>;
   /** Calls `end` when this director loses its leader, for streams that require one. Returns a function that unregisters it. */
   readonly onLeaderLost: (end: (error: GrpcError) => void) => () => void;
   /** Called for each call that is denied, with its path. */
   readonly onDenied: (user: User, path: string, error: GrpcError) => void;
   /** Turns what a method throws into the error that the client gets. */
   readonly errorOf: (thrown: unknown) => GrpcError;
+  /** Adapts each error to the way in which clients retry the call. Default: errors are sent as they are. */
+  readonly adapt?: (error: GrpcError, path: string, needsLeader: boolean) => GrpcError;
   /** Identifies the caller from its connection and headers. Default: the user of the connection. */
   readonly callerOf?: (connection: User, headers: Headers) => User;
   /** Rejects a call by throwing. The method waits for a promise that it returns. Default: all calls are admitted. */
@@ -36,7 +48,7 @@ export interface GrpcServerOptions<User> extends RequestLimits {
     stream: ServerStream,
     headers: Headers,
     running: { count: number },
-  ) => StreamReader;
+  ) => Http2StreamReader;
 }
 
 type Headers = ReadonlyMap<string, string>;
@@ -52,44 +64,48 @@ export class GrpcServer<User> {
   /** Accepts the calls of one connection. */
   callsOf(connection: User): AcceptStream {
     const running = { count: 0 };
-    const { methods, callerOf, admit, acceptHttp } = this.options;
+    const { methods, callerOf, admit, acceptHttp, messageBytesMax, memoryOf } = this.options;
     return (stream, headers) => {
-      // Cancelling a call does not stop the work that it has started.
-      if (running.count >= RUNNING_MAX) return rejected(stream, TOO_MANY);
       const path = headers.get(':path') ?? '';
+      const needsLeader = headers.get('hasleader') === 'true';
+      // Cancelling a call does not stop the work that it has started.
+      if (running.count >= RUNNING_MAX) {
+        return rejectStream(stream, this.failure(TOO_MANY, { user: connection, path, needsLeader }));
+      }
       if (!(headers.get('content-type') ?? '').startsWith('application/grpc')) {
-        return acceptHttp?.(connection, stream, headers, running) ?? rejected(stream, unknown(path));
+        return acceptHttp?.(connection, stream, headers, running) ?? rejectStream(stream, unknown(path));
       }
       let method = Object.hasOwn(methods, path) ? methods[path] : undefined;
-      if (method === undefined) return rejected(stream, unknown(path));
+      if (method === undefined) return rejectStream(stream, unknown(path));
       const user = callerOf?.(connection, headers) ?? connection;
       try {
         const admitted = admit?.(user, path, headers);
         if (admitted !== undefined) method = after(admitted, method);
       } catch (thrown) {
-        return rejected(stream, this.failure(thrown, user, path));
+        return rejectStream(stream, this.failure(thrown, { user, path, needsLeader }));
       }
       const timeoutMs = Math.min(parseTimeout(headers.get('grpc-timeout')) ?? TIMEOUT_MS, TIMEOUT_MS);
-      const context = { user, path, timeoutMs, running, limits: this.options };
+      const limits = { messageBytesMax, memory: memoryOf(user) };
+      const context = { user, path, needsLeader, timeoutMs, running, limits };
       if (method.kind === 'unary') return new UnaryCall(this, method, stream, context);
-      return this.startStream(method, stream, context, headers.get('hasleader') === 'true');
+      return this.startStream(method, stream, context);
     };
   }
 
   private startStream(
     method: StreamMethod<User>,
     stream: ServerStream,
-    { user, path, running, limits }: CallContext<User>,
-    needsLeader: boolean,
-  ): StreamReader {
-    const call = new StreamCall(method, stream, user, limits);
+    context: GrpcCallContext<User>,
+  ): Http2StreamReader {
+    const { user, needsLeader, running, limits } = context;
+    const call = new StreamCall(method, stream, user, limits, (thrown) => this.failure(thrown, context));
     running.count += 1;
     const forget = needsLeader ? this.options.onLeaderLost((error) => call.finish(error)) : undefined;
     void method
       .run(call)
       .then(
         () => call.finish(),
-        (thrown: unknown) => call.finish(this.failure(thrown, user, path)),
+        (thrown: unknown) => call.finish(this.errorOf(thrown)),
       )
       .finally(() => {
         forget?.();
@@ -99,10 +115,10 @@ export class GrpcServer<User> {
   }
 
   /** The error for the client. */
-  failure(thrown: unknown, user: User, path: string): GrpcError {
+  failure(thrown: unknown, { user, path, needsLeader }: CallOrigin<User>): GrpcError {
     const error = this.errorOf(thrown);
     if (error.status === STATUS.permissionDenied) this.options.onDenied(user, path, error);
-    return error;
+    return this.options.adapt?.(error, path, needsLeader) ?? error;
   }
 
   private errorOf(thrown: unknown): GrpcError {
@@ -114,19 +130,23 @@ export class GrpcServer<User> {
   }
 }
 
-interface CallContext<User> {
+interface CallOrigin<User> {
   readonly user: User;
   readonly path: string;
+  readonly needsLeader: boolean;
+}
+
+interface GrpcCallContext<User> extends CallOrigin<User> {
   readonly timeoutMs: number;
   /** The calls of the connection whose methods have not ended. */
   readonly running: { count: number };
   readonly limits: RequestLimits;
 }
 
-class UnaryCall<User> implements StreamReader, Call<User> {
+class UnaryCall<User> implements Http2StreamReader, GrpcCall<User> {
   readonly user: User;
   readonly timeoutMs: number;
-  private readonly path: string;
+  private readonly origin: CallOrigin<User>;
   private readonly server: GrpcServer<User>;
   private readonly method: UnaryMethod<User>;
   private readonly stream: ServerStream;
@@ -137,12 +157,17 @@ class UnaryCall<User> implements StreamReader, Call<User> {
   private cancelling: AbortController | undefined;
   isCancelled = false;
 
-  constructor(server: GrpcServer<User>, method: UnaryMethod<User>, stream: ServerStream, context: CallContext<User>) {
+  constructor(
+    server: GrpcServer<User>,
+    method: UnaryMethod<User>,
+    stream: ServerStream,
+    context: GrpcCallContext<User>,
+  ) {
     this.server = server;
     this.method = method;
     this.stream = stream;
     this.user = context.user;
-    this.path = context.path;
+    this.origin = context;
     this.timeoutMs = context.timeoutMs;
     this.running = context.running;
     this.memory = context.limits.memory;
@@ -191,7 +216,7 @@ class UnaryCall<User> implements StreamReader, Call<User> {
       (reply) => {
         this.memory.give(keptBytes);
         this.running.count -= 1;
-        if (reply instanceof LongResponse) this.respondInParts(reply);
+        if (reply instanceof LargeResponse) this.respondInParts(reply);
         else this.stream.respond(RESPONSE_BLOCK, withMessageHead(reply), OK_BLOCK);
       },
       (thrown: unknown) => {
@@ -202,7 +227,7 @@ class UnaryCall<User> implements StreamReader, Call<User> {
     );
   }
 
-  private respondInParts({ parts, bytes }: LongResponse): void {
+  private respondInParts({ parts, bytes }: LargeResponse): void {
     this.stream.start(RESPONSE_BLOCK);
     this.stream.send(messageHead(bytes));
     for (const part of parts) this.stream.send(part);
@@ -212,7 +237,7 @@ class UnaryCall<User> implements StreamReader, Call<User> {
   private fail(thrown: unknown): void {
     this.assembler.release();
     this.hasRequest = true;
-    this.stream.finish(failureBlock(this.server.failure(thrown, this.user, this.path)));
+    this.stream.finish(failureBlock(this.server.failure(thrown, this.origin)));
   }
 }
 
@@ -227,7 +252,7 @@ function after<User>(admitted: Promise<void>, method: Method<User>): Method<User
 }
 
 /** Ends a stream that nobody reads. */
-function rejected(stream: ServerStream, error: GrpcError): StreamReader {
+function rejectStream(stream: ServerStream, error: GrpcError): Http2StreamReader {
   stream.finish(failureBlock(error));
   return stream.reader;
 }

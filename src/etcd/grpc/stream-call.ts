@@ -1,7 +1,7 @@
 import { setTimeout } from 'node:timers/promises';
 import { FixedQueue } from '../../base/index.js';
 import { encodeHeaders } from '../http2/header-encoder.js';
-import type { ServerStream, StreamReader } from '../http2/stream.js';
+import type { Http2StreamReader, ServerStream } from '../http2/stream.js';
 import { decodeMessage } from '../protobuf/decode.js';
 import { encodeMessage } from '../protobuf/encode.js';
 import type { Draft, Message, Schema } from '../protobuf/schema.js';
@@ -18,11 +18,12 @@ import type { MessageStream, StreamMethod } from './method.js';
 import { GrpcError, TOO_MANY } from './status.js';
 
 /** The server's side of a streaming call. */
-export class StreamCall<User> implements StreamReader, MessageStream<Schema, Schema, User> {
+export class StreamCall<User> implements Http2StreamReader, MessageStream<Schema, Schema, User> {
   readonly user: User;
   readonly signal: AbortSignal;
   private readonly method: StreamMethod<User>;
   private readonly stream: ServerStream;
+  private readonly failure: (error: GrpcError) => GrpcError;
   private readonly ending = new AbortController();
   private readonly assembler: MessageAssembler;
   private readonly memory: RequestLimits['memory'];
@@ -31,7 +32,15 @@ export class StreamCall<User> implements StreamReader, MessageStream<Schema, Sch
   private hasStarted = false;
   private wake: () => void = () => undefined;
 
-  constructor(method: StreamMethod<User>, stream: ServerStream, user: User, limits: RequestLimits) {
+  /** @param failure returns the error for the client */
+  constructor(
+    method: StreamMethod<User>,
+    stream: ServerStream,
+    user: User,
+    limits: RequestLimits,
+    failure: (error: GrpcError) => GrpcError,
+  ) {
+    this.failure = failure;
     this.method = method;
     this.stream = stream;
     this.user = user;
@@ -52,7 +61,7 @@ export class StreamCall<User> implements StreamReader, MessageStream<Schema, Sch
   async drained(): Promise<void> {
     await this.stream.drained();
     // Other clients may have exhausted the reply budget.
-    while (this.memory.isFull && !this.signal.aborted) await setTimeout(FULL_PAUSE_MS);
+    while (this.memory.isFull() && !this.signal.aborted) await setTimeout(FULL_PAUSE_MS);
   }
 
   async *requests(): AsyncGenerator<Message<Schema>, void, undefined> {
@@ -86,7 +95,7 @@ export class StreamCall<User> implements StreamReader, MessageStream<Schema, Sch
   finish(error?: GrpcError): void {
     if (this.signal.aborted) return;
     this.begin();
-    this.stream.finish(error === undefined ? OK_BLOCK : encodeHeaders(errorTrailers(error)));
+    this.stream.finish(error === undefined ? OK_BLOCK : encodeHeaders(errorTrailers(this.failure(error))));
     this.forget();
   }
 

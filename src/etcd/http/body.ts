@@ -1,10 +1,10 @@
 import { MalformedBytes } from '../../base/index.js';
 import { etcdError } from '../errors.js';
-import type { ClientMemory } from '../memory.js';
+import type { UserMemory } from '../memory.js';
 
 /** The memory limits for a request. */
 export interface BodyLimits {
-  readonly memory: Pick<ClientMemory, 'take' | 'give'>;
+  readonly memory: Pick<UserMemory, 'take' | 'give'>;
   readonly bodyBytesMax: number;
 }
 

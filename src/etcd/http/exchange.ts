@@ -4,7 +4,7 @@ import { FixedQueue } from '../../base/index.js';
 import { etcdError } from '../errors.js';
 import { CANCELLED, type GrpcError } from '../grpc/status.js';
 import { encodeHeaders } from '../http2/header-encoder.js';
-import type { ServerStream, StreamReader } from '../http2/stream.js';
+import type { Http2StreamReader, ServerStream } from '../http2/stream.js';
 import { type BodyLimits, PART_COST_BYTES } from './body.js';
 
 export type ResponseHeaders = Readonly<Record<string, string | number>>;
@@ -18,7 +18,7 @@ export interface HttpExchange {
   readonly headers: Pick<ReadonlyMap<string, string>, 'get'>;
   /** Aborted when the client is gone, or the response has ended. */
   readonly signal: AbortSignal;
-  readonly hasBegun: boolean;
+  readonly headersSent: boolean;
   /** Bytes that the client has not read yet. */
   readonly waitingBytes: number;
   body(): AsyncIterable<Buffer>;
@@ -48,7 +48,7 @@ export class Http1Exchange implements HttpExchange {
     this.signal = gone.signal;
   }
 
-  get hasBegun(): boolean {
+  get headersSent(): boolean {
     return this.response.headersSent;
   }
 
@@ -82,7 +82,7 @@ export class Http2Exchange implements HttpExchange {
   readonly method: string;
   readonly url: string;
   readonly headers: HttpExchange['headers'];
-  hasBegun = false;
+  headersSent = false;
   private readonly stream: ServerStream;
   private readonly memory: BodyLimits['memory'];
   private readonly bodyBytesMax: number;
@@ -116,7 +116,7 @@ export class Http2Exchange implements HttpExchange {
   }
 
   /** The callbacks for the connection. */
-  get reader(): StreamReader {
+  get reader(): Http2StreamReader {
     return { data: (bytes) => this.receive(bytes), end: () => this.received(), reset: () => this.close() };
   }
 
@@ -135,7 +135,7 @@ export class Http2Exchange implements HttpExchange {
   }
 
   begin(status: number, headers: ResponseHeaders): void {
-    this.hasBegun = true;
+    this.headersSent = true;
     const fields = Object.entries({ ':status': status, ...headers });
     this.stream.start(encodeHeaders(fields.map(([name, value]) => [name, String(value)])));
   }

@@ -2,7 +2,8 @@ import { setImmediate } from 'node:timers/promises';
 import { MalformedBytes } from '../../base/index.js';
 import type { MetadataUser } from '../../metadata/index.js';
 import { etcdErrorOf } from '../errors.js';
-import { LongResponse, type MessageStream, type Method, type StreamMethod, type UnaryMethod } from '../grpc/method.js';
+import { inSlices } from '../grpc/in-slices.js';
+import { LargeResponse, type MessageStream, type Method, type StreamMethod, type UnaryMethod } from '../grpc/method.js';
 import { GrpcError, STATUS } from '../grpc/status.js';
 import { FIELDS_MAX } from '../protobuf/decode.js';
 import { encodedToJson, fromJson, toJson } from '../protobuf/json.js';
@@ -26,7 +27,7 @@ export async function answerJson(request: ApiRequest, method: Method<MetadataUse
     const { status, message } = failure;
     if (status === STATUS.permissionDenied) context.audit.denied(user, call, failure);
     const error = { error: message, code: status, message };
-    if (exchange.hasBegun) exchange.end(`${JSON.stringify({ error })}\n`);
+    if (exchange.headersSent) exchange.end(`${JSON.stringify({ error })}\n`);
     else send(exchange, HTTP_STATUS[status] ?? 500, error);
   }
 }
@@ -45,11 +46,14 @@ async function runUnary(request: ApiRequest, method: UnaryMethod<MetadataUser>):
     },
   };
   const reply = await method.runDecoded(input, call);
-  if (reply instanceof LongResponse) await sendInParts(method.response, reply, request);
+  if (reply instanceof LargeResponse) await sendInParts(method.response, reply, request);
   else send(exchange, 200, toJson(method.response, reply));
 }
 
-async function runStream({ user, exchange, limits }: ApiRequest, method: StreamMethod<MetadataUser>): Promise<void> {
+async function runStream(
+  { context, user, exchange, limits }: ApiRequest,
+  method: StreamMethod<MetadataUser>,
+): Promise<void> {
   const objects = readObjects(exchange.body(), limits);
   const decode = (object: Buffer): Message<Schema> => fromJson(method.request, parse(object));
   try {
@@ -57,10 +61,7 @@ async function runStream({ user, exchange, limits }: ApiRequest, method: StreamM
     const first = decode((await objects.next()).value ?? Buffer.alloc(0));
     async function* requests(): AsyncGenerator<Message<Schema>, void, undefined> {
       yield first;
-      let count = 1;
-      for await (const object of objects) {
-        count += 1;
-        if (count % REQUESTS_PER_SLICE === 0) await setImmediate();
+      for await (const object of inSlices(objects, context.host.clock)) {
         await exchange.drained();
         if (exchange.signal.aborted) return;
         yield decode(object);
@@ -75,10 +76,14 @@ async function runStream({ user, exchange, limits }: ApiRequest, method: StreamM
   }
 }
 
-async function sendInParts(schema: Schema, reply: LongResponse, { context, exchange }: ApiRequest): Promise<void> {
+async function sendInParts(
+  schema: Schema,
+  reply: LargeResponse,
+  { context, user, exchange }: ApiRequest,
+): Promise<void> {
   exchange.begin(200, JSON_HEADERS);
   // The parts that have not been sent take memory too, and one HTTP/2 connection can have thousands of replies.
-  context.memory.prepare(reply.bytes);
+  context.memoryOf(user).prepare(reply.bytes);
   try {
     for (const text of jsonTexts(schema, reply.parts)) {
       exchange.write(text);
@@ -88,7 +93,7 @@ async function sendInParts(schema: Schema, reply: LongResponse, { context, excha
     }
     exchange.end();
   } finally {
-    context.memory.prepare(-reply.bytes);
+    context.memoryOf(user).prepare(-reply.bytes);
   }
 }
 
@@ -113,7 +118,7 @@ class JsonStream implements MessageStream<Schema, Schema, MetadataUser> {
   }
 
   begin(): void {
-    if (!this.exchange.hasBegun) this.exchange.begin(200, JSON_HEADERS);
+    if (!this.exchange.headersSent) this.exchange.begin(200, JSON_HEADERS);
   }
 
   send(message: Draft<Schema>): void {
@@ -127,7 +132,9 @@ class JsonStream implements MessageStream<Schema, Schema, MetadataUser> {
 
   finish(error?: GrpcError): void {
     this.begin();
-    this.exchange.end(error === undefined ? '' : `${JSON.stringify({ error: { message: error.message } })}\n`);
+    this.exchange.end(
+      error === undefined ? '' : `${JSON.stringify({ error: { code: error.status, message: error.message } })}\n`,
+    );
   }
 }
 
@@ -187,7 +194,6 @@ export function* jsonTexts(schema: Schema, parts: readonly Buffer[]): Generator<
 /** What separates the values of JSON. Keys and values are in base64, which has none of these characters. */
 const MARKS = [',', '[', '{'];
 const JSON_HEADERS = { 'content-type': 'application/json', 'cache-control': 'no-store' };
-const REQUESTS_PER_SLICE = 50;
 const ALARM = '/etcdserverpb.Maintenance/Alarm';
 /** The read-only calls. */
 const READS: ReadonlySet<string> = new Set([

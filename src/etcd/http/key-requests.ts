@@ -2,7 +2,7 @@ import { type KeyValue, keyOfText, type MetadataUser, singleKey } from '../../me
 import type { EtcdContext } from '../context.js';
 import { etcdError, etcdErrorOf } from '../errors.js';
 import { STATUS } from '../grpc/status.js';
-import { checkReplyBudget } from '../kv/long-reply.js';
+import { checkReplyBudget } from '../kv/large-reply.js';
 import { changeAfter } from '../recipes/queue.js';
 import { readBody } from './body.js';
 import type { HttpExchange } from './exchange.js';
@@ -32,7 +32,7 @@ export async function answerKey({ context, user, route, exchange, admit, mayWrit
         type: 'put',
         key,
         value: await readBody(exchange.body(), {
-          memory: context.memory,
+          memory: context.memoryOf(user),
           bodyBytesMax: context.host.settings.requestBytesMax,
         }),
         lease: 0,
@@ -47,7 +47,7 @@ export async function answerKey({ context, user, route, exchange, admit, mayWrit
     } else if (method === 'GET' || method === 'HEAD') {
       const after = route.query.get('wait');
       const item = await read(context, key, { user, after, signal });
-      checkReplyBudget(context, item?.value.length ?? 0);
+      checkReplyBudget(context, user, item?.value.length ?? 0);
       answer(
         exchange,
         item === undefined ? 404 : 200,
@@ -77,7 +77,7 @@ async function read(
   if (after === null) return item;
   const revision = /^\d+$/.test(after) ? Number(after) : machine.revision;
   if ((item?.modRevision ?? 0) > revision) return item;
-  await changeAfter(context, machine.revision, [range], signal);
+  await changeAfter(context, machine.revision, [range], { user, signal });
   return context.read(get, user).items[0];
 }
 

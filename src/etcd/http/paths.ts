@@ -1,5 +1,5 @@
 /** What a request asks for. Its URL is read only here, so that the guards and the handlers agree. */
-export interface Route {
+export interface HttpRoute {
   /** Without the query, and with `/v3/` for the older `/v3beta/`. */
   readonly path: string;
   readonly query: URLSearchParams;
@@ -9,7 +9,7 @@ export interface Route {
   readonly key: string | undefined;
 }
 
-export function routeOf(url: string): Route {
+export function routeOf(url: string): HttpRoute {
   const [, given = '', query = ''] = /^([^?]*)(.*)$/s.exec(url) ?? [];
   const path = given.replace(/^\/v3beta\//, '/v3/');
   return {

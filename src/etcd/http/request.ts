@@ -3,13 +3,13 @@ import type { EtcdContext } from '../context.js';
 import { STATUS } from '../grpc/status.js';
 import type { BodyLimits } from './body.js';
 import type { HttpExchange } from './exchange.js';
-import type { Route } from './paths.js';
+import type { HttpRoute } from './paths.js';
 
 /** A request to the JSON gateway or to `/kv/`. */
 export interface ApiRequest {
   readonly context: EtcdContext;
   readonly user: MetadataUser;
-  readonly route: Route;
+  readonly route: HttpRoute;
   readonly exchange: HttpExchange;
   readonly limits: BodyLimits;
   /** Call it first. @throws GrpcError when the credentials are not valid, or a leader is required and missing */

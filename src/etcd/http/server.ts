@@ -1,22 +1,23 @@
-import { createServer, type IncomingMessage, type Server } from 'node:http';
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import type { Duplex } from 'node:stream';
 import type { MetadataUser } from '../../metadata/index.js';
-import { endLongQueues } from '../../system/index.js';
+import { limitPipelining } from '../../system/index.js';
 import type { Callers, EtcdCaller } from '../auth/callers.js';
 import type { EtcdContext } from '../context.js';
 import { etcdError } from '../errors.js';
-import type { Methods } from '../grpc/method.js';
-import type { ServerStream, StreamReader } from '../http2/stream.js';
+import type { GrpcMethods } from '../grpc/method.js';
+import type { Http2StreamReader, ServerStream } from '../http2/stream.js';
 import { ALARM_NAMES } from '../kv/alarms.js';
 import { ETCD_VERSION } from '../maintenance/service.js';
 import type { BodyLimits } from './body.js';
 import { Http1Exchange, Http2Exchange, type HttpExchange } from './exchange.js';
 import { answerJson } from './json-gateway.js';
 import { answerKey } from './key-requests.js';
-import { type Route, routeOf } from './paths.js';
+import { type HttpRoute, routeOf } from './paths.js';
 
 export interface HttpApiOptions {
   readonly context: EtcdContext;
-  readonly methods: Methods<MetadataUser>;
+  readonly methods: GrpcMethods<MetadataUser>;
   readonly callers: Callers;
   /** Whether clients without credentials may change something, as far as their permissions allow. */
   readonly allowsWrites: boolean;
@@ -27,13 +28,15 @@ export interface HttpApiOptions {
 /** Serves the requests that are not gRPC: the JSON gateway, single keys and probes. */
 export class HttpApi {
   private readonly options: HttpApiOptions;
-  private readonly limits: BodyLimits;
+  private readonly bodyBytesMax: number;
+  /** The last response of each HTTP/1.1 connection, until it has been sent. */
+  private readonly unsent = new Map<Duplex, ServerResponse>();
 
   constructor(options: HttpApiOptions) {
     this.options = options;
-    const { memory, host } = options.context;
+    const { host } = options.context;
     // Keys and values take 33 % more in base64.
-    this.limits = { memory, bodyBytesMax: Math.ceil((4 * host.settings.requestBytesMax) / 3) + JSON_EXTRA_BYTES };
+    this.bodyBytesMax = Math.ceil((4 * host.settings.requestBytesMax) / 3) + JSON_EXTRA_BYTES;
   }
 
   /** Serves HTTP/1.1 on connections that it is given with `emit('connection', socket)`. */
@@ -41,12 +44,27 @@ export class HttpApi {
     const server = createServer(TIMEOUTS, (request, response) => {
       const connection = callerOf(request);
       if (connection === undefined) response.destroy();
-      else void this.serve(connection, new Http1Exchange(request, response));
+      else if (this.track(request.socket, response)) void this.serve(connection, new Http1Exchange(request, response));
     });
-    endLongQueues(server);
+    limitPipelining(server);
     // It never listens itself, but enforces request timeouts only after this event.
     server.emit('listening');
     return server;
+  }
+
+  /** Makes the pending response of each HTTP/1.1 connection its last one. */
+  drain(): void {
+    for (const response of this.unsent.values()) if (!response.headersSent) response.shouldKeepAlive = false;
+  }
+
+  /** Whether an HTTP/1.1 connection has a request whose response has not been sent completely. */
+  isAnswering(socket: Duplex): boolean {
+    return this.unsent.has(socket);
+  }
+
+  /** Call it when a connection has closed, because pipelined responses report nothing then. */
+  forget(socket: Duplex): void {
+    this.unsent.delete(socket);
   }
 
   /**
@@ -60,7 +78,7 @@ export class HttpApi {
     stream: ServerStream,
     headers: ReadonlyMap<string, string>,
     running: { count: number },
-  ): StreamReader {
+  ): Http2StreamReader {
     let hasStarted = false;
     const start = (): void => {
       if (hasStarted) return;
@@ -70,9 +88,27 @@ export class HttpApi {
         running.count -= 1;
       });
     };
-    const exchange = new Http2Exchange(stream, headers, this.limits, start);
+    const limits = this.limitsOf(this.options.callers.ofRequest(connection, headers));
+    const exchange = new Http2Exchange(stream, headers, limits, start);
     if (this.options.methods[routeOf(exchange.url).call ?? '']?.kind === 'stream') start();
     return exchange.reader;
+  }
+
+  private limitsOf(user: EtcdCaller): BodyLimits {
+    return { memory: this.options.context.memoryOf(user), bodyBytesMax: this.bodyBytesMax };
+  }
+
+  /** Returns false for a request behind the last response of its connection. It must not run, because it gets no answer. */
+  private track(socket: Duplex, response: ServerResponse): boolean {
+    if (this.options.context.drain.hasStarted) {
+      if (this.unsent.has(socket) || socket.writableEnded) return false;
+      response.shouldKeepAlive = false;
+    }
+    this.unsent.set(socket, response);
+    response.once('close', () => {
+      if (this.unsent.get(socket) === response) this.unsent.delete(socket);
+    });
+    return true;
   }
 
   private async serve(connection: EtcdCaller, exchange: HttpExchange): Promise<void> {
@@ -80,7 +116,7 @@ export class HttpApi {
       await this.respond(connection, exchange);
     } catch (error) {
       this.options.context.host.logger.warn({ error }, 'a request to the etcd gateway failed');
-      if (!exchange.hasBegun) exchange.begin(500, {});
+      if (!exchange.headersSent) exchange.begin(500, {});
       exchange.end();
     }
   }
@@ -111,7 +147,7 @@ export class HttpApi {
       reject(403, READ_ONLY);
       return false;
     };
-    const request = { context, user, route, exchange, limits: this.limits, admit, mayWrite };
+    const request = { context, user, route, exchange, limits: this.limitsOf(user), admit, mayWrite };
     const method = route.call === undefined ? undefined : methods[route.call];
     if (route.key !== undefined) await answerKey(request);
     else if (method !== undefined) await answerJson(request, method);
@@ -121,7 +157,7 @@ export class HttpApi {
 }
 
 /** Answers health checks. Returns false for other paths. */
-function answerProbe(context: EtcdContext, { path, query }: Route, exchange: HttpExchange): boolean {
+function answerProbe(context: EtcdContext, { path, query }: HttpRoute, exchange: HttpExchange): boolean {
   if (path === '/version') text(exchange, 200, VERSION, JSON_TYPE);
   else if (path === '/livez') text(exchange, 200, 'ok');
   else if (path === '/health') {
@@ -137,6 +173,7 @@ function answerProbe(context: EtcdContext, { path, query }: Route, exchange: Htt
 
 /** Why this director is not healthy; empty if it is. */
 function problemOf(context: EtcdContext, ignoredAlarms: readonly string[], needsLeader: boolean): string {
+  if (context.drain.hasStarted) return 'draining';
   const names = context.alarms.list().map(({ alarm }) => ALARM_NAMES[alarm] ?? 'UNKNOWN');
   const alarm = names.find((name) => !ignoredAlarms.includes(name));
   if (alarm !== undefined) return `ALARM ${alarm}`;

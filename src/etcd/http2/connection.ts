@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import type { Clock } from '../../base/index.js';
-import type { LongChunks } from '../../system/index.js';
+import type { ChunkScheduler } from '../../system/index.js';
 import {
   ConnectionError,
   ERROR,
@@ -17,12 +17,12 @@ import {
   WINDOW_BYTES_INITIAL,
   WINDOW_BYTES_MAX,
 } from './frame.js';
-import { checkPriority, FrameReader, type HeaderBlock, HeaderBlocks } from './frame-reader.js';
+import { checkPriority, type HeaderBlock, HeaderBlocks, Http2FrameReader } from './frame-reader.js';
 import { FIELD } from './header-decoder.js';
-import { ServerStream, type StreamCarrier, type StreamReader } from './stream.js';
+import { type Http2StreamHost, type Http2StreamReader, ServerStream } from './stream.js';
 
 /** Receives each new stream with its headers, and returns its reader. */
-export type AcceptStream = (stream: ServerStream, headers: ReadonlyMap<string, string>) => StreamReader;
+export type AcceptStream = (stream: ServerStream, headers: ReadonlyMap<string, string>) => Http2StreamReader;
 
 /**
  * The server side of an HTTP/2 connection (RFC 9113), limited to the features that gRPC needs. It creates no Node.js
@@ -31,7 +31,7 @@ export type AcceptStream = (stream: ServerStream, headers: ReadonlyMap<string, s
  * Memory use is bounded whatever a client sends: the number of streams, their headers and the send queue are limited.
  * It stops reading from a client that does not read its replies.
  */
-export class Http2Connection implements StreamCarrier {
+export class Http2Connection implements Http2StreamHost {
   /** The connection's send window (section 5.2.1). */
   sendWindow = WINDOW_BYTES_INITIAL;
   streamWindow = WINDOW_BYTES_INITIAL;
@@ -40,10 +40,12 @@ export class Http2Connection implements StreamCarrier {
   queuedBytes = 0;
   private readonly socket: Socket;
   private readonly accept: AcceptStream;
-  private readonly reader = new FrameReader((type, flags, stream, payload) => this.frame(type, flags, stream, payload));
+  private readonly reader = new Http2FrameReader((type, flags, stream, payload) =>
+    this.frame(type, flags, stream, payload),
+  );
   private readonly headers = new HeaderBlocks();
-  private readonly waste: WasteLimit;
-  private readonly longChunks: LongChunks;
+  private readonly waste: UnproductiveFrameLimit;
+  private readonly chunkScheduler: ChunkScheduler;
   /** Whether a received chunk is queued. Nothing else is read until then. */
   private isWaiting = false;
   private readonly streams = new Map<number, ServerStream>();
@@ -62,10 +64,10 @@ export class Http2Connection implements StreamCarrier {
   private isClosing = false;
   private hasFailed = false;
 
-  /** @param longChunks is shared by all connections of a server */
-  constructor(socket: Socket, accept: AcceptStream, clock: Pick<Clock, 'nowMs'>, longChunks: LongChunks) {
-    this.waste = new WasteLimit(clock);
-    this.longChunks = longChunks;
+  /** @param chunkScheduler is shared by all connections of a server */
+  constructor(socket: Socket, accept: AcceptStream, clock: Pick<Clock, 'nowMs'>, chunkScheduler: ChunkScheduler) {
+    this.waste = new UnproductiveFrameLimit(clock);
+    this.chunkScheduler = chunkScheduler;
     this.socket = socket;
     this.accept = accept;
     socket.setNoDelay(true);
@@ -77,7 +79,7 @@ export class Http2Connection implements StreamCarrier {
     });
     socket.on('close', () => this.onClose());
     socket.on('error', () => socket.destroy());
-    this.write(OPENING);
+    this.write(SERVER_PREFACE);
   }
 
   /** Bytes of replies that the client has not read yet. */
@@ -102,7 +104,7 @@ export class Http2Connection implements StreamCarrier {
   /** The client is reading its replies. */
   onDataSent(bytes: number): void {
     this.sendWindow -= bytes;
-    this.waste.earn();
+    this.waste.onDataSent();
   }
 
   /** Tells the client that the server reads and sends nothing more on a stream. */
@@ -161,19 +163,19 @@ export class Http2Connection implements StreamCarrier {
   }
 
   private readonly onChunk = (chunk: Buffer): void => {
-    if (this.longChunks.hasTime(chunk.length)) this.longChunks.run(chunk.length, () => this.receive(chunk));
+    if (this.chunkScheduler.hasTime(chunk.length)) this.chunkScheduler.run(chunk.length, () => this.receive(chunk));
     else this.receiveLater(chunk);
   };
 
   /** Reads a chunk, or the rest of one, when the connection is scheduled. */
   private receiveLater(chunk: Buffer): void {
-    const { longChunks, socket } = this;
+    const { chunkScheduler, socket } = this;
     this.isWaiting = true;
     socket.pause();
-    longChunks.push(() => {
+    chunkScheduler.push(() => {
       this.isWaiting = false;
       if (socket.destroyed) return;
-      longChunks.run(Number.POSITIVE_INFINITY, () => this.receive(chunk));
+      chunkScheduler.run(Number.POSITIVE_INFINITY, () => this.receive(chunk));
       if (!this.isBlocked && !this.isWaiting) socket.resume();
     });
   }
@@ -181,7 +183,7 @@ export class Http2Connection implements StreamCarrier {
   /** Whether the time slice is used up. Checked only occasionally, because a put (three frames) takes under 20 µs. */
   private readonly isOver = (): boolean => {
     this.framesRead += 1;
-    return this.framesRead % FRAMES_PER_LOOK === 0 && this.longChunks.isOver;
+    return this.framesRead % FRAMES_PER_TIME_CHECK === 0 && this.chunkScheduler.isOver;
   };
 
   private receive(chunk: Buffer): void {
@@ -221,7 +223,7 @@ export class Http2Connection implements StreamCarrier {
         checkPriority(id, payload);
         return;
       case FRAME.reset:
-        this.checkBegun(id);
+        this.checkOpened(id);
         this.waste.spend();
         this.streams.get(id)?.onReset();
         return;
@@ -242,12 +244,12 @@ export class Http2Connection implements StreamCarrier {
     }
   }
 
-  private checkBegun(id: number): void {
+  private checkOpened(id: number): void {
     if (id > this.lastStream || id % 2 === 0) throw protocolError('a frame belongs to a stream that has not begun');
   }
 
   private onData(id: number, flags: number, payload: Buffer): void {
-    this.checkBegun(id);
+    this.checkOpened(id);
     const isEnd = (flags & FLAG.endStream) !== 0;
     const bytes = unpadded(payload, flags);
     if (bytes.length === 0 && !isEnd) this.waste.spend();
@@ -311,18 +313,18 @@ export class Http2Connection implements StreamCarrier {
       const change = windowBytes - this.streamWindow;
       this.streamWindow = windowBytes;
       for (const stream of this.streams.values()) {
-        if (!stream.widen(change)) throw new ConnectionError(ERROR.flowControl, 'a window is too large');
+        if (!stream.growWindow(change)) throw new ConnectionError(ERROR.flowControl, 'a window is too large');
       }
     }
   }
 
   private onWindowUpdate(id: number, bytes: number): void {
     if (id !== 0) {
-      this.checkBegun(id);
+      this.checkOpened(id);
       const stream = this.streams.get(id);
       if (stream === undefined) return;
       if (bytes === 0) stream.abort(ERROR.protocol);
-      else if (!stream.widen(bytes)) stream.abort(ERROR.flowControl);
+      else if (!stream.growWindow(bytes)) stream.abort(ERROR.flowControl);
       return;
     }
     if (bytes === 0) throw protocolError('WINDOW_UPDATE has an increment of 0');
@@ -346,7 +348,7 @@ export class Http2Connection implements StreamCarrier {
  * A client may send `WASTE_BURST` of them in a burst, and afterwards 100 per second plus one each time the server sends
  * it data. So a client can cancel all its calls, or send a PING after each reply to measure the connection.
  */
-class WasteLimit {
+class UnproductiveFrameLimit {
   private readonly clock: Pick<Clock, 'nowMs'>;
   private left = WASTE_BURST;
   private countedAtMs: number;
@@ -368,7 +370,7 @@ class WasteLimit {
   }
 
   /** The server has sent data. */
-  earn(): void {
+  onDataSent(): void {
     if (this.left < WASTE_BURST) this.left += 1;
   }
 }
@@ -384,11 +386,11 @@ const CONNECTION_WINDOW_BYTES = 8 * 1024 * 1024;
 /** Above this many unsent bytes, the connection stops reading until the client catches up. */
 const UNSENT_BYTES_MAX = 4 * 1024 * 1024;
 const KEEP_ALIVE_MS = 30_000;
-const FRAMES_PER_LOOK = 32;
+const FRAMES_PER_TIME_CHECK = 32;
 /** Up to this size, copying frames into one buffer is faster than writing each separately. */
 const COPIED_BYTES_MAX = 64 * 1024;
 const SETTINGS_ACK = frameOf(FRAME.settings, FLAG.ack, 0, EMPTY);
-const OPENING = Buffer.concat([
+const SERVER_PREFACE = Buffer.concat([
   settingsFrame([
     [SETTING.concurrentStreams, STREAMS_MAX],
     [SETTING.windowBytes, STREAM_WINDOW_BYTES],

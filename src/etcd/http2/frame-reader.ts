@@ -18,7 +18,7 @@ export type OnFrame = (type: number, flags: number, stream: number, payload: Buf
  * Splits a client's bytes into frames, and checks what needs no knowledge of the streams: the preface, the lengths, and whether a
  * frame belongs to a stream or to the connection (RFC 9113, sections 3.4, 4.2 and 6).
  */
-export class FrameReader {
+export class Http2FrameReader {
   private readonly onFrame: OnFrame;
   /** The beginning of a frame, or of the preface, whose rest has not arrived. */
   private rest: Buffer = EMPTY;

@@ -103,7 +103,7 @@ export function settingsFrame(values: readonly (readonly [setting: number, value
 }
 
 /** What a SETTINGS frame of a client changes. */
-export interface ClientSettings {
+export interface Http2Settings {
   /** The initial send window of each stream. */
   windowBytes: number | undefined;
   frameBytes: number | undefined;
@@ -114,9 +114,9 @@ export interface ClientSettings {
  *
  * @throws ConnectionError
  */
-export function readSettings(payload: Buffer): ClientSettings {
+export function readSettings(payload: Buffer): Http2Settings {
   if (payload.length % 6 !== 0) throw new ConnectionError(ERROR.frameSize, 'a setting has 6 bytes');
-  const settings: ClientSettings = { windowBytes: undefined, frameBytes: undefined };
+  const settings: Http2Settings = { windowBytes: undefined, frameBytes: undefined };
   for (let at = 0; at < payload.length; at += 6) {
     const value = payload.readUInt32BE(at + 2);
     switch (payload.readUInt16BE(at)) {

@@ -1,3 +1,4 @@
+import { isRangeError } from '../../base/index.js';
 import { ConnectionError, ERROR } from './frame.js';
 
 /** The headers of a request, or its trailers. */
@@ -86,7 +87,7 @@ export class HeaderDecoder {
     try {
       return decodeHuffman(bytes);
     } catch (error) {
-      if (error instanceof RangeError) throw malformed(error.message);
+      if (isRangeError(error)) throw malformed(error.message);
       throw error;
     }
   }

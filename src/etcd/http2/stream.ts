@@ -11,7 +11,7 @@ import {
 } from './frame.js';
 
 /** Reads what a client sends on one stream. */
-export interface StreamReader {
+export interface Http2StreamReader {
   /** `bytes` is a view that stays valid, but keeps a larger buffer in memory. */
   data(bytes: Buffer): void;
   /** The client sends nothing more. */
@@ -21,7 +21,7 @@ export interface StreamReader {
 }
 
 /** The connection as its streams use it: the limits that they share, and the output for their frames. */
-export interface StreamCarrier {
+export interface Http2StreamHost {
   readonly sendWindow: number;
   readonly frameBytesMax: number;
   readonly isBlocked: boolean;
@@ -39,10 +39,10 @@ export interface StreamCarrier {
  * it sends much.
  */
 export class ServerStream {
-  reader: StreamReader = NOBODY;
+  reader: Http2StreamReader = NULL_READER;
   waitingBytes = 0;
   hasClientEnded = false;
-  private readonly connection: StreamCarrier;
+  private readonly connection: Http2StreamHost;
   private readonly id: number;
   private window: number;
   private waiting: Buffer[] = [];
@@ -50,12 +50,12 @@ export class ServerStream {
   private isOver = false;
   /** Received bytes for which no WINDOW_UPDATE has been sent. */
   private received = 0;
-  private onRoom: (() => void) | undefined;
+  private onDrained: (() => void) | undefined;
   /** What the client has announced and not sent yet, or infinity if it has announced nothing. */
   private missingBytes: number;
 
   /** @param announcedBytes the length of the request, if the client has announced it */
-  constructor(connection: StreamCarrier, id: number, window: number, announcedBytes = Number.POSITIVE_INFINITY) {
+  constructor(connection: Http2StreamHost, id: number, window: number, announcedBytes = Number.POSITIVE_INFINITY) {
     this.missingBytes = announcedBytes;
     this.connection = connection;
     this.id = id;
@@ -119,7 +119,7 @@ export class ServerStream {
   drained(): Promise<void> {
     if (this.waitingBytes === 0 || this.isOver) return Promise.resolve();
     return new Promise((resolve) => {
-      this.onRoom = resolve;
+      this.onDrained = resolve;
     });
   }
 
@@ -159,7 +159,7 @@ export class ServerStream {
   }
 
   /** @returns whether the window is still one that HTTP/2 allows */
-  widen(bytes: number): boolean {
+  growWindow(bytes: number): boolean {
     this.window += bytes;
     if (this.window > WINDOW_BYTES_MAX) return false;
     if (this.waitingBytes > 0) this.sendWaiting();
@@ -186,8 +186,8 @@ export class ServerStream {
         connection.write(part);
       }
     }
-    this.onRoom?.();
-    this.onRoom = undefined;
+    this.onDrained?.();
+    this.onDrained = undefined;
     if (this.trailers === undefined) return;
     if (this.trailers.length === 0) connection.write(frameHead(FRAME.data, FLAG.endStream, this.id, 0));
     else connection.write(frameOf(FRAME.headers, FLAG.endHeaders | FLAG.endStream, this.id, this.trailers));
@@ -205,12 +205,12 @@ export class ServerStream {
     this.waiting = [];
     this.connection.queuedBytes -= this.waitingBytes;
     this.waitingBytes = 0;
-    this.onRoom?.();
+    this.onDrained?.();
     this.connection.forget(this.id);
   }
 }
 
-const NOBODY: StreamReader = { data: () => undefined, end: () => undefined, reset: () => undefined };
+const NULL_READER: Http2StreamReader = { data: () => undefined, end: () => undefined, reset: () => undefined };
 const UPDATE_BYTES = 256 * 1024;
 /** Larger parts are written separately, because copying them costs more time and creates garbage. */
 const COPIED_BYTES_MAX = 8 * 1024;

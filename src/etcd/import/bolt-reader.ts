@@ -1,8 +1,8 @@
 import { MalformedBytes } from '../../base/index.js';
 import {
+  type BoltEntry,
   BUCKET_BYTES,
   ELEMENT_BYTES,
-  type Entry,
   fnv1a,
   HEAD_BYTES,
   KIND,
@@ -55,7 +55,7 @@ export class BoltReader {
   }
 
   /** The entries of a bucket in key order; none if it is missing. Read each bucket only once. */
-  *entries(bucket: string): Generator<Entry> {
+  *entries(bucket: string): Generator<BoltEntry> {
     const value = this.buckets.get(bucket);
     if (value === undefined) return;
     if (value.length < BUCKET_BYTES) throw damaged(`the bucket ${bucket} has no root`);
@@ -68,7 +68,7 @@ export class BoltReader {
     }
   }
 
-  private *walk(page: Buffer, depth = 0): Generator<Entry> {
+  private *walk(page: Buffer, depth = 0): Generator<BoltEntry> {
     if (page.length < HEAD_BYTES || depth > DEPTH_MAX) throw damaged('its pages do not form a tree');
     const [kind, count] = [page.readUInt16LE(8), page.readUInt16LE(10)];
     if (kind !== KIND.leaf && kind !== KIND.branch) throw damaged('a page is neither a leaf nor a branch');
@@ -127,7 +127,7 @@ function readMeta(file: FileBytes, at: number): Meta {
 }
 
 /** Decodes the value of an entry, which `what` names in the error. */
-export function decodeEntry<S extends Schema>(schema: S, { value }: Entry, what: string): Message<S> {
+export function decodeEntry<S extends Schema>(schema: S, { value }: BoltEntry, what: string): Message<S> {
   try {
     return decodeMessage(schema, value);
   } catch (error) {

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { FlotillaError, LIMITS, MalformedBytes } from '../../base/index.js';
 import { COMMAND_LEVEL, levelPut, RESERVED_PREFIX, StateBuilder } from '../../metadata/index.js';
 import { importedAuthRecords } from '../auth/imported.js';
-import type { Entry } from '../maintenance/bolt-file.js';
+import type { BoltEntry } from '../maintenance/bolt-file.js';
 import { LEASE } from '../maintenance/snapshot.js';
 import { KeyValue } from '../messages.js';
 import { readAccounts } from './accounts.js';
@@ -134,7 +134,7 @@ class Import {
     this.state.change(key, revision, { createRevision: revision, version: 1, lease: 0, value });
   }
 
-  private readChange(revision: number, entry: Entry): void {
+  private readChange(revision: number, entry: BoltEntry): void {
     const stored = decodeEntry(KeyValue, entry, `a change of revision ${revision}`);
     const { key, value, version, create_revision: createRevision } = stored;
     const isDeletion = entry.key.length > REVISION_BYTES;
@@ -142,7 +142,9 @@ class Import {
     if (key === '' || revision === 0 || !(isDeletion || isPut))
       throw damaged(`a change of revision ${revision} is invalid`);
     checkLimits(key, value);
-    const item = isDeletion ? undefined : { createRevision, version, lease: this.leaseIds.admit(stored.lease), value };
+    const item = isDeletion
+      ? undefined
+      : { createRevision, version, lease: this.leaseIds.importId(stored.lease), value };
     this.state.change(key, revision, item);
     this.checkSize();
   }
@@ -165,7 +167,7 @@ class Import {
       count += 1;
       if (count > LEASES_MAX) throw unsupported(`it has more than ${LEASES_MAX} leases`, 'revoke leases');
       const expiresAtMs = RemainingTTL > 0 ? Math.min(RemainingTTL * 1_000, ttlMs) : ttlMs;
-      this.state.lease({ id: this.leaseIds.admit(ID), ttlMs, expiresAtMs });
+      this.state.lease({ id: this.leaseIds.importId(ID), ttlMs, expiresAtMs });
     }
     return count;
   }

@@ -17,8 +17,8 @@ export class LeaseIds {
   }
 
   /** The metadata's number for a client's ID. It is not a safe integer if no lease can have that ID. */
-  inward(id: Int64): number {
-    if (isPlain(id)) return Number(id);
+  toInternal(id: Int64): number {
+    if (needsNoAlias(id)) return Number(id);
     this.load();
     const alias = this.aliases.get(id);
     if (alias !== undefined) return alias;
@@ -26,15 +26,15 @@ export class LeaseIds {
   }
 
   /** The ID under which clients know a lease of the metadata. */
-  outward(lease: number): Int64 {
+  toExternal(lease: number): Int64 {
     if (lease < FIRST_ALIAS) return lease;
     this.load();
     return this.ids[lease - FIRST_ALIAS] ?? lease;
   }
 
-  /** Like {@link inward}, during an import: it gives the ID an alias if it needs one. */
-  admit(id: Int64): number {
-    if (isPlain(id)) return Number(id);
+  /** Like {@link toInternal}, during an import: it gives the ID an alias if it needs one. */
+  importId(id: Int64): number {
+    if (needsNoAlias(id)) return Number(id);
     const alias = this.aliases.get(id) ?? FIRST_ALIAS + this.ids.push(id) - 1;
     this.aliases.set(id, alias);
     return alias;
@@ -61,12 +61,12 @@ export class LeaseIds {
       const [item] = machine.range(op, 'cluster').items;
       if (item === undefined) return;
       const value = Buffer.from(item.value);
-      for (let at = 0; at < value.length; at += 8) this.admit(int64Of(value.readBigInt64BE(at)));
+      for (let at = 0; at < value.length; at += 8) this.importId(int64Of(value.readBigInt64BE(at)));
     }
   }
 }
 
-function isPlain(id: Int64): boolean {
+function needsNoAlias(id: Int64): boolean {
   return typeof id === 'number' && id >= 0 && id < FIRST_ALIAS;
 }
 

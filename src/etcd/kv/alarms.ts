@@ -51,7 +51,7 @@ export class Alarms {
   /** @throws GrpcError when there are too many alarms; RpcError as `writeRecord` */
   async activate(alarm: Alarm): Promise<void> {
     if (this.has(alarm)) return;
-    if (this.records.size >= ALARMS_MAX) throw etcdError('tooManyRequests');
+    if (this.records.size >= ALARMS_MAX) throw new GrpcError(STATUS.resourceExhausted, 'flotilla: too many alarms');
     await writeRecord(this.store, PREFIX + nameOf(alarm), alarm);
   }
 

@@ -11,12 +11,12 @@ import {
 } from '../../metadata/index.js';
 import type { EtcdContext } from '../context.js';
 import { etcdError } from '../errors.js';
-import { type Call, LongResponse } from '../grpc/method.js';
+import { type GrpcCall, LargeResponse } from '../grpc/method.js';
 import { GrpcError, STATUS } from '../grpc/status.js';
 import * as pb from '../messages.js';
 import { encodeMessage } from '../protobuf/encode.js';
 import type { Draft } from '../protobuf/schema.js';
-import { LongRange, RESPONSE_BYTES_MAX } from './long-range.js';
+import { LargeRange, RESPONSE_BYTES_MAX } from './large-range.js';
 import { keyValueOf } from './range-items.js';
 import { readPages } from './read-pages.js';
 
@@ -28,7 +28,7 @@ type Header = Draft<typeof pb.ResponseHeader>;
  */
 export class LargeResults {
   private readonly context: EtcdContext;
-  private readonly call: Call<MetadataUser>;
+  private readonly call: GrpcCall<MetadataUser>;
   /** The operations that were executed, in order. */
   private readonly ops: readonly TxnOp[];
   private readonly before: number;
@@ -38,7 +38,7 @@ export class LargeResults {
   /** @param revisions those before and after the command, which are equal if it has changed nothing */
   constructor(
     context: EtcdContext,
-    call: Call<MetadataUser>,
+    call: GrpcCall<MetadataUser>,
     ops: readonly TxnOp[],
     revisions: { readonly before: number; readonly after: number },
   ) {
@@ -50,19 +50,19 @@ export class LargeResults {
   }
 
   /** The RangeResponse of a read. @throws GrpcError */
-  range(op: TxnOp & { type: 'range' }, request: pb.RangeRequestMessage, header: Header): Promise<LongResponse> {
+  range(op: TxnOp & { type: 'range' }, request: pb.RangeRequestMessage, header: Header): Promise<LargeResponse> {
     const { context, call } = this;
     return this.read(async () => {
       const past = { ...op, revision: op.revision === 0 ? this.revisionSeenBy(op) : op.revision };
       const first = await context.schedule(call, () => context.read(past, call.user));
-      const response = await new LongRange(context, { request, op: past, header }, call).answer(first);
+      const response = await new LargeRange(context, { request, op: past, header }, call).answer(first);
       this.count(response.bytes);
       return response;
     });
   }
 
   /** The DeleteRangeResponse of a deletion, with all previous values. @throws GrpcError */
-  deletion(op: DeleteOp, deleted: number, header: Header): Promise<LongResponse> {
+  deletion(op: DeleteOp, deleted: number, header: Header): Promise<LargeResponse> {
     const { context, call } = this;
     const earlier = this.ops.slice(0, this.ops.indexOf(op)).flatMap((one) => (one.type === 'delete' ? one.range : []));
     const parts = [encodeMessage(pb.DeleteRangeResponse, { header, deleted })];
@@ -75,11 +75,11 @@ export class LargeResults {
         this.count(part.length);
         parts.push(part);
       });
-      return new LongResponse(parts);
+      return new LargeResponse(parts);
     });
   }
 
-  private async read(read: () => Promise<LongResponse>): Promise<LongResponse> {
+  private async read(read: () => Promise<LargeResponse>): Promise<LargeResponse> {
     const { context, call } = this;
     try {
       return await context.queueLargeRead(call, read);
@@ -104,7 +104,7 @@ export class LargeResults {
   private count(bytes: number): void {
     this.bytes += bytes;
     if (this.bytes > RESPONSE_BYTES_MAX) throw etcdError('requestTooLarge');
-    if (this.context.memory.isFull) throw etcdError('tooManyRequests');
+    if (this.context.memoryOf(this.call.user).isFull()) throw etcdError('tooManyRequests');
   }
 }
 

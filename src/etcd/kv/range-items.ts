@@ -5,7 +5,7 @@ import type { Draft } from '../protobuf/schema.js';
 
 export function keyValueOf(item: KeyValue, ids: LeaseIds): Draft<typeof KeyValueSchema> {
   const { key, createRevision, modRevision, version, value } = item;
-  const lease = ids.outward(item.lease);
+  const lease = ids.toExternal(item.lease);
   return { key, create_revision: createRevision, mod_revision: modRevision, version, value, lease };
 }
 
@@ -24,10 +24,10 @@ export function bytesOf(items: readonly KeyValue[]): number {
 
 /** The filter of the request; `undefined` if it has none. */
 export function filterOf(request: RangeRequestMessage): ((item: KeyValue) => boolean) | undefined {
-  return FILTERS.some((name) => request[name] !== 0) ? (item) => passes(request, item) : undefined;
+  return FILTERS.some((name) => request[name] !== 0) ? (item) => matchesRevisionFilters(request, item) : undefined;
 }
 
-function passes(request: RangeRequestMessage, { modRevision, createRevision }: KeyValue): boolean {
+function matchesRevisionFilters(request: RangeRequestMessage, { modRevision, createRevision }: KeyValue): boolean {
   const { min_mod_revision: minMod, max_mod_revision: maxMod } = request;
   const { min_create_revision: minCreate, max_create_revision: maxCreate } = request;
   return (

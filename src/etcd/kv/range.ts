@@ -8,42 +8,42 @@ import {
 } from '../../metadata/index.js';
 import type { EtcdContext } from '../context.js';
 import { etcdError, isEtcdError } from '../errors.js';
-import type { Call, LongResponse } from '../grpc/method.js';
+import type { GrpcCall, LargeResponse } from '../grpc/method.js';
 import type { LeaseIds } from '../import/lease-ids.js';
 import { type RangeRequestMessage, RangeResponse } from '../messages.js';
 import type { Draft } from '../protobuf/schema.js';
-import { LongRange } from './long-range.js';
-import { checkReplyBudget, checkWaiting, replyOf } from './long-reply.js';
+import { LargeRange } from './large-range.js';
+import { checkReplyBudget, checkWaiting, replyOf } from './large-reply.js';
 import { bytesOf, filterOf, itemOf, orderOf, SORT_ORDER, SORT_TARGET } from './range-items.js';
 
 /** Executes a RangeRequest outside of a transaction. */
 export async function range(
   context: EtcdContext,
   request: RangeRequestMessage,
-  call: Call<MetadataUser>,
-): Promise<Draft<typeof RangeResponse> | LongResponse> {
+  call: GrpcCall<MetadataUser>,
+): Promise<Draft<typeof RangeResponse> | LargeResponse> {
   const { largeReads, host } = context;
   const op = Object.assign(rangeOpOf(request), { skippedMax: SKIPPED_PER_STEP });
   const user = context.nameOf(call.user);
   const endMs = host.clock.nowMs() + call.timeoutMs;
   let hasSlot = false;
-  const mayBeLarge = (): boolean => {
-    hasSlot ||= largeReads.takeNow(user);
+  const tryAcquireSlot = (): boolean => {
+    hasSlot ||= largeReads.tryAcquire(user);
     return hasSlot;
   };
   checkWaiting(call);
   if (!request.serializable) await context.barrier(call.timeoutMs);
   try {
     for (;;) {
-      const reply = await read(context, { request, op }, call, mayBeLarge);
+      const reply = await read(context, { request, op }, call, tryAcquireSlot);
       if (reply !== undefined) return reply;
       // The first page is discarded, because thousands of calls may wait here.
-      await largeReads.take(user);
+      await largeReads.acquire(user);
       hasSlot = true;
       if (call.signal.aborted || host.clock.nowMs() >= endMs) throw etcdError('timeout');
     }
   } finally {
-    if (hasSlot) largeReads.give(user);
+    if (hasSlot) largeReads.release(user);
   }
 }
 
@@ -51,9 +51,9 @@ export async function range(
 async function read(
   context: EtcdContext,
   { request, op }: { readonly request: RangeRequestMessage; readonly op: RangeOp },
-  call: Call<MetadataUser>,
-  mayBeLarge: () => boolean,
-): Promise<Draft<typeof RangeResponse> | LongResponse | undefined> {
+  call: GrpcCall<MetadataUser>,
+  tryAcquireSlot: () => boolean,
+): Promise<Draft<typeof RangeResponse> | LargeResponse | undefined> {
   for (let tries = 1; ; tries += 1) {
     const { first, header } = await context.schedule(call, () => ({
       first: context.read(op, call.user),
@@ -66,11 +66,11 @@ async function read(
         ...rangeResultOf(request, first, context.leaseIds),
       });
     }
-    checkReplyBudget(context, bytes);
-    if (!mayBeLarge()) return undefined;
+    checkReplyBudget(context, call.user, bytes);
+    if (!tryAcquireSlot()) return undefined;
     const revision = op.revision === 0 ? (header?.revision ?? 0) : op.revision;
     try {
-      return await new LongRange(context, { request, op: { ...op, revision }, header }, call).answer(first);
+      return await new LargeRange(context, { request, op: { ...op, revision }, header }, call).answer(first);
     } catch (error) {
       // The revision may be compacted before all parts are read. A read of the latest state is then retried.
       if (op.revision !== 0 || tries === TRIES_MAX || !isEtcdError(error, 'compacted')) throw error;
@@ -84,11 +84,11 @@ export function rangeOpOf(request: RangeRequestMessage): RangeOp {
   const keyRange = keyRangeOf(request);
   if (order > SORT_ORDER.descend || target > SORT_TARGET.value) throw etcdError('invalidSortOption');
   // The limit applies after filtering and sorting. One extra item shows whether there are more.
-  const isWhole = filterOf(request) !== undefined || !isInKeyOrder(request) || request.limit <= 0;
+  const needsAllItems = filterOf(request) !== undefined || !isInKeyOrder(request) || request.limit <= 0;
   return {
     type: 'range',
     range: keyRange,
-    limit: isWhole ? 0 : request.limit + 1,
+    limit: needsAllItems ? 0 : request.limit + 1,
     revision: Math.max(0, request.revision),
     keysOnly: keysOnly && target !== SORT_TARGET.value,
     countOnly,

@@ -1,5 +1,5 @@
 import { type KeyValue, type RangeOp, type RangeReply, SKIPPED_PER_STEP } from '../../metadata/index.js';
-import type { Caller, EtcdContext } from '../context.js';
+import type { EtcdContext, RequestOrigin } from '../context.js';
 
 /**
  * Reads a range of any size in pages, all at one revision.
@@ -10,7 +10,7 @@ import type { Caller, EtcdContext } from '../context.js';
 export async function readPages(
   context: EtcdContext,
   { range, revision, keysOnly = false }: Pick<RangeOp, 'range' | 'revision'> & { readonly keysOnly?: boolean },
-  call: Caller,
+  call: RequestOrigin,
   use: (items: readonly KeyValue[]) => void,
 ): Promise<void> {
   let from: string | undefined = range.from;

@@ -1,7 +1,7 @@
 import type { MetadataUser } from '../../metadata/index.js';
 import type { EtcdContext } from '../context.js';
 import { etcdError } from '../errors.js';
-import { type Methods, unary } from '../grpc/method.js';
+import { type GrpcMethods, unary } from '../grpc/method.js';
 import * as pb from '../messages.js';
 import { encodedBytes } from '../protobuf/encode.js';
 import { LargeResults, lacksPrevious } from './large-results.js';
@@ -9,7 +9,7 @@ import { range } from './range.js';
 import { checkSize, deleteOpOf, deleteResultOf, putOpOf, putResultOf, txn } from './txn.js';
 
 /** etcd's KV service. */
-export function kvMethods(context: EtcdContext): Methods<MetadataUser> {
+export function kvMethods(context: EtcdContext): GrpcMethods<MetadataUser> {
   return {
     '/etcdserverpb.KV/Range': unary(pb.RangeRequest, pb.RangeResponse, (request, call) =>
       range(context, request, call),

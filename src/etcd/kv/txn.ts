@@ -13,13 +13,13 @@ import {
 } from '../../metadata/index.js';
 import type { EtcdContext } from '../context.js';
 import { etcdError, isEtcdError } from '../errors.js';
-import type { Call, LongResponse } from '../grpc/method.js';
+import type { GrpcCall, LargeResponse } from '../grpc/method.js';
 import type { LeaseIds } from '../import/lease-ids.js';
 import * as pb from '../messages.js';
 import { encodedBytes } from '../protobuf/encode.js';
 import type { Draft } from '../protobuf/schema.js';
+import { checkWaiting, replyOf } from './large-reply.js';
 import { executedOps, LargeResults, lacksPrevious } from './large-results.js';
-import { checkWaiting, replyOf } from './long-reply.js';
 import { keyRangeOf, rangeOpOf, rangeResultOf } from './range.js';
 import { bytesOf, keyValueOf } from './range-items.js';
 
@@ -27,8 +27,8 @@ import { bytesOf, keyValueOf } from './range-items.js';
 export async function txn(
   context: EtcdContext,
   request: pb.TxnRequestMessage,
-  call: Call<MetadataUser>,
-): Promise<Draft<typeof pb.TxnResponse> | LongResponse> {
+  call: GrpcCall<MetadataUser>,
+): Promise<Draft<typeof pb.TxnResponse> | LargeResponse> {
   const command = txnOf(request, context.host.settings.txnOpsMax, context.leaseIds);
   const isRead = onlyReads(command);
   if (!isRead) checkSize(context, encodedBytes(pb.TxnRequest, request));
@@ -36,7 +36,7 @@ export async function txn(
     ? readingTxn(context, request, command, call)
     : context.execute(command, call, 'duplicateKey'));
   const revisions = { before: isChange(answer) ? revision - 1 : revision, after: revision };
-  const progress: Progress = { revision: revisions.before, after: revision, missing: [] };
+  const progress: ResponseState = { revision: revisions.before, after: revision, missing: [] };
   const reply = {
     header: context.header(revision),
     ...txnResultOf(request, command, answer, progress, context.leaseIds),
@@ -53,7 +53,7 @@ async function readingTxn(
   context: EtcdContext,
   request: pb.TxnRequestMessage,
   command: TxnCommand,
-  call: Call<MetadataUser>,
+  call: GrpcCall<MetadataUser>,
 ): Promise<ReplyTo<TxnCommand>> {
   checkWaiting(call);
   if (!isSerializable(request)) await context.barrier(call.timeoutMs);
@@ -93,7 +93,7 @@ export function checkSize(context: EtcdContext, requestBytes: number): void {
 /** @throws GrpcError */
 export function putOpOf(request: pb.PutRequestMessage, ids: LeaseIds): PutOp {
   const { key, value, prev_kv: returnPrevious, ignore_value: keepsValue, ignore_lease: keepsLease } = request;
-  const lease = ids.inward(request.lease);
+  const lease = ids.toInternal(request.lease);
   if (key === '') throw etcdError('emptyKey');
   if (keepsValue && value.length > 0) throw etcdError('valueProvided');
   if (keepsLease && lease !== 0) throw etcdError('leaseProvided');
@@ -145,14 +145,14 @@ function comparisonOf(compare: pb.CompareMessage, ids: LeaseIds): Comparison {
   const more = end === '' ? {} : { range: keyRangeOf(compare) };
   if (target === 'value') return { target, key, operator, operand: compare.value, ...more };
   // No key has a negative number, so the result is the same for all keys.
-  const operand = target === 'lease' ? ids.inward(compare.lease) : compare[FIELDS[target]];
+  const operand = target === 'lease' ? ids.toInternal(compare.lease) : compare[FIELDS[target]];
   if (operand >= 0) return { target, key, operator, operand: Math.min(operand, Number.MAX_SAFE_INTEGER), ...more };
   const isTrue = operator === '>' || operator === '!=';
   return { target: 'version', key, operator: isTrue ? '!=' : '=', operand: Number.MAX_SAFE_INTEGER, ...more };
 }
 
 /** The state while the responses of a transaction are built in order. */
-interface Progress {
+interface ResponseState {
   /** The revision of the next response: the one before the transaction until something has changed. */
   revision: number;
   readonly after: number;
@@ -164,7 +164,7 @@ function txnResultOf(
   request: pb.TxnRequestMessage,
   command: TxnCommand,
   { succeeded, replies }: TxnReply,
-  progress: Progress,
+  progress: ResponseState,
   ids: LeaseIds,
 ): Draft<typeof pb.TxnResponse> {
   const [requests, steps] = succeeded ? [request.success, command.thenOps] : [request.failure, command.elseOps];
@@ -177,7 +177,7 @@ function txnResultOf(
     if (isChange(reply)) progress.revision = progress.after;
     const header = { revision: progress.revision };
     if (reply.type === 'put') return { response_put: { header, ...putResultOf(reply, ids) } };
-    const later = (field: string, read: (results: LargeResults) => Promise<LongResponse>): object => {
+    const later = (field: string, read: (results: LargeResults) => Promise<LargeResponse>): object => {
       const response: Record<string, Buffer> = {};
       progress.missing.push(async (results) => {
         response[field] = Buffer.concat((await read(results)).parts);

@@ -1,10 +1,17 @@
 import { setImmediate } from 'node:timers/promises';
 import type { MetadataUser } from '../../metadata/index.js';
-import type { Caller, EtcdContext } from '../context.js';
+import type { EtcdContext, RequestOrigin } from '../context.js';
 import { etcdError, etcdErrorOf, isEtcdError } from '../errors.js';
-import { type Call, LongResponse, type MessageStream, type Methods, streaming, unary } from '../grpc/method.js';
+import {
+  type GrpcCall,
+  type GrpcMethods,
+  LargeResponse,
+  type MessageStream,
+  streaming,
+  unary,
+} from '../grpc/method.js';
 import { GrpcError, STATUS } from '../grpc/status.js';
-import { checkReplyBudget, checkWaiting, replyOf } from '../kv/long-reply.js';
+import { checkReplyBudget, checkWaiting, replyOf } from '../kv/large-reply.js';
 import * as pb from '../messages.js';
 import { encodeMessage } from '../protobuf/encode.js';
 import type { Draft, Int64, Message } from '../protobuf/schema.js';
@@ -14,14 +21,14 @@ import { LeaseClock } from './lease-clock.js';
  * etcd's Lease service. Leases have no owner: any client that knows the ID and may write all attached keys can renew the lease,
  * revoke it, or attach its own keys.
  */
-export function leaseMethods(context: EtcdContext): Methods<MetadataUser> {
+export function leaseMethods(context: EtcdContext): GrpcMethods<MetadataUser> {
   const clock = new LeaseClock(context);
   return {
     '/etcdserverpb.Lease/LeaseGrant': unary(pb.LeaseGrantRequest, pb.LeaseGrantResponse, async ({ ID, TTL }, call) => {
       const seconds = Math.max(TTL, TTL_MIN);
       if (seconds > TTL_MAX) throw etcdError('leaseTtlTooLarge');
-      const lease = await grantLease(context, context.leaseIds.inward(ID), seconds * 1_000, call);
-      return { header: context.header(), ID: context.leaseIds.outward(lease), TTL: seconds };
+      const lease = await grantLease(context, context.leaseIds.toInternal(ID), seconds * 1_000, call);
+      return { header: context.header(), ID: context.leaseIds.toExternal(lease), TTL: seconds };
     }),
     '/etcdserverpb.Lease/LeaseRevoke': unary(pb.LeaseRevokeRequest, pb.LeaseRevokeResponse, async ({ ID }, call) => {
       // A renewal that arrived just before is still in its stream. It goes first, as in etcd.
@@ -46,25 +53,30 @@ export function leaseMethods(context: EtcdContext): Methods<MetadataUser> {
 }
 
 /** Lists all leases in parts, because there may be many. A lease that is granted or ends meanwhile may or may not be listed. */
-async function listLeases(context: EtcdContext, call: Caller): Promise<LongResponse> {
+async function listLeases(context: EtcdContext, call: RequestOrigin): Promise<LargeResponse> {
   const parts = [encodeMessage(pb.LeaseLeasesResponse, { header: context.header() })];
   for (let fromId: number | undefined = 0; fromId !== undefined; ) {
     const from = fromId;
     fromId = await context.schedule(call, () => {
-      const leases = context.host.store.machine.leases(from, LEASES_PER_SLICE);
+      const leases = context.host.store.machine.leases(from, LEASES_PER_STEP);
       parts.push(
         encodeMessage(pb.LeaseLeasesResponse, {
-          leases: leases.map(({ id }) => ({ ID: context.leaseIds.outward(id) })),
+          leases: leases.map(({ id }) => ({ ID: context.leaseIds.toExternal(id) })),
         }),
       );
-      return leases.length < LEASES_PER_SLICE ? undefined : (leases.at(-1)?.id ?? 0) + 1;
+      return leases.length < LEASES_PER_STEP ? undefined : (leases.at(-1)?.id ?? 0) + 1;
     });
   }
-  return new LongResponse(parts);
+  return new LargeResponse(parts);
 }
 
 /** Grants a lease, with a random ID if `chosen` is 0. @throws GrpcError */
-export async function grantLease(context: EtcdContext, chosen: number, ttlMs: number, call: Caller): Promise<number> {
+export async function grantLease(
+  context: EtcdContext,
+  chosen: number,
+  ttlMs: number,
+  call: RequestOrigin,
+): Promise<number> {
   const { random } = context.host;
   for (;;) {
     const lease = chosen === 0 ? 1 + random.int(DRAWN_LEASES) : chosen;
@@ -72,8 +84,9 @@ export async function grantLease(context: EtcdContext, chosen: number, ttlMs: nu
       throw new GrpcError(STATUS.invalidArgument, `flotilla: a lease ID must be between 1 and ${LEASES}`);
     }
     try {
-      const { answer } = await context.execute({ type: 'createLease', lease, ttlMs, nowMs: 0 }, call);
-      return answer.lease;
+      const command = { type: 'createLease', lease, ttlMs, nowMs: 0 } as const;
+      const create = async (): Promise<number> => (await context.execute(command, call)).answer.lease;
+      return await context.leaseShares.grant(context.nameOf(call.user), create);
     } catch (error) {
       if (chosen !== 0 || !isEtcdError(error, 'leaseExists')) throw error;
     }
@@ -84,8 +97,8 @@ async function timeToLive(
   context: EtcdContext,
   clock: LeaseClock,
   { ID, keys: withKeys }: Message<typeof pb.LeaseTimeToLiveRequest>,
-  call: Call<MetadataUser>,
-): Promise<Draft<typeof pb.LeaseTimeToLiveResponse> | LongResponse> {
+  call: GrpcCall<MetadataUser>,
+): Promise<Draft<typeof pb.LeaseTimeToLiveResponse> | LargeResponse> {
   checkWaiting(call);
   try {
     const command = { type: 'timeToLive', lease: checkedLease(context, ID), withKeys } as const;
@@ -97,7 +110,7 @@ async function timeToLive(
     const [TTL, grantedTTL] = [Math.floor(remainingMs / 1_000), Math.round(ttlMs / 1_000)];
     const bytes = keys.reduce((sum, key) => sum + key.length, 0);
     const reply = { header: context.header(), ID, TTL, grantedTTL, keys };
-    if (keys.length > KEYS_PER_SLICE) return await inParts(context, call, reply, bytes);
+    if (keys.length > KEYS_PER_STEP) return await inParts(context, call, reply, bytes);
     return await replyOf(context, call, bytes, pb.LeaseTimeToLiveResponse, reply);
   } catch (error) {
     if (!isEtcdError(error, 'leaseNotFound')) throw error;
@@ -108,21 +121,21 @@ async function timeToLive(
 /** Encodes the keys of a large lease in several slices. @throws GrpcError */
 async function inParts(
   context: EtcdContext,
-  call: Caller,
+  call: RequestOrigin,
   { keys = [], ...rest }: Draft<typeof pb.LeaseTimeToLiveResponse>,
   bytes: number,
-): Promise<LongResponse> {
-  checkReplyBudget(context, bytes);
-  context.memory.prepare(bytes);
+): Promise<LargeResponse> {
+  checkReplyBudget(context, call.user, bytes);
+  context.memoryOf(call.user).prepare(bytes);
   try {
     const parts = [encodeMessage(pb.LeaseTimeToLiveResponse, rest)];
-    for (let at = 0; at < keys.length; at += KEYS_PER_SLICE) {
-      const part = { keys: keys.slice(at, at + KEYS_PER_SLICE) };
+    for (let at = 0; at < keys.length; at += KEYS_PER_STEP) {
+      const part = { keys: keys.slice(at, at + KEYS_PER_STEP) };
       parts.push(await context.schedule(call, () => encodeMessage(pb.LeaseTimeToLiveResponse, part)));
     }
-    return new LongResponse(parts);
+    return new LargeResponse(parts);
   } finally {
-    context.memory.prepare(-bytes);
+    context.memoryOf(call.user).prepare(-bytes);
   }
 }
 
@@ -145,21 +158,33 @@ async function keepAlive(
       stream.send({ header: context.header(), ID }); // TTL 0
     }
   };
-  for await (const { ID } of stream.requests()) {
-    const renewal = renew(ID);
-    running.add(renewal);
-    void renewal.then(
-      () => running.delete(renewal),
-      (thrown: unknown) => stream.finish(etcdErrorOf(thrown)),
-    );
-    if (running.size >= RENEWALS_MAX) await Promise.race(running);
+  const endAfterRenewals = async (error: GrpcError): Promise<void> => {
+    // The renewals that have arrived are answered, and a call that has no others ends normally.
+    await setImmediate();
+    await Promise.allSettled(running);
+    await setImmediate();
+    stream.finish(error);
+  };
+  const forgetDrain = context.drain.onStart((error) => void endAfterRenewals(error));
+  try {
+    for await (const { ID } of stream.requests()) {
+      const renewal = renew(ID);
+      running.add(renewal);
+      void renewal.then(
+        () => running.delete(renewal),
+        (thrown: unknown) => stream.finish(etcdErrorOf(thrown)),
+      );
+      if (running.size >= RENEWALS_MAX) await Promise.race(running);
+    }
+    await Promise.all(running);
+  } finally {
+    forgetDrain();
   }
-  await Promise.all(running);
 }
 
 /** @throws GrpcError for a number that no lease can have */
 export function checkedLease(context: EtcdContext, ID: Int64): number {
-  const lease = context.leaseIds.inward(ID);
+  const lease = context.leaseIds.toInternal(ID);
   if (Number.isSafeInteger(lease) && lease > 0) return lease;
   throw etcdError('leaseNotFound');
 }
@@ -171,7 +196,7 @@ const TTL_MAX = 9_000_000_000;
 const LEASES = 2 ** 52 - 1;
 /** Random IDs stay below this limit of the system's generator. */
 const DRAWN_LEASES = 2 ** 48 - 1;
-const LEASES_PER_SLICE = 1_000;
-const KEYS_PER_SLICE = 10_000;
+const LEASES_PER_STEP = 1_000;
+const KEYS_PER_STEP = 10_000;
 const RENEWALS_MAX = 256;
 const TIMEOUT_MS = 5_000;

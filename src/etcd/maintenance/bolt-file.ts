@@ -1,3 +1,5 @@
+import { type Clock, WorkSlices } from '../../base/index.js';
+
 /**
  * Writes a bbolt database file (https://github.com/etcd-io/bbolt), in which etcd keeps its data. All numbers are little-endian.
  *
@@ -11,17 +13,16 @@
  */
 export class BoltFile {
   private readonly pages: Buffer[] = [];
-  private readonly buckets: Entry[] = [];
-  private readonly yieldToEventLoop: () => Promise<void>;
+  private readonly buckets: BoltEntry[] = [];
+  private readonly slices: WorkSlices;
   private nextPage = FIRST_PAGE;
 
-  /** @param yieldToEventLoop called after every 100 pages, which take a few milliseconds */
-  constructor(yieldToEventLoop: () => Promise<void>) {
-    this.yieldToEventLoop = yieldToEventLoop;
+  constructor(clock: Clock) {
+    this.slices = new WorkSlices(clock);
   }
 
   /** Adds a bucket. Both the buckets and the entries of each must be sorted by key. */
-  async add(name: string, entries: readonly Entry[]): Promise<void> {
+  async add(name: string, entries: readonly BoltEntry[]): Promise<void> {
     const value = Buffer.alloc(entries.length === 0 ? 2 * BUCKET_BYTES : BUCKET_BYTES);
     if (entries.length === 0) value.writeUInt16LE(KIND.leaf, BUCKET_BYTES + 8);
     else value.writeBigUInt64LE(BigInt(await this.tree(entries)), 0);
@@ -37,33 +38,33 @@ export class BoltFile {
   }
 
   /** Writes the entries as a tree, and returns the number of its root page. */
-  private async tree(entries: readonly Entry[]): Promise<number> {
+  private async tree(entries: readonly BoltEntry[]): Promise<number> {
     let level = await this.level(entries, KIND.leaf);
     while (level.length > 1) level = await this.level(level, KIND.branch);
     return Number(level[0]?.value.readBigUInt64LE() ?? 0);
   }
 
   /** Writes one level of a tree. Returns an entry for each page: its first key and its number. */
-  private async level(entries: readonly Entry[], kind: number): Promise<Entry[]> {
-    const written: Entry[] = [];
+  private async level(entries: readonly BoltEntry[], kind: number): Promise<BoltEntry[]> {
+    const written: BoltEntry[] = [];
     for (let from = 0; from < entries.length; ) {
       let [to, bytes] = [from, HEAD_BYTES];
       for (; to < entries.length; to += 1) {
-        const { key, value } = entries[to] as Entry;
+        const { key, value } = entries[to] as BoltEntry;
         const size = ELEMENT_BYTES + key.length + (kind === KIND.leaf ? value.length : 0);
         if (to > from && bytes + size > PAGE_BYTES) break;
         bytes += size;
       }
       const number = Buffer.alloc(8);
       number.writeBigUInt64LE(BigInt(this.page(entries.slice(from, to), kind, bytes)));
-      written.push({ key: (entries[from] as Entry).key, value: number });
+      written.push({ key: (entries[from] as BoltEntry).key, value: number });
       from = to;
-      if (written.length % PAGES_PER_SLICE === 0) await this.yieldToEventLoop();
+      if (this.slices.isOver) await this.slices.next();
     }
     return written;
   }
 
-  private page(entries: readonly Entry[], kind: number, bytes: number): number {
+  private page(entries: readonly BoltEntry[], kind: number, bytes: number): number {
     const page = this.nextPage;
     const pages = Math.ceil(bytes / PAGE_BYTES);
     this.nextPage += pages;
@@ -74,7 +75,7 @@ export class BoltFile {
       const at = HEAD_BYTES + index * ELEMENT_BYTES;
       if (kind === KIND.leaf) {
         const sizes = [isBucket === true ? 1 : 0, dataAt - at, key.length, value.length];
-        for (const [place, size] of sizes.entries()) buffer.writeUInt32LE(size, at + place * 4);
+        for (const [field, size] of sizes.entries()) buffer.writeUInt32LE(size, at + field * 4);
         buffer.set(value, dataAt + key.length);
       } else {
         buffer.writeUInt32LE(dataAt - at, at);
@@ -102,7 +103,7 @@ export class BoltFile {
   }
 }
 
-export interface Entry {
+export interface BoltEntry {
   readonly key: Buffer;
   readonly value: Buffer;
   readonly isBucket?: boolean;
@@ -125,7 +126,6 @@ export function fnv1a(bytes: Buffer): bigint {
   return hash;
 }
 
-const PAGES_PER_SLICE = 100;
 const PAGE_BYTES = 4_096;
 export const HEAD_BYTES = 16;
 export const ELEMENT_BYTES = 16;

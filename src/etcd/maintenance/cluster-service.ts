@@ -2,14 +2,14 @@ import type { NodeId } from '../../base/index.js';
 import type { MetadataUser } from '../../metadata/index.js';
 import type { EtcdContext } from '../context.js';
 import { etcdError, etcdErrorOf } from '../errors.js';
-import { type Call, type Methods, unary } from '../grpc/method.js';
+import { type GrpcCall, type GrpcMethods, unary } from '../grpc/method.js';
 import { GrpcError, STATUS } from '../grpc/status.js';
-import { type EtcdMember, idOf, type MemberChange } from '../members.js';
+import { type EtcdMember, type EtcdMemberChange, idOf } from '../members.js';
 import * as pb from '../messages.js';
 import type { Draft } from '../protobuf/schema.js';
 
 /** etcd's Cluster service. The members are the directors. */
-export function clusterMethods(context: EtcdContext): Methods<MetadataUser> {
+export function clusterMethods(context: EtcdContext): GrpcMethods<MetadataUser> {
   const { host } = context;
   const members = (): Draft<typeof pb.Member>[] => host.members().map(memberOf);
   return {
@@ -61,9 +61,13 @@ export function nodeOf({ host }: EtcdContext, ID: number): NodeId {
 }
 
 /** Changes the members if the caller administers the cluster. @throws GrpcError */
-export async function change(context: EtcdContext, request: MemberChange, call: Call<MetadataUser>): Promise<void> {
+export async function change(
+  context: EtcdContext,
+  request: EtcdMemberChange,
+  call: GrpcCall<MetadataUser>,
+): Promise<void> {
   const { host, audit } = context;
-  const note = (result: string): void => audit.acted(call.user, METHODS[request.action], request, result);
+  const note = (result: string): void => audit.recordAction(call.user, METHODS[request.action], request, result);
   try {
     if (context.mayHaveMissedChanges) await context.barrier(call.timeoutMs);
     call.user.demand('administer');

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { ALL_KEYS, type MetadataUser } from '../../metadata/index.js';
 import type { EtcdContext } from '../context.js';
 import { etcdError } from '../errors.js';
-import { type Call, type Methods, streaming, unary } from '../grpc/method.js';
+import { type GrpcCall, type GrpcMethods, streaming, unary } from '../grpc/method.js';
 import { GrpcError, STATUS } from '../grpc/status.js';
 import { ALARM_NAMES, type Alarm } from '../kv/alarms.js';
 import { readPages } from '../kv/read-pages.js';
@@ -13,7 +13,7 @@ import { change, nodeOf } from './cluster-service.js';
 import { sendSnapshot } from './snapshot.js';
 
 /** etcd's Maintenance service. */
-export function maintenanceMethods(context: EtcdContext): Methods<MetadataUser> {
+export function maintenanceMethods(context: EtcdContext): GrpcMethods<MetadataUser> {
   return {
     '/etcdserverpb.Maintenance/Status': unary(pb.StatusRequest, pb.StatusResponse, () => statusOf(context)),
     '/etcdserverpb.Maintenance/Alarm': unary(pb.AlarmRequest, pb.AlarmResponse, async (request, call) => {
@@ -59,7 +59,7 @@ export function maintenanceMethods(context: EtcdContext): Methods<MetadataUser> 
 async function runAlarm(
   context: EtcdContext,
   { action, memberID, alarm: type }: Message<typeof pb.AlarmRequest>,
-  { user, timeoutMs }: Call<MetadataUser>,
+  { user, timeoutMs }: GrpcCall<MetadataUser>,
 ): Promise<readonly Alarm[]> {
   const { alarms } = context;
   await context.barrier(timeoutMs);
@@ -70,7 +70,7 @@ async function runAlarm(
   else if (action === DEACTIVATE && alarms.has(alarm)) await alarms.deactivate(alarm);
   else return [];
   const input = { action: action === ACTIVATE ? 'activate' : 'deactivate', memberID, alarm: ALARM_NAMES[type] };
-  context.audit.acted(user, 'etcdserverpb.Maintenance/Alarm', input, 'ok');
+  context.audit.recordAction(user, 'etcdserverpb.Maintenance/Alarm', input, 'ok');
   return [alarm];
 }
 
@@ -102,7 +102,7 @@ function textOf({ memberID, alarm }: Alarm): string {
 async function hashKeys(
   context: EtcdContext,
   revision: number,
-  call: Call<MetadataUser>,
+  call: GrpcCall<MetadataUser>,
 ): Promise<{ readonly hash: number; readonly hashRevision: number }> {
   const hashRevision = revision > 0 ? revision : context.host.store.machine.revision;
   const hash = createHash('sha256');

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
 import { ALL_KEYS, type MetadataUser } from '../../metadata/index.js';
-import type { Caller, EtcdContext } from '../context.js';
+import type { EtcdContext, RequestOrigin } from '../context.js';
 import { etcdError } from '../errors.js';
 import type { MessageStream } from '../grpc/method.js';
 import { GrpcError, STATUS } from '../grpc/status.js';
@@ -11,7 +11,7 @@ import { readPages } from '../kv/read-pages.js';
 import { KeyValue as KeyValueSchema, type SnapshotRequest, type SnapshotResponse } from '../messages.js';
 import { encodeMessage } from '../protobuf/encode.js';
 import { type Int64, int64, integer } from '../protobuf/schema.js';
-import { BoltFile, type Entry } from './bolt-file.js';
+import { type BoltEntry, BoltFile } from './bolt-file.js';
 
 /** Sends the current keys and leases as an etcd database file, followed by its SHA-256, as etcd does. */
 export async function sendSnapshot(
@@ -28,8 +28,8 @@ export async function sendSnapshot(
       'flotilla: the data is too large for an etcd snapshot; use `flotilla backup`',
     );
   }
-  const { memory } = context;
-  if (memory.isFull) throw etcdError('tooManyRequests');
+  const memory = context.memoryOf(stream.user);
+  if (memory.isFull()) throw etcdError('tooManyRequests');
   memory.prepare(bytes);
   try {
     await context.barrier(TIMEOUT_MS);
@@ -61,19 +61,19 @@ async function send(
 }
 
 /** The buckets of etcd's schema (`server/storage/schema`), with the history compacted up to the current revision. */
-async function databaseOf(context: EtcdContext, caller: Caller): Promise<readonly Buffer[]> {
+async function databaseOf(context: EtcdContext, caller: RequestOrigin): Promise<readonly Buffer[]> {
   const { store } = context.host;
   const { revision } = store.machine;
   const leases = store.machine.leases();
   const items = await entriesAt(context, revision, caller);
-  const file = new BoltFile(() => setImmediate());
+  const file = new BoltFile(context.host.clock);
   for (const name of ['alarm', 'auth', 'authRoles', 'authUsers', 'cluster']) await file.add(name, []);
   await file.add('key', items);
   await file.add(
     'lease',
     leases
       .map(({ id, ttlMs }) => {
-        const ID = context.leaseIds.outward(id);
+        const ID = context.leaseIds.toExternal(id);
         return { key: bigEndian(ID), value: encodeMessage(LEASE, { ID, TTL: Math.ceil(ttlMs / 1_000) }) };
       })
       .sort((a, b) => a.key.compare(b.key)),
@@ -89,8 +89,8 @@ async function databaseOf(context: EtcdContext, caller: Caller): Promise<readonl
 }
 
 /** etcd identifies an item by its revision and its index among the changes of that revision. */
-async function entriesAt(context: EtcdContext, revision: number, caller: Caller): Promise<readonly Entry[]> {
-  const pages: (readonly Change[])[] = [];
+async function entriesAt(context: EtcdContext, revision: number, caller: RequestOrigin): Promise<readonly BoltEntry[]> {
+  const pages: (readonly EncodedChange[])[] = [];
   await readPages(context, { range: ALL_KEYS, revision }, caller, (items) => {
     const changes = items.map((item) => ({
       revision: item.modRevision,
@@ -99,10 +99,10 @@ async function entriesAt(context: EtcdContext, revision: number, caller: Caller)
     pages.push(changes.sort(byRevision));
   });
   const changes = await mergeSorted(pages, byRevision, (merge) => context.schedule(caller, merge));
-  const entries: Entry[] = [];
+  const entries: BoltEntry[] = [];
   let [last, number] = [0, 0];
   const addSome = (): void => {
-    for (const change of changes.slice(entries.length, entries.length + ENTRIES_PER_SLICE)) {
+    for (const change of changes.slice(entries.length, entries.length + ENTRIES_PER_STEP)) {
       number = change.revision === last ? number + 1 : 0;
       last = change.revision;
       entries.push({ key: revisionKey(last, number), value: change.value });
@@ -112,13 +112,13 @@ async function entriesAt(context: EtcdContext, revision: number, caller: Caller)
   return entries;
 }
 
-interface Change {
+interface EncodedChange {
   readonly revision: number;
   /** The encoded item. */
   readonly value: Buffer;
 }
 
-function byRevision(a: Change, b: Change): number {
+function byRevision(a: EncodedChange, b: EncodedChange): number {
   return a.revision - b.revision;
 }
 
@@ -152,7 +152,7 @@ export const LEASE = { ID: int64(1), TTL: integer(2), RemainingTTL: integer(3) }
 const TIMEOUT_MS = 10_000;
 /** How long a part may wait behind other reads. */
 const WAIT_MS = 60_000;
-const ENTRIES_PER_SLICE = 2_000;
+const ENTRIES_PER_STEP = 2_000;
 const BLOB_BYTES = 32 * 1024;
 /** The file is built in memory. */
 const BYTES_MAX = 256 * 1024 * 1024;

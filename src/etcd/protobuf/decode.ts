@@ -12,7 +12,7 @@ export function decodeMessage<S extends Schema>(schema: S, buffer: Buffer): Mess
 }
 
 /** Like {@link decodeMessage}, for a message that this director has encoded. It may have any number of fields. */
-export function decodeOwn(layout: Layout, buffer: Buffer): Record<string, unknown> {
+export function decodeTrusted(layout: Layout, buffer: Buffer): Record<string, unknown> {
   return readMessage({ buffer, at: 0, fieldsLeft: Number.POSITIVE_INFINITY }, layout, buffer.length, 0);
 }
 

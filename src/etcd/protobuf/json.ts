@@ -1,5 +1,5 @@
 import { MalformedBytes } from '../../base/index.js';
-import { decodeOwn } from './decode.js';
+import { decodeTrusted } from './decode.js';
 import { type Layout, layoutOf, type NamedField } from './layout.js';
 import { type Draft, int64Of, type Message, type Schema } from './schema.js';
 
@@ -14,7 +14,7 @@ export function toJson<S extends Schema>(schema: S, draft: Draft<S>): Record<str
 /** Like {@link toJson}, for a message that this director has encoded. */
 export function encodedToJson(schema: Schema, encoded: Buffer): Record<string, unknown> {
   const layout = layoutOf(schema);
-  return objectOf(layout, decodeOwn(layout, encoded));
+  return objectOf(layout, decodeTrusted(layout, encoded));
 }
 
 /** Reads the JSON form. Names may be those of the `.proto` file or in camelCase. @throws MalformedBytes */
@@ -48,7 +48,7 @@ function jsonOf(field: NamedField, value: unknown): unknown {
     case 'message':
       return objectOf(
         field.layout(),
-        Buffer.isBuffer(value) ? decodeOwn(field.layout(), value) : (value as Record<string, unknown>),
+        Buffer.isBuffer(value) ? decodeTrusted(field.layout(), value) : (value as Record<string, unknown>),
       );
     default:
       return value;

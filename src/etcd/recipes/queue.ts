@@ -8,9 +8,9 @@ import {
   type RangeOp,
   singleKey,
 } from '../../metadata/index.js';
-import type { Caller, EtcdContext } from '../context.js';
+import type { EtcdContext, RequestOrigin } from '../context.js';
 import { etcdError, isEtcdError } from '../errors.js';
-import type { Call } from '../grpc/method.js';
+import type { GrpcCall } from '../grpc/method.js';
 import { GrpcError, STATUS } from '../grpc/status.js';
 import { readPages } from '../kv/read-pages.js';
 import { checkedLease, grantLease } from '../lease/service.js';
@@ -30,11 +30,16 @@ export interface QueueEntry {
  *
  * @param lease 0 for a new one, which lives for a minute
  */
-export function enqueue(context: EtcdContext, name: string, entrant: Entrant, call: Caller): Promise<QueueEntry> {
-  return context.limitQueueWrite(call, () => enter(context, name, entrant, call));
+export function enqueue(
+  context: EtcdContext,
+  name: string,
+  contender: Contender,
+  call: RequestOrigin,
+): Promise<QueueEntry> {
+  return context.limitQueueWrite(call, () => enter(context, name, contender, call));
 }
 
-interface Entrant {
+interface Contender {
   readonly lease: Int64;
   readonly value: Uint8Array;
 }
@@ -42,13 +47,13 @@ interface Entrant {
 async function enter(
   context: EtcdContext,
   name: string,
-  { lease: given, value }: Entrant,
-  call: Caller,
+  { lease: given, value }: Contender,
+  call: RequestOrigin,
 ): Promise<QueueEntry> {
   if (call.signal?.aborted === true) throw REQUEST_CANCELLED;
   if (name === '') throw etcdError('emptyKey');
   const lease = given === 0 ? await grantLease(context, 0, NEW_LEASE_MS, call) : checkedLease(context, given);
-  const key = `${name}/${context.leaseIds.outward(lease).toString(16)}`;
+  const key = `${name}/${context.leaseIds.toExternal(lease).toString(16)}`;
   const put: PutOp = { type: 'put', key, value, lease, returnPrevious: false };
   const { answer, revision } = await context.execute(
     { type: 'txn', compare: [createdAt(key, 0)], thenOps: [put], elseOps: [rangeOf(singleKey(key))] },
@@ -71,7 +76,7 @@ export async function waitUntilFirst(
   context: EtcdContext,
   name: string,
   { key, revision }: QueueEntry,
-  call: Call<MetadataUser>,
+  call: GrpcCall<MetadataUser>,
 ): Promise<void> {
   try {
     for (;;) {
@@ -80,7 +85,7 @@ export async function waitUntilFirst(
       if (!isQueued) throw new GrpcError(STATUS.unknown, 'mutex: session is expired');
       if (before === undefined) return;
       // The holder may end before the one before us, or our own lease may end.
-      await changeAfter(context, readAt, [singleKey(before.key), singleKey(key)], call.signal);
+      await changeAfter(context, readAt, [singleKey(before.key), singleKey(key)], call);
     }
   } catch (error) {
     await leave(context, { key, revision }, call).catch(() => undefined);
@@ -88,7 +93,11 @@ export async function waitUntilFirst(
   }
 }
 
-export async function leave(context: EtcdContext, entry: Omit<QueueEntry, 'lease'>, call: Caller): Promise<boolean> {
+export async function leave(
+  context: EtcdContext,
+  entry: Omit<QueueEntry, 'lease'>,
+  call: RequestOrigin,
+): Promise<boolean> {
   const { key, revision } = entry;
   const remove = { type: 'delete', range: singleKey(key), returnPrevious: false } as const;
   const command = { type: 'txn', compare: [createdAt(key, revision)], thenOps: [remove], elseOps: [] } as const;
@@ -102,7 +111,7 @@ export async function leave(context: EtcdContext, entry: Omit<QueueEntry, 'lease
 export async function holderOf(
   context: EtcdContext,
   name: string,
-  call: Caller,
+  call: RequestOrigin,
 ): Promise<{ readonly holder: KeyValue | undefined; readonly revision: number }> {
   const { first, readAt: revision } = await readQueue(context, name, undefined, call);
   if (first === undefined) return { holder: undefined, revision };
@@ -126,7 +135,7 @@ async function readQueue(
   context: EtcdContext,
   name: string,
   own: Omit<QueueEntry, 'lease'> | undefined,
-  call: Caller,
+  call: RequestOrigin,
 ): Promise<QueueState> {
   const range = prefixRange(`${name}/`);
   for (let tries = 1; ; tries += 1) {
@@ -153,23 +162,40 @@ async function readQueue(
  * Resolves when a key in one of the ranges has changed after a revision, or when the client may have lost a permission, which the
  * caller must check again.
  *
- * @throws GrpcError when `signal` is aborted
+ * @throws GrpcError when `signal` is aborted, the director drains, or the user has its share of the watches
  */
 export async function changeAfter(
-  { host }: EtcdContext,
+  context: EtcdContext,
   revision: number,
+  ranges: readonly KeyRange[],
+  { user, signal }: Pick<GrpcCall<MetadataUser>, 'user' | 'signal'>,
+): Promise<void> {
+  const name = context.nameOf(user);
+  const taken = ranges.filter((range) => context.watchSlots.take(name, range));
+  try {
+    if (taken.length < ranges.length) throw etcdError('tooManyRequests');
+    await watchOnce(context, revision + 1, ranges, signal);
+  } finally {
+    for (const range of taken) context.watchSlots.give(name, range);
+  }
+}
+
+function watchOnce(
+  { host, drain }: EtcdContext,
+  fromRevision: number,
   ranges: readonly KeyRange[],
   signal: AbortSignal,
 ): Promise<void> {
   const { store } = host;
-  const fromRevision = revision + 1;
-  await new Promise<void>((resolve, reject) => {
+  return new Promise<void>((resolve, reject) => {
     const watches = ranges.map((range) => store.watch({ range, fromRevision }, () => end(resolve), 'user'));
     const onAbort = (): void => end(() => reject(REQUEST_CANCELLED));
     const stopListening = host.onAccessChange(() => end(resolve));
+    const forgetDrain = drain.onStart((error) => end(() => reject(error)));
     const end = (settle: () => void): void => {
       for (const watch of watches) watch.cancel();
       stopListening();
+      forgetDrain();
       signal.removeEventListener('abort', onAbort);
       settle();
     };

@@ -1,7 +1,7 @@
 import { demandRange, type MetadataUser, prefixRange, singleKey } from '../../metadata/index.js';
 import type { EtcdContext } from '../context.js';
 import { etcdErrorOf } from '../errors.js';
-import { type MessageStream, type Methods, streaming, unary } from '../grpc/method.js';
+import { type GrpcMethods, type MessageStream, streaming, unary } from '../grpc/method.js';
 import { GrpcError, STATUS } from '../grpc/status.js';
 import { keyValueOf } from '../kv/range-items.js';
 import { checkedLease } from '../lease/service.js';
@@ -9,7 +9,7 @@ import * as pb from '../messages.js';
 import { changeAfter, createdAt, enqueue, holderOf, leave, waitUntilFirst } from './queue.js';
 
 /** etcd's Lock and Election services. */
-export function recipeMethods(context: EtcdContext): Methods<MetadataUser> {
+export function recipeMethods(context: EtcdContext): GrpcMethods<MetadataUser> {
   return {
     '/v3lockpb.Lock/Lock': unary(pb.LockRequest, pb.LockResponse, async ({ name, lease }, call) => {
       const entry = await enqueue(context, name, { lease, value: NOTHING }, call);
@@ -29,7 +29,7 @@ export function recipeMethods(context: EtcdContext): Methods<MetadataUser> {
       async ({ name, lease, value }, call) => {
         const entry = await enqueue(context, name, { lease, value: Buffer.from(value) }, call);
         await waitUntilFirst(context, name, entry, call);
-        const leader = { name, key: entry.key, rev: entry.revision, lease: context.leaseIds.outward(entry.lease) };
+        const leader = { name, key: entry.key, rev: entry.revision, lease: context.leaseIds.toExternal(entry.lease) };
         return { header: context.header(), leader };
       },
     ),
@@ -37,7 +37,7 @@ export function recipeMethods(context: EtcdContext): Methods<MetadataUser> {
       pb.ProclaimRequest,
       pb.ProclaimResponse,
       async ({ leader, value }, call) => {
-        const { key, rev, lease: id } = checked(leader);
+        const { key, rev, lease: id } = requireLeaderKey(leader);
         const lease = id === 0 ? 0 : checkedLease(context, id);
         const put = { type: 'put', key, value, lease, returnPrevious: false } as const;
         const command = { type: 'txn', compare: [createdAt(key, rev)], thenOps: [put], elseOps: [] } as const;
@@ -47,7 +47,7 @@ export function recipeMethods(context: EtcdContext): Methods<MetadataUser> {
       },
     ),
     '/v3electionpb.Election/Resign': unary(pb.ResignRequest, pb.ResignResponse, async ({ leader }, call) => {
-      const { key, rev } = checked(leader);
+      const { key, rev } = requireLeaderKey(leader);
       await leave(context, { key, revision: rev }, call);
       return { header: context.header() };
     }),
@@ -59,6 +59,7 @@ export function recipeMethods(context: EtcdContext): Methods<MetadataUser> {
     }),
     '/v3electionpb.Election/Observe': streaming(pb.LeaderRequest, pb.LeaderResponse, async (stream) => {
       stream.begin();
+      context.drain.endOnStart(stream);
       for await (const { name } of stream.requests()) await observe(context, stream, name);
     }),
   };
@@ -89,11 +90,11 @@ async function observe(
       stream.send({ header: context.header(), kv: keyValueOf(holder, context.leaseIds) });
       await stream.drained();
     }
-    await changeAfter(context, revision, [range], stream.signal);
+    await changeAfter(context, revision, [range], stream);
   }
 }
 
-function checked(leader: pb.LeaderKeyMessage | undefined): pb.LeaderKeyMessage {
+function requireLeaderKey(leader: pb.LeaderKeyMessage | undefined): pb.LeaderKeyMessage {
   if (leader !== undefined) return leader;
   throw new GrpcError(STATUS.unknown, '"leader" field must be provided');
 }

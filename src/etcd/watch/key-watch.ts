@@ -2,7 +2,7 @@ import {
   type KeyRange,
   type KvWatch,
   type MetadataStore,
-  rangeRight,
+  prefixPermission,
   singleKey,
   type WatchEvent,
 } from '../../metadata/index.js';
@@ -26,7 +26,7 @@ export class KeyWatch {
   readonly id: number;
   readonly range: KeyRange;
   /** The permission that the watch needs. It can be revoked. */
-  readonly right: string;
+  readonly permission: string;
   readonly isProgressWanted: boolean;
   /** Whether it has sent something since the last progress notification. */
   isRecent = false;
@@ -58,7 +58,7 @@ export class KeyWatch {
     this.id = id;
     const range = watchedRange(request);
     this.range = range;
-    this.right = rangeRight('watch', range);
+    this.permission = prefixPermission('watch', range);
     this.encoder = encoder;
     this.isProgressWanted = request.progress_notify;
     this.isFragmented = request.fragment;

@@ -1,34 +1,22 @@
-import { setImmediate } from 'node:timers/promises';
-import { Quota, type Timer } from '../../base/index.js';
-import { demandRange, isLongerThanKeys, isSingleKey, type KeyRange, type MetadataUser } from '../../metadata/index.js';
+import type { Timer } from '../../base/index.js';
+import { demandRange, isLongerThanKeys, type KeyRange, type MetadataUser } from '../../metadata/index.js';
 import type { EtcdContext } from '../context.js';
 import { etcdError, etcdErrorOf } from '../errors.js';
-import { type MessageStream, type Methods, streaming } from '../grpc/method.js';
+import { inSlices } from '../grpc/in-slices.js';
+import { type GrpcMethods, type MessageStream, streaming } from '../grpc/method.js';
 import { STATUS } from '../grpc/status.js';
 import { type WatchCreateMessage, WatchRequest, WatchResponse } from '../messages.js';
 import type { Draft } from '../protobuf/schema.js';
 import { EventEncoder, KeyWatch, watchedRange } from './key-watch.js';
 
 /** etcd's Watch service. */
-export function watchMethods(context: EtcdContext): Methods<MetadataUser> {
-  const shared = {
-    encoder: new EventEncoder(context.leaseIds),
-    keys: new Quota(KEYS_MAX),
-    ranges: new Quota(RANGES_MAX),
-  };
+export function watchMethods(context: EtcdContext): GrpcMethods<MetadataUser> {
+  const encoder = new EventEncoder(context.leaseIds);
   return {
     '/etcdserverpb.Watch/Watch': streaming(WatchRequest, WatchResponse, (stream) =>
-      new WatchStream(context, stream, shared).run(),
+      new WatchStream(context, stream, encoder).run(),
     ),
   };
-}
-
-/** What the watches of all clients share. */
-interface SharedByWatches {
-  readonly encoder: EventEncoder;
-  /** Limits the watches of single keys, and those of ranges. */
-  readonly keys: Quota;
-  readonly ranges: Quota;
 }
 
 /**
@@ -38,7 +26,7 @@ interface SharedByWatches {
 class WatchStream {
   private readonly context: EtcdContext;
   private readonly stream: MessageStream<typeof WatchRequest, typeof WatchResponse, MetadataUser>;
-  private readonly shared: SharedByWatches;
+  private readonly encoder: EventEncoder;
   private readonly watches = new Map<number, KeyWatch>();
   private ready: KeyWatch[] = [];
   private isSending = false;
@@ -49,30 +37,25 @@ class WatchStream {
   constructor(
     context: EtcdContext,
     stream: MessageStream<typeof WatchRequest, typeof WatchResponse, MetadataUser>,
-    shared: SharedByWatches,
+    encoder: EventEncoder,
   ) {
     this.context = context;
     this.stream = stream;
-    this.shared = shared;
+    this.encoder = encoder;
   }
 
   /** Ends with the call. */
   async run(): Promise<void> {
     const { stream } = this;
     stream.begin();
+    this.context.drain.endOnStart(stream);
     const stopListening = this.context.host.onAccessChange(() => {
       // A revoked permission ends idle watches too.
-      for (const watch of this.watches.values()) if (!stream.user.may(watch.right)) this.wake(watch);
+      for (const watch of this.watches.values()) if (!stream.user.may(watch.permission)) this.wake(watch);
     });
-    let requests = 0;
     try {
-      for await (const {
-        create_request: create,
-        cancel_request: cancel,
-        progress_request: progress,
-      } of this.stream.requests()) {
-        requests += 1;
-        if (requests % REQUESTS_PER_SLICE === 0) await setImmediate(); // Yields to other clients.
+      for await (const request of inSlices(stream.requests(), this.context.host.clock)) {
+        const { create_request: create, cancel_request: cancel, progress_request: progress } = request;
         if (create !== undefined) this.create(create);
         else if (cancel !== undefined) this.cancel(cancel.watch_id);
         else if (progress !== undefined) this.reportProgress();
@@ -99,7 +82,7 @@ class WatchStream {
       id = this.nextId;
       this.nextId += 1;
     }
-    const watch = new KeyWatch({ store: this.context.host.store, encoder: this.shared.encoder }, id, request, (woken) =>
+    const watch = new KeyWatch({ store: this.context.host.store, encoder: this.encoder }, id, request, (woken) =>
       this.wake(woken),
     );
     this.watches.set(id, watch);
@@ -118,7 +101,7 @@ class WatchStream {
     if (request.watch_id !== 0 && this.watches.has(request.watch_id)) {
       return 'mvcc: duplicate watch ID provided on the WatchStream';
     }
-    const hasSlots = this.quotaOf(range).take(this.context.nameOf(this.stream.user), slotsOf(range));
+    const hasSlots = this.context.watchSlots.take(this.context.nameOf(this.stream.user), range);
     return hasSlots ? undefined : etcdError('tooManyRequests').message;
   }
 
@@ -144,11 +127,7 @@ class WatchStream {
   private end(watch: KeyWatch): void {
     watch.cancel();
     if (!this.watches.delete(watch.id)) return;
-    this.quotaOf(watch.range).give(this.context.nameOf(this.stream.user), slotsOf(watch.range));
-  }
-
-  private quotaOf(range: KeyRange): Quota {
-    return isSingleKey(range) ? this.shared.keys : this.shared.ranges;
+    this.context.watchSlots.give(this.context.nameOf(this.stream.user), watch.range);
   }
 
   private wake(watch: KeyWatch): void {
@@ -185,7 +164,7 @@ class WatchStream {
         const next = ready[at];
         if (next !== undefined && next.readBytes > LARGE_BYTES) {
           // All clients can get the same large value at the same time, and so many copies may not fit into memory.
-          if (this.context.memory.isFull) await stream.drained();
+          if (this.context.memoryOf(this.stream.user).isFull()) await stream.drained();
           await this.context.scheduleAlone(caller, () => this.sendOne(next));
           at += 1;
         }
@@ -205,7 +184,7 @@ class WatchStream {
    */
   private sendSome(ready: readonly KeyWatch[], from: number): number {
     let [at, bytes] = [from, 0];
-    for (const end = Math.min(ready.length, from + WATCHES_PER_SLICE); at < end && bytes < LARGE_BYTES; at += 1) {
+    for (const end = Math.min(ready.length, from + WATCHES_PER_STEP); at < end && bytes < LARGE_BYTES; at += 1) {
       const watch = ready[at] as KeyWatch;
       bytes += watch.backlog * SKIPPED_BYTES;
       if (!watch.isOver && watch.readNext() > LARGE_BYTES) break;
@@ -222,12 +201,15 @@ class WatchStream {
   /** Whether the client must read its pending events before it gets more. */
   private isBehind(): boolean {
     const { waitingBytes } = this.stream;
-    return waitingBytes > WAITING_BYTES_MAX || (waitingBytes > LARGE_BYTES && this.context.memory.isFull);
+    return (
+      waitingBytes > WAITING_BYTES_MAX ||
+      (waitingBytes > LARGE_BYTES && this.context.memoryOf(this.stream.user).isFull())
+    );
   }
 
   /** Returns the approximate number of bytes sent. A watch with more events pending counts as a full batch. */
   private sendNext(watch: KeyWatch): number {
-    const denial = this.stream.user.may(watch.right) ? undefined : this.denialOf(watch.range);
+    const denial = this.stream.user.may(watch.permission) ? undefined : this.denialOf(watch.range);
     if (denial !== undefined) {
       this.end(watch);
       this.respond({ watch_id: watch.id, canceled: true, cancel_reason: denial });
@@ -273,12 +255,6 @@ class WatchStream {
   }
 }
 
-/** Watches keep their range, so one with long keys takes several slots. */
-function slotsOf({ from, to = '' }: KeyRange): number {
-  return 1 + Math.floor((from.length + to.length) / SLOT_BYTES);
-}
-
-const SLOT_BYTES = 256;
 /** The id in answers that concern no watch, or all of them. */
 const NO_WATCH = -1;
 /** No events are read while the client has more unsent bytes than this. */
@@ -286,15 +262,10 @@ const WAITING_BYTES_MAX = 1024 * 1024;
 const LARGE_BYTES = 64 * 1024;
 /** Scanning one change costs as much as sending this many bytes. */
 const SKIPPED_BYTES = 8;
-const REQUESTS_PER_SLICE = 50;
-const WATCHES_PER_SLICE = 100;
+const WATCHES_PER_STEP = 100;
 /** The names that Go gives to the status codes with which a watch can be denied. */
 const STATUS_NAMES: Readonly<Record<number, string>> = {
   [STATUS.invalidArgument]: 'InvalidArgument',
   [STATUS.permissionDenied]: 'PermissionDenied',
   [STATUS.unauthenticated]: 'Unauthenticated',
 };
-/** Maximum number of single-key watches per director. They are indexed by key. */
-const KEYS_MAX = 200_000;
-/** Maximum number of range watches. Each change has to be compared with all of them. */
-const RANGES_MAX = 20_000;

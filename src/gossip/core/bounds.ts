@@ -15,7 +15,7 @@ export const GOSSIP_BOUNDS = {
    * Entries that do not fit follow with the next exchange.
    */
   exchangeBytesMax: 2 * 1_024 * 1_024,
-  /** Number of members that one node stores. Others are ignored and counted in `membersRefused`. */
+  /** Number of members that one node stores. Those that displace none are counted in `membersRefused`. */
   membersMax: 16_384,
   /** Number of concurrent probes that one node relays for others. */
   relaysMax: 1_024,

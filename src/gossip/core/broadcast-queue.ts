@@ -1,11 +1,11 @@
 import type { NodeId } from '../../base/index.js';
 import { messageSize } from './codec/datagram-codec.js';
-import type { News } from './messages.js';
+import type { MemberUpdate } from './messages.js';
 
 /**
- * Membership updates (news) that wait to be piggybacked on outgoing datagrams (SWIM, section 4.1). Critical news goes
- * first: suspicions, deaths, refutations and departures. Within each priority, the news that was sent least often goes
- * first. There is at most one entry for each member: newer news about it replaces the older.
+ * Membership updates that wait to be piggybacked on outgoing datagrams (SWIM, section 4.1). Critical ones go
+ * first: suspicions, deaths, refutations and departures. Within each priority, the update that was sent least often
+ * goes first. There is at most one entry for each member: a newer update replaces the older.
  *
  * ```
  *   critical:  sent 0 times: a - b     sent once: c     sent twice: -   ...
@@ -13,10 +13,10 @@ import type { News } from './messages.js';
  * ```
  */
 export class BroadcastQueue {
-  private readonly bySubject = new Map<NodeId, Entry>();
+  private readonly bySubject = new Map<NodeId, Broadcast>();
   /** For each priority the heads of the lists above: the index is how often an entry was sent. */
-  private readonly listsByPriority: [Entry[], Entry[]] = [[], []];
-  private readonly collected: Entry[] = [];
+  private readonly listsByPriority: [Broadcast[], Broadcast[]] = [[], []];
+  private readonly collected: Broadcast[] = [];
 
   get size(): number {
     return this.bySubject.size;
@@ -26,15 +26,15 @@ export class BroadcastQueue {
     return this.bySubject.has(subject);
   }
 
-  put(news: News, isCritical: boolean): void {
-    const replaced = this.bySubject.get(news.id);
+  put(update: MemberUpdate, isCritical: boolean): void {
+    const replaced = this.bySubject.get(update.id);
     if (replaced !== undefined) unlink(replaced);
-    const entry = new Entry(news, isCritical ? 0 : 1);
-    this.bySubject.set(news.id, entry);
+    const entry = new Broadcast(update, isCritical ? 0 : 1);
+    this.bySubject.set(update.id, entry);
     this.append(entry);
   }
 
-  /** Removes the news about a member, if any. */
+  /** Removes the update about a member, if any. */
   drop(subject: NodeId): void {
     const entry = this.bySubject.get(subject);
     if (entry === undefined) return;
@@ -43,11 +43,11 @@ export class BroadcastQueue {
   }
 
   /**
-   * Adds news that fits into `budgetBytes` to `out`, and counts it as sent. News that was sent `limit` times leaves the
+   * Adds the updates that fit into `budgetBytes` to `out`, and counts them as sent. One sent `limit` times leaves the
    * queue. Returns the number of bytes used. The cost depends on the number of messages added, not on the queue's
    * length.
    */
-  collect(budgetBytes: number, limit: number, out: News[]): number {
+  collect(budgetBytes: number, limit: number, out: MemberUpdate[]): number {
     let leftBytes = budgetBytes;
     for (const lists of this.listsByPriority) leftBytes = this.collectFrom(lists, leftBytes, limit, out);
     for (const entry of this.collected) this.countSend(entry, limit);
@@ -55,20 +55,20 @@ export class BroadcastQueue {
     return budgetBytes - leftBytes;
   }
 
-  private collectFrom(lists: readonly Entry[], budgetBytes: number, limit: number, out: News[]): number {
+  private collectFrom(lists: readonly Broadcast[], budgetBytes: number, limit: number, out: MemberUpdate[]): number {
     let leftBytes = budgetBytes;
-    let misfits = 0;
+    let skipped = 0;
     for (let sends = 0; sends < lists.length; sends += 1) {
-      const head = lists[sends] as Entry;
+      const head = lists[sends] as Broadcast;
       for (let entry = head.next; entry !== head; entry = entry.next) {
-        if (leftBytes < SMALLEST_NEWS_BYTES || misfits > MISFITS_MAX) return leftBytes;
+        if (leftBytes < UPDATE_BYTES_MIN || skipped > SKIPPED_MAX) return leftBytes;
         if (sends >= limit) {
           this.collected.push(entry); // The limit shrank with the cluster, so `countSend` removes the entry.
         } else if (entry.sizeBytes > leftBytes) {
-          misfits += 1;
+          skipped += 1;
         } else {
           leftBytes -= entry.sizeBytes;
-          out.push(entry.news as News);
+          out.push(entry.update as MemberUpdate);
           this.collected.push(entry);
         }
       }
@@ -76,17 +76,17 @@ export class BroadcastQueue {
     return leftBytes;
   }
 
-  private countSend(entry: Entry, limit: number): void {
+  private countSend(entry: Broadcast, limit: number): void {
     unlink(entry);
     entry.sends += 1;
     if (entry.sends < limit) this.append(entry);
-    else this.bySubject.delete((entry.news as News).id);
+    else this.bySubject.delete((entry.update as MemberUpdate).id);
   }
 
-  private append(entry: Entry): void {
+  private append(entry: Broadcast): void {
     const lists = this.listsByPriority[entry.priority];
-    while (lists.length <= entry.sends) lists.push(new Entry(undefined, entry.priority));
-    const head = lists[entry.sends] as Entry;
+    while (lists.length <= entry.sends) lists.push(new Broadcast(undefined, entry.priority));
+    const head = lists[entry.sends] as Broadcast;
     entry.previous = head.previous;
     entry.next = head;
     head.previous.next = entry;
@@ -94,23 +94,23 @@ export class BroadcastQueue {
   }
 }
 
-/** A piece of news in a circular list, or the head of that list, which has no news. */
-class Entry {
-  readonly news: News | undefined;
+/** An update in a circular list, or the head of that list, which has none. */
+class Broadcast {
+  readonly update: MemberUpdate | undefined;
   readonly sizeBytes: number;
   readonly priority: 0 | 1;
   sends = 0;
-  next: Entry = this;
-  previous: Entry = this;
+  next: Broadcast = this;
+  previous: Broadcast = this;
 
-  constructor(news: News | undefined, priority: 0 | 1) {
-    this.news = news;
-    this.sizeBytes = news === undefined ? 0 : messageSize(news);
+  constructor(update: MemberUpdate | undefined, priority: 0 | 1) {
+    this.update = update;
+    this.sizeBytes = update === undefined ? 0 : messageSize(update);
     this.priority = priority;
   }
 }
 
-function unlink(entry: Entry): void {
+function unlink(entry: Broadcast): void {
   entry.previous.next = entry.next;
   entry.next.previous = entry.previous;
   entry.next = entry;
@@ -123,6 +123,6 @@ export function retransmitLimit(retransmitMult: number, liveCount: number): numb
 }
 
 /** Size of the smallest update: a `left` about a member whose id has one character. */
-const SMALLEST_NEWS_BYTES = 5;
+const UPDATE_BYTES_MIN = 5;
 /** After this many entries that did not fit, a datagram counts as full. This avoids scanning the whole queue. */
-const MISFITS_MAX = 8;
+const SKIPPED_MAX = 8;

@@ -3,12 +3,12 @@ import { GOSSIP_BOUNDS } from './bounds.js';
 import { BroadcastQueue } from './broadcast-queue.js';
 import { PhiAccrual } from './detection/phi-accrual.js';
 import { ProbeOrder } from './detection/probe-order.js';
-import type { Member } from './effects.js';
+import type { GossipMember } from './effects.js';
 import { IdTable } from './id-table.js';
 import { MemberTable, stateName } from './member-table.js';
-import type { Alive, GossipMessage, News } from './messages.js';
+import type { Alive, GossipMessage, MemberUpdate } from './messages.js';
 import type { GossipOptions } from './options.js';
-import { Outbox } from './outbox.js';
+import { GossipOutbox } from './outbox.js';
 
 /** State that the parts of one {@link GossipCore} share. */
 export class GossipContext {
@@ -20,7 +20,7 @@ export class GossipContext {
   readonly broadcasts = new BroadcastQueue();
   readonly awareness: Awareness;
   readonly phi = new PhiAccrual();
-  readonly outbox: Outbox;
+  readonly outbox: GossipOutbox;
   readonly selfId: NodeId;
   readonly selfSlot: number;
   readonly counters = {
@@ -45,7 +45,7 @@ export class GossipContext {
   /** Total time for which this process was stalled: `nowMs` minus `activeMs`. */
   stalledMs = 0;
   isLeaving = false;
-  /** When the next round of gossip is due. It has no meaning while no news is queued. */
+  /** When the next round of gossip is due. It has no meaning while no update is queued. */
   gossipDueMs = 0;
   private seq: number;
   /** The wall-clock time at which `nowMs` was 0. */
@@ -64,7 +64,7 @@ export class GossipContext {
     this.random = new Prng(seed);
     this.table = new MemberTable(ids);
     this.awareness = new Awareness(options.awarenessMax);
-    this.outbox = new Outbox(options, this.broadcasts, self.id);
+    this.outbox = new GossipOutbox(options, this.broadcasts, self.id);
     this.selfId = self.id;
     this.selfSlot = this.table.add(self);
     this.activeMs = nowMs;
@@ -73,7 +73,7 @@ export class GossipContext {
   }
 
   get self(): Alive {
-    return this.table.factsOf(this.selfSlot);
+    return this.table.lastAliveOf(this.selfSlot);
   }
 
   /**
@@ -99,8 +99,8 @@ export class GossipContext {
 
   /**
    * The highest accepted incarnation: the number of seconds since 1970. Members start at 1 and raise it rarely, so only
-   * forged news comes close. Because the bound rises each second, a member can exceed whatever was forged in its name a
-   * second later.
+   * forged updates come close. Because the bound rises each second, a member can exceed whatever was forged in its name
+   * a second later.
    */
   incarnationMax(): number {
     return Math.min(GOSSIP_BOUNDS.incarnationMax, Math.floor((this.wallStartMs + this.nowMs) / 1_000));
@@ -112,9 +112,9 @@ export class GossipContext {
     return this.seq;
   }
 
-  /** Queues news for other members. The next round of gossip is at most one `gossipIntervalMs` away. */
-  announce(news: News, isCritical: boolean): void {
-    this.broadcasts.put(news, isCritical);
+  /** Queues an update for other members. The next round of gossip is at most one `gossipIntervalMs` away. */
+  announce(update: MemberUpdate, isCritical: boolean): void {
+    this.broadcasts.put(update, isCritical);
     if (this.gossipDueMs <= this.activeMs) {
       this.gossipDueMs = this.activeMs + this.random.float() * this.options.gossipIntervalMs;
     }
@@ -122,12 +122,12 @@ export class GossipContext {
 
   /** Sends a datagram to a member at its known address. */
   sendTo(slot: number, head: readonly GossipMessage[]): void {
-    const { address, id } = this.table.factsOf(slot);
+    const { address, id } = this.table.lastAliveOf(slot);
     this.outbox.send(address, id, head, this.table.liveCount);
   }
 
-  member(slot: number): Member {
-    const { id, address, tags, incarnation } = this.table.factsOf(slot);
+  member(slot: number): GossipMember {
+    const { id, address, tags, incarnation } = this.table.lastAliveOf(slot);
     const otherAddress = this.table.otherAddressOf(slot);
     return { id, address, otherAddress, tags, incarnation, state: stateName(this.table.stateOf(slot)) };
   }

@@ -1,24 +1,24 @@
 import { type NodeId, type SocketAddress, sameAddress } from '../../base/index.js';
 import type { GossipContext } from './context.js';
 import { STATE } from './member-table.js';
-import type { Membership } from './membership.js';
+import type { GossipMembership } from './membership.js';
 
 /**
- * Spreads what this node knows: rounds of gossip while there is news, and push-pull exchanges to join a cluster, to
+ * Spreads what this node knows: rounds of gossip while there are updates, and push-pull exchanges to join a cluster, to
  * correct what gossip missed, and to reconnect to failed members and unknown parts of the cluster.
  */
 export class Dissemination {
   private readonly context: GossipContext;
-  private readonly membership: Membership;
+  private readonly membership: GossipMembership;
   private readonly picked: number[] = [];
   private seeds: readonly SocketAddress[] = [];
   private joinAttempts = 0;
   private joinDueMs = Number.POSITIVE_INFINITY;
   private pushPullDueMs: number;
   private reconnectDueMs: number;
-  private strangerExchangeAtMs = Number.NEGATIVE_INFINITY;
+  private unknownNodeExchangeAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(context: GossipContext, membership: Membership) {
+  constructor(context: GossipContext, membership: GossipMembership) {
     this.context = context;
     this.membership = membership;
     const { random, options, activeMs } = context;
@@ -27,14 +27,14 @@ export class Dissemination {
   }
 
   nextMs(): number {
-    const gossipMs = this.hasNewsToSend() ? this.context.gossipDueMs : Number.POSITIVE_INFINITY;
+    const gossipMs = this.hasUpdatesToSend() ? this.context.gossipDueMs : Number.POSITIVE_INFINITY;
     return Math.min(gossipMs, this.pushPullDueMs, this.reconnectDueMs, this.joinDueMs);
   }
 
   tick(): void {
     const { context } = this;
     const nowMs = context.activeMs;
-    if (this.hasNewsToSend() && context.gossipDueMs <= nowMs) this.gossip();
+    if (this.hasUpdatesToSend() && context.gossipDueMs <= nowMs) this.gossip();
     if (this.joinDueMs <= nowMs) this.tryJoin();
     if (this.pushPullDueMs <= nowMs) this.pushPull();
     if (this.reconnectDueMs <= nowMs) this.reconnect();
@@ -51,11 +51,11 @@ export class Dissemination {
    * Starts an exchange with an unknown node that sent a ping, so that both learn of each other. At most one per probe
    * interval.
    */
-  exchangeWithStranger(id: NodeId, from: SocketAddress): void {
+  exchangeWithUnknownNode(id: NodeId, from: SocketAddress): void {
     const { context } = this;
-    if (context.activeMs - this.strangerExchangeAtMs < context.options.probeIntervalMs) return;
-    this.strangerExchangeAtMs = context.activeMs;
-    context.outbox.exchange({ to: from, peer: id, cause: 'stranger' });
+    if (context.activeMs - this.unknownNodeExchangeAtMs < context.options.probeIntervalMs) return;
+    this.unknownNodeExchangeAtMs = context.activeMs;
+    context.outbox.exchange({ to: from, peer: id, cause: 'unknownNode' });
   }
 
   /** Stops all exchanges. Gossip rounds continue, to spread the departure. */
@@ -65,23 +65,23 @@ export class Dissemination {
     this.reconnectDueMs = Number.POSITIVE_INFINITY;
   }
 
-  private hasNewsToSend(): boolean {
+  private hasUpdatesToSend(): boolean {
     return this.context.broadcasts.size > 0 && this.context.probeOrder.size > 0;
   }
 
-  /** Sends news to some random members, among them recently failed ones, so that they can refute (memberlist). */
+  /** Sends updates to some random members, among them recently failed ones, so that they can refute (memberlist). */
   private gossip(): void {
     const { context, picked } = this;
     const { options } = context;
     context.gossipDueMs = context.activeMs + options.gossipIntervalMs;
-    context.probeOrder.pick(options.gossipNodes, context.random, (slot) => this.shouldGetNews(slot), picked);
+    context.probeOrder.pick(options.gossipNodes, context.random, (slot) => this.shouldGetUpdates(slot), picked);
     for (const slot of picked) {
       const accusation = context.table.stateOf(slot) === STATE.dead ? this.membership.accusationOf(slot) : undefined;
       context.sendTo(slot, accusation === undefined ? NO_MESSAGES : [accusation]);
     }
   }
 
-  private shouldGetNews(slot: number): boolean {
+  private shouldGetUpdates(slot: number): boolean {
     const { table, options, activeMs } = this.context;
     if (table.isLive(slot)) return true;
     const isDead = table.stateOf(slot) === STATE.dead;
@@ -131,8 +131,8 @@ export class Dissemination {
     if (this.seeds.length === 0 || this.joinDueMs !== Number.POSITIVE_INFINITY) return;
     const to = this.seeds[random.int(this.seeds.length)] as SocketAddress;
     let isMember = false;
-    table.each((slot, facts) => {
-      isMember ||= sameAddress(facts.address, to) && table.isLive(slot);
+    table.each((slot, lastAlive) => {
+      isMember ||= sameAddress(lastAlive.address, to) && table.isLive(slot);
     });
     if (!isMember) outbox.exchange({ to, peer: undefined, cause: 'join' });
   }
@@ -142,7 +142,7 @@ export class Dissemination {
     context.probeOrder.pick(1, context.random, isEligible, picked);
     const slot = picked[0] ?? (cause === 'reconnect' ? this.firstFailed() : undefined);
     if (slot === undefined) return;
-    const { id: peer, address: to } = context.table.factsOf(slot);
+    const { id: peer, address: to } = context.table.lastAliveOf(slot);
     context.outbox.exchange({ to, peer, cause });
   }
 

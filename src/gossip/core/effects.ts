@@ -2,7 +2,7 @@ import type { NodeId, SocketAddress } from '../../base/index.js';
 import type { GossipMessage, MemberState, Tags } from './messages.js';
 
 /** A member as this node sees it. */
-export interface Member {
+export interface GossipMember {
   readonly id: NodeId;
   readonly address: SocketAddress;
   /** See `ClusterMember.otherAddress`. */
@@ -25,12 +25,12 @@ export interface OutgoingDatagram {
  * Why the core requests an exchange: to join, periodically, to reconnect to a failed member, or because an unknown node
  * sent a ping.
  */
-export type ExchangeCause = 'join' | 'periodic' | 'reconnect' | 'stranger';
+export type ExchangeCause = 'join' | 'periodic' | 'reconnect' | 'unknownNode';
 
 /**
  * A push-pull exchange to start over a control lane. A failure need not be reported: the core retries automatically.
  */
-export interface Exchange {
+export interface PushPullExchange {
   readonly to: SocketAddress;
   /** `undefined` for the cause `join`, when only the address is known. */
   readonly peer: NodeId | undefined;
@@ -42,14 +42,14 @@ export interface Exchange {
  * The member's core answers it with `answerFallback`, and the answer goes to `finishFallback` here. A failure need not
  * be reported.
  */
-export interface Fallback {
+export interface FallbackProbe {
   readonly to: SocketAddress;
   readonly peer: NodeId;
   readonly messages: readonly GossipMessage[];
   /** After this time an answer is useless, and the call can be cancelled. */
   readonly timeoutMs: number;
   /** Incarnation in the accusation (a `suspect` or `dead` message) in `messages`, or 0 when there is none. */
-  readonly accusedOf: number;
+  readonly accusedIncarnation: number;
 }
 
 export type MemberEventType = 'joined' | 'left' | 'suspected' | 'failed' | 'recovered' | 'tagsUpdated';
@@ -57,7 +57,7 @@ export type MemberEventType = 'joined' | 'left' | 'suspected' | 'failed' | 'reco
 /** A change of one member. After `suspected` comes one of `recovered`, `failed` and `left`. */
 export interface MemberEvent {
   readonly type: MemberEventType;
-  readonly member: Member;
+  readonly member: GossipMember;
   readonly atMs: number;
 }
 
@@ -90,8 +90,8 @@ export type GossipEvent = MemberEvent | PartitionEvent | ConflictEvent;
 /** The effects that the caller of `GossipCore` must carry out. The core does not touch the arrays again. */
 export interface GossipEffects {
   readonly datagrams: readonly OutgoingDatagram[];
-  readonly exchanges: readonly Exchange[];
-  readonly fallbacks: readonly Fallback[];
+  readonly exchanges: readonly PushPullExchange[];
+  readonly fallbacks: readonly FallbackProbe[];
   readonly events: readonly GossipEvent[];
   /**
    * True once after `leave`: the departure was sent often enough, or `leaveTimeoutMs` has elapsed. The node may stop.

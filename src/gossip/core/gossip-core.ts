@@ -23,10 +23,10 @@ import { healthScoreOf } from './detection/phi-accrual.js';
 import { Prober } from './detection/prober.js';
 import { Relays } from './detection/relays.js';
 import { Dissemination } from './dissemination.js';
-import type { Fallback, GossipEffects, Member } from './effects.js';
+import type { FallbackProbe, GossipEffects, GossipMember } from './effects.js';
 import type { IdTable } from './id-table.js';
 import { STATE } from './member-table.js';
-import { Membership } from './membership.js';
+import { GossipMembership } from './membership.js';
 import type {
   Alive,
   Datagram,
@@ -34,7 +34,7 @@ import type {
   ExchangeReply,
   ExchangeRequest,
   GossipMessage,
-  News,
+  MemberUpdate,
   Ping,
   Tags,
 } from './messages.js';
@@ -92,7 +92,7 @@ export interface GossipCoreInit {
  */
 export class GossipCore {
   private readonly context: GossipContext;
-  private readonly membership: Membership;
+  private readonly membership: GossipMembership;
   private readonly prober: Prober;
   private readonly relays: Relays;
   private readonly dissemination: Dissemination;
@@ -104,7 +104,7 @@ export class GossipCore {
     checkTags(tags);
     const self: Alive = { type: 'alive', id, incarnation, address, tags };
     this.context = new GossipContext(self, options, init.seed, init, init.ids);
-    this.membership = new Membership(this.context);
+    this.membership = new GossipMembership(this.context);
     for (const member of init.known ?? []) this.membership.addKnown(member);
     this.prober = new Prober(this.context, this.membership);
     this.relays = new Relays(this.context);
@@ -191,7 +191,7 @@ export class GossipCore {
 
   /** Returns the effects that have accumulated since the last call. It allocates nothing when there are none. */
   drain(): GossipEffects {
-    this.checkLeave(); // Any input may have caused the last datagram with the news.
+    this.checkLeave(); // Any input may have caused the last datagram with the update.
     return this.context.outbox.drain();
   }
 
@@ -222,13 +222,13 @@ export class GossipCore {
   }
 
   /** All known members in no particular order, including this node and those that failed or left. O(N). */
-  members(): Member[] {
-    const members: Member[] = [];
+  members(): GossipMember[] {
+    const members: GossipMember[] = [];
     this.context.table.each((slot) => members.push(this.context.member(slot)));
     return members;
   }
 
-  member(id: NodeId): Member | undefined {
+  member(id: NodeId): GossipMember | undefined {
     const slot = this.context.table.find(id);
     return slot < 0 ? undefined : this.context.member(slot);
   }
@@ -263,8 +263,8 @@ export class GossipCore {
   }
 
   /**
-   * Answers a {@link Fallback} probe that came over a lane. The answer holds an ack, this node's own `alive`, the
-   * accusation that this node holds against the sender, if any, and news. Never throws, whatever the content.
+   * Answers a {@link FallbackProbe} probe that came over a lane. The answer holds an ack, this node's own `alive`, the
+   * accusation that this node holds against the sender, if any, and updates. Never throws, whatever the content.
    */
   answerFallback(datagram: Datagram, from: SocketAddress, nowMs: number): readonly GossipMessage[] {
     this.advanceTime(nowMs);
@@ -272,7 +272,7 @@ export class GossipCore {
     const head: GossipMessage[] = [];
     for (const message of datagram.messages) {
       if (message.type === 'ping' && message.target === context.selfId) head.push({ type: 'ack', seq: message.seq });
-      else if (isNews(message)) this.membership.applyNews(message);
+      else if (isUpdate(message)) this.membership.applyUpdate(message);
     }
     this.membership.refutation.isNeededBySender = false;
     if (!context.isLeaving) head.push(context.self);
@@ -281,15 +281,15 @@ export class GossipCore {
   }
 
   /**
-   * Processes the answer to a {@link Fallback} probe. An answer that comes after the member was suspected is useful
-   * too: the member is then notified of the suspicion over a lane, and can refute it.
+   * Processes the answer to a {@link FallbackProbe} probe. An answer that comes after the member was suspected is
+   * useful too: the member is then notified of the suspicion over a lane, and can refute it.
    */
-  finishFallback(fallback: Fallback, answer: Datagram, nowMs: number): void {
+  finishFallback(fallback: FallbackProbe, answer: Datagram, nowMs: number): void {
     this.advanceTime(nowMs);
     if (answer.sender !== fallback.peer) return;
     for (const message of answer.messages) {
       if (message.type === 'ack') this.prober.onFallbackAck(message.seq);
-      else if (isNews(message)) this.membership.applyNews(message);
+      else if (isUpdate(message)) this.membership.applyUpdate(message);
     }
     this.membership.refutation.isNeededBySender = false;
     this.prober.onFallbackAnswer(fallback);
@@ -304,7 +304,7 @@ export class GossipCore {
   answerExchange(request: ExchangeRequest, nowMs: number): ExchangeReply {
     this.advanceTime(nowMs);
     const { table, selfId } = this.context;
-    this.membership.applyNews(request.self);
+    this.membership.applyUpdate(request.self, request.self.id);
     const buckets = table.bucketsWithin(
       table.differingBuckets(request.digest),
       GOSSIP_BOUNDS.exchangeBytesMax,
@@ -348,7 +348,7 @@ export class GossipCore {
         else this.relays.onPingRequest(message, sender, from);
         return;
       default:
-        this.membership.applyNews(message);
+        this.membership.applyUpdate(message);
     }
   }
 
@@ -373,7 +373,7 @@ export class GossipCore {
     if (slot >= 0) {
       const accusation = this.membership.accusationOf(slot);
       if (accusation !== undefined) head.push(accusation);
-    } else if (!this.context.isLeaving) this.dissemination.exchangeWithStranger(sender, from);
+    } else if (!this.context.isLeaving) this.dissemination.exchangeWithUnknownNode(sender, from);
   }
 
   private send(to: SocketAddress, receiver: NodeId, head: readonly GossipMessage[]): void {
@@ -405,6 +405,6 @@ export class GossipCore {
   }
 }
 
-function isNews(message: GossipMessage): message is News {
+function isUpdate(message: GossipMessage): message is MemberUpdate {
   return 'incarnation' in message;
 }

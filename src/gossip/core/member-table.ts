@@ -13,7 +13,7 @@ export const STATE = { absent: 0, alive: 1, suspect: 2, dead: 3, left: 4 } as co
 export type StateNumber = (typeof STATE)[keyof typeof STATE];
 
 /**
- * All members that one node knows, itself included. Each has a slot (see {@link IdTable}), a state, and its facts: the
+ * All members that one node knows, itself included. Each has a slot (see {@link IdTable}), a state, and the
  * last `alive` that the member itself announced, with its address and tags.
  */
 export class MemberTable {
@@ -32,10 +32,10 @@ export class MemberTable {
    * Members whose incarnation is known from an accusation, while the `alive` of that incarnation has not arrived. Their
    * address and tags here may be outdated.
    */
-  private readonly staleFacts = new Set<number>();
+  private readonly staleAlive = new Set<number>();
   /** Other addresses at which nodes announced the ids of members, kept until the member's next accepted `alive`. */
   private readonly otherAddresses = new Map<number, SocketAddress>();
-  private readonly factsBySlot: (Alive | undefined)[] = [];
+  private readonly aliveBySlot: (Alive | undefined)[] = [];
   private states = new Uint8Array(16);
 
   constructor(ids: IdTable) {
@@ -58,12 +58,12 @@ export class MemberTable {
   }
 
   /** The last `alive` of a member. `slot` must come from `find` or `add`. */
-  factsOf(slot: number): Alive {
-    return this.factsBySlot[slot] as Alive;
+  lastAliveOf(slot: number): Alive {
+    return this.aliveBySlot[slot] as Alive;
   }
 
-  hasStaleFacts(slot: number): boolean {
-    return this.staleFacts.has(slot);
+  hasStaleAlive(slot: number): boolean {
+    return this.staleAlive.has(slot);
   }
 
   /** Stores another address at which the id of a member was announced. It may have moved there. */
@@ -75,61 +75,61 @@ export class MemberTable {
     return this.otherAddresses.get(slot);
   }
 
-  add(facts: Alive): number {
-    const slot = this.ids.acquire(facts.id);
+  add(lastAlive: Alive): number {
+    const slot = this.ids.acquire(lastAlive.id);
     if (slot >= this.states.length) this.grow(slot + 1);
     // V8 turns an array with large holes into a dictionary, which is ten times as large. Slots of a shared `IdTable`
     // may start high, so the array is filled up to the slot.
-    while (this.factsBySlot.length < slot) this.factsBySlot.push(undefined);
+    while (this.aliveBySlot.length < slot) this.aliveBySlot.push(undefined);
     this.size += 1;
-    this.write(slot, facts, STATE.alive);
+    this.write(slot, lastAlive, STATE.alive);
     return slot;
   }
 
   setState(slot: number, state: StateNumber): void {
-    this.write(slot, this.factsOf(slot), state);
+    this.write(slot, this.lastAliveOf(slot), state);
   }
 
   /** Stores what a member announced, and marks it alive. */
-  setAlive(slot: number, facts: Alive): void {
+  setAlive(slot: number, lastAlive: Alive): void {
     this.toggleDigest(slot);
-    this.staleFacts.delete(slot);
+    this.staleAlive.delete(slot);
     this.otherAddresses.delete(slot);
     this.toggleDigest(slot);
-    this.write(slot, facts, STATE.alive);
+    this.write(slot, lastAlive, STATE.alive);
   }
 
   /** Stores what a member announced, and keeps its state. */
-  refreshFacts(slot: number, facts: Alive): void {
+  refreshAlive(slot: number, lastAlive: Alive): void {
     const state = this.stateOf(slot);
-    this.setAlive(slot, facts);
+    this.setAlive(slot, lastAlive);
     this.setState(slot, state);
   }
 
   /** Stores a higher incarnation that an accusation mentioned. */
   raiseIncarnation(slot: number, incarnation: number): void {
-    const facts = this.factsOf(slot);
-    if (incarnation <= facts.incarnation) return;
+    const lastAlive = this.lastAliveOf(slot);
+    if (incarnation <= lastAlive.incarnation) return;
     this.toggleDigest(slot);
-    this.staleFacts.add(slot);
-    this.factsBySlot[slot] = { ...facts, incarnation };
+    this.staleAlive.add(slot);
+    this.aliveBySlot[slot] = { ...lastAlive, incarnation };
     this.toggleDigest(slot);
   }
 
   remove(slot: number): void {
-    this.write(slot, this.factsOf(slot), STATE.absent);
-    this.factsBySlot[slot] = undefined;
-    this.staleFacts.delete(slot);
+    this.write(slot, this.lastAliveOf(slot), STATE.absent);
+    this.aliveBySlot[slot] = undefined;
+    this.staleAlive.delete(slot);
     this.otherAddresses.delete(slot);
     this.size -= 1;
     this.ids.release(slot);
   }
 
   /** Calls `visit` for every member, in no particular order. O(N). */
-  each(visit: (slot: number, facts: Alive, state: StateNumber) => void): void {
-    for (let slot = 0; slot < this.factsBySlot.length; slot += 1) {
-      const facts = this.factsBySlot[slot];
-      if (facts !== undefined) visit(slot, facts, this.stateOf(slot));
+  each(visit: (slot: number, lastAlive: Alive, state: StateNumber) => void): void {
+    for (let slot = 0; slot < this.aliveBySlot.length; slot += 1) {
+      const lastAlive = this.aliveBySlot[slot];
+      if (lastAlive !== undefined) visit(slot, lastAlive, this.stateOf(slot));
     }
   }
 
@@ -143,12 +143,12 @@ export class MemberTable {
   }
 
   /** The first of these buckets, as many as fit into `bytesMax` with their members, but at least one. O(N). */
-  bucketsWithin(buckets: readonly number[], bytesMax: number, sizeOf: (facts: Alive) => number): readonly number[] {
+  bucketsWithin(buckets: readonly number[], bytesMax: number, sizeOf: (lastAlive: Alive) => number): readonly number[] {
     if (this.size * ENTRY_BYTES_MAX <= bytesMax) return buckets;
     const sizes = new Float64Array(DIGEST_BUCKETS);
-    this.each((slot, facts) => {
+    this.each((slot, lastAlive) => {
       const bucket = this.ids.hashOf(slot) % DIGEST_BUCKETS;
-      sizes[bucket] = (sizes[bucket] ?? 0) + sizeOf(facts);
+      sizes[bucket] = (sizes[bucket] ?? 0) + sizeOf(lastAlive);
     });
     let sizeBytes = 0;
     const end = buckets.findIndex((bucket, i) => {
@@ -164,16 +164,16 @@ export class MemberTable {
     if (buckets.length === 0) return entries;
     const wanted = new Uint8Array(DIGEST_BUCKETS);
     for (const bucket of buckets) wanted[bucket] = 1;
-    this.each((slot, facts, state) => {
-      if (wanted[this.ids.hashOf(slot) % DIGEST_BUCKETS] === 1) entries.push({ state: stateName(state), facts });
+    this.each((slot, lastAlive, state) => {
+      if (wanted[this.ids.hashOf(slot) % DIGEST_BUCKETS] === 1) entries.push({ state: stateName(state), lastAlive });
     });
     return entries;
   }
 
-  private write(slot: number, facts: Alive, state: StateNumber): void {
+  private write(slot: number, lastAlive: Alive, state: StateNumber): void {
     const wasLive = this.isLive(slot);
     this.toggleDigest(slot);
-    this.factsBySlot[slot] = facts;
+    this.aliveBySlot[slot] = lastAlive;
     this.states[slot] = state;
     this.toggleDigest(slot);
     this.liveCount += Number(this.isLive(slot)) - Number(wasLive);
@@ -181,11 +181,11 @@ export class MemberTable {
 
   /** Adds a live member to the digest, or removes it: with XOR both are the same operation. */
   private toggleDigest(slot: number): void {
-    const facts = this.factsBySlot[slot];
-    if (facts === undefined || !this.isLive(slot)) return;
+    const lastAlive = this.aliveBySlot[slot];
+    if (lastAlive === undefined || !this.isLive(slot)) return;
     const hash = this.ids.hashOf(slot);
     const bucket = hash % DIGEST_BUCKETS;
-    const version = Math.imul(facts.incarnation, 2) + (this.staleFacts.has(slot) ? 1 : 0);
+    const version = Math.imul(lastAlive.incarnation, 2) + (this.staleAlive.has(slot) ? 1 : 0);
     this.digest[bucket] = ((this.digest[bucket] ?? 0) ^ mixBits(hash + Math.imul(version, 0x9e3779b9))) >>> 0;
   }
 

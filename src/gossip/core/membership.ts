@@ -10,7 +10,7 @@ import {
   type Alive,
   type Dead,
   type Left,
-  type News,
+  type MemberUpdate,
   type StateEntry,
   type Suspect,
   sameTags,
@@ -18,11 +18,12 @@ import {
 } from './messages.js';
 
 /**
- * Applies news to the member table by the rules of SWIM (section 4.2): the higher incarnation wins, and at the same one
- * `dead` overrides `suspect`, which overrides `alive`. Rules for addresses are those of memberlist. News that changes
- * the table is queued for other members.
+ * Applies updates to the member table by the rules of SWIM (section 4.2): the higher incarnation wins, and at the same
+ * one
+ * `dead` overrides `suspect`, which overrides `alive`. Rules for addresses are those of memberlist. An update that
+ * changes the table is queued for other members.
  */
-export class Membership {
+export class GossipMembership {
   readonly suspicions: Suspicions;
   readonly refutation: Refutation;
   /** Slots of the members that failed or left, with the time at which they did, oldest first. */
@@ -33,8 +34,10 @@ export class Membership {
   isVouchedFor: (id: NodeId) => boolean = () => false;
   private readonly context: GossipContext;
   private readonly partition: PartitionDetector;
+  /** Slots of the members that were added while the table was at least half full, oldest first. */
+  private readonly lateSlots = new Set<number>();
   /** When a probe by this node last failed with a phi of `phiThreshold` or more. */
-  private foundUnreachableAtMs = Number.NEGATIVE_INFINITY;
+  private confirmedUnreachableAtMs = Number.NEGATIVE_INFINITY;
   private holdFailuresUntilMs = Number.NEGATIVE_INFINITY;
   private conflictReportedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -42,7 +45,7 @@ export class Membership {
     this.context = context;
     this.suspicions = new Suspicions(context.options);
     this.partition = new PartitionDetector(context.options);
-    this.refutation = new Refutation(context, (news) => this.reportSameId(news));
+    this.refutation = new Refutation(context, (update) => this.reportSameId(update));
   }
 
   get isPartitionSuspected(): boolean {
@@ -55,30 +58,31 @@ export class Membership {
     if (table.find(member.id) < 0) probeOrder.add(table.add(member));
   }
 
-  applyNews(news: News): void {
+  /** @param sender the node at the other end of an exchange, whose certificate proves its id */
+  applyUpdate(update: MemberUpdate, sender?: NodeId): void {
     this.refutation.isNeededBySender = false;
-    if (news.incarnation > this.context.incarnationMax()) {
+    if (update.incarnation > this.context.incarnationMax()) {
       this.context.counters.incarnationsRefused += 1;
       return;
     }
-    if (news.id === this.context.selfId) {
-      this.refutation.applyNews(news);
+    if (update.id === this.context.selfId) {
+      this.refutation.applyUpdate(update);
       return;
     }
-    switch (news.type) {
+    switch (update.type) {
       case 'alive':
-        this.applyAlive(news);
+        this.applyAlive(update, update.id === sender);
         return;
       case 'suspect':
-        this.applySuspect(news);
+        this.applySuspect(update);
         return;
       case 'dead':
-        if (this.isAnnounced(news)) this.applyDead(news);
-        else this.applySuspect({ ...news, type: 'suspect' });
+        if (this.isAnnounced(update)) this.applyDead(update);
+        else this.applySuspect({ ...update, type: 'suspect' });
         return;
       case 'left':
-        if (this.isAnnounced(news)) this.applyLeft(news);
-        else this.applySuspect({ ...news, type: 'suspect', by: news.id });
+        if (this.isAnnounced(update)) this.applyLeft(update);
+        else this.applySuspect({ ...update, type: 'suspect', by: update.id });
         return;
     }
   }
@@ -90,7 +94,7 @@ export class Membership {
   private isAnnounced({ id, incarnation }: Accusation): boolean {
     const { table } = this.context;
     const slot = table.find(id);
-    return slot >= 0 && incarnation === table.factsOf(slot).incarnation && !table.hasStaleFacts(slot);
+    return slot >= 0 && incarnation === table.lastAliveOf(slot).incarnation && !table.hasStaleAlive(slot);
   }
 
   /**
@@ -98,19 +102,19 @@ export class Membership {
    * memberlist, so that it can refute before this node declares it dead too.
    */
   mergeEntry(entry: StateEntry, peer: NodeId): void {
-    const { id, incarnation } = entry.facts;
+    const { id, incarnation } = entry.lastAlive;
     const isSelf = id === this.context.selfId;
-    if (entry.state === 'alive' || (entry.state === 'suspect' && !isSelf)) this.applyNews(entry.facts);
+    if (entry.state === 'alive' || (entry.state === 'suspect' && !isSelf)) this.applyUpdate(entry.lastAlive, peer);
     if (entry.state === 'suspect' || entry.state === 'dead')
-      this.applyNews({ type: 'suspect', id, incarnation, by: peer });
-    if (entry.state === 'left') this.applyNews({ type: 'left', id, incarnation });
+      this.applyUpdate({ type: 'suspect', id, incarnation, by: peer });
+    if (entry.state === 'left') this.applyUpdate({ type: 'left', id, incarnation });
   }
 
   /**
    * The update that notifies a member that this node considers it suspect, dead or left; `undefined` if it is alive.
    */
   accusationOf(slot: number): Accusation | undefined {
-    const { id, incarnation } = this.context.table.factsOf(slot);
+    const { id, incarnation } = this.context.table.lastAliveOf(slot);
     const by = this.context.selfId;
     switch (this.context.table.stateOf(slot)) {
       case STATE.suspect:
@@ -134,7 +138,7 @@ export class Membership {
     for (;;) {
       const slot = this.suspicions.removeExpired(context.activeMs);
       if (slot < 0) return;
-      const { id, incarnation } = context.table.factsOf(slot);
+      const { id, incarnation } = context.table.lastAliveOf(slot);
       this.checkForPartition();
       this.reportPartition(this.partition.memberLost(id, context.table.liveCount - 1, context.activeMs));
       if (this.isHoldingFailures()) this.suspicions.start(slot, context.selfId, 2, context.activeMs);
@@ -143,8 +147,8 @@ export class Membership {
   }
 
   /** Called when a probe by this node has failed with a phi of `phiThreshold` or more. */
-  foundUnreachable(): void {
-    this.foundUnreachableAtMs = this.context.activeMs;
+  onConfirmedUnreachable(): void {
+    this.confirmedUnreachableAtMs = this.context.activeMs;
     this.checkForPartition();
   }
 
@@ -159,11 +163,11 @@ export class Membership {
   private checkForPartition(): void {
     const { context } = this;
     const { options, table, activeMs } = context;
-    const isUnconfirmed = activeMs - this.foundUnreachableAtMs > options.partitionWindowMs;
+    const isUnconfirmed = activeMs - this.confirmedUnreachableAtMs > options.partitionWindowMs;
     if (isUnconfirmed || this.partition.isSuspected || this.suspicions.size < 2) return;
     const refutationMs = 3 * Math.ceil(Math.log2(table.liveCount)) * options.gossipIntervalMs;
-    const silent = this.suspicions.startedBefore(activeMs - refutationMs).map((slot) => table.factsOf(slot).id);
-    this.reportPartition(this.partition.membersSilent(silent, table.liveCount, activeMs));
+    const silent = this.suspicions.startedBefore(activeMs - refutationMs).map((slot) => table.lastAliveOf(slot).id);
+    this.reportPartition(this.partition.membersUnresponsive(silent, table.liveCount, activeMs));
   }
 
   /** Removes members that failed or left more than `forgetAfterMs` ago. */
@@ -197,68 +201,79 @@ export class Membership {
     return this.reportConflict('id', id, this.context.self.address, id, address);
   }
 
-  private applyAlive(news: Alive): void {
+  private applyAlive(update: Alive, isFirstHand: boolean): void {
     const { table } = this.context;
-    const slot = table.find(news.id);
+    const slot = table.find(update.id);
     if (slot < 0) {
-      this.addMember(news);
+      this.addMember(update, isFirstHand);
       return;
     }
-    const known = table.factsOf(slot);
-    if (news.incarnation < known.incarnation) return;
-    if (!sameAddress(news.address, known.address) && !this.mayChangeAddress(slot)) {
-      table.setOtherAddress(slot, news.address);
-      this.reportConflict('id', known.id, known.address, news.id, news.address);
+    const known = table.lastAliveOf(slot);
+    if (update.incarnation < known.incarnation) return;
+    if (!sameAddress(update.address, known.address) && !this.mayChangeAddress(slot)) {
+      table.setOtherAddress(slot, update.address);
+      this.reportConflict('id', known.id, known.address, update.id, update.address);
       return;
     }
-    if (news.incarnation > known.incarnation) this.acceptNewIncarnation(slot, known, news);
-    else if (table.hasStaleFacts(slot) && table.isLive(slot)) this.refreshFacts(slot, known, news);
-    else if (!sameTags(known.tags, news.tags)) this.sendKnownFacts(slot);
+    if (update.incarnation > known.incarnation) this.acceptNewIncarnation(slot, known, update);
+    else if (table.hasStaleAlive(slot) && table.isLive(slot)) this.refreshAlive(slot, known, update);
+    else if (!sameTags(known.tags, update.tags)) this.sendLastAlive(slot);
   }
 
   /**
    * Answers a member that announces other tags under the same incarnation: it has restarted and forgotten the old ones.
    * When it gets its earlier `alive`, it raises its incarnation, and the new tags win everywhere.
    */
-  private sendKnownFacts(slot: number): void {
+  private sendLastAlive(slot: number): void {
     const { context } = this;
-    context.sendTo(slot, [context.table.factsOf(slot)]);
+    context.sendTo(slot, [context.table.lastAliveOf(slot)]);
   }
 
-  private addMember(news: Alive): void {
+  private addMember(update: Alive, isFirstHand: boolean): void {
     const { context } = this;
-    if (context.table.size >= GOSSIP_BOUNDS.membersMax) {
+    if (context.table.size >= GOSSIP_BOUNDS.membersMax && !this.evictMember(isFirstHand)) {
       context.counters.membersRefused += 1;
       return;
     }
-    const slot = context.table.add(news);
+    const slot = context.table.add(update);
+    if (context.table.size > GOSSIP_BOUNDS.membersMax / 2) this.lateSlots.add(slot);
     context.probeOrder.add(slot);
-    context.announce(news, false);
+    context.announce(update, false);
     this.emit('joined', slot);
   }
 
-  private acceptNewIncarnation(slot: number, known: Alive, news: Alive): void {
+  /**
+   * Frees a slot of a full table. Any member can invent others, and relayed updates do not name their origin. So only a
+   * node that announces itself displaces a live member, and never one of the first half of the table.
+   */
+  private evictMember(isFirstHand: boolean): boolean {
+    const slot = this.goneSinceMs.keys().next().value ?? (isFirstHand ? this.lateSlots.keys().next().value : undefined);
+    if (slot !== undefined) this.forget(slot);
+    return slot !== undefined;
+  }
+
+  private acceptNewIncarnation(slot: number, known: Alive, update: Alive): void {
     const { context } = this;
     const state = context.table.stateOf(slot);
     this.suspicions.end(slot);
     this.unmarkGone(slot);
-    context.table.setAlive(slot, news);
-    context.announce(news, state !== STATE.alive);
-    this.reportPartition(this.partition.memberBack(news.id, context.table.liveCount));
+    context.table.setAlive(slot, update);
+    context.announce(update, state !== STATE.alive);
+    this.reportPartition(this.partition.memberRecovered(update.id, context.table.liveCount));
     if (state === STATE.suspect || state === STATE.dead) this.emit('recovered', slot);
     if (state === STATE.left) this.emit('joined', slot);
-    else if (!sameTags(known.tags, news.tags)) this.emit('tagsUpdated', slot);
+    else if (!sameTags(known.tags, update.tags)) this.emit('tagsUpdated', slot);
   }
 
   /**
    * Accepts the `alive` of an incarnation that this node knows from an accusation only. It does not refute the
    * accusation, but its address and tags are newer than the stored ones.
    */
-  private refreshFacts(slot: number, known: Alive, news: Alive): void {
+  private refreshAlive(slot: number, known: Alive, update: Alive): void {
     const { context } = this;
-    context.table.refreshFacts(slot, news);
-    if (!context.broadcasts.has(news.id)) context.announce(news, false);
-    if (!sameTags(known.tags, news.tags)) this.emit('tagsUpdated', slot);
+    context.table.refreshAlive(slot, update);
+    if (!context.broadcasts.has(update.id)) context.announce(update, false);
+    if (!sameTags(known.tags, update.tags)) this.emit('tagsUpdated', slot);
   }
 
   /** A member that left may return at any address, one that failed only after `reclaimAfterMs`. */
@@ -269,16 +284,16 @@ export class Membership {
     return state === STATE.dead && activeMs - (this.goneSinceMs.get(slot) ?? activeMs) >= options.reclaimAfterMs;
   }
 
-  private applySuspect(news: Suspect): void {
+  private applySuspect(update: Suspect): void {
     const { context } = this;
     const { table } = context;
-    const slot = table.find(news.id);
-    if (slot < 0 || !table.isLive(slot) || news.incarnation < table.factsOf(slot).incarnation) return;
-    if (this.refutesFor(slot, news)) return;
-    const isRefuted = news.incarnation > table.factsOf(slot).incarnation;
-    table.raiseIncarnation(slot, news.incarnation);
+    const slot = table.find(update.id);
+    if (slot < 0 || !table.isLive(slot) || update.incarnation < table.lastAliveOf(slot).incarnation) return;
+    if (this.refutesFor(slot, update)) return;
+    const isRefuted = update.incarnation > table.lastAliveOf(slot).incarnation;
+    table.raiseIncarnation(slot, update.incarnation);
     if (table.stateOf(slot) === STATE.suspect && !isRefuted) {
-      if (this.suspicions.confirm(slot, news.by, context.activeMs)) context.announce(news, true);
+      if (this.suspicions.confirm(slot, update.by, context.activeMs)) context.announce(update, true);
       return;
     }
     // A suspicion of a higher incarnation means that the member refuted the earlier one, even if that refutation has
@@ -286,35 +301,35 @@ export class Membership {
     const isNew = table.stateOf(slot) === STATE.alive;
     context.counters.suspicions += 1;
     this.suspicions.end(slot);
-    this.suspicions.start(slot, news.by, table.liveCount, context.activeMs);
+    this.suspicions.start(slot, update.by, table.liveCount, context.activeMs);
     table.setState(slot, STATE.suspect);
-    context.announce(news, true);
+    context.announce(update, true);
     if (isNew) this.emit('suspected', slot);
   }
 
-  private applyDead(news: Dead): void {
+  private applyDead(update: Dead): void {
     const { context } = this;
     const { table } = context;
-    const slot = table.find(news.id);
-    if (slot < 0 || !table.isLive(slot) || news.incarnation < table.factsOf(slot).incarnation) return;
-    if (this.refutesFor(slot, news)) return;
+    const slot = table.find(update.id);
+    if (slot < 0 || !table.isLive(slot) || update.incarnation < table.lastAliveOf(slot).incarnation) return;
+    if (this.refutesFor(slot, update)) return;
     this.checkForPartition();
     if (this.isHoldingFailures()) {
-      this.applySuspect({ type: 'suspect', id: news.id, incarnation: news.incarnation, by: news.by });
+      this.applySuspect({ type: 'suspect', id: update.id, incarnation: update.incarnation, by: update.by });
       return;
     }
-    table.raiseIncarnation(slot, news.incarnation);
+    table.raiseIncarnation(slot, update.incarnation);
     this.markGone(slot, STATE.dead);
-    context.announce(news, true);
+    context.announce(update, true);
     this.emit('failed', slot);
-    this.reportPartition(this.partition.memberLost(news.id, table.liveCount, context.activeMs));
+    this.reportPartition(this.partition.memberLost(update.id, table.liveCount, context.activeMs));
   }
 
   /** Refutes an accusation on behalf of a member that this node vouches for. Returns whether it did. */
   private refutesFor(slot: number, { id, incarnation }: Suspect | Dead): boolean {
     if (!this.isVouchedFor(id)) return false;
     const { context } = this;
-    const known = context.table.factsOf(slot);
+    const known = context.table.lastAliveOf(slot);
     const alive = { ...known, incarnation: incarnation + 1 };
     this.acceptNewIncarnation(slot, known, alive);
     context.announce(alive, true);
@@ -323,17 +338,18 @@ export class Membership {
     return true;
   }
 
-  private applyLeft(news: Left): void {
+  private applyLeft(update: Left): void {
     const { context } = this;
     const { table } = context;
-    const slot = table.find(news.id);
-    if (slot < 0 || table.stateOf(slot) === STATE.left || news.incarnation < table.factsOf(slot).incarnation) return;
-    table.raiseIncarnation(slot, news.incarnation);
+    const slot = table.find(update.id);
+    if (slot < 0 || table.stateOf(slot) === STATE.left || update.incarnation < table.lastAliveOf(slot).incarnation)
+      return;
+    table.raiseIncarnation(slot, update.incarnation);
     this.unmarkGone(slot);
     this.markGone(slot, STATE.left);
-    context.announce(news, true);
+    context.announce(update, true);
     this.emit('left', slot);
-    this.reportPartition(this.partition.memberBack(news.id, table.liveCount));
+    this.reportPartition(this.partition.memberRecovered(update.id, table.liveCount));
   }
 
   private markGone(slot: number, state: typeof STATE.dead | typeof STATE.left): void {
@@ -350,13 +366,15 @@ export class Membership {
 
   private forget(slot: number): void {
     const { context } = this;
-    const { id } = context.table.factsOf(slot);
+    const { id } = context.table.lastAliveOf(slot);
     this.unmarkGone(slot);
+    this.suspicions.end(slot);
+    this.lateSlots.delete(slot);
     context.probeOrder.remove(slot);
     context.broadcasts.drop(id);
     context.phi.forget(slot);
     context.table.remove(slot);
-    this.reportPartition(this.partition.memberBack(id, context.table.liveCount));
+    this.reportPartition(this.partition.memberRecovered(id, context.table.liveCount));
   }
 
   private isHoldingFailures(): boolean {
@@ -385,36 +403,36 @@ export class Membership {
 }
 
 /**
- * Refutes news that this node is suspect, dead or left, by announcing it with a higher incarnation, which overrides the
- * news everywhere (SWIM, section 4.2).
+ * Refutes a claim that this node is suspect, dead or left, by announcing it with a higher incarnation, which overrides
+ * the claim everywhere (SWIM, section 4.2).
  */
 class Refutation {
   /**
-   * Set by `applyNews` when the news accused this node at an incarnation that it has already refuted. The sender has
-   * not received the refutation, so it should get it in reply.
+   * Set by `applyUpdate` when the update accused this node at an incarnation that it has already refuted. The sender
+   * has not received the refutation, so it should get it in reply.
    */
   isNeededBySender = false;
   private readonly context: GossipContext;
-  private readonly reportSameId: (news: Alive) => boolean;
+  private readonly reportSameId: (update: Alive) => boolean;
 
   /** @param reportSameId reports another node with this node's id; returns false when there was a report recently */
-  constructor(context: GossipContext, reportSameId: (news: Alive) => boolean) {
+  constructor(context: GossipContext, reportSameId: (update: Alive) => boolean) {
     this.context = context;
     this.reportSameId = reportSameId;
   }
 
-  /** Handles news about this node. */
-  applyNews(news: News): void {
+  /** Handles an update about this node. */
+  applyUpdate(update: MemberUpdate): void {
     const { context } = this;
     if (context.isLeaving) return;
-    if (news.type === 'alive') {
-      this.applyAlive(news);
-    } else if (news.incarnation < context.self.incarnation) {
+    if (update.type === 'alive') {
+      this.applyAlive(update);
+    } else if (update.incarnation < context.self.incarnation) {
       this.isNeededBySender = true;
     } else {
       context.counters.refutations += 1;
       context.awareness.change(1);
-      this.raiseIncarnation(news.incarnation);
+      this.raiseIncarnation(update.incarnation);
     }
   }
 
@@ -430,13 +448,13 @@ class Refutation {
    * Handles an `alive` about this node: it comes from an earlier run of this node, or from another node with the same
    * id.
    */
-  private applyAlive(news: Alive): void {
+  private applyAlive(update: Alive): void {
     const { self } = this.context;
-    if (news.incarnation < self.incarnation) return;
-    const isElsewhere = !sameAddress(news.address, self.address);
-    if (news.incarnation === self.incarnation && !isElsewhere && sameTags(news.tags, self.tags)) return;
+    if (update.incarnation < self.incarnation) return;
+    const hasOtherAddress = !sameAddress(update.address, self.address);
+    if (update.incarnation === self.incarnation && !hasOtherAddress && sameTags(update.tags, self.tags)) return;
     // Two running nodes with one id would outbid each other endlessly, so this node does it once per probe interval.
-    if (isElsewhere && !this.reportSameId(news)) return;
-    this.raiseIncarnation(news.incarnation);
+    if (hasOtherAddress && !this.reportSameId(update)) return;
+    this.raiseIncarnation(update.incarnation);
   }
 }

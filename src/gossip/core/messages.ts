@@ -1,9 +1,9 @@
 /**
  * The messages of the gossip protocol. Probes are those of SWIM (Das, Gupta and Motivala 2002, section 3.1) with the
- * nacks of Lifeguard (Dadgar, Phillips and Currey 2018, section IV-A). News means the membership updates that SWIM
- * piggybacks on them (section 4.1).
+ * nacks of Lifeguard (Dadgar, Phillips and Currey 2018, section IV-A). Membership updates are piggybacked on them
+ * (section 4.1).
  *
- * Messages are immutable: a core keeps the news that it received, without a copy.
+ * Messages are immutable: a core keeps the updates that it received, without a copy.
  */
 import type { NodeId, SocketAddress } from '../../base/index.js';
 
@@ -74,9 +74,9 @@ export interface Left {
   readonly incarnation: number;
 }
 
-export type News = Alive | Suspect | Dead | Left;
+export type MemberUpdate = Alive | Suspect | Dead | Left;
 export type Accusation = Suspect | Dead | Left;
-export type GossipMessage = Ping | Ack | PingRequest | Nack | News;
+export type GossipMessage = Ping | Ack | PingRequest | Nack | MemberUpdate;
 
 /** A decoded datagram. */
 export interface Datagram {
@@ -89,7 +89,7 @@ export type MemberState = 'alive' | 'suspect' | 'dead' | 'left';
 /** One member as a node knows it, in a push-pull exchange. */
 export interface StateEntry {
   readonly state: MemberState;
-  readonly facts: Alive;
+  readonly lastAlive: Alive;
 }
 
 /** The first message of a push-pull exchange, from the node that starts it. */

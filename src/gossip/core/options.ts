@@ -25,11 +25,11 @@ export interface GossipOptions {
   readonly suspicionMaxTimeoutMult: number;
   /** Each node sends an update `retransmitMult * ceil(log10(N + 1))` times. */
   readonly retransmitMult: number;
-  /** Time between two rounds of gossip while there is news. */
+  /** Time between two rounds of gossip while there are updates. */
   readonly gossipIntervalMs: number;
-  /** Number of members that receive news in each round. */
+  /** Number of members that receive updates in each round. */
   readonly gossipNodes: number;
-  /** How long a failed member still receives news, so that it can refute. */
+  /** How long a failed member still receives updates, so that it can refute. */
   readonly gossipToTheDeadMs: number;
   /** Interval of push-pull exchanges, which grows with `log2(N)` above 32 members. `Infinity` turns them off. */
   readonly pushPullIntervalMs: number;

@@ -2,13 +2,13 @@ import type { NodeId, SocketAddress } from '../../base/index.js';
 import { GOSSIP_BOUNDS } from './bounds.js';
 import { type BroadcastQueue, retransmitLimit } from './broadcast-queue.js';
 import { datagramHeaderSize, messageSize } from './codec/datagram-codec.js';
-import type { Exchange, Fallback, GossipEffects, GossipEvent, OutgoingDatagram } from './effects.js';
-import type { GossipMessage, News } from './messages.js';
+import type { FallbackProbe, GossipEffects, GossipEvent, OutgoingDatagram, PushPullExchange } from './effects.js';
+import type { GossipMessage, MemberUpdate } from './messages.js';
 import type { GossipOptions } from './options.js';
 import { SEAL_OVERHEAD_BYTES } from './sealing/datagram-sealer.js';
 
-/** Collects the effects of a core until `drain`, and piggybacks queued news on each datagram. */
-export class Outbox {
+/** Collects the effects of a core until `drain`, and piggybacks queued updates on each datagram. */
+export class GossipOutbox {
   readonly counters = { datagrams: 0, bytes: 0, exchanges: 0, fallbacks: 0 };
   private readonly options: GossipOptions;
   private readonly broadcasts: BroadcastQueue;
@@ -21,7 +21,7 @@ export class Outbox {
     this.headerBytes = SEAL_OVERHEAD_BYTES + datagramHeaderSize(self);
   }
 
-  /** Adds a datagram that starts with `head`, followed by as much news as fits. */
+  /** Adds a datagram that starts with `head`, followed by as many updates as fit. */
   send(to: SocketAddress, receiver: NodeId, head: readonly GossipMessage[], liveCount: number): void {
     const messages: GossipMessage[] = [];
     const sizeBytes = this.fill(messages, head, liveCount, this.options.datagramBytesMax);
@@ -31,19 +31,19 @@ export class Outbox {
     this.counters.bytes += sizeBytes;
   }
 
-  /** The messages of a probe over a lane, or of its answer: `head`, filled up with news to `laneProbeBytesMax`. */
+  /** The messages of a probe over a lane, or of its answer: `head`, filled up with updates to `laneProbeBytesMax`. */
   laneMessages(head: readonly GossipMessage[], liveCount: number): GossipMessage[] {
     const messages: GossipMessage[] = [];
     this.fill(messages, head, liveCount, GOSSIP_BOUNDS.laneProbeBytesMax);
     return messages;
   }
 
-  fallback(fallback: Fallback): void {
+  fallback(fallback: FallbackProbe): void {
     this.effects.fallbacks.push(fallback);
     this.counters.fallbacks += 1;
   }
 
-  exchange(exchange: Exchange): void {
+  exchange(exchange: PushPullExchange): void {
     this.effects.exchanges.push(exchange);
     this.counters.exchanges += 1;
   }
@@ -65,7 +65,7 @@ export class Outbox {
     return effects;
   }
 
-  /** Adds `head` and as much news as fits to `messages`. Returns the size after encoding and encryption. */
+  /** Adds `head` and as many updates as fit to `messages`. Returns the size after encoding and encryption. */
   private fill(messages: GossipMessage[], head: readonly GossipMessage[], liveCount: number, bytesMax: number): number {
     let sizeBytes = this.headerBytes;
     for (const message of head) {
@@ -74,14 +74,14 @@ export class Outbox {
     }
     if (this.broadcasts.size === 0) return sizeBytes;
     const limit = retransmitLimit(this.options.retransmitMult, liveCount);
-    return sizeBytes + this.broadcasts.collect(bytesMax - sizeBytes, limit, messages as News[]);
+    return sizeBytes + this.broadcasts.collect(bytesMax - sizeBytes, limit, messages as MemberUpdate[]);
   }
 }
 
 interface CollectedEffects {
   datagrams: OutgoingDatagram[];
-  exchanges: Exchange[];
-  fallbacks: Fallback[];
+  exchanges: PushPullExchange[];
+  fallbacks: FallbackProbe[];
   events: GossipEvent[];
   leaveDone: boolean;
 }

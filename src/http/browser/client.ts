@@ -80,7 +80,7 @@ async function* call(
     if (cause instanceof GatewayError) throw cause;
     if (signal?.aborted) throw localError(CANCELLED, `${path} was cancelled`, isSent, cause);
     if (controller.signal.aborted)
-      throw localError(LATE, `${path} did not finish within ${timeoutMs} ms`, isSent, cause);
+      throw localError(TIMED_OUT, `${path} did not finish within ${timeoutMs} ms`, isSent, cause);
     throw localError(isSent ? LOST : INVALID, `${path}: ${cause}`, isSent, cause);
   } finally {
     clearTimeout(timer);
@@ -144,7 +144,7 @@ function localError(
 }
 
 const CANCELLED = ['CANCELLED', 'CANCELLED_BY_CALLER'] as const;
-const LATE = ['DEADLINE_EXCEEDED', 'DEADLINE'] as const;
+const TIMED_OUT = ['DEADLINE_EXCEEDED', 'DEADLINE'] as const;
 const LOST = ['UNAVAILABLE', 'CONNECTION_LOST'] as const;
 const INVALID = ['INVALID_ARGUMENT', 'INPUT_INVALID'] as const;
 /** A timer with a longer delay fires immediately. */

@@ -1,6 +1,6 @@
 /** The framing of Connect's streams: `| flags u8 | length u32, big-endian | JSON |`. */
 
-export interface Envelope {
+export interface ConnectEnvelope {
   readonly flags: number;
   readonly text: string;
 }
@@ -24,7 +24,7 @@ export function encodeEnvelope(flags: number, text: string): Uint8Array<ArrayBuf
 export async function* readEnvelopes(
   chunks: AsyncIterable<Uint8Array>,
   checkLength?: (bytes: number) => void,
-): AsyncGenerator<Envelope, void, undefined> {
+): AsyncGenerator<ConnectEnvelope, void, undefined> {
   const decoder = new TextDecoder('utf-8', { fatal: true });
   const head = new DataView(new ArrayBuffer(HEAD_BYTES));
   let headBytes = 0;

@@ -1,3 +1,4 @@
+import { brandClass } from '../../base/brand-class.js';
 import type { RpcCode, RpcReason } from '../../base/index.js';
 import { fromJsonForm } from './json-form.js';
 
@@ -18,6 +19,10 @@ export interface ErrorFields {
 
 /** The error with which the calls of a browser fail. Its fields mean the same as those of `RpcError`. */
 export class GatewayError extends Error {
+  static {
+    brandClass(GatewayError, 'GatewayError');
+  }
+
   override readonly name = 'GatewayError';
   readonly code: RpcCode;
   declare readonly reason: RpcReason;

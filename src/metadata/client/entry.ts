@@ -1,4 +1,4 @@
-import { RpcError } from '../../base/index.js';
+import { brandClass, RpcError } from '../../base/index.js';
 import { isBytes } from '../../rpc/index.js';
 import { textOfKey } from '../protocol/key-text.js';
 import type { KeyValue } from '../protocol/key-value.js';
@@ -8,6 +8,10 @@ export type MetadataValue = Uint8Array | string | { readonly json: unknown };
 
 /** A key and its value at one revision. */
 export class MetadataEntry {
+  static {
+    brandClass(MetadataEntry, 'MetadataEntry');
+  }
+
   /** Invalid UTF-8, which etcd clients may write, appears as U+FFFD. */
   readonly key: string;
   /** Empty if only keys were requested. Must not be modified. */

@@ -1,4 +1,4 @@
-import { type Clock, RpcError, type Timer } from '../../base/index.js';
+import { brandClass, type Clock, RpcError, type Timer } from '../../base/index.js';
 import type { RunCommand } from './requests/command-reply.js';
 
 export interface LeaseHost {
@@ -14,6 +14,10 @@ export interface LeaseHost {
  * late, so use a fencing token, not `lost`, to protect work that must not happen twice.
  */
 export class MetadataLease implements AsyncDisposable {
+  static {
+    brandClass(MetadataLease, 'MetadataLease');
+  }
+
   /** The id for `put`. It is never reused. */
   readonly id: number;
   readonly ttlMs: number;

@@ -171,8 +171,8 @@ export class Metadata implements MetadataApi, AsyncDisposable {
     let revision = options.revision || undefined;
     for (;;) {
       // The first page decides which revision is read; the others read the same one.
-      const newness = revision === undefined ? {} : { revision };
-      const reply = await this.read(range, { ...options, ...newness, limit: Math.min(left, PAGE_KEYS) }, false);
+      const atRevision = revision === undefined ? {} : { revision };
+      const reply = await this.read(range, { ...options, ...atRevision, limit: Math.min(left, PAGE_KEYS) }, false);
       const { items, more } = reply.answer;
       revision ??= reply.revision;
       left -= items.length;
@@ -288,7 +288,10 @@ export class Metadata implements MetadataApi, AsyncDisposable {
   }
 
   /** Runs `join` with a signal that is also aborted when the outer call ends. */
-  private async queueUp<Place>(options: LockOptions, join: (options: LockOptions) => Promise<Place>): Promise<Place> {
+  private async queueUp<Acquired>(
+    options: LockOptions,
+    join: (options: LockOptions) => Promise<Acquired>,
+  ): Promise<Acquired> {
     const checked = LOCK_OPTIONS.read(options);
     const { signal, unlink } = linkSignals(checked.signal, this.call?.signal);
     try {

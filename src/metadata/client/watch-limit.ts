@@ -7,14 +7,14 @@ export function isAtWatchLimit({ reason }: RpcError): boolean {
 
 /** The error for a watch that cannot start, with the last rejection as its cause. */
 export function watchLimitError(rejection: RpcError): RpcError {
-  const remedy = `close watches, or watch one prefix instead of many keys${otherRemedy(rejection)}`;
+  const remedy = `close watches, or watch one prefix instead of many keys${callLimitAdvice(rejection)}`;
   return RpcError.of('KV_WATCH_LIMIT', `cannot open another watch (${rejection.message}): ${remedy}`, {
     cause: rejection,
   });
 }
 
 /** The number of watch slots is fixed, but a watch stream also counts as a call, and those limits are configurable. */
-function otherRemedy({ reason, message }: RpcError): string {
+function callLimitAdvice({ reason, message }: RpcError): string {
   if (message.includes('places for watches')) return '';
   const limit =
     reason === 'STREAM_LIMIT'

@@ -1,9 +1,9 @@
-import { type Clock, linkSignals, pause, type Random, RpcError } from '../../base/index.js';
-import { backoffMs, withNeededRights } from '../../rpc/index.js';
+import { Backoff, brandClass, type Clock, linkSignals, type Random, RpcError } from '../../base/index.js';
+import { withRequiredPermissions } from '../../rpc/index.js';
 import type { MetadataBackend, MetadataWatchRequest } from '../backend.js';
 import { textOfKey } from '../protocol/key-text.js';
 import type { KeyRange } from '../protocol/key-value.js';
-import { rangeRight } from '../protocol/required-rights.js';
+import { prefixPermission } from '../protocol/required-permissions.js';
 import type { WatchEvent } from '../protocol/watch-event.js';
 import { entryOf, type MetadataEntry } from './entry.js';
 import { WATCH_OPTIONS } from './options.js';
@@ -59,6 +59,10 @@ export interface WatchHost {
  * @throws RpcError from the iteration: `KV_COMPACTED`, `KV_RESERVED`, `KV_WATCH_LIMIT`, `UNAUTHENTICATED`
  */
 export class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposable {
+  static {
+    brandClass(MetadataWatch, 'MetadataWatch');
+  }
+
   private readonly host: WatchHost;
   private readonly request: MetadataWatchRequest;
   private readonly ended = new AbortController();
@@ -139,11 +143,11 @@ export class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposa
 
   /** Yields batches, failing over between directors. An empty batch means that a director has started the watch. */
   private async *run(): AsyncGenerator<MetadataEventBatch, void, undefined> {
-    const { clock, random } = this.host;
-    for (let failures = 0; !this.signal.aborted; failures += 1) {
+    const backoff = new Backoff(this.host, BACKOFF);
+    while (!this.signal.aborted) {
       try {
         for await (const batch of this.follow()) {
-          failures = 0;
+          backoff.reset();
           this.waitsForSlot = true;
           yield batch;
         }
@@ -151,10 +155,11 @@ export class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposa
         if (this.signal.aborted) return;
         const error = RpcError.from(thrown);
         if (error.reason === 'CLOSED') return;
-        if (!error.retryable) throw withNeededRights(error, () => [rangeRight('watch', this.request.range)]);
+        if (!error.retryable)
+          throw withRequiredPermissions(error, () => [prefixPermission('watch', this.request.range)]);
         this.checkWatchLimit(error);
       }
-      await pause(clock, backoffMs(BACKOFF, failures, random.float()), this.signal);
+      await backoff.wait(this.signal);
     }
   }
 

@@ -11,7 +11,7 @@ import { tooManySteps } from '../protocol/command-codec.js';
 import { textOfKey } from '../protocol/key-text.js';
 import { contains, isSingleKey, type KeyRange, RESERVED_PREFIX } from '../protocol/key-value.js';
 import { isOwnedLease } from '../protocol/lease-id.js';
-import { Refusal } from '../protocol/refusal.js';
+import { CommandRejection } from '../protocol/rejection.js';
 import { lowerBound } from './versions/sorted-map.js';
 
 /** The limits of commands, which depend on the feature level. */
@@ -41,11 +41,11 @@ const LARGE_LIMITS: CommandLimits = {
 /**
  * Runs the checks that do not depend on the state: limits, reserved keys, and that a transaction writes no key twice.
  *
- * @throws Refusal `KV_INVALID`, `KV_TOO_LARGE`, `KV_RESERVED`
+ * @throws CommandRejection `KV_INVALID`, `KV_TOO_LARGE`, `KV_RESERVED`
  */
 export function checkRequest({ command, origin, session }: KvRequest, limits = FIRST_LIMITS): void {
   if (session !== undefined && (session.sequence < 1 || session.id < 1)) {
-    throw new Refusal('KV_INVALID', 'session ids and sequence numbers begin with 1');
+    throw new CommandRejection('KV_INVALID', 'session ids and sequence numbers begin with 1');
   }
   checkCommand(command, origin === 'cluster', limits);
 }
@@ -61,7 +61,8 @@ function checkCommand(command: KvCommand, isCluster: boolean, limits: CommandLim
       checkTxn(command, isCluster, limits);
       return;
     case 'openLease':
-      if (!isOwnedLease(command.lease)) throw new Refusal('KV_INVALID', `the lease ${command.lease} has no owner`);
+      if (!isOwnedLease(command.lease))
+        throw new CommandRejection('KV_INVALID', `the lease ${command.lease} has no owner`);
       checkTtl(command.ttlMs);
       return;
     case 'grantLease':
@@ -69,7 +70,7 @@ function checkCommand(command: KvCommand, isCluster: boolean, limits: CommandLim
       return;
     case 'createLease':
       if (command.lease < 1 || isOwnedLease(command.lease))
-        throw new Refusal('KV_INVALID', `lease id ${command.lease} is out of range; allowed: 1 to 2^52 - 1`);
+        throw new CommandRejection('KV_INVALID', `lease id ${command.lease} is out of range; allowed: 1 to 2^52 - 1`);
       checkTtl(command.ttlMs, LIMITS.kvCreatedLeaseTtlMsMax);
       return;
     default:
@@ -80,14 +81,14 @@ function checkCommand(command: KvCommand, isCluster: boolean, limits: CommandLim
 function checkTtl(ttlMs: number, maxMs: number = LIMITS.kvLeaseTtlMsMax): void {
   if (ttlMs >= LIMITS.kvLeaseTtlMsMin && ttlMs <= maxMs) return;
   const range = `${LIMITS.kvLeaseTtlMsMin} to ${maxMs} ms`;
-  throw new Refusal('KV_INVALID', `a lease of ${ttlMs} ms; ${range} are allowed`);
+  throw new CommandRejection('KV_INVALID', `a lease of ${ttlMs} ms; ${range} are allowed`);
 }
 
 function checkOp(op: TxnOp, isCluster: boolean, limits: CommandLimits): void {
   if (op.type === 'put') {
     checkKey(op.key, isCluster);
     if (op.value.length > limits.valueBytesMax) {
-      throw new Refusal(
+      throw new CommandRejection(
         'KV_TOO_LARGE',
         `a value of ${op.value.length} bytes; at most ${limits.valueBytesMax} are allowed`,
       );
@@ -110,7 +111,7 @@ function stepsOf({ compare, thenOps, elseOps }: TxnCommand): number {
 function checkBranches({ compare, thenOps, elseOps }: TxnCommand, isCluster: boolean, limits: CommandLimits): Writes {
   for (const list of [compare, thenOps, elseOps]) {
     if (list.length > limits.opsMax) {
-      throw new Refusal(
+      throw new CommandRejection(
         'KV_TOO_LARGE',
         `${list.length} operations in a transaction; at most ${limits.opsMax} are allowed`,
       );
@@ -189,21 +190,24 @@ function checkDelete({ puts }: Writes, range: KeyRange): void {
   for (const key of puts) if (contains(range, key)) throw writtenTwice(key);
 }
 
-function writtenTwice(key: string): Refusal {
-  return new Refusal('KV_INVALID', `the transaction writes ${quoted(key)} twice`);
+function writtenTwice(key: string): CommandRejection {
+  return new CommandRejection('KV_INVALID', `the transaction writes ${quoted(key)} twice`);
 }
 
 function checkKey(key: string, isCluster: boolean): void {
-  if (key === '') throw new Refusal('KV_INVALID', 'the key is empty');
+  if (key === '') throw new CommandRejection('KV_INVALID', 'the key is empty');
   checkKeySize(key);
   if (!isCluster && key.startsWith(RESERVED_PREFIX)) {
-    throw new Refusal('KV_RESERVED', `the key ${quoted(key)} is reserved for the cluster`);
+    throw new CommandRejection('KV_RESERVED', `the key ${quoted(key)} is reserved for the cluster`);
   }
 }
 
 function checkKeySize(key: string): void {
   if (key.length <= LIMITS.kvKeyBytesMax) return;
-  throw new Refusal('KV_TOO_LARGE', `a key of ${key.length} bytes; at most ${LIMITS.kvKeyBytesMax} are allowed`);
+  throw new CommandRejection(
+    'KV_TOO_LARGE',
+    `a key of ${key.length} bytes; at most ${LIMITS.kvKeyBytesMax} are allowed`,
+  );
 }
 
 /** A range may include reserved keys, which are hidden from users. Only naming a single reserved key is an error. */
@@ -213,7 +217,7 @@ function checkRange(range: KeyRange, isCluster: boolean): void {
     return;
   }
   if (range.to !== undefined && range.to < range.from)
-    throw new Refusal('KV_INVALID', 'the range ends before it begins');
+    throw new CommandRejection('KV_INVALID', 'the range ends before it begins');
 }
 
 function quoted(key: string): string {

@@ -7,7 +7,7 @@ import { RESERVED_PREFIX } from '../protocol/key-value.js';
  * The feature level of the cluster: the highest command level that may be proposed; see `COMMAND_LEVEL`. The leader
  * raises it through a log entry once all directors support the next level. It is never lowered. Every director
  * therefore learns of a level before the first command that needs it, and a version that does not support the level
- * stops there. The exception is `openLease` right after bootstrap; see `RequestGuardDependencies.allKnow`.
+ * stops there. The exception is `openLease` right after bootstrap; see `RequestGuardDependencies.allSupport`.
  */
 export interface ClusterLevel {
   readonly level: number;

@@ -13,7 +13,7 @@ import {
   RECLAIMED_PER_COMPACTION,
   REPLY_FULL,
   runPut,
-  visible,
+  visibleRange,
 } from './execute.js';
 import type { KvState } from './state.js';
 import { KEYS_PER_STEP, type Steps } from './versions/steps.js';
@@ -25,7 +25,7 @@ import { tooManyVisits } from './versions/visit-budget.js';
  * on). As in `execute`, all checks precede the first change, and the caller commits the revision. Between steps the
  * state may be read (see `VersionStore.isPaused`), but not modified.
  *
- * @throws Refusal
+ * @throws CommandRejection
  */
 export function* executeInSteps(state: KvState, { command, origin }: KvRequest): Steps<KvAnswer> {
   const { store, leases } = state;
@@ -60,7 +60,7 @@ class LargeTxn {
   private readonly state: KvState;
   private readonly isUser: boolean;
   /** Keys that were visited since the last pause. */
-  private unpaused = 0;
+  private visitedSincePause = 0;
   private charged = 0;
   private largest = 0;
   /** Bytes that are left in the reply. */
@@ -152,19 +152,19 @@ class LargeTxn {
   /** Returns the number of keys and old versions that were visited. */
   private *visit(range: KeyRange, revision: number, visit: (version: number) => void): Steps<number> {
     let all = 0;
-    for (let left: KeyRange | undefined = visible(range, this.isUser); left !== undefined; ) {
+    for (let left: KeyRange | undefined = visibleRange(range, this.isUser); left !== undefined; ) {
       const { visited, rest } = this.state.store.visitSome(left, revision, visit);
       left = rest;
       all += visited;
-      this.unpaused += visited;
-      if (this.unpaused < KEYS_PER_STEP) continue;
-      this.unpaused = 0;
+      this.visitedSincePause += visited;
+      if (this.visitedSincePause < KEYS_PER_STEP) continue;
+      this.visitedSincePause = 0;
       yield;
     }
     return all;
   }
 
-  /** @throws Refusal `KV_TOO_LARGE` */
+  /** @throws CommandRejection `KV_TOO_LARGE` */
   private charge(visited: number): void {
     this.charged += visited;
     this.largest = Math.max(this.largest, visited);

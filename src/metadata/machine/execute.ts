@@ -14,7 +14,7 @@ import {
   type TxnOp,
 } from '../protocol/command.js';
 import { type KeyRange, type KeyValue, withoutReserved } from '../protocol/key-value.js';
-import { Refusal, TooManyKeys } from '../protocol/refusal.js';
+import { CommandRejection, TooManyKeys } from '../protocol/rejection.js';
 import type {
   DeleteReply,
   KvAnswer,
@@ -33,7 +33,7 @@ import { BUDGET_LEVEL, SKIPPED_PER_STEP, VisitBudget } from './versions/visit-bu
  * Executes a validated command; the caller commits the revision. It is atomic: all checks precede the first change.
  *
  * @param level the feature level of the cluster
- * @throws Refusal; from `LARGE_LEVEL` on, `TooManyKeys` means that the command needs `executeInSteps`
+ * @throws CommandRejection; from `LARGE_LEVEL` on, `TooManyKeys` means that the command needs `executeInSteps`
  */
 export function execute(state: KvState, { command, origin }: KvRequest, level: number): KvAnswer {
   const isUser = origin === 'user';
@@ -66,13 +66,13 @@ function budgetAt({ store }: KvState, level: number): VisitBudget {
   return new VisitBudget(store, level < LARGE_LEVEL ? undefined : SKIPPED_PER_STEP);
 }
 
-/** Reads a range without a log entry. @throws Refusal `KV_COMPACTED`, `KV_REVISION_FUTURE` */
+/** Reads a range without a log entry. @throws CommandRejection `KV_COMPACTED`, `KV_REVISION_FUTURE` */
 export function readRange(state: KvState, op: RangeOp, isUser: boolean, countedMax?: number): RangeReply {
   checkRevision(state.store, op.revision);
-  return state.store.range({ ...op, range: visible(op.range, isUser) }, countedMax);
+  return state.store.range({ ...op, range: visibleRange(op.range, isUser) }, countedMax);
 }
 
-/** Executes a user's read-only command, which needs no log entry. @throws Refusal as {@link execute} */
+/** Executes a user's read-only command, which needs no log entry. @throws CommandRejection as {@link execute} */
 export function read(state: KvState, command: ReadCommand): KvAnswer {
   assert(isRead(command), 'a command without writes');
   return execute(state, { command, origin: 'user', session: undefined }, BUDGET_LEVEL);
@@ -94,10 +94,10 @@ function runTxn(
   return runSteps(state, chosen, { left: LIMITS.kvReplyBytesMax }, isUser);
 }
 
-/** Only puts that keep their values can write more than the size of the command. @throws Refusal `KV_TOO_LARGE` */
+/** Only puts that keep their values can write more than the size of the command. @throws CommandRejection `KV_TOO_LARGE` */
 export function checkWritten(addedBytes: number): void {
   if (addedBytes <= LIMITS.kvCommandBytesMax) return;
-  throw new Refusal('KV_TOO_LARGE', `a transaction that writes ${addedBytes} bytes; split it up`);
+  throw new CommandRejection('KV_TOO_LARGE', `a transaction that writes ${addedBytes} bytes; split it up`);
 }
 
 /** A transaction whose branches have been chosen. */
@@ -123,7 +123,7 @@ function isTrue({ store }: KvState, comparison: Comparison, keys: ComparedKeys, 
   const { key, range } = comparison;
   if (range === undefined) return holds(store.get(key), comparison);
   keys.budget?.spend(range, keys.left + 1);
-  const names = store.keyNames(visible(range, isUser), keys.left);
+  const names = store.keyNames(visibleRange(range, isUser), keys.left);
   keys.left -= names.length;
   if (keys.left < 0) throw tooManyKeys('a comparison of');
   return names.length === 0 ? holds(undefined, comparison) : names.every((name) => holds(store.get(name), comparison));
@@ -151,7 +151,7 @@ function runSteps(
 /**
  * Returns the bytes that the operations add to the store.
  *
- * @throws Refusal `KV_LEASE_UNKNOWN`, `KV_KEY_UNKNOWN`, `KV_FULL`, `KV_TOO_LARGE`, `KV_COMPACTED`, `KV_REVISION_FUTURE`
+ * @throws CommandRejection `KV_LEASE_UNKNOWN`, `KV_KEY_UNKNOWN`, `KV_FULL`, `KV_TOO_LARGE`, `KV_COMPACTED`, `KV_REVISION_FUTURE`
  */
 export function checkOps(state: KvState, ops: readonly TxnOp[], isUser: boolean, leaseKeysMax: number): number {
   let added = 0;
@@ -166,7 +166,7 @@ export function checkOps(state: KvState, ops: readonly TxnOp[], isUser: boolean,
       added += op.key.length + op.value.length + keptBytes(state, op);
       if (op.lease !== 0 && op.keepsLease !== true) leased = countLease(leased, op.lease);
     } else if (op.type === 'delete') {
-      deleted += state.store.keyNames(visible(op.range, isUser), LIMITS.kvDeletedKeysMax - deleted).length;
+      deleted += state.store.keyNames(visibleRange(op.range, isUser), LIMITS.kvDeletedKeysMax - deleted).length;
       if (deleted > LIMITS.kvDeletedKeysMax) throw tooManyKeys('a delete of');
     } else checkRevision(state.store, op.revision);
   }
@@ -181,11 +181,11 @@ function isNewOp(op: TxnOp): boolean {
   return op.type === 'range' && op.countsAll === true;
 }
 
-/** The bytes of the value that a put keeps. @throws Refusal `KV_KEY_UNKNOWN` */
+/** The bytes of the value that a put keeps. @throws CommandRejection `KV_KEY_UNKNOWN` */
 function keptBytes({ store }: KvState, { key, keepsValue, keepsLease }: PutOp): number {
   if (keepsValue !== true && keepsLease !== true) return 0;
   const before = store.get(key);
-  if (before === undefined) throw new Refusal('KV_KEY_UNKNOWN', 'the key whose value or lease is to be kept');
+  if (before === undefined) throw new CommandRejection('KV_KEY_UNKNOWN', 'the key whose value or lease is to be kept');
   return keepsValue === true ? before.value.length : 0;
 }
 
@@ -201,7 +201,7 @@ function checkLease(state: KvState, lease: number, keys: number, isUser: boolean
   if (state.leases.keyCount(lease) + keys > keysMax) throw tooManyKeys('a lease with');
 }
 
-function tooManyKeys(what: string): Refusal {
+function tooManyKeys(what: string): CommandRejection {
   return new TooManyKeys(`${what} more than ${LIMITS.kvDeletedKeysMax} keys; split it up`);
 }
 
@@ -212,7 +212,7 @@ function runOp(state: KvState, op: TxnOp, isUser: boolean): TxnOpReply {
     case 'delete':
       return runDelete(state, op, isUser);
     default:
-      return state.store.range({ ...op, range: visible(op.range, isUser) });
+      return state.store.range({ ...op, range: visibleRange(op.range, isUser) });
   }
 }
 
@@ -224,7 +224,7 @@ export function runPut(state: KvState, put: PutOp): PutReply {
 }
 
 function runDelete(state: KvState, { range, returnPrevious }: DeleteOp, isUser: boolean): DeleteReply {
-  const keys = state.store.keyNames(visible(range, isUser), LIMITS.kvDeletedKeysMax);
+  const keys = state.store.keyNames(visibleRange(range, isUser), LIMITS.kvDeletedKeysMax);
   const previous: KeyValue[] = [];
   let replyBudget = LIMITS.kvReplyBytesMax;
   for (const key of keys) {
@@ -290,10 +290,13 @@ function compact({ store }: KvState, revision: number): KvAnswer {
   return { type: 'compacted', more: store.reclaimedRevision < store.compactRevision };
 }
 
-/** @throws Refusal `KV_REVISION_FUTURE`, `KV_COMPACTED` */
+/** @throws CommandRejection `KV_REVISION_FUTURE`, `KV_COMPACTED` */
 export function markCompacted(store: VersionStore, revision: number): void {
   if (revision < store.compactRevision) {
-    throw new Refusal('KV_COMPACTED', `the history before revision ${store.compactRevision} is already compacted`);
+    throw new CommandRejection(
+      'KV_COMPACTED',
+      `the history before revision ${store.compactRevision} is already compacted`,
+    );
   }
   checkRevision(store, revision);
   store.compact(revision);
@@ -304,7 +307,7 @@ function describe({ leases }: KvState, { id, ttlMs, expiresAtMs }: Lease, withKe
   return { type: 'lease', lease: id, ttlMs, remainingMs, keys: withKeys ? leases.committedKeysOf(id) : [] };
 }
 
-export function visible(range: KeyRange, isUser: boolean): KeyRange {
+export function visibleRange(range: KeyRange, isUser: boolean): KeyRange {
   return isUser ? withoutReserved(range) : range;
 }
 
@@ -339,13 +342,16 @@ function decide(difference: number, operator: Operator): boolean {
   }
 }
 
-/** @throws Refusal `KV_COMPACTED`, `KV_REVISION_FUTURE` when `revision` cannot be read; 0 means the latest */
+/** @throws CommandRejection `KV_COMPACTED`, `KV_REVISION_FUTURE` when `revision` cannot be read; 0 means the latest */
 function checkRevision({ revision: last, compactRevision }: VersionStore, revision: number): void {
   if (revision > last) {
-    throw new Refusal('KV_REVISION_FUTURE', `revision ${revision} does not exist yet; the last one is ${last}`);
+    throw new CommandRejection(
+      'KV_REVISION_FUTURE',
+      `revision ${revision} does not exist yet; the last one is ${last}`,
+    );
   }
   if (revision > 0 && revision < compactRevision) {
-    throw new Refusal(
+    throw new CommandRejection(
       'KV_COMPACTED',
       `revision ${revision} is compacted; the oldest one that can be read is ${compactRevision}`,
     );

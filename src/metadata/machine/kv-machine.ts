@@ -18,7 +18,7 @@ import {
 import { decodeRequest } from '../protocol/command-codec.js';
 import { type KeyRange, singleKey, withoutReserved } from '../protocol/key-value.js';
 import type { LeaseOwner } from '../protocol/lease-id.js';
-import { Refusal, refusalOf, TooManyKeys, withRpcErrors } from '../protocol/refusal.js';
+import { CommandRejection, rejectionOf, TooManyKeys, withRpcErrors } from '../protocol/rejection.js';
 import type { KvAnswer, RangeReply } from '../protocol/reply.js';
 import { encodePutReply, encodeReply, putReplyBytes, writePutReply } from '../protocol/reply-codec.js';
 import { asBuffer } from '../protocol/request-bytes.js';
@@ -27,13 +27,20 @@ import { LEVEL_KEY, readLevel, setsLevel } from './cluster-level.js';
 import { execute, read, readRange } from './execute.js';
 import { executeInSteps } from './execute-in-steps.js';
 import type { Lease } from './lease-table.js';
-import { AMPLE_SHARE, type MemoryBudget, type MemoryUse, memoryFull, memoryUse, NO_BUDGET } from './memory-budget.js';
+import {
+  type MemoryBudget,
+  type MemoryUse,
+  memoryFull,
+  memoryUse,
+  NO_BUDGET,
+  PRESSURE_SHARE,
+} from './memory-budget.js';
 import { PutReader } from './put-reader.js';
 import type { StoredReply } from './reply-window.js';
 import { type Checksum, decodeSnapshot, encodeSnapshot, hashState } from './snapshot-codec.js';
 import { KvState, USER_BYTES_MAX } from './state.js';
 import { runSteps, type Steps } from './versions/steps.js';
-import { type KvWatch, WatchHub, type WatchOptions } from './watch.js';
+import { type KvWatch, type KvWatchOptions, WatchHub } from './watch.js';
 
 /**
  * The metadata store as a Raft state machine: an ordered key-value store with history, transactions, leases, client
@@ -75,7 +82,7 @@ export class KvMachine implements StateMachine {
   constructor(checksum: Checksum, budget = NO_BUDGET) {
     this.checksum = checksum;
     this.budget = budget;
-    this.state.store.ampleBytes = budget.bytesMax * AMPLE_SHARE;
+    this.state.store.pressureBytes = budget.bytesMax * PRESSURE_SHARE;
     this.hub = new WatchHub(this.state.store);
   }
 
@@ -231,8 +238,8 @@ export class KvMachine implements StateMachine {
   }
 
   /** Whether a user is below the lease quota; see `LeaseTable`. */
-  hasRoomForLease(owner: LeaseOwner | undefined): boolean {
-    return this.state.leases.hasRoomFor(owner);
+  isBelowLeaseQuota(owner: LeaseOwner | undefined, added = 0): boolean {
+    return this.state.leases.isBelowQuota(owner, added);
   }
 
   /** Like {@link range}, for a user's encoded request. Returns the encoded reply, which may be an error reply. */
@@ -241,11 +248,11 @@ export class KvMachine implements StateMachine {
     try {
       const decoded = decodeRequest(request);
       if (decoded.command.type !== 'range')
-        throw new Refusal('KV_INVALID', 'only ranges can be read without a log entry');
+        throw new CommandRejection('KV_INVALID', 'only ranges can be read without a log entry');
       checkRequest({ ...decoded, origin: 'user' });
       answer = readRange(this.state, decoded.command, true, LIMITS.kvCountedKeysMax);
     } catch (error) {
-      answer = refusalOf(error);
+      answer = rejectionOf(error);
     }
     return this.reply(answer);
   }
@@ -255,7 +262,7 @@ export class KvMachine implements StateMachine {
    *
    * @param wake called when there are new events, while an entry is being applied: it must not throw or apply commands
    */
-  watch(options: WatchOptions, wake: () => void, origin: KvRequest['origin'] = 'user'): KvWatch {
+  watch(options: KvWatchOptions, wake: () => void, origin: KvRequest['origin'] = 'user'): KvWatch {
     const range = origin === 'user' ? withoutReserved(options.range) : options.range;
     return this.hub.add({ ...options, range }, wake);
   }
@@ -287,7 +294,7 @@ export class KvMachine implements StateMachine {
    */
   async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
     this.state = await decodeSnapshot(chunks, this.checksum);
-    this.state.store.ampleBytes = this.budget.bytesMax * AMPLE_SHARE;
+    this.state.store.pressureBytes = this.budget.bytesMax * PRESSURE_SHARE;
     this.readLevel();
     this.hub.replaceStore(this.state.store);
   }
@@ -344,7 +351,7 @@ export class KvMachine implements StateMachine {
     let request: KvRequest;
     try {
       if (bytes.length > LIMITS.kvCommandBytesMax) {
-        throw new Refusal(
+        throw new CommandRejection(
           'KV_TOO_LARGE',
           `a command of ${bytes.length} bytes; at most ${LIMITS.kvCommandBytesMax} are allowed`,
         );
@@ -353,7 +360,7 @@ export class KvMachine implements StateMachine {
       request = decodeRequest(bytes, limits.stepsMax);
       checkRequest(request, limits);
     } catch (error) {
-      return this.reply(refusalOf(error));
+      return this.reply(rejectionOf(error));
     }
     const { session, origin } = request;
     const known = session === undefined ? undefined : this.replyWithoutExecuting(session, origin === 'user');
@@ -373,7 +380,7 @@ export class KvMachine implements StateMachine {
     try {
       return sessions.replyTo(session);
     } catch (error) {
-      return this.reply(refusalOf(error));
+      return this.reply(rejectionOf(error));
     }
   }
 
@@ -388,15 +395,15 @@ export class KvMachine implements StateMachine {
   private runPut(): StoredReply {
     const { plainPut } = this;
     const size = plainPut.keyEnd - plainPut.keyStart + plainPut.valueEnd - plainPut.valueStart;
-    let refusal: KvAnswer | undefined;
+    let rejection: KvAnswer | undefined;
     try {
       this.state.checkCapacity(size, true);
       this.state.putEncoded(plainPut);
     } catch (error) {
-      refusal = refusalOf(error);
+      rejection = rejectionOf(error);
     }
     this.commit();
-    return refusal === undefined ? this.state.store.revision : this.reply(refusal);
+    return rejection === undefined ? this.state.store.revision : this.reply(rejection);
   }
 
   private run(request: KvRequest): StoredReply | Steps<StoredReply> {
@@ -407,7 +414,7 @@ export class KvMachine implements StateMachine {
       answer = execute(this.state, request, this.clusterLevel);
     } catch (error) {
       if (mayTakeSteps && error instanceof TooManyKeys) return this.runInSteps(request);
-      answer = refusalOf(error);
+      answer = rejectionOf(error);
     }
     return this.finish(request, answer);
   }
@@ -423,7 +430,7 @@ export class KvMachine implements StateMachine {
       try {
         step = steps.next();
       } catch (error) {
-        step = { done: true, value: refusalOf(error) };
+        step = { done: true, value: rejectionOf(error) };
       }
       if (step.done === true) {
         leases.isInSteps = false;

@@ -1,6 +1,6 @@
 import { LIMITS } from '../../base/index.js';
 import { isOwnedLease, type LeaseOwner, nextLeaseId, ownerOfLease } from '../protocol/lease-id.js';
-import { Refusal } from '../protocol/refusal.js';
+import { CommandRejection } from '../protocol/rejection.js';
 import { IdCache } from './id-cache.js';
 import { compareKeys, compareNumbers, SortedMap } from './versions/sorted-map.js';
 
@@ -41,7 +41,7 @@ export class LeaseTable {
     this.clockMs = Math.max(this.clockMs, nowMs);
   }
 
-  /** @throws Refusal `KV_FULL`; some leases beyond the limit for users are reserved for the cluster */
+  /** @throws CommandRejection `KV_FULL`; some leases beyond the limit for users are reserved for the cluster */
   grant(ttlMs: number, isReserved: boolean): Lease {
     // Skip ids that users have chosen.
     while (this.leases.get(this.nextId) !== undefined) this.nextId += 1;
@@ -50,9 +50,10 @@ export class LeaseTable {
     return lease;
   }
 
-  /** Creates a user's lease with a user-chosen id. @throws Refusal `KV_LEASE_EXISTS`, `KV_FULL` */
+  /** Creates a user's lease with a user-chosen id. @throws CommandRejection `KV_LEASE_EXISTS`, `KV_FULL` */
   createAs(id: number, ttlMs: number): Lease {
-    if (this.leases.get(id) !== undefined) throw new Refusal('KV_LEASE_EXISTS', `the lease ${id} already exists`);
+    if (this.leases.get(id) !== undefined)
+      throw new CommandRejection('KV_LEASE_EXISTS', `the lease ${id} already exists`);
     return this.create(id, ttlMs, false);
   }
 
@@ -66,7 +67,7 @@ export class LeaseTable {
   private create(id: number, ttlMs: number, isReserved: boolean): Lease {
     const leasesMax = isReserved ? LIMITS.kvLeasesMax : LIMITS.kvLeasesMax - LIMITS.kvClusterLeases;
     if (this.leases.size >= leasesMax) {
-      throw new Refusal('KV_FULL', `there are ${this.leases.size} leases; no more are allowed`);
+      throw new CommandRejection('KV_FULL', `there are ${this.leases.size} leases; no more are allowed`);
     }
     const lease = { id, ttlMs, expiresAtMs: this.clockMs + ttlMs, isReserved };
     this.add(lease);
@@ -76,9 +77,12 @@ export class LeaseTable {
   /**
    * Whether a user may have another lease. No user may hold more leases than remain free, so some are always left for
    * others.
+   *
+   * @param added answers as if the user had this many more
    */
-  hasRoomFor(owner: LeaseOwner | undefined): boolean {
-    return (this.byOwner.get(owner) ?? 0) < LIMITS.kvLeasesMax - LIMITS.kvClusterLeases - this.leases.size;
+  isBelowQuota(owner: LeaseOwner | undefined, added = 0): boolean {
+    const free = LIMITS.kvLeasesMax - LIMITS.kvClusterLeases - this.leases.size;
+    return (this.byOwner.get(owner) ?? 0) + added < free - added;
   }
 
   has(id: number, isUser: boolean): boolean {
@@ -86,15 +90,15 @@ export class LeaseTable {
     return lease !== undefined && !(isUser && lease.isReserved);
   }
 
-  /** @throws Refusal `KV_LEASE_UNKNOWN` */
+  /** @throws CommandRejection `KV_LEASE_UNKNOWN` */
   find(id: number, isUser: boolean): Lease {
     const lease = this.get(id);
     if (lease === undefined || (isUser && lease.isReserved))
-      throw new Refusal('KV_LEASE_UNKNOWN', `lease ${id} does not exist or has ended`);
+      throw new CommandRejection('KV_LEASE_UNKNOWN', `lease ${id} does not exist or has ended`);
     return lease;
   }
 
-  /** @throws Refusal `KV_LEASE_UNKNOWN` */
+  /** @throws CommandRejection `KV_LEASE_UNKNOWN` */
   keepAlive(id: number, isUser: boolean): Lease {
     const before = this.find(id, isUser);
     const lease = { ...before, expiresAtMs: this.clockMs + before.ttlMs };

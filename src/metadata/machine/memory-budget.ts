@@ -36,4 +36,4 @@ export const NO_BUDGET: MemoryBudget = {
   heapBytesMax: Number.POSITIVE_INFINITY,
 };
 /** Fraction of the budget above which the memory of deleted values is freed more aggressively. */
-export const AMPLE_SHARE = 0.7;
+export const PRESSURE_SHARE = 0.7;

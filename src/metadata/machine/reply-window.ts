@@ -48,8 +48,8 @@ export class ReplyWindow {
 
   /** The sequence numbers of the executed commands above `floor`, in order. */
   *sequences(): Generator<number> {
-    for (let place = 1; place <= this.slots.length; place += 1) {
-      if (this.get(this.floor + place) !== undefined) yield this.floor + place;
+    for (let position = 1; position <= this.slots.length; position += 1) {
+      if (this.get(this.floor + position) !== undefined) yield this.floor + position;
     }
   }
 

@@ -1,6 +1,6 @@
 import { LIMITS } from '../../base/index.js';
 import type { SessionStamp } from '../protocol/command.js';
-import { Refusal } from '../protocol/refusal.js';
+import { CommandRejection } from '../protocol/rejection.js';
 import { IdCache } from './id-cache.js';
 import { bytesOf, REPLY_FORGOTTEN, ReplyWindow, type StoredReply } from './reply-window.js';
 import { compareNumbers, SortedMap } from './versions/sorted-map.js';
@@ -14,10 +14,10 @@ import { compareNumbers, SortedMap } from './versions/sorted-map.js';
  * executed. While all sessions together exceed `kvSessionsBytesMax` bytes, large replies are not stored.
  */
 export class SessionTable {
-  private ordered = new SortedMap<number, ClientSession>(compareNumbers);
+  private ordered = new SortedMap<number, SessionRecord>(compareNumbers);
   /** The same sessions, for lookups. */
-  private readonly byId = new Map<number, ClientSession>();
-  private readonly cache = new IdCache<ClientSession>();
+  private readonly byId = new Map<number, SessionRecord>();
+  private readonly cache = new IdCache<SessionRecord>();
   /** Bytes of the stored replies of all sessions. */
   private bytes = 0;
   /** Incremented by `copy`. A session with an older epoch is shared with a copy. */
@@ -26,29 +26,29 @@ export class SessionTable {
   /**
    * The stored reply to a command that was executed before; `undefined` for one that is to be executed now.
    *
-   * @throws Refusal `KV_REPLY_FORGOTTEN`, `KV_INVALID`
+   * @throws CommandRejection `KV_REPLY_FORGOTTEN`, `KV_INVALID`
    */
   replyTo({ id, sequence, acknowledged }: SessionStamp): StoredReply | undefined {
     const floor = this.acknowledge(id, Math.min(acknowledged, sequence - 1));
     const reply = this.get(id)?.replies.get(sequence);
     if (reply !== undefined && reply !== REPLY_FORGOTTEN) return reply;
     if (sequence <= floor || reply === REPLY_FORGOTTEN) {
-      throw new Refusal(
+      throw new CommandRejection(
         'KV_REPLY_FORGOTTEN',
         `command ${sequence} of session ${id} was executed, but its reply is no longer stored`,
       );
     }
     if (sequence > floor + LIMITS.kvSessionCommandsMax) {
       const ahead = `${LIMITS.kvSessionCommandsMax} beyond the last acknowledged one (${floor})`;
-      throw new Refusal('KV_INVALID', `command ${sequence} of session ${id} is more than ${ahead}`);
+      throw new CommandRejection('KV_INVALID', `command ${sequence} of session ${id} is more than ${ahead}`);
     }
     return undefined;
   }
 
   remember({ id, sequence }: SessionStamp, reply: StoredReply): void {
-    const session = this.own(id);
+    const session = this.writable(id);
     const bytes = bytesOf(reply);
-    if (bytes > SHORT_BYTES && this.bytes + bytes > LIMITS.kvSessionsBytesMax) {
+    if (bytes > SMALL_BYTES && this.bytes + bytes > LIMITS.kvSessionsBytesMax) {
       session.replies.set(sequence, REPLY_FORGOTTEN);
       return;
     }
@@ -67,13 +67,13 @@ export class SessionTable {
   }
 
   /** All sessions, sorted by id. */
-  *sessions(): Generator<Readonly<ClientSession>> {
+  *sessions(): Generator<Readonly<SessionRecord>> {
     for (const [, session] of this.ordered.entries()) yield session;
   }
 
   /** Adds a session from a snapshot. */
   load(id: number, floor: number): void {
-    this.own(id).replies.floor = floor;
+    this.writable(id).replies.floor = floor;
   }
 
   /**
@@ -83,7 +83,7 @@ export class SessionTable {
   loadReply(id: number, sequence: number, reply: StoredReply): boolean {
     const floor = this.get(id)?.replies.floor;
     if (floor === undefined || sequence <= floor || sequence > floor + LIMITS.kvSessionCommandsMax) return false;
-    this.add(this.own(id), sequence, reply, bytesOf(reply));
+    this.add(this.writable(id), sequence, reply, bytesOf(reply));
     return true;
   }
 
@@ -99,14 +99,14 @@ export class SessionTable {
   private acknowledge(id: number, acknowledged: number): number {
     const floor = this.get(id)?.replies.floor ?? 0;
     if (acknowledged <= floor) return floor;
-    const session = this.own(id);
+    const session = this.writable(id);
     const bytes = session.replies.dropTo(acknowledged);
     session.bytes -= bytes;
     this.bytes -= bytes;
     return acknowledged;
   }
 
-  private get(id: number): ClientSession | undefined {
+  private get(id: number): SessionRecord | undefined {
     const recent = this.cache.get(id);
     if (recent !== undefined) return recent;
     const found = this.byId.get(id);
@@ -114,7 +114,7 @@ export class SessionTable {
     return found;
   }
 
-  private add(session: ClientSession, sequence: number, reply: StoredReply, bytes: number): void {
+  private add(session: SessionRecord, sequence: number, reply: StoredReply, bytes: number): void {
     session.replies.set(sequence, reply);
     session.bytes += bytes;
     this.bytes += bytes;
@@ -124,19 +124,19 @@ export class SessionTable {
    * Returns a session for writing: created if missing, and cloned if it is shared with a copy of the table
    * (copy-on-write).
    */
-  private own(id: number): ClientSession {
+  private writable(id: number): SessionRecord {
     const found = this.get(id);
     if (found?.epoch === this.epoch) return found;
     const replies = found?.replies.copy() ?? new ReplyWindow();
-    const own: ClientSession = { id, epoch: this.epoch, bytes: found?.bytes ?? 0, replies };
-    this.byId.set(id, own);
-    this.cache.set(own);
-    this.ordered.set(id, own);
-    return own;
+    const writable: SessionRecord = { id, epoch: this.epoch, bytes: found?.bytes ?? 0, replies };
+    this.byId.set(id, writable);
+    this.cache.set(writable);
+    this.ordered.set(id, writable);
+    return writable;
   }
 }
 
-export interface ClientSession {
+export interface SessionRecord {
   readonly id: number;
   /** The epoch of the table in which this object was made. An older object is shared with a copy of the table. */
   readonly epoch: number;
@@ -145,7 +145,7 @@ export interface ClientSession {
   readonly replies: ReplyWindow;
 }
 
-function dropOldestReplies(session: ClientSession): void {
+function dropOldestReplies(session: SessionRecord): void {
   const { replies } = session;
   for (const sequence of replies.sequences()) {
     if (session.bytes <= LIMITS.kvSessionBytesMax) return;
@@ -155,4 +155,4 @@ function dropOldestReplies(session: ClientSession): void {
 }
 
 /** Replies up to this size are always stored. Those to puts that return no previous value are smaller. */
-const SHORT_BYTES = 64;
+const SMALL_BYTES = 64;

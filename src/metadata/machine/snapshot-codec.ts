@@ -81,7 +81,7 @@ export function hashState(state: KvState): string {
 
 /** The chunks with space reserved for their headers. Each is valid until the next one is requested. */
 function* chunks(state: KvState, keeps?: (key: string) => boolean): Generator<Buffer> {
-  const fullBytes = CHUNK_HEAD_BYTES + (keeps === undefined ? LIMITS.kvSnapshotChunkBytes : SHORT_CHUNK_BYTES);
+  const fullBytes = CHUNK_HEAD_BYTES + (keeps === undefined ? LIMITS.kvSnapshotChunkBytes : SMALL_CHUNK_BYTES);
   const writer = new ByteWriter(Math.min(fullBytes, 2 * state.store.bytes) + HEADROOM_BYTES);
   writer.append(CHUNK_HEAD);
   for (const _ of writeRecords(state, writer, fullBytes, keeps)) {
@@ -235,7 +235,7 @@ class LatestChecker implements RecordSink {
 }
 
 const CHUNK_HEAD_BYTES = 8;
-const SHORT_CHUNK_BYTES = 32 * 1024;
+const SMALL_CHUNK_BYTES = 32 * 1024;
 const CHUNK_HEAD = new Uint8Array(CHUNK_HEAD_BYTES);
 /** Space for the record that fills a chunk. The buffer grows for a larger one. */
 const HEADROOM_BYTES = 8 * 1024;

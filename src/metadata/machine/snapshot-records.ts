@@ -102,8 +102,8 @@ function* writeStore(store: VersionStore, writer: ByteWriter, fullBytes: number)
     count += 1;
     if (writer.length >= fullBytes) yield;
   }
-  for (let place = 0; place < changes.length; place += 1) {
-    const change = changes.at(place);
+  for (let position = 0; position < changes.length; position += 1) {
+    const change = changes.at(position);
     writer.byte(RECORD.change);
     writer.uint(numbers[store.keyOf(change)] as number);
     writer.uint(store.revisionOf(change));

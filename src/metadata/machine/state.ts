@@ -1,5 +1,5 @@
 import { LIMITS } from '../../base/index.js';
-import { Refusal } from '../protocol/refusal.js';
+import { CommandRejection } from '../protocol/rejection.js';
 import { LeaseTable } from './lease-table.js';
 import { SessionTable } from './session-table.js';
 import { KEYS_PER_STEP, type Steps } from './versions/steps.js';
@@ -61,12 +61,15 @@ export class KvState {
   /**
    * Checks that `bytes` can be added without exceeding the size limit.
    *
-   * @throws Refusal `KV_FULL`; some space beyond the limit for users is reserved for the cluster
+   * @throws CommandRejection `KV_FULL`; some space beyond the limit for users is reserved for the cluster
    */
   checkCapacity(bytes: number, isUser: boolean): void {
     const bytesMax = isUser ? USER_BYTES_MAX : LIMITS.kvBytesMax;
     if (this.store.bytes + bytes <= bytesMax) return;
-    throw new Refusal('KV_FULL', `the store holds ${this.store.bytes} bytes of ${bytesMax}; delete keys or compact it`);
+    throw new CommandRejection(
+      'KV_FULL',
+      `the store holds ${this.store.bytes} bytes of ${bytesMax}; delete keys or compact it`,
+    );
   }
 
   /** A point-in-time copy. It is cheap regardless of the state's size, because memory is shared copy-on-write. */

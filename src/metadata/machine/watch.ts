@@ -5,7 +5,7 @@ import { lowerBound } from './versions/sorted-map.js';
 import { KEYS_PER_STEP } from './versions/steps.js';
 import type { VersionStore, VersionsFrom } from './versions/version-store.js';
 
-export interface WatchOptions {
+export interface KvWatchOptions {
   readonly range: KeyRange;
   /** The first revision to deliver. To miss no events after a read, pass the read's revision + 1. */
   readonly fromRevision: number;
@@ -55,7 +55,7 @@ export class KvWatch {
   /** All events have been returned, and no key in the range has changed since. */
   private isCurrent = false;
 
-  constructor(hub: WatchHub, options: WatchOptions, wake: () => void) {
+  constructor(hub: WatchHub, options: KvWatchOptions, wake: () => void) {
     this.hub = hub;
     this.range = options.range;
     this.isOfOneKey = isSingleKey(options.range);
@@ -77,7 +77,7 @@ export class KvWatch {
   }
 
   /** Whether the key is in the range. The first byte is enough to exclude most keys. */
-  concerns(key: string): boolean {
+  covers(key: string): boolean {
     const byte = key.charCodeAt(0);
     return byte >= this.firstByte && byte <= this.lastByte && contains(this.range, key);
   }
@@ -151,11 +151,11 @@ export class KvWatch {
     this.nextKey = undefined;
     while (at < changes.length) {
       const revision = store.revisionOf(changes.at(at));
-      const { from, to, next } = this.placesIn(revision, at);
+      const { from, to, next } = this.positionsIn(revision, at);
       for (at = from; at < to; at += 1) {
         const change = changes.at(at);
         const key = store.nameOf(change);
-        if (!this.concerns(key)) continue;
+        if (!this.covers(key)) continue;
         if (this.isOfOneKey) return this.readVersions(change, eventsMax, bytesMax);
         if (this.splitsRevisions && at > from && (at - from >= CHANGES_PER_POLL || bytes >= SPLIT_BYTES)) {
           this.nextRevision = revision;
@@ -174,7 +174,7 @@ export class KvWatch {
   }
 
   /** The positions of a revision's changes from `at` on that may be in the range, and the position of the next revision. */
-  private placesIn(revision: number, at: number): { from: number; to: number; next: number } {
+  private positionsIn(revision: number, at: number): { from: number; to: number; next: number } {
     const { store } = this.hub;
     if (!store.isChangeOf(revision, at + LARGE_CHANGES)) {
       let next = at + 1;
@@ -232,7 +232,7 @@ export class WatchHub {
     return size;
   }
 
-  add(options: WatchOptions, wake: () => void): KvWatch {
+  add(options: KvWatchOptions, wake: () => void): KvWatch {
     const watch = new KvWatch(this, options, wake);
     if (!isSingleKey(options.range)) {
       this.byRange.add(watch);
@@ -298,7 +298,7 @@ export class WatchHub {
     const keys = changed.map(({ key }) => key).sort();
     for (const watch of this.byRange) {
       const first = keys[lowerBound(keys, watch.range.from)];
-      if (first !== undefined && watch.concerns(first)) watch.notify(oldest, newest);
+      if (first !== undefined && watch.covers(first)) watch.notify(oldest, newest);
     }
   }
 

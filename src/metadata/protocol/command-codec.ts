@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter, LIMITS, MalformedBytes, RpcError } from '../../base/index.js';
+import { ByteReader, ByteWriter, isRangeError, LIMITS, MalformedBytes, RpcError } from '../../base/index.js';
 import type {
   Comparison,
   KvCommand,
@@ -10,7 +10,7 @@ import type {
   TxnStep,
 } from './command.js';
 import type { KeyRange } from './key-value.js';
-import { Refusal } from './refusal.js';
+import { CommandRejection } from './rejection.js';
 
 /**
  * Encodes a request as `version (1) · flags · [session: id, sequence, acknowledged] · command`. A command is its code
@@ -37,7 +37,7 @@ export function writeRequest(writer: ByteWriter, { command, origin, session }: K
     }
     writeCommand(writer, command);
   } catch (error) {
-    if (error instanceof RangeError) throw RpcError.of('KV_INVALID', error.message);
+    if (isRangeError(error)) throw RpcError.of('KV_INVALID', error.message);
     throw error;
   }
 }
@@ -46,7 +46,7 @@ export function writeRequest(writer: ByteWriter, { command, origin, session }: K
  * Decodes a request; its values are views into `bytes`.
  *
  * @param stepsMax maximum number of comparisons and operations in a transaction
- * @throws Refusal `KV_INVALID`, `KV_TOO_LARGE`
+ * @throws CommandRejection `KV_INVALID`, `KV_TOO_LARGE`
  */
 export function decodeRequest(bytes: Uint8Array, stepsMax: number = LIMITS.kvTxnStepsMax): KvRequest {
   try {
@@ -59,7 +59,8 @@ export function decodeRequest(bytes: Uint8Array, stepsMax: number = LIMITS.kvTxn
     reader.end();
     return { command, origin: (flags & CLUSTER_FLAG) === 0 ? 'user' : 'cluster', session };
   } catch (error) {
-    if (error instanceof MalformedBytes) throw new Refusal('KV_INVALID', `the command is malformed: ${error.message}`);
+    if (error instanceof MalformedBytes)
+      throw new CommandRejection('KV_INVALID', `the command is malformed: ${error.message}`);
     throw error;
   }
 }
@@ -209,8 +210,8 @@ function readTxn(reader: ByteReader, depth: number, steps: StepCount): TxnComman
   return { type: 'txn', compare: list(readComparison), thenOps: list(readStep), elseOps: list(readStep) };
 }
 
-export function tooManySteps(max: number): Refusal {
-  return new Refusal('KV_TOO_LARGE', `a transaction of more than ${max} steps`);
+export function tooManySteps(max: number): CommandRejection {
+  return new CommandRejection('KV_TOO_LARGE', `a transaction of more than ${max} steps`);
 }
 
 function readTxnStep(reader: ByteReader, depth: number, steps: StepCount): TxnStep {

@@ -5,7 +5,7 @@ import { readReason } from './reply-codec.js';
 import { decodeWatchMessage, encodeWatchMessage, type WatchMessage } from './watch-codec.js';
 
 /** A client's request. The client chooses the ids, which are unique within a stream. */
-export type WatchRequest =
+export type SharedWatchRequest =
   | {
       readonly type: 'start';
       readonly id: number;
@@ -25,7 +25,7 @@ export interface WatchDelivery {
 }
 
 /** Encodes requests as one or more messages within the limits. Their ranges must pass `checkWatchedRange`. */
-export function encodeWatchRequests(requests: readonly WatchRequest[]): Uint8Array[] {
+export function encodeWatchRequests(requests: readonly SharedWatchRequest[]): Uint8Array[] {
   const messages: Uint8Array[] = [];
   writer.clear();
   let count = 0;
@@ -40,7 +40,7 @@ export function encodeWatchRequests(requests: readonly WatchRequest[]): Uint8Arr
 }
 
 /** @throws RpcError `INPUT_INVALID` */
-export function decodeWatchRequests(bytes: Uint8Array): WatchRequest[] {
+export function decodeWatchRequests(bytes: Uint8Array): SharedWatchRequest[] {
   try {
     if (bytes.length > LIMITS.kvWatchRequestsBytesMax) throw new MalformedBytes('the message is too large');
     const requests = readAll(bytes, readRequest);
@@ -88,7 +88,7 @@ export function decodeWatchDeliveries(bytes: Uint8Array): WatchDelivery[] {
   }
 }
 
-function writeRequest(request: WatchRequest): void {
+function writeRequest(request: SharedWatchRequest): void {
   writer.byte(REQUEST[request.type]);
   writer.uint(request.id);
   if (request.type === 'cancel') return;
@@ -102,7 +102,7 @@ function writeRequest(request: WatchRequest): void {
   if (to !== undefined) writer.latin1(to);
 }
 
-function readRequest(reader: ByteReader): WatchRequest {
+function readRequest(reader: ByteReader): SharedWatchRequest {
   const [code, id] = [reader.byte(), reader.uint()];
   if (code === REQUEST.cancel) return { type: 'cancel', id };
   if (code === REQUEST.credit) return { type: 'credit', id, creditBytes: reader.uint() };

@@ -29,12 +29,12 @@ export function encodeWatchMessage(message: WatchMessage, bytesMax = Number.POSI
   writer.clear();
   switch (message.type) {
     case 'started':
-      head(CODE.started);
+      writeHeader(CODE.started);
       writer.uint(message.revision);
       writer.uint(message.heartbeatMs);
       return [writer.copyOut()];
     case 'compacted':
-      head(CODE.compacted);
+      writeHeader(CODE.compacted);
       writer.uint(message.oldestRevision);
       return [writer.copyOut()];
     default:
@@ -60,7 +60,7 @@ export function decodeWatchMessage(bytes: Uint8Array): WatchMessage {
 function encodeEvents(message: WatchMessage & { readonly type: 'events' }, bytesMax: number): Uint8Array[] {
   const { events } = message;
   const messages: Uint8Array[] = [];
-  head(CODE.events);
+  writeHeader(CODE.events);
   for (const [at, event] of events.entries()) {
     writeEvent(event);
     const next = events[at + 1];
@@ -71,7 +71,7 @@ function encodeEvents(message: WatchMessage & { readonly type: 'events' }, bytes
     const isPartial = next.revision === event.revision;
     finishEvents(isPartial ? event.revision - 1 : event.revision, isPartial);
     messages.push(writer.copyOut());
-    head(CODE.events);
+    writeHeader(CODE.events);
   }
   finishEvents(message.revision, message.isPartial);
   messages.push(writer.copyOut());
@@ -125,7 +125,7 @@ function oneItem(reader: ByteReader): KeyValue {
   return item;
 }
 
-function head(code: number): void {
+function writeHeader(code: number): void {
   writer.byte(VERSION);
   writer.byte(code);
 }

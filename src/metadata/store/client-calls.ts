@@ -1,6 +1,6 @@
 import { RpcError } from '../../base/index.js';
 import type { CallContext } from '../../rpc/index.js';
-import type { ReplyReader } from './reply-room.js';
+import type { ReplyReader } from './reply-budget.js';
 
 /** The client of a call, as the reader of its replies. */
 export class CallReader implements ReplyReader {

@@ -1,10 +1,10 @@
 import { type Clock, isRecord, type NodeId, RpcError } from '../../base/index.js';
-import { type CommandSettle, priorityIn, type ReplicatedGroup } from '../../raft/index.js';
+import { type CommandSettle, priorityFromHeaders, type ReplicatedGroup } from '../../raft/index.js';
 import { type CallContext, type Implementation, implement, PendingAnswer } from '../../rpc/index.js';
 import { consistencyUnder } from '../read-policy.js';
 import { CONSISTENCIES, LEADER_HEADER, type LeaderReply, MetadataService } from '../service.js';
 import { CallReader, forClients } from './client-calls.js';
-import { ReplyRoom } from './reply-room.js';
+import { ReplyBudget } from './reply-budget.js';
 import type { RequestGuard } from './request-guard.js';
 import { WatchHandlers, type WatchHandlersDependencies } from './watches/watch-handlers.js';
 
@@ -34,7 +34,10 @@ export function implementMetadata(deps: MetadataHandlersDependencies): Implement
     execute: (request, context) => {
       checkBytes(request);
       nameLeader(context);
-      const options = { timeoutMs: context.remainingMs() ?? TIMEOUT_MS, priority: priorityIn(context.headers) };
+      const options = {
+        timeoutMs: context.remainingMs() ?? TIMEOUT_MS,
+        priority: priorityFromHeaders(context.headers),
+      };
       const answer = new CommandAnswer();
       store.submitAdmitted(guard.admit(request, context.peer), new CallReader(context), options, answer);
       return answer;
@@ -43,12 +46,16 @@ export function implementMetadata(deps: MetadataHandlersDependencies): Implement
       checkBytes(requests);
       const check = guard.admitAll(requests, context.peer);
       nameLeader(context);
-      const options = { timeoutMs: context.remainingMs() ?? TIMEOUT_MS, priority: priorityIn(context.headers) };
+      const options = {
+        timeoutMs: context.remainingMs() ?? TIMEOUT_MS,
+        priority: priorityFromHeaders(context.headers),
+      };
       const answer = new CommandAnswer();
-      if (check === undefined) store.submitAllEncoded(requests, options, answer);
+      const { fingerprint: user } = context.peer;
+      if (check === undefined) store.submitAllAdmitted(requests, user, options, answer);
       else {
         store.checkLatest(check, new CallReader(context), options.timeoutMs).then(
-          (timeoutMs) => store.submitAllEncoded(requests, { ...options, timeoutMs }, answer),
+          (timeoutMs) => store.submitAllAdmitted(requests, user, { ...options, timeoutMs }, answer),
           (error: unknown) => answer.reject(RpcError.from(error)),
         );
       }
@@ -63,7 +70,7 @@ export function implementMetadata(deps: MetadataHandlersDependencies): Implement
       guard.admitRead(request, context.peer);
       const reader = new CallReader(context);
       if (consistency !== 'eventual') nameLeader(context);
-      else if (ReplyRoom.isTaken(reader)) return store.machine.rangeEncoded(request);
+      else if (ReplyBudget.isKeepingUp(reader)) return store.machine.rangeEncoded(request);
       const options = { consistency, timeoutMs: context.remainingMs() ?? TIMEOUT_MS, reader };
       return store.rangeEncoded(request, options).catch((error: unknown) => {
         throw forClients(RpcError.from(error));
@@ -100,11 +107,11 @@ interface LeaderReplyDependencies {
 export function leaderReply(deps: LeaderReplyDependencies, request: unknown): LeaderReply | Promise<LeaderReply> {
   const { group, clock, now } = deps;
   const { waitMs, former } = isRecord(request) ? request : {};
-  const isNews = (): boolean => {
+  const hasLeaderChanged = (): boolean => {
     const { leader } = now();
     return leader !== undefined && leader !== former;
   };
-  if (typeof waitMs !== 'number' || !(waitMs > 0) || isNews()) return now();
+  if (typeof waitMs !== 'number' || !(waitMs > 0) || hasLeaderChanged()) return now();
   return new Promise((resolve) => {
     const answer = (): void => {
       stopListening();
@@ -113,7 +120,7 @@ export function leaderReply(deps: LeaderReplyDependencies, request: unknown): Le
     };
     const timer = clock.setTimer(Math.min(waitMs, WAIT_MS_MAX), answer, { unref: true });
     const stopListening = group.onLeadership(() => {
-      if (isNews()) answer();
+      if (hasLeaderChanged()) answer();
     });
   });
 }

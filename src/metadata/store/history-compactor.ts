@@ -47,7 +47,7 @@ export class HistoryCompactor {
     if (!this.running) return;
     this.timer?.cancel();
     const { isReclaiming, memory } = this.deps.machine;
-    const delayMs = isReclaiming && memory.share > SHORT_SHARE ? PRESSURE_INTERVAL_MS : CHECK_MS;
+    const delayMs = isReclaiming && memory.share > PRESSURE_SHARE ? PRESSURE_INTERVAL_MS : CHECK_MS;
     this.timer = this.deps.clock.setTimer(delayMs, () => void this.compactIfDue(), { unref: true });
   }
 
@@ -79,9 +79,9 @@ export class HistoryCompactor {
       return isNeeded ? compactRevision + Math.ceil((revision - compactRevision) / 2) : undefined;
     }
     const tooMany = revision - revisionsMax;
-    const isShort = memory.share > SHORT_SHARE && historyBytes > 0;
+    const isUnderPressure = memory.share > PRESSURE_SHARE && historyBytes > 0;
     const surplus = Math.ceil((revision - compactRevision) * (memory.share > FULL_SHARE ? 1 : 0.5));
-    const tooLarge = historyBytes > bytesMax || isShort ? compactRevision + surplus : 0;
+    const tooLarge = historyBytes > bytesMax || isUnderPressure ? compactRevision + surplus : 0;
     const target = Math.max(agedRevision, tooMany, tooLarge);
     if (target <= compactRevision) return undefined;
     const isWorthIt = target === tooLarge || target - compactRevision >= revisionsMax / 10;
@@ -105,7 +105,7 @@ export class HistoryCompactor {
 
 const CHECK_MS = 1_000;
 /** Above the first fraction of the memory budget, 50 % of the history is compacted; above the second, all of it. */
-const SHORT_SHARE = 0.75;
+const PRESSURE_SHARE = 0.75;
 const FULL_SHARE = 0.95;
 /** Interval between compaction commands under memory pressure. Each takes about 10 ms. */
 const PRESSURE_INTERVAL_MS = 50;

@@ -97,7 +97,7 @@ export class KeyLimits {
   }
 
   private decode({ key, value }: KeyValue): LimitedRange | undefined {
-    const limit = parsed(value);
+    const limit = parseLimit(value);
     if (limit === undefined) return undefined;
     const prefix = key.slice(LIMIT_KEYS.from.length);
     const range = prefix === '' ? ALL_KEYS : prefixRange(prefix);
@@ -150,7 +150,7 @@ function putsIn(steps: readonly TxnStep[]): readonly PutOp[] {
 }
 
 /** A record that this version cannot read is ignored. */
-function parsed(value: Uint8Array): KeyLimit | undefined {
+function parseLimit(value: Uint8Array): KeyLimit | undefined {
   try {
     const limit: unknown = JSON.parse(Buffer.from(value).toString());
     if (!isRecord(limit)) return undefined;

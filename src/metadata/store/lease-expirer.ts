@@ -21,7 +21,7 @@ export class LeaseExpirer {
   /** When the timer is due. */
   private dueMs = 0;
   /** Until this time a lease may be granted that expires sooner than those that exist. */
-  private attentiveUntilMs = 0;
+  private expectingUntilMs = 0;
   /** Until this time no lease expires, because its holder may still be looking for this new leader. */
   private holdUntilMs = 0;
 
@@ -46,7 +46,7 @@ export class LeaseExpirer {
   expectLease(): void {
     const { time } = this;
     if (time !== undefined) this.skipStall(time);
-    this.attentiveUntilMs = this.deps.clock.nowMs() + ATTENTIVE_MS;
+    this.expectingUntilMs = this.deps.clock.nowMs() + EXPECT_LEASE_MS;
     if (time !== undefined && this.delayMs > PAUSE_MS_MAX) this.arm(time);
   }
 
@@ -56,7 +56,7 @@ export class LeaseExpirer {
     const { machine, clock } = this.deps;
     const nowMs = clock.nowMs();
     const leftMs = Math.max(machine.nextLeaseExpiryMs - time.at(nowMs), this.holdUntilMs - nowMs);
-    const maxMs = nowMs < this.attentiveUntilMs ? PAUSE_MS_MAX : IDLE_PAUSE_MS_MAX;
+    const maxMs = nowMs < this.expectingUntilMs ? PAUSE_MS_MAX : IDLE_PAUSE_MS_MAX;
     this.delayMs = Math.min(maxMs, Math.max(PAUSE_MS_MIN, leftMs));
     this.dueMs = nowMs + this.delayMs;
     this.timer = clock.setTimer(this.delayMs, () => void this.endExpired(time), { unref: true });
@@ -120,4 +120,4 @@ const PAUSE_MS_MIN = 10;
 /** Maximum interval between expiry checks while no lease command is proposed. */
 const IDLE_PAUSE_MS_MAX = 1_000;
 /** This is longer than a proposal takes. */
-const ATTENTIVE_MS = 15_000;
+const EXPECT_LEASE_MS = 15_000;

@@ -4,10 +4,10 @@ import type { MetadataBackend, MetadataWatchRequest } from '../backend.js';
 import type { WatchMessage } from '../protocol/watch-codec.js';
 import { type AskedConsistency, consistencyUnder } from '../read-policy.js';
 import type { AdmittedRequest, MetadataStore } from './metadata-store.js';
-import type { ReplyReader } from './reply-room.js';
+import type { ReplyReader } from './reply-budget.js';
 import type { MetadataUser, RequestGuard } from './request-guard.js';
-import { WatchPulse } from './watches/watch-pulse.js';
 import { watchStream } from './watches/watch-set.js';
+import { WatchTicker } from './watches/watch-ticker.js';
 
 export interface LocalBackendDependencies {
   readonly store: MetadataStore;
@@ -21,13 +21,13 @@ export class LocalBackend implements MetadataBackend {
   private readonly deps: LocalBackendDependencies;
   private readonly reader: ReplyReader;
   private readonly ended = new AbortController();
-  private readonly pulse: WatchPulse;
+  private readonly ticker: WatchTicker;
 
   /** @param deps.user the director itself */
   constructor(deps: LocalBackendDependencies) {
     this.deps = deps;
     this.reader = { user: deps.user.id, unsentBytes: 0 };
-    this.pulse = new WatchPulse(deps.clock, HEARTBEAT_MS / 2);
+    this.ticker = new WatchTicker(deps.clock, HEARTBEAT_MS / 2);
   }
 
   execute(request: Uint8Array, timeoutMs: number, settle: CommandSettle, priority: WritePriority): void {
@@ -57,7 +57,7 @@ export class LocalBackend implements MetadataBackend {
         store,
         request,
         signal,
-        pulse: this.pulse,
+        ticker: this.ticker,
         heartbeatMs: HEARTBEAT_MS,
         sendsHeartbeats: false,
         user: this.deps.user.id,

@@ -2,7 +2,7 @@ import { type Clock, decodeByteList, encodeByteList, LIMITS, type Logger, RpcErr
 import type { CommandSettle, Consistency, LeadershipView, ProposeOptions, ReplicatedGroup } from '../../raft/index.js';
 import { ClusterTime } from '../machine/cluster-time.js';
 import type { KvMachine } from '../machine/kv-machine.js';
-import type { KvWatch, WatchOptions } from '../machine/watch.js';
+import type { KvWatch, KvWatchOptions } from '../machine/watch.js';
 import type { KvCommand, KvRequest, RangeOp, ReadCommand, SessionStamp } from '../protocol/command.js';
 import { encodeRequest } from '../protocol/command-codec.js';
 import type { KvAnswer, KvReply, RangeReply } from '../protocol/reply.js';
@@ -11,8 +11,9 @@ import { asUserRequest, countPuts, hasTime, withTime } from '../protocol/request
 import type { ReadPolicy } from '../read-policy.js';
 import { HistoryCompactor, type HistoryOptions } from './history-compactor.js';
 import { LeaseExpirer } from './lease-expirer.js';
-import { ReadTurns } from './read-turns.js';
-import { type ReplyReader, ReplyRoom } from './reply-room.js';
+import { ReadScheduler } from './read-scheduler.js';
+import { ReplyBudget, type ReplyReader } from './reply-budget.js';
+import { type WriteOptions, WriteWindows } from './write-windows.js';
 
 export interface MetadataStoreDependencies {
   /** The group that replicates `machine`. */
@@ -26,6 +27,8 @@ export interface MetadataStoreDependencies {
   readonly readPolicy: ReadPolicy;
   /** Whether several commands may share a log entry. Default: yes. */
   readonly isBatching?: (() => boolean) | undefined;
+  /** The option `raft.uncommittedBytesMax`, of which each user gets a share. Default: no limit. */
+  readonly uncommittedBytesMax?: number | undefined;
 }
 
 export interface ExecuteOptions {
@@ -84,8 +87,11 @@ export class MetadataStore {
   private readonly expirer: LeaseExpirer;
   private readonly history: HistoryCompactor;
   /** Schedules users' reads of ranges and history. */
-  readonly reads: ReadTurns;
-  readonly replies: ReplyRoom;
+  readonly reads: ReadScheduler;
+  readonly replies: ReplyBudget;
+  private readonly windows: WriteWindows;
+  private readonly proposeOne = this.submitEncoded.bind(this);
+  private readonly proposeList = this.submitAllEncoded.bind(this);
   private readonly isBatching: () => boolean;
   private readonly stopListening: () => void;
   /** Set while this director is the leader. */
@@ -98,8 +104,9 @@ export class MetadataStore {
     this.group = group;
     this.clock = clock;
     this.isBatching = deps.isBatching ?? (() => true);
-    this.reads = new ReadTurns(clock);
-    this.replies = new ReplyRoom(clock);
+    this.reads = new ReadScheduler(clock);
+    this.replies = new ReplyBudget(clock);
+    this.windows = new WriteWindows(clock, deps.uncommittedBytesMax ?? Number.POSITIVE_INFINITY);
     this.expirer = new LeaseExpirer({ machine, clock, logger, execute: (command) => this.execute(command) });
     this.history = new HistoryCompactor(
       { machine, clock, logger, execute: (command) => this.execute(command) },
@@ -133,17 +140,18 @@ export class MetadataStore {
    * the encoded reply, which may be an error reply, or with any error from `ReplicatedGroup.propose`.
    */
   submitEncoded(request: Uint8Array, options: ProposeOptions | undefined, settle: CommandSettle): void {
-    if (request.length > LIMITS.kvCommandBytesMax) settle.reject(tooLong(request.length));
+    if (request.length > LIMITS.kvCommandBytesMax) settle.reject(entryTooLarge(request.length));
     else this.submit(asUserRequest(request), options, settle);
   }
 
   /**
-   * Like {@link submitEncoded}, but waits for reply budget if the reply is large. Read-only commands bypass the log.
+   * Like {@link submitEncoded}, but waits for the user's write window, and for reply budget if the reply is large.
+   * Read-only commands bypass the log.
    */
   submitAdmitted(
     { request, replyBytes, read: command, check }: AdmittedRequest,
     reader: ReplyReader,
-    options: ProposeOptions & { readonly timeoutMs: number },
+    options: WriteOptions,
     settle: CommandSettle,
   ): void {
     if (command !== undefined) {
@@ -166,20 +174,31 @@ export class MetadataStore {
       return;
     }
     if (replyBytes === 0) {
-      this.submitEncoded(request, options, settle);
+      this.windows.submit(reader.user, this.proposeOne, request, options, settle);
       return;
     }
     const endMs = this.clock.nowMs() + options.timeoutMs;
     const submit = (leave: () => void): void => {
       const timeoutMs = Math.max(1, endMs - this.clock.nowMs());
-      this.submitEncoded(request, { ...options, timeoutMs }, new LargeReply(settle, leave));
+      this.windows.submit(
+        reader.user,
+        this.proposeOne,
+        request,
+        { ...options, timeoutMs },
+        new LargeReply(settle, leave),
+      );
     };
-    const leave = this.replies.enterNow(reader, replyBytes);
+    const leave = this.replies.tryAcquire(reader, replyBytes);
     if (leave !== undefined) submit(leave);
     else
       this.replies
-        .enter(reader, replyBytes, request.length, options.timeoutMs)
+        .acquire(reader, replyBytes, request.length, options.timeoutMs)
         .then(submit, settle.reject.bind(settle));
+  }
+
+  /** Like {@link submitAllEncoded}, but waits for the user's write window. */
+  submitAllAdmitted(requests: Uint8Array, user: string, options: WriteOptions, settle: CommandSettle): void {
+    this.windows.submit(user, this.proposeList, requests, options, settle);
   }
 
   /** Runs a user's `check` on a state that includes all acknowledged writes. Resolves with the remaining timeout. */
@@ -197,7 +216,7 @@ export class MetadataStore {
    */
   submitAllEncoded(requests: Uint8Array, options: ProposeOptions | undefined, settle: CommandSettle): void {
     if (requests.length > LIMITS.kvCommandBytesMax) {
-      settle.reject(tooLong(requests.length));
+      settle.reject(entryTooLarge(requests.length));
       return;
     }
     const count = countPuts(requests);
@@ -237,7 +256,7 @@ export class MetadataStore {
   }
 
   /** Watches this member's state; see `KvMachine.watch`. The caller has to cancel the watch. */
-  watch(options: WatchOptions, wake: () => void, origin: KvRequest['origin'] = 'cluster'): KvWatch {
+  watch(options: KvWatchOptions, wake: () => void, origin: KvRequest['origin'] = 'cluster'): KvWatch {
     return this.machine.watch(options, wake, origin);
   }
 
@@ -267,10 +286,10 @@ export class MetadataStore {
   private async read(read: () => Uint8Array, requestBytes: number, options: UserRangeOptions): Promise<Uint8Array> {
     const { consistency, timeoutMs, reader } = options;
     if (consistency !== 'eventual') await this.group.readBarrier(consistency, { timeoutMs });
-    const readIfTaken = () => (ReplyRoom.isTaken(reader) ? read() : undefined);
+    const readIfTaken = () => (ReplyBudget.isKeepingUp(reader) ? read() : undefined);
     const reply = await this.reads.run(reader.user, timeoutMs, readIfTaken, sendingMs);
     if (reply !== undefined) return reply;
-    const leave = await this.replies.enter(reader, LIMITS.kvReplyBytesMax, requestBytes, timeoutMs);
+    const leave = await this.replies.acquire(reader, LIMITS.kvReplyBytesMax, requestBytes, timeoutMs);
     try {
       return await this.reads.run(reader.user, timeoutMs, read, sendingMs);
     } finally {
@@ -400,7 +419,7 @@ function tooMany(count: number): RpcError {
   );
 }
 
-function tooLong(sizeBytes: number): RpcError {
+function entryTooLarge(sizeBytes: number): RpcError {
   return RpcError.of(
     'KV_TOO_LARGE',
     `a command of ${sizeBytes} bytes; at most ${LIMITS.kvCommandBytesMax} are allowed`,
@@ -446,11 +465,11 @@ export class BatchedReplies {
     this.settle = settle;
   }
 
-  /** Receives the result of the command at position `place`. */
-  at(place: number): CommandSettle {
+  /** Receives the result of the command at position `position`. */
+  at(position: number): CommandSettle {
     return {
       resolve: (reply) => {
-        this.replies[place] = reply;
+        this.replies[position] = reply;
         this.isExecuted = true;
         this.settleIfDone();
       },

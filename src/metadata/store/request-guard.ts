@@ -20,9 +20,14 @@ import {
 } from '../protocol/command.js';
 import { decodeRequest, encodeRequest } from '../protocol/command-codec.js';
 import { drawLeaseId, isOwnedLease, type LeaseOwner, leaseOwner, mayUseLease } from '../protocol/lease-id.js';
-import { Refusal } from '../protocol/refusal.js';
+import { CommandRejection } from '../protocol/rejection.js';
 import { asBuffer, countPuts, sessionOfPut } from '../protocol/request-bytes.js';
-import { exactRight, exactRights, rangeRight, requiredRights } from '../protocol/required-rights.js';
+import {
+  exactPermission,
+  exactPermissions,
+  prefixPermission,
+  requiredPermissions,
+} from '../protocol/required-permissions.js';
 import { lookedUpKeys, MANY_KEYS, replySizeOf } from './command-cost.js';
 import type { KeyLimits } from './key-limits.js';
 import type { AdmittedRequest } from './metadata-store.js';
@@ -30,7 +35,7 @@ import type { AdmittedRequest } from './metadata-store.js';
 export interface RequestGuardDependencies {
   readonly machine: Pick<
     KvMachine,
-    'hasOwnedLeases' | 'level' | 'countKeys' | 'leaseKeyCount' | 'hasRoomForLease' | 'range' | 'read'
+    'hasOwnedLeases' | 'level' | 'countKeys' | 'leaseKeyCount' | 'isBelowLeaseQuota' | 'range' | 'read'
   >;
   /** Generates lease ids, so it must be unpredictable. */
   readonly random: Random;
@@ -38,7 +43,7 @@ export interface RequestGuardDependencies {
    * Whether all directors support the commands of a feature level to which the cluster has not been raised yet. A new
    * cluster starts at level 1, and its first sessions need owners too. Default: they do not.
    */
-  readonly allKnow?: ((level: number) => boolean) | undefined;
+  readonly allSupport?: ((level: number) => boolean) | undefined;
   /** Quotas for key prefixes. Default: none. */
   readonly limits?: Pick<KeyLimits, 'isEmpty' | 'check'> | undefined;
 }
@@ -47,14 +52,14 @@ export interface RequestGuardDependencies {
 export interface MetadataUser {
   readonly role: NodeRole;
   readonly id: NodeId;
-  may(right: string): boolean;
+  may(permission: string): boolean;
   /** @throws RpcError `FORBIDDEN` */
-  demand(right: string): void;
+  demand(permission: string): void;
 }
 
 /**
  * Authorises users' encoded requests before a director executes them. The user needs permission to read and write the
- * keys (`requiredRights`), and only the identity that opened a session or lease may use it. Otherwise an attacker could
+ * keys (`requiredPermissions`), and only the identity that opened a session or lease may use it. Otherwise an attacker could
  * run commands with the sequence numbers of another client's session, whose next writes would then be treated as
  * duplicates: acknowledged, but never executed. Leases of etcd clients have no owner, so access depends on their keys
  * (`leaseKeysCheck`).
@@ -79,7 +84,7 @@ export class RequestGuard {
     if (command.type !== 'grantLease' && command.type !== 'openLease') {
       const check = leaseKeysCheck(this.deps.machine, [command], user);
       // The read queue is not limited by request size, so large requests go through the log.
-      if (request.length <= SHORT_BYTES && isRead(command)) return { request, replyBytes: 0, read: command, check };
+      if (request.length <= SMALL_BYTES && isRead(command)) return { request, replyBytes: 0, read: command, check };
       return { request, replyBytes: this.replyBytesOf(command, keys), check };
     }
     const owned = encodeRequest({ ...decoded, command: this.withOwner(command, this.ownerOf(user)) });
@@ -107,7 +112,7 @@ export class RequestGuard {
     if (!isPlain) {
       const owner = this.ownerOf(user);
       for (const lease of leasesOf(command)) checkLease(lease, owner);
-      demandRights(command, user);
+      demandPermissions(command, user);
     }
     this.deps.limits?.check(command);
     if (isPlain) return PLAIN;
@@ -139,14 +144,14 @@ export class RequestGuard {
 
   /** Checks a range that is read without a log entry. @throws RpcError `FORBIDDEN` */
   admitRange(op: RangeOp, user: MetadataUser): void {
-    if (!user.may('read:*')) demandRights(op, user);
+    if (!user.may('read:*')) demandPermissions(op, user);
   }
 
   /** Like {@link admitRange}, for an encoded request. @throws RpcError `FORBIDDEN` */
   admitRead(request: Uint8Array, user: MetadataUser): void {
     if (user.may('read:*')) return;
     const decoded = decode(request);
-    if (decoded !== undefined) demandRights(decoded.command, user);
+    if (decoded !== undefined) demandPermissions(decoded.command, user);
   }
 
   /** Returns the decoded request, unless it is malformed or a put that can be checked without decoding it. */
@@ -164,7 +169,7 @@ export class RequestGuard {
     this.checkLevel(request.command);
     if (request.session !== undefined) checkLease(request.session.id, owner);
     for (const lease of leasesOf(request.command)) checkLease(lease, owner);
-    demandRights(request.command, user);
+    demandPermissions(request.command, user);
     limits?.check(request.command);
     return request;
   }
@@ -192,21 +197,21 @@ export class RequestGuard {
       );
     }
     const bytes = read + previous + (keys < FEW_KEYS ? 0 : keys * KEY_BYTES);
-    return bytes <= SHORT_BYTES ? 0 : bytes;
+    return bytes <= SMALL_BYTES ? 0 : bytes;
   }
 
   private withOwner(command: KvCommand & { readonly ttlMs: number }, owner: LeaseOwner): KvCommand {
-    const { machine, random, allKnow } = this.deps;
+    const { machine, random, allSupport } = this.deps;
     const { ttlMs } = command;
     this.checkLeases(owner);
-    const isKnown = machine.hasOwnedLeases || machine.level >= OWNERS_LEVEL || allKnow?.(OWNERS_LEVEL) === true;
+    const isKnown = machine.hasOwnedLeases || machine.level >= OWNERS_LEVEL || allSupport?.(OWNERS_LEVEL) === true;
     if (!isKnown) return { type: 'grantLease', ttlMs, nowMs: 0 };
     return { type: 'openLease', lease: drawLeaseId(owner, random), ttlMs, nowMs: 0 };
   }
 
   /** A user that held all leases would keep others from writing and locking. @throws RpcError `KV_FULL` */
   private checkLeases(owner: LeaseOwner | undefined): void {
-    if (this.deps.machine.hasRoomForLease(owner)) return;
+    if (this.deps.machine.isBelowLeaseQuota(owner)) return;
     throw RpcError.of(
       'KV_FULL',
       'this certificate has reached its share of the leases; the rest are reserved for others',
@@ -228,9 +233,10 @@ function checkLease(lease: number, owner: LeaseOwner): void {
   throw RpcError.of('FORBIDDEN', `lease or session ${lease} belongs to another certificate`);
 }
 
-function demandRights(command: KvCommand, user: MetadataUser): void {
-  const missing = requiredRights(command).find((right) => !user.may(right));
-  if (missing !== undefined && !exactRights(command).every((right) => user.may(right))) user.demand(missing);
+function demandPermissions(command: KvCommand, user: MetadataUser): void {
+  const missing = requiredPermissions(command).find((permission) => !user.may(permission));
+  if (missing !== undefined && !exactPermissions(command).every((permission) => user.may(permission)))
+    user.demand(missing);
 }
 
 /** The state machine accepts larger transactions, which the operator may allow for etcd clients. @throws RpcError `KV_TOO_LARGE` */
@@ -249,7 +255,7 @@ function decode(bytes: Uint8Array): KvRequest | undefined {
   try {
     return decodeRequest(bytes);
   } catch (error) {
-    if (!(error instanceof Refusal)) throw error;
+    if (!(error instanceof CommandRejection)) throw error;
     if (error.reason === 'KV_TOO_LARGE') throw RpcError.of(error.reason, error.message);
     return undefined;
   }
@@ -262,7 +268,7 @@ const PLAIN = { replyBytes: 0 } as const;
 const KEY_BYTES = 240;
 const FEW_KEYS = 500;
 /** Replies up to this size cost no more than the request. */
-const SHORT_BYTES = 8_192;
+const SMALL_BYTES = 8_192;
 
 /**
  * Returns a function that checks the keys of the ownerless leases that the commands use, such as those of etcd clients.
@@ -333,7 +339,7 @@ function mayUseKeys(kind: 'read' | 'write', keys: readonly string[], user: Metad
   if (first === undefined || last === undefined) return true;
   // The keys of most leases share a prefix, which needs one permission check. A few prefixes need a few more.
   const range = { from: first, to: `${last}\0` };
-  if (user.may(rangeRight(kind, range)) || user.may(exactRight(kind, range))) return true;
+  if (user.may(prefixPermission(kind, range)) || user.may(exactPermission(kind, range))) return true;
   const half = keys.length >>> 1;
   return half > 0 && mayUseKeys(kind, keys.slice(0, half), user) && mayUseKeys(kind, keys.slice(half), user);
 }

@@ -1,7 +1,7 @@
 import { unreachable } from '../../base/index.js';
 import type { MemberId } from '../log-entry.js';
 import { onPreVoteReply, onPreVoteRequest, onTimeoutNow, onVoteReply, onVoteRequest } from './leadership/election.js';
-import { onQuietReply, onQuietRequest } from './leadership/quiet.js';
+import { onQuietReply, onQuietRequest } from './leadership/quiescence.js';
 import type { RaftMessage } from './message.js';
 import type { MessageTraits } from './message-traits.js';
 import type { RaftNode } from './node.js';
@@ -95,13 +95,13 @@ function onNewerTerm(node: RaftNode, from: MemberId, message: RaftMessage, { isF
 function onOlderTerm(node: RaftNode, from: MemberId, { whenOlder }: MessageTraits): boolean {
   const { outbox, term } = node;
   switch (whenOlder) {
-    case 'tellTerm':
+    case 'replyWithTerm':
       outbox.afterPersist({ type: 'newerTerm', to: from, term });
       return false;
-    case 'refusePreVote':
+    case 'rejectPreVote':
       outbox.now({ type: 'preVoteReply', to: from, term, isGranted: false });
       return false;
-    case 'refuseVote':
+    case 'rejectVote':
       outbox.afterPersist({ type: 'voteReply', to: from, term, isGranted: false });
       return false;
     case 'handle':

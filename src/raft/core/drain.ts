@@ -5,7 +5,7 @@ import { wake } from './leadership/wake.js';
 import { decodeConfig } from './membership/config-codec.js';
 import type { MessageNow } from './message.js';
 import type { RaftNode } from './node.js';
-import type { Outbox } from './outbox.js';
+import type { RaftOutbox } from './outbox.js';
 import { mayNeedAppend, sendAppends } from './replication/send-appends.js';
 
 /** Returns all effects since the last call, and starts with an empty outbox. */
@@ -53,7 +53,7 @@ export function mayHaveEffects(node: RaftNode): boolean {
  * What the state machine applies next: a snapshot that was received, then entries that are committed and durable on
  * this member. At most `applyBytesMax` are released to the state machine and not yet applied.
  */
-function nextApply(node: RaftNode, outbox: Outbox): Apply {
+function nextApply(node: RaftNode, outbox: RaftOutbox): Apply {
   const { log, options } = node;
   const snapshot = outbox.restore;
   const to = minIndex(log.commit, log.durable);
@@ -68,7 +68,7 @@ function nextApply(node: RaftNode, outbox: Outbox): Apply {
   return { snapshot, entries };
 }
 
-function reportCommittedConfig(outbox: Outbox, { index, data }: LogEntry): void {
+function reportCommittedConfig(outbox: RaftOutbox, { index, data }: LogEntry): void {
   const config = decodeConfig(data);
   if (config !== undefined) outbox.event({ type: 'configCommitted', index, config });
 }

@@ -43,7 +43,7 @@ export interface Apply {
 /** The answer to a `readIndex`: the read may use any state machine that has applied the log up to `index`. */
 export type ReadState =
   | { readonly id: ReadId; readonly index: LogIndex }
-  | { readonly id: ReadId; readonly index: undefined; readonly refused: ReadRefusal };
+  | { readonly id: ReadId; readonly index: undefined; readonly rejection: ReadRejection };
 
 /**
  * Why a `readIndex` failed:
@@ -53,7 +53,7 @@ export type ReadState =
  *   retried
  * - `READ_QUEUE_FULL`: this member is the leader, and too many reads are already waiting
  */
-export type ReadRefusal = 'READ_NO_LEADER' | 'READ_LEADERSHIP_LOST' | 'READ_QUEUE_FULL';
+export type ReadRejection = 'READ_NO_LEADER' | 'READ_LEADERSHIP_LOST' | 'READ_QUEUE_FULL';
 
 /**
  * Why a leader stepped down:
@@ -80,7 +80,7 @@ export type RaftEvent =
       readonly type: 'steppedDown';
       readonly term: Term;
       /** Some followers may be quiesced and still rely on this member's node, so the node must start a new epoch. */
-      readonly hasQuietFollowers: boolean;
+      readonly hasQuiescedFollowers: boolean;
     } & StepDown)
   /** The configuration is in force from now on. It is not committed yet and may be undone. */
   | { readonly type: 'configChanged'; readonly index: LogIndex; readonly config: ClusterConfig }

@@ -7,12 +7,12 @@ export interface MessageTraits {
   /**
    * What a member does with the message when its own term is newer:
    *
-   * - `tellTerm`: drops it and tells the sender the newer term
-   * - `refusePreVote`, `refuseVote`: denies the vote
+   * - `replyWithTerm`: drops it and tells the sender the newer term
+   * - `rejectPreVote`, `rejectVote`: denies the vote
    * - `handle`: treats it like a message of the current term
    * - `drop`: ignores it
    */
-  readonly whenOlder: 'tellTerm' | 'refusePreVote' | 'refuseVote' | 'handle' | 'drop';
+  readonly whenOlder: 'replyWithTerm' | 'rejectPreVote' | 'rejectVote' | 'handle' | 'drop';
   /**
    * Messages of one class arrive in order; `control` never waits behind `data`, and `bulk` has dedicated connections.
    */
@@ -68,20 +68,20 @@ export function traitsOf(message: RaftMessage): MessageTraits {
  * matter.
  */
 const TRAITS: { readonly [Type in RaftMessage['type']]: MessageTraits } = {
-  preVoteRequest: { isFromLeader: false, whenOlder: 'refusePreVote', trafficClass: 'control' },
+  preVoteRequest: { isFromLeader: false, whenOlder: 'rejectPreVote', trafficClass: 'control' },
   preVoteReply: { isFromLeader: false, whenOlder: 'drop', trafficClass: 'control' },
-  voteRequest: { isFromLeader: false, whenOlder: 'refuseVote', trafficClass: 'control' },
+  voteRequest: { isFromLeader: false, whenOlder: 'rejectVote', trafficClass: 'control' },
   voteReply: { isFromLeader: false, whenOlder: 'drop', trafficClass: 'control' },
-  appendRequest: { isFromLeader: true, whenOlder: 'tellTerm', trafficClass: 'data' },
+  appendRequest: { isFromLeader: true, whenOlder: 'replyWithTerm', trafficClass: 'data' },
   appendAccept: { isFromLeader: false, whenOlder: 'drop', trafficClass: 'data' },
   appendReject: { isFromLeader: false, whenOlder: 'drop', trafficClass: 'data' },
-  heartbeat: { isFromLeader: true, whenOlder: 'tellTerm', trafficClass: 'control' },
+  heartbeat: { isFromLeader: true, whenOlder: 'replyWithTerm', trafficClass: 'control' },
   heartbeatReply: { isFromLeader: false, whenOlder: 'drop', trafficClass: 'control' },
-  installSnapshot: { isFromLeader: true, whenOlder: 'tellTerm', trafficClass: 'bulk' },
+  installSnapshot: { isFromLeader: true, whenOlder: 'replyWithTerm', trafficClass: 'bulk' },
   timeoutNow: { isFromLeader: true, whenOlder: 'drop', trafficClass: 'control' },
   readIndexRequest: { isFromLeader: false, whenOlder: 'handle', trafficClass: 'control' },
   readIndexReply: { isFromLeader: false, whenOlder: 'handle', trafficClass: 'control' },
   newerTerm: { isFromLeader: false, whenOlder: 'drop', trafficClass: 'control' },
-  quietRequest: { isFromLeader: true, whenOlder: 'tellTerm', trafficClass: 'control' },
+  quietRequest: { isFromLeader: true, whenOlder: 'replyWithTerm', trafficClass: 'control' },
   quietReply: { isFromLeader: false, whenOlder: 'drop', trafficClass: 'control' },
 };

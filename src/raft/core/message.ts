@@ -1,6 +1,6 @@
 import type { Brand } from '../../base/index.js';
 import type { LogEntry, LogIndex, MemberId, SnapshotMeta, Term } from '../log-entry.js';
-import type { DiskRoom } from '../log-store.js';
+import type { SpaceLevel } from '../log-store.js';
 import type { LogPosition } from './log/log.js';
 
 /**
@@ -84,12 +84,12 @@ export interface HeartbeatReply extends Addressed {
   /** The log ends before the commit index of the heartbeat, so the member has lost entries that it had acknowledged. */
   readonly isBehind: boolean;
   /** The free space on the sender's disk, so that the leader knows whether new entries can be stored. */
-  readonly diskRoom: DiskRoom;
+  readonly diskRoom: SpaceLevel;
 }
 
 /**
  * Asks the receiver to expect no further heartbeats as long as the sender's node is alive in `epoch` (see
- * `leadership/quiet.ts`). It is also a heartbeat itself.
+ * `leadership/quiescence.ts`). It is also a heartbeat itself.
  */
 export interface QuietRequest extends Addressed {
   readonly type: 'quietRequest';

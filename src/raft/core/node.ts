@@ -1,13 +1,13 @@
 import type { Prng } from '../../base/index.js';
 import type { HardState, LogIndex, MemberId, SnapshotMeta, Term } from '../log-entry.js';
-import { DISK_ROOM, type DiskRoom } from '../log-store.js';
+import { SPACE_LEVEL, type SpaceLevel } from '../log-store.js';
 import type { Leadership } from './leadership/leadership.js';
 import type { RaftLog } from './log/log.js';
 import type { Persistence } from './log/persistence.js';
 import { type ClusterConfig, isVoter } from './membership/cluster-config.js';
 import type { ConfigHistory } from './membership/config-history.js';
 import type { RaftOptions } from './options.js';
-import { Outbox } from './outbox.js';
+import { RaftOutbox } from './outbox.js';
 import type { SafetyRules } from './safety-rules.js';
 
 export type Role = 'follower' | 'preCandidate' | 'candidate' | 'leader';
@@ -38,7 +38,7 @@ export class RaftNode {
   readonly log: RaftLog;
   readonly configs: ConfigHistory;
   readonly persistence: Persistence;
-  readonly outbox = new Outbox();
+  readonly outbox = new RaftOutbox();
   /** The time of the last input. It never decreases. */
   nowMs: number;
   term: Term;
@@ -53,26 +53,26 @@ export class RaftNode {
   electionDeadlineMs = 0;
   /**
    * A quiesced leader sends no heartbeats, and a quiesced follower expects none. A leader is quiesced only when all
-   * members have agreed to it. See `leadership/quiet.ts`.
+   * members have agreed to it. See `leadership/quiescence.ts`.
    */
-  isQuiet = false;
+  isQuiesced = false;
   /** The last heartbeat round that this member has received, and its term. */
-  private heardRound = 0;
-  private heardRoundTerm = 0;
+  private receivedRound = 0;
+  private receivedRoundTerm = 0;
   /** The epoch of this member's node; `undefined` when its groups must not quiesce. */
   epoch: number | undefined;
   /** Whether node heartbeats arrive from the node of a member. */
-  isNodeHeard: (member: MemberId) => boolean = () => false;
+  isNodeAlive: (member: MemberId) => boolean = () => false;
   /** Until when this member neither votes nor campaigns, because it may have lost entries (see `lost-entries.ts`). */
-  lackingUntilMs = Number.NEGATIVE_INFINITY;
+  abstainUntilMs = Number.NEGATIVE_INFINITY;
   /** When the last message of a leader arrived, whether of this term or an earlier one. */
-  heardLeaderMs: number;
+  leaderContactMs: number;
   /** The newest durable snapshot, which can be sent to others. */
   snapshot: SnapshotMeta | undefined;
   /** A snapshot of the leader that is not durable yet. Meanwhile this member neither applies entries nor campaigns. */
   restoring: SnapshotMeta | undefined;
   /** The free space on this member's own disk. */
-  diskRoom: DiskRoom = DISK_ROOM.ENOUGH;
+  spaceLevel: SpaceLevel = SPACE_LEVEL.ENOUGH;
   /** Payload bytes released to the state machine since the state machine had last applied everything. */
   applyBytes = 0;
   /** The last entry that the state machine has applied, as `applied()` reported it. */
@@ -92,7 +92,7 @@ export class RaftNode {
     this.term = parts.hardState.term;
     this.vote = parts.hardState.vote;
     // Replies that this member sent before a restart may count toward a leader's lease, which it must respect.
-    this.heardLeaderMs = parts.hardState.term > 0 ? parts.nowMs : Number.NEGATIVE_INFINITY;
+    this.leaderContactMs = parts.hardState.term > 0 ? parts.nowMs : Number.NEGATIVE_INFINITY;
     this.appliedIndex = parts.log.applied;
     this.nextReadId = parts.random.int(READ_ID_START_MAX);
     this.resetElectionTimer();
@@ -132,29 +132,31 @@ export class RaftNode {
    * quiesced, the driver monitors the leader's node.
    */
   get isLeaderAlive(): boolean {
-    return this.role === 'leader' || this.isQuiet || this.nowMs - this.heardLeaderMs < this.options.electionTimeoutMs;
+    return (
+      this.role === 'leader' || this.isQuiesced || this.nowMs - this.leaderContactMs < this.options.electionTimeoutMs
+    );
   }
 
   get mayLackEntries(): boolean {
-    return this.nowMs < this.lackingUntilMs;
+    return this.nowMs < this.abstainUntilMs;
   }
 
   /** Call for each round of the current leader. Returns false when a later one has arrived before. */
   noteRound(round: number): boolean {
-    if (this.heardRoundTerm === this.term && this.heardRound > round) return false;
-    this.heardRound = round;
-    this.heardRoundTerm = this.term;
+    if (this.receivedRoundTerm === this.term && this.receivedRound > round) return false;
+    this.receivedRound = round;
+    this.receivedRoundTerm = this.term;
     return true;
   }
 
   /** Sets the start of the next election to a random time, one to two election timeouts from now (section 3.4). */
   resetElectionTimer(): void {
     const { electionTimeoutMs } = this.options;
-    this.isQuiet = false;
+    this.isQuiesced = false;
     const chance = this.random.float();
     const usualMs = this.nowMs + electionTimeoutMs * (1 + chance);
     // A member that has all entries campaigns within two timeouts, and is the better leader.
-    this.electionDeadlineMs = Math.max(usualMs, this.lackingUntilMs + electionTimeoutMs * (2 + chance));
+    this.electionDeadlineMs = Math.max(usualMs, this.abstainUntilMs + electionTimeoutMs * (2 + chance));
   }
 }
 

@@ -1,12 +1,12 @@
 import type { LogIndex, SnapshotMeta } from '../log-entry.js';
-import type { RaftEvent, ReadRefusal, ReadState } from './effects.js';
+import type { RaftEvent, ReadRejection, ReadState } from './effects.js';
 import type { MessageAfterPersist, MessageNow, ReadId } from './message.js';
 
 /**
  * The effects since the last `drain()`. Lists are allocated with their first item: with many groups, an empty list
  * would live until its group runs again, and be promoted to the old generation of the heap.
  */
-export class Outbox {
+export class RaftOutbox {
   sendNow: MessageNow[] | undefined;
   sendAfterPersist: MessageAfterPersist[] | undefined;
   readStates: ReadState[] | undefined;
@@ -36,8 +36,8 @@ export class Outbox {
     this.readStates = added(this.readStates, { id, index });
   }
 
-  readRefused(id: ReadId, refused: ReadRefusal): void {
-    this.readStates = added(this.readStates, { id, index: undefined, refused });
+  readRejected(id: ReadId, rejection: ReadRejection): void {
+    this.readStates = added(this.readStates, { id, index: undefined, rejection });
   }
 
   clear(): void {

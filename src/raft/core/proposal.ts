@@ -14,7 +14,7 @@ import type { RaftNode } from './node.js';
  * - `PROPOSAL_TOO_EARLY`: this leader has not committed an entry of its term yet
  * - `PROPOSAL_NOT_CAUGHT_UP`: a learner that would be promoted lacks a part of the log
  */
-export type ProposalRefusal =
+export type ProposalRejection =
   | 'PROPOSAL_NOT_LEADER'
   | 'PROPOSAL_TRANSFERRING'
   | 'PROPOSAL_REMOVED'
@@ -27,15 +27,15 @@ export type ProposalRefusal =
  * The index and term of an accepted proposal. It is not committed yet. When the entry at `index` is applied and has the
  * same term, the proposal was executed; when it has another term, the proposal was lost.
  */
-export type ProposalResult<Refusal> =
+export type ProposalResult<Rejection> =
   | { readonly isAccepted: true; readonly index: LogIndex; readonly term: Term }
-  | { readonly isAccepted: false; readonly reason: Refusal };
+  | { readonly isAccepted: false; readonly reason: Rejection };
 
 /**
  * Appends one entry for each payload, or none of them, and returns the index of the first. Payloads of any size are
  * accepted when nothing else is uncommitted.
  */
-export function propose(node: RaftNode, payloads: readonly Uint8Array[]): ProposalResult<ProposalRefusal> {
+export function propose(node: RaftNode, payloads: readonly Uint8Array[]): ProposalResult<ProposalRejection> {
   const { leadership } = node;
   if (leadership === undefined) return { isAccepted: false, reason: 'PROPOSAL_NOT_LEADER' };
   if (leadership.transfer !== undefined) return { isAccepted: false, reason: 'PROPOSAL_TRANSFERRING' };

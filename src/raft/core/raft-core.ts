@@ -1,29 +1,29 @@
 import { assert, type Prng } from '../../base/index.js';
 import type { LogIndex, MemberId, SnapshotMeta } from '../log-entry.js';
-import type { DiskRoom } from '../log-store.js';
+import type { SpaceLevel } from '../log-store.js';
 import { checkTerm, dispatch } from './dispatch.js';
 import { collectEffects, collectMessages, mayHaveEffects } from './drain.js';
 import type { Effects, Restored } from './effects.js';
 import { maxIndex, minIndex } from './ids.js';
-import { groupRoom, leaveFullDisk, updateQuorumRoom } from './leadership/disk-room.js';
+import { groupSpaceLevel, leaveFullDisk, updateQuorumSpaceLevel } from './leadership/disk-space.js';
 import { countOwnVote, startPreVote } from './leadership/election.js';
 import { leaderDeadlineMs, resumeLeader, tickLeader } from './leadership/leader.js';
 import { waitForEntries } from './leadership/lost-entries.js';
-import { onNodeChange } from './leadership/quiet.js';
-import { type TransferRefusal, transferLeadership } from './leadership/transfer.js';
-import { heedWakeCall, wake } from './leadership/wake.js';
+import { onNodeChange } from './leadership/quiescence.js';
+import { type TransferRejection, transferLeadership } from './leadership/transfer.js';
+import { wake, wakeIfHeartbeatsExpected } from './leadership/wake.js';
 import { restoreLog } from './log/restore.js';
-import type { ConfigRefusal, MemberChange } from './membership/conf-change.js';
+import type { ConfigRejection, MemberChange } from './membership/conf-change.js';
 import { encodeConfig } from './membership/config-codec.js';
 import { proposeChange } from './membership/membership.js';
 import type { MessageNow, RaftMessage, ReadId, ReadMode } from './message.js';
 import { traitsOf } from './message-traits.js';
 import { RaftNode } from './node.js';
 import type { RaftOptions } from './options.js';
-import { type ProposalRefusal, type ProposalResult, propose } from './proposal.js';
+import { type ProposalRejection, type ProposalResult, propose } from './proposal.js';
 import { requestRead } from './read-index.js';
 import { advanceCommit } from './replication/commit.js';
-import { tellDiskRoom } from './replication/heartbeat.js';
+import { sendSpaceLevel } from './replication/heartbeat.js';
 import { sharedIndex } from './replication/snapshot.js';
 import { SAFETY_RULES, type SafetyRules } from './safety-rules.js';
 import { type RaftStatus, statusOf } from './status.js';
@@ -57,7 +57,7 @@ export interface RaftCoreParts {
  * B. Commands, which the caller may give at any time: `propose`, `proposeConfig`, `readIndex`, `transferLeadership`,
  *    `campaign` and `compact`.
  * C. `drain`, which returns the effects that the caller has to execute, and `drainMessages` for a part of them.
- * D. Queries, which change nothing: `nextDeadlineMs`, `snapshotMeta`, `diskRoom`, `commitIndex`, `mayHaveEffects` and
+ * D. Queries, which change nothing: `nextDeadlineMs`, `snapshotMeta`, `spaceLevel`, `commitIndex`, `mayHaveEffects` and
  *    `status`.
  *
  * Make any number of calls of kinds A and B, for example for all messages that have arrived together. Then call
@@ -91,7 +91,7 @@ export class RaftCore {
     const { node } = this;
     this.advance(nowMs);
     if (message.to !== node.id || from === node.id) return;
-    heedWakeCall(node, from, message);
+    wakeIfHeartbeatsExpected(node, from, message);
     const traits = traitsOf(message);
     if (!checkTerm(node, from, message, traits)) return;
     if (traits.isFromLeader && !this.acceptLeader(from)) return;
@@ -102,7 +102,7 @@ export class RaftCore {
   tick(nowMs: number): void {
     const { node } = this;
     this.advance(nowMs);
-    if (node.isQuiet) return;
+    if (node.isQuiesced) return;
     if (node.leadership !== undefined) tickLeader(node, node.leadership);
     else if (nowMs >= node.electionDeadlineMs && node.isPromotable) startPreVote(node);
   }
@@ -111,7 +111,7 @@ export class RaftCore {
   resumed(nowMs: number): void {
     const { node } = this;
     this.advance(nowMs);
-    if (node.leadership !== undefined && !node.isQuiet) resumeLeader(node, node.leadership);
+    if (node.leadership !== undefined && !node.isQuiesced) resumeLeader(node, node.leadership);
   }
 
   /** The write with the number `sequence` (see {@link Persist}) is durable, and so are all earlier ones. */
@@ -183,48 +183,48 @@ export class RaftCore {
   }
 
   /** Lets a leader ask whether node heartbeats arrive from the node of a member that does not answer. */
-  consultLiveness(isNodeHeard: (member: MemberId) => boolean): void {
-    this.node.isNodeHeard = isNodeHeard;
+  consultLiveness(isNodeAlive: (member: MemberId) => boolean): void {
+    this.node.isNodeAlive = isNodeAlive;
   }
 
   /**
    * A node was silent for an election timeout, started a new epoch, or is live again. Report this to a follower for the
-   * leader's node, and to a leader for the node of any member. `heardMs` returns the last contact with a member's node
+   * leader's node, and to a leader for the node of any member. `lastHeartbeatMs` returns the last contact with a member's node
    * before the change.
    */
-  reportNodeChange(heardMs: (member: MemberId) => number, nowMs: number): void {
+  reportNodeChange(lastHeartbeatMs: (member: MemberId) => number, nowMs: number): void {
     this.advance(nowMs);
-    onNodeChange(this.node, heardMs);
+    onNodeChange(this.node, lastHeartbeatMs);
   }
 
   /**
    * Reports the free space on this member's disk. A leader that is out of space transfers leadership to a voter with
    * more.
    */
-  reportDiskRoom(room: DiskRoom, nowMs: number): void {
+  reportSpaceLevel(level: SpaceLevel, nowMs: number): void {
     const { node } = this;
     this.advance(nowMs);
-    if (node.diskRoom === room) return;
-    node.diskRoom = room;
+    if (node.spaceLevel === level) return;
+    node.spaceLevel = level;
     wake(node);
     if (node.leadership === undefined) {
-      tellDiskRoom(node);
+      sendSpaceLevel(node);
       return;
     }
-    updateQuorumRoom(node, node.leadership);
+    updateQuorumSpaceLevel(node, node.leadership);
     leaveFullDisk(node, node.leadership);
   }
 
   // B. Commands
 
   /** Appends one entry for each payload, or none of them. The caller must not change the bytes afterwards. */
-  propose(payloads: readonly Uint8Array[], nowMs: number): ProposalResult<ProposalRefusal> {
+  propose(payloads: readonly Uint8Array[], nowMs: number): ProposalResult<ProposalRejection> {
     this.advance(nowMs);
     return propose(this.node, payloads);
   }
 
   /** Starts a membership change. It completes without further calls, even when another member becomes the leader. */
-  proposeConfig(changes: readonly MemberChange[], nowMs: number): ProposalResult<ProposalRefusal | ConfigRefusal> {
+  proposeConfig(changes: readonly MemberChange[], nowMs: number): ProposalResult<ProposalRejection | ConfigRejection> {
     this.advance(nowMs);
     return proposeChange(this.node, changes);
   }
@@ -243,7 +243,7 @@ export class RaftCore {
    * Transfers leadership to another voter. Returns the reason for a rejection, or `undefined` when the transfer has
    * started.
    */
-  transferLeadership(to: MemberId, nowMs: number): TransferRefusal | undefined {
+  transferLeadership(to: MemberId, nowMs: number): TransferRejection | undefined {
     this.advance(nowMs);
     return transferLeadership(this.node, to);
   }
@@ -298,7 +298,7 @@ export class RaftCore {
   /** The time at which `tick` should be called next. It may change with every call; `Infinity` when nothing is due. */
   nextDeadlineMs(): number {
     const { node } = this;
-    if (node.isQuiet) return Number.POSITIVE_INFINITY;
+    if (node.isQuiesced) return Number.POSITIVE_INFINITY;
     if (node.leadership !== undefined) return leaderDeadlineMs(node, node.leadership);
     return node.isPromotable ? node.electionDeadlineMs : Number.POSITIVE_INFINITY;
   }
@@ -319,8 +319,8 @@ export class RaftCore {
   }
 
   /** The disk space that the group has for new entries, as its leader knows it. Only meaningful at the leader. */
-  diskRoom(): DiskRoom {
-    return groupRoom(this.node);
+  spaceLevel(): SpaceLevel {
+    return groupSpaceLevel(this.node);
   }
 
   /** Another member needs a snapshot, and the last one ends before the entries in memory: take one. */
@@ -349,8 +349,8 @@ export class RaftCore {
   }
 
   /** When a message of the leader arrived last, in clock milliseconds. */
-  heardLeaderMs(): number {
-    return this.node.heardLeaderMs;
+  leaderContactMs(): number {
+    return this.node.leaderContactMs;
   }
 
   /** The state of this member, for metrics, operators and tests. */
@@ -373,7 +373,7 @@ export class RaftCore {
     }
     if (node.role !== 'follower') becomeFollower(node, node.term, from);
     setLeader(node, from);
-    node.heardLeaderMs = node.nowMs;
+    node.leaderContactMs = node.nowMs;
     node.resetElectionTimer();
     return true;
   }

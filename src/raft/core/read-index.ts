@@ -1,5 +1,5 @@
 import type { LogIndex, MemberId } from '../log-entry.js';
-import type { Leadership, WaitingRead } from './leadership/leadership.js';
+import type { Leadership, PendingReadIndex } from './leadership/leadership.js';
 import { leaseUntilMs } from './leadership/lease.js';
 import { wake } from './leadership/wake.js';
 import { hasCommittedInTerm } from './log/leader-log.js';
@@ -18,7 +18,7 @@ export function requestRead(node: RaftNode, mode: ReadMode): ReadId {
   const id = node.nextReadId as ReadId;
   node.nextReadId += 1;
   if (node.leadership !== undefined) addRead(node, node.leadership, id, node.id, mode);
-  else if (node.leader === undefined) node.outbox.readRefused(id, 'READ_NO_LEADER');
+  else if (node.leader === undefined) node.outbox.readRejected(id, 'READ_NO_LEADER');
   else node.outbox.now({ type: 'readIndexRequest', to: node.leader, term: node.term, id, mode });
   return id;
 }
@@ -29,7 +29,7 @@ export function onReadIndexRequest(node: RaftNode, from: MemberId, { id, mode }:
 }
 
 export function onReadIndexReply(node: RaftNode, { id, index }: ReadIndexReply): void {
-  if (index === undefined) node.outbox.readRefused(id, 'READ_LEADERSHIP_LOST');
+  if (index === undefined) node.outbox.readRejected(id, 'READ_LEADERSHIP_LOST');
   else node.outbox.readReady(id, index);
 }
 
@@ -60,7 +60,7 @@ export function confirmRounds(node: RaftNode, leadership: Leadership): void {
 function addRead(node: RaftNode, leadership: Leadership, id: ReadId, from: MemberId, mode: ReadMode): void {
   wake(node);
   if (leadership.readsHeld.length + leadership.readsWaiting.length >= node.options.readsPendingMax) {
-    refuse(node, id, from);
+    rejectRead(node, id, from);
     return;
   }
   if (!hasCommittedInTerm(node)) {
@@ -83,12 +83,12 @@ function beginRound(node: RaftNode, leadership: Leadership): void {
   confirmRounds(node, leadership); // in a group of one, the leader is the quorum
 }
 
-function answer(node: RaftNode, { id, from }: Pick<WaitingRead, 'id' | 'from'>, index: LogIndex): void {
+function answer(node: RaftNode, { id, from }: Pick<PendingReadIndex, 'id' | 'from'>, index: LogIndex): void {
   if (from === node.id) node.outbox.readReady(id, index);
   else node.outbox.now({ type: 'readIndexReply', to: from, term: node.term, id, index });
 }
 
-function refuse(node: RaftNode, id: ReadId, from: MemberId): void {
-  if (from === node.id) node.outbox.readRefused(id, 'READ_QUEUE_FULL');
+function rejectRead(node: RaftNode, id: ReadId, from: MemberId): void {
+  if (from === node.id) node.outbox.readRejected(id, 'READ_QUEUE_FULL');
   else node.outbox.now({ type: 'readIndexReply', to: from, term: node.term, id, index: undefined });
 }

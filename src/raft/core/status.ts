@@ -1,5 +1,5 @@
 import type { LogIndex, MemberId, Term } from '../log-entry.js';
-import type { DiskRoom } from '../log-store.js';
+import type { SpaceLevel } from '../log-store.js';
 import { leaseUntilMs } from './leadership/lease.js';
 import type { ClusterConfig } from './membership/cluster-config.js';
 import type { RaftNode, Role } from './node.js';
@@ -17,7 +17,7 @@ export interface PeerStatus {
   /** When the last answer of the member arrived. */
   readonly activeMs: number;
   /** The free space on its disk; `undefined` until it has answered. */
-  readonly diskRoom: DiskRoom | undefined;
+  readonly spaceLevel: SpaceLevel | undefined;
 }
 
 /** The state of a member, for metrics, operators and tests. */
@@ -28,7 +28,7 @@ export interface RaftStatus {
   readonly vote: MemberId | undefined;
   readonly leader: MemberId | undefined;
   /** The member sends and expects no heartbeats, because there is nothing to do. */
-  readonly isQuiet: boolean;
+  readonly isQuiesced: boolean;
   readonly commit: LogIndex;
   /** The last entry that was released to the state machine. */
   readonly applied: LogIndex;
@@ -36,7 +36,7 @@ export interface RaftStatus {
   readonly firstIndex: LogIndex;
   readonly lastIndex: LogIndex;
   /** The free space on this member's disk. */
-  readonly diskRoom: DiskRoom;
+  readonly spaceLevel: SpaceLevel;
   /** Payload bytes of the log in memory. */
   readonly logBytes: number;
   readonly configIndex: LogIndex;
@@ -57,13 +57,13 @@ export function statusOf(node: RaftNode): RaftStatus {
     term: node.term,
     vote: node.vote,
     leader: node.leader,
-    isQuiet: node.isQuiet,
+    isQuiesced: node.isQuiesced,
     commit: log.commit,
     applied: log.applied,
     durable: log.durable,
     firstIndex: log.firstIndex,
     lastIndex: log.lastIndex,
-    diskRoom: node.diskRoom,
+    spaceLevel: node.spaceLevel,
     logBytes: log.bytes,
     configIndex: configs.latest.index,
     config: configs.latest.config,
@@ -77,7 +77,7 @@ export function statusOf(node: RaftNode): RaftStatus {
       inFlight: peer.inFlights.count,
       isCaughtUp: peer.isCaughtUp(node.nowMs),
       activeMs: peer.activeMs,
-      diskRoom: peer.diskRoom,
+      spaceLevel: peer.spaceLevel,
     })),
   };
 }

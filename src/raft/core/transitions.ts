@@ -11,9 +11,9 @@ export function becomeFollower(
   why: StepDown = { reason: 'newerTerm' },
 ): void {
   if (node.leadership !== undefined) {
-    refuseReads(node, node.leadership);
-    const { hasQuietFollowers } = node.leadership;
-    node.outbox.event({ type: 'steppedDown', term: node.term, hasQuietFollowers, ...why });
+    rejectReads(node, node.leadership);
+    const { hasQuiescedFollowers } = node.leadership;
+    node.outbox.event({ type: 'steppedDown', term: node.term, hasQuiescedFollowers, ...why });
   }
   if (term !== node.term) {
     node.term = term;
@@ -46,9 +46,9 @@ export function reportViolation(node: RaftNode, from: MemberId, what: string): v
   node.outbox.event({ type: 'peerViolation', from, what });
 }
 
-function refuseReads(node: RaftNode, leadership: Leadership): void {
+function rejectReads(node: RaftNode, leadership: Leadership): void {
   for (const { id, from } of [...leadership.readsHeld, ...leadership.readsWaiting]) {
-    if (from === node.id) node.outbox.readRefused(id, 'READ_LEADERSHIP_LOST');
+    if (from === node.id) node.outbox.readRejected(id, 'READ_LEADERSHIP_LOST');
     else node.outbox.now({ type: 'readIndexReply', to: from, term: node.term, id, index: undefined });
   }
 }

@@ -22,7 +22,7 @@ export interface ApplierHost extends GroupHost {
 }
 
 /** An entry that the state machine applies in steps. */
-interface BegunEntry {
+interface PartlyAppliedEntry {
   readonly entry: LogEntry;
   readonly batch: PendingBatch | undefined;
   readonly steps: Iterator<void, Uint8Array, void>;
@@ -43,7 +43,7 @@ export class Applier {
   private entries: readonly LogEntry[] = [];
   private next = 0;
   /** The entry before `next`, while steps of it are left. */
-  private begun: BegunEntry | undefined;
+  private partlyApplied: PartlyAppliedEntry | undefined;
   /** The state machine has to be restored from this snapshot before it applies the entries. */
   private snapshot: SnapshotMeta | undefined;
   private restoring: Promise<void> | undefined;
@@ -65,7 +65,7 @@ export class Applier {
 
   /** Whether the state machine has exactly the entries up to `appliedIndex`, so that a snapshot can be taken. */
   get isBetweenEntries(): boolean {
-    return this.restoring === undefined && this.begun === undefined;
+    return this.restoring === undefined && this.partlyApplied === undefined;
   }
 
   /** Called when the group has stopped. Resolves when the state machine is not being restored. */
@@ -98,7 +98,7 @@ export class Applier {
     const startMs = host.nowMs();
     let nowMs = startMs;
     while (this.hasWork && nowMs < startMs + host.options.applySliceMs) {
-      if (!(this.begun === undefined ? this.applyNext() : this.step(this.begun))) return false;
+      if (!(this.partlyApplied === undefined ? this.applyNext() : this.step(this.partlyApplied))) return false;
       nowMs = host.nowMs();
     }
     host.durations.apply.record(nowMs - startMs);
@@ -124,7 +124,7 @@ export class Applier {
   }
 
   private get hasWork(): boolean {
-    return this.next < this.entries.length || this.begun !== undefined;
+    return this.next < this.entries.length || this.partlyApplied !== undefined;
   }
 
   /** Returns false when the state machine threw. */
@@ -144,7 +144,7 @@ export class Applier {
         try {
           const result = this.replies(entry, count, batch !== undefined);
           if ('next' in result) {
-            this.begun = { entry, batch, steps: result };
+            this.partlyApplied = { entry, batch, steps: result };
             return true;
           }
           replies = result;
@@ -160,7 +160,7 @@ export class Applier {
   }
 
   /** Returns false when the state machine threw. */
-  private step({ entry, batch, steps }: BegunEntry): boolean {
+  private step({ entry, batch, steps }: PartlyAppliedEntry): boolean {
     let step: IteratorResult<void, Uint8Array>;
     try {
       step = steps.next();
@@ -170,14 +170,14 @@ export class Applier {
       return false;
     }
     if (step.done !== true) return true;
-    this.begun = undefined;
+    this.partlyApplied = undefined;
     this.finish(entry, batch, step.value);
     return true;
   }
 
   private abandonEntry(): void {
-    if (this.begun?.batch !== undefined) this.proposer.rejectUnknown(this.begun.batch);
-    this.begun = undefined;
+    if (this.partlyApplied?.batch !== undefined) this.proposer.rejectUnknown(this.partlyApplied.batch);
+    this.partlyApplied = undefined;
   }
 
   private finish(entry: LogEntry, batch: PendingBatch | undefined, replies: Replies): void {
@@ -188,7 +188,7 @@ export class Applier {
     this.host.entryApplied(entry);
   }
 
-  private replies({ index, data }: LogEntry, count: number, areWanted: boolean): Replies | BegunEntry['steps'] {
+  private replies({ index, data }: LogEntry, count: number, areWanted: boolean): Replies | PartlyAppliedEntry['steps'] {
     const { machine } = this.parts;
     const list = machine.applyInSteps?.(index, data, areWanted) ?? machine.applyList?.(index, data, areWanted);
     if (list !== undefined) {

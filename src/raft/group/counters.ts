@@ -3,76 +3,49 @@ import type { StepDownReason } from '../core/effects.js';
 import type { RaftStatus } from '../core/status.js';
 import type { LogIndex } from '../log-entry.js';
 
-/** Counts since the start of the group. The mean number of commands in a batch is `commands / batches`. */
-export interface GroupCounters {
+/**
+ * Counts since the start of the group. The mean number of commands in a batch is `commands / batches`. The field names
+ * are public, as metrics and in the status.
+ */
+export class GroupCounters {
   /** Entries of all types that this member has applied. */
-  entries: number;
+  entries = 0;
   /** Commands that this member has applied, and their bytes. */
-  commandsApplied: number;
-  bytesApplied: number;
+  commandsApplied = 0;
+  bytesApplied = 0;
   /** Entries with commands that this member has proposed, the commands in them, and their bytes. */
-  batches: number;
-  commands: number;
-  bytes: number;
+  batches = 0;
+  commands = 0;
+  bytes = 0;
   /**
    * Why the entries were proposed: nothing was in flight, the size threshold was reached, one of them was urgent, or
    * one had waited for the time threshold. The last count is that of entries with commands of low priority.
    */
-  batchesAtOnce: number;
-  batchesFull: number;
-  batchesUrgent: number;
-  batchesLate: number;
-  batchesLow: number;
+  batchesAtOnce = 0;
+  batchesFull = 0;
+  batchesUrgent = 0;
+  batchesLate = 0;
+  batchesLow = 0;
   /** Commands that were rejected, and those whose outcome was not known in time. */
-  refused: number;
-  unknown: number;
+  refused = 0;
+  unknown = 0;
   /** Commands that were forwarded to the leader. */
-  forwarded: number;
+  forwarded = 0;
   /** How often this member became the leader, and how often it stepped down. */
-  elections: number;
-  stepDowns: number;
-  snapshotsTaken: number;
-  snapshotsSent: number;
-  snapshotsInstalled: number;
+  elections = 0;
+  stepDowns = 0;
+  snapshotsTaken = 0;
+  snapshotsSent = 0;
+  snapshotsInstalled = 0;
   /** Read barriers, and the confirmations by the leader that they shared. */
-  reads: number;
-  readBatches: number;
-  messagesIn: number;
-  messagesOut: number;
+  reads = 0;
+  readBatches = 0;
+  messagesIn = 0;
+  messagesOut = 0;
   /** Messages that no correct member sends. */
-  violations: number;
+  violations = 0;
   /** Engine runs. All inputs of one event-loop iteration share one run. */
-  turns: number;
-}
-
-export function newGroupCounters(): GroupCounters {
-  return {
-    entries: 0,
-    commandsApplied: 0,
-    bytesApplied: 0,
-    batches: 0,
-    commands: 0,
-    bytes: 0,
-    batchesAtOnce: 0,
-    batchesFull: 0,
-    batchesUrgent: 0,
-    batchesLate: 0,
-    batchesLow: 0,
-    refused: 0,
-    unknown: 0,
-    forwarded: 0,
-    elections: 0,
-    stepDowns: 0,
-    snapshotsTaken: 0,
-    snapshotsSent: 0,
-    snapshotsInstalled: 0,
-    reads: 0,
-    readBatches: 0,
-    messagesIn: 0,
-    messagesOut: 0,
-    violations: 0,
-    turns: 0,
-  };
+  turns = 0;
 }
 
 /**

@@ -5,38 +5,37 @@ import {
   type Logger,
   type NodeId,
   Prng,
-  READ_MS,
+  READ_GRACE_MS,
   RpcError,
   STALL_MS,
   unreachable,
 } from '../../base/index.js';
 import type { Effects, RaftEvent, Restored } from '../core/effects.js';
-import { heartbeatOf } from '../core/leadership/quiet.js';
+import { heartbeatOf } from '../core/leadership/quiescence.js';
 import { type ClusterConfig, EMPTY_CONFIG, isVoter } from '../core/membership/cluster-config.js';
 import type { RaftMessage } from '../core/message.js';
 import { RaftCore } from '../core/raft-core.js';
 import type { RaftStatus } from '../core/status.js';
 import type { LogEntry, MemberId, SnapshotMeta, Term } from '../log-entry.js';
-import { DISK_ROOM } from '../log-store.js';
+import { SPACE_LEVEL } from '../log-store.js';
 import type { GroupId } from '../replicated-group.js';
 import { Applier, type ApplierHost } from './applier.js';
 import type { GroupCounters, GroupDurations, LeadershipCounts } from './counters.js';
-import { CommitNews, RepeatedAccepts } from './held-messages.js';
+import { CommitNotifications, RedundantAccepts } from './held-messages.js';
 import { LeadershipLog } from './leadership-log.js';
 import type { LeadershipTracker } from './leadership-tracker.js';
 import { LogWrites } from './log-writes.js';
 import { MembershipRequests } from './membership-requests.js';
-import type { Liveness } from './network.js';
+import type { NodeLivenessView } from './network.js';
 import type { RaftGroupOptions } from './options.js';
 import type { RaftGroupParts } from './parts.js';
 import { BatchProposer } from './proposals/batch-proposer.js';
 import { ReadBarriers } from './read-barriers.js';
 import { Snapshotter } from './snapshotter.js';
-import { SpareHeartbeats } from './spare-heartbeats.js';
 
 /** What an engine needs in addition to the parts of its group. */
 export interface EngineParts extends RaftGroupParts {
-  readonly mayBeQuiet: boolean;
+  readonly mayQuiesce: boolean;
   readonly counters: GroupCounters;
   readonly durations: GroupDurations;
   readonly leaderships: LeadershipCounts;
@@ -45,7 +44,7 @@ export interface EngineParts extends RaftGroupParts {
 
 /**
  * Drives the core. The core gets all inputs of one event-loop iteration (messages, commands, finished writes) as they
- * arrive. At the end of the iteration the engine runs once (a "turn") and executes their effects together: one write,
+ * arrive. At the end of the iteration the engine runs once and executes their effects together: one write,
  * one message to each member, and one run of the state machine.
  */
 export class GroupEngine implements ApplierHost {
@@ -67,17 +66,16 @@ export class GroupEngine implements ApplierHost {
   private readonly tracker: LeadershipTracker;
   private readonly clock: Clock;
   /** `undefined` when the group never quiesces. */
-  private readonly liveness: Liveness | undefined;
+  private readonly liveness: NodeLivenessView | undefined;
   private readonly timer: DeadlineTimer;
   readonly leadershipLog: LeadershipLog;
   private readonly violationLog: ViolationLog;
-  private readonly repeatedAccepts = new RepeatedAccepts();
-  private readonly commitNews: CommitNews;
-  private readonly spareHeartbeats: SpareHeartbeats;
+  private readonly redundantAccepts = new RedundantAccepts();
+  private readonly commitNotifications: CommitNotifications;
   private isAwake = false;
   /** When the last engine run began. */
-  private turnMs = 0;
-  private readonly lateness = new Lateness();
+  private runStartMs = 0;
+  private readonly pauseGrace = new PauseGrace();
   /** The newest term that this member knows. */
   private term: Term;
 
@@ -88,7 +86,7 @@ export class GroupEngine implements ApplierHost {
     this.tracker = parts.tracker;
     this.clock = clock;
     this.options = parts.options;
-    this.liveness = parts.mayBeQuiet ? parts.network.liveness : undefined;
+    this.liveness = parts.mayQuiesce ? parts.network.liveness : undefined;
     this.counters = parts.counters;
     this.durations = parts.durations;
     this.logger = parts.logger;
@@ -109,15 +107,17 @@ export class GroupEngine implements ApplierHost {
     this.snapshotter = new Snapshotter(this, parts, this.applier, restored.snapshot);
     this.reads = new ReadBarriers(this, () => this.applier.appliedIndex);
     this.membership = new MembershipRequests(this);
-    this.commitNews = new CommitNews((message) => this.transmit(message), parts.options.raft.heartbeatIntervalMs);
-    this.spareHeartbeats = new SpareHeartbeats(member, this.sendWithNews, parts.options.raft.heartbeatIntervalMs);
+    this.commitNotifications = new CommitNotifications(
+      (message) => this.transmit(message),
+      parts.options.raft.heartbeatIntervalMs,
+    );
     const durable = { index: status.durable, hardState: restored.hardState };
     this.writes = new LogWrites(this, parts.store, durable, this.send);
     this.core.consultLiveness((id) => {
       const node = this.members.nodeOf(id);
-      return node !== undefined && this.liveness?.isHeard(node) === true;
+      return node !== undefined && this.liveness?.isAlive(node) === true;
     });
-    parts.store.onRoom?.(() => this.wake());
+    parts.store.onSpaceLevel?.(() => this.wake());
     this.timer = new DeadlineTimer(clock, (nowMs) => this.onTimer(nowMs));
   }
 
@@ -126,13 +126,13 @@ export class GroupEngine implements ApplierHost {
   }
 
   get busyGroups(): number {
-    return Math.min(this.parts.network.turnsTogether ?? 1, BUSY_GROUPS_MAX);
+    return Math.min(this.parts.network.runsPerSlice ?? 1, BUSY_GROUPS_MAX);
   }
 
   wake(): void {
     if (this.isAwake || this.ended !== undefined) return;
     this.isAwake = true;
-    this.parts.network.defer(this.turn, this.parts.id === 0);
+    this.parts.network.defer(this.run, this.parts.id === 0);
   }
 
   receive(fromNode: NodeId, from: MemberId, message: RaftMessage): void {
@@ -145,12 +145,10 @@ export class GroupEngine implements ApplierHost {
     if (message.type === 'timeoutNow' || message.type === 'voteRequest')
       this.leadershipLog.onRequest(fromNode, message);
     // The leader's node may have started a new epoch since.
-    const isOutdated = message.type === 'quietRequest' && this.liveness?.isHeard(fromNode, message.epoch) !== true;
+    const isOutdated = message.type === 'quietRequest' && this.liveness?.isAlive(fromNode, message.epoch) !== true;
     const nowMs = this.clock.nowMs();
     this.core.step(from, isOutdated ? heartbeatOf(message) : message, nowMs);
-    if (message.type === 'heartbeatReply' && message.term === this.term)
-      this.spareHeartbeats.answered(from, message.round, this.members.config);
-    if (isOfRound(message)) this.answerRound(nowMs);
+    if (isHeartbeatOrReply(message)) this.sendRoundReplies(nowMs);
     else this.wake();
   }
 
@@ -158,8 +156,8 @@ export class GroupEngine implements ApplierHost {
    * Most heartbeats and replies to them change nothing, so they need no engine run and do not wait for those of other
    * groups.
    */
-  private answerRound(nowMs: number): void {
-    this.turnMs = nowMs;
+  private sendRoundReplies(nowMs: number): void {
+    this.runStartMs = nowMs;
     for (const message of this.core.drainMessages()) this.send(message);
     if (this.core.mayHaveEffects() || this.snapshotter.isDue()) this.wake();
     else this.timer.fireBy(this.dueMs(), nowMs);
@@ -189,7 +187,7 @@ export class GroupEngine implements ApplierHost {
     if (!isConcerned) return;
     core.reportNodeChange((id) => {
       const of = members.nodeOf(id);
-      return of === undefined ? Number.NEGATIVE_INFINITY : liveness.heardMs(of);
+      return of === undefined ? Number.NEGATIVE_INFINITY : liveness.lastHeartbeatMs(of);
     }, this.clock.nowMs());
     this.wake();
   }
@@ -221,7 +219,7 @@ export class GroupEngine implements ApplierHost {
   /** Stops the group: it no longer handles, sends or acknowledges anything, and all waiting callers get an error. */
   stop(reason: RpcError): void {
     if (this.ended !== undefined) return;
-    this.commitNews.release();
+    this.commitNotifications.release();
     this.ended = reason;
     this.timer.stop();
     if (this.tracker.isLeader) this.liveness?.beginEpoch();
@@ -233,23 +231,22 @@ export class GroupEngine implements ApplierHost {
     this.membership.stop(reason);
   }
 
-  private readonly turn = (): void => {
+  private readonly run = (): void => {
     this.isAwake = false;
     if (this.ended !== undefined) return;
     const nowMs = this.clock.nowMs();
-    this.turnMs = nowMs;
+    this.runStartMs = nowMs;
     this.counters.turns += 1;
     this.beforeDrain(nowMs);
     for (let isMore = true; isMore && this.ended === undefined; ) {
-      this.carryOut(this.core.drain(), nowMs);
+      this.execute(this.core.drain(), nowMs);
       // The core releases more entries when the state machine has applied these. With `memFirst`, the new write is
       // durable already.
       isMore = this.applier.run();
       isMore = this.writes.acknowledge(nowMs) || isMore;
     }
     if (this.ended !== undefined) return;
-    if (nowMs >= this.commitNews.dueMs) this.commitNews.expire();
-    if (nowMs >= this.spareHeartbeats.dueMs) this.spareHeartbeats.release();
+    if (nowMs >= this.commitNotifications.dueMs) this.commitNotifications.expire();
     this.reads.applied(this.applier.appliedIndex);
     this.announce();
     this.snapshotter.run(nowMs);
@@ -258,13 +255,13 @@ export class GroupEngine implements ApplierHost {
 
   private beforeDrain(nowMs: number): void {
     this.core.reportEpoch(this.liveness?.epoch);
-    this.core.reportDiskRoom(this.parts.store.room ?? DISK_ROOM.ENOUGH, nowMs);
+    this.core.reportSpaceLevel(this.parts.store.spaceLevel ?? SPACE_LEVEL.ENOUGH, nowMs);
     this.writes.acknowledge(nowMs);
     if (nowMs >= this.writes.dueMs) this.writes.flush();
-    const accept = this.repeatedAccepts.takeDue(nowMs);
+    const accept = this.redundantAccepts.takeDue(nowMs);
     if (accept !== undefined) this.transmit(accept);
     const coreMs = this.core.nextDeadlineMs();
-    if (this.lateness.notices(nowMs, coreMs, this.tracker.isLeader)) this.core.resumed(nowMs);
+    if (this.pauseGrace.startsGrace(nowMs, coreMs, this.tracker.isLeader)) this.core.resumed(nowMs);
     if (nowMs >= this.dueMs(coreMs)) this.tick(nowMs);
     this.proposer.fill(nowMs);
     this.reads.ask(nowMs);
@@ -278,14 +275,11 @@ export class GroupEngine implements ApplierHost {
   }
 
   /** Starts the write first, because the disk is the slowest part and the other effects do not wait for it. */
-  private carryOut(effects: Effects, nowMs: number): void {
+  private execute(effects: Effects, nowMs: number): void {
     const { persist, sendNow, sendAfterPersist, apply, readStates, events } = effects;
     if (persist !== undefined) this.writes.persist(persist);
     if (persist?.hardState !== undefined) this.noteTerm(persist.hardState.term);
-    if (events.length > 0) {
-      this.spareHeartbeats.reset();
-      this.commitNews.reset();
-    }
+    if (events.length > 0) this.commitNotifications.reset();
     for (const event of events) this.onEvent(event);
     for (const message of sendNow) this.send(message);
     this.writes.hold(sendAfterPersist);
@@ -294,12 +288,9 @@ export class GroupEngine implements ApplierHost {
   }
 
   private readonly send = (message: RaftMessage): void => {
-    if (this.repeatedAccepts.passes(message, this.turnMs)) this.spareHeartbeats.send(message, this.turnMs);
-  };
-
-  private readonly sendWithNews = (message: RaftMessage): void => {
+    if (!this.redundantAccepts.shouldSend(message, this.runStartMs)) return;
     // Clients watch the metadata on followers, so its commit notifications are not delayed further by other groups.
-    this.commitNews.send(message, this.turnMs, this.parts.mayBeQuiet ? this.busyGroups : 1);
+    this.commitNotifications.send(message, this.runStartMs, this.parts.mayQuiesce ? this.busyGroups : 1);
   };
 
   private transmit(message: RaftMessage): void {
@@ -309,7 +300,7 @@ export class GroupEngine implements ApplierHost {
     else if (to !== undefined) {
       if (message.type === 'timeoutNow') this.explainHandover(to, message.term);
       // A node that sends no node heartbeats may run an earlier version, which does not know such requests.
-      const isUnknown = message.type === 'quietRequest' && this.liveness?.isHeard(to) !== true;
+      const isUnknown = message.type === 'quietRequest' && this.liveness?.isAlive(to) !== true;
       this.parts.network.send(to, this.parts.id, this.parts.member, isUnknown ? heartbeatOf(message) : message);
     }
   }
@@ -327,7 +318,7 @@ export class GroupEngine implements ApplierHost {
           event,
           event.leader === undefined ? undefined : this.members.nodeOf(event.leader),
           event.leader === this.parts.member,
-          this.clock.nowMs() - this.core.heardLeaderMs(),
+          this.clock.nowMs() - this.core.leaderContactMs(),
           this.stalledMs(),
         );
         if (event.leader !== undefined) this.reads.leaderChanged(this.clock.nowMs());
@@ -341,7 +332,7 @@ export class GroupEngine implements ApplierHost {
       case 'steppedDown':
         this.counters.stepDowns += 1;
         this.tracker.isLeader = false;
-        if (event.hasQuietFollowers) this.liveness?.beginEpoch();
+        if (event.hasQuiescedFollowers) this.liveness?.beginEpoch();
         this.leadershipLog.steppedDown(
           event,
           event.by === undefined ? undefined : this.members.nodeOf(event.by),
@@ -381,7 +372,7 @@ export class GroupEngine implements ApplierHost {
   }
 
   private stalledMs(): number {
-    return this.lateness.stalledMs(this.clock.nowMs(), this.options.raft.electionTimeoutMs);
+    return this.pauseGrace.stalledMs(this.clock.nowMs(), this.options.raft.electionTimeoutMs);
   }
 
   private noteTerm(term: Term): void {
@@ -405,12 +396,12 @@ export class GroupEngine implements ApplierHost {
   private dueMs(coreMs = this.core.nextDeadlineMs()): number {
     const { proposer, reads, membership, writes } = this;
     const dueMs = Math.min(coreMs, proposer.dueMs, reads.dueMs, membership.dueMs);
-    const heldMs = Math.min(this.repeatedAccepts.dueMs, this.commitNews.dueMs, this.spareHeartbeats.dueMs);
-    return Math.min(Math.max(dueMs, this.lateness.readUntilMs), writes.dueMs, heldMs, this.snapshotter.dueMs);
+    const heldMs = Math.min(this.redundantAccepts.dueMs, this.commitNotifications.dueMs);
+    return Math.min(Math.max(dueMs, this.pauseGrace.graceUntilMs), writes.dueMs, heldMs, this.snapshotter.dueMs);
   }
 }
 
-function isOfRound({ type }: RaftMessage): boolean {
+function isHeartbeatOrReply({ type }: RaftMessage): boolean {
   return type === 'heartbeat' || type === 'heartbeatReply' || type === 'quietRequest' || type === 'quietReply';
 }
 
@@ -420,7 +411,7 @@ class Members {
   /** Includes members that have left, because messages must still tell them so. Member ids are never reused. */
   private readonly nodes = new Map<MemberId, NodeId>();
   /** Senders that no known configuration names. A node that has just been added has no configuration yet. */
-  private readonly heard = new Map<MemberId, NodeId>();
+  private readonly unknownSenders = new Map<MemberId, NodeId>();
 
   update(config: ClusterConfig): void {
     this.latest = config;
@@ -429,7 +420,7 @@ class Members {
   }
 
   nodeOf(id: MemberId): NodeId | undefined {
-    return this.nodes.get(id) ?? this.heard.get(id);
+    return this.nodes.get(id) ?? this.unknownSenders.get(id);
   }
 
   /** The members on `node`. There may be two while the node is removed and added again. */
@@ -452,17 +443,17 @@ class Members {
   admits(id: MemberId, node: NodeId): boolean {
     const known = this.nodes.get(id);
     if (known !== undefined) return known === node;
-    if (this.heard.get(id) === node) return true;
-    if (this.heard.size > REMEMBERED_MAX) this.heard.clear();
-    this.heard.set(id, node);
+    if (this.unknownSenders.get(id) === node) return true;
+    if (this.unknownSenders.size > REMEMBERED_MAX) this.unknownSenders.clear();
+    this.unknownSenders.set(id, node);
     return true;
   }
 }
 
 /** The leader's error for commands when disk space has run out. It names the directors whose disks are full. */
 function diskFullError(status: RaftStatus, nodeOf: (id: MemberId) => NodeId | undefined): RpcError {
-  const isFull = ({ diskRoom = DISK_ROOM.ENOUGH }: Pick<RaftStatus['peers'][number], 'diskRoom'>) =>
-    diskRoom < DISK_ROOM.ENOUGH;
+  const isFull = ({ spaceLevel = SPACE_LEVEL.ENOUGH }: Pick<RaftStatus['peers'][number], 'spaceLevel'>) =>
+    spaceLevel < SPACE_LEVEL.ENOUGH;
   const full = [status, ...status.peers].filter(isFull).map(({ id }) => nodeOf(id) ?? `member ${id}`);
   const whose =
     full.length === 1 ? `the disk of ${full[0]} is full` : `the disks of ${full.sort().join(', ')} are full`;
@@ -500,29 +491,29 @@ export class ViolationLog {
  * short grace period before it abandons its leader or steps down. A leader detects a pause from its late heartbeats. A
  * follower has no such signal, so it always waits for the grace period before an election.
  */
-class Lateness {
+class PauseGrace {
   /** When the last grace period started, and how overdue the deadline was then. */
   private atMs = Number.NEGATIVE_INFINITY;
-  private byMs = 0;
+  private overdueMs = 0;
 
   /** The core's deadlines are ignored before this time. */
-  get readUntilMs(): number {
-    return this.atMs + READ_MS;
+  get graceUntilMs(): number {
+    return this.atMs + READ_GRACE_MS;
   }
 
   /** Returns whether a grace period starts now. */
-  notices(nowMs: number, deadlineMs: number, isLeader: boolean): boolean {
-    const byMs = nowMs - deadlineMs;
-    const isLate = isLeader ? byMs > STALL_MS : byMs >= 0;
+  startsGrace(nowMs: number, deadlineMs: number, isLeader: boolean): boolean {
+    const overdueMs = nowMs - deadlineMs;
+    const isLate = isLeader ? overdueMs > STALL_MS : overdueMs >= 0;
     if (!isLate || nowMs <= this.atMs + STALL_MS) return false;
     this.atMs = nowMs;
-    this.byMs = byMs;
+    this.overdueMs = overdueMs;
     return true;
   }
 
   /** How long this process was paused, if it resumed within the last `recentMs`; otherwise 0. */
   stalledMs(nowMs: number, recentMs: number): number {
-    return nowMs - this.atMs < recentMs && this.byMs > STALL_MS ? this.byMs : 0;
+    return nowMs - this.atMs < recentMs && this.overdueMs > STALL_MS ? this.overdueMs : 0;
   }
 }
 

@@ -8,15 +8,15 @@ import type { MemberId } from '../log-entry.js';
  *
  * The notification is sent immediately after an isolated entry, and when the follower needs it to serve a read.
  */
-export class CommitNews {
+export class CommitNotifications {
   /** The time at which `expire` should be called. */
   dueMs = Number.POSITIVE_INFINITY;
-  private readonly followers = new Map<MemberId, Follower>();
+  private readonly followers = new Map<MemberId, FollowerState>();
   private readonly transmit: (message: RaftMessage) => void;
   private readonly holdMsMax: number;
   private heldCount = 0;
   /** How many more messages are sent without delay, because the last delay expired without a new entry. */
-  private unheld = 0;
+  private undelayedLeft = 0;
 
   constructor(transmit: (message: RaftMessage) => void, holdMsMax: number) {
     this.transmit = transmit;
@@ -45,7 +45,7 @@ export class CommitNews {
 
   /** No entry arrived in time. The writer may be waiting for the notification, as with a contended lock. */
   expire(): void {
-    this.unheld = UNHELD * this.heldCount;
+    this.undelayedLeft = UNDELAYED_COMMITS * this.heldCount;
     this.release();
   }
 
@@ -66,10 +66,10 @@ export class CommitNews {
   private holds(message: AppendRequest, nowMs: number, busyGroups: number): boolean {
     const { entries, previous, commit } = message;
     const follower = this.followerOf(message.to);
-    const isNews = entries.length === 0 && previous.index === follower.index && commit > follower.commit;
-    const isUnheld = isNews && this.unheld > 0 && busyGroups <= 1;
-    if (isUnheld) this.unheld -= 1;
-    const mayWait = isNews && !isUnheld && !follower.isWaiting && follower.pauseMs < PAUSE_MS_MAX * busyGroups;
+    const isCommitOnly = entries.length === 0 && previous.index === follower.index && commit > follower.commit;
+    const isUndelayed = isCommitOnly && this.undelayedLeft > 0 && busyGroups <= 1;
+    if (isUndelayed) this.undelayedLeft -= 1;
+    const mayWait = isCommitOnly && !isUndelayed && !follower.isWaiting && follower.pauseMs < PAUSE_MS_MAX * busyGroups;
     follower.index = previous.index + entries.length;
     follower.commit = commit;
     follower.isWaiting = false;
@@ -87,12 +87,12 @@ export class CommitNews {
     return true;
   }
 
-  private releaseTo(follower: Follower): void {
+  private releaseTo(follower: FollowerState): void {
     const held = this.take(follower);
     if (held !== undefined) this.transmit(held);
   }
 
-  private take(follower: Follower): AppendRequest | undefined {
+  private take(follower: FollowerState): AppendRequest | undefined {
     const { held } = follower;
     if (held === undefined) return undefined;
     follower.held = undefined;
@@ -101,7 +101,7 @@ export class CommitNews {
     return held;
   }
 
-  private followerOf(id: MemberId): Follower {
+  private followerOf(id: MemberId): FollowerState {
     let follower = this.followers.get(id);
     if (follower === undefined) {
       const [entryMs, pauseMs] = [Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY];
@@ -112,7 +112,7 @@ export class CommitNews {
   }
 }
 
-interface Follower {
+interface FollowerState {
   /** The last entry and the commit index of the last append for this follower. */
   index: number;
   commit: number;
@@ -131,14 +131,14 @@ interface Follower {
  *
  * It must be sent eventually, because an empty append may also probe whether earlier acknowledgements were lost.
  */
-export class RepeatedAccepts {
+export class RedundantAccepts {
   /** The time at which `takeDue` returns a message. */
   dueMs = Number.POSITIVE_INFINITY;
   private last: AppendAccept | undefined;
   private held: AppendAccept | undefined;
 
   /** Returns whether to send the message now. */
-  passes(message: RaftMessage, nowMs: number): boolean {
+  shouldSend(message: RaftMessage, nowMs: number): boolean {
     if (message.type !== 'appendAccept') return true;
     const { last } = this;
     if (last?.match !== message.match || last.term !== message.term || last.to !== message.to) {
@@ -172,7 +172,7 @@ const PAUSE_MS_MAX = 10;
  * Number of commits that are announced without delay after a delay has expired. Does not apply among busy groups, where
  * that is normal.
  */
-const UNHELD = 32;
+const UNDELAYED_COMMITS = 32;
 
 /** Delaying a reply this long only delays the retransmission of lost appends. */
 const ACCEPT_HOLD_MS = 25;

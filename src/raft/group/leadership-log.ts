@@ -16,7 +16,7 @@ export class LeadershipLog {
   /** Why the group needs a new leader. */
   private cause: { readonly reason: SuccessionReason; readonly text: string } | undefined;
   /** The target of the leadership transfer, if known. */
-  private heir: NodeId | undefined;
+  private successor: NodeId | undefined;
   /** Why this director transfers leadership. */
   private ownReason: string | undefined;
   /** Why this director last stepped down. */
@@ -46,7 +46,7 @@ export class LeadershipLog {
       const { note } = this;
       this.cause = handover(from, note?.from === from && note.term === message.term ? note.why : undefined);
     } else if (message.isTransfer && this.leader !== undefined) {
-      this.heir = from;
+      this.successor = from;
       this.cause = handover(this.leader);
     }
   }
@@ -105,12 +105,12 @@ export class LeadershipLog {
     silentMs: number,
     stalledMs: number,
   ): void {
-    const { group, leader: previous, heir } = this;
+    const { group, leader: previous, successor } = this;
     this.leader = leader;
     if (self) return;
     if (leader !== undefined) {
       const why = this.takeCause();
-      this.logger.info({ group, term, leader }, `director ${leader} leads the group${leader === heir ? why : ''}`);
+      this.logger.info({ group, term, leader }, `director ${leader} leads the group${leader === successor ? why : ''}`);
     } else if (previous !== undefined && this.cause === undefined) {
       const forMs = Math.round(silentMs);
       this.cause = { reason: 'silence', text: `no message was received from ${previous} for ${forMs} ms` };
@@ -124,7 +124,7 @@ export class LeadershipLog {
   private takeCause(): string {
     const { cause } = this;
     this.cause = undefined;
-    this.heir = undefined;
+    this.successor = undefined;
     return cause === undefined ? '' : `: ${cause.text}`;
   }
 }

@@ -59,7 +59,7 @@ export class LogWrites {
   /** Writes to the store, or collects the write for the next `flush`. */
   persist(write: Persist): void {
     this.issued = write.sequence;
-    const isStrict = !this.isMemFirst || this.hasPromise(write);
+    const isStrict = !this.isMemFirst || this.needsDurability(write);
     if (isStrict) this.strict = write.sequence;
     if (write.hardState !== undefined) this.state = write.hardState;
     this.unflushed.push(write);
@@ -101,7 +101,7 @@ export class LogWrites {
   }
 
   /** Whether the write has a vote, a term or a snapshot, on which the member's messages rely. */
-  private hasPromise({ snapshot, hardState }: Persist): boolean {
+  private needsDurability({ snapshot, hardState }: Persist): boolean {
     if (snapshot !== undefined) return true;
     return hardState !== undefined && (hardState.term !== this.state?.term || hardState.vote !== this.state?.vote);
   }

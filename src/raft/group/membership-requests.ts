@@ -1,17 +1,17 @@
 import { RpcError, type Settle } from '../../base/index.js';
-import type { TransferRefusal } from '../core/leadership/transfer.js';
+import type { TransferRejection } from '../core/leadership/transfer.js';
 import { isJoint } from '../core/membership/cluster-config.js';
-import type { ConfigRefusal, MemberChange } from '../core/membership/conf-change.js';
+import type { ConfigRejection, MemberChange } from '../core/membership/conf-change.js';
 import { decodeConfig } from '../core/membership/config-codec.js';
-import type { ProposalRefusal } from '../core/proposal.js';
+import type { ProposalRejection } from '../core/proposal.js';
 import type { LogEntry, LogIndex, MemberId, Term } from '../log-entry.js';
 import type { GroupHost } from './parts.js';
 
 /** Executes membership changes and leadership transfers, and tells their callers the outcome. */
 export class MembershipRequests {
   private readonly host: GroupHost;
-  private changes: Change[] = [];
-  private transfers: Transfer[] = [];
+  private changes: PendingChange[] = [];
+  private transfers: PendingTransfer[] = [];
 
   constructor(host: GroupHost) {
     this.host = host;
@@ -33,7 +33,14 @@ export class MembershipRequests {
       if (!result.isAccepted) reject(configError(result.reason));
       else {
         const { index, term } = result;
-        this.changes.push({ index, term, deadlineMs, isEntered: false, resolve: () => resolve({ index }), reject });
+        this.changes.push({
+          index,
+          term,
+          deadlineMs,
+          isJointCommitted: false,
+          resolve: () => resolve({ index }),
+          reject,
+        });
       }
     });
   }
@@ -41,9 +48,9 @@ export class MembershipRequests {
   /** Resolves when the member `to` is the leader. `why` is for the log. */
   transfer(to: MemberId, deadlineMs: number, why: string): Promise<void> {
     return new Promise((resolve, reject) => {
-      const refusal = this.host.core.transferLeadership(to, this.host.nowMs());
+      const rejection = this.host.core.transferLeadership(to, this.host.nowMs());
       this.host.wake();
-      if (refusal !== undefined) reject(transferError(refusal));
+      if (rejection !== undefined) reject(transferError(rejection));
       else {
         this.host.leadershipLog.handsOver(why);
         this.transfers.push({ to, deadlineMs, resolve, reject });
@@ -59,11 +66,11 @@ export class MembershipRequests {
     if (type !== 'config') return;
     const config = decodeConfig(entry.data);
     if (config === undefined || isJoint(config)) {
-      for (const change of this.changes) if (change.index === index) change.isEntered = true;
+      for (const change of this.changes) if (change.index === index) change.isJointCommitted = true;
       return;
     }
     this.end(
-      this.changes.filter((change) => change.isEntered && change.index < index),
+      this.changes.filter((change) => change.isJointCommitted && change.index < index),
       undefined,
     );
   }
@@ -105,8 +112,8 @@ export class MembershipRequests {
       this.changes.filter((change) => change.deadlineMs <= nowMs),
       unknown,
     );
-    const late = RpcError.of('MEMBERSHIP_BUSY', 'the leadership transfer timed out');
-    this.endTransfers((transfer) => transfer.deadlineMs <= nowMs, late);
+    const timeout = RpcError.of('MEMBERSHIP_BUSY', 'the leadership transfer timed out');
+    this.endTransfers((transfer) => transfer.deadlineMs <= nowMs, timeout);
   }
 
   /** Rejects everything, because the group is stopping. */
@@ -116,7 +123,7 @@ export class MembershipRequests {
     this.endTransfers(() => true, error);
   }
 
-  private end(changes: readonly Change[], error: RpcError | undefined): void {
+  private end(changes: readonly PendingChange[], error: RpcError | undefined): void {
     if (changes.length === 0) return;
     this.changes = this.changes.filter((change) => !changes.includes(change));
     for (const { resolve, reject } of changes) {
@@ -125,29 +132,29 @@ export class MembershipRequests {
     }
   }
 
-  private endTransfers(isMeant: (transfer: Transfer) => boolean, error: RpcError): void {
-    const ended = this.transfers.filter(isMeant);
+  private endTransfers(matches: (transfer: PendingTransfer) => boolean, error: RpcError): void {
+    const ended = this.transfers.filter(matches);
     this.transfers = this.transfers.filter((transfer) => !ended.includes(transfer));
     for (const { reject } of ended) reject(error);
   }
 }
 
-interface Change extends Settle<void> {
+interface PendingChange extends Settle<void> {
   readonly index: LogIndex;
   readonly term: Term;
   readonly deadlineMs: number;
   /**
    * The joint configuration of the change is committed. The next configuration that is not joint completes the change.
    */
-  isEntered: boolean;
+  isJointCommitted: boolean;
 }
 
-interface Transfer extends Settle<void> {
+interface PendingTransfer extends Settle<void> {
   readonly to: MemberId;
   readonly deadlineMs: number;
 }
 
-function configError(reason: ProposalRefusal | ConfigRefusal): RpcError {
+function configError(reason: ProposalRejection | ConfigRejection): RpcError {
   switch (reason) {
     case 'PROPOSAL_NOT_LEADER':
     case 'PROPOSAL_REMOVED':
@@ -180,7 +187,7 @@ function configError(reason: ProposalRefusal | ConfigRefusal): RpcError {
   }
 }
 
-function transferError(reason: TransferRefusal): RpcError {
+function transferError(reason: TransferRejection): RpcError {
   if (reason === 'TRANSFER_NOT_LEADER') return RpcError.of('NOT_LEADER', 'this director does not lead the group');
   if (reason === 'TRANSFER_BUSY') return RpcError.of('MEMBERSHIP_BUSY', 'another transfer is in progress');
   return RpcError.of('MEMBERSHIP_INVALID', 'leadership can only be transferred to another voter');

@@ -17,16 +17,16 @@ export interface RaftNetwork {
   /** Sends a note, which may be lost. It arrives before the control messages that are sent after it. */
   explainHandover?(to: NodeId, note: HandoverNote): void;
   /**
-   * Calls `turn` once the event loop has handled its pending events, together with the callbacks of the other groups.
+   * Calls `run` once the event loop has handled its pending events, together with the callbacks of the other groups.
    * The messages that they send are batched. Long sequences of callbacks yield to the event loop.
    *
    * @param isUrgent for the metadata group, whose callback does not wait for those of other groups
    */
-  defer(turn: () => void, isUrgent?: boolean): void;
+  defer(run: () => void, isUrgent?: boolean): void;
   /** Moving average of the number of deferred callbacks that are due together. Default 1. */
-  readonly turnsTogether?: number;
+  readonly runsPerSlice?: number;
   /** Without it, no group ever quiesces. */
-  readonly liveness?: Liveness | undefined;
+  readonly liveness?: NodeLivenessView | undefined;
   /**
    * Transfers the newest snapshot of `store` in the traffic class `bulk`. The receiver's group gets the message when
    * the snapshot is complete and verified in its own store. Resolves after that.
@@ -61,15 +61,15 @@ export interface HandoverNote {
 /**
  * Tracks which nodes are alive by exchanging node heartbeats. Quiesced groups rely on it instead of Raft heartbeats.
  */
-export interface Liveness {
+export interface NodeLivenessView {
   /** The current epoch of this node, which its node heartbeats carry. */
   readonly epoch: number;
   /** Call when a group of this node loses leadership. Its followers then look for another leader. */
   beginEpoch(): void;
   /** Whether a node heartbeat arrived from `node` within an election timeout, in `epoch` if that is given. */
-  isHeard(node: NodeId, epoch?: number): boolean;
+  isAlive(node: NodeId, epoch?: number): boolean;
   /** When the last node heartbeat arrived from `node`, in clock milliseconds; `-Infinity` if none has. */
-  heardMs(node: NodeId): number;
+  lastHeartbeatMs(node: NodeId): number;
 }
 
 /** Receives what the network has for a group of this node. Implemented by `RaftGroup`. */
@@ -78,7 +78,7 @@ export interface GroupInbox {
   /** The network writes a snapshot to this store before it passes on the `installSnapshot`. */
   readonly snapshots: SnapshotStore;
   /** Whether the group needs the node heartbeats of other nodes. Default false. */
-  readonly mayBeQuiet?: boolean;
+  readonly mayQuiesce?: boolean;
   /**
    * Handles a message of the member `from`. The certificate of `fromNode` was checked, but not that the member runs
    * there.
@@ -89,7 +89,7 @@ export interface GroupInbox {
   /** Messages to the node have certainly been lost, because a connection broke. */
   unreachable(node: NodeId): void;
   /**
-   * The node was silent for an election timeout, started a new epoch, or is live again. Needed if `mayBeQuiet`, like
+   * The node was silent for an election timeout, started a new epoch, or is live again. Needed if `mayQuiesce`, like
    * the next method.
    */
   nodeChanged?(node: NodeId): void;

@@ -1,5 +1,5 @@
 import { encodeByteList, FlotillaError, type NodeId } from '../../base/index.js';
-import { bootstrap, joining, restored, restoreLog } from '../core/log/restore.js';
+import { bootstrap, joining, reconcileStoredLog, restoreLog } from '../core/log/restore.js';
 import { type ClusterConfig, EMPTY_CONFIG } from '../core/membership/cluster-config.js';
 import { encodeConfig } from '../core/membership/config-codec.js';
 import {
@@ -77,7 +77,7 @@ async function onUnused(
 }
 
 /** The stored state of one member of a group. */
-export interface GroupRemains {
+export interface StoredMemberState {
   /** The members according to this member's log. */
   readonly config: ClusterConfig;
   readonly snapshot: SnapshotMeta | undefined;
@@ -96,8 +96,8 @@ export interface GroupRemains {
  * @throws FlotillaError `MEMBER_DATA_LOST` when there is nothing, and the errors of a start: `LOG_CORRUPT`,
  * `SNAPSHOT_CORRUPT`, `DISK_FAILED`
  */
-export async function readRemains(store: LogStore, snapshots: SnapshotStore): Promise<GroupRemains> {
-  return await withRemains(store, snapshots, async ({ remains }) => remains);
+export async function readMemberState(store: LogStore, snapshots: SnapshotStore): Promise<StoredMemberState> {
+  return await withMemberState(store, snapshots, async ({ state }) => state);
 }
 
 /**
@@ -109,7 +109,7 @@ export async function readRemains(store: LogStore, snapshots: SnapshotStore): Pr
  * must never talk to this one again: give the cluster a new id first. Run it again after a crash that interrupted it.
  *
  * @param commands for the state machine, executed after everything in the log
- * @throws FlotillaError as {@link readRemains}; `MEMBER_UNKNOWN` when `node` is not a member
+ * @throws FlotillaError as {@link readMemberState}; `MEMBER_UNKNOWN` when `node` is not a member
  */
 export async function recoverGroup(
   store: LogStore,
@@ -117,11 +117,11 @@ export async function recoverGroup(
   node: NodeId,
   commands: readonly Uint8Array[],
 ): Promise<void> {
-  await withRemains(store, snapshots, async ({ remains, hardState, replaced }) => {
-    const self = remains.config.members.find((member) => member.node === node);
+  await withMemberState(store, snapshots, async ({ state, hardState, replaced }) => {
+    const self = state.config.members.find((member) => member.node === node);
     if (self === undefined) throw new FlotillaError('MEMBER_UNKNOWN', `director ${node} is not a member of this group`);
-    const term = (Math.max(hardState.term, remains.lastTerm) + 1) as Term;
-    const at = (offset: number) => (remains.lastIndex + offset) as LogIndex;
+    const term = (Math.max(hardState.term, state.lastTerm) + 1) as Term;
+    const at = (offset: number) => (state.lastIndex + offset) as LogIndex;
     const config = encodeConfig({ ...EMPTY_CONFIG, members: [self], voters: [self.id] });
     const entries: LogEntry[] = [{ index: at(1), term, type: 'config', data: config }];
     if (commands.length > 0) entries.push({ index: at(2), term, type: 'commands', data: encodeByteList(commands) });
@@ -130,22 +130,22 @@ export async function recoverGroup(
   });
 }
 
-interface OpenedRemains {
-  readonly remains: GroupRemains;
+interface OpenedMemberState {
+  readonly state: StoredMemberState;
   readonly hardState: HardState;
   /** A snapshot that has to replace the log in the store, because the log ends before it. */
   readonly replaced: SnapshotMeta | undefined;
 }
 
-async function withRemains<T>(
+async function withMemberState<T>(
   store: LogStore,
   snapshots: SnapshotStore,
-  use: (opened: OpenedRemains) => Promise<T>,
+  use: (opened: OpenedMemberState) => Promise<T>,
 ): Promise<T> {
   const stored = await store.open();
   try {
     const snapshot = (await snapshots.latest())?.meta;
-    const { log, configs, hardState, persistence } = restoreLog(restored(stored, snapshot));
+    const { log, configs, hardState, persistence } = restoreLog(reconcileStoredLog(stored, snapshot));
     const { config } = configs.latest;
     if (config.members.length === 0) {
       const message = 'the data directory has no log of the group: the member had not received any of it';
@@ -153,8 +153,8 @@ async function withRemains<T>(
     }
     const entries = stored.entries.filter(({ index }) => index > (snapshot?.index ?? 0) && index <= log.lastIndex);
     const { index: lastIndex, term: lastTerm } = log.last;
-    const remains = { config, snapshot, entries, lastIndex, lastTerm, commit: log.commit };
-    return await use({ remains, hardState, replaced: persistence.snapshot });
+    const state = { config, snapshot, entries, lastIndex, lastTerm, commit: log.commit };
+    return await use({ state, hardState, replaced: persistence.snapshot });
   } finally {
     await store.close();
   }

@@ -27,7 +27,7 @@ export interface RaftGroupParts {
   readonly isPrepared?: boolean;
   readonly machine: StateMachine;
   /** Whether the group quiesces (sends no heartbeats) while idle. Default true. */
-  readonly mayBeQuiet?: boolean;
+  readonly mayQuiesce?: boolean;
   readonly network: RaftNetwork;
   readonly clock: Clock;
   readonly random: Random;

@@ -9,12 +9,12 @@ import {
   RpcError,
 } from '../../base/index.js';
 import type { Restored } from '../core/effects.js';
-import { restored } from '../core/log/restore.js';
+import { reconcileStoredLog } from '../core/log/restore.js';
 import type { MemberChange } from '../core/membership/conf-change.js';
 import type { RaftMessage } from '../core/message.js';
 import type { PeerStatus } from '../core/status.js';
 import type { LogIndex, MemberId, SnapshotMeta } from '../log-entry.js';
-import { DISK_ROOM, type StoredLog } from '../log-store.js';
+import { SPACE_LEVEL, type StoredLog } from '../log-store.js';
 import type {
   CommandSettle,
   Consistency,
@@ -25,13 +25,7 @@ import type {
 } from '../replicated-group.js';
 import type { SnapshotStore } from '../snapshot-store.js';
 import { snapshotInSlices } from './applier.js';
-import {
-  type GroupCounters,
-  GroupDurations,
-  newGroupCounters,
-  newLeadershipCounts,
-  type RaftGroupStatus,
-} from './counters.js';
+import { GroupCounters, GroupDurations, newLeadershipCounts, type RaftGroupStatus } from './counters.js';
 import { GroupEngine } from './engine.js';
 import { LeadershipTracker } from './leadership-tracker.js';
 import type { GroupInbox, HandoverNote } from './network.js';
@@ -46,7 +40,7 @@ import { CommandRouter } from './proposals/command-router.js';
 export class RaftGroup implements ReplicatedGroup, GroupInbox {
   readonly id: GroupId;
   readonly snapshots: SnapshotStore;
-  readonly counters: GroupCounters = newGroupCounters();
+  readonly counters = new GroupCounters();
   readonly durations = new GroupDurations();
   readonly leaderships = newLeadershipCounts();
   private readonly parts: RaftGroupParts;
@@ -73,13 +67,13 @@ export class RaftGroup implements ReplicatedGroup, GroupInbox {
       counters: this.counters,
       options: parts.options,
       submit: (command, options, settle) => this.submit(command, options, settle),
-      ended: () => this.whyEnded(),
+      ended: () => this.endedError(),
     });
   }
 
-  get mayBeQuiet(): boolean {
-    const { mayBeQuiet = true, options } = this.parts;
-    return mayBeQuiet && options.raft.quietAfterMs < Number.POSITIVE_INFINITY;
+  get mayQuiesce(): boolean {
+    const { mayQuiesce = true, options } = this.parts;
+    return mayQuiesce && options.raft.quietAfterMs < Number.POSITIVE_INFINITY;
   }
 
   get leadership(): LeadershipView {
@@ -116,19 +110,19 @@ export class RaftGroup implements ReplicatedGroup, GroupInbox {
 
   /** A group that has ended answers `NOT_LEADER` too, so that the sender looks for the next leader. */
   proposeHere(command: Uint8Array, options?: ProposeOptions): Promise<Uint8Array> {
-    if (this.whyEnded() !== undefined) return Promise.reject(notLeader());
+    if (this.endedError() !== undefined) return Promise.reject(notLeader());
     return this.router.proposeHere(command, options);
   }
 
   submit(command: Uint8Array, options: ProposeOptions | undefined, settle: CommandSettle): void {
-    const ended = this.whyEnded();
+    const ended = this.endedError();
     if (ended !== undefined) settle.reject(ended);
     else if (this.engine === undefined || !this.tracker.isLeader) settle.reject(notLeader());
     else this.engine.proposer.submit(command, undefined, options, settle, this.parts.clock.nowMs());
   }
 
   submitAll(commands: Uint8Array, count: number, options: ProposeOptions | undefined, settle: CommandSettle): void {
-    const ended = this.whyEnded();
+    const ended = this.endedError();
     if (ended !== undefined) settle.reject(ended);
     else if (this.engine === undefined || !this.tracker.isLeader) settle.reject(notLeader());
     else if (count < 1 || byteListCount(commands) !== count) {
@@ -138,7 +132,7 @@ export class RaftGroup implements ReplicatedGroup, GroupInbox {
 
   readBarrier(consistency: Consistency, options?: { readonly timeoutMs?: number | undefined }): Promise<void> {
     const { engine } = this;
-    const ended = this.whyEnded();
+    const ended = this.endedError();
     if (ended !== undefined) return Promise.reject(ended);
     if (consistency === 'eventual') return Promise.resolve();
     if (engine === undefined) return Promise.reject(RpcError.of('NO_LEADER', 'the group has not started yet'));
@@ -188,7 +182,7 @@ export class RaftGroup implements ReplicatedGroup, GroupInbox {
   async changeMembers(changes: readonly MemberChange[], timeoutMs?: number): Promise<{ readonly index: LogIndex }> {
     const engine = this.running();
     // A change is small, and may remove the director whose disk is full.
-    if (engine.core.diskRoom() === DISK_ROOM.NONE) throw engine.diskFull();
+    if (engine.core.spaceLevel() === SPACE_LEVEL.NONE) throw engine.diskFull();
     return engine.membership.change(changes, this.deadline(timeoutMs));
   }
 
@@ -220,7 +214,7 @@ export class RaftGroup implements ReplicatedGroup, GroupInbox {
     const { core, applier, proposer, reads, snapshotter, writes } = engine;
     const status = core.status();
     return Object.assign(status, {
-      peers: status.isQuiet ? status.peers.map((peer) => this.heard(peer, engine)) : status.peers,
+      peers: status.isQuiesced ? status.peers.map((peer) => this.withNodeContact(peer, engine)) : status.peers,
       isLeading: this.tracker.view.isLeading,
       appliedIndex: applier.appliedIndex,
       durableLag: Math.max(0, status.lastIndex - writes.durableIndex),
@@ -228,15 +222,15 @@ export class RaftGroup implements ReplicatedGroup, GroupInbox {
       pendingProposals: proposer.pendingCount,
       pendingReads: reads.count,
       snapshotIndex: snapshotter.newestIndex,
-      isDiskFull: (this.parts.store.room ?? DISK_ROOM.ENOUGH) < DISK_ROOM.ENOUGH,
+      isDiskFull: (this.parts.store.spaceLevel ?? SPACE_LEVEL.ENOUGH) < SPACE_LEVEL.ENOUGH,
     });
   }
 
   /** The members of a quiesced group send no replies, so the node heartbeats of their nodes count instead. */
-  private heard(peer: PeerStatus, { members }: GroupEngine): PeerStatus {
+  private withNodeContact(peer: PeerStatus, { members }: GroupEngine): PeerStatus {
     const node = members.nodeOf(peer.id);
-    const heardMs = node === undefined ? undefined : this.parts.network.liveness?.heardMs(node);
-    return { ...peer, activeMs: Math.max(peer.activeMs, heardMs ?? peer.activeMs) };
+    const lastHeartbeatMs = node === undefined ? undefined : this.parts.network.liveness?.lastHeartbeatMs(node);
+    return { ...peer, activeMs: Math.max(peer.activeMs, lastHeartbeatMs ?? peer.activeMs) };
   }
 
   /** Takes a snapshot of the current state. @throws FlotillaError of the store; RpcError `NO_LEADER`, `CLOSED` */
@@ -274,7 +268,7 @@ export class RaftGroup implements ReplicatedGroup, GroupInbox {
     try {
       if (this.parts.isPrepared === true && stored.hardState === undefined) throw dataLost(this.parts);
       const snapshot = (await snapshots.latest())?.meta;
-      const from = restored(stored, snapshot);
+      const from = reconcileStoredLog(stored, snapshot);
       stored = undefined; // Frees the entries that the snapshot covers, because the state needs the memory.
       if (snapshot !== undefined) await machine.restore(snapshotInSlices(snapshots, snapshot, this.parts));
       this.restored = from;
@@ -310,14 +304,14 @@ export class RaftGroup implements ReplicatedGroup, GroupInbox {
   }
 
   private run(): void {
-    const { parts, counters, durations, leaderships, tracker, mayBeQuiet, restored } = this;
+    const { parts, counters, durations, leaderships, tracker, mayQuiesce, restored } = this;
     this.restored = undefined;
     if (restored === undefined) return; // closed meanwhile
-    this.engine = new GroupEngine({ counters, durations, leaderships, tracker, ...parts, mayBeQuiet }, restored);
+    this.engine = new GroupEngine({ counters, durations, leaderships, tracker, ...parts, mayQuiesce }, restored);
     this.engine.wake();
   }
 
-  private whyEnded(): RpcError | undefined {
+  private endedError(): RpcError | undefined {
     return this.closing === undefined ? this.engine?.ended : closed();
   }
 
@@ -327,7 +321,7 @@ export class RaftGroup implements ReplicatedGroup, GroupInbox {
   }
 
   private running(): GroupEngine {
-    const ended = this.whyEnded();
+    const ended = this.endedError();
     if (ended !== undefined) throw ended;
     return this.started();
   }

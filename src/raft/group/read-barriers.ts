@@ -18,7 +18,7 @@ export class ReadBarriers {
   /** Confirmations that the leader has not answered yet. */
   private readonly unanswered = new Map<ReadId, Confirmation>();
   /** Reads that wait until the state machine has applied the confirmed index. */
-  private confirmed: { readonly index: LogIndex; readonly waiters: readonly Waiter[] }[] = [];
+  private confirmed: { readonly index: LogIndex; readonly waiters: readonly PendingRead[] }[] = [];
   /** The earliest deadline of a read. */
   private deadlineMs = Number.POSITIVE_INFINITY;
   /** The time at which an unanswered confirmation is requested again. */
@@ -89,7 +89,7 @@ export class ReadBarriers {
     this.unanswered.delete(state.id);
     queue.inProgress -= 1;
     if (state.index !== undefined) this.confirm(state.index, waiters);
-    else if (state.refused === 'READ_QUEUE_FULL') {
+    else if (state.rejection === 'READ_QUEUE_FULL') {
       this.reject(waiters, RpcError.of('OVERLOADED', 'too many reads are waiting for the leader'));
     } else {
       this.retryMs = nowMs + this.host.options.raft.heartbeatIntervalMs;
@@ -148,7 +148,7 @@ export class ReadBarriers {
     if (dueMs < this.answerDueMs) this.answerDueMs = dueMs;
   }
 
-  private confirm(index: LogIndex, waiters: readonly Waiter[]): void {
+  private confirm(index: LogIndex, waiters: readonly PendingRead[]): void {
     if (index <= this.appliedIndex()) this.resolve(waiters);
     else this.confirmed.push({ index, waiters });
   }
@@ -158,10 +158,10 @@ export class ReadBarriers {
     for (const waiter of waiters) queue.gathering.push(waiter);
   }
 
-  private requeueUnanswered(nowMs: number, patienceMs: number): void {
+  private requeueUnanswered(nowMs: number, timeoutMs: number): void {
     this.answerDueMs = Number.POSITIVE_INFINITY;
     for (const [id, confirmation] of [...this.unanswered]) {
-      const dueMs = confirmation.askedMs + patienceMs;
+      const dueMs = confirmation.askedMs + timeoutMs;
       if (dueMs > nowMs) {
         this.answerDueMs = Math.min(this.answerDueMs, dueMs);
         continue;
@@ -185,20 +185,20 @@ export class ReadBarriers {
     }));
   }
 
-  private stillWaiting(waiters: readonly Waiter[], nowMs: number, error: RpcError): Waiter[] {
-    const isLate = ({ deadlineMs }: Waiter) => deadlineMs <= nowMs;
+  private stillWaiting(waiters: readonly PendingRead[], nowMs: number, error: RpcError): PendingRead[] {
+    const isLate = ({ deadlineMs }: PendingRead) => deadlineMs <= nowMs;
     const left = waiters.filter((waiter) => !isLate(waiter));
     for (const { deadlineMs } of left) this.deadlineMs = Math.min(this.deadlineMs, deadlineMs);
     if (left.length < waiters.length) this.reject(waiters.filter(isLate), error);
     return left;
   }
 
-  private resolve(waiters: readonly Waiter[]): void {
+  private resolve(waiters: readonly PendingRead[]): void {
     this.waiting -= waiters.length;
     for (const { settle } of waiters) settle.resolve();
   }
 
-  private reject(waiters: readonly Waiter[], error: RpcError): void {
+  private reject(waiters: readonly PendingRead[], error: RpcError): void {
     this.waiting -= waiters.length;
     for (const { settle } of waiters) settle.reject(error);
   }
@@ -209,7 +209,7 @@ export class ReadBarriers {
   }
 }
 
-interface Waiter {
+interface PendingRead {
   readonly deadlineMs: number;
   readonly settle: Settle<void>;
 }
@@ -217,7 +217,7 @@ interface Waiter {
 /** A confirmation that was requested from the leader. */
 interface Confirmation {
   readonly queue: ModeQueue;
-  waiters: readonly Waiter[];
+  waiters: readonly PendingRead[];
   readonly askedMs: number;
 }
 
@@ -225,7 +225,7 @@ interface Confirmation {
 class ModeQueue {
   readonly mode: ReadMode;
   /** Reads for the next confirmation. */
-  gathering: Waiter[] = [];
+  gathering: PendingRead[] = [];
   /** When the first of them arrived. */
   sinceMs = 0;
   /** The number of confirmations in progress. */
@@ -236,7 +236,7 @@ class ModeQueue {
   }
 }
 
-function waitersOf({ waiters }: { readonly waiters: readonly Waiter[] }): readonly Waiter[] {
+function waitersOf({ waiters }: { readonly waiters: readonly PendingRead[] }): readonly PendingRead[] {
   return waiters;
 }
 

@@ -1,7 +1,7 @@
 import { FlotillaError, type NodeId, RpcError } from '../../base/index.js';
 import type { InstallSnapshot } from '../core/message.js';
 import type { LogIndex, SnapshotMeta } from '../log-entry.js';
-import { DISK_ROOM } from '../log-store.js';
+import { SPACE_LEVEL } from '../log-store.js';
 import type { Applier } from './applier.js';
 import type { GroupHost, RaftGroupParts } from './parts.js';
 
@@ -200,7 +200,7 @@ export class Snapshotter {
   }
 
   private get isDiskFull(): boolean {
-    return (this.parts.store.room ?? DISK_ROOM.ENOUGH) < DISK_ROOM.ENOUGH;
+    return (this.parts.store.spaceLevel ?? SPACE_LEVEL.ENOUGH) < SPACE_LEVEL.ENOUGH;
   }
 
   /** Deletes all snapshots but the newest, and the log before it, unless the newest one has been damaged since. */
@@ -234,7 +234,7 @@ export class Snapshotter {
     const bytesMax = Math.max(options.snapshot.logBytes, this.newestBytes * MEMORY_SHARE);
     if (core.logBytes <= bytesMax || this.compactedIndex < this.memoryIndex) return;
     // Some more are removed than necessary, so that this happens rarely.
-    this.memoryIndex = Math.max(this.memoryIndex, core.surplusIndex(bytesMax * MEMORY_LEFT));
+    this.memoryIndex = Math.max(this.memoryIndex, core.surplusIndex(bytesMax * MEMORY_KEPT_SHARE));
   }
 
   /** Removes entries up to `memoryIndex` from memory. Removing a million in one step would block the event loop. */
@@ -242,7 +242,7 @@ export class Snapshotter {
     if (this.compactedIndex >= this.memoryIndex) return;
     const before = this.compactedIndex;
     const { host } = this;
-    this.compactedIndex = host.core.compact(Math.min(this.memoryIndex, before + COMPACTED_PER_TURN) as LogIndex);
+    this.compactedIndex = host.core.compact(Math.min(this.memoryIndex, before + COMPACTED_PER_RUN) as LogIndex);
     if (this.compactedIndex > before) host.wake();
     else this.memoryIndex = before; // the others are still needed
   }
@@ -272,13 +272,13 @@ const SNAPSHOT_SHARE = 2;
  * `snapshot.logBytes`.
  */
 const MEMORY_SHARE = 0.25;
-const MEMORY_LEFT = 0.9;
+const MEMORY_KEPT_SHARE = 0.9;
 /** Each of three members with consecutive ids takes its snapshot after 15 % more bytes than the one before. */
 const STAGGER = 0.15;
 const STAGGERED = 3;
 /** The number of marks within `keepBytes`. */
 const MARKS = 16;
-const COMPACTED_PER_TURN = 20_000;
+const COMPACTED_PER_RUN = 20_000;
 /** The longest pause after a snapshot could not be stored, for example on a full disk. */
 const RETRY_MS = 5_000;
 /** The pause when the failed attempt took no time. */

@@ -1,66 +1,37 @@
-/** Counts since the start of the network. */
-export interface PeerNetworkCounters {
-  messagesSent: number;
-  messagesReceived: number;
+/** Counts since the start of the network. The field names are public, as metrics and in the status. */
+export class PeerNetworkCounters {
+  messagesSent = 0;
+  messagesReceived = 0;
   /** The frames that carried those messages, and their bytes. */
-  framesSent: number;
-  framesReceived: number;
-  frameBytesSent: number;
-  frameBytesReceived: number;
+  framesSent = 0;
+  framesReceived = 0;
+  frameBytesSent = 0;
+  frameBytesReceived = 0;
   /** Links on which the peer has answered, and those of them that broke. */
-  linksOpened: number;
-  linksBroken: number;
+  linksOpened = 0;
+  linksBroken = 0;
   /** How often the connections to a peer were abandoned because it did not answer a ping. */
-  silences: number;
+  silences = 0;
   /** How often a peer was restarted. */
-  restarts: number;
+  restarts = 0;
   /** Messages dropped because too many bytes were waiting, and flushes dropped because there was no connection. */
-  droppedOverBudget: number;
-  droppedUnreachable: number;
+  droppedOverBudget = 0;
+  droppedUnreachable = 0;
   /** Messages for a group that this director does not run. */
-  droppedUnknownGroup: number;
+  droppedUnknownGroup = 0;
   /** Links and calls that were rejected because the peer belongs to another cluster. */
-  refusedCluster: number;
+  refusedCluster = 0;
   /** Frames and messages that no correct peer sends. */
-  violations: number;
-  proposalsForwarded: number;
-  proposalsReceived: number;
-  snapshotsSent: number;
-  snapshotsReceived: number;
+  violations = 0;
+  proposalsForwarded = 0;
+  proposalsReceived = 0;
+  snapshotsSent = 0;
+  snapshotsReceived = 0;
   /** Transfers that were started again, and those of them that continued where the last attempt ended. */
-  snapshotRetries: number;
-  snapshotsResumed: number;
+  snapshotRetries = 0;
+  snapshotsResumed = 0;
   /** Bytes of snapshots before and after compression. */
-  snapshotBytes: number;
-  snapshotBytesSent: number;
-  snapshotBytesReceived: number;
-}
-
-export function newPeerNetworkCounters(): PeerNetworkCounters {
-  return {
-    messagesSent: 0,
-    messagesReceived: 0,
-    framesSent: 0,
-    framesReceived: 0,
-    frameBytesSent: 0,
-    frameBytesReceived: 0,
-    linksOpened: 0,
-    linksBroken: 0,
-    silences: 0,
-    restarts: 0,
-    droppedOverBudget: 0,
-    droppedUnreachable: 0,
-    droppedUnknownGroup: 0,
-    refusedCluster: 0,
-    violations: 0,
-    proposalsForwarded: 0,
-    proposalsReceived: 0,
-    snapshotsSent: 0,
-    snapshotsReceived: 0,
-    snapshotRetries: 0,
-    snapshotsResumed: 0,
-    snapshotBytes: 0,
-    snapshotBytesSent: 0,
-    snapshotBytesReceived: 0,
-  };
+  snapshotBytes = 0;
+  snapshotBytesSent = 0;
+  snapshotBytesReceived = 0;
 }

@@ -1,12 +1,12 @@
 import type { LogPosition } from '../core/log/log.js';
 import type { RaftMessage, ReadId } from '../core/message.js';
 import { type LogIndex, type MemberId, readEntries, type SnapshotMeta, type Term } from '../log-entry.js';
-import { DISK_ROOM, type DiskRoom } from '../log-store.js';
+import { SPACE_LEVEL, type SpaceLevel } from '../log-store.js';
 import type { GroupId } from '../replicated-group.js';
 import { APPEND_HEAD_BYTES, BODY_BYTES, HEAD_BYTES, SNAPSHOT_HEAD_BYTES, TYPE } from './encode-messages.js';
 
 /** A message with its group and its sender. */
-export interface Envelope {
+export interface MessageEnvelope {
   readonly group: GroupId;
   readonly from: MemberId;
   readonly message: RaftMessage;
@@ -16,8 +16,8 @@ export interface Envelope {
  * Decodes the messages in `bytes` from `start` to the end. Returns `undefined` for bytes that `encode-messages` could
  * not have written. Entries and configurations are views of `bytes`, which must not change as long as they are in use.
  */
-export function readMessages(bytes: Buffer, start = 0): Envelope[] | undefined {
-  const envelopes: Envelope[] = [];
+export function readMessages(bytes: Buffer, start = 0): MessageEnvelope[] | undefined {
+  const envelopes: MessageEnvelope[] = [];
   for (let at = start; at < bytes.length; ) {
     const end = at + messageBytesAt(bytes, at);
     if (end > bytes.length) return undefined;
@@ -45,7 +45,7 @@ export function messageBytesAt(bytes: Buffer, at: number): number {
   return HEAD_BYTES + BODY_BYTES[type];
 }
 
-function readEnvelope(bytes: Buffer, at: number, end: number): Envelope | undefined {
+function readEnvelope(bytes: Buffer, at: number, end: number): MessageEnvelope | undefined {
   const type = NAMES[bytes[at] ?? 0];
   const flags = bytes[at + 1] ?? 0;
   const group = bytes.readUInt16LE(at + 2) as GroupId;
@@ -59,7 +59,7 @@ function readEnvelope(bytes: Buffer, at: number, end: number): Envelope | undefi
 }
 
 /** A message whose header has been read. */
-interface Head {
+interface MessageHead {
   readonly bytes: Buffer;
   /** The offsets of the body, which has the length that its type needs. */
   readonly body: number;
@@ -71,76 +71,77 @@ interface Head {
   readonly term: Term;
 }
 
-const READERS: { readonly [T in RaftMessage['type']]: (head: Head) => Extract<RaftMessage, { type: T }> | undefined } =
-  {
-    preVoteRequest: ({ bytes, body, to, term }) => {
-      const last = positionAt(bytes, body);
-      return last && { type: 'preVoteRequest', to, term, last };
-    },
-    preVoteReply: ({ flag, to, term }) => ({ type: 'preVoteReply', to, term, isGranted: flag }),
-    voteRequest: ({ bytes, body, flag, to, term }) => {
-      const last = positionAt(bytes, body);
-      return last && { type: 'voteRequest', to, term, last, isTransfer: flag };
-    },
-    voteReply: ({ flag, to, term }) => ({ type: 'voteReply', to, term, isGranted: flag }),
-    appendRequest: ({ bytes, body, end, to, term }) => {
-      const previous = positionAt(bytes, body);
-      const commit = countAt(bytes, body + 16) as LogIndex | undefined;
-      const entries = readEntries(bytes, body + APPEND_HEAD_BYTES, end);
-      if (previous === undefined || commit === undefined || entries === undefined) return undefined;
-      return { type: 'appendRequest', to, term, previous, entries, commit };
-    },
-    appendAccept: ({ bytes, body, to, term }) => {
-      const match = countAt(bytes, body) as LogIndex | undefined;
-      return match === undefined ? undefined : { type: 'appendAccept', to, term, match };
-    },
-    appendReject: ({ bytes, body, to, term }) => {
-      const rejected = countAt(bytes, body) as LogIndex | undefined;
-      const hint = positionAt(bytes, body + 8);
-      if (rejected === undefined || hint === undefined) return undefined;
-      return { type: 'appendReject', to, term, rejected, hint };
-    },
-    heartbeat: ({ bytes, body, to, term }) => {
-      const commit = countAt(bytes, body) as LogIndex | undefined;
-      const round = countAt(bytes, body + 8);
-      if (commit === undefined || round === undefined) return undefined;
-      return { type: 'heartbeat', to, term, commit, round };
-    },
-    heartbeatReply: ({ bytes, body, flag, flags, to, term }) => {
-      const round = countAt(bytes, body);
-      if (round === undefined) return undefined;
-      const diskRoom = (DISK_ROOM.ENOUGH - (flags >> 1)) as DiskRoom;
-      return { type: 'heartbeatReply', to, term, round, isBehind: flag, diskRoom };
-    },
-    installSnapshot: ({ bytes, body, end, to, term }) => {
-      const meta = metaAt(bytes, body, end);
-      return meta && { type: 'installSnapshot', to, term, meta };
-    },
-    timeoutNow: ({ to, term }) => ({ type: 'timeoutNow', to, term }),
-    readIndexRequest: ({ bytes, body, flag, to, term }) => {
-      const id = countAt(bytes, body) as ReadId | undefined;
-      const mode = flag ? 'lease' : 'linearizable';
-      return id === undefined ? undefined : { type: 'readIndexRequest', to, term, id, mode };
-    },
-    readIndexReply: ({ bytes, body, flag, to, term }) => {
-      const id = countAt(bytes, body) as ReadId | undefined;
-      const index = countAt(bytes, body + 8) as LogIndex | undefined;
-      if (id === undefined || index === undefined) return undefined;
-      return { type: 'readIndexReply', to, term, id, index: flag ? index : undefined };
-    },
-    newerTerm: ({ to, term }) => ({ type: 'newerTerm', to, term }),
-    quietRequest: ({ bytes, body, to, term }) => {
-      const commit = countAt(bytes, body) as LogIndex | undefined;
-      const round = countAt(bytes, body + 8);
-      const epoch = countAt(bytes, body + 16);
-      if (commit === undefined || round === undefined || epoch === undefined) return undefined;
-      return { type: 'quietRequest', to, term, commit, round, epoch };
-    },
-    quietReply: ({ bytes, body, flag, to, term }) => {
-      const round = countAt(bytes, body);
-      return round === undefined ? undefined : { type: 'quietReply', to, term, round, isQuiet: flag };
-    },
-  };
+const READERS: {
+  readonly [T in RaftMessage['type']]: (head: MessageHead) => Extract<RaftMessage, { type: T }> | undefined;
+} = {
+  preVoteRequest: ({ bytes, body, to, term }) => {
+    const last = positionAt(bytes, body);
+    return last && { type: 'preVoteRequest', to, term, last };
+  },
+  preVoteReply: ({ flag, to, term }) => ({ type: 'preVoteReply', to, term, isGranted: flag }),
+  voteRequest: ({ bytes, body, flag, to, term }) => {
+    const last = positionAt(bytes, body);
+    return last && { type: 'voteRequest', to, term, last, isTransfer: flag };
+  },
+  voteReply: ({ flag, to, term }) => ({ type: 'voteReply', to, term, isGranted: flag }),
+  appendRequest: ({ bytes, body, end, to, term }) => {
+    const previous = positionAt(bytes, body);
+    const commit = countAt(bytes, body + 16) as LogIndex | undefined;
+    const entries = readEntries(bytes, body + APPEND_HEAD_BYTES, end);
+    if (previous === undefined || commit === undefined || entries === undefined) return undefined;
+    return { type: 'appendRequest', to, term, previous, entries, commit };
+  },
+  appendAccept: ({ bytes, body, to, term }) => {
+    const match = countAt(bytes, body) as LogIndex | undefined;
+    return match === undefined ? undefined : { type: 'appendAccept', to, term, match };
+  },
+  appendReject: ({ bytes, body, to, term }) => {
+    const rejected = countAt(bytes, body) as LogIndex | undefined;
+    const hint = positionAt(bytes, body + 8);
+    if (rejected === undefined || hint === undefined) return undefined;
+    return { type: 'appendReject', to, term, rejected, hint };
+  },
+  heartbeat: ({ bytes, body, to, term }) => {
+    const commit = countAt(bytes, body) as LogIndex | undefined;
+    const round = countAt(bytes, body + 8);
+    if (commit === undefined || round === undefined) return undefined;
+    return { type: 'heartbeat', to, term, commit, round };
+  },
+  heartbeatReply: ({ bytes, body, flag, flags, to, term }) => {
+    const round = countAt(bytes, body);
+    if (round === undefined) return undefined;
+    const spaceLevel = (SPACE_LEVEL.ENOUGH - (flags >> 1)) as SpaceLevel;
+    return { type: 'heartbeatReply', to, term, round, isBehind: flag, diskRoom: spaceLevel };
+  },
+  installSnapshot: ({ bytes, body, end, to, term }) => {
+    const meta = metaAt(bytes, body, end);
+    return meta && { type: 'installSnapshot', to, term, meta };
+  },
+  timeoutNow: ({ to, term }) => ({ type: 'timeoutNow', to, term }),
+  readIndexRequest: ({ bytes, body, flag, to, term }) => {
+    const id = countAt(bytes, body) as ReadId | undefined;
+    const mode = flag ? 'lease' : 'linearizable';
+    return id === undefined ? undefined : { type: 'readIndexRequest', to, term, id, mode };
+  },
+  readIndexReply: ({ bytes, body, flag, to, term }) => {
+    const id = countAt(bytes, body) as ReadId | undefined;
+    const index = countAt(bytes, body + 8) as LogIndex | undefined;
+    if (id === undefined || index === undefined) return undefined;
+    return { type: 'readIndexReply', to, term, id, index: flag ? index : undefined };
+  },
+  newerTerm: ({ to, term }) => ({ type: 'newerTerm', to, term }),
+  quietRequest: ({ bytes, body, to, term }) => {
+    const commit = countAt(bytes, body) as LogIndex | undefined;
+    const round = countAt(bytes, body + 8);
+    const epoch = countAt(bytes, body + 16);
+    if (commit === undefined || round === undefined || epoch === undefined) return undefined;
+    return { type: 'quietRequest', to, term, commit, round, epoch };
+  },
+  quietReply: ({ bytes, body, flag, to, term }) => {
+    const round = countAt(bytes, body);
+    return round === undefined ? undefined : { type: 'quietReply', to, term, round, isQuiet: flag };
+  },
+};
 
 function positionAt(bytes: Buffer, at: number): LogPosition | undefined {
   const index = countAt(bytes, at) as LogIndex | undefined;

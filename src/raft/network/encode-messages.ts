@@ -12,7 +12,7 @@
 import type { LogPosition } from '../core/log/log.js';
 import type { Heartbeat, QuietRequest, RaftMessage } from '../core/message.js';
 import { entryBytes, type LogIndex, type MemberId, type SnapshotMeta, writeEntry } from '../log-entry.js';
-import { DISK_ROOM } from '../log-store.js';
+import { SPACE_LEVEL } from '../log-store.js';
 import type { GroupId } from '../replicated-group.js';
 
 /** The number of bytes that {@link writeMessage} writes. */
@@ -65,7 +65,7 @@ export function writeMessage(bytes: Buffer, at: number, group: GroupId, from: Me
     case 'heartbeat':
       return writeRound(bytes, body, message);
     case 'heartbeatReply':
-      bytes[at + 1] = (message.isBehind ? 1 : 0) | ((DISK_ROOM.ENOUGH - message.diskRoom) << 1);
+      bytes[at + 1] = (message.isBehind ? 1 : 0) | ((SPACE_LEVEL.ENOUGH - message.diskRoom) << 1);
       return bytes.writeDoubleLE(message.round, body);
     case 'quietRequest':
       return bytes.writeDoubleLE(message.epoch, writeRound(bytes, body, message));

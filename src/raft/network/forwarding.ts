@@ -3,10 +3,10 @@ import { type CallOptions, methodRef, type NodeChannel, watchAnswer } from '../.
 import { callOptionsFor } from '../priority-header.js';
 import type { GroupId, ProposeOptions } from '../replicated-group.js';
 import { FrameQueue } from './frame-queue.js';
+import { LargeBatchAssembler, LargeFrames } from './large-batch.js';
 import { FRAME_KIND } from './link-frames.js';
-import { LongAssembly, LongFrames } from './long-batch.js';
-import { type LongPace, PART_BYTES_MAX } from './long-pace.js';
 import type { PeerNetworkOptions } from './options.js';
+import { PART_BYTES_MAX, type PartPacer } from './part-pacer.js';
 import type { LocalDirector } from './peer.js';
 import { encodeProposal } from './proposal-codec.js';
 import { RaftService } from './service.js';
@@ -17,7 +17,7 @@ import { RaftService } from './service.js';
  */
 export async function forwardCommand(
   local: LocalDirector,
-  pace: LongPace,
+  pacer: PartPacer,
   channel: NodeChannel,
   to: NodeId,
   group: GroupId,
@@ -30,10 +30,10 @@ export async function forwardCommand(
   const whole = () => sendWhole(channel, encodeProposal({ clusterId, group, isUrgent, command }), options);
   const watch = watchAnswer(channel, clock);
   try {
-    const isLong = command.length > PART_BYTES_MAX;
-    const reply = await (isLong
+    const isLarge = command.length > PART_BYTES_MAX;
+    const reply = await (isLarge
       ? sendParts(
-          pace,
+          pacer,
           channel,
           [encodeProposal({ clusterId, group, isUrgent, command: EMPTY }), command],
           options,
@@ -66,15 +66,15 @@ function sendWhole(channel: NodeChannel, input: Uint8Array, options: CallOptions
 }
 
 async function sendParts(
-  pace: LongPace,
+  pacer: PartPacer,
   channel: NodeChannel,
   pieces: readonly Uint8Array[],
   options: CallOptions,
 ): Promise<unknown> {
   const bytes = pieces.reduce((sum, piece) => sum + piece.length, 0);
-  const parts = new LongFrames(pieces, bytes, PART_BYTES_MAX);
-  const frames = new FrameQueue(() => undefined, pace);
-  frames.pushLong(parts, () => undefined);
+  const parts = new LargeFrames(pieces, bytes, PART_BYTES_MAX);
+  const frames = new FrameQueue(() => undefined, pacer);
+  frames.pushLarge(parts, () => undefined);
   frames.end();
   try {
     return await channel.clientStream(PROPOSE_PARTS, frames, options);
@@ -87,7 +87,7 @@ async function sendParts(
 
 /** Reassembles the parts of a large proposal. */
 export async function receiveParts(frames: AsyncIterable<unknown>): Promise<Buffer> {
-  const command = new LongAssembly((first) => 4 * first.length);
+  const command = new LargeBatchAssembler((first) => 4 * first.length);
   let isComplete = false;
   for await (const frame of frames) {
     const kind = Buffer.isBuffer(frame) ? frame[0] : undefined;

@@ -1,21 +1,21 @@
 import { FixedQueue, type RpcError, type Settle, type Timer } from '../../base/index.js';
-import type { LongFrames } from './long-batch.js';
-import type { LongPace } from './long-pace.js';
+import type { LargeFrames } from './large-batch.js';
+import type { PartPacer } from './part-pacer.js';
 
 type Result = IteratorResult<Uint8Array>;
 
 /**
  * The frames that a stream has to send. The stream reads them as fast as the peer accepts them. Frames of large batches
  * are interleaved with the others, which therefore need not wait for a whole batch, and are sent no faster than {@link
- * LongPace} allows. A frame is valid until the next one is taken.
+ * PartPacer} allows. A frame is valid until the next one is taken.
  */
 export class FrameQueue implements AsyncIterableIterator<Uint8Array> {
-  private readonly frames = new FixedQueue<Waiting>();
-  private readonly long = new FixedQueue<Waiting>();
+  private readonly frames = new FixedQueue<QueuedFrames>();
+  private readonly large = new FixedQueue<QueuedFrames>();
   private pushed = 0;
-  private isLongNext = false;
+  private isLargeNext = false;
   private readonly count: (bytes: number) => void;
-  private readonly pace: LongPace;
+  private readonly pacer: PartPacer;
   /** Runs while a part of a large batch is delayed by pacing and nothing else is queued. */
   private timer: Timer | undefined;
   private waiter: Settle<Result> | undefined;
@@ -23,14 +23,14 @@ export class FrameQueue implements AsyncIterableIterator<Uint8Array> {
   private error: RpcError | undefined;
 
   /** @param count is called whenever the waiting bytes change, with the difference */
-  constructor(count: (bytes: number) => void, pace: LongPace) {
+  constructor(count: (bytes: number) => void, pacer: PartPacer) {
     this.count = count;
-    this.pace = pace;
+    this.pacer = pacer;
   }
 
   /** The number of waiting frames. */
   get length(): number {
-    return this.frames.length + this.long.length;
+    return this.frames.length + this.large.length;
   }
 
   push(frame: Uint8Array): void {
@@ -41,12 +41,12 @@ export class FrameQueue implements AsyncIterableIterator<Uint8Array> {
    * Adds the frames of a large batch. Later frames may overtake them. `onLeft` is called when the last one has left the
    * queue.
    */
-  pushLong(frames: LongFrames, onLeft: () => void): void {
+  pushLarge(frames: LargeFrames, onLeft: () => void): void {
     let left = frames.bytes;
     for (let at = 1; at <= frames.count; at += 1) {
       const bytes = Math.min(left, frames.frameBytesMax);
       left -= bytes;
-      this.add(this.long, {
+      this.add(this.large, {
         frame: frames,
         bytes,
         number: this.pushed,
@@ -66,7 +66,7 @@ export class FrameQueue implements AsyncIterableIterator<Uint8Array> {
 
   /** Drops the waiting frames, and ends the stream, with `error` if there is one. */
   drop(error?: RpcError): void {
-    for (const queue of [this.frames, this.long]) while (this.shiftFrom(queue) !== undefined);
+    for (const queue of [this.frames, this.large]) while (this.shiftFrom(queue) !== undefined);
     this.timer?.cancel();
     this.timer = undefined;
     if (this.ended && this.waiter === undefined) return;
@@ -97,7 +97,7 @@ export class FrameQueue implements AsyncIterableIterator<Uint8Array> {
     return this;
   }
 
-  private add(queue: FixedQueue<Waiting>, waiting: Waiting): void {
+  private add(queue: FixedQueue<QueuedFrames>, waiting: QueuedFrames): void {
     if (this.ended) {
       waiting.onLeft?.();
       return;
@@ -105,7 +105,7 @@ export class FrameQueue implements AsyncIterableIterator<Uint8Array> {
     this.pushed += 1;
     queue.push(waiting);
     this.count(waiting.bytes);
-    if (queue === this.long) this.pace.count(1);
+    if (queue === this.large) this.pacer.count(1);
     this.wake();
   }
 
@@ -119,46 +119,46 @@ export class FrameQueue implements AsyncIterableIterator<Uint8Array> {
   }
 
   /** Returns `undefined` when no frame waits, or none that may be sent yet. */
-  private shift(): Waiting | undefined {
-    if (!this.takesLong()) return this.shiftFrom(this.frames);
-    const delayMs = this.long.length === 0 ? 0 : this.pace.take();
-    if (delayMs === 0) return this.shiftFrom(this.long);
+  private shift(): QueuedFrames | undefined {
+    if (!this.takesLarge()) return this.shiftFrom(this.frames);
+    const delayMs = this.large.length === 0 ? 0 : this.pacer.take();
+    if (delayMs === 0) return this.shiftFrom(this.large);
     if (this.frames.length > 0) return this.shiftFrom(this.frames);
-    this.timer ??= this.pace.wait(delayMs, () => {
+    this.timer ??= this.pacer.wait(delayMs, () => {
       this.timer = undefined;
       this.wake();
     });
     return undefined;
   }
 
-  private shiftFrom(queue: FixedQueue<Waiting>): Waiting | undefined {
+  private shiftFrom(queue: FixedQueue<QueuedFrames>): QueuedFrames | undefined {
     const next = queue.shift();
     if (next === undefined) return undefined;
     this.count(-next.bytes);
-    if (queue === this.long) this.pace.count(-1);
+    if (queue === this.large) this.pacer.count(-1);
     next.onLeft?.();
     return next;
   }
 
   /** A frame of a large batch never overtakes another, so that the messages of a group stay in order. */
-  private takesLong(): boolean {
-    const [frame, long] = [this.frames.peek(), this.long.peek()];
-    if (frame === undefined || long === undefined) return frame === undefined;
-    this.isLongNext = !this.isLongNext;
-    return this.isLongNext && long.number < frame.number;
+  private takesLarge(): boolean {
+    const [frame, large] = [this.frames.peek(), this.large.peek()];
+    if (frame === undefined || large === undefined) return frame === undefined;
+    this.isLargeNext = !this.isLargeNext;
+    return this.isLargeNext && large.number < frame.number;
   }
 }
 
-interface Waiting {
+interface QueuedFrames {
   /** The frame, or the large batch whose next frame it is. */
-  readonly frame: Uint8Array | LongFrames;
+  readonly frame: Uint8Array | LargeFrames;
   readonly bytes: number;
   /** How many frames were added before. */
   readonly number: number;
   readonly onLeft: (() => void) | undefined;
 }
 
-function bytesOf({ frame }: Waiting): Uint8Array {
+function bytesOf({ frame }: QueuedFrames): Uint8Array {
   return frame instanceof Uint8Array ? frame : frame.next();
 }
 

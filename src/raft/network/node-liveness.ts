@@ -1,5 +1,5 @@
-import { type Clock, DeadlineTimer, type NodeId, type Random, READ_MS, STALL_MS } from '../../base/index.js';
-import type { Liveness } from '../group/network.js';
+import { type Clock, DeadlineTimer, type NodeId, type Random, READ_GRACE_MS, STALL_MS } from '../../base/index.js';
+import type { NodeLivenessView } from '../group/network.js';
 
 export interface NodeLivenessParts {
   readonly clock: Clock;
@@ -9,9 +9,9 @@ export interface NodeLivenessParts {
   /** A node without a node heartbeat for this long is silent. */
   readonly silentAfterMs: number;
   /** Sends a node heartbeat with `epoch` to all other nodes. */
-  readonly tell: (epoch: number) => void;
+  readonly broadcast: (epoch: number) => void;
   /**
-   * The node went silent, started a new epoch, or is live again. During this call, `heardMs` still returns the time of
+   * The node went silent, started a new epoch, or is live again. During this call, `lastHeartbeatMs` still returns the time of
    * the previous node heartbeat.
    */
   readonly onChange: (node: NodeId) => void;
@@ -19,14 +19,14 @@ export interface NodeLivenessParts {
 
 /**
  * Exchanges node heartbeats with the other nodes, once for all groups. The groups rely on them while they are quiesced;
- * see `raft/core/leadership/quiet.ts`. Compare the store liveness of CockroachDB, and the hibernated regions of TiKV.
+ * see `raft/core/leadership/quiescence.ts`. Compare the store liveness of CockroachDB, and the hibernated regions of TiKV.
  */
-export class NodeLiveness implements Liveness {
+export class NodeLiveness implements NodeLivenessView {
   epoch: number;
   private readonly parts: NodeLivenessParts;
-  private readonly nodes = new Map<NodeId, HeardNode>();
+  private readonly nodes = new Map<NodeId, NodeHeartbeat>();
   private readonly timer: DeadlineTimer;
-  private tellMs = Number.POSITIVE_INFINITY;
+  private broadcastMs = Number.POSITIVE_INFINITY;
   /** When the timer should have fired. */
   private dueMs = Number.POSITIVE_INFINITY;
 
@@ -38,14 +38,14 @@ export class NodeLiveness implements Liveness {
 
   /** Starts sending node heartbeats. Idempotent. */
   start(): void {
-    if (this.tellMs < Number.POSITIVE_INFINITY) return;
-    this.tellMs = this.parts.clock.nowMs();
+    if (this.broadcastMs < Number.POSITIVE_INFINITY) return;
+    this.broadcastMs = this.parts.clock.nowMs();
     this.arm();
   }
 
   stop(): void {
     this.timer.stop();
-    this.tellMs = Number.POSITIVE_INFINITY;
+    this.broadcastMs = Number.POSITIVE_INFINITY;
   }
 
   beginEpoch(): void {
@@ -54,44 +54,44 @@ export class NodeLiveness implements Liveness {
 
   /** A node heartbeat arrived from another node. */
   onAlive(node: NodeId, epoch: number): void {
-    const heard = this.nodes.get(node);
-    const isChange = heard === undefined || heard.isSilent || heard.epoch !== epoch;
+    const last = this.nodes.get(node);
+    const isChange = last === undefined || last.isSilent || last.epoch !== epoch;
     if (isChange) this.parts.onChange(node);
     this.nodes.set(node, { epoch, atMs: this.parts.clock.nowMs(), isSilent: false });
     if (isChange) this.arm();
   }
 
-  isHeard(node: NodeId, epoch?: number): boolean {
-    const heard = this.nodes.get(node);
-    return heard !== undefined && !heard.isSilent && (epoch === undefined || heard.epoch === epoch);
+  isAlive(node: NodeId, epoch?: number): boolean {
+    const last = this.nodes.get(node);
+    return last !== undefined && !last.isSilent && (epoch === undefined || last.epoch === epoch);
   }
 
-  heardMs(node: NodeId): number {
+  lastHeartbeatMs(node: NodeId): number {
     return this.nodes.get(node)?.atMs ?? Number.NEGATIVE_INFINITY;
   }
 
   private readonly onDue = (nowMs: number): void => {
     const isLate = nowMs - this.dueMs > STALL_MS;
-    if (nowMs >= this.tellMs) {
-      this.tellMs = nowMs + this.parts.intervalMs;
-      this.parts.tell(this.epoch);
+    if (nowMs >= this.broadcastMs) {
+      this.broadcastMs = nowMs + this.parts.intervalMs;
+      this.parts.broadcast(this.epoch);
     }
     if (isLate) {
       // This process was paused. Node heartbeats that arrived in the meantime are still unread.
-      this.dueMs = nowMs + READ_MS;
+      this.dueMs = nowMs + READ_GRACE_MS;
       this.timer.fireBy(this.dueMs, nowMs);
       return;
     }
-    for (const [node, heard] of this.nodes) {
-      if (heard.isSilent || nowMs < heard.atMs + this.parts.silentAfterMs) continue;
-      heard.isSilent = true;
+    for (const [node, last] of this.nodes) {
+      if (last.isSilent || nowMs < last.atMs + this.parts.silentAfterMs) continue;
+      last.isSilent = true;
       this.parts.onChange(node);
     }
     this.arm();
   };
 
   private arm(): void {
-    let dueMs = this.tellMs;
+    let dueMs = this.broadcastMs;
     for (const { atMs, isSilent } of this.nodes.values()) {
       if (!isSilent) dueMs = Math.min(dueMs, atMs + this.parts.silentAfterMs);
     }
@@ -100,7 +100,7 @@ export class NodeLiveness implements Liveness {
   }
 }
 
-interface HeardNode {
+interface NodeHeartbeat {
   readonly epoch: number;
   /** When the last node heartbeat arrived. */
   readonly atMs: number;

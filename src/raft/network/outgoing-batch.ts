@@ -24,7 +24,7 @@ export class OutgoingBatch {
   }
 
   /** Whether only heartbeats and replies to them are waiting. */
-  get isQuiet(): boolean {
+  get hasOnlyHeartbeats(): boolean {
     return this.others === 0;
   }
 

@@ -3,9 +3,9 @@ import type { MemberId } from '../log-entry.js';
 import type { GroupId } from '../replicated-group.js';
 import { messageBytes } from './encode-messages.js';
 import type { FrameQueue } from './frame-queue.js';
-import { LongBatch } from './long-batch.js';
-import { type LongPace, PART_BYTES_MAX } from './long-pace.js';
+import { LargeBatch } from './large-batch.js';
 import { OutgoingBatch } from './outgoing-batch.js';
+import { PART_BYTES_MAX, type PartPacer } from './part-pacer.js';
 
 /**
  * The messages of class data to one peer that wait for the end of the event-loop iteration, in two batches. Small
@@ -19,55 +19,55 @@ import { OutgoingBatch } from './outgoing-batch.js';
  * The messages of a group stay in order: once a large one waits, the later ones wait behind it.
  */
 export class OutgoingData {
-  private readonly short = new OutgoingBatch();
-  private readonly long = new LongBatch();
+  private readonly small = new OutgoingBatch();
+  private readonly large = new LargeBatch();
   /** The groups in the large batch. */
   private groups = new Set<GroupId>();
   /** How many large batches have left this object, but not the queue of the link, by the groups in them. */
   private readonly queued = new Map<GroupId, number>();
-  private readonly pace: LongPace;
+  private readonly pacer: PartPacer;
 
-  constructor(pace: LongPace) {
-    this.pace = pace;
+  constructor(pacer: PartPacer) {
+    this.pacer = pacer;
   }
 
   /** The bytes of the waiting messages. */
   get length(): number {
-    return this.short.length + this.long.length;
+    return this.small.length + this.large.length;
   }
 
   /** Adds a message, and returns by how many bytes the waiting ones have grown. */
   add(group: GroupId, from: MemberId, message: RaftMessage): number {
-    const isLong =
+    const isLarge =
       this.groups.has(group) ||
       this.queued.has(group) ||
-      this.short.length + messageBytes(message) >= SHORT_BATCH_BYTES_MAX;
-    if (!isLong) return this.short.add(group, from, message);
+      this.small.length + messageBytes(message) >= SMALL_BATCH_BYTES_MAX;
+    if (!isLarge) return this.small.add(group, from, message);
     this.groups.add(group);
-    return this.long.add(group, from, message);
+    return this.large.add(group, from, message);
   }
 
   /** Passes all messages to the queue of a link. Returns how many frames they are, and their bytes. */
   moveTo(queue: FrameQueue): { readonly frames: number; readonly bytes: number } {
-    const short = this.short.shiftFrames(SHORT_BATCH_BYTES_MAX);
-    const long = this.long.shift(PART_BYTES_MAX);
-    if (short.length > 0) this.pace.onShort();
-    for (const frame of short) queue.push(frame);
-    if (long !== undefined) {
+    const small = this.small.shiftFrames(SMALL_BATCH_BYTES_MAX);
+    const large = this.large.shift(PART_BYTES_MAX);
+    if (small.length > 0) this.pacer.onSmallMessages();
+    for (const frame of small) queue.push(frame);
+    if (large !== undefined) {
       const { groups } = this;
       this.groups = new Set();
       for (const group of groups) this.queued.set(group, (this.queued.get(group) ?? 0) + 1);
-      queue.pushLong(long, () => this.onLeft(groups));
+      queue.pushLarge(large, () => this.onLeft(groups));
     }
     return {
-      frames: short.length + (long?.count ?? 0),
-      bytes: short.reduce((sum, { length }) => sum + length, long?.bytes ?? 0),
+      frames: small.length + (large?.count ?? 0),
+      bytes: small.reduce((sum, { length }) => sum + length, large?.bytes ?? 0),
     };
   }
 
   clear(): void {
-    this.short.clear();
-    this.long.clear();
+    this.small.clear();
+    this.large.clear();
     this.groups.clear();
   }
 
@@ -81,4 +81,4 @@ export class OutgoingData {
 }
 
 /** Maximum size of a batch that overtakes others. */
-const SHORT_BATCH_BYTES_MAX = 256 * 1024;
+const SMALL_BATCH_BYTES_MAX = 256 * 1024;

@@ -1,7 +1,8 @@
 import { RpcError } from '../../base/index.js';
 import type { HandoverNote } from '../group/network.js';
-import { type Envelope, messageBytesAt, readMessages } from './decode-messages.js';
+import { type MessageEnvelope, messageBytesAt, readMessages } from './decode-messages.js';
 import { FrameQueue } from './frame-queue.js';
+import { LargeBatchAssembler } from './large-batch.js';
 import {
   decodeAlive,
   decodeHandover,
@@ -11,9 +12,8 @@ import {
   PING_FRAME,
   PONG_FRAME,
 } from './link-frames.js';
-import { LongAssembly } from './long-batch.js';
-import type { LongPace } from './long-pace.js';
 import type { PeerNetworkOptions } from './options.js';
+import type { PartPacer } from './part-pacer.js';
 
 /** The traffic classes that links exist for. Snapshots are `bulk` and use separate calls. */
 export type LinkClass = 'control' | 'data';
@@ -21,15 +21,15 @@ export type LinkClass = 'control' | 'data';
 export const LINK_CLASSES: readonly LinkClass[] = ['control', 'data'];
 
 /** Receives the events of a link. `onHello` precedes the other frames. */
-export interface LinkOwner {
-  readonly pace: LongPace;
+export interface PeerLinkOwner {
+  readonly pacer: PartPacer;
   /** The size of the frames that wait to be sent has changed by `bytes`. */
   count(bytes: number): void;
   /** @throws RpcError when the peer is rejected; this ends the link */
   onHello(link: PeerLink, hello: LinkHello): void;
   /** A frame of any kind arrived. */
-  onHeard(link: PeerLink, bytes: number): void;
-  onMessages(envelopes: readonly Envelope[]): void;
+  onReceived(link: PeerLink, bytes: number): void;
+  onMessages(envelopes: readonly MessageEnvelope[]): void;
   onAlive(epoch: number): void;
   onHandover(note: HandoverNote): void;
   /** The peer sent a frame that no correct peer sends. It was dropped. */
@@ -56,22 +56,22 @@ export class PeerLink {
    * The peer has dialed new links since the last frame. It does so after losing this one, which this side may notice
    * only after a timeout.
    */
-  isDoubtful = false;
+  mayBeLost = false;
   /** The number of pings that were answered. */
   pongs = 0;
   /** A newer link has replaced this one. Messages that it still delivers are used, and its end is not an error. */
   isRetired = false;
-  private readonly owner: LinkOwner;
+  private readonly owner: PeerLinkOwner;
   private isOver = false;
   private pings = 0;
   /** Most large batches are one message, whose header gives its size. */
-  private readonly long = new LongAssembly((first) => messageBytesAt(first, 0));
+  private readonly large = new LargeBatchAssembler((first) => messageBytesAt(first, 0));
 
-  constructor(owner: LinkOwner, trafficClass: LinkClass, isDialed: boolean) {
+  constructor(owner: PeerLinkOwner, trafficClass: LinkClass, isDialed: boolean) {
     this.owner = owner;
     this.trafficClass = trafficClass;
     this.isDialed = isDialed;
-    this.out = new FrameQueue((bytes) => owner.count(bytes), owner.pace);
+    this.out = new FrameQueue((bytes) => owner.count(bytes), owner.pacer);
   }
 
   /** Whether the link has neither ended nor been replaced. */
@@ -131,7 +131,7 @@ export class PeerLink {
     this.out.drop(error);
     if (this.isOver) return;
     this.isOver = true;
-    this.long.clear();
+    this.large.clear();
     this.owner.onEnd(this, error);
   }
 
@@ -149,8 +149,8 @@ export class PeerLink {
     }
     this.unansweredMs = 0;
     this.pingedMs = 0;
-    this.isDoubtful = false;
-    owner.onHeard(this, frame.length);
+    this.mayBeLost = false;
+    owner.onReceived(this, frame.length);
     switch (frame[0]) {
       case FRAME_KIND.BATCH:
         this.onBatch(frame, 1);
@@ -188,8 +188,8 @@ export class PeerLink {
   }
 
   private onPart(frame: Buffer, isLast: boolean): void {
-    this.long.add(frame.subarray(1));
-    if (isLast) this.onBatch(this.long.finish(), 0);
+    this.large.add(frame.subarray(1));
+    if (isLast) this.onBatch(this.large.finish(), 0);
   }
 
   private onBatch(bytes: Buffer, start: number): void {
@@ -236,7 +236,7 @@ export class ActiveLink {
   }
 
   private mayMove(link: PeerLink, best: PeerLink, nowMs: number): boolean {
-    if ((link.hello === undefined || link.isDoubtful) && best.hello !== undefined) return true;
+    if ((link.hello === undefined || link.mayBeLost) && best.hello !== undefined) return true;
     const hasArrived = this.lastPing > 0 && link.pongs >= this.lastPing;
     return hasArrived || nowMs - this.betterSinceMs >= MOVE_AFTER_MS;
   }

@@ -1,18 +1,18 @@
 import { assert, type NodeId, RpcError } from '../../base/index.js';
 import { type CallContext, type Implementation, implement } from '../../rpc/index.js';
 import type { InstallSnapshot, RaftMessage } from '../core/message.js';
-import { GroupTurns } from '../group/group-turns.js';
+import { GroupScheduler } from '../group/group-scheduler.js';
 import type { GroupInbox, HandoverNote, RaftNetwork } from '../group/network.js';
 import type { MemberId } from '../log-entry.js';
-import { priorityIn } from '../priority-header.js';
+import { priorityFromHeaders } from '../priority-header.js';
 import type { GroupId, ProposeOptions } from '../replicated-group.js';
 import type { SnapshotStore } from '../snapshot-store.js';
-import { newPeerNetworkCounters, type PeerNetworkCounters } from './counters.js';
-import type { Envelope } from './decode-messages.js';
+import { PeerNetworkCounters } from './counters.js';
+import type { MessageEnvelope } from './decode-messages.js';
 import { forwardCommand, receiveParts } from './forwarding.js';
 import { encodeAlive, encodeHandover } from './link-frames.js';
-import { LongPace } from './long-pace.js';
 import { NodeLiveness } from './node-liveness.js';
+import { PartPacer } from './part-pacer.js';
 import { type LocalDirector, Peer, type PeerOwner } from './peer.js';
 import { decodeProposal } from './proposal-codec.js';
 import { callingDirector, RaftService } from './service.js';
@@ -35,15 +35,15 @@ export interface PeerNetworkParts extends LocalDirector {
 export class PeerNetwork implements RaftNetwork, PeerOwner, AsyncDisposable {
   readonly node: NodeId;
   readonly instance: string;
-  readonly counters: PeerNetworkCounters = newPeerNetworkCounters();
-  readonly pace: LongPace;
+  readonly counters = new PeerNetworkCounters();
+  readonly pacer: PartPacer;
   waitingBytes = 0;
   isClosed = false;
   private isDraining = false;
   private readonly parts: PeerNetworkParts;
   private readonly peers = new Map<NodeId, Peer>();
   private readonly groups = new Map<GroupId, GroupInbox>();
-  private readonly turns: GroupTurns;
+  private readonly scheduler: GroupScheduler;
   /** Peers with messages that wait for `flush`. */
   private dirty: Peer[] = [];
   /** Heartbeats are waiting for those of other groups, until a timer fires. */
@@ -59,8 +59,8 @@ export class PeerNetwork implements RaftNetwork, PeerOwner, AsyncDisposable {
     assert(Buffer.byteLength(parts.clusterId) <= 255, 'a cluster id of at most 255 bytes');
     this.parts = parts;
     this.node = parts.node;
-    this.pace = new LongPace(parts.clock);
-    this.turns = new GroupTurns(parts.clock, () => this.flush());
+    this.pacer = new PartPacer(parts.clock);
+    this.scheduler = new GroupScheduler(parts.clock, () => this.flush());
     this.instance = Buffer.from(parts.random.bytes(INSTANCE_BYTES)).toString('hex');
     this.transfers = this.transferHost();
     this.receiver = new SnapshotReceiver(this.transfers);
@@ -69,7 +69,7 @@ export class PeerNetwork implements RaftNetwork, PeerOwner, AsyncDisposable {
       random: parts.random,
       intervalMs: parts.options.aliveIntervalMs,
       silentAfterMs: parts.options.aliveTimeoutMs,
-      tell: (epoch) => this.tellAlive(encodeAlive(epoch)),
+      broadcast: (epoch) => this.sendNodeHeartbeat(encodeAlive(epoch)),
       onChange: (node) => {
         for (const inbox of this.groups.values()) inbox.nodeChanged?.(node);
       },
@@ -79,7 +79,7 @@ export class PeerNetwork implements RaftNetwork, PeerOwner, AsyncDisposable {
   /** Passes messages for the group to `inbox`. Returns a function that ends this. */
   attach(inbox: GroupInbox): () => void {
     this.groups.set(inbox.id, inbox);
-    if (inbox.mayBeQuiet === true) this.liveness.start();
+    if (inbox.mayQuiesce === true) this.liveness.start();
     return () => {
       if (this.groups.get(inbox.id) === inbox) this.groups.delete(inbox.id);
     };
@@ -117,20 +117,20 @@ export class PeerNetwork implements RaftNetwork, PeerOwner, AsyncDisposable {
     if (this.isClosed) return;
     const peer = this.peer(to);
     peer.send(group, from, message);
-    this.turns.wake();
-    this.mark(peer);
+    this.scheduler.wake();
+    this.markDirty(peer);
   }
 
   explainHandover(to: NodeId, note: HandoverNote): void {
-    if (!this.isClosed) this.peer(to).tell(encodeHandover(note));
+    if (!this.isClosed) this.peer(to).sendUrgent(encodeHandover(note));
   }
 
-  defer(turn: () => void, isUrgent = false): void {
-    this.turns.add(turn, isUrgent);
+  defer(run: () => void, isUrgent = false): void {
+    this.scheduler.add(run, isUrgent);
   }
 
-  get turnsTogether(): number {
-    return this.turns.together;
+  get runsPerSlice(): number {
+    return this.scheduler.runsPerSlice;
   }
 
   /** Sends the waiting messages, except heartbeats, which may wait `windowMs` for those of other groups. */
@@ -140,7 +140,7 @@ export class PeerNetwork implements RaftNetwork, PeerOwner, AsyncDisposable {
     this.dirty = [];
     for (const peer of dirty) {
       peer.isDirty = false;
-      if (windowMs > 0 && peer.isQuiet) this.delayFlush(peer, windowMs);
+      if (windowMs > 0 && peer.hasOnlyHeartbeats) this.delayFlush(peer, windowMs);
       else peer.flush();
     }
   }
@@ -177,7 +177,7 @@ export class PeerNetwork implements RaftNetwork, PeerOwner, AsyncDisposable {
       return Promise.reject(RpcError.of('NOT_CONNECTED', why));
     }
     this.counters.proposalsForwarded += 1;
-    return forwardCommand(this.parts, this.pace, channel, to, group, command, options);
+    return forwardCommand(this.parts, this.pacer, channel, to, group, command, options);
   }
 
   /**
@@ -206,7 +206,7 @@ export class PeerNetwork implements RaftNetwork, PeerOwner, AsyncDisposable {
 
   // PeerOwner
 
-  deliver(fromNode: NodeId, envelopes: readonly Envelope[]): void {
+  deliver(fromNode: NodeId, envelopes: readonly MessageEnvelope[]): void {
     for (const { group, from, message } of envelopes) {
       const inbox = this.groups.get(group);
       if (message.type === 'installSnapshot')
@@ -258,14 +258,14 @@ export class PeerNetwork implements RaftNetwork, PeerOwner, AsyncDisposable {
     return peer;
   }
 
-  private tellAlive(frame: Uint8Array): void {
+  private sendNodeHeartbeat(frame: Uint8Array): void {
     const groups = [...this.groups.values()];
     for (const peer of this.peers.values()) {
-      if (groups.some((inbox) => inbox.hasMemberOn?.(peer.node) === true)) peer.tellAlive(frame);
+      if (groups.some((inbox) => inbox.hasMemberOn?.(peer.node) === true)) peer.sendNodeHeartbeat(frame);
     }
   }
 
-  private mark(peer: Peer): void {
+  private markDirty(peer: Peer): void {
     if (peer.isDirty) return;
     peer.isDirty = true;
     this.dirty.push(peer);
@@ -273,7 +273,7 @@ export class PeerNetwork implements RaftNetwork, PeerOwner, AsyncDisposable {
 
   /** Lets heartbeats wait for those of other groups. */
   private delayFlush(peer: Peer, windowMs: number): void {
-    this.mark(peer);
+    this.markDirty(peer);
     if (this.isWindowOpen) return;
     this.isWindowOpen = true;
     this.parts.clock.setTimer(windowMs, () => this.closeWindow(), { unref: true });
@@ -310,7 +310,7 @@ export class PeerNetwork implements RaftNetwork, PeerOwner, AsyncDisposable {
     this.counters.proposalsReceived += 1;
     return inbox.proposeHere(proposal.command, {
       timeoutMs: context.remainingMs(),
-      priority: proposal.isUrgent ? 'urgent' : priorityIn(context.headers),
+      priority: proposal.isUrgent ? 'urgent' : priorityFromHeaders(context.headers),
     });
   }
 

@@ -2,7 +2,7 @@ import {
   assert,
   type Clock,
   formatAddress,
-  isRefusal,
+  isPermanentRejection,
   type Logger,
   type NodeId,
   type Random,
@@ -17,14 +17,14 @@ import type { HandoverNote } from '../group/network.js';
 import type { MemberId } from '../log-entry.js';
 import type { GroupId } from '../replicated-group.js';
 import type { PeerNetworkCounters } from './counters.js';
-import type { Envelope } from './decode-messages.js';
+import type { MessageEnvelope } from './decode-messages.js';
 import { encodeHello, type LinkHello } from './link-frames.js';
-import type { LongPace } from './long-pace.js';
 import type { NodeLiveness } from './node-liveness.js';
 import type { PeerNetworkOptions } from './options.js';
 import { OutgoingBatch } from './outgoing-batch.js';
 import { OutgoingData } from './outgoing-data.js';
-import { ActiveLink, LINK_CLASSES, type LinkClass, type LinkOwner, PeerLink } from './peer-link.js';
+import type { PartPacer } from './part-pacer.js';
+import { ActiveLink, LINK_CLASSES, type LinkClass, PeerLink, type PeerLinkOwner } from './peer-link.js';
 import { RaftService } from './service.js';
 
 /** The director of this process. */
@@ -58,12 +58,12 @@ export interface PeerOwner {
   /** A random number that this process chose at its start, so that peers notice a restart. */
   readonly instance: string;
   readonly counters: PeerNetworkCounters;
-  readonly pace: LongPace;
+  readonly pacer: PartPacer;
   readonly liveness: Pick<NodeLiveness, 'onAlive'>;
   readonly isClosed: boolean;
   /** Bytes that wait to be sent, for all peers together. */
   waitingBytes: number;
-  deliver(fromNode: NodeId, envelopes: readonly Envelope[]): void;
+  deliver(fromNode: NodeId, envelopes: readonly MessageEnvelope[]): void;
   deliverNote(fromNode: NodeId, note: HandoverNote): void;
   /** Messages to the peer were lost. */
   onLost(peer: Peer): void;
@@ -80,7 +80,7 @@ export interface PeerOwner {
  * round trip of one message took 35 us that way, 59 us with a connection for each direction, and 65 us with a call for
  * each message (300 bytes, loopback, both ends in one process).
  */
-export class Peer implements LinkOwner {
+export class Peer implements PeerLinkOwner {
   readonly node: NodeId;
   /** Messages wait for the next `flush`. */
   isDirty = false;
@@ -96,7 +96,7 @@ export class Peer implements LinkOwner {
   /** All links, including those that are being replaced. */
   private readonly links = new Set<PeerLink>();
   /** The channel to the peer; `undefined` until the peer is first dialed. */
-  private route: Route | undefined;
+  private route: PeerRoute | undefined;
   /** Bytes that wait to be sent to this peer. */
   private waitingBytes = 0;
   /** The instance of the peer's last hello. */
@@ -105,7 +105,7 @@ export class Peer implements LinkOwner {
   private failures = 0;
   private retryMs = 0;
   /** When the peer was last checked for silence. */
-  private watchedMs = 0;
+  private silenceCheckedMs = 0;
   /** Warnings that were logged since the last hello. */
   private readonly logged = new Set<string>();
 
@@ -113,7 +113,7 @@ export class Peer implements LinkOwner {
     this.local = local;
     this.network = network;
     this.node = node;
-    this.batches = { control: new OutgoingBatch(), data: new OutgoingData(network.pace) };
+    this.batches = { control: new OutgoingBatch(), data: new OutgoingData(network.pacer) };
   }
 
   /** Whether the peer has answered on some link. */
@@ -136,13 +136,13 @@ export class Peer implements LinkOwner {
     network.counters.messagesSent += 1;
   }
 
-  get pace(): LongPace {
-    return this.network.pace;
+  get pacer(): PartPacer {
+    return this.network.pacer;
   }
 
   /** Whether only heartbeats and replies to them are waiting. */
-  get isQuiet(): boolean {
-    return this.batches.data.length === 0 && this.batches.control.isQuiet;
+  get hasOnlyHeartbeats(): boolean {
+    return this.batches.data.length === 0 && this.batches.control.hasOnlyHeartbeats;
   }
 
   /** Passes the waiting messages to the links, or drops them when there is no link. */
@@ -153,7 +153,7 @@ export class Peer implements LinkOwner {
   }
 
   /** Sends a node heartbeat, unless earlier frames still wait. Dials like `flush`. */
-  tellAlive(frame: Uint8Array): void {
+  sendNodeHeartbeat(frame: Uint8Array): void {
     const nowMs = this.local.clock.nowMs();
     this.watchSilence(nowMs);
     const link = this.linkFor('control', nowMs);
@@ -161,7 +161,7 @@ export class Peer implements LinkOwner {
   }
 
   /** Sends a frame ahead of the control messages that wait for `flush`. */
-  tell(frame: Uint8Array): void {
+  sendUrgent(frame: Uint8Array): void {
     const nowMs = this.local.clock.nowMs();
     this.inUse.control.choose(this.linkFor('control', nowMs), nowMs)?.out.push(frame);
   }
@@ -238,12 +238,12 @@ export class Peer implements LinkOwner {
     if (hello.address !== undefined) local.onPeerAddress?.(this.node, hello.address);
   }
 
-  onHeard(_link: PeerLink, bytes: number): void {
+  onReceived(_link: PeerLink, bytes: number): void {
     this.network.counters.framesReceived += 1;
     this.network.counters.frameBytesReceived += bytes;
   }
 
-  onMessages(envelopes: readonly Envelope[]): void {
+  onMessages(envelopes: readonly MessageEnvelope[]): void {
     this.network.deliver(this.node, envelopes);
   }
 
@@ -272,7 +272,7 @@ export class Peer implements LinkOwner {
     }
     if (error === undefined) return;
     if (link.hello !== undefined) network.counters.linksBroken += 1;
-    if (isRefusal(error)) this.warnOnce(error.reason, error.message);
+    if (isPermanentRejection(error)) this.warnOnce(error.reason, error.message);
     network.onLost(this);
   }
 
@@ -317,7 +317,7 @@ export class Peer implements LinkOwner {
     if (accepted !== undefined && !isFirst) return accepted;
     if (this.dialed[trafficClass] === undefined) this.dial(nowMs);
     const dialed = this.dialed[trafficClass];
-    const isReady = dialed?.hello !== undefined && !dialed.isDoubtful;
+    const isReady = dialed?.hello !== undefined && !dialed.mayBeLost;
     return accepted !== undefined && !isReady ? accepted : dialed;
   }
 
@@ -347,7 +347,7 @@ export class Peer implements LinkOwner {
     this.accepted[trafficClass]?.retire();
     this.accepted[trafficClass] = link;
     const dialed = this.dialed[trafficClass];
-    if (dialed?.hello !== undefined) dialed.isDoubtful = true;
+    if (dialed?.hello !== undefined) dialed.mayBeLost = true;
     link.out.push(this.helloFor(trafficClass));
   }
 
@@ -372,8 +372,8 @@ export class Peer implements LinkOwner {
       this.retryMs = nowMs; // The wait already served as backoff.
       return;
     }
-    const isSilent = link.probe(nowMs, this.watchedMs, options);
-    this.watchedMs = nowMs;
+    const isSilent = link.probe(nowMs, this.silenceCheckedMs, options);
+    this.silenceCheckedMs = nowMs;
     if (isSilent) this.onSilence(link.unansweredMs, nowMs);
   }
 
@@ -434,7 +434,7 @@ export class Peer implements LinkOwner {
   }
 }
 
-interface Route {
+interface PeerRoute {
   readonly address: SocketAddress;
   readonly lease: ChannelLease;
   /** Stops dialing new links when the channel replaces its connection. */

@@ -93,7 +93,7 @@ export class DirectorLocator {
     const first = this.next();
     // A single director needs no probe, unless it was lost: then it may have moved.
     if (this.size === 1 && !isLost) return first;
-    const search = new Search({ ...this.deps, directors: this, failures }, first, isLost);
+    const search = new DirectorProbeRace({ ...this.deps, directors: this, failures }, first, isLost);
     const stop = (): void => search.found.resolve(first);
     signal.addEventListener('abort', stop, { once: true });
     try {
@@ -109,9 +109,9 @@ export class DirectorLocator {
   next(): SocketAddress {
     const { addresses, returned } = this;
     const start = this.first % addresses.length;
-    const turnOf = (address: SocketAddress): number => returned.get(formatAddress(address)) ?? 0;
-    const inTurn = [...addresses.slice(start), ...addresses.slice(0, start)];
-    this.last = inTurn.reduce((best, address) => (turnOf(address) < turnOf(best) ? address : best));
+    const lastUseOf = (address: SocketAddress): number => returned.get(formatAddress(address)) ?? 0;
+    const rotated = [...addresses.slice(start), ...addresses.slice(0, start)];
+    this.last = rotated.reduce((best, address) => (lastUseOf(address) < lastUseOf(best) ? address : best));
     returned.set(formatAddress(this.last), ++this.calls);
     return this.last;
   }
@@ -145,8 +145,8 @@ export class DirectorLocator {
       ...(workers?.() ?? []).map(({ id, address }): ChannelTarget => ({ address, role: 'worker', id })),
     ];
     const ask = (node: ChannelTarget) => channels.ask(node, DIRECTORS, {}, OTHERS_CALL).then(directorsIn, () => []);
-    const told = await Promise.all(sample(nodes, ASKED_MAX, random).map(ask));
-    return this.suggest([...new Set([gossipedDirectors?.() ?? [], ...told, ...this.resolved.values()].flat())]);
+    const reported = await Promise.all(sample(nodes, ASKED_MAX, random).map(ask));
+    return this.suggest([...new Set([gossipedDirectors?.() ?? [], ...reported, ...this.resolved.values()].flat())]);
   }
 
   toString(): string {
@@ -178,7 +178,7 @@ export function anyDirectorAt(address: SocketAddress): ChannelTarget {
 
 function directorsIn(answer: unknown): readonly string[] {
   const { directors } = (answer ?? {}) as { readonly directors?: unknown };
-  return Array.isArray(directors) ? directors.slice(0, TOLD_MAX).filter((each) => typeof each === 'string') : [];
+  return Array.isArray(directors) ? directors.slice(0, REPORTED_MAX).filter((each) => typeof each === 'string') : [];
 }
 
 interface SearchOptions extends Pick<LocatorDependencies, 'channels' | 'clock'> {
@@ -187,7 +187,7 @@ interface SearchOptions extends Pick<LocatorDependencies, 'channels' | 'clock'> 
 }
 
 /** One search for a director that answers. */
-class Search {
+class DirectorProbeRace {
   readonly found = deferred<SocketAddress>();
   private readonly options: SearchOptions;
   private readonly first: SocketAddress;
@@ -226,25 +226,25 @@ class Search {
       if (isNextDue) this.askNext();
       isNextDue = false;
     };
-    const timer = clock.setTimer(this.isLost ? NEXT_MS_WHEN_LOST : NEXT_MS, askNext, { unref: true });
+    const timer = clock.setTimer(this.isLost ? ATTEMPT_DELAY_MS_WHEN_LOST : ATTEMPT_DELAY_MS, askNext, { unref: true });
     const failed = (error: RpcError): void => {
       timer.cancel();
       if (address === this.first) this.error = error;
       else if (error.reason === 'UNAUTHENTICATED') this.rejection ??= error;
       if (error.reason === 'NO_LEADER') this.leaderless.push(address);
       askNext();
-      this.oneEnded();
+      this.onProbeEnded();
     };
-    this.question(address).catch((error: RpcError) => {
+    this.probe(address).catch((error: RpcError) => {
       failed(error);
-      this.askAgain(address, AGAIN_MS);
+      this.retryProbe(address, RETRY_MS);
     });
   }
 
   /** Ends the search when the director replies successfully. Rejects with an `RpcError` otherwise. */
-  private async question(address: SocketAddress): Promise<void> {
+  private async probe(address: SocketAddress): Promise<void> {
     const { channels, failures } = this.options;
-    const timeoutMs = Math.min(Math.max(1, failures) * ANSWER_MS, ANSWER_MS_MAX);
+    const timeoutMs = Math.min(Math.max(1, failures) * PROBE_TIMEOUT_MS, PROBE_TIMEOUT_MS_MAX);
     // A director that refuses the connection is retried soon. The channel's backoff may be longer than a worker's
     // lease.
     const call = { priority: 'control', timeoutMs, signal: this.ended.signal, waitForReady: false } as const;
@@ -262,10 +262,10 @@ class Search {
    * Retries a failed probe, while the search waits for others: they may be gone permanently, and this one may have
    * found the leader since.
    */
-  private askAgain(address: SocketAddress, afterMs: number): void {
+  private retryProbe(address: SocketAddress, afterMs: number): void {
     const again = (): void => {
       if (this.ended.signal.aborted) return;
-      this.question(address).catch(() => this.askAgain(address, 2 * afterMs));
+      this.probe(address).catch(() => this.retryProbe(address, 2 * afterMs));
     };
     if (!this.ended.signal.aborted) this.options.clock.setTimer(afterMs, again, { unref: true });
   }
@@ -282,16 +282,16 @@ class Search {
     this.isAskingOthers = true;
     this.waiting += 1;
     this.left = await directors.askOthers(this.leaderless);
-    const goOn = (): void => {
+    const proceed = (): void => {
       this.isAskingOthers = false;
       this.askNext();
     };
-    if (this.left > 0) goOn();
-    else clock.setTimer(OTHERS_MS, goOn, { unref: true });
-    this.oneEnded();
+    if (this.left > 0) proceed();
+    else clock.setTimer(ASK_OTHERS_MS, proceed, { unref: true });
+    this.onProbeEnded();
   }
 
-  private oneEnded(): void {
+  private onProbeEnded(): void {
     this.waiting -= 1;
     if (this.waiting > 0) return;
     const { error, rejection } = this;
@@ -307,20 +307,20 @@ const READY = methodRef(RegistryService, 'ready');
  * The delay between attempts that RFC 8305 recommends (section 5), and the minimum. A worker that has lost its director
  * has little time.
  */
-const NEXT_MS = 250;
-const NEXT_MS_WHEN_LOST = 100;
+const ATTEMPT_DELAY_MS = 250;
+const ATTEMPT_DELAY_MS_WHEN_LOST = 100;
 /** A director that needs longer is not worth waiting for as long as there are others. */
-const ANSWER_MS = 1_000;
-const ANSWER_MS_MAX = 5_000;
+const PROBE_TIMEOUT_MS = 1_000;
+const PROBE_TIMEOUT_MS_MAX = 5_000;
 /** The delay before a probe is retried. It doubles each time. */
-const AGAIN_MS = 500;
+const RETRY_MS = 500;
 /** Other nodes are asked again at this interval, because their information changes while directors move. */
-const OTHERS_MS = 500;
+const ASK_OTHERS_MS = 500;
 /** A search ends this much later when none of the others answers. */
 const OTHERS_CALL = { priority: 'control', timeoutMs: 500 } as const;
 /** With two, one that has failed or knows nothing costs no second attempt. More would cost a large cluster many calls. */
 const ASKED_MAX = 2;
 /** All addresses are tried, so a hostile worker must not be able to supply thousands. */
-const TOLD_MAX = 16;
+const REPORTED_MAX = 16;
 /** As many directors as the largest cluster has, including learners and members that are joining or leaving. */
 const NAMED_MAX = 32;

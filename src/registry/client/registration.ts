@@ -2,13 +2,14 @@ import {
   deferred,
   formatAddress,
   isLoopback,
-  isRefusal,
+  isPermanentRejection,
   isWildcard,
   type Logger,
   pause,
   RpcError,
   type SocketAddress,
   STALL_MS,
+  waitAtMost,
 } from '../../base/index.js';
 import {
   type BackoffOptions,
@@ -73,7 +74,7 @@ export class Registration {
   /** The lease duration that a director last granted; `undefined` before the first registration. */
   private leaseMs: number | undefined;
   /** Recent timer lag of this process. */
-  private lateMs = 0;
+  private timerLagMs = 0;
   /** Consecutive calls that no director has answered in time. */
   private unanswered = 0;
   private running: Promise<void> | undefined;
@@ -109,10 +110,7 @@ export class Registration {
    * had the id until then, or the error of a director that rejects it
    */
   async first(timeoutMs: number): Promise<void> {
-    const { clock } = this.deps;
-    const waited = new AbortController();
-    const late = pause(clock, timeoutMs, waited.signal);
-    await Promise.race([this.registeredOnce.promise, late]).finally(() => waited.abort());
+    await waitAtMost(this.deps.clock, timeoutMs, this.registeredOnce.promise);
     if (this.counters.registrations > 0) return;
     const { lastError } = this;
     if (lastError?.reason === 'WORKER_ID_IN_USE') throw lastError;
@@ -128,14 +126,14 @@ export class Registration {
   async drain(): Promise<void> {
     this.state = 'draining';
     const { id, instance } = this.deps.self();
-    await this.tell(SET_STATE, { id, instance, state: 'draining' });
+    await this.notifyDirector(SET_STATE, { id, instance, state: 'draining' });
   }
 
   /** Deregisters the worker. If the director cannot be reached, the lease expires. */
   async close(): Promise<void> {
     if (this.ended.signal.aborted) return;
     const { id, instance } = this.deps.self();
-    if (this.registered) await this.tell(DEREGISTER, { id, instance });
+    if (this.registered) await this.notifyDirector(DEREGISTER, { id, instance });
     this.abandon();
     await this.running;
   }
@@ -162,7 +160,7 @@ export class Registration {
         if (await this.findsDirectors(this.lastError)) continue;
         // A retry may succeed, because a certificate can be replaced, but a caller that awaits startup must get the
         // error.
-        if (isRefusal(this.lastError)) this.registeredOnce.reject(this.lastError);
+        if (isPermanentRejection(this.lastError)) this.registeredOnce.reject(this.lastError);
         if (this.counters.registrations === before) this.logFailure(address);
       }
       if (this.counters.registrations > before && !this.ended.signal.aborted) {
@@ -207,9 +205,9 @@ export class Registration {
   /** Warns once, after the time of a normal start, because a wrong address must not look like a slow one. */
   private logFailure(address: SocketAddress | undefined): void {
     const { logger, clock } = this.deps;
-    const isLong = clock.nowMs() - this.searchMs >= SEARCH_MS_USUAL;
-    const level = isLong ? 'warn' : 'debug';
-    if (isLong) this.searchMs = Number.POSITIVE_INFINITY;
+    const isOverdue = clock.nowMs() - this.searchMs >= SEARCH_MS_USUAL;
+    const level = isOverdue ? 'warn' : 'debug';
+    if (isOverdue) this.searchMs = Number.POSITIVE_INFINITY;
     const fields = { director: this.nameOf(address), error: this.lastError?.message };
     logger[level](fields, 'not registered, trying again');
   }
@@ -249,12 +247,12 @@ export class Registration {
     const { clock } = this.deps;
     const dueMs = clock.nowMs() + ms;
     await pause(clock, ms, signal);
-    this.lateMs = Math.max(0, clock.nowMs() - dueMs, this.lateMs * LATENESS_KEPT);
+    this.timerLagMs = Math.max(0, clock.nowMs() - dueMs, this.timerLagMs * LAG_DECAY);
   }
 
   private async register(channel: NodeChannel): Promise<number> {
     await this.deps.prepare?.(Math.min(CONTROL.timeoutMs, (this.leaseMs ?? Number.POSITIVE_INFINITY) / 3));
-    const request = { ...this.deps.self(), ticketKeyId: this.ticketKeyId, lateMs: this.lateMs };
+    const request = { ...this.deps.self(), ticketKeyId: this.ticketKeyId, lateMs: this.timerLagMs };
     const reply = await this.call(channel, REGISTER, request, this.timeoutMs);
     const leaseMs = this.applyReply(reply);
     this.counters.registrations += 1;
@@ -268,11 +266,11 @@ export class Registration {
   private async renew(channel: NodeChannel, retries = BLOCKED_RETRIES): Promise<number> {
     const { clock, logger } = this.deps;
     const { id, instance } = this.deps.self();
-    const { ticketKeyId, lateMs, leaseMs } = this;
-    const request = { id, instance, ticketKeyId, lateMs, leaseMs };
+    const { ticketKeyId, timerLagMs, leaseMs } = this;
+    const request = { id, instance, ticketKeyId, lateMs: timerLagMs, leaseMs };
     // After the event loop was blocked, the reply takes longer: this process has a backlog, and the directors store a
     // longer lease.
-    const timeoutMs = Math.max(this.timeoutMs, Math.min(lateMs, (leaseMs ?? 0) / 2, CONTROL.timeoutMs));
+    const timeoutMs = Math.max(this.timeoutMs, Math.min(timerLagMs, (leaseMs ?? 0) / 2, CONTROL.timeoutMs));
     const dueMs = clock.nowMs() + timeoutMs;
     try {
       const renewed = this.applyReply(await this.call(channel, RENEW, request, timeoutMs));
@@ -283,7 +281,7 @@ export class Registration {
       const overdueMs = clock.nowMs() - dueMs;
       if (reason === 'DEADLINE' && overdueMs > STALL_MS && retries > 0 && channel.state === 'ready') {
         // The director is not at fault: the request may not even have left this process.
-        this.lateMs = Math.max(lateMs, overdueMs);
+        this.timerLagMs = Math.max(timerLagMs, overdueMs);
         return await this.renew(channel, retries - 1);
       }
       if (reason !== 'LEASE_UNKNOWN') throw error;
@@ -355,9 +353,9 @@ export class Registration {
     this.deps.logger.warn({ directors: directors.map(formatAddress).join(', ') }, message);
   }
 
-  private async tell(method: MethodRef, request: unknown): Promise<void> {
+  private async notifyDirector(method: MethodRef, request: unknown): Promise<void> {
     try {
-      await this.channel?.unary(method, request, { ...CONTROL, timeoutMs: FAREWELL_TIMEOUT_MS });
+      await this.channel?.unary(method, request, { ...CONTROL, timeoutMs: DEREGISTER_TIMEOUT_MS });
     } catch (error) {
       this.deps.logger.debug(
         { method: method.name, error: RpcError.from(error).message },
@@ -382,10 +380,10 @@ const FIRST_ANSWER_MS = 2_000;
  * dead director.
  */
 const BLOCKED_RETRIES = 2;
-const FAREWELL_TIMEOUT_MS = 1_000;
+const DEREGISTER_TIMEOUT_MS = 1_000;
 /** Workers often start together with their directors, which then elect a leader first. */
 const SEARCH_MS_USUAL = 3_000;
 /** The fraction of the measured timer lag that still counts at the next renewal, because it varies. */
-const LATENESS_KEPT = 0.9;
+const LAG_DECAY = 0.9;
 /** Longest pause before the next attempt while another worker has the id. */
 const ID_RETRY_MS = 1_000;

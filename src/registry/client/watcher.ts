@@ -1,22 +1,15 @@
 import {
+  Backoff,
   deferred,
   formatAddress,
   IdleTimer,
-  isRefusal,
+  isPermanentRejection,
   type Logger,
-  pause,
   RpcError,
   type SocketAddress,
   type Timer,
 } from '../../base/index.js';
-import {
-  type BackoffOptions,
-  backoffMs,
-  CallCarrier,
-  methodRef,
-  type NodeChannel,
-  silenceLimitMs,
-} from '../../rpc/index.js';
+import { type BackoffOptions, CallCarrier, methodRef, type NodeChannel, silenceLimitMs } from '../../rpc/index.js';
 import { decodeWatchMessage, type WatchMessage } from '../messages.js';
 import { RegistryService } from '../service.js';
 import type { WorkerRecord } from '../worker-record.js';
@@ -43,7 +36,7 @@ export class RegistryWatcher {
   private readonly synced = deferred<void>();
   private channel: NodeChannel | undefined;
   private running: Promise<void> | undefined;
-  private failures = 0;
+  private readonly backoff: Backoff;
   private connected = false;
   private error: RpcError | undefined;
   /** Set while no director confirms which workers are busy. */
@@ -53,6 +46,7 @@ export class RegistryWatcher {
 
   constructor(deps: RegistryWatcherDependencies) {
     this.deps = deps;
+    this.backoff = new Backoff(deps, deps.reconnect);
     // Every client begins with a random director, so that clients spread over all of them.
     this.directors = new DirectorLocator(deps, deps.random.int(deps.directors.length));
     this.synced.promise.catch(() => undefined);
@@ -111,11 +105,11 @@ export class RegistryWatcher {
   }
 
   private async run(): Promise<void> {
-    const { clock, logger, random, reconnect } = this.deps;
+    const { clock, logger } = this.deps;
+    const { directors, backoff } = this;
     while (!this.ended.signal.aborted) {
-      const { directors, failures } = this;
       try {
-        const address = await directors.find(failures, this.ended.signal);
+        const address = await directors.find(backoff.failures, this.ended.signal);
         if (this.ended.signal.aborted) break;
         await this.follow(address);
       } catch (thrown) {
@@ -123,15 +117,13 @@ export class RegistryWatcher {
         this.error = RpcError.from(thrown);
         // A retry may succeed, because a certificate can be replaced, but a caller that awaits startup must get the
         // error.
-        if (isRefusal(this.error)) this.synced.reject(this.error);
+        if (isPermanentRejection(this.error)) this.synced.reject(this.error);
         logger.debug({ directors: String(directors), error: this.error.message }, 'registry watch ended');
       }
       this.connected = false;
       this.busyEnd ??= clock.setTimer(BUSY_KEPT_MS, () => this.deps.table.setBusy([]), { unref: true });
       // The backoff only grows once all directors have been tried.
-      const round = Math.floor(this.failures / this.directors.size);
-      this.failures += 1;
-      await pause(clock, backoffMs(reconnect, round, random.float()), this.ended.signal);
+      await backoff.wait(this.ended.signal, Math.floor(backoff.failures / directors.size));
     }
     this.connected = false;
     this.busyEnd?.cancel();
@@ -180,7 +172,7 @@ export class RegistryWatcher {
    */
   private connectTimeoutMs(): number {
     const { size } = this.directors;
-    const round = Math.floor(this.failures / size);
+    const round = Math.floor(this.backoff.failures / size);
     return size === 1 ? CONNECT_TIMEOUT_MS : Math.min(CONNECT_TIMEOUT_MS, (round + 1) * ROUND_TIMEOUT_MS);
   }
 
@@ -234,7 +226,7 @@ export class RegistryWatcher {
   }
 
   private onSynced(): void {
-    this.failures = 0;
+    this.backoff.reset();
     this.connected = true;
     this.error = undefined;
     this.synced.resolve();

@@ -31,7 +31,7 @@ export class WorkerTable {
   private readonly unconfirmed = new Set<NodeId>();
   private settledAtMs = 0;
   /** The workers that are suspected or failed. */
-  private readonly doubted = new Map<NodeId, Exclude<Liveness, 'alive'>>();
+  private readonly unhealthy = new Map<NodeId, Exclude<Liveness, 'alive'>>();
   private busy = new Map<NodeId, { readonly instance: string; readonly methods: readonly string[] }>();
   private readonly livenessListeners = new Listeners<[id: NodeId, liveness: Liveness]>();
 
@@ -55,7 +55,7 @@ export class WorkerTable {
   }
 
   livenessOf(id: NodeId): Liveness {
-    return this.doubted.get(id) ?? 'alive';
+    return this.unhealthy.get(id) ?? 'alive';
   }
 
   /**
@@ -64,15 +64,15 @@ export class WorkerTable {
    */
   setLiveness(id: NodeId, liveness: Liveness): void {
     if (!this.workersById.has(id) || this.livenessOf(id) === liveness) return;
-    if (liveness === 'alive') this.doubted.delete(id);
-    else this.doubted.set(id, liveness);
+    if (liveness === 'alive') this.unhealthy.delete(id);
+    else this.unhealthy.set(id, liveness);
     this.livenessListeners.emit(id, liveness);
   }
 
   /** Sets the liveness of all workers. Those that are in neither list are alive. */
   setDoubted(suspected: readonly NodeId[], failed: readonly NodeId[]): void {
     const named = new Set([...suspected, ...failed]);
-    for (const id of [...this.doubted.keys()]) if (!named.has(id)) this.setLiveness(id, 'alive');
+    for (const id of [...this.unhealthy.keys()]) if (!named.has(id)) this.setLiveness(id, 'alive');
     for (const id of suspected) this.setLiveness(id, 'suspected');
     for (const id of failed) this.setLiveness(id, 'failed');
   }
@@ -167,7 +167,7 @@ export class WorkerTable {
     const worker = this.workersById.get(id);
     if (worker === undefined) return;
     this.workersById.delete(id);
-    this.doubted.delete(id);
+    this.unhealthy.delete(id);
     this.publish({ type: 'removed', worker, cause });
   }
 

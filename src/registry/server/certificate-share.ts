@@ -2,7 +2,7 @@ import { certifies, LIMITS, type PeerIdentity, RpcError } from '../../base/index
 import type { WorkerKey, WorkerRegistration } from '../worker-record.js';
 import { recordBytes } from './worker-codec.js';
 
-type Described = Pick<WorkerRegistration, 'id' | 'methods' | 'tags'>;
+type WorkerDescription = Pick<WorkerRegistration, 'id' | 'methods' | 'tags'>;
 
 /**
  * Limits the share of the registry that workers with one certificate can fill, because all directors and clients keep a
@@ -14,8 +14,8 @@ type Described = Pick<WorkerRegistration, 'id' | 'methods' | 'tags'>;
  */
 export function checkShare(
   peer: Pick<PeerIdentity, 'role' | 'id'>,
-  worker: Described,
-  registered: readonly Described[],
+  worker: WorkerDescription,
+  registered: readonly WorkerDescription[],
 ): void {
   if (peer.id === worker.id) return;
   const others = registered.filter(({ id }) => id !== worker.id && certifies(peer, id));

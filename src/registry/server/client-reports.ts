@@ -1,7 +1,8 @@
-import { type Clock, formatAddress, type NodeId } from '../../base/index.js';
-import type { CallContext } from '../../rpc/index.js';
+import { type Clock, FairTable, formatAddress, type NodeId, roundRobin } from '../../base/index.js';
+import type { CallContext, CallPeer } from '../../rpc/index.js';
 import type { ClientReport } from '../messages.js';
 import { QueueReports } from './queue-reports.js';
+import type { RegistryStore } from './registry-store.js';
 
 /** A method that clients call although no worker serves it. */
 export interface MissedMethod {
@@ -18,51 +19,81 @@ export interface Ejection {
   readonly atMs: number;
 }
 
-/** Client reports about calls that fail or wait on the client side, which no worker can observe. */
-export class ClientReports {
-  /** The last ejections, the newest at the end. */
-  ejections: readonly Ejection[] = [];
-  readonly queues: QueueReports;
-  private readonly clock: Pick<Clock, 'nowMs' | 'wallMs'>;
-  private readonly missed = new Map<string, { calls: number; lastMs: number }>();
+export interface ClientReportsDependencies {
+  readonly clock: Pick<Clock, 'nowMs' | 'wallMs'>;
+  readonly registry: Pick<RegistryStore, 'get'>;
+  /** The option `rpc.queuedCallsMax`. */
+  readonly queuedCallsMax: number;
+}
 
-  constructor(clock: Pick<Clock, 'nowMs' | 'wallMs'>) {
-    this.clock = clock;
-    this.queues = new QueueReports(clock);
+/**
+ * Client reports about calls that fail or wait on the client side, which no worker can observe. A report counts only for
+ * methods that its sender may call, and each certificate has a share of every table.
+ */
+export class ClientReports {
+  readonly queues: QueueReports;
+  private readonly deps: ClientReportsDependencies;
+  /** By certificate and method. */
+  private readonly missed = new FairTable<string, MissedRow>(MISSED_ROWS_MAX);
+  private readonly ejected = new FairTable<Ejection, undefined>(EJECTIONS_MAX);
+
+  constructor(deps: ClientReportsDependencies) {
+    this.deps = deps;
+    this.queues = new QueueReports(deps.clock, deps.queuedCallsMax);
+  }
+
+  /** The last ejections, the newest at the end. */
+  get ejections(): readonly Ejection[] {
+    return this.ejected.entries().map(([ejection]) => ejection);
   }
 
   /** The methods that were reported within the last minute. Those that are served by now are forgotten. */
   missing(isServed: (method: string) => boolean = () => false): readonly MissedMethod[] {
-    for (const method of this.missed.keys()) if (isServed(method)) this.missed.delete(method);
-    const nowMs = this.clock.nowMs();
-    return [...this.missed].flatMap(([method, { calls, lastMs }]) => {
-      return nowMs - lastMs > RECENT_MS ? [] : [{ method, calls }];
-    });
+    const nowMs = this.deps.clock.nowMs();
+    for (const [key, { method, lastMs }] of this.missed.entries()) {
+      if (nowMs - lastMs > RECENT_MS || isServed(method)) this.missed.delete(key);
+    }
+    const sums = new Map<string, number>();
+    for (const [, { method, calls }] of roundRobin(this.missed.entries(), ([, row]) => row.certificate)) {
+      if (sums.has(method) || sums.size < METHODS_MAX) sums.set(method, calls + (sums.get(method) ?? 0));
+    }
+    return Array.from(sums, ([method, calls]) => ({ method, calls }));
   }
 
-  /** @param sender distinguishes the processes that share a certificate */
-  add({ missing, ejected, queues }: ClientReport, client: string, sender?: Pick<CallContext, 'peer' | 'remote'>): void {
-    if (queues !== undefined && sender !== undefined) {
-      this.queues.set(`${client} ${formatAddress(sender.remote)}`, sender.peer.role === 'director', queues);
+  add({ missing, ejected, queues }: ClientReport, { peer, remote }: Pick<CallContext, 'peer' | 'remote'>): void {
+    const { clock, registry } = this.deps;
+    const mayCall = (method: string): boolean => peer.may(`call:${method}`);
+    if (queues !== undefined) {
+      const allowed = queues.filter(({ method }) => mayCall(method));
+      // The address distinguishes the processes that share a certificate.
+      this.queues.set(peer, formatAddress(remote), allowed);
     }
-    const nowMs = this.clock.nowMs();
-    for (const { method, calls } of missing) {
-      const before = this.missed.get(method);
-      const isRecent = before !== undefined && nowMs - before.lastMs <= RECENT_MS;
-      this.missed.delete(method);
-      this.missed.set(method, { calls: calls + (isRecent ? before.calls : 0), lastMs: nowMs });
+    for (const row of missing) if (mayCall(row.method)) this.addMissed(peer, row);
+    for (const worker of new Set(peer.may('call') ? ejected : [])) {
+      if (registry.get(worker)?.methods.some(({ name }) => mayCall(name)) !== true) continue;
+      this.ejected.set(peer.fingerprint, { worker, client: peer.id, atMs: clock.wallMs() }, undefined);
     }
-    for (const oldest of this.missed.keys()) {
-      if (this.missed.size <= METHODS_MAX) break;
-      this.missed.delete(oldest);
-    }
-    if (ejected.length === 0) return;
-    const atMs = this.clock.wallMs();
-    this.ejections = [...this.ejections, ...ejected.map((worker) => ({ worker, client, atMs }))].slice(-EJECTIONS_MAX);
   }
+
+  private addMissed({ fingerprint: certificate }: CallPeer, { method, calls }: MissedMethod): void {
+    const nowMs = this.deps.clock.nowMs();
+    const key = `${certificate} ${method}`;
+    const before = this.missed.get(key);
+    const earlier = before !== undefined && nowMs - before.lastMs <= RECENT_MS ? before.calls : 0;
+    const total = earlier + Math.min(calls, REPORTED_CALLS_MAX);
+    this.missed.set(certificate, key, { certificate, method, calls: total, lastMs: nowMs });
+  }
+}
+
+interface MissedRow extends MissedMethod {
+  readonly certificate: string;
+  readonly lastMs: number;
 }
 
 /** Clients repeat their reports every ten seconds while calls fail. */
 const RECENT_MS = 60_000;
+/** More than a process can make between two reports. */
+const REPORTED_CALLS_MAX = 10_000_000;
 const METHODS_MAX = 256;
+const MISSED_ROWS_MAX = 1_024;
 const EJECTIONS_MAX = 32;

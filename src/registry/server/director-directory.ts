@@ -1,10 +1,10 @@
 import {
+  Backoff,
   type Clock,
   formatAddress,
   Listeners,
   type Logger,
   type NodeId,
-  pause,
   type Random,
   RpcError,
   type SocketAddress,
@@ -18,7 +18,7 @@ import {
   singleKey,
   WatchedRecords,
 } from '../../metadata/index.js';
-import { type BackoffOptions, backoffMs } from '../../rpc/index.js';
+import type { BackoffOptions } from '../../rpc/index.js';
 
 /** Where a director can be reached. Stored as JSON under the key `\0directors/<id>`. */
 export interface DirectorRecord {
@@ -86,7 +86,7 @@ export class DirectorDirectory {
   }
 
   /** Whether all directors with a record know commands of this level; `undefined` while there is no record. */
-  allKnow(level: number): boolean | undefined {
+  allSupport(level: number): boolean | undefined {
     const records = this.list();
     return records.length === 0 ? undefined : records.every(({ commandLevel }) => commandLevel >= level);
   }
@@ -102,10 +102,11 @@ export class DirectorDirectory {
    * one wins, however long the earlier ones take.
    */
   async publish(self: DirectorRecord): Promise<void> {
-    const { metadata, reconnect, clock, random, logger } = this.deps;
+    const { metadata, reconnect, logger } = this.deps;
     const key = DIRECTORS_PREFIX + self.id;
     this.own = self;
-    for (let attempt = 0; !this.ended.signal.aborted; attempt += 1) {
+    const backoff = new Backoff(this.deps, reconnect);
+    while (!this.ended.signal.aborted) {
       try {
         await metadata.group.readBarrier('linearizable');
         const value = encodeDirector(this.own);
@@ -118,7 +119,7 @@ export class DirectorDirectory {
           { error: RpcError.from(thrown).message },
           'the address of this director could not be published yet',
         );
-        await pause(clock, backoffMs(reconnect, attempt, random.float()), this.ended.signal);
+        await backoff.wait(this.ended.signal);
       }
     }
   }

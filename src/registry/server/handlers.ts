@@ -6,7 +6,7 @@ import {
   type NodeId,
   RpcError,
   sameAddress,
-  unmapped,
+  unmapIpv4,
   unmappedAddress,
 } from '../../base/index.js';
 import { type CallContext, type Implementation, implement } from '../../rpc/index.js';
@@ -37,7 +37,7 @@ export interface RegistryHandlersDependencies extends WatchSource {
   /** Clock time by which every live worker has had time to register. */
   readonly settledAtMs: number;
   /** Schedules full registry reads round-robin among clients. One client can request a thousand concurrently. */
-  readonly turns: { take(user: string, ms: number): Promise<void> };
+  readonly readScheduler: { take(user: string, ms: number): Promise<void> };
   /** Aborted when the director stops serving. This ends the watches, so that clients move to another director. */
   readonly ending: AbortSignal;
 }
@@ -58,7 +58,7 @@ export function implementRegistry(deps: RegistryHandlersDependencies): Implement
       const ownsAddress =
         context.protocol !== 'tcp' && sameAddress(unmappedAddress(context.remote), registration.address);
       const record = await store.register(registration, leaseMs, ownsAddress);
-      deps.certificates.seen(record.id, context.peer.notAfterMs);
+      deps.certificates.seen(record.id, context.peer);
       logger.info({ worker: record.id, address: record.address, instance: record.instance }, 'worker registered');
       return leaseReply(deps, record.leaseMs, request, context);
     },
@@ -67,7 +67,7 @@ export function implementRegistry(deps: RegistryHandlersDependencies): Implement
       checkContact(deps.contact);
       const dueMs = leaseFor(deps.leaseMs, request.lateMs);
       const leaseMs = await store.renew(keyOf(request, context), dueMs, request.leaseMs);
-      deps.certificates.seen(request.id, context.peer.notAfterMs);
+      deps.certificates.seen(request.id, context.peer);
       return leaseReply(deps, leaseMs, request, context);
     },
     setState: async (request, context) => {
@@ -90,7 +90,7 @@ export function implementRegistry(deps: RegistryHandlersDependencies): Implement
       return {};
     },
     report: (request, context) => {
-      deps.reports.add(request, context.peer.id, context);
+      deps.reports.add(request, context);
       return {};
     },
     watch: (request, context) => watch(deps, request, context),
@@ -106,12 +106,12 @@ async function* watch(
   const settledInMs = Math.max(0, deps.settledAtMs - clock.nowMs());
   const reportMs = context.heartbeat(heartbeatMs) ? Math.max(heartbeatMs, REPORT_MS) : heartbeatMs;
   const { signal, unlink } = linkSignals(context.signal, ending);
-  const take = (ms: number) => deps.turns.take(context.peer.fingerprint, ms);
-  const options = { reportMs, settledInMs, request, signal, takeTurn: () => take(HISTORY_MS), ...deps };
+  const take = (ms: number) => deps.readScheduler.take(context.peer.fingerprint, ms);
+  const options = { reportMs, settledInMs, request, signal, waitForReadSlice: () => take(HISTORY_MS), ...deps };
   try {
     for await (const message of watchRegistry(options)) {
       const bytes = bytesOf(message);
-      if (message.type === 'snapshot' || bytes > SHORT_BYTES) await take(bytes / BYTES_PER_MS);
+      if (message.type === 'snapshot' || bytes > SMALL_BYTES) await take(bytes / BYTES_PER_MS);
       yield message;
     }
   } finally {
@@ -143,7 +143,7 @@ function registrationOf(request: RegisterRequest, context: CallContext): WorkerR
   const { remote } = context;
   const { address, bulkPort, tags, methods, version } = request;
   // A worker that listens on all interfaces is reachable at the address that it connects from.
-  const host = unmapped(isWildcard(address.host) ? remote.host : address.host);
+  const host = unmapIpv4(isWildcard(address.host) ? remote.host : address.host);
   return { ...keyOf(request, context), address: { host, port: address.port }, bulkPort, tags, methods, version };
 }
 
@@ -174,7 +174,7 @@ function leaseReply(
  */
 export function leaseFor(leaseMs: number, lateMs = 0): number {
   let longer = leaseMs;
-  while (longer < LATE_RENEWALS * lateMs && longer < LONGER_MAX * leaseMs) longer *= 2;
+  while (longer < LATE_RENEWALS * lateMs && longer < LEASE_FACTOR_MAX * leaseMs) longer *= 2;
   return longer;
 }
 
@@ -202,10 +202,10 @@ export interface WorkerTicketKeys {
 const REPORT_MS = 30_000;
 /** Approximate rate at which records are encoded for a client. Small changes bypass the scheduler. */
 const BYTES_PER_MS = 128 * 1024;
-const SHORT_BYTES = 16 * 1024;
+const SMALL_BYTES = 16 * 1024;
 /** The cost that the scheduler charges for reading the history. */
 const HISTORY_MS = 1;
 /** A worker renews after a third of its lease, so two thirds are left for two delays and some time to spare. */
 const LATE_RENEWALS = 4;
 /** A dead worker is listed for this many times `lease.ttlMs` at most. */
-const LONGER_MAX = 8;
+const LEASE_FACTOR_MAX = 8;

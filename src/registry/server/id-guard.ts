@@ -10,7 +10,7 @@ export interface IdGuardDependencies {
    * Calls a worker at its registered address. Resolves to the instance that answers, to an empty string when it does
    * not report its instance, and to `undefined` when there is no answer within `timeoutMs`.
    */
-  readonly answers: (worker: WorkerRecord, timeoutMs: number) => Promise<string | undefined>;
+  readonly probeInstance: (worker: WorkerRecord, timeoutMs: number) => Promise<string | undefined>;
   readonly logger: Logger;
 }
 
@@ -27,7 +27,7 @@ export interface IdGuardDependencies {
 export class IdGuard {
   private readonly deps: IdGuardDependencies;
   /** The process that was last rejected. It keeps retrying, but one warning is enough. */
-  private refused = '';
+  private lastRejected = '';
 
   constructor(deps: IdGuardDependencies) {
     this.deps = deps;
@@ -45,33 +45,33 @@ export class IdGuard {
       const message = `the id ${record.id} belongs to a worker with a dedicated certificate: start this one with another id`;
       throw RpcError.of('WORKER_ID_IN_USE', message);
     }
-    const isSamePlace = sameAddress(record.address, claimant.address);
-    if (record.instance === claimant.instance || (isSamePlace && ownsAddress)) return;
-    const { metadata, answers, logger } = this.deps;
+    const isSameAddress = sameAddress(record.address, claimant.address);
+    if (record.instance === claimant.instance || (isSameAddress && ownsAddress)) return;
+    const { metadata, probeInstance, logger } = this.deps;
     const { machine } = metadata;
     const expiryMs = machine.leaseExpiryMs(lease) ?? Number.POSITIVE_INFINITY;
     // A worker that cannot be reached from here may still renew at another director. It does so several times per
     // lease.
     const timeoutMs = Math.min(record.leaseMs / 2, ANSWER_MS_MAX);
     // If this director is paused during the first probe, the reply is still unread in its socket at the timeout.
-    const first = await answers(record, timeoutMs * FIRST_SHARE);
-    const instance = first ?? (await answers(record, timeoutMs * (1 - FIRST_SHARE)));
-    const isAnswering = instance === record.instance || (instance === '' && !isSamePlace);
+    const first = await probeInstance(record, timeoutMs * FIRST_PROBE_SHARE);
+    const instance = first ?? (await probeInstance(record, timeoutMs * (1 - FIRST_PROBE_SHARE)));
+    const isAnswering = instance === record.instance || (instance === '' && !isSameAddress);
     if (!isAnswering && (machine.leaseExpiryMs(lease) ?? 0) <= expiryMs) return;
     const [holder, other] = [formatAddress(record.address), formatAddress(claimant.address)];
-    if (this.refused !== claimant.instance) {
+    if (this.lastRejected !== claimant.instance) {
       logger.warn(
         { worker: record.id, address: holder, refused: other },
         'a second worker with the same id was rejected',
       );
     }
-    this.refused = claimant.instance;
-    const todo = 'stop that one, or start this one with another id';
-    throw RpcError.of('WORKER_ID_IN_USE', `a worker with the id ${record.id} already runs at ${holder}: ${todo}`);
+    this.lastRejected = claimant.instance;
+    const advice = 'stop that one, or start this one with another id';
+    throw RpcError.of('WORKER_ID_IN_USE', `a worker with the id ${record.id} already runs at ${holder}: ${advice}`);
   }
 }
 
 /** Workers wait two seconds for the answer to their first registration. */
 const ANSWER_MS_MAX = 1_500;
 /** The fraction of that time that the first probe gets. */
-const FIRST_SHARE = 0.8;
+const FIRST_PROBE_SHARE = 0.8;

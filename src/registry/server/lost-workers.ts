@@ -1,4 +1,5 @@
-import { type Clock, formatAddress, type NodeId } from '../../base/index.js';
+import { type Clock, FairTable, formatAddress, type NodeId, type PeerIdentity } from '../../base/index.js';
+import type { WorkerRecord } from '../worker-record.js';
 import type { RegistryStore } from './registry-store.js';
 
 /** A worker that has not renewed its lease, so that it was removed. */
@@ -15,15 +16,15 @@ export interface LostWorker {
  */
 export class LostWorkers {
   private readonly clock: Pick<Clock, 'nowMs'>;
-  private readonly addresses = new Map<NodeId, string>();
-  private readonly lost = new Map<NodeId, { readonly address: string; readonly sinceMs: number }>();
+  private readonly records = new Map<NodeId, WorkerRecord>();
+  private readonly lost = new FairTable<NodeId, { readonly address: string; readonly sinceMs: number }>(WORKERS_MAX);
 
   constructor(registry: Pick<RegistryStore, 'snapshot' | 'revision' | 'watch'>, clock: Pick<Clock, 'nowMs'>) {
     this.clock = clock;
-    for (const { id, address } of registry.snapshot().workers) this.addresses.set(id, formatAddress(address));
+    for (const worker of registry.snapshot().workers) this.records.set(worker.id, worker);
     registry.watch(registry.revision, (change) => {
       if (change.type === 'put') {
-        this.addresses.set(change.worker.id, formatAddress(change.worker.address));
+        this.records.set(change.worker.id, change.worker);
         this.lost.delete(change.worker.id);
       } else this.removed(change.id, change.cause === 'expired');
     });
@@ -32,19 +33,18 @@ export class LostWorkers {
   /** The workers that did not come back, the last one at the end. */
   list(): LostWorker[] {
     const nowMs = this.clock.nowMs();
-    for (const [id, { sinceMs }] of this.lost) if (nowMs - sinceMs > SHOWN_MS) this.lost.delete(id);
-    return [...this.lost].map(([id, { address, sinceMs }]) => ({ id, address, agoMs: nowMs - sinceMs }));
+    for (const [id, { sinceMs }] of this.lost.entries()) if (nowMs - sinceMs > SHOWN_MS) this.lost.delete(id);
+    return this.lost.entries().map(([id, { address, sinceMs }]) => ({ id, address, agoMs: nowMs - sinceMs }));
   }
 
   private removed(id: NodeId, isLost: boolean): void {
-    const address = this.addresses.get(id);
-    this.addresses.delete(id);
-    if (!isLost || address === undefined) return;
-    this.lost.set(id, { address, sinceMs: this.clock.nowMs() });
-    for (const oldest of this.lost.keys()) {
-      if (this.lost.size <= WORKERS_MAX) break;
-      this.lost.delete(oldest);
-    }
+    const record = this.records.get(id);
+    this.records.delete(id);
+    if (!isLost || record === undefined) return;
+    this.lost.set(record.certificate ?? id, id, {
+      address: formatAddress(record.address),
+      sinceMs: this.clock.nowMs(),
+    });
   }
 }
 
@@ -54,20 +54,15 @@ export class LostWorkers {
  */
 export class WorkerCertificates {
   private readonly clock: Pick<Clock, 'wallMs'>;
-  private readonly ends = new Map<NodeId, number>();
+  private readonly ends = new FairTable<NodeId, number>(CERTIFICATES_MAX);
 
   constructor(clock: Pick<Clock, 'wallMs'>) {
     this.clock = clock;
   }
 
   /** Called whenever a worker registers or renews its lease at this director. */
-  seen(worker: NodeId, notAfterMs: number): void {
-    this.ends.delete(worker);
-    this.ends.set(worker, notAfterMs);
-    for (const oldest of this.ends.keys()) {
-      if (this.ends.size <= CERTIFICATES_MAX) break;
-      this.ends.delete(oldest);
-    }
+  seen(worker: NodeId, { id, notAfterMs }: Pick<PeerIdentity, 'id' | 'notAfterMs'>): void {
+    this.ends.set(id, worker, notAfterMs);
   }
 
   /** Called when a worker leaves. */
@@ -79,7 +74,10 @@ export class WorkerCertificates {
   expired(registered: readonly { readonly id: NodeId }[]): NodeId[] {
     const wallMs = this.clock.wallMs();
     const isPast = (endMs: number): boolean => endMs <= wallMs && endMs > wallMs - EXPIRY_SHOWN_MS;
-    const workers = [...this.ends].filter(([, endMs]) => isPast(endMs)).map(([worker]) => worker);
+    const workers = this.ends
+      .entries()
+      .filter(([, endMs]) => isPast(endMs))
+      .map(([worker]) => worker);
     return workers.filter((worker) => !registered.some(({ id }) => id === worker));
   }
 }

@@ -1,4 +1,4 @@
-import { type Clock, Listeners } from '../../base/index.js';
+import { type Clock, LIMITS, Listeners, type PeerIdentity, Quota, roundRobin } from '../../base/index.js';
 import type { ClientReport } from '../messages.js';
 import type { WorkerRecord } from '../worker-record.js';
 
@@ -6,25 +6,31 @@ type Queues = NonNullable<ClientReport['queues']>;
 
 /**
  * The clients' queues as one director knows them: from the clients that watch it, and as sums from the other directors.
+ * Autoscalers act on these figures, so a client's are cut down to what is plausible.
  */
 export class QueueReports {
   private readonly clock: Pick<Clock, 'nowMs'>;
-  /** The latest report of each sender, the oldest first. */
+  private readonly waitingMax: number;
+  /** The latest report of each process, the oldest first. */
   private readonly reports = new Map<string, Report>();
-  private rows = 0;
+  private readonly rows = new Quota(ROWS_MAX);
   private readonly listeners = new Listeners();
 
-  constructor(clock: Pick<Clock, 'nowMs'>) {
+  /** @param waitingMax the number of waiting calls that count per process and method */
+  constructor(clock: Pick<Clock, 'nowMs'>, waitingMax: number) {
     this.clock = clock;
+    this.waitingMax = waitingMax;
   }
 
-  /** Replaces the sender's report. */
-  set(sender: string, isOfDirector: boolean, queues: Queues): void {
-    this.delete(sender);
+  /** Replaces the report of the process at `address`. */
+  set({ role, fingerprint }: Pick<PeerIdentity, 'role' | 'fingerprint'>, address: string, queues: Queues): void {
+    const sender = `${fingerprint} ${address}`;
+    const isOfDirector = role === 'director';
     this.expire();
-    if (queues.length > 0 && this.rows + queues.length <= ROWS_MAX) {
-      this.reports.set(sender, { queues, isOfDirector, atMs: this.clock.nowMs() });
-      this.rows += queues.length;
+    const rows = this.rowsOf(queues, fingerprint, isOfDirector, this.reports.get(sender)?.rows ?? []);
+    this.delete(sender);
+    if (rows.length > 0 && (isOfDirector || this.rows.take(fingerprint, rows.length))) {
+      this.reports.set(sender, { rows, certificate: fingerprint, isOfDirector, atMs: this.clock.nowMs() });
     }
     if (!isOfDirector) this.listeners.emit();
   }
@@ -34,38 +40,51 @@ export class QueueReports {
     return this.listeners.add(listener);
   }
 
-  /** The sums of this director's clients. */
+  /** The sums of this director's clients. Every prefix of the list is a fair selection among their certificates. */
   ofOwnClients(): Queues {
-    return [...this.sums(false).values()];
+    return [...sumsOf(this.reported(false)).values()];
   }
 
   /** The sums of the whole cluster, for each method that has slots or waiting calls, sorted by method. */
   ofCluster(workers: readonly WorkerRecord[]): (Sum & { readonly slots: number })[] {
-    const sums = this.sums(true);
+    const own = this.ofOwnClients().map((queue) => ({ ...queue, certificate: '' }));
+    const sums = sumsOf([...own, ...this.reported(true)]);
     const slots = new Map<string, number>();
-    for (const { name, concurrency } of workers.flatMap(({ state, methods }) => (state === 'active' ? methods : []))) {
-      if (concurrency !== undefined) slots.set(name, (slots.get(name) ?? 0) + concurrency);
-    }
-    return [...new Set([...sums.keys(), ...slots.keys()])]
-      .sort()
-      .map((method) => ({ ...(sums.get(method) ?? emptySum(method)), slots: slots.get(method) ?? 0 }));
-  }
-
-  private sums(withDirectors: boolean): Map<string, Sum> {
-    this.expire();
-    const sums = new Map<string, Sum>();
-    for (const { queues, isOfDirector } of this.reports.values()) {
-      if (isOfDirector && !withDirectors) continue;
-      for (const { method, waiting, oldestWaitMs, busySlots } of queues) {
-        if (!sums.has(method) && sums.size >= METHODS_MAX) continue;
-        const sum = sums.get(method) ?? emptySum(method);
-        sums.set(method, sum);
-        sum.waiting = Math.min(sum.waiting + waiting, Number.MAX_SAFE_INTEGER);
-        sum.busySlots = Math.min(sum.busySlots + busySlots, Number.MAX_SAFE_INTEGER);
-        sum.oldestWaitMs = Math.max(sum.oldestWaitMs, oldestWaitMs);
+    const busyMax = new Map<string, number>();
+    const pools: { readonly name: string; readonly certificate: string }[] = [];
+    for (const { id, certificate = id, state, methods } of workers) {
+      for (const { name, concurrency } of methods) {
+        if (sums.has(name)) busyMax.set(name, (busyMax.get(name) ?? 0) + (concurrency ?? LIMITS.outstandingCallsMax));
+        if (concurrency === undefined || state !== 'active') continue;
+        if (!slots.has(name)) pools.push({ name, certificate });
+        slots.set(name, (slots.get(name) ?? 0) + concurrency);
       }
     }
-    return sums;
+    const shown = [...roundRobin(pools, ({ certificate }) => certificate)].slice(0, POOLS_MAX);
+    return [...new Set([...sums.keys(), ...shown.map(({ name }) => name)])].sort().map((method) => {
+      const sum = sums.get(method) ?? emptySum(method);
+      return { ...sum, busySlots: Math.min(sum.busySlots, busyMax.get(method) ?? 0), slots: slots.get(method) ?? 0 };
+    });
+  }
+
+  /** A queue is no older than this director has seen it wait. Another director has checked its own clients. */
+  private rowsOf(queues: Queues, certificate: string, isOfDirector: boolean, before: readonly Row[]): Row[] {
+    const nowMs = this.clock.nowMs();
+    const seen = new Map(before.filter(({ waiting }) => waiting > 0).map(({ method, seenMs }) => [method, seenMs]));
+    const byMethod = new Map(queues.map((queue) => [queue.method, queue]));
+    return Array.from(byMethod.values(), ({ method, waiting, oldestWaitMs, busySlots }) => {
+      const seenMs = seen.get(method) ?? nowMs;
+      const row = { method, waiting, oldestWaitMs, busySlots, certificate, seenMs };
+      if (isOfDirector) return row;
+      row.waiting = Math.min(waiting, this.waitingMax);
+      row.oldestWaitMs = waiting === 0 ? 0 : Math.min(oldestWaitMs, nowMs - seenMs + VALID_MS);
+      return row;
+    });
+  }
+
+  private reported(ofDirectors: boolean): Row[] {
+    this.expire();
+    return [...this.reports.values()].flatMap(({ rows, isOfDirector }) => (isOfDirector === ofDirectors ? rows : []));
   }
 
   private expire(): void {
@@ -77,15 +96,37 @@ export class QueueReports {
   }
 
   private delete(sender: string): void {
-    this.rows -= this.reports.get(sender)?.queues.length ?? 0;
+    const report = this.reports.get(sender);
+    if (report?.isOfDirector === false) this.rows.give(report.certificate, report.rows.length);
     this.reports.delete(sender);
   }
 }
 
+/** Adds up the rows by method. Certificates add new methods round-robin, until there are {@link METHODS_MAX}. */
+function sumsOf(rows: readonly Omit<Row, 'seenMs'>[]): Map<string, Sum> {
+  const sums = new Map<string, Sum>();
+  for (const { method, waiting, oldestWaitMs, busySlots } of roundRobin(rows, ({ certificate }) => certificate)) {
+    if (!sums.has(method) && sums.size >= METHODS_MAX) continue;
+    const sum = sums.get(method) ?? emptySum(method);
+    sums.set(method, sum);
+    sum.waiting = Math.min(sum.waiting + waiting, Number.MAX_SAFE_INTEGER);
+    sum.busySlots = Math.min(sum.busySlots + busySlots, Number.MAX_SAFE_INTEGER);
+    sum.oldestWaitMs = Math.max(sum.oldestWaitMs, oldestWaitMs);
+  }
+  return sums;
+}
+
 interface Report {
-  readonly queues: Queues;
+  readonly rows: readonly Row[];
+  readonly certificate: string;
   readonly isOfDirector: boolean;
   readonly atMs: number;
+}
+
+interface Row extends Readonly<Sum> {
+  readonly certificate: string;
+  /** Since when the process has reported waiting calls of the method without a break. */
+  readonly seenMs: number;
 }
 
 interface Sum {
@@ -103,4 +144,6 @@ function emptySum(method: string): Sum {
 const VALID_MS = 5_000;
 /** As many as one report may have. */
 const METHODS_MAX = 256;
+/** Methods that are listed only for their slots. This bounds the size of the status, and the number of metrics. */
+const POOLS_MAX = 1_024;
 const ROWS_MAX = 65_536;

@@ -44,7 +44,7 @@ export function causeOf(item: KeyValue | undefined): RemovalCause {
  */
 export function revokeLeases(
   metadata: Pick<MetadataStore, 'execute'>,
-  workers: readonly LeasedWorker[],
+  workers: readonly Pick<LeasedWorker, 'lease'>[],
   timeoutMs: number,
 ): void {
   for (const { lease } of workers) {

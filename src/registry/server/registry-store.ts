@@ -20,7 +20,7 @@ export interface RegistryStoreDependencies {
   readonly clusterId: string;
   readonly clock: Clock;
   /** Checks whether a worker is still running when another one claims its id. */
-  readonly answers: IdGuardDependencies['answers'];
+  readonly probeInstance: IdGuardDependencies['probeInstance'];
   /** Gets a warning from the leader when a worker has not renewed its lease. Default: none. */
   readonly logger?: Logger | undefined;
 }
@@ -51,12 +51,12 @@ export class RegistryStore {
   private readonly renewals: RenewalBatcher;
   private readonly idGuard: IdGuard;
 
-  constructor({ metadata, clusterId, clock, answers, logger = silentLogger }: RegistryStoreDependencies) {
+  constructor({ metadata, clusterId, clock, probeInstance, logger = silentLogger }: RegistryStoreDependencies) {
     this.epoch = clusterId;
     this.metadata = metadata;
     this.workers = new RegisteredWorkers(metadata);
     this.renewals = new RenewalBatcher(metadata, clock);
-    this.idGuard = new IdGuard({ metadata, answers, logger });
+    this.idGuard = new IdGuard({ metadata, probeInstance, logger });
     this.workers.onChange((change) => warnOfExpiry(change, metadata, logger));
   }
 
@@ -92,7 +92,7 @@ export class RegistryStore {
       const heldMs = present?.record.instance === registration.instance ? present.record.leaseMs : 0;
       const worker = { ...registration, state: 'active', leaseMs: Math.max(leaseMs, heldMs) } as const;
       if (present !== undefined) await this.idGuard.check(present, registration, ownsAddress);
-      const others = ownsAddress ? this.othersAt(registration) : [];
+      const others = ownsAddress ? this.othersAtAddress(registration) : [];
       const isThere = others.length === 0 && present !== undefined && isSame(present.record, worker);
       if (isThere && (await this.renewals.keepAlive(present.lease)) !== undefined) return present.record;
       const lease = await this.grantLease(worker.leaseMs);
@@ -104,6 +104,8 @@ export class RegistryStore {
         if (present !== undefined) revokeLeases(this.metadata, [present], COMMAND_TIMEOUT_MS);
         return { ...worker, revision };
       }
+      // Competing registrations of one worker could otherwise use up the leases of the cluster.
+      revokeLeases(this.metadata, [{ lease }], COMMAND_TIMEOUT_MS);
     }
     throw changedTooOften(id);
   }
@@ -194,7 +196,7 @@ export class RegistryStore {
     const worker = { ...present.record, leaseMs };
     const lease = await this.grantLease(leaseMs);
     const { succeeded } = await this.write([isUnchanged(present)], [putOp(worker, lease)]);
-    revokeLeases(this.metadata, [succeeded ? present : { ...present, lease }], COMMAND_TIMEOUT_MS);
+    revokeLeases(this.metadata, [succeeded ? present : { lease }], COMMAND_TIMEOUT_MS);
     return succeeded ? leaseMs : undefined;
   }
 
@@ -204,7 +206,7 @@ export class RegistryStore {
     return this.workers.get(id);
   }
 
-  private othersAt({ id, address }: WorkerRegistration): LeasedWorker[] {
+  private othersAtAddress({ id, address }: WorkerRegistration): LeasedWorker[] {
     // If there are more, their claims are false, and their leases will expire.
     return this.workers
       .at(address)
@@ -217,7 +219,7 @@ export class RegistryStore {
     return answer.type === 'lease' ? answer.lease : 0;
   }
 
-  private async write(compare: readonly Comparison[], thenOps: readonly TxnOp[]): Promise<Written> {
+  private async write(compare: readonly Comparison[], thenOps: readonly TxnOp[]): Promise<WriteResult> {
     const command = { type: 'txn', compare, thenOps, elseOps: [] } as const;
     try {
       const { answer, revision } = await this.metadata.execute(command, OPTIONS);
@@ -230,7 +232,7 @@ export class RegistryStore {
   }
 }
 
-interface Written {
+interface WriteResult {
   readonly succeeded: boolean;
   /** The revision of the change. */
   readonly revision: number;

@@ -18,23 +18,20 @@ export interface WatchSource {
   /** The directors that are advertised to clients. Default: none. */
   readonly directors?: Pick<DirectorDirectory, 'addresses' | 'onChange'> | undefined;
   /** The workers that gossip considers suspected or failed. Default: none. */
-  readonly liveness?: Pick<WorkerLiveness, 'doubted' | 'onChange'> | undefined;
+  readonly liveness?: Pick<WorkerLiveness, 'unhealthy' | 'onChange'> | undefined;
   /** Whether this director is in contact with the leader. Default: always. */
   readonly contact?: Pick<LeaderContact, 'lost' | 'onLost' | 'graceMs'> | undefined;
 }
 
-export interface WatchOptions extends WatchSource {
+export interface RegistryWatchOptions extends WatchSource {
   /**
    * After how many milliseconds without changes the watch sends the client its revision. Default `heartbeatMs`. It may
    * be longer when the connection shows that this director is alive.
    */
   readonly reportMs?: number | undefined;
   readonly settledInMs: number;
-  /**
-   * Resolves when the client may read the history. One client can request that a thousand times concurrently. Default:
-   * immediately.
-   */
-  readonly takeTurn?: (() => Promise<void> | undefined) | undefined;
+  /** Resolves when the client may read the history. One client can request that a thousand times concurrently. */
+  readonly waitForReadSlice: () => Promise<void> | undefined;
   readonly request: WatchRequest;
   readonly signal: AbortSignal;
 }
@@ -49,18 +46,19 @@ export interface WatchOptions extends WatchSource {
  *
  * @throws RpcError `NO_LEADER` when this director has lost contact with the leader, because another one may have it
  */
-export async function* watchRegistry(options: WatchOptions): AsyncGenerator<WatchMessage, void, undefined> {
+export async function* watchRegistry(options: RegistryWatchOptions): AsyncGenerator<WatchMessage, void, undefined> {
   const { store, request, signal, watchers } = options;
   const feed = new ChangeFeed(options);
   watchers.count += 1;
   try {
-    const refusal = await bringUpToDate(options);
-    if (refusal !== undefined && (request.epoch !== undefined || store.snapshot().workers.length === 0)) throw refusal;
-    if (request.revision !== undefined && request.revision < store.revision) await options.takeTurn?.();
+    const rejection = await catchUp(options);
+    if (rejection !== undefined && (request.epoch !== undefined || store.snapshot().workers.length === 0))
+      throw rejection;
+    if (request.revision !== undefined && request.revision < store.revision) await options.waitForReadSlice();
     if (request.epoch === store.epoch && request.revision !== undefined && feed.follow(request.revision)) {
       yield { type: 'resumed', ...startOf(options, request.revision) };
     } else yield* feed.snapshot();
-    if (refusal !== undefined) throw refusal;
+    if (rejection !== undefined) throw rejection;
     while (!signal.aborted) {
       await feed.wait();
       if (signal.aborted) return;
@@ -90,7 +88,7 @@ export function directorsField(directors: Pick<DirectorDirectory, 'addresses'> |
 }
 
 /** Brings this director's copy up to date. Returns the error if that is impossible. */
-async function bringUpToDate({ store, contact, heartbeatMs }: WatchOptions): Promise<RpcError | undefined> {
+async function catchUp({ store, contact, heartbeatMs }: RegistryWatchOptions): Promise<RpcError | undefined> {
   try {
     checkContact(contact);
     await store.sync(SYNC_HEARTBEATS * heartbeatMs);
@@ -102,7 +100,7 @@ async function bringUpToDate({ store, contact, heartbeatMs }: WatchOptions): Pro
 
 /** Collects the changes that one client has not been sent yet. */
 class ChangeFeed {
-  private readonly options: WatchOptions;
+  private readonly options: RegistryWatchOptions;
   /** Aborted when there is something to send, which ends `wait`. */
   private wakeUp = new AbortController();
   private readonly unsubscribes: readonly (() => void)[];
@@ -112,7 +110,7 @@ class ChangeFeed {
   private livenessChanged: boolean;
   private watch: RegistryWatch | undefined;
 
-  constructor(options: WatchOptions) {
+  constructor(options: RegistryWatchOptions) {
     this.options = options;
     const { signal, directors, contact, liveness } = options;
     // A client that comes from another director may suspect workers that this director considers alive.
@@ -157,12 +155,12 @@ class ChangeFeed {
   /** Resolves when there is something to send. After a while without changes, that is the revision. */
   async wait(): Promise<void> {
     const { clock, heartbeatMs, reportMs = heartbeatMs, signal } = this.options;
-    if (signal.aborted || this.hasNews) return;
+    if (signal.aborted || this.hasUnsent) return;
     this.wakeUp = new AbortController();
     await pause(clock, reportMs, this.wakeUp.signal);
   }
 
-  private get hasNews(): boolean {
+  private get hasUnsent(): boolean {
     return this.unsent.length > 0 || this.overflowed || this.directorsChanged || this.livenessChanged;
   }
 
@@ -177,7 +175,7 @@ class ChangeFeed {
     }
     if (this.livenessChanged && liveness !== undefined) {
       this.livenessChanged = false;
-      return { type: 'liveness', ...liveness.doubted };
+      return { type: 'liveness', ...liveness.unhealthy };
     }
     const { revision } = store;
     // Reading the revision may have collected further changes, which have to be sent before it.
@@ -229,7 +227,7 @@ export function changeBytes(change: RegistryChange): number {
   return change.type === 'put' ? recordBytes(change.worker) : 0;
 }
 
-function startOf({ store, settledInMs, heartbeatMs, directors }: WatchOptions, revision: number) {
+function startOf({ store, settledInMs, heartbeatMs, directors }: RegistryWatchOptions, revision: number) {
   return { epoch: store.epoch, revision, settledInMs, heartbeatMs, ...directorsField(directors) };
 }
 

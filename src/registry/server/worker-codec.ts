@@ -36,10 +36,10 @@ export function decodeWorker(item: KeyValue): LeasedWorker | undefined {
   }
 }
 
-type Described = Pick<WorkerRegistration, 'methods' | 'tags'>;
+type MethodsAndTags = Pick<WorkerRegistration, 'methods' | 'tags'>;
 
 /** Approximate size of a worker's record in a message, rounded up. Methods and tags are what makes it large. */
-export function recordBytes(worker: Described): number {
+export function recordBytes(worker: MethodsAndTags): number {
   let bytes = known.get(worker);
   if (bytes === undefined) {
     const texts = [...worker.methods.map(({ name }) => name), ...Object.entries(worker.tags).flat()];
@@ -50,6 +50,6 @@ export function recordBytes(worker: Described): number {
 }
 
 /** Records never change, and each is sent to all clients. */
-const known = new WeakMap<Described, number>();
+const known = new WeakMap<MethodsAndTags, number>();
 const RECORD_BYTES = 512;
 const TEXT_BYTES = 40;

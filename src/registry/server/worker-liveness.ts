@@ -10,7 +10,7 @@ interface Registered {
 }
 
 /** The workers whose leases have not expired, but which gossip considers suspected or failed. */
-export interface Doubted {
+export interface UnhealthyWorkers {
   readonly suspected: readonly NodeId[];
   readonly failed: readonly NodeId[];
   /**
@@ -26,19 +26,19 @@ export interface Doubted {
  */
 export class WorkerLiveness {
   private readonly registrations = new Map<NodeId, Registered>();
-  private readonly doubts = new Map<NodeId, 'suspected' | 'failed'>();
+  private readonly states = new Map<NodeId, 'suspected' | 'failed'>();
   private readonly busy = new Map<NodeId, readonly number[]>();
   private readonly listeners = new Listeners();
   private gossip: Gossip | undefined;
   private stopListening: () => void = () => undefined;
-  private lastDoubted: Doubted = { suspected: [], failed: [] };
+  private lastUnhealthy: UnhealthyWorkers = { suspected: [], failed: [] };
 
-  get doubted(): Doubted {
-    return this.lastDoubted;
+  get unhealthy(): UnhealthyWorkers {
+    return this.lastUnhealthy;
   }
 
   of(id: NodeId): 'alive' | 'suspected' | 'failed' {
-    return this.doubts.get(id) ?? 'alive';
+    return this.states.get(id) ?? 'alive';
   }
 
   isBusy(id: NodeId): boolean {
@@ -107,30 +107,30 @@ export class WorkerLiveness {
     if (role !== 'worker' || registered === undefined) return;
     // Gossip does not know the worker's new address yet, so its state refers to the previous process.
     if (!sameAddress(registered, address)) return;
-    if (state === 'suspect') this.setDoubt(id, 'suspected');
-    else this.setDoubt(id, state === 'dead' ? 'failed' : undefined);
+    if (state === 'suspect') this.setState(id, 'suspected');
+    else this.setState(id, state === 'dead' ? 'failed' : undefined);
   }
 
-  private setDoubt(id: NodeId, doubt: 'suspected' | 'failed' | undefined): void {
-    if (this.doubts.get(id) === doubt) return;
-    if (doubt === undefined) this.doubts.delete(id);
-    else this.doubts.set(id, doubt);
+  private setState(id: NodeId, state: 'suspected' | 'failed' | undefined): void {
+    if (this.states.get(id) === state) return;
+    if (state === undefined) this.states.delete(id);
+    else this.states.set(id, state);
     this.publish();
   }
 
   private forget(id: NodeId): void {
     this.setBusy(id, undefined);
-    this.setDoubt(id, undefined);
+    this.setState(id, undefined);
   }
 
   private publish(): void {
-    const doubted = { suspected: [...this.ids('suspected'), ...this.busy.keys()], failed: this.ids('failed') };
+    const unhealthy = { suspected: [...this.ids('suspected'), ...this.busy.keys()], failed: this.ids('failed') };
     const busy = [...this.busy].map(([id, methods]) => ({ id, methods }));
-    this.lastDoubted = busy.length === 0 ? doubted : { busy, ...doubted };
+    this.lastUnhealthy = busy.length === 0 ? unhealthy : { busy, ...unhealthy };
     this.listeners.emit();
   }
 
   private ids(liveness: 'suspected' | 'failed'): NodeId[] {
-    return [...this.doubts].filter(([id, found]) => found === liveness && !this.busy.has(id)).map(([id]) => id);
+    return [...this.states].filter(([id, found]) => found === liveness && !this.busy.has(id)).map(([id]) => id);
   }
 }

@@ -1,5 +1,5 @@
 import { type AbortSource, offAbort, onAbort, RpcError, type Timer } from '../../base/index.js';
-import type { CallOptions, MethodRef } from '../caller.js';
+import { type CallOptions, isIdempotent, type MethodRef } from '../caller.js';
 import { abortError, watchSignals } from './call.js';
 import { type ClientConnection, targetName } from './connection.js';
 import type { ConnectionManager } from './connection-manager.js';
@@ -12,15 +12,15 @@ import type { ChannelOptions } from './options.js';
 export class CallAdmission {
   private readonly options: ChannelOptions;
   private readonly connections: ConnectionManager;
-  private readonly onLeft: () => void;
+  private readonly onDequeued: () => void;
   /** The waiting calls, each with the function that removes its timer and its listener. */
-  private readonly waiters = new Map<WaitingCall, () => void>();
+  private readonly waiters = new Map<CallAwaitingConnection, () => void>();
 
-  /** @param onLeft is called after a waiting call was sent or has failed */
-  constructor(options: ChannelOptions, connections: ConnectionManager, onLeft: () => void) {
+  /** @param onDequeued is called after a waiting call was sent or has failed */
+  constructor(options: ChannelOptions, connections: ConnectionManager, onDequeued: () => void) {
     this.options = options;
     this.connections = connections;
-    this.onLeft = onLeft;
+    this.onDequeued = onDequeued;
   }
 
   get waitingCount(): number {
@@ -32,7 +32,7 @@ export class CallAdmission {
     method: MethodRef,
     options: CallOptions | undefined,
     deadlineMs: number,
-    go: () => void,
+    proceed: () => void,
     fail: (error: RpcError) => void,
   ): void {
     this.connections.start();
@@ -45,16 +45,16 @@ export class CallAdmission {
         idempotent,
         waitsForReady,
         deadlineMs,
-        lateReason: 'DEADLINE',
+        timeoutReason: 'DEADLINE',
         signal: watchSignals(options),
-        go,
+        proceed,
         fail,
       });
     }
   }
 
   /** Lets a call wait until {@link release}, its deadline or its signal. */
-  wait(call: WaitingCall): void {
+  wait(call: CallAwaitingConnection): void {
     const { signal, deadlineMs } = call;
     const { clock } = this.options;
     let timer: Timer | undefined;
@@ -65,7 +65,7 @@ export class CallAdmission {
     });
     if (deadlineMs !== Number.POSITIVE_INFINITY) {
       const delayMs = Math.max(0, deadlineMs - clock.nowMs());
-      timer = clock.setTimer(delayMs, () => this.fail(call, this.notConnected(call.lateReason)));
+      timer = clock.setTimer(delayMs, () => this.fail(call, this.notConnected(call.timeoutReason)));
     }
     onAbort(signal, cancel);
   }
@@ -75,8 +75,8 @@ export class CallAdmission {
     for (const call of [...this.waiters.keys()]) {
       if (onlyIdempotent && !call.idempotent) continue;
       if (!this.remove(call)) continue;
-      call.go();
-      this.onLeft();
+      call.proceed();
+      this.onDequeued();
     }
   }
 
@@ -112,7 +112,7 @@ export class CallAdmission {
   /**
    * The reason is `UNAUTHENTICATED` when the peer rejects this node's certificate, because waiting does not help then.
    */
-  private notConnected(when: WaitingCall['lateReason'] = 'NOT_CONNECTED'): RpcError {
+  private notConnected(when: CallAwaitingConnection['timeoutReason'] = 'NOT_CONNECTED'): RpcError {
     const last = this.connections.lastFailure;
     const reason = last?.reason === 'UNAUTHENTICATED' ? last.reason : when;
     const why = last === undefined ? 'no response yet; check the address, and that UDP is not blocked' : last.message;
@@ -123,38 +123,33 @@ export class CallAdmission {
     return RpcError.of('CLOSED', `the channel to ${targetName(this.options.target)} is closed`, { maybeExecuted });
   }
 
-  private fail(call: WaitingCall, error: RpcError): void {
+  private fail(call: CallAwaitingConnection, error: RpcError): void {
     if (!this.remove(call)) return;
     call.fail(error);
-    this.onLeft();
+    this.onDequeued();
   }
 
-  private remove(call: WaitingCall): boolean {
+  private remove(call: CallAwaitingConnection): boolean {
     this.waiters.get(call)?.();
     return this.waiters.delete(call);
   }
 }
 
 /** A call that waits until it can use a connection. */
-interface WaitingCall {
+interface CallAwaitingConnection {
   /** It may be sent as 0-RTT data. */
   readonly idempotent: boolean;
   /** It also waits after a failed attempt to connect (`waitForReady`), until its deadline. */
   readonly waitsForReady: boolean;
   readonly deadlineMs: number;
   /** The reason of the error at the deadline. */
-  readonly lateReason: 'NOT_CONNECTED' | 'DEADLINE';
+  readonly timeoutReason: 'NOT_CONNECTED' | 'DEADLINE';
   readonly signal?: AbortSource | undefined;
-  go(): void;
+  proceed(): void;
   fail(error: RpcError): void;
 }
 
 /** Whether a call may be sent on a connection in its current state. */
-export function usable(connection: ClientConnection, method: MethodRef, options: CallOptions | undefined): boolean {
+export function canCarry(connection: ClientConnection, method: MethodRef, options: CallOptions | undefined): boolean {
   return connection.state === 'open' || (connection.state === 'early' && isIdempotent(method, options));
-}
-
-/** Whether a call is safe to retry. The call's option takes precedence over the method's definition. */
-export function isIdempotent(method: MethodRef, options: CallOptions | undefined): boolean {
-  return options?.idempotent ?? method.definition.idempotent ?? false;
 }

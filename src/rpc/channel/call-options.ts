@@ -1,7 +1,6 @@
-import { OPTION, OptionReader, type OptionRule, oneOf, parseSize, SIZE_FORMS } from '../../base/index.js';
+import { OPTION, OptionReader, type OptionRule, oneOf, parseSize, SIZE_FORMS, typeOf } from '../../base/index.js';
 import { TRAFFIC_CLASSES } from '../../transport/index.js';
 import type { ClusterCallOptions } from '../caller.js';
-import { typeOf } from '../wire/sendable.js';
 
 /** Reads the options of a call. Its errors are `INPUT_INVALID`. */
 export const CALL_OPTIONS = new OptionReader('INPUT_INVALID', {

@@ -7,7 +7,7 @@ import { FLAG, readHeaders } from '../wire/frame.js';
 import type { ClientLane } from './lane.js';
 
 /** A call in the call table of a connection. */
-export interface PendingCall extends Expiring {
+export interface InFlightCall extends HasDeadline {
   /** Ends the call with an error. Called once, after the call was removed from the table. */
   fail(error: RpcError): void;
   /**
@@ -20,7 +20,7 @@ export interface PendingCall extends Expiring {
 }
 
 /** A unary call whose request is sent on a lane. */
-export class ClientCall implements PendingCall {
+export class ClientCall implements InFlightCall {
   readonly method: string;
   readonly settle: Settle;
   readonly deadlineMs: number;
@@ -44,7 +44,7 @@ export class ClientCall implements PendingCall {
   }
 
   /** Records the request's position in its lane's byte stream. Called just before it is queued. */
-  sentOn(lane: ClientLane, sizeBytes: number): void {
+  queuedOn(lane: ClientLane, sizeBytes: number): void {
     this.lane = lane;
     this.laneOffset = lane.position();
     this.laneEnd = this.laneOffset + sizeBytes;
@@ -61,8 +61,8 @@ export class ClientCall implements PendingCall {
   }
 
   /** The lane in which a part of the request still waits to be sent; `undefined` when all of it was sent. */
-  waitsOn(): ClientLane | undefined {
-    return this.lane !== undefined && this.lane.handedOver() < this.laneEnd ? this.lane : undefined;
+  unsentLane(): ClientLane | undefined {
+    return this.lane !== undefined && this.lane.sentBytes() < this.laneEnd ? this.lane : undefined;
   }
 
   /**
@@ -117,7 +117,7 @@ export function abortError(signal: AbortSource, maybeExecuted: boolean): RpcErro
   return RpcError.of('CANCELLED_BY_CALLER', 'the caller cancelled the call', { maybeExecuted, cause: reason });
 }
 
-export interface Expiring {
+export interface HasDeadline {
   /** A clock time; `Infinity` when there is no deadline. */
   readonly deadlineMs: number;
 }
@@ -137,7 +137,7 @@ export interface CallCount {
  * Deadlines are not sorted. `earliestMs` is a lower bound, which only `expire` raises. Most calls end long before their
  * deadline, so occasionally scanning the remaining few costs less than sorting all of them.
  */
-export class CallTable<C extends Expiring> {
+export class CallTable<C extends HasDeadline> {
   /** A lower bound on the deadlines of all calls. `Infinity` when no call has one. */
   earliestMs = Number.POSITIVE_INFINITY;
   private readonly slots: (C | undefined)[] = [];

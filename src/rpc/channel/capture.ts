@@ -2,13 +2,13 @@
  * A call sends its input and options as they were when it was made, however long it waits and however often it is
  * retried. Every entry point captures them with the functions of this file.
  */
-import { LIMITS, RpcError } from '../../base/index.js';
+import { isDate, LIMITS, RpcError, typeOf } from '../../base/index.js';
 import type { CallOptions } from '../caller.js';
 import { type ClientInterceptor, type ClientInvoke, chainClient, hasStreamResult } from '../interceptor.js';
 import type { MethodKind } from '../service.js';
 import { setOwn } from '../wire/marks.js';
 import { captureMessage } from '../wire/message.js';
-import { isBytes, isDate } from '../wire/sendable.js';
+import { isBytes } from '../wire/sendable.js';
 import { CALL_OPTIONS } from './call-options.js';
 
 /**
@@ -19,11 +19,11 @@ export function capturingChain<Options extends CallOptions>(
   interceptors: readonly ClientInterceptor<Options>[],
   start: ClientInvoke<Options>,
 ): ClientInvoke<Options> {
-  const innermost = preparing(captureInput, start);
-  return interceptors.length === 0 ? innermost : preparing(copyInput, chainClient(interceptors, innermost));
+  const innermost = withPreparedInput(captureInput, start);
+  return interceptors.length === 0 ? innermost : withPreparedInput(copyInput, chainClient(interceptors, innermost));
 }
 
-function preparing<Options extends CallOptions>(
+function withPreparedInput<Options extends CallOptions>(
   prepare: (kind: MethodKind, input: unknown) => unknown,
   next: ClientInvoke<Options>,
 ): ClientInvoke<Options> {
@@ -106,5 +106,5 @@ function hasStreamInput(kind: MethodKind): boolean {
 }
 
 function isCollection(input: unknown): input is Iterable<unknown> {
-  return Array.isArray(input) || input instanceof Set;
+  return Array.isArray(input) || typeOf(input) === 'Set';
 }

@@ -32,7 +32,7 @@ export class ChannelPool {
   private readonly open: OpenChannel;
   private readonly channels = new Map<string, SharedChannel>();
   /** Channels without users whose last call has not ended. */
-  private readonly leaving = new Set<NodeChannel>();
+  private readonly draining = new Set<NodeChannel>();
   private isClosed = false;
 
   constructor(open: OpenChannel, clock: Clock) {
@@ -97,7 +97,7 @@ export class ChannelPool {
     const shared = [...this.channels.values()];
     for (const { idle } of shared) idle?.cancel();
     this.channels.clear();
-    await Promise.all([...shared.map(({ channel }) => channel), ...this.leaving].map((channel) => channel.close()));
+    await Promise.all([...shared.map(({ channel }) => channel), ...this.draining].map((channel) => channel.close()));
   }
 
   private add(key: string, target: ChannelTarget): SharedChannel {
@@ -111,8 +111,8 @@ export class ChannelPool {
     const close = (): void => {
       const { channel } = shared;
       this.channels.delete(key);
-      this.leaving.add(channel);
-      void channel.drain().finally(() => this.leaving.delete(channel));
+      this.draining.add(channel);
+      void channel.drain().finally(() => this.draining.delete(channel));
     };
     shared.idle = this.clock.setTimer(IDLE_MS, close, { unref: true });
   }

@@ -1,4 +1,4 @@
-import { CLOSE_CODES, type Clock, IdleTimer, type Timer, unmapped } from '../../base/index.js';
+import { CLOSE_CODES, type Clock, IdleTimer, type Timer, unmapIpv4 } from '../../base/index.js';
 import type { CloseReason, StreamEndpoint } from '../../transport/index.js';
 import { backoffMs } from '../retry.js';
 import type { HelloAck } from '../wire/hello.js';
@@ -75,9 +75,9 @@ export class ConnectionManager implements ConnectionOwner {
   /** The bulk port could not be reached, so bulk streams use the main connection. */
   private bulkFailed = false;
   /** The bulk connection on which nothing has arrived in time. Calls do not wait for its handshake. */
-  private lateBulk: ClientConnection | undefined;
+  private overdueBulk: ClientConnection | undefined;
   /** The IP address and the id of the peer that last answered a hello. A name may resolve to several nodes. */
-  private reached: { readonly host: string; readonly id: HelloAck['id'] } | undefined;
+  private lastPeer: { readonly host: string; readonly id: HelloAck['id'] } | undefined;
   /** For the methods with a recent large reply: how many further calls use the bulk connection. */
   private readonly bulkCallsLeft = new Map<string, number>();
   /** The number of consecutive failed attempts. */
@@ -166,7 +166,7 @@ export class ConnectionManager implements ConnectionOwner {
       this.awaitBulk(this.bulk, Math.max(BULK_WAIT_MS_MIN, 2 * (main.connection?.rttMs() ?? 0)));
     }
     if (this.bulk.state === 'open') return this.bulk;
-    return this.bulk === this.lateBulk ? main : undefined;
+    return this.bulk === this.overdueBulk ? main : undefined;
   }
 
   /**
@@ -235,7 +235,7 @@ export class ConnectionManager implements ConnectionOwner {
     if (connection !== this.current) return;
     // Resetting this at the handshake would remove the backoff for a peer that rejects the hello.
     this.attempt = 0;
-    this.onReached(unmapped((connection.remote ?? this.options.target.address).host), ack);
+    this.onPeerIdentified(unmapIpv4((connection.remote ?? this.options.target.address).host), ack);
     this.setDraining(ack.draining);
     this.listener.onBulkSettled();
   }
@@ -268,7 +268,7 @@ export class ConnectionManager implements ConnectionOwner {
       // connection.
       this.bulkFailed = connection.ack === undefined;
       if (this.bulkFailed && reason.by === 'timeout' && this.current !== undefined) {
-        this.options.logger.warn({ peer: connection.name, error: reason.message }, BULK_PORT_SILENT);
+        this.options.logger.warn({ peer: connection.name, error: reason.message }, BULK_PORT_WARNING);
       }
       this.listener.onBulkSettled();
     } else if (connection === this.dialing) {
@@ -307,7 +307,7 @@ export class ConnectionManager implements ConnectionOwner {
       target,
       endpoint === this.options.endpoint ? 'main' : 'bulk',
     );
-    connection.connection = dial(this.options, endpoint, target, connection, this.reached?.host);
+    connection.connection = dial(this.options, endpoint, target, connection, this.lastPeer?.host);
     return connection;
   }
 
@@ -321,16 +321,16 @@ export class ConnectionManager implements ConnectionOwner {
       this.options.clock.setTimer(waitMs / BULK_WAIT_STEPS, () => this.awaitBulk(bulk, waitMs, stepsLeft - 1, sinceMs));
       return;
     }
-    this.lateBulk = bulk;
+    this.overdueBulk = bulk;
     this.listener.onBulkSettled();
   }
 
   /** The bulk connection must not stay with one process when the main connection has moved to another. */
-  private onReached(host: string, { id, bulkPort }: HelloAck): void {
-    const { bulk, reached } = this;
-    this.reached = { host, id };
-    if (reached === undefined) return;
-    if (reached.host === host && reached.id === id) {
+  private onPeerIdentified(host: string, { id, bulkPort }: HelloAck): void {
+    const { bulk, lastPeer } = this;
+    this.lastPeer = { host, id };
+    if (lastPeer === undefined) return;
+    if (lastPeer.host === host && lastPeer.id === id) {
       // The node has restarted with another bulk port. No process owns the old port, so no stateless reset will arrive.
       if (bulk?.ack !== undefined && bulk.ack.bulkPort !== bulkPort) this.drop(bulk);
       return;
@@ -464,7 +464,7 @@ const HANDSHAKE_MS = 1_000;
  */
 const BULK_WAIT_MS_MIN = 50;
 const BULK_WAIT_STEPS = 5;
-const BULK_PORT_SILENT =
+const BULK_PORT_WARNING =
   'the bulk port of a peer is unreachable, so bulk transfers use its main port: open the port, or set bulkPort and advertiseBulkPort on that peer';
 const CALLS_AFTER_LARGE_REPLY = 16;
 /** With this many calls on the bulk connection, no further one is diverted. It is well below the stream limits of all presets. */

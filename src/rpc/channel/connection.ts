@@ -4,7 +4,7 @@ import {
   DeadlineTimer,
   formatAddress,
   LIMITS,
-  READ_MS,
+  READ_GRACE_MS,
   RPC_REASONS,
   RpcError,
   type RpcReason,
@@ -41,16 +41,16 @@ import type { FrameFault } from '../wire/frame-reader.js';
 import { dialectOf, FEATURES, type HelloAck, PROTOCOL_VERSIONS, parseHelloAck } from '../wire/hello.js';
 import { DIALECT, type Dialect } from '../wire/marks.js';
 import { decodeMessage, type EncodedMessage, encodedBytes, encodeMessage } from '../wire/message.js';
-import { abortError, CallTable, ClientCall, type PendingCall, watchSignals } from './call.js';
-import { type ClientLane, ClientLanes, type LaneOwner, ReplyStream } from './lane.js';
+import { abortError, CallTable, ClientCall, type InFlightCall, watchSignals } from './call.js';
+import { type ClientLane, type ClientLaneOwner, ClientLanes, ReplyStream } from './lane.js';
 import type { ChannelOptions } from './options.js';
 
 /**
  * The client's side of one connection: the hello, the lanes and the in-flight calls. It does not reconnect; that is the
  * task of its owner. The book's page about the wire protocol describes the frames.
  */
-export class ClientConnection implements ConnectionHandler, LaneOwner {
-  readonly calls: CallTable<PendingCall>;
+export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
+  readonly calls: CallTable<InFlightCall>;
   readonly options: ChannelOptions;
   /** Names the peer in error messages. */
   readonly name: string;
@@ -181,14 +181,14 @@ export class ClientConnection implements ConnectionHandler, LaneOwner {
       settle.reject(RpcError.from(error));
       return;
     }
-    call.sentOn(lane, lane.out.length - mark);
+    call.queuedOn(lane, lane.out.length - mark);
     lane.requested(mark, this.calls.size === 1, this.calls.shared.count);
     if (deadlineMs !== Number.POSITIVE_INFINITY) this.deadlines.fireBy(this.calls.earliestMs, nowMs);
     if (options !== undefined) this.observe(call, id, options);
   }
 
   /** Adds a call that has its own stream. Returns its id, or -1 when all ids are in use. */
-  addCall(call: PendingCall): number {
+  addCall(call: InFlightCall): number {
     const id = this.calls.add(call);
     if (++this.streamCalls === this.options.connectionStreamsMax) this.owner.onWornOut(this);
     if (id >= 0 && call.deadlineMs !== Number.POSITIVE_INFINITY) {
@@ -359,10 +359,10 @@ export class ClientConnection implements ConnectionHandler, LaneOwner {
     });
   }
 
-  /** Notifies the peer that the call was cancelled. `isLate` means that the deadline of its parent call has passed. */
-  private cancel(call: ClientCall, id: number, isLate: boolean): void {
+  /** Notifies the peer that the call was cancelled. `hasTimedOut` means that the deadline of its parent call has passed. */
+  private cancel(call: ClientCall, id: number, hasTimedOut: boolean): void {
     // The control lane is faster. If a part of the request still waits, the CANCEL frame must not overtake it.
-    this.sendEmpty(call.waitsOn() ?? this.lanes?.control, FRAME.CANCEL, isLate ? FLAG.LATE : 0, id);
+    this.sendEmpty(call.unsentLane() ?? this.lanes?.control, FRAME.CANCEL, hasTimedOut ? FLAG.LATE : 0, id);
   }
 
   private sendEmpty(lane: ClientLane | undefined, type: number, flags: number, id: number): void {
@@ -378,7 +378,7 @@ export class ClientConnection implements ConnectionHandler, LaneOwner {
       // This process has stalled. Replies that arrived in time may be waiting in the socket, so they are read first.
       this.stallEndedMs = nowMs;
       this.postponedMs = earliestMs;
-      this.deadlines.fireAt(nowMs + READ_MS, nowMs);
+      this.deadlines.fireAt(nowMs + READ_GRACE_MS, nowMs);
       return;
     }
     this.calls.expire(nowMs, (call, id) => {
@@ -436,10 +436,10 @@ class WithdrawnIds {
   /** Calls `free` for each id whose frame was sent. Returns whether there was one. */
   release(free: (id: number) => void): boolean {
     const [oldest] = this.waiting;
-    if (oldest === undefined || oldest.call.waitsOn() !== undefined) return false;
+    if (oldest === undefined || oldest.call.unsentLane() !== undefined) return false;
     const { waiting } = this;
-    this.waiting = waiting.filter(({ call }) => call.waitsOn() !== undefined);
-    for (const { call, id } of waiting) if (call.waitsOn() === undefined) free(id);
+    this.waiting = waiting.filter(({ call }) => call.unsentLane() !== undefined);
+    for (const { call, id } of waiting) if (call.unsentLane() === undefined) free(id);
     return true;
   }
 }
@@ -454,7 +454,7 @@ class WithdrawnIds {
 function lostCallError(reason: CloseReason, target: string, maybeExecuted: boolean, hasHelloAck: boolean): RpcError {
   const isRejected = reason.reason === 'UNAUTHENTICATED' && !hasHelloAck;
   if (isRejected || (!reason.wasOpen && !maybeExecuted)) return connectError(reason, target);
-  const how = ENDINGS[reason.by];
+  const how = CLOSE_DESCRIPTIONS[reason.by];
   return RpcError.of(
     'CONNECTION_LOST',
     `the connection to ${target} ${how} (${reason.message}); the call ${maybeExecuted ? 'may have been executed' : 'was not sent'}`,
@@ -472,7 +472,7 @@ export function connectError(reason: CloseReason, target: string): RpcError {
   return RpcError.of(row, `cannot connect to ${target}: ${reason.message}`, { maybeExecuted: false });
 }
 
-const ENDINGS: Readonly<Record<CloseReason['by'], string>> = {
+const CLOSE_DESCRIPTIONS: Readonly<Record<CloseReason['by'], string>> = {
   local: 'was closed locally',
   peer: 'was closed by the peer',
   timeout: 'timed out',

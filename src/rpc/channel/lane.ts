@@ -28,7 +28,7 @@ import {
   writeCallHead,
   writePreamble,
 } from '../wire/frame.js';
-import { type FrameFault, FrameReader, type FrameSink } from '../wire/frame-reader.js';
+import { type FrameFault, type FrameSink, RpcFrameReader } from '../wire/frame-reader.js';
 import type { HelloAck } from '../wire/hello.js';
 import { type EncodedMessage, encodedBytes } from '../wire/message.js';
 
@@ -37,19 +37,19 @@ export class ClientLane implements StreamHandler {
   readonly out: SendBuffer;
   readonly trafficClass: TrafficClass;
   private readonly stream: Stream;
-  private readonly reader: FrameReader;
-  private readonly owner: LaneOwner;
+  private readonly reader: RpcFrameReader;
+  private readonly owner: ClientLaneOwner;
   /** All bytes that were ever written to the lane. */
   private queuedBytes = 0;
   /** The number of requests that wait for the end of this event-loop iteration. */
   private batched = 0;
 
-  constructor(stream: Stream, owner: LaneOwner) {
+  constructor(stream: Stream, owner: ClientLaneOwner) {
     this.stream = stream;
     this.owner = owner;
     this.out = stream.out;
     this.trafficClass = stream.trafficClass;
-    this.reader = new FrameReader(stream, owner, LANE_LENGTH_MAX);
+    this.reader = new RpcFrameReader(stream, owner, LANE_LENGTH_MAX);
     stream.setHandler(this);
   }
 
@@ -69,27 +69,27 @@ export class ClientLane implements StreamHandler {
    * flushed immediately if there is only one, or once they are half of `inFlight`. Otherwise a busy client sends all
    * its calls in one batch, and client and server alternately sit idle. With two batches, each side works on one.
    *
-   * @param isAlone whether the connection has no other call
+   * @param isOnlyCall whether the connection has no other call
    * @param inFlight the client's in-flight calls on all connections; calls to several servers already form several
    *   batches
    */
-  requested(mark: number, isAlone: boolean, inFlight: number): void {
+  requested(mark: number, isOnlyCall: boolean, inFlight: number): void {
     this.batched = mark === 0 ? 1 : this.batched + 1;
-    const now = isAlone || (this.batched >= BATCH_MIN && 2 * this.batched >= inFlight);
+    const now = isOnlyCall || (this.batched >= BATCH_MIN && 2 * this.batched >= inFlight);
     if (now) this.batched = 0;
     this.written(mark, now);
   }
 
   /** Withdraws the frame at a position. Returns false, and changes nothing, when a part of it was already sent. */
   withdraw(position: number): boolean {
-    const mark = position - this.handedOver();
+    const mark = position - this.sentBytes();
     if (mark < 0) return false;
     withdrawFrame(this.out, mark);
     return true;
   }
 
   /** The number of bytes that the transport has accepted. */
-  handedOver(): number {
+  sentBytes(): number {
     return this.queuedBytes - this.out.length;
   }
 
@@ -116,7 +116,7 @@ export class ClientLane implements StreamHandler {
 const BATCH_MIN = 16;
 
 /** The part of a connection that receives the frames of its lanes and reply streams. */
-export interface LaneOwner extends FrameSink {
+export interface ClientLaneOwner extends FrameSink {
   /** Called before each batch of frames. */
   onBatch(): void;
   onLaneFault(fault: FrameFault | 'reset' | 'ended'): void;
@@ -144,7 +144,7 @@ export class ClientLanes {
    */
   static open(
     connection: Connection,
-    owner: LaneOwner,
+    owner: ClientLaneOwner,
     count: number,
     compression: CompressionPolicy,
   ): ClientLanes | undefined {
@@ -231,7 +231,11 @@ export class ClientLanes {
   }
 }
 
-function openLane(connection: Connection, owner: LaneOwner, trafficClass: 'control' | 'data'): ClientLane | undefined {
+function openLane(
+  connection: Connection,
+  owner: ClientLaneOwner,
+  trafficClass: 'control' | 'data',
+): ClientLane | undefined {
   const stream = connection.openStream(trafficClass, SILENT_STREAM_HANDLER);
   if (stream === undefined) return undefined;
   const lane = new ClientLane(stream, owner);
@@ -254,24 +258,24 @@ function nameBytes(name: string): Buffer {
 }
 
 /** The size above which the messages of a call are compressed. */
-function compressAboveBytes(options: CallOptions | undefined, usualBytes: number): number {
+function compressAboveBytes(options: CallOptions | undefined, defaultBytes: number): number {
   const compress = options?.compress;
-  if (compress === undefined) return usualBytes;
+  if (compress === undefined) return defaultBytes;
   if (typeof compress === 'number') return compress;
   return compress ? 0 : Number.POSITIVE_INFINITY;
 }
 
 /** A unidirectional stream from the server. It carries one reply that is too large for a lane. */
 export class ReplyStream implements StreamHandler {
-  private readonly sink: LaneOwner;
+  private readonly sink: ClientLaneOwner;
   private readonly stream: Stream;
-  private readonly reader: FrameReader;
+  private readonly reader: RpcFrameReader;
   private preambleBytes = 0;
 
-  constructor(sink: LaneOwner, stream: Stream, messageBytesMax: number) {
+  constructor(sink: ClientLaneOwner, stream: Stream, messageBytesMax: number) {
     this.sink = sink;
     this.stream = stream;
-    this.reader = new FrameReader(stream, sink, streamLengthMax(messageBytesMax));
+    this.reader = new RpcFrameReader(stream, sink, streamLengthMax(messageBytesMax));
     stream.setClass('bulk');
   }
 

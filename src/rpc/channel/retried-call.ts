@@ -9,7 +9,7 @@ import {
   type Settle,
   type Timer,
 } from '../../base/index.js';
-import type { CallOptions, MethodRef } from '../caller.js';
+import { type CallOptions, isIdempotent, type MethodRef } from '../caller.js';
 import { watchSignals } from './call.js';
 import type { RetryOptions } from './options.js';
 
@@ -19,7 +19,7 @@ export interface RetryHost {
   readonly random: Random;
   readonly retry: RetryOptions;
   /** The calls that are backing off between attempts. */
-  readonly pausing: Set<RetriedCall>;
+  readonly backingOff: Set<RetriedCall>;
   /** Makes one attempt. It fails immediately if the call is aborted or timed out, or if the channel is closed. */
   attempt(
     method: MethodRef,
@@ -49,22 +49,19 @@ export interface RetriedCallRequest {
 export class RetriedCall implements Settle {
   private readonly host: RetryHost;
   private readonly request: RetriedCallRequest;
-  private options: CallOptions | undefined;
   /** Created at the first failure. */
   private attempts: Attempts | undefined;
-  private waitedForHandshake = false;
   private timer: Timer | undefined;
   private signal: AbortSource | undefined;
 
   constructor(host: RetryHost, request: RetriedCallRequest) {
     this.host = host;
     this.request = request;
-    this.options = request.options;
   }
 
   start(): void {
-    const { method, input, deadlineMs } = this.request;
-    this.host.attempt(method, input, this.options, deadlineMs, this);
+    const { method, input, options, deadlineMs } = this.request;
+    this.host.attempt(method, input, this.attempts?.optionsFor(options) ?? options, deadlineMs, this);
   }
 
   resolve(value: unknown): void {
@@ -73,43 +70,37 @@ export class RetriedCall implements Settle {
   }
 
   reject(error: RpcError): void {
-    if (error.reason === 'EARLY_DATA_REFUSED' && !this.waitedForHandshake) {
-      // The server does not regard the method as idempotent, so the call waits for the handshake.
-      this.waitedForHandshake = true;
-      this.options = { ...this.options, idempotent: false };
+    const { clock, random, retry } = this.host;
+    const { method, options, deadlineMs } = this.request;
+    this.attempts ??= new Attempts(retry, deadlineMs);
+    if (this.attempts.resendsAfterHandshake(error)) {
       this.start();
       return;
     }
-    this.attempts ??= new Attempts(this.host.retry, this.request.deadlineMs);
     this.attempts.failed(error);
-    const pauseMs = this.pauseMs(this.attempts, error);
+    const idempotent = isIdempotent(method, options);
+    // Without `waitForReady`, the call fails fast during an outage.
+    const pauseMs =
+      error.reason === 'NOT_CONNECTED'
+        ? undefined
+        : this.attempts.retryDelayMs(error, idempotent, clock.nowMs(), random);
     if (pauseMs === undefined) {
       this.request.settle.reject(this.attempts.outcome(error));
       this.host.onEnd();
       return;
     }
     this.host.onRetry();
-    this.host.pausing.add(this);
-    this.timer = this.host.clock.setTimer(pauseMs, this.again);
-    this.signal = watchSignals(this.options);
-    onAbort(this.signal, this.again);
+    this.host.backingOff.add(this);
+    this.timer = clock.setTimer(pauseMs, this.retryNow);
+    this.signal = watchSignals(options);
+    onAbort(this.signal, this.retryNow);
   }
 
   /** Ends the backoff and makes the next attempt, which fails immediately if the call was aborted meanwhile. */
-  readonly again = (): void => {
+  readonly retryNow = (): void => {
     this.timer?.cancel();
-    offAbort(this.signal, this.again);
-    this.host.pausing.delete(this);
+    offAbort(this.signal, this.retryNow);
+    this.host.backingOff.delete(this);
     this.start();
   };
-
-  /** The delay before the next attempt; `undefined` if the call is not retried. */
-  private pauseMs(attempts: Attempts, error: RpcError): number | undefined {
-    const { clock, random } = this.host;
-    const { method, options } = this.request;
-    const idempotent = options?.idempotent ?? method.definition.idempotent ?? false;
-    // Without `waitForReady`, the call fails fast during an outage.
-    if (error.reason === 'NOT_CONNECTED' || attempts.retry(error, idempotent) !== 'yes') return undefined;
-    return attempts.pauseMs(error, clock.nowMs(), random.float());
-  }
 }

@@ -1,12 +1,12 @@
 import { Listeners, RpcError, rejectAtCaller, type Settle } from '../../base/index.js';
 import type { CloseReason } from '../../transport/index.js';
-import type { Caller, CallOptions, MethodRef } from '../caller.js';
+import type { Caller, CallOptions, Messages, MethodRef } from '../caller.js';
 import { IdleWaiters } from '../idle-waiters.js';
 import type { ClientInvoke, ClientRequest } from '../interceptor.js';
 import { ClassLatency } from '../latency.js';
 import type { HelloAck } from '../wire/hello.js';
 import { beginCapture, captureMessage, endCapture } from '../wire/message.js';
-import { CallAdmission, usable } from './call-admission.js';
+import { CallAdmission, canCarry } from './call-admission.js';
 import { CALL_OPTIONS } from './call-options.js';
 import { capturingChain } from './capture.js';
 import { type ClientConnection, connectError, targetName } from './connection.js';
@@ -18,7 +18,7 @@ import {
 } from './connection-manager.js';
 import type { ChannelOptions } from './options.js';
 import { RetriedCall, type RetryHost } from './retried-call.js';
-import { type Messages, StreamCalls } from './stream-calls.js';
+import { StreamCalls } from './stream-calls.js';
 
 /**
  * Makes calls to one node. The channel connects automatically, reconnects after a failure, and replaces old
@@ -38,7 +38,7 @@ import { type Messages, StreamCalls } from './stream-calls.js';
  * When the connection breaks, its calls fail with `CONNECTION_LOST`. While there is no connection, new calls fail with
  * `NOT_CONNECTED`, unless they set `waitForReady`.
  */
-export class RpcChannel implements Caller {
+export class CompleteRpcChannel implements Caller {
   /** The number of in-flight calls at the peer, according to its last reply. */
   peerLoad = 0;
   /** The exponentially weighted mean latency of unary calls in milliseconds; 0 before the first answer. */
@@ -67,7 +67,7 @@ export class RpcChannel implements Caller {
     this.retries = this.retryHost();
     const interceptors = options.interceptors ?? [];
     this.hasInterceptors = interceptors.length > 0;
-    this.invoke = capturingChain(interceptors, (request) => this.carry(request));
+    this.invoke = capturingChain(interceptors, (request) => this.dispatch(request));
   }
 
   get state(): ChannelState {
@@ -85,7 +85,7 @@ export class RpcChannel implements Caller {
 
   /** The number of calls that have not ended. Some may wait for a connection, or for their next attempt. */
   get inFlight(): number {
-    return this.connections.inFlight + this.admission.waitingCount + this.retries.pausing.size;
+    return this.connections.inFlight + this.admission.waitingCount + this.retries.backingOff.size;
   }
 
   /** Whether the current connection was resumed with a session ticket. */
@@ -103,6 +103,7 @@ export class RpcChannel implements Caller {
     return this.connections.current?.ack;
   }
 
+  /** @deprecated Internal. @hidden */
   get heardMs(): number {
     return this.connections.current?.heardMs ?? Number.NEGATIVE_INFINITY;
   }
@@ -152,7 +153,11 @@ export class RpcChannel implements Caller {
     if (this.admission.waitingCount > 0) this.connections.start();
   }
 
-  /** Suspends the idle timeout of the connections until this clock time, because the peer is alive but cannot send. */
+  /**
+   * Suspends the idle timeout of the connections until this clock time, because the peer is alive but cannot send.
+   *
+   * @deprecated Internal. @hidden
+   */
   keepOpen(untilMs: number): void {
     this.connections.keepOpen(untilMs);
   }
@@ -173,9 +178,9 @@ export class RpcChannel implements Caller {
         idempotent: false,
         waitsForReady: true,
         deadlineMs,
-        go: resolve,
+        proceed: resolve,
         fail: reject,
-        lateReason: 'NOT_CONNECTED',
+        timeoutReason: 'NOT_CONNECTED',
       });
     });
   }
@@ -239,7 +244,7 @@ export class RpcChannel implements Caller {
       connection.calls.clear((call) => call.fail(this.admission.closedError(call.withdraw()))),
     );
     this.admission.failAll(this.admission.closedError());
-    for (const call of [...this.retries.pausing]) call.again();
+    for (const call of [...this.retries.backingOff]) call.retryNow();
     this.idleWaiters.wake();
   }
 
@@ -270,7 +275,7 @@ export class RpcChannel implements Caller {
       clock,
       random,
       retry,
-      pausing: new Set(),
+      backingOff: new Set(),
       attempt: (method, input, options, deadlineMs, settle) => this.attempt(method, input, options, deadlineMs, settle),
       onRetry: () => {
         this.connections.counters.retries++;
@@ -283,7 +288,7 @@ export class RpcChannel implements Caller {
     if (this.idleWaiters.count > 0 && this.inFlight === 0) this.idleWaiters.wake();
   }
 
-  private carry({ method, input, options }: ClientRequest): Promise<unknown> | AsyncIterable<unknown> {
+  private dispatch({ method, input, options }: ClientRequest): Promise<unknown> | AsyncIterable<unknown> {
     switch (method.definition.kind) {
       case 'unary':
         return this.unaryWithRetry(method, input, options);
@@ -316,20 +321,6 @@ export class RpcChannel implements Caller {
     else this.startUnary(method, input, options, deadlineMs, settle);
   }
 
-  /** A call that is classified as bulk by its size gets the default timeout of that class. */
-  private transfer(
-    connection: ClientConnection,
-    method: MethodRef,
-    input: unknown,
-    options: CallOptions | undefined,
-    deadlineMs: number,
-    settle: Settle,
-  ): void {
-    const isOpen = options?.timeoutMs === undefined && options?.priority === undefined;
-    const ownMs = isOpen ? this.admission.deadlineWithin(options, this.options.classTimeoutsMs.bulk) : deadlineMs;
-    this.streams.unary(connection, method, input, options, ownMs, settle);
-  }
-
   private startUnary(
     method: MethodRef,
     given: unknown,
@@ -338,7 +329,7 @@ export class RpcChannel implements Caller {
     settle: Settle,
   ): void {
     const { current } = this.connections;
-    const isUsable = current !== undefined && usable(current, method, options);
+    const isUsable = current !== undefined && canCarry(current, method, options);
     let obstacle: ReturnType<ClientConnection['start']>;
     if (isUsable && options?.priority === 'bulk') obstacle = 'needsStream';
     else if (isUsable) {
@@ -354,11 +345,17 @@ export class RpcChannel implements Caller {
       settle.reject(RpcError.from(error));
       return;
     }
-    const go = () => this.startUnary(method, input, options, deadlineMs, settle);
+    const proceed = () => this.startUnary(method, input, options, deadlineMs, settle);
     if (!isUsable || obstacle === 'needsHello') {
-      this.admission.waitOrFail(method, options, deadlineMs, go, (error) => settle.reject(error));
-    } else if (obstacle === 'needsStream') this.transfer(current, method, input, options, deadlineMs, settle);
-    else if (!this.streams.diverted(current, method, input, options, deadlineMs, settle)) go();
+      this.admission.waitOrFail(method, options, deadlineMs, proceed, (error) => settle.reject(error));
+    } else if (obstacle === 'needsStream') {
+      // A call that is classified as bulk by its size gets the default timeout of that class.
+      const usesDefaults = options?.timeoutMs === undefined && options?.priority === undefined;
+      const ownMs = usesDefaults
+        ? this.admission.deadlineWithin(options, this.options.classTimeoutsMs.bulk)
+        : deadlineMs;
+      this.streams.unary(current, method, input, options, ownMs, settle);
+    } else if (!this.streams.tryOnBulkConnection(current, method, input, options, deadlineMs, settle)) proceed();
   }
 }
 

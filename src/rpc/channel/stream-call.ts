@@ -21,15 +21,15 @@ import {
   wireTimeout,
   writePreamble,
 } from '../wire/frame.js';
-import { FrameReader, type FrameSink } from '../wire/frame-reader.js';
-import { abortError, type PendingCall, watchSignals } from './call.js';
+import { type FrameSink, RpcFrameReader } from '../wire/frame-reader.js';
+import { abortError, type InFlightCall, watchSignals } from './call.js';
 import type { ClientConnection } from './connection.js';
 
 /**
  * The client's side of a call that has its own stream. The client writes an OPEN frame and its messages, and ends its
  * side of the stream. The server writes at most one HEADERS frame, its messages, and an END or ERROR frame.
  */
-export class ClientStreamCall implements PendingCall, StreamHandler, FrameSink {
+export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink {
   readonly deadlineMs: number;
   readonly replies: MessageQueue;
   readonly writer: MessageWriter;
@@ -41,7 +41,7 @@ export class ClientStreamCall implements PendingCall, StreamHandler, FrameSink {
   load: number | undefined;
   private readonly connection: ClientConnection;
   private readonly stream: Stream;
-  private readonly reader: FrameReader;
+  private readonly reader: RpcFrameReader;
   private readonly onHeaders: ((headers: Headers) => void) | undefined;
   private readonly signal: AbortSource | undefined;
   private id = -1;
@@ -71,7 +71,7 @@ export class ClientStreamCall implements PendingCall, StreamHandler, FrameSink {
     this.stream = stream;
     this.deadlineMs = deadlineMs;
     this.onHeaders = options?.onHeaders;
-    this.reader = new FrameReader(stream, this, streamLengthMax(connection.options.messageBytesMax));
+    this.reader = new RpcFrameReader(stream, this, streamLengthMax(connection.options.messageBytesMax));
     this.replies = new MessageQueue(stream, () => this.abandon(CLOSE_CODES.CANCELLED), connection.unread);
     stream.setHandler(this);
     this.id = connection.addCall(this);
@@ -239,7 +239,7 @@ export class ClientStreamCall implements PendingCall, StreamHandler, FrameSink {
     if (this.ended) return;
     const serverFinished = error === undefined;
     this.ended = true;
-    this.leave();
+    this.unregister();
     const code = error?.reason === 'DEADLINE' ? CLOSE_CODES.DEADLINE_EXCEEDED : CLOSE_CODES.CANCELLED;
     if (!serverFinished) this.stream.stop(code);
     // After its END frame, the server no longer reads messages that this side may still be sending.
@@ -251,13 +251,13 @@ export class ClientStreamCall implements PendingCall, StreamHandler, FrameSink {
   private abandon(code: number): void {
     if (this.ended) return;
     this.ended = true;
-    this.leave();
+    this.unregister();
     this.stream.stop(code);
     this.stream.reset(code);
     this.writer.close();
   }
 
-  private leave(): void {
+  private unregister(): void {
     offAbort(this.signal, this.onAbort);
     const id = this.id;
     this.id = -1;

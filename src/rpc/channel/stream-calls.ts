@@ -1,14 +1,12 @@
 import { type Clock, LIMITS, RpcError, type Settle } from '../../base/index.js';
-import type { CallOptions, MethodRef } from '../caller.js';
+import type { CallOptions, Messages, MethodRef } from '../caller.js';
 import type { ClassLatency } from '../latency.js';
 import type { MessageQueue } from '../messages/queue.js';
 import { watchSignals } from './call.js';
-import { type CallAdmission, usable } from './call-admission.js';
+import { type CallAdmission, canCarry } from './call-admission.js';
 import type { ClientConnection } from './connection.js';
 import type { ConnectionManager } from './connection-manager.js';
 import { ClientStreamCall } from './stream-call.js';
-
-export type Messages = AsyncIterable<unknown> | Iterable<unknown>;
 
 /**
  * Starts the calls that have their own stream. These are all streaming calls, and unary calls whose message is too
@@ -41,22 +39,26 @@ export class StreamCalls {
     const carrier = connections.bulkConnection(main);
     const fail = (error: unknown) => settle.reject(RpcError.from(error));
     if (carrier === undefined || carrier.state === 'connecting' || carrier.state === 'early') {
-      const go = () => this.unary(connections.current ?? main, method, input, options, deadlineMs, settle);
+      const proceed = () => this.unary(connections.current ?? main, method, input, options, deadlineMs, settle);
       const signal = watchSignals(options);
       admission.wait({
         idempotent: false,
         waitsForReady: true,
         deadlineMs,
-        lateReason: 'NOT_CONNECTED',
+        timeoutReason: 'NOT_CONNECTED',
         signal,
-        go,
+        proceed,
         fail,
       });
       return;
     }
     try {
-      this.ask(new ClientStreamCall(carrier, method, options, deadlineMs, 'bulk'), method, input, settle, (tookMs) =>
-        latency[options?.priority ?? 'bulk'].record(tookMs),
+      this.sendUnary(
+        new ClientStreamCall(carrier, method, options, deadlineMs, 'bulk'),
+        method,
+        input,
+        settle,
+        (tookMs) => latency[options?.priority ?? 'bulk'].record(tookMs),
       );
     } catch (error) {
       fail(error);
@@ -68,7 +70,7 @@ export class StreamCalls {
    * class data, with that class's deadline, slots and metrics. Returns false if it has not started; it belongs on a
    * lane then.
    */
-  diverted(
+  tryOnBulkConnection(
     main: ClientConnection,
     method: MethodRef,
     input: unknown,
@@ -79,7 +81,7 @@ export class StreamCalls {
     const { connections } = this;
     try {
       const call = new ClientStreamCall(connections.bulkConnection(main) ?? main, method, options, deadlineMs, 'data');
-      this.ask(call, method, input, settle, (tookMs) => {
+      this.sendUnary(call, method, input, settle, (tookMs) => {
         if (call.load !== undefined) connections.onAnswer(call.load, tookMs, 'data');
       });
       return true;
@@ -89,7 +91,7 @@ export class StreamCalls {
     }
   }
 
-  private ask(
+  private sendUnary(
     call: ClientStreamCall,
     method: MethodRef,
     input: unknown,
@@ -159,11 +161,11 @@ export class StreamCalls {
         const rejection = admission.rejection(options, deadlineMs);
         if (rejection !== undefined) return reject(rejection);
         const { current } = connections;
-        if (current === undefined || !usable(current, method, gated)) {
+        if (current === undefined || !canCarry(current, method, gated)) {
           return admission.waitOrFail(method, gated, deadlineMs, open, reject);
         }
         const carrier = isTransfer(options, current) ? connections.bulkConnection(current) : current;
-        if (carrier === undefined || !usable(carrier, method, gated)) {
+        if (carrier === undefined || !canCarry(carrier, method, gated)) {
           return admission.waitOrFail(method, { ...gated, waitForReady: true }, deadlineMs, open, reject);
         }
         try {

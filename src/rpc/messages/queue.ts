@@ -1,4 +1,4 @@
-import { type Clock, FixedQueue, patientTimer, RpcError, type Timer } from '../../base/index.js';
+import { type Clock, FixedQueue, RpcError, stallTolerantTimer, type Timer } from '../../base/index.js';
 import type { Stream } from '../../transport/index.js';
 
 /** The stream is paused when more unread bytes or messages than this wait. QUIC's windows limit what the peer still sends. */
@@ -7,11 +7,11 @@ const PAUSE_MESSAGES = 1_024;
 
 /**
  * The received messages of a stream, for a `for await` loop. While the loop is slower than the sender, the stream is paused,
- * and flow control slows the sender down. `onLeave` is called when the loop ends early.
+ * and flow control slows the sender down. `onAbandoned` is called when the loop ends early.
  */
 export class MessageQueue implements AsyncIterableIterator<unknown> {
   private readonly stream: Stream;
-  private readonly onLeave: () => void;
+  private readonly onAbandoned: () => void;
   private readonly unread: UnreadStreams | undefined;
   private readonly onFreed: (bytes: number) => void;
   private readonly values = new FixedQueue<unknown>();
@@ -30,12 +30,12 @@ export class MessageQueue implements AsyncIterableIterator<unknown> {
    */
   constructor(
     stream: Stream,
-    onLeave: () => void,
+    onAbandoned: () => void,
     unread?: UnreadStreams,
     onFreed: (bytes: number) => void = () => undefined,
   ) {
     this.stream = stream;
-    this.onLeave = onLeave;
+    this.onAbandoned = onAbandoned;
     this.unread = unread;
     this.onFreed = onFreed;
   }
@@ -105,7 +105,7 @@ export class MessageQueue implements AsyncIterableIterator<unknown> {
     const waiter = this.waiter;
     this.waiter = undefined;
     waiter?.resolve({ value: undefined, done: true });
-    if (leaving) this.onLeave();
+    if (leaving) this.onAbandoned();
     return Promise.resolve({ value: undefined, done: true });
   }
 
@@ -152,7 +152,8 @@ export class UnreadStreams {
 
   private plan(): void {
     // After a stall, this process gets time to read before the streams count as unread.
-    if (this.sinceMs.size >= this.countMax) this.timer ??= patientTimer(this.clock, UNREAD_MS, () => this.check());
+    if (this.sinceMs.size >= this.countMax)
+      this.timer ??= stallTolerantTimer(this.clock, UNREAD_MS, () => this.check());
   }
 
   private check(): void {

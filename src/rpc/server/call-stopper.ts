@@ -51,7 +51,7 @@ export class CallStopper {
 export interface StoppableCall {
   readonly deadlineMs: number;
   /** The permission that the call needs to keep running. `undefined` for calls that may finish without it. */
-  readonly lastingRight?: string | undefined;
+  readonly streamPermission?: string | undefined;
   stop(error: RpcError): void;
 }
 

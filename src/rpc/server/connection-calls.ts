@@ -16,7 +16,7 @@ import { SLOT_HEADER } from '../slot-service.js';
 import type { CallHead } from '../wire/frame.js';
 import { dialectOf, type Hello } from '../wire/hello.js';
 import type { Dialect } from '../wire/marks.js';
-import { type CallKind, type CallPlaces, overloaded, type PeerCalls } from './call-places.js';
+import { type CallKind, type CallSlots, overloaded, type PeerCalls } from './call-slots.js';
 import type { CallStopper, StoppableCall } from './call-stopper.js';
 import { endedByCaller } from './handler-error.js';
 import type { Heartbeats } from './heartbeats.js';
@@ -51,7 +51,7 @@ export class ConnectionCalls implements MessageReceiver {
     this.server = server;
     this.connection = connection;
     this.peer = new CallingPeer(peer, server.access);
-    this.peerCalls = server.places.join(peer.fingerprint);
+    this.peerCalls = server.slots.join(peer.fingerprint);
     this.messageBytesMax = hello.messageBytesMax;
     this.dialect = dialectOf(hello);
     this.hello = hello;
@@ -111,16 +111,16 @@ export class ConnectionCalls implements MessageReceiver {
     const slotId = headers?.[SLOT_HEADER];
     const isGranted = slotId !== undefined && server.grants.redeem(slotId, served, this.peerCalls);
     const { slots } = served;
-    if (slots !== undefined && slots.taken >= slots.limit) {
+    if (slots?.isFull === true) {
       server.counters.refusedOverload++;
       const message = `${server.identity.id} has reached the concurrency limit (${slots.limit}) of ${served.name}`;
       throw overloaded(message, server.limits.retryAfterMs, { concurrency: slots.limit });
     }
-    this.demandSlot(served, trafficClass);
+    this.requireFreeSlot(served, trafficClass);
     const ownHeaders = slotId === undefined ? headers : withoutSlot(headers as Headers);
     const call = new ServerCall(this, served, callId, trafficClass, timeoutMs, ownHeaders);
     if (slots !== undefined) {
-      slots.taken += 1;
+      slots.count(1, this.peer.fingerprint);
       call.methodSlots = slots;
     }
     call.isGranted = isGranted;
@@ -128,13 +128,13 @@ export class ConnectionCalls implements MessageReceiver {
   }
 
   /** @throws RpcError `OVERLOADED` when no slot is free; the rejection is counted */
-  demandSlot(served: ServedMethod, trafficClass: TrafficClass): void {
-    const { places, counters, identity, limits } = this.server;
+  requireFreeSlot(served: ServedMethod, trafficClass: TrafficClass): void {
+    const { slots, counters, identity, limits } = this.server;
     const { connectionCallsMax } = limits;
     const reached =
       connectionCallsMax !== undefined && served.isOfUsers && this.userCalls >= connectionCallsMax
         ? `its limit connectionCallsMax (${connectionCallsMax}) of in-flight calls on one connection`
-        : places.reached(this.peerCalls, this.kindOf(served), trafficClass);
+        : slots.reached(this.peerCalls, this.kindOf(served), trafficClass);
     if (reached === undefined) return;
     counters.refusedOverload++;
     // The call may have come with a reserved slot, which it leaves free.
@@ -221,7 +221,7 @@ export class ConnectionCalls implements MessageReceiver {
     call.hasStream = false;
     call.hasSlot = false;
     call.hasHandler = false;
-    if (call.methodSlots !== undefined) call.methodSlots.taken -= 1;
+    call.methodSlots?.count(-1, this.peer.fingerprint);
     call.methodSlots = undefined;
     this.server.grants.grantFree();
   }
@@ -242,7 +242,7 @@ export class ConnectionCalls implements MessageReceiver {
   /** Closes the connection and returns false if the id is in use, or is 0, which marks frames without a call. */
   checkId(callId: number): boolean {
     if (callId !== 0 && !this.watched.has(callId)) return true;
-    if (!this.hasEnded) closeForViolation(this.server, this.connection, ID_TAKEN);
+    if (!this.hasEnded) closeForViolation(this.server, this.connection, CALL_ID_IN_USE);
     return false;
   }
 
@@ -252,7 +252,7 @@ export class ConnectionCalls implements MessageReceiver {
    * @throws RpcError `PEER_VIOLATION` when another call has the id, or when it is 0
    */
   watch(callId: number, call: StoppableCall): void {
-    if (!this.checkId(callId)) throw RpcError.of('PEER_VIOLATION', ID_TAKEN);
+    if (!this.checkId(callId)) throw RpcError.of('PEER_VIOLATION', CALL_ID_IN_USE);
     this.watched.set(callId, call);
     if (call.deadlineMs !== Number.POSITIVE_INFINITY) this.deadlines.fireBy(call.deadlineMs);
   }
@@ -263,15 +263,16 @@ export class ConnectionCalls implements MessageReceiver {
   }
 
   /** Handles a CANCEL frame. */
-  cancel(callId: number, isLate: boolean): void {
-    this.watched.get(callId)?.stop(endedByCaller(isLate));
+  cancel(callId: number, hasTimedOut: boolean): void {
+    this.watched.get(callId)?.stop(endedByCaller(hasTimedOut));
   }
 
   /** Ends the streams for which the peer has lost its permission. Unary calls may finish. */
   stopForbidden(stopper: CallStopper): void {
     for (const call of this.watched.values()) {
-      const { lastingRight: right } = call;
-      if (right !== undefined && !this.peer.may(right)) stopper.stop([call], forbidden(this.peer, right));
+      const { streamPermission: permission } = call;
+      if (permission !== undefined && !this.peer.may(permission))
+        stopper.stop([call], forbidden(this.peer, permission));
     }
   }
 
@@ -282,14 +283,14 @@ export class ConnectionCalls implements MessageReceiver {
     const error = RpcError.of('CONNECTION_LOST', `the caller's connection ended (${reason.message})`);
     stopper.stop(this.watched.values(), error);
     this.watched.clear();
-    this.server.places.leave(this.peerCalls);
+    this.server.slots.leave(this.peerCalls);
   }
 
   // Private
 
   private countSlot(by: 1 | -1, { served, trafficClass }: ServerCall): void {
     if (served.isOfUsers) this.userCalls += by;
-    this.server.places.count(by, this.peerCalls, this.kindOf(served), trafficClass);
+    this.server.slots.count(by, this.peerCalls, this.kindOf(served), trafficClass);
   }
 
   private kindOf(served: ServedMethod): CallKind {
@@ -297,13 +298,13 @@ export class ConnectionCalls implements MessageReceiver {
     return this.hello.role === 'client' ? 'following' : 'cluster';
   }
 
-  private permissionError(method: string, right: string): RpcError {
+  private permissionError(method: string, permission: string): RpcError {
     const { access, counters, identity } = this.server;
-    if (access.may(this.peer, right) === undefined) {
+    if (access.may(this.peer, permission) === undefined) {
       return RpcError.of('STARTING', `${identity.id} has not received the access rules yet`);
     }
     counters.refusedForbidden++;
-    const error = forbidden(this.peer, right);
+    const error = forbidden(this.peer, permission);
     this.reportForbidden(method, error);
     return error;
   }
@@ -323,7 +324,7 @@ export interface CallServer
   extends Pick<ServerOptions, 'identity' | 'clock' | 'logger' | 'limits' | 'compressor' | 'requestMemory'> {
   readonly access: AccessPolicy;
   readonly methods: MethodTable;
-  readonly places: CallPlaces;
+  readonly slots: CallSlots;
   readonly grants: SlotGrants;
   readonly counters: ServerCounters;
   /** How long the handlers of unary calls took. */
@@ -469,4 +470,4 @@ export class ServerCall implements CallContext {
 const NO_HEADERS: Headers = Object.freeze({});
 /** Message memory is accounted in units of this size. */
 const COUNTED_BYTES = 16 * 1024;
-const ID_TAKEN = 'a call has id 0, or the id of another in-flight call';
+const CALL_ID_IN_USE = 'a call has id 0, or the id of another in-flight call';

@@ -1,4 +1,4 @@
-import { CLOSE_CODES, certifies, LIMITS, patientTimer, RpcError, type Timer } from '../../base/index.js';
+import { CLOSE_CODES, certifies, LIMITS, RpcError, stallTolerantTimer, type Timer } from '../../base/index.js';
 import {
   type CloseReason,
   type Connection,
@@ -24,7 +24,7 @@ import { decodeMessage, encodeMessage } from '../wire/message.js';
 import type { CallStopper } from './call-stopper.js';
 import { type CallServer, ConnectionCalls, closeForViolation } from './connection-calls.js';
 import { Heartbeats } from './heartbeats.js';
-import { type LaneOwner, ServerLane } from './lane.js';
+import { ServerLane, type ServerLaneOwner } from './lane.js';
 import { ServerStreamCall } from './stream-call.js';
 import { UnaryCalls } from './unary-calls.js';
 
@@ -32,13 +32,13 @@ import { UnaryCalls } from './unary-calls.js';
  * An accepted connection. It checks the hello, and then passes requests from the lanes and the streams of calls to the code that runs
  * them (book: wire protocol).
  */
-export class ServerConnection implements ConnectionHandler, LaneOwner {
+export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
   readonly connection: Connection;
   readonly heartbeats: Heartbeats;
   private readonly server: ConnectionServer;
   private readonly onEnd: (connection: ServerConnection) => void;
   private readonly helloTimer: Timer;
-  private readonly heldStreams: Stream[] = [];
+  private readonly pausedStreams: Stream[] = [];
   /** Both are created at the hello. */
   private calls: ConnectionCalls | undefined;
   private unary: UnaryCalls | undefined;
@@ -51,7 +51,7 @@ export class ServerConnection implements ConnectionHandler, LaneOwner {
     this.connection = connection;
     this.onEnd = onClosed;
     this.heartbeats = new Heartbeats(server.clock, () => this.sendEmpty(FRAME.HEARTBEAT));
-    this.helloTimer = patientTimer(server.clock, server.limits.helloTimeoutMs, () =>
+    this.helloTimer = stallTolerantTimer(server.clock, server.limits.helloTimeoutMs, () =>
       connection.close(CLOSE_CODES.PROTOCOL_VIOLATION, 'timed out waiting for the hello'),
     );
   }
@@ -73,7 +73,7 @@ export class ServerConnection implements ConnectionHandler, LaneOwner {
     // Until the hello has been checked, only the control lane is read. The data of other streams stays in the transport.
     if (this.calls === undefined && stream.id !== CONTROL_STREAM_ID) {
       stream.pause();
-      this.heldStreams.push(stream);
+      this.pausedStreams.push(stream);
     }
     return new IncomingStream(stream, this.server, (kind, classNumber) => this.handlerFor(stream, kind, classNumber));
   }
@@ -113,7 +113,7 @@ export class ServerConnection implements ConnectionHandler, LaneOwner {
   // Called by the server
 
   /** Notifies the client that this node accepts no new calls. */
-  sayGoingAway(): void {
+  sendGoingAway(): void {
     this.sendEmpty(FRAME.GOING_AWAY);
   }
 
@@ -175,7 +175,7 @@ export class ServerConnection implements ConnectionHandler, LaneOwner {
     this.unary = new UnaryCalls(this.calls);
     this.helloTimer.cancel();
     this.answerHello(lane, version, hello);
-    for (const stream of this.heldStreams.splice(0)) stream.resume();
+    for (const stream of this.pausedStreams.splice(0)) stream.resume();
     return !this.closed;
   }
 

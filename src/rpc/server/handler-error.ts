@@ -19,7 +19,7 @@ export function handlerError(thrown: unknown, method: string, logger: Logger): R
     logger.error({ method, err: thrown }, 'handler failed');
     return RpcError.of('HANDLER_FAILED', `the handler of ${method} failed`);
   }
-  if (rejections.has(thrown)) return thrown;
+  if (Object.hasOwn(thrown, REJECTION)) return thrown;
   const { reason, code, message, details, retryable, retryAfterMs } = thrown;
   // Only directors raise these reasons. An application handler got them from a metadata call, and may have done other
   // work.
@@ -27,7 +27,7 @@ export function handlerError(thrown: unknown, method: string, logger: Logger): R
     return method.startsWith(INTERNAL_PREFIX) ? thrown : thrown.asMaybeExecuted();
   }
   if (!isOfNestedCall(reason)) return thrown;
-  if (OF_EITHER_CALL.has(reason)) return thrown.asMaybeExecuted();
+  if (AMBIGUOUS_REASONS.has(reason)) return thrown.asMaybeExecuted();
   const retryAfter = retryAfterMs === undefined ? {} : { retryAfterMs };
   return new RpcError(code, message, { reason: 'APPLICATION', details, retryable, maybeExecuted: true, ...retryAfter });
 }
@@ -37,26 +37,28 @@ export function handlerError(thrown: unknown, method: string, logger: Logger): R
  * unchanged.
  */
 export function asRejection(error: RpcError): RpcError {
-  rejections.add(error);
-  return error;
+  return Object.defineProperty(error, REJECTION, { value: true });
 }
 
-const rejections = new WeakSet<RpcError>();
+/** A registered symbol, because the layer and the server may come from different copies of the package. */
+const REJECTION = Symbol.for('flotilla-rpc.rejection');
 
 /**
  * Whether a reason concerns a connection, another node or the caller of another node. It then describes a call that the
  * handler made, not the call that it serves.
  */
 function isOfNestedCall(reason: RpcReason): boolean {
+  // It comes from a newer copy of the package.
+  if (!Object.hasOwn(REASONS, reason)) return true;
   const { arrived, againstPeer } = REASONS[reason];
-  return (arrived !== 'atHandler' || againstPeer) && !OF_OWN_MESSAGES.has(reason);
+  return (arrived !== 'atHandler' || againstPeer) && !OWN_MESSAGE_REASONS.has(reason);
 }
 
 /** Errors about the messages of the call itself, which the server and its handlers throw too. */
-const OF_OWN_MESSAGES: ReadonlySet<RpcReason> = new Set<RpcReason>(['INPUT_INVALID', 'OUTPUT_INVALID']);
+const OWN_MESSAGE_REASONS: ReadonlySet<RpcReason> = new Set<RpcReason>(['INPUT_INVALID', 'OUTPUT_INVALID']);
 
 /** Reasons that may describe the call that the handler serves as well as one that it made. */
-const OF_EITHER_CALL: ReadonlySet<RpcReason> = new Set<RpcReason>([
+const AMBIGUOUS_REASONS: ReadonlySet<RpcReason> = new Set<RpcReason>([
   'CANCELLED_BY_CALLER',
   'DEADLINE',
   'OVERLOADED',
@@ -64,8 +66,8 @@ const OF_EITHER_CALL: ReadonlySet<RpcReason> = new Set<RpcReason>([
 ]);
 
 /** The error that a handler receives when its caller stops waiting. */
-export function endedByCaller(isLate: boolean): RpcError {
-  return isLate
+export function endedByCaller(hasTimedOut: boolean): RpcError {
+  return hasTimedOut
     ? RpcError.of('DEADLINE', 'the call timed out on the caller')
     : RpcError.of('CANCELLED_BY_CALLER', 'the caller has abandoned the call');
 }

@@ -6,7 +6,7 @@ import type { Clock, Timer } from '../../base/index.js';
  */
 export class Heartbeats {
   /** Something was sent to the client since the last check. */
-  hasSpoken = false;
+  hasSent = false;
   private readonly clock: Clock;
   private readonly send: () => void;
   /** The calls that need heartbeats, with the maximum interval of each. */
@@ -41,10 +41,10 @@ export class Heartbeats {
   }
 
   private check(): void {
-    const isDue = !this.hasSpoken;
+    const isDue = !this.hasSent;
     if (isDue) this.send();
     // A heartbeat counts too, so an idle connection gets one at every second check.
-    this.hasSpoken = isDue;
+    this.hasSent = isDue;
     this.timer = this.arm();
   }
 }

@@ -19,12 +19,12 @@ import {
   writeHeaders,
   writePreamble,
 } from '../wire/frame.js';
-import { type FrameFault, FrameReader, type FrameSink } from '../wire/frame-reader.js';
+import { type FrameFault, type FrameSink, RpcFrameReader } from '../wire/frame-reader.js';
 import type { Dialect } from '../wire/marks.js';
 import { type EncodedMessage, encodedBytes } from '../wire/message.js';
 
 /** When this many bytes of replies are waiting, they are batched until the end of the event-loop iteration. */
-const PROMPT_BYTES = 32 * 1024;
+const IMMEDIATE_FLUSH_BYTES_MAX = 32 * 1024;
 
 /**
  * The server's side of a lane. It receives requests and sends replies. While a client does not read its replies, its
@@ -34,18 +34,18 @@ export class ServerLane implements StreamHandler {
   readonly out: SendBuffer;
   readonly trafficClass: TrafficClass;
   private readonly stream: Stream;
-  private readonly owner: LaneOwner;
-  private readonly reader: FrameReader;
+  private readonly owner: ServerLaneOwner;
+  private readonly reader: RpcFrameReader;
   private isPaused = false;
   private isReading = false;
   private flushAfterReading = false;
 
-  constructor(stream: Stream, owner: LaneOwner) {
+  constructor(stream: Stream, owner: ServerLaneOwner) {
     this.stream = stream;
     this.owner = owner;
     this.out = stream.out;
     this.trafficClass = stream.trafficClass;
-    this.reader = new FrameReader(stream, this, LANE_LENGTH_MAX);
+    this.reader = new RpcFrameReader(stream, this, LANE_LENGTH_MAX);
   }
 
   onFrame(type: number, flags: number, callId: number, bytes: Buffer, start: number, end: number): boolean {
@@ -60,7 +60,7 @@ export class ServerLane implements StreamHandler {
       this.flushAfterReading = false;
       // Small replies are sent immediately. Large ones wait for the end of the event-loop iteration, to be batched with
       // others.
-      this.stream.flush(this.out.length < PROMPT_BYTES);
+      this.stream.flush(this.out.length < IMMEDIATE_FLUSH_BYTES_MAX);
     }
     if (fault === 'later') return;
     if (fault !== undefined) this.owner.onLaneFault(fault);
@@ -125,7 +125,7 @@ export class ServerLane implements StreamHandler {
   }
 
   flush(now: boolean): void {
-    this.owner.heartbeats.hasSpoken = true;
+    this.owner.heartbeats.hasSent = true;
     if (!this.isPaused && this.out.length > LIMITS.streamBufferHighWaterBytes) {
       this.isPaused = true;
       this.stream.pause();
@@ -137,9 +137,9 @@ export class ServerLane implements StreamHandler {
 }
 
 /** The part of a connection that its lanes use. */
-export interface LaneOwner {
+export interface ServerLaneOwner {
   readonly connection: Pick<Connection, 'openStream'>;
-  readonly heartbeats: { hasSpoken: boolean };
+  readonly heartbeats: { hasSent: boolean };
   /** Like `FrameSink.onFrame`, with the lane on which the frame has arrived. */
   onLaneFrame(lane: ServerLane, ...frame: Parameters<FrameSink['onFrame']>): boolean;
   onLaneFault(fault: FrameFault | 'ended' | 'reset'): void;

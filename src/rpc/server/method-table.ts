@@ -1,4 +1,4 @@
-import { FlotillaError, RpcError } from '../../base/index.js';
+import { FlotillaError, isPromise, RpcError } from '../../base/index.js';
 import { chainServer } from '../interceptor.js';
 import { HandlerTimer, MethodCalls, type MethodLatency } from '../latency.js';
 import type { CompressionPolicy } from '../messages/payload.js';
@@ -34,10 +34,33 @@ export interface ServedMethod {
   readonly handler: UntypedHandler;
 }
 
-export interface MethodSlots {
+/** The slots of a pool: those of running handlers, and those that are reserved for a client. */
+export class MethodSlots {
   readonly limit: number;
-  /** Slots of running handlers, and those that are reserved for a client. */
-  taken: number;
+  taken = 0;
+  private readonly byCertificate = new Map<string, number>();
+
+  constructor(limit: number) {
+    this.limit = limit;
+  }
+
+  /** @internal */
+  get isFull(): boolean {
+    return this.taken >= this.limit;
+  }
+
+  /** @internal */
+  heldBy(fingerprint: string): number {
+    return this.byCertificate.get(fingerprint) ?? 0;
+  }
+
+  /** Counts a slot that is taken (1) or released (-1). @internal */
+  count(by: 1 | -1, fingerprint: string): void {
+    const held = this.heldBy(fingerprint) + by;
+    this.taken += by;
+    if (held === 0) this.byCertificate.delete(fingerprint);
+    else this.byCertificate.set(fingerprint, held);
+  }
 }
 
 export type MethodTableOptions = Pick<ServerOptions, 'services' | 'interceptors' | 'compression' | 'runningOf'>;
@@ -96,19 +119,21 @@ function slotsOf(
   groups: Map<string, MethodSlots>,
 ): MethodSlots | undefined {
   if (concurrency === undefined) return undefined;
-  const slots = (slotGroup === undefined ? undefined : groups.get(slotGroup)) ?? { limit: concurrency, taken: 0 };
+  const slots = (slotGroup === undefined ? undefined : groups.get(slotGroup)) ?? new MethodSlots(concurrency);
   if (slotGroup !== undefined) groups.set(slotGroup, slots);
   return slots;
 }
 
 /** Checks a value against a method's schema. @throws RpcError `INPUT_INVALID` or `OUTPUT_INVALID` with `details.issues` */
-export function validated(schema: AnyMethod['input'], value: unknown, which: 'input' | 'output'): unknown {
+export function validateMessage(schema: AnyMethod['input'], value: unknown, which: 'input' | 'output'): unknown {
   if (schema === undefined) return value;
   const result = schema['~standard'].validate(value);
-  return result instanceof Promise ? result.then((settled) => checked(settled, which)) : checked(result, which);
+  return isPromise(result)
+    ? result.then((settled) => unwrapSchemaResult(settled, which))
+    : unwrapSchemaResult(result, which);
 }
 
-function checked(result: SchemaResult, which: 'input' | 'output'): unknown {
+function unwrapSchemaResult(result: SchemaResult, which: 'input' | 'output'): unknown {
   if (result.issues === undefined) return result.value;
   const issues = result.issues.slice(0, ISSUES_MAX).map(({ message, path }) => ({
     message,
@@ -122,8 +147,8 @@ function checked(result: SchemaResult, which: 'input' | 'output'): unknown {
   );
 }
 
-type Schema = NonNullable<AnyMethod['input']>;
-type SchemaResult = Awaited<ReturnType<Schema['~standard']['validate']>>;
+type MethodSchema = NonNullable<AnyMethod['input']>;
+type SchemaResult = Awaited<ReturnType<MethodSchema['~standard']['validate']>>;
 
 const ISSUES_MAX = 16;
 

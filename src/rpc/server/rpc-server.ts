@@ -1,10 +1,10 @@
 import { CLOSE_CODES, type Clock, LIMITS, type Logger, pollUntil, RpcError } from '../../base/index.js';
 import type { Connection, ConnectionHandler, TrafficClass } from '../../transport/index.js';
-import { type AccessPolicy, ALL_RIGHTS } from '../access-policy.js';
+import { type AccessPolicy, ALLOW_ALL } from '../access-policy.js';
 import { IdleWaiters } from '../idle-waiters.js';
 import { ClassLatency } from '../latency.js';
 import type { CompressionPolicy } from '../messages/payload.js';
-import { CallPlaces } from './call-places.js';
+import { CallSlots } from './call-slots.js';
 import { CallStopper } from './call-stopper.js';
 import { ServerConnection } from './connection.js';
 import { MethodTable } from './method-table.js';
@@ -12,18 +12,28 @@ import type { ServerCounters, ServerLimits, ServerOptions } from './options.js';
 import { SlotGrants } from './slot-grants.js';
 
 /** Serves methods on accepted connections. Pass `(connection) => server.accept(connection)` to an endpoint's `listen`. */
-export class RpcServer {
+export class CompleteRpcServer {
+  /** @deprecated Internal. @hidden */
   readonly identity: ServerOptions['identity'];
+  /** @deprecated Internal. @hidden */
   readonly clock: Clock;
+  /** @deprecated Internal. @hidden */
   readonly logger: Logger;
+  /** @deprecated Internal. @hidden */
   readonly limits: ServerLimits;
+  /** @deprecated Internal. @hidden */
   readonly access: AccessPolicy;
+  /** @deprecated Internal. @hidden */
   readonly methods: MethodTable;
+  /** @deprecated Internal. @hidden */
   readonly bulkPort: () => number | undefined;
+  /** @deprecated Internal. @hidden */
   readonly clientFor: NonNullable<ServerOptions['clientFor']>;
+  /** @deprecated Internal. @hidden */
   readonly compressor: ServerOptions['compressor'];
+  /** @deprecated Internal. @hidden */
   readonly requestMemory: ServerOptions['requestMemory'];
-  /** The methods named in the hello: as many as fit. */
+  /** The methods named in the hello: as many as fit. @deprecated Internal. @hidden */
   readonly announcedMethods: readonly string[];
   readonly counters: ServerCounters = {
     callsStarted: 0,
@@ -50,13 +60,17 @@ export class RpcServer {
    * per second of a method with a synchronous handler, the durations are sampled.
    */
   readonly handlerLatency = new ClassLatency();
-  readonly places: CallPlaces;
+  /** @internal */
+  readonly slots: CallSlots;
+  /** @deprecated The server's internal slot counts. Use `inFlight` and `inFlightOf`. @hidden */
+  readonly places: CallSlots;
   /** @internal */
   readonly grants: SlotGrants;
+  /** @deprecated Internal. @hidden */
   readonly stopper: CallStopper;
-  /** @deprecated The server sends every reply immediately, so there is none to send later. */
+  /** @deprecated The server sends every reply immediately, so there is none to send later. @hidden */
   readonly heldReplies = { sendUnclaimed: (): void => undefined };
-  /** @deprecated Use the `compression` of a method in `methods`. This is `undefined` when a function chooses it for each method. */
+  /** @deprecated This is `undefined` when a function chooses it for each method. @hidden */
   readonly compression: CompressionPolicy | undefined;
   draining = false;
   private readonly open = new Set<ServerConnection>();
@@ -68,17 +82,18 @@ export class RpcServer {
     this.clock = options.clock;
     this.logger = options.logger;
     this.limits = options.limits;
-    this.places = new CallPlaces(options.limits);
+    this.slots = new CallSlots(options.limits);
+    this.places = this.slots;
     this.stopper = new CallStopper(options.clock);
-    this.access = options.access ?? ALL_RIGHTS;
+    this.access = options.access ?? ALLOW_ALL;
     this.access.onChange?.(() => {
       for (const connection of this.open) connection.stopForbidden();
     });
-    this.grants = new SlotGrants(options.clock, this.places, (method) => this.methods.find(method, 0));
+    this.grants = new SlotGrants(options.clock, this.slots, (method) => this.methods.find(method, 0));
     const services = options.identity.role === 'worker' ? [...options.services, this.grants.service] : options.services;
     this.methods = new MethodTable({ ...options, services });
     this.compression = typeof options.compression === 'function' ? undefined : options.compression;
-    this.announcedMethods = fitting(this.methods.names);
+    this.announcedMethods = namesThatFit(this.methods.names);
     this.bulkPort = options.bulkPort ?? (() => undefined);
     this.clientFor = options.clientFor ?? noClient;
     this.compressor = options.compressor;
@@ -87,12 +102,12 @@ export class RpcServer {
 
   /** Calls whose handler has not finished. */
   get inFlight(): number {
-    return this.places.total;
+    return this.slots.total;
   }
 
-  /** `inFlight`, but at most 65,535, as it is sent with every reply. */
+  /** `inFlight`, but at most 65,535, as it is sent with every reply. @deprecated Internal. @hidden */
   get load(): number {
-    return Math.min(0xffff, this.places.total);
+    return Math.min(0xffff, this.slots.total);
   }
 
   get connectionCount(): number {
@@ -109,7 +124,7 @@ export class RpcServer {
   startDraining(): void {
     if (this.draining) return;
     this.draining = true;
-    for (const connection of this.open) connection.sayGoingAway();
+    for (const connection of this.open) connection.sendGoingAway();
     this.grants.close();
   }
 
@@ -118,8 +133,8 @@ export class RpcServer {
    */
   async drain(options: { readonly timeoutMs: number }): Promise<boolean> {
     this.startDraining();
-    if (this.places.total > 0) await this.idleWaiters.wait(this.clock, options.timeoutMs);
-    return this.places.total === 0;
+    if (this.slots.total > 0) await this.idleWaiters.wait(this.clock, options.timeoutMs);
+    return this.slots.total === 0;
   }
 
   /**
@@ -128,14 +143,14 @@ export class RpcServer {
    * `lingerMs` after the last byte.
    */
   async linger(lingerMs: number, endMs: number): Promise<void> {
-    let quietMs = this.clock.nowMs();
+    let lastSendMs = this.clock.nowMs();
     await pollUntil(this.clock, LINGER_POLL_MS, () => {
       const nowMs = this.clock.nowMs();
       let unsentBytes = 0;
       for (const { connection } of this.open) unsentBytes += connection.unsentBytes;
-      if (unsentBytes > 0) quietMs = nowMs;
+      if (unsentBytes > 0) lastSendMs = nowMs;
       if (unsentBytes > 0) return nowMs >= endMs;
-      return this.open.size === 0 || nowMs >= quietMs + lingerMs;
+      return this.open.size === 0 || nowMs >= lastSendMs + lingerMs;
     });
   }
 
@@ -144,42 +159,46 @@ export class RpcServer {
     for (const { connection } of [...this.open]) connection.close(CLOSE_CODES.GOING_AWAY, 'the node is shutting down');
   }
 
-  /** @deprecated Use `clock.nowMs()`. */
+  /** @deprecated Use the clock that you passed to the server. @hidden */
   readonly nowMs = (): number => this.clock.nowMs();
 
   /** Calls of one class whose handler has not finished. */
   inFlightOf(trafficClass: TrafficClass): number {
-    return this.places.of(trafficClass);
+    return this.slots.of(trafficClass);
   }
 
-  /** A connection in 0-RTT may be a replay. It does not count, or it could use up the limit of the certificate's holder. */
+  /**
+   * A connection in 0-RTT may be a replay. It does not count, or it could use up the limit of the certificate's holder.
+   *
+   * @deprecated Internal. @hidden
+   */
   connectionsOf(fingerprint: string): number {
     let count = 0;
     for (const { connection } of this.open) {
-      const isPeers = connection.state !== 'closed' && connection.peer?.fingerprint === fingerprint;
-      if (isPeers && !connection.earlyData) count++;
+      const isOfPeer = connection.state !== 'closed' && connection.peer?.fingerprint === fingerprint;
+      if (isOfPeer && !connection.earlyData) count++;
     }
     return count;
   }
 
-  /** Counts a call that was answered with an error. */
+  /** Counts a call that was answered with an error. @deprecated Internal. @hidden */
   countFailure(trafficClass: TrafficClass): void {
     this.counters.callsFailed++;
     this.counters[FAILED[trafficClass]]++;
   }
 
-  /** Counts a handler that starts (1) or has ended (-1). */
+  /** Counts a handler that starts (1) or has ended (-1). @deprecated Internal. @hidden */
   countHandler(by: 1 | -1, trafficClass: TrafficClass): void {
-    this.places.countHandler(by, trafficClass);
+    this.slots.countHandler(by, trafficClass);
     if (by === 1) {
       this.counters.callsStarted++;
       this.counters[STARTED[trafficClass]]++;
-    } else if (this.places.total === 0 && this.idleWaiters.count > 0) {
+    } else if (this.slots.total === 0 && this.idleWaiters.count > 0) {
       this.idleWaiters.wake();
     }
   }
 
-  /** @deprecated Use {@link countHandler}. */
+  /** @deprecated Internal. @hidden */
   countCall(by: 1 | -1, trafficClass: TrafficClass): void {
     this.countHandler(by, trafficClass);
   }
@@ -188,6 +207,7 @@ export class RpcServer {
    * Returns the number of calls that the next duration in `handlerLatency` represents.
    *
    * @deprecated It is always 1, because a duration is recorded for every call.
+   * @hidden
    */
   sampleTimes(): number {
     return 1;
@@ -199,7 +219,7 @@ const FAILED = { control: 'controlCallsFailed', data: 'dataCallsFailed', bulk: '
 const STARTED = { control: 'controlCallsStarted', data: 'dataCallsStarted', bulk: 'bulkCallsStarted' } as const;
 
 /** Returns as many names as fit into the hello alongside its other fields. The other methods are called by name. */
-function fitting(names: readonly string[]): string[] {
+function namesThatFit(names: readonly string[]): string[] {
   let bytes = 1_024;
   return names.filter((name) => {
     bytes += Buffer.byteLength(name) + 3;

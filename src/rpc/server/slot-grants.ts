@@ -1,5 +1,5 @@
 import { type Clock, RpcError, type Timer } from '../../base/index.js';
-import { TRAFFIC_CLASSES, type TrafficClass } from '../../transport/index.js';
+import type { TrafficClass } from '../../transport/index.js';
 import { type CallContext, type Headers, type Implementation, implement } from '../service.js';
 import {
   SLOT_HEADER,
@@ -9,21 +9,21 @@ import {
   type SlotRequest,
   SlotService,
 } from '../slot-service.js';
-import type { CallPlaces, PeerCalls } from './call-places.js';
+import type { CallSlots, PeerCalls } from './call-slots.js';
 import type { ServedMethod } from './method-table.js';
+import { SlotDemands, type WaitingDemand } from './slot-demands.js';
 
 /**
- * The worker's side of the queue. It keeps the clients' requests for slots, and reserves each free slot for the client
- * whose first waiting call has the highest priority and has waited longest. A reserved slot counts against all limits
- * like a call.
+ * The worker's side of the queue. It keeps the clients' requests for slots, and reserves each free slot for one of them,
+ * in the order of {@link SlotDemands}. A reserved slot counts against all limits like a call.
  */
 export class SlotGrants {
   readonly service: Implementation;
   private readonly clock: Clock;
-  private readonly places: CallPlaces;
+  private readonly slots: CallSlots;
   private readonly find: (method: string) => ServedMethod | undefined;
-  private readonly clients = new Set<Client>();
-  private readonly demands = new Set<Demand>();
+  private readonly clients = new Set<SlotClient>();
+  private readonly demands = new SlotDemands<SlotDemand>();
   /** By id, the oldest first. */
   private readonly reservations = new Map<number, Reservation>();
   private lastId = NO_SLOT;
@@ -31,9 +31,9 @@ export class SlotGrants {
   private ticks = 0;
   private timer: Timer | undefined;
 
-  constructor(clock: Clock, places: CallPlaces, find: (method: string) => ServedMethod | undefined) {
+  constructor(clock: Clock, slots: CallSlots, find: (method: string) => ServedMethod | undefined) {
     this.clock = clock;
-    this.places = places;
+    this.slots = slots;
     this.find = find;
     this.service = implement(SlotService, { exchange: (requests, context) => this.exchange(requests, context) });
   }
@@ -44,21 +44,23 @@ export class SlotGrants {
    */
   redeem(id: string, served: ServedMethod, peer: PeerCalls): boolean {
     const reservation = this.reservations.get(Number(id));
-    if (reservation?.demand.served !== served || reservation.demand.client.peer !== peer) return false;
+    if (reservation?.demand.served !== served || reservation.demand.peer !== peer) return false;
     this.release(reservation);
     return true;
   }
 
   /** Must be called when a slot has become free. */
   grantFree(): void {
-    while (this.demands.size > 0) {
-      let first: Demand | undefined;
-      for (const demand of this.demands) {
-        if ((first === undefined || precedes(demand, first)) && this.hasSlotFor(demand)) first = demand;
-      }
+    while (!this.demands.isEmpty) {
+      const first = this.demands.next(this.mayTake);
       if (first === undefined) return;
       this.reserve(first);
     }
+  }
+
+  /** Whether a certificate holds slots of a method that are due to another one. */
+  exceedsShare({ slots }: ServedMethod, { fingerprint }: PeerCalls): boolean {
+    return slots !== undefined && this.demands.exceedsShare(slots, fingerprint);
   }
 
   /** Ends the exchanges with all clients, whose calls then wait for other workers. */
@@ -68,15 +70,15 @@ export class SlotGrants {
   }
 
   private async *exchange(requests: AsyncIterable<SlotRequest>, context: CallContext): AsyncGenerator<SlotGrant> {
-    const peer = this.places.peerOf(context.peer.fingerprint);
-    const client: Client = { context, peer, outbox: new SlotOutbox(), demands: new Map() };
+    const peer = this.slots.peerOf(context.peer.fingerprint);
+    const client: SlotClient = { context, peer, outbox: new SlotOutbox(), demands: new Map() };
     this.clients.add(client);
     void this.read(requests, client);
     yield* client.outbox;
     if (client.error !== undefined) throw client.error;
   }
 
-  private async read(requests: AsyncIterable<SlotRequest>, client: Client): Promise<void> {
+  private async read(requests: AsyncIterable<SlotRequest>, client: SlotClient): Promise<void> {
     try {
       for await (const request of requests) if (this.clients.has(client)) this.onRequest(client, request);
     } catch (error) {
@@ -86,45 +88,47 @@ export class SlotGrants {
   }
 
   /** @throws RpcError `METHOD_UNKNOWN` */
-  private onRequest(client: Client, { method, count, priority, waitedMs, isProbe, unused }: SlotRequest): void {
+  private onRequest(client: SlotClient, { method, count, priority, waitedMs, isProbe, unused }: SlotRequest): void {
     const served = this.find(method);
     if (served?.right === undefined) throw RpcError.of('METHOD_UNKNOWN', `no slots for ${JSON.stringify(method)}`);
-    const demand = client.demands.get(served) ?? { client, served, count, priority, sinceMs: 0 };
+    const { peer } = client;
+    const demand = client.demands.get(served) ?? { client, peer, served, count, priority, sinceMs: 0 };
     client.demands.set(served, demand);
-    demand.count = count;
-    demand.priority = priority;
-    demand.sinceMs = this.clock.nowMs() - waitedMs;
     for (const id of unused) {
       const reservation = this.reservations.get(id);
-      if (reservation?.demand === demand) this.release(reservation);
+      if (reservation?.demand === demand) this.reclaim(reservation);
     }
+    const nowMs = this.clock.nowMs();
+    demand.count = count;
+    demand.priority = priority;
+    demand.seenMs = count === 0 ? undefined : (demand.seenMs ?? nowMs);
+    demand.sinceMs = Math.max(nowMs - waitedMs, demand.seenMs ?? nowMs);
     const isAllowed = client.context.peer.may(served.right);
     if (count > 0 && isAllowed) this.demands.add(demand);
     else this.demands.delete(demand);
     // A client without the permission reserves nothing. It sends its calls, and they fail with the usual error.
-    if (count > 0 && !isAllowed) answerTo(demand).slots = new Array(count).fill(NO_SLOT);
+    if (count > 0 && !isAllowed) pendingGrant(demand).slots = new Array(count).fill(NO_SLOT);
     this.grantFree();
-    if (isProbe && this.demands.has(demand)) answerTo(demand).isFull = true;
+    if (isProbe && this.demands.has(demand)) pendingGrant(demand).isFull = true;
   }
 
-  private hasSlotFor({ client, served, priority }: Demand): boolean {
-    if (served.slots !== undefined && served.slots.taken >= served.slots.limit) return false;
+  private readonly mayTake = ({ client, served, priority }: SlotDemand): boolean => {
     if (client.outbox.get(served.name)?.slots.length === SLOTS_PER_MESSAGE_MAX) return false;
-    return this.places.reached(client.peer, 'users', priority) === undefined;
-  }
+    return this.slots.reached(client.peer, 'users', priority) === undefined;
+  };
 
-  private reserve(demand: Demand): void {
+  private reserve(demand: SlotDemand): void {
     this.lastId += 1;
     const reservation = { id: this.lastId, demand, trafficClass: demand.priority, tick: this.ticks };
     this.reservations.set(reservation.id, reservation);
     this.count(1, reservation);
     demand.count -= 1;
     if (demand.count === 0) this.demands.delete(demand);
-    answerTo(demand).slots.push(reservation.id);
-    this.awaitTick();
+    pendingGrant(demand).slots.push(reservation.id);
+    this.scheduleTick();
   }
 
-  private awaitTick(): void {
+  private scheduleTick(): void {
     this.timer ??= this.clock.setTimer(TICK_MS, () => this.expire(), { unref: true });
   }
 
@@ -133,9 +137,15 @@ export class SlotGrants {
     this.count(-1, reservation);
   }
 
+  /** Releases a slot that its client has not used. That client had no call waiting, whatever age it claims later. */
+  private reclaim(reservation: Reservation): void {
+    this.release(reservation);
+    reservation.demand.seenMs = undefined;
+  }
+
   private count(by: 1 | -1, { demand: { client, served }, trafficClass }: Reservation): void {
-    if (served.slots !== undefined) served.slots.taken += by;
-    this.places.count(by, client.peer, 'users', trafficClass);
+    served.slots?.count(by, client.peer.fingerprint);
+    this.slots.count(by, client.peer, 'users', trafficClass);
   }
 
   /**
@@ -147,17 +157,17 @@ export class SlotGrants {
     this.ticks += 1;
     for (const reservation of this.reservations.values()) {
       if (this.ticks - reservation.tick < RESERVATION_TICKS) {
-        this.awaitTick();
+        this.scheduleTick();
         break;
       }
-      this.release(reservation);
+      this.reclaim(reservation);
       this.demands.delete(reservation.demand);
-      answerTo(reservation.demand).isFull = true;
+      pendingGrant(reservation.demand).isFull = true;
     }
     this.grantFree();
   }
 
-  private remove(client: Client): void {
+  private remove(client: SlotClient): void {
     if (!this.clients.delete(client)) return;
     client.outbox.close();
     for (const demand of client.demands.values()) this.demands.delete(demand);
@@ -176,38 +186,33 @@ export function withoutSlot(headers: Headers): Headers | undefined {
 }
 
 /** The other end of one exchange. */
-interface Client {
+interface SlotClient {
   readonly context: CallContext;
   readonly peer: PeerCalls;
   readonly outbox: SlotOutbox<SlotGrant>;
-  readonly demands: Map<ServedMethod, Demand>;
+  readonly demands: Map<ServedMethod, SlotDemand>;
   /** Why the exchange has ended. */
   error?: RpcError;
 }
 
 /** What remains of a client's latest request for a method. */
-interface Demand {
-  readonly client: Client;
-  readonly served: ServedMethod;
+interface SlotDemand extends WaitingDemand {
+  readonly client: SlotClient;
   count: number;
   priority: TrafficClass;
-  /** When the client's first waiting call began, on this node's clock. */
   sinceMs: number;
+  /** Since when this node has seen the client wait without a break. No call counts as older. */
+  seenMs?: number | undefined;
 }
 
 interface Reservation {
   readonly id: number;
-  readonly demand: Demand;
+  readonly demand: SlotDemand;
   readonly trafficClass: TrafficClass;
   readonly tick: number;
 }
 
-function precedes(a: Demand, b: Demand): boolean {
-  if (a.priority === b.priority) return a.sinceMs < b.sinceMs;
-  return TRAFFIC_CLASSES.indexOf(a.priority) < TRAFFIC_CLASSES.indexOf(b.priority);
-}
-
-function answerTo({ client: { outbox }, served: { name: method } }: Demand): SlotGrant {
+function pendingGrant({ client: { outbox }, served: { name: method } }: SlotDemand): SlotGrant {
   return outbox.get(method) ?? outbox.put({ method, slots: [], isFull: false });
 }
 

@@ -1,4 +1,4 @@
-import { CLOSE_CODES, LIMITS, patientTimer, RpcError, type Timer } from '../../base/index.js';
+import { CLOSE_CODES, isPromise, LIMITS, RpcError, stallTolerantTimer, type Timer } from '../../base/index.js';
 import {
   SILENT_STREAM_HANDLER,
   type Stream,
@@ -12,15 +12,15 @@ import { MessageWriter } from '../messages/writer.js';
 import type { MethodKind } from '../service.js';
 import { writeErrorBody } from '../wire/error-body.js';
 import { beginFrame, endFrame, FRAME, readCallHead, streamLengthMax, UNDECIDED_CLASS } from '../wire/frame.js';
-import { type FrameFault, FrameReader, type FrameSink } from '../wire/frame-reader.js';
+import { type FrameFault, type FrameSink, RpcFrameReader } from '../wire/frame-reader.js';
 import { HEARTBEAT_FEATURE } from '../wire/hello.js';
-import { overloaded } from './call-places.js';
+import { overloaded } from './call-slots.js';
 import type { StoppableCall } from './call-stopper.js';
 import type { ConnectionCalls, ServerCall } from './connection-calls.js';
 import { endedByCaller, handlerError, outputError } from './handler-error.js';
 import type { Heartbeats } from './heartbeats.js';
 import { writeHeadersOf } from './lane.js';
-import { validated } from './method-table.js';
+import { validateMessage } from './method-table.js';
 
 /**
  * The server's side of a call with a dedicated stream: a streaming call, or a unary call whose message is too large for
@@ -33,13 +33,13 @@ import { validated } from './method-table.js';
  */
 export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall {
   deadlineMs = Number.POSITIVE_INFINITY;
-  lastingRight: string | undefined;
+  streamPermission: string | undefined;
   private readonly calls: ConnectionCalls;
   private readonly heartbeats: Heartbeats;
   private readonly stream: Stream;
   private readonly trafficClass: TrafficClass;
   private readonly mayBecomeBulk: boolean;
-  private readonly reader: FrameReader;
+  private readonly reader: RpcFrameReader;
   private call: ServerCall | undefined;
   private inputs: MessageQueue | undefined;
   private writer: MessageWriter | undefined;
@@ -60,7 +60,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     this.trafficClass = TRAFFIC_CLASSES[classNumber] ?? 'data';
     this.mayBecomeBulk = classNumber === UNDECIDED_CLASS;
     stream.setClass(this.trafficClass);
-    this.reader = new FrameReader(stream, this, LIMITS.laneFrameBytesMax);
+    this.reader = new RpcFrameReader(stream, this, LIMITS.laneFrameBytesMax);
     this.timer = clock.setTimer(
       limits.helloTimeoutMs,
       () => this.reject('timed out waiting for the head of the call'),
@@ -79,7 +79,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
       return;
     }
     if (fin) this.onInputsEnd();
-    else if (this.timer === undefined && this.awaitsMessage()) this.expectProgress(this.calls.server.clock.nowMs());
+    else if (this.timer === undefined && this.awaitsMessage()) this.watchProgress(this.calls.server.clock.nowMs());
   }
 
   onReset(code: number): void {
@@ -157,8 +157,8 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     }
     if (call.isGranted) this.calls.takeSlot(call);
     this.isWaiting = true;
-    server.places.countWaiting(1, peerCalls);
-    if (served.definition.kind !== 'unary') this.lastingRight = served.right;
+    server.slots.countWaiting(1, peerCalls);
+    if (served.definition.kind !== 'unary') this.streamPermission = served.right;
     if (this.calls.supports(HEARTBEAT_FEATURE)) call.heartbeats = this.heartbeats;
     this.deadlineMs = call.deadlineMs;
     this.reader.setLengthMax(streamLengthMax(server.limits.messageBytesMax));
@@ -178,8 +178,8 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     const { kind } = served.definition;
     if (kind === 'unary' || kind === 'serverStream') return;
     this.calls.startHandler(call);
-    const onLeave = (): void => this.stream.stop(CLOSE_CODES.CANCELLED);
-    this.inputs = new MessageQueue(this.stream, onLeave, undefined, (freed) => {
+    const onAbandoned = (): void => this.stream.stop(CLOSE_CODES.CANCELLED);
+    this.inputs = new MessageQueue(this.stream, onAbandoned, undefined, (freed) => {
       if (call.hasSlot) this.calls.hold(call, -freed);
     });
     this.start(call, kind, this.inputs);
@@ -189,14 +189,14 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     const { definition } = call.served;
     this.takeSlot(call);
     const message = this.calls.readMessage(call, flags, bytes, start, end);
-    const checked = validated(definition.input, message, 'input');
+    const checked = validateMessage(definition.input, message, 'input');
     if (this.inputs !== undefined) {
       // With an asynchronous schema, a message could overtake an earlier one.
-      if (checked instanceof Promise)
+      if (isPromise(checked))
         throw RpcError.of('INPUT_INVALID', 'an asynchronous schema cannot validate the messages of a stream');
       this.inputs.push(checked, messageBytes(flags, bytes, start, end));
     } else if (!this.started) {
-      if (checked instanceof Promise) {
+      if (isPromise(checked)) {
         this.started = true;
         checked.then(
           (input) => {
@@ -217,14 +217,14 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     if (!this.isWaiting) return;
     this.timer?.cancel();
     if (!call.hasSlot) {
-      this.calls.demandSlot(call.served, this.trafficClass);
+      this.calls.requireFreeSlot(call.served, this.trafficClass);
       this.calls.takeSlot(call);
     }
     this.stopWaiting();
   }
 
   private stopWaiting(): void {
-    if (this.isWaiting) this.calls.server.places.countWaiting(-1, this.calls.peerCalls);
+    if (this.isWaiting) this.calls.server.slots.countWaiting(-1, this.calls.peerCalls);
     this.isWaiting = false;
   }
 
@@ -234,15 +234,29 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   }
 
   /** Rejects the call when its first message stalls, or has taken too long since `startMs`. */
-  private expectProgress(startMs: number): void {
+  private watchProgress(startMs: number): void {
     const { clock } = this.calls.server;
     const enoughBytes = this.receivedBytes + LIMITS.messageProgressBytesMin;
     const check = (): void => {
       const isInTime = clock.nowMs() < startMs + LIMITS.messageMsMax;
-      if (isInTime && this.receivedBytes >= enoughBytes) this.expectProgress(startMs);
-      else this.reject('its message did not arrive in time');
+      if (!isInTime || this.receivedBytes < enoughBytes) this.reject('its message did not arrive in time');
+      else if (!this.yieldSlot()) this.watchProgress(startMs);
     };
-    this.timer = patientTimer(clock, LIMITS.messageStallMsMax, check);
+    this.timer = stallTolerantTimer(clock, LIMITS.messageStallMsMax, check);
+  }
+
+  /**
+   * Rejects a call that has not started if its slot is due to another certificate, so that slow uploads cannot occupy a
+   * whole pool. The client queues it again.
+   */
+  private yieldSlot(): boolean {
+    const { server, peerCalls } = this.calls;
+    const served = this.started ? undefined : this.call?.served;
+    if (served === undefined || !server.grants.exceedsShare(served, peerCalls)) return false;
+    server.counters.refusedOverload++;
+    const message = `${server.identity.id} needs this slot of ${served.name} for another certificate`;
+    this.answerError(overloaded(message, server.limits.retryAfterMs, { concurrency: served.slots?.limit }));
+    return true;
   }
 
   private onInputsEnd(): void {
@@ -280,14 +294,15 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     const writer = this.writer as MessageWriter;
     const output = handler(input, call);
     if (kind === 'unary' || kind === 'clientStream') {
-      const reply = await validated(definition.output, await output, 'output');
+      const reply = await validateMessage(definition.output, await output, 'output');
       if (this.answered) return;
       this.send(call, writer, reply);
       return;
     }
     for await (const message of output as AsyncIterable<unknown>) {
       if (this.answered) return;
-      const reply = definition.output === undefined ? message : await validated(definition.output, message, 'output');
+      const reply =
+        definition.output === undefined ? message : await validateMessage(definition.output, message, 'output');
       if (this.answered) return;
       this.send(call, writer, reply);
       const pause = writer.pause();
@@ -302,7 +317,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     try {
       this.writeReplyHeaders(call);
       writer.write(message);
-      this.heartbeats.hasSpoken = true;
+      this.heartbeats.hasSent = true;
     } catch (error) {
       throw outputError(error);
     }
@@ -329,7 +344,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     this.stream.out.bytes.writeUInt16BE(this.calls.server.load, at);
     this.stream.out.commit(2);
     endFrame(this.stream.out, mark);
-    this.leaveStream();
+    this.closeStream();
   }
 
   private answerError(error: RpcError): void {
@@ -349,10 +364,10 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     const mark = beginFrame(this.stream.out, FRAME.ERROR, 0, call?.callId ?? 0);
     writeErrorBody(this.stream.out, this.calls.server.load, error, this.calls.dialect);
     endFrame(this.stream.out, mark);
-    this.leaveStream();
+    this.closeStream();
   }
 
-  private leaveStream(): void {
+  private closeStream(): void {
     this.stream.end();
     // Further messages of the client are not read.
     this.stream.stop(CLOSE_CODES.NONE);

@@ -1,13 +1,13 @@
-import { RpcError, type Settle } from '../../base/index.js';
+import { isPromise, RpcError, type Settle } from '../../base/index.js';
 import { type CompressionAlgorithm, compressMessage, tooLarge } from '../messages/payload.js';
-import { PendingAnswer } from '../pending-answer.js';
+import { isThenable, PendingAnswer } from '../pending-answer.js';
 import { readCallHead } from '../wire/frame.js';
 import { type EncodedMessage, encodedBytes, encodeMessage, joinedMessage } from '../wire/message.js';
 import type { StoppableCall } from './call-stopper.js';
 import type { ConnectionCalls, ServerCall } from './connection-calls.js';
 import { handlerError, outputError } from './handler-error.js';
 import type { ServerLane } from './lane.js';
-import { type ServedMethod, validated } from './method-table.js';
+import { type ServedMethod, validateMessage } from './method-table.js';
 
 /** Runs the unary calls that arrive on a connection's lanes and answers each exactly once. */
 export class UnaryCalls {
@@ -44,11 +44,10 @@ export class UnaryCalls {
     this.calls.takeSlot(call);
     let output: unknown;
     try {
-      const checked = definition.input === undefined ? input : validated(definition.input, input, 'input');
-      output =
-        checked instanceof Promise
-          ? checked.then((value) => (call.done ? undefined : handler(value, call)))
-          : handler(checked, call);
+      const checked = definition.input === undefined ? input : validateMessage(definition.input, input, 'input');
+      output = isPromise(checked)
+        ? checked.then((value) => (call.done ? undefined : handler(value, call)))
+        : handler(checked, call);
       if (definition.output !== undefined) output = checkOutput(definition.output, output);
     } catch (error) {
       this.measureSync(call);
@@ -60,14 +59,14 @@ export class UnaryCalls {
       this.succeed(lane, call, output);
       return;
     }
-    const stoppable = new WaitingCall(this, lane, call);
+    const stoppable = new AsyncUnaryCall(this, lane, call);
     this.calls.watch(call.callId, stoppable);
     if (output instanceof PendingAnswer) {
       output.listen(stoppable);
       return;
     }
     // A thenable that is not a promise may throw, or call back twice.
-    (output instanceof Promise ? output : Promise.resolve(output)).then(
+    (isPromise(output) ? output : Promise.resolve(output)).then(
       (value) => stoppable.resolve(value),
       (error: unknown) => stoppable.reject(error),
     );
@@ -107,7 +106,7 @@ export class UnaryCalls {
       body = encoded;
       if (policy !== undefined && size > policy.aboveBytes) {
         if (calls.server.compressor?.accepts(size)) {
-          this.succeedLater(lane, call, encoded, policy.algorithm);
+          this.compressAndReply(lane, call, encoded, policy.algorithm);
           return;
         }
         const packed = compressMessage(encoded, policy.algorithm);
@@ -123,7 +122,7 @@ export class UnaryCalls {
   }
 
   /** Compresses a large reply in the background. Until it is sent, the call is in flight and can be stopped. */
-  private succeedLater(
+  private compressAndReply(
     lane: ServerLane,
     call: ServerCall,
     encoded: EncodedMessage,
@@ -132,7 +131,7 @@ export class UnaryCalls {
     const { calls } = this;
     const { peerCalls } = calls;
     const plain = encoded.tail === undefined ? Buffer.from(joinedMessage(encoded)) : joinedMessage(encoded);
-    const waiting = new WaitingCall(this, lane, call);
+    const waiting = new AsyncUnaryCall(this, lane, call);
     calls.watch(call.callId, waiting);
     peerCalls.compressedBytes += plain.length;
     const finish = (packed: Buffer | undefined): void => {
@@ -185,7 +184,7 @@ export class UnaryCalls {
 }
 
 /** A unary call whose handler has not answered yet. */
-class WaitingCall implements StoppableCall, Settle {
+class AsyncUnaryCall implements StoppableCall, Settle {
   readonly deadlineMs: number;
   private readonly unary: UnaryCalls;
   private readonly lane: ServerLane;
@@ -211,12 +210,8 @@ class WaitingCall implements StoppableCall, Settle {
   }
 }
 
-function isThenable(value: unknown): value is PromiseLike<unknown> {
-  return typeof value === 'object' && value !== null && typeof (value as { then?: unknown }).then === 'function';
-}
-
 function checkOutput(schema: NonNullable<ServedMethod['definition']['output']>, output: unknown): unknown {
   return isThenable(output)
-    ? output.then((value) => validated(schema, value, 'output'))
-    : validated(schema, output, 'output');
+    ? output.then((value) => validateMessage(schema, value, 'output'))
+    : validateMessage(schema, output, 'output');
 }

@@ -35,7 +35,7 @@ export interface FrameSource {
  * A few bytes can be expensive: 300 compressed ones may expand to megabytes. So after potentially slow frames, the
  * reader checks with its source whether the time slice is over, and if so defers the remaining frames.
  */
-export class FrameReader {
+export class RpcFrameReader {
   private readonly sink: FrameSink;
   private lengthMax: number;
   private partial: Buffer | undefined;

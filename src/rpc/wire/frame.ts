@@ -187,18 +187,18 @@ export function writeCallHead(
  * @throws RpcError `MESSAGE_UNDECODABLE`
  */
 export function readCallHead(flags: number, bytes: Buffer, start: number, end: number): CallHead {
-  if (end - start < 5) throw short();
+  if (end - start < 5) throw truncatedHead();
   head.timeoutMs = bytes.readUInt32BE(start);
   let at: number;
   if ((flags & FLAG.NAMED) === 0) {
     at = start + 6;
-    if (at > end) throw short();
+    if (at > end) throw truncatedHead();
     head.methodNumber = bytes.readUInt16BE(start + 4);
     head.methodName = undefined;
   } else {
     const length = bytes[start + 4] as number;
     at = start + 5 + length;
-    if (at > end) throw short();
+    if (at > end) throw truncatedHead();
     head.methodName = bytes.toString('utf8', start + 5, at);
     head.methodNumber = -1;
   }
@@ -224,7 +224,7 @@ export function encodeMethodName(name: string): Buffer {
   return encoded;
 }
 
-function short(): RpcError {
+function truncatedHead(): RpcError {
   return RpcError.of('MESSAGE_UNDECODABLE', 'the head of the call is truncated');
 }
 
@@ -271,13 +271,13 @@ export function readHeaders(
   end: number,
   target: { headers: Readonly<Record<string, string>> | undefined; payloadStart: number },
 ): void {
-  if (at + 2 > end) throw invalid('are truncated');
+  if (at + 2 > end) throw invalidHeaders('are truncated');
   const size = bytes.readUInt16BE(at);
   const next = at + 2 + size;
-  if (next > end) throw invalid('are truncated');
-  if (size > LIMITS.headersBytesMax) throw invalid(`take more than ${LIMITS.headersBytesMax} bytes`);
+  if (next > end) throw invalidHeaders('are truncated');
+  if (size > LIMITS.headersBytesMax) throw invalidHeaders(`take more than ${LIMITS.headersBytesMax} bytes`);
   const decoded = decodeMessage(bytes, at + 2, next);
-  if (!isStringMap(decoded)) throw invalid('are not a map of strings');
+  if (!isStringMap(decoded)) throw invalidHeaders('are not a map of strings');
   target.headers = decoded;
   target.payloadStart = next;
 }
@@ -288,6 +288,6 @@ function isStringMap(value: unknown): value is Readonly<Record<string, string>> 
   return true;
 }
 
-function invalid(what: string): RpcError {
+function invalidHeaders(what: string): RpcError {
   return RpcError.of('MESSAGE_UNDECODABLE', `the headers of the call ${what}`);
 }

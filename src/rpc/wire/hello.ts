@@ -10,8 +10,6 @@ import { DIALECT, type Dialect } from './marks.js';
 /** The versions of the wire protocol that this code supports, the best one first. All of them use the same ALPN. */
 export const PROTOCOL_VERSIONS: readonly number[] = [1];
 
-export const ALPN = 'flotilla/1';
-
 /** A client with this feature treats anything that arrives on a connection as a heartbeat for all its streams. */
 export const HEARTBEAT_FEATURE = 'heartbeat';
 

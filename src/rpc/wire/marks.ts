@@ -2,7 +2,7 @@
  * A mark is an extension of one zero byte that gives the type of the value after it (book: wire protocol, "Messages").
  * Marks carry what plain MessagePack, or the decoder of msgpackr, would change.
  */
-import { addExtension } from 'msgpackr';
+import { addExtension } from './msgpackr.js';
 
 /** Which marks a peer decodes. Each dialect includes those before it. */
 export const DIALECT = {

@@ -34,8 +34,8 @@ const RESERVED = 5;
  */
 const shapes = new Uint8Array(256);
 const widths = new Uint8Array(256);
-const inline = new Uint8Array(256);
-const keys = new Uint8Array(256);
+const inlineLengths = new Uint8Array(256);
+const mayBeKey = new Uint8Array(256);
 fillTables();
 
 /**
@@ -68,7 +68,7 @@ const NUMBERS_PER_COST = 32;
 
 /** For each level of nesting: how many values are still to come (a pair of a map is two), and what it is. */
 const remaining = new Float64Array(LIMITS.messageDepthMax + 1);
-const inside = new Uint8Array(LIMITS.messageDepthMax + 1);
+const containers = new Uint8Array(LIMITS.messageDepthMax + 1);
 const IN_ARRAY = 0;
 /** A map of MessagePack or a marked array, which becomes an object. */
 const IN_OBJECT = 1;
@@ -85,7 +85,7 @@ export function checkMessage(bytes: Uint8Array, start: number, end: number): Mes
   let depth = 0;
   let budget = LIMITS.messageElementsMax;
   remaining[0] = 1;
-  inside[0] = IN_ARRAY;
+  containers[0] = IN_ARRAY;
   /** What the next array becomes. */
   let next = IN_ARRAY;
   for (;;) {
@@ -98,19 +98,19 @@ export function checkMessage(bytes: Uint8Array, start: number, end: number): Mes
     const left = remaining[depth] as number;
     remaining[depth] = left - 1;
     const token = bytes[at++] as number;
-    const place = inside[depth] as number;
+    const container = containers[depth] as number;
     // In a map an even number of values left means that this one is a key.
-    if (place === IN_OBJECT && (left & 1) === 0 && keys[token] === 0) {
+    if (container === IN_OBJECT && (left & 1) === 0 && mayBeKey[token] === 0) {
       const isMarkedString = next === IN_STRING || (token === 0xd4 && bytes[at] === MARK.STRING);
       if (!isMarkedString) return at < end ? 'key' : 'truncated';
     }
-    if (place === IN_STRING && keys[token] === 0) return 'extension';
+    if (container === IN_STRING && mayBeKey[token] === 0) return 'extension';
 
     const shape = shapes[token] as number;
     const width = widths[token] as number;
     if (shape === SCALAR) {
       at += width;
-      if ((place === IN_SET || (place === IN_MAP && (left & 1) === 0)) && (token < 0xc0 || token > 0xc3)) {
+      if ((container === IN_SET || (container === IN_MAP && (left & 1) === 0)) && (token < 0xc0 || token > 0xc3)) {
         const others = entries[depth] as number;
         if (others > LIMITS.messageNumberKeysMax) return 'numbers';
         budget -= Math.floor(others / NUMBERS_PER_COST);
@@ -129,10 +129,10 @@ export function checkMessage(bytes: Uint8Array, start: number, end: number): Mes
       budget -= DATE_COST - 1;
       at += size;
     } else {
-      const size = width === 0 ? (inline[token] as number) : lengthField(bytes, at, width);
+      const size = width === 0 ? (inlineLengths[token] as number) : lengthField(bytes, at, width);
       at += width;
       if (shape === BYTES) {
-        if (keys[token] === 0) budget -= BINARY_COST - 1;
+        if (mayBeKey[token] === 0) budget -= BINARY_COST - 1;
         at += size;
       } else if (size === 0) {
         budget -= shape === MAP || next !== IN_ARRAY ? MAP_COST - 1 : 0;
@@ -147,7 +147,7 @@ export function checkMessage(bytes: Uint8Array, start: number, end: number): Mes
         }
         depth++;
         remaining[depth] = values;
-        inside[depth] = shape === MAP ? IN_OBJECT : next;
+        containers[depth] = shape === MAP ? IN_OBJECT : next;
         if (next !== IN_ARRAY) {
           if ((next === IN_MAP || next === IN_OBJECT) && values % 2 === 1) return 'extension';
           entries[depth] = next === IN_MAP ? values / 2 : values;
@@ -215,8 +215,8 @@ function fillTables(): void {
     for (let token = from; token <= to; token++) {
       shapes[token] = shape;
       widths[token] = width;
-      keys[token] = key;
-      inline[token] = token & inlineMask;
+      mayBeKey[token] = key;
+      inlineLengths[token] = token & inlineMask;
     }
   };
   set(0x00, 0x7f, SCALAR, 0, 1); // positive fixint

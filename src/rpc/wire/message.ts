@@ -2,12 +2,13 @@
  * Messages are encoded as MessagePack, by msgpackr without its own extensions. A `Uint8Array` becomes a bin, a `Date` a
  * timestamp, `undefined` the extension type 0, and a `bigint` a 64-bit integer. Marks carry what that cannot express.
  */
-import { type Options, Packr, RESET_BUFFER_MODE, REUSE_BUFFER_MODE, Unpackr } from 'msgpackr';
-import { copyBytes, LIMITS, RpcError } from '../../base/index.js';
+import type { Options } from 'msgpackr';
+import { copyBytes, isError, LIMITS, RpcError } from '../../base/index.js';
 import { CapturedMessage, type EncodedMessage } from './captured-message.js';
 import { DIALECT, type Dialect } from './marks.js';
 import { CAPACITY, checkMessage, type MessageFault, WEIGHT_PER_BYTE_MAX } from './message-guard.js';
-import { digits, isPlain, Translation } from './sendable.js';
+import { Packr, RESET_BUFFER_MODE, REUSE_BUFFER_MODE, Unpackr } from './msgpackr.js';
+import { formatCount, isPlain, Translation } from './sendable.js';
 
 export type { EncodedMessage };
 
@@ -202,8 +203,8 @@ function binHeaderBytes(bytes: Buffer, start: number, end: number): number {
 }
 
 const CAPACITY_TEXT =
-  `a message holds fewer than ${digits(CAPACITY.objectKeys)} keys of large objects, ${digits(CAPACITY.mapEntries)} entries of a Map, ` +
-  `${digits(CAPACITY.byteArrays)} byte arrays, ${digits(CAPACITY.dates)} dates, or ${digits(LIMITS.messageElementsMax)} strings and numbers ` +
+  `a message holds fewer than ${formatCount(CAPACITY.objectKeys)} keys of large objects, ${formatCount(CAPACITY.mapEntries)} entries of a Map, ` +
+  `${formatCount(CAPACITY.byteArrays)} byte arrays, ${formatCount(CAPACITY.dates)} dates, or ${formatCount(LIMITS.messageElementsMax)} strings and numbers ` +
   '(the keys of small objects included)';
 
 const REMEDY_TEXT = 'send a large object as a Map or as two arrays, or stream the data in parts';
@@ -220,5 +221,5 @@ const FAULT_TEXT: Readonly<Record<MessageFault, string>> = {
 };
 
 function describe(error: unknown): string {
-  return error instanceof Error ? (error.message.split('\n', 1)[0] ?? '') : String(error);
+  return isError(error) ? (error.message.split('\n', 1)[0] ?? '') : String(error);
 }

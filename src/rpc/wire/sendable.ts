@@ -2,9 +2,10 @@
  * The message model (book: services, "Messages"). msgpackr writes plain data unchanged. Any other message is first translated by
  * {@link Translation}, which rejects what cannot be sent, with its path.
  */
-import { addExtension } from 'msgpackr';
-import { LIMITS, RpcError } from '../../base/index.js';
+
+import { isDate, isError, LIMITS, RpcError, typeOf } from '../../base/index.js';
 import { DIALECT, type Dialect, markBigint, markMap, markObject, markSet, markString } from './marks.js';
+import { addExtension } from './msgpackr.js';
 
 /** Whether msgpackr writes a value so that every peer decodes it unchanged. It runs for each message, so it does not allocate. */
 export function isPlain(value: unknown, depth = 0): boolean {
@@ -86,7 +87,7 @@ export class Translation {
 
   /** Describes the size of what was copied, for the error of a message with too many values. */
   describeSize(): string {
-    return `the ${this.name} has ${digits(this.valueCount)} values (${this.largest.text})`;
+    return `the ${this.name} has ${formatCount(this.valueCount)} values (${this.largest.text})`;
   }
 
   private copyString(text: string): unknown {
@@ -123,7 +124,7 @@ export class Translation {
     return this.copyFields(value as Readonly<Record<string, unknown>>, keys);
   }
 
-  private copyDate(date: Dated): unknown {
+  private copyDate(date: { getTime(): number }): unknown {
     if (Number.isNaN(date.getTime())) throw this.unsendable('an invalid Date');
     return isOfThisRealm(date) ? date : timestampOf(date.getTime());
   }
@@ -187,7 +188,7 @@ export class Translation {
   }
 
   private noteSize(size: number, unit: string): void {
-    if (size > this.largest.size) this.largest = { size, text: `${this.place()} has ${digits(size)} ${unit}` };
+    if (size > this.largest.size) this.largest = { size, text: `${this.location()} has ${formatCount(size)} ${unit}` };
   }
 
   private checkNumbers(keys: readonly unknown[]): void {
@@ -203,10 +204,10 @@ export class Translation {
   }
 
   private error(what: string): RpcError {
-    return RpcError.of('INPUT_INVALID', `${this.place()} ${what}`);
+    return RpcError.of('INPUT_INVALID', `${this.location()} ${what}`);
   }
 
-  private place(): string {
+  private location(): string {
     const steps = this.path.slice(0, STEPS_SHOWN_MAX).map((key) => {
       if (typeof key === 'number') return `[${key}]`;
       return /^[\p{L}_$][\p{L}\p{N}_$]*$/u.test(key) ? `.${key}` : `[${JSON.stringify(key)}]`;
@@ -222,26 +223,13 @@ export function isBytes(value: unknown): value is Uint8Array {
   return value instanceof Uint8Array || (ArrayBuffer.isView(value) && typeOf(value) === 'Uint8Array');
 }
 
-interface Dated {
-  getTime(): number;
-}
-
-export function isDate(value: object): value is Dated {
-  return 'getTime' in value && Object.prototype.toString.call(value) === '[object Date]';
-}
-
 function isOfThisRealm(value: object): boolean {
   return value instanceof Object;
 }
 
-/** The built-in type of an object. Unlike `instanceof`, it recognises those of another realm, such as Node.js's under Jest. */
-export function typeOf(value: object): string {
-  return Object.prototype.toString.call(value).slice('[object '.length, -1);
-}
-
 /** Names the kind of an object that can never be sent, whatever its fields; `undefined` for other objects. */
 function unsendableKind(value: object, type: string): string | undefined {
-  if (type === 'Error' || value instanceof Error) return 'an Error';
+  if (isError(value)) return 'an Error';
   if (type === 'Promise') return 'a promise';
   if (type === 'WeakMap' || type === 'WeakSet') return 'a weak collection';
   if (type === 'RegExp' || type === 'ArrayBuffer' || ArrayBuffer.isView(value)) return withArticle(type);
@@ -254,7 +242,7 @@ function withArticle(type: string): string {
   return `${/^[AEIO]/.test(type) ? 'an' : 'a'} ${type}`;
 }
 
-export function digits(count: number): string {
+export function formatCount(count: number): string {
   return String(count).replace(/\B(?=(\d{3})+$)/g, ',');
 }
 

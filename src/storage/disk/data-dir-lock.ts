@@ -6,7 +6,7 @@ import { type FileSystem, toPromise } from './files/file-system.js';
 import { type KernelLock, probeKernelLock, takeKernelLock } from './kernel-lock.js';
 import { hostOf, type ProcessName, type ProcessTable, systemProcesses } from './lock-holders.js';
 
-export interface LockOptions {
+export interface DataDirLockOptions {
   readonly clock: Clock;
   readonly random: Random;
   /** The processes of a simulation, which has no kernel lock. Default: those of the operating system. */
@@ -31,7 +31,7 @@ export class DataDirLock {
   }
 
   /** Locks the directory. @throws FlotillaError `DATA_DIR_LOCKED`, `DISK_FULL`, `DISK_FAILED` */
-  static async acquire(files: FileSystem, options: LockOptions = SYSTEM): Promise<DataDirLock> {
+  static async acquire(files: FileSystem, options: DataDirLockOptions = SYSTEM): Promise<DataDirLock> {
     const kernelLock = options.processes === undefined ? await lockInKernel(files, options.clock) : undefined;
     try {
       const processes = options.processes ?? systemProcesses(files.path, kernelLock !== undefined);
@@ -80,7 +80,11 @@ async function lockInKernel(files: FileSystem, clock: Clock): Promise<KernelLock
 }
 
 /** Creates `LOCK`, or replaces that of a process that no longer runs. Returns its content. */
-async function lockByFile(files: FileSystem, processes: ProcessTable, { clock, random }: LockOptions): Promise<string> {
+async function lockByFile(
+  files: FileSystem,
+  processes: ProcessTable,
+  { clock, random }: DataDirLockOptions,
+): Promise<string> {
   const newNonce = () => Buffer.from(random.bytes(16)).toString('hex');
   const content = JSON.stringify({ ...(await processes.self()), nonce: newNonce() });
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
@@ -96,10 +100,10 @@ async function lockByFile(files: FileSystem, processes: ProcessTable, { clock, r
     if (found === undefined) continue;
     const holder = parseHolder(found);
     // A running process has written its whole lock file. An unreadable one was left by a power failure.
-    if (holder !== undefined && (await processes.isRunning(holder))) throw locked(files.path, holder);
+    if (holder !== undefined && (await processes.isRunning(holder))) throw lockedError(files.path, holder);
     await removeStale(files, found, `${LOCK_NAME}.${newNonce()}`);
   }
-  throw locked(files.path, undefined);
+  throw lockedError(files.path, undefined);
 }
 
 /** Creates the lock file atomically with its content. Returns false when there is one already. */
@@ -126,15 +130,15 @@ async function createLockFile(files: FileSystem, content: string, nonce: string)
  * Removes a stale lock. Another process may have replaced it in the meantime, so the file is first moved aside and
  * compared. If it is a new lock, it is put back.
  */
-async function removeStale(files: FileSystem, stale: string, aside: string): Promise<void> {
+async function removeStale(files: FileSystem, stale: string, temporaryName: string): Promise<void> {
   try {
-    await files.rename(LOCK_NAME, aside);
+    await files.rename(LOCK_NAME, temporaryName);
   } catch {
     return;
   }
-  const found = (await readText(files, aside)) ?? stale;
-  if (found !== stale) await files.link(aside, LOCK_NAME).catch(() => undefined);
-  await files.remove(aside);
+  const found = (await readText(files, temporaryName)) ?? stale;
+  if (found !== stale) await files.link(temporaryName, LOCK_NAME).catch(() => undefined);
+  await files.remove(temporaryName);
 }
 
 async function readText(files: Pick<FileSystem, 'read'>, name: string): Promise<string | undefined> {
@@ -161,7 +165,7 @@ function parseHolder(text: string): ProcessName | undefined {
   }
 }
 
-function locked(directory: string, holder: ProcessName | undefined): FlotillaError {
+function lockedError(directory: string, holder: ProcessName | undefined): FlotillaError {
   return new FlotillaError(
     'DATA_DIR_LOCKED',
     `${directory} is used by ${nameOf(holder)}; stop it, or remove ${directory}/${LOCK_NAME} if it no longer runs`,
@@ -176,7 +180,7 @@ function nameOf(holder: ProcessName | undefined): string {
   return holder === undefined ? 'another process' : `process ${holder.pid} on ${hostOf(holder)}`;
 }
 
-const SYSTEM: LockOptions = { clock: systemClock, random: systemRandom };
+const SYSTEM: DataDirLockOptions = { clock: systemClock, random: systemRandom };
 const LOCK_NAME = 'LOCK';
 const KERNEL_LOCK_NAME = 'LOCK.kernel';
 const ATTEMPTS_MAX = 5;

@@ -1,4 +1,4 @@
-import { FlotillaError, messageOf } from '../../base/index.js';
+import { FlotillaError, isError, messageOf } from '../../base/index.js';
 
 /** Whether an error means that the disk is full. Unlike other disk errors, this one is transient. */
 export function isDiskFull(error: unknown): boolean {
@@ -21,5 +21,5 @@ export function diskError(error: unknown, path: string): FlotillaError {
 }
 
 export function asError(error: unknown): Error {
-  return error instanceof Error ? error : new Error(String(error));
+  return isError(error) ? error : new Error(String(error));
 }

@@ -1,7 +1,7 @@
 export {
   DataDirLock,
+  type DataDirLockOptions,
   type DataDirUser,
-  type LockOptions,
 } from './data-dir-lock.js';
 export type { DiskFile, Done, FileSystem, ReadableFile } from './files/file-system.js';
 export { NodeFileSystem } from './files/node-file-system.js';

@@ -33,14 +33,14 @@ export async function replayJournal({ files, logOf, clock, logger }: ReplayOptio
     const writes = decodeWrites(Buffer.from(data.buffer, data.byteOffset, data.length));
     if (writes === undefined) throw new LogDamage(files.path, 0, `entry ${index} of the journal cannot be read`);
     for (const write of writes) {
-      const { group, sequence, incarnation } = write.place;
+      const { group, sequence, incarnation } = write.segmentId;
       const key = `${group} ${sequence} ${incarnation}`;
       const others = bySegment.get(key);
       if (others === undefined) bySegment.set(key, [write]);
       else others.push(write);
     }
   }
-  for (const writes of bySegment.values()) await complete(logOf, writes);
+  for (const writes of bySegment.values()) await applyJournaledWrites(logOf, writes);
   if (bySegment.size > 0)
     logger.info({ path: files.path, segments: bySegment.size }, 'replayed the journal into the group logs');
   await clearJournal(files);
@@ -56,15 +56,15 @@ async function clearJournal(files: FileSystem): Promise<void> {
 }
 
 /** Writes records to the file of their segment, unless it has been removed or reused since. */
-async function complete(logOf: ReplayOptions['logOf'], writes: readonly JournaledWrite[]): Promise<void> {
-  const [{ place }] = writes as readonly [JournaledWrite];
-  const log = await logOf(place.group);
-  const name = segmentName(place.sequence);
+async function applyJournaledWrites(logOf: ReplayOptions['logOf'], writes: readonly JournaledWrite[]): Promise<void> {
+  const [{ segmentId }] = writes as readonly [JournaledWrite];
+  const log = await logOf(segmentId.group);
+  const name = segmentName(segmentId.sequence);
   if (!(await log.list()).includes(name)) return;
   const file = await log.open(name);
   try {
-    if (!(await isSame(file, place))) return;
-    for (const { position, bytes } of joined(writes)) {
+    if (!(await isSame(file, segmentId))) return;
+    for (const { position, bytes } of coalesce(writes)) {
       await toPromise((done) => file.writeDurably(bytes, position, done));
     }
   } finally {
@@ -72,14 +72,14 @@ async function complete(logOf: ReplayOptions['logOf'], writes: readonly Journale
   }
 }
 
-async function isSame(file: DiskFile, { group, sequence, incarnation }: JournaledWrite['place']): Promise<boolean> {
+async function isSame(file: DiskFile, { group, sequence, incarnation }: JournaledWrite['segmentId']): Promise<boolean> {
   const header = decodeSegmentHeader(await file.read(0, HEADER_BYTES), systemCrc32);
   if (typeof header === 'string') return false; // the log itself reports this
   return header.group === group && header.sequence === sequence && header.incarnation === incarnation;
 }
 
 /** Coalesces adjacent writes. */
-function joined(writes: readonly JournaledWrite[]): readonly { readonly position: number; readonly bytes: Buffer }[] {
+function coalesce(writes: readonly JournaledWrite[]): readonly { readonly position: number; readonly bytes: Buffer }[] {
   const runs: { position: number; end: number; parts: Buffer[] }[] = [];
   for (const { position, bytes } of writes) {
     const last = runs.at(-1);
@@ -93,7 +93,7 @@ function joined(writes: readonly JournaledWrite[]): readonly { readonly position
 
 /** Bytes that belong in the file of a segment. */
 export interface JournaledWrite {
-  readonly place: Pick<SegmentHeader, 'group' | 'sequence' | 'incarnation'>;
+  readonly segmentId: Pick<SegmentHeader, 'group' | 'sequence' | 'incarnation'>;
   readonly position: number;
   readonly bytes: Buffer;
 }
@@ -110,7 +110,7 @@ export function decodeWrites(encoded: Buffer): JournaledWrite[] | undefined {
   let at = 0;
   while (at < encoded.length) {
     if (at + HEAD_BYTES > encoded.length) return undefined;
-    const place = {
+    const segmentId = {
       group: encoded.readUInt32LE(at),
       incarnation: encoded.readUInt32LE(at + 4),
       sequence: encoded.readDoubleLE(at + 8),
@@ -118,8 +118,8 @@ export function decodeWrites(encoded: Buffer): JournaledWrite[] | undefined {
     const position = encoded.readUInt32LE(at + 16);
     const start = at + HEAD_BYTES;
     at = start + encoded.readUInt32LE(at + 20);
-    if (at > encoded.length || !Number.isSafeInteger(place.sequence) || place.sequence < 1) return undefined;
-    writes.push({ place, position, bytes: encoded.subarray(start, at) });
+    if (at > encoded.length || !Number.isSafeInteger(segmentId.sequence) || segmentId.sequence < 1) return undefined;
+    writes.push({ segmentId, position, bytes: encoded.subarray(start, at) });
   }
   return writes;
 }

@@ -9,7 +9,7 @@ import type { Truncation } from './record-bodies.js';
 export class LogTerms {
   /** Index of the last entry. */
   last: LogIndex;
-  private readonly runs: Run[];
+  private readonly runs: TermRun[];
 
   /** Describes an empty log whose first entry will follow `index`, which has the given term. */
   constructor(index: LogIndex, term: Term) {
@@ -19,12 +19,12 @@ export class LogTerms {
 
   /** Index before the first entry. */
   get base(): LogIndex {
-    return (this.runs[0] as Run).first;
+    return (this.runs[0] as TermRun).first;
   }
 
   /** Term of the last entry, or of `base` when the log is empty. */
   get lastTerm(): Term {
-    return (this.runs.at(-1) as Run).term;
+    return (this.runs.at(-1) as TermRun).term;
   }
 
   /** Term of an entry, or 0 for an index before `base`, whose term is not known any more. */
@@ -52,7 +52,7 @@ export class LogTerms {
       this.reset({ index: last, term: previousTerm });
       return;
     }
-    while ((this.runs.at(-1) as Run).first > last) this.runs.pop();
+    while ((this.runs.at(-1) as TermRun).first > last) this.runs.pop();
     this.last = last;
   }
 
@@ -70,7 +70,7 @@ export class LogTerms {
   }
 }
 
-interface Run {
+interface TermRun {
   readonly first: LogIndex;
   readonly term: Term;
 }

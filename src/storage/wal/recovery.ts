@@ -22,9 +22,9 @@ export interface RecoveredLog {
   readonly start: WriterStart;
   readonly catalog: SegmentCatalog;
   /**
-   * The part of the last segment with the remains of an unfinished write. `cutTornTail` overwrites it with zeros before
-   * anything else is written. Otherwise the remains would become valid again if the same records were written before
-   * them.
+   * The part of the last segment with the remains of an unfinished write. `truncateTornTail` overwrites it with zeros
+   * before anything else is written. Otherwise the remains would become valid again if the same records were written
+   * before them.
    */
   readonly tornTail: { readonly from: number; readonly to: number } | undefined;
   /**

@@ -18,7 +18,7 @@ export function datagramTests(current: () => ContractHarness): void {
     await harness.until('it is there', () => at.server.got.length === 1);
     const [first] = at.server.got;
     assert.deepEqual([first?.bytes, first?.from.port], [[5, 1, 2, 3], client.address.port]);
-    at.server.channel.send(Uint8Array.of(0), (first as Got).from);
+    at.server.channel.send(Uint8Array.of(0), (first as ReceivedDatagram).from);
     await harness.until('the answer is there', () => at.client.got.length === 1);
     await harness.until('the stream is not disturbed', () => stream.text === 'a stream');
     assert.deepEqual([client.counters.foreignSent, client.counters.foreignReceived], [1, 1]);
@@ -57,7 +57,7 @@ export function datagramTests(current: () => ContractHarness): void {
   });
 }
 
-interface Got {
+interface ReceivedDatagram {
   readonly bytes: readonly number[];
   readonly from: SocketAddress;
 }
@@ -65,8 +65,8 @@ interface Got {
 function receiver(
   endpoint: StreamEndpoint,
   bytesMax = 100,
-): { readonly channel: DatagramChannel; readonly got: Got[] } {
-  const got: Got[] = [];
+): { readonly channel: DatagramChannel; readonly got: ReceivedDatagram[] } {
+  const got: ReceivedDatagram[] = [];
   const channel = (endpoint as Endpoint).datagrams((bytes, from) => got.push({ bytes: [...bytes], from }), {
     bytesMax,
   });

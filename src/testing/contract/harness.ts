@@ -29,6 +29,8 @@ export interface TransportPair {
   readonly closedAddress: SocketAddress;
   /** Advances time a little. The suite calls it repeatedly while it waits. Default: 1 ms of real time. */
   readonly pass?: () => Promise<void>;
+  /** The time that `pass` advances, in milliseconds. Default: real time. */
+  readonly nowMs?: () => number;
   /** Closes both endpoints and releases their resources. Called once after each test. */
   close(): Promise<void>;
 }
@@ -36,7 +38,16 @@ export interface TransportPair {
 /** A transport may lack datagrams; see `TransportLacks`. */
 type TestedEndpoint = StreamEndpoint & Partial<Pick<Endpoint, 'datagrams'>>;
 
-export type MakePair = () => Promise<TransportPair>;
+/** With `timeouts`, both endpoints use those of them that the transport has. */
+export type MakePair = (timeouts?: ShortTimeouts) => Promise<TransportPair>;
+
+/** Transport options, shortened so that a test can outlast them. */
+export interface ShortTimeouts {
+  readonly idleTimeoutMs: number;
+  readonly handshakeTimeoutMs: number;
+  /** 0 disables keep-alives. */
+  readonly keepAliveMs: number;
+}
 
 /** A stream that the test opened, together with the events that its handler received. */
 export type OpenedStream = RecordingStream & { readonly stream: Stream };
@@ -50,6 +61,9 @@ export class ContractHarness {
   /** Called on the server for each stream that the client opens. */
   serve: RecordingConnection['serve'];
   readonly pair: TransportPair;
+  /** The longest step of a wait so far, which shows how long this process has stalled. */
+  longestPassMs = 0;
+  private passedMs: number | undefined;
 
   constructor(pair: TransportPair) {
     this.pair = pair;
@@ -58,6 +72,10 @@ export class ContractHarness {
   get target(): ConnectTarget {
     const { server, serverIdentity } = this.pair;
     return { address: server.address, role: serverIdentity.role, id: serverIdentity.id };
+  }
+
+  nowMs(): number {
+    return this.pair.nowMs?.() ?? performance.now();
   }
 
   listen(): void {
@@ -120,8 +138,11 @@ export class ContractHarness {
     for (const { closes } of handlers) assert.ok(closes.length <= 1, 'onClosed comes once');
   }
 
-  private pass(): Promise<void> {
-    return this.pair.pass?.() ?? new Promise((resolve) => setTimeout(resolve, 1));
+  private async pass(): Promise<void> {
+    const sinceMs = this.passedMs ?? this.nowMs();
+    await (this.pair.pass?.() ?? new Promise((resolve) => setTimeout(resolve, 1)));
+    this.passedMs = this.nowMs();
+    this.longestPassMs = Math.max(this.longestPassMs, this.passedMs - sinceMs);
   }
 }
 

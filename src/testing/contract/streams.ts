@@ -56,10 +56,10 @@ export function streamTests(current: () => ContractHarness): void {
     const harness = current();
     const { connection, server } = await harness.open();
     const silent = opened(connection);
-    const spoken = opened(connection);
-    write(spoken.stream, 'hello');
+    const written = opened(connection);
+    write(written.stream, 'hello');
     await harness.until('one is known', () => server.streams.length === 1);
-    assert.equal(server.streams[0]?.stream?.id, spoken.stream.id);
+    assert.equal(server.streams[0]?.stream?.id, written.stream.id);
     write(silent.stream, 'me too');
     await harness.until('both are known', () => server.streams[1]?.text === 'me too');
     assert.equal(server.streams[1]?.stream?.id, silent.stream.id);

@@ -1,5 +1,6 @@
 import { connectionTests } from './connections.js';
 import { datagramTests } from './datagrams.js';
+import { enduranceTests } from './endurance.js';
 import { flowTests } from './flow.js';
 import { ContractHarness, type MakePair } from './harness.js';
 import { sessionTests } from './sessions.js';
@@ -9,7 +10,7 @@ import { streamTests } from './streams.js';
  * Defines a suite of tests that every implementation of `Endpoint` must pass. Call it at the top level of a test file.
  *
  * ```ts
- * transportContract('memory transport', async () => ({ server, client, ..., close: async () => { ... } }));
+ * transportContract('memory transport', async (timeouts) => ({ server, client, ..., close: async () => { ... } }));
  * ```
  *
  * The suite uses the global functions `describe`, `it`, `beforeEach` and `afterEach` of a test runner such as mocha.
@@ -32,6 +33,8 @@ export function transportContract(name: string, makePair: MakePair, lacks: Trans
     describe('sessions', () => sessionTests(current, lacks.earlyData !== true));
     if (lacks.datagrams !== true) describe('datagrams of another protocol', () => datagramTests(current));
   });
+  describe(`${name}: transport contract, a connection that is busy for longer than its timeouts`, () =>
+    enduranceTests(makePair));
 }
 
 /** Features that a transport lacks, which the suite then does not test. */

@@ -10,39 +10,39 @@ export class SimulatedDiskFile {
   /** The content that is guaranteed to be on disk. */
   private durable: Buffer = Buffer.alloc(0);
   /** Changes that are not in `durable` yet, oldest first. */
-  private pending: Change[] = [];
+  private pending: UnsyncedChange[] = [];
 
   get sizeBytes(): number {
     return this.current.length;
   }
 
   /** Writes a copy of `bytes`. The result can be passed to {@link makeDurable}. */
-  write(bytes: Uint8Array, position: number): Change {
-    const change: Change = { position, bytes: Buffer.from(bytes) };
-    this.current = applied(this.current, change);
+  write(bytes: Uint8Array, position: number): UnsyncedChange {
+    const change: UnsyncedChange = { position, bytes: Buffer.from(bytes) };
+    this.current = applyChange(this.current, change);
     this.pending.push(change);
     return change;
   }
 
-  truncate(sizeBytes: number): Change {
-    const change: Change = { position: sizeBytes, bytes: undefined };
-    this.current = applied(this.current, change);
+  truncate(sizeBytes: number): UnsyncedChange {
+    const change: UnsyncedChange = { position: sizeBytes, bytes: undefined };
+    this.current = applyChange(this.current, change);
     this.pending.push(change);
     return change;
   }
 
   /** The changes that an fsync starting now would make durable. */
-  changes(): readonly Change[] {
+  changes(): readonly UnsyncedChange[] {
     return [...this.pending];
   }
 
   /** Makes the given changes survive a crash. */
-  makeDurable(changes: readonly Change[]): void {
+  makeDurable(changes: readonly UnsyncedChange[]): void {
     const synced = new Set(changes);
-    const older: Change[] = [];
+    const older: UnsyncedChange[] = [];
     for (const change of this.pending) {
       if (synced.has(change)) {
-        this.durable = applied(this.durable, change);
+        this.durable = applyChange(this.durable, change);
         for (const earlier of older) supersede(earlier, change);
       } else older.push(change);
     }
@@ -53,7 +53,7 @@ export class SimulatedDiskFile {
    * Simulates a failed fsync of the given changes. Readers still see them, but later fsyncs do not write them, because
    * the kernel has marked their pages as clean (Rebello et al., USENIX ATC 2020).
    */
-  forget(changes: readonly Change[]): void {
+  forget(changes: readonly UnsyncedChange[]): void {
     const lost = new Set(changes);
     this.pending = this.pending.filter((change) => !lost.has(change));
   }
@@ -64,9 +64,9 @@ export class SimulatedDiskFile {
    */
   crash(random: Random): void {
     for (const change of this.pending) {
-      const fate = random.int(3);
-      if (fate === 0) this.durable = applied(this.durable, change);
-      else if (fate === 1 && change.bytes !== undefined) this.tear(change.position, change.bytes, random);
+      const outcome = random.int(3);
+      if (outcome === 0) this.durable = applyChange(this.durable, change);
+      else if (outcome === 1 && change.bytes !== undefined) this.tear(change.position, change.bytes, random);
     }
     this.pending = [];
     this.current = Buffer.from(this.durable);
@@ -89,13 +89,13 @@ export class SimulatedDiskFile {
     while (offset < bytes.length) {
       const leftInSector = SECTOR_BYTES - ((position + offset) % SECTOR_BYTES);
       const part = bytes.subarray(offset, offset + leftInSector);
-      if (random.int(2) === 0) this.durable = applied(this.durable, { position: position + offset, bytes: part });
+      if (random.int(2) === 0) this.durable = applyChange(this.durable, { position: position + offset, bytes: part });
       offset += part.length;
     }
   }
 }
 
-export interface Change {
+export interface UnsyncedChange {
   /** Offset of the write, or the new size of the file for a truncation. */
   readonly position: number;
   /** `undefined` for a truncation. */
@@ -106,7 +106,7 @@ export interface Change {
  * Copies overlapping bytes of a newer write into an older one that is not synced yet. The kernel has only one copy of
  * each page, so when the older write reaches the disk later, it must write the newer bytes.
  */
-function supersede(older: Change, newer: Change): void {
+function supersede(older: UnsyncedChange, newer: UnsyncedChange): void {
   if (older.bytes === undefined || newer.bytes === undefined) return;
   const from = Math.max(older.position, newer.position);
   const to = Math.min(older.position + older.bytes.length, newer.position + newer.bytes.length);
@@ -115,7 +115,7 @@ function supersede(older: Change, newer: Change): void {
 }
 
 /** Returns the content after a change. It changes `content` in place unless the size changes. */
-function applied(content: Buffer, { position, bytes }: Change): Buffer {
+function applyChange(content: Buffer, { position, bytes }: UnsyncedChange): Buffer {
   if (bytes === undefined) {
     const shorter = Buffer.alloc(position);
     content.copy(shorter, 0, 0, position);

@@ -1,6 +1,6 @@
-import { assert, type Clock, type Random } from '../../base/index.js';
+import { assert, type Clock, isError, type Random } from '../../base/index.js';
 import type { DiskFile, Done, FileSystem, ReadableFile } from '../../storage/disk/index.js';
-import { type Change, SimulatedDiskFile } from './disk-file.js';
+import { SimulatedDiskFile, type UnsyncedChange } from './disk-file.js';
 
 export interface SimulatedDiskOptions {
   readonly clock: Clock;
@@ -33,6 +33,7 @@ export class SimulatedDisk {
   /**
    * Number of crashes and kills so far. Files that were opened before the last one belong to a dead process: their
    * operations do nothing and never complete.
+   * @deprecated Internal. @hidden
    */
   life = 0;
 
@@ -100,7 +101,10 @@ export class SimulatedDisk {
     file.overwrite(bytes, offset);
   }
 
-  /** Calls `run` after an operation's latency, unless a crash or kill has ended the process `life` by then. */
+  /**
+   * Calls `run` after an operation's latency, unless a crash or kill has ended the process `life` by then.
+   * @deprecated Internal. @hidden
+   */
   schedule(life: number, run: () => void): void {
     if (life !== this.life) return;
     const { clock } = this.options;
@@ -112,6 +116,7 @@ export class SimulatedDisk {
     });
   }
 
+  /** @deprecated Internal. @hidden */
   hasRoomFor(bytes: number): boolean {
     return bytes <= 0 || this.usedBytes + bytes <= this.capacityBytes;
   }
@@ -249,12 +254,12 @@ class SimulatedHandle implements DiskFile {
 
   write(bytes: Uint8Array, position: number, done: Done): void {
     const change = this.begin(bytes, position);
-    this.disk.schedule(this.life, () => done(change instanceof Error ? change : undefined));
+    this.disk.schedule(this.life, () => done(isError(change) ? change : undefined));
   }
 
   writeDurably(bytes: Uint8Array, position: number, done: Done): void {
     const change = this.begin(bytes, position);
-    if (change instanceof Error) this.disk.schedule(this.life, () => done(change));
+    if (isError(change)) this.disk.schedule(this.life, () => done(change));
     else this.syncOf([change], done);
   }
 
@@ -287,7 +292,7 @@ class SimulatedHandle implements DiskFile {
   /**
    * Makes a write visible to readers immediately. A crash before an fsync may keep all of it, some sectors, or nothing.
    */
-  private begin(bytes: Uint8Array, position: number): Change | Error {
+  private begin(bytes: Uint8Array, position: number): UnsyncedChange | Error {
     if (this.life !== this.disk.life) return diskFault('EIO', 'the process is dead');
     if (this.disk.isFailing) return diskFault('EIO', 'the write failed');
     const growth = position + bytes.length - this.file.sizeBytes;
@@ -296,7 +301,7 @@ class SimulatedHandle implements DiskFile {
     return this.file.write(bytes, position);
   }
 
-  private syncOf(changes: readonly Change[], done: Done): void {
+  private syncOf(changes: readonly UnsyncedChange[], done: Done): void {
     this.disk.schedule(this.life, () => {
       if (this.disk.isFailing) {
         this.file.forget(changes);

@@ -1,7 +1,7 @@
 import { type NodeRole, nodeId, type PeerIdentity, Prng } from '../../base/index.js';
 import { parseOptions, schedulerSettings } from '../../config/index.js';
 import { systemClock } from '../../system/index.js';
-import { ClassScheduler } from '../../transport/index.js';
+import { TrafficClassScheduler } from '../../transport/index.js';
 import { MemoryNetwork, type MemoryNetworkOptions } from '../../transport/memory/index.js';
 
 /**
@@ -15,7 +15,7 @@ export function createMemoryNetwork(options: Partial<MemoryNetworkOptions> = {})
   return new MemoryNetwork({
     clock: systemClock,
     random: new Prng('memory network'),
-    scheduler: () => new ClassScheduler(scheduling),
+    scheduler: () => new TrafficClassScheduler(scheduling),
     latencyMs: 0,
     windowBytes: WINDOW_BYTES,
     streamWindowBytes: WINDOW_BYTES,

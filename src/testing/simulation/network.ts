@@ -54,7 +54,7 @@ export class SimulatedNetwork<T = Uint8Array> {
 
   constructor(options: SimulatedNetworkOptions<T>) {
     this.clock = options.clock;
-    this.random = options.seed instanceof Prng ? options.seed : new Prng(options.seed);
+    this.random = typeof options.seed === 'object' ? options.seed : new Prng(options.seed);
     this.sizeOf = options.sizeOf ?? lengthOf;
     this.describe = options.describe ?? ((payload) => `${this.sizeOf(payload)} B`);
     this.link = { ...LINK_DEFAULTS, ...options.link };

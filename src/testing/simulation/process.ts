@@ -21,12 +21,12 @@ export class SimulatedProcess implements Clock {
   private clockAheadMs = 0;
   private wallAheadMs = 0;
   /** Incremented when the process is killed. Callbacks scheduled earlier belong to a dead process and never run. */
-  private life = 0;
+  private generation = 0;
   private paused = false;
-  private readonly dueTimers: Run[] = [];
-  private readonly arrived: Run[] = [];
+  private readonly dueTimers: PendingCallback[] = [];
+  private readonly arrived: PendingCallback[] = [];
   /** The callbacks delayed by a pause, in execution order. */
-  private readonly backlog: Run[] = [];
+  private readonly backlog: PendingCallback[] = [];
   private isCatchingUp = false;
   private share: Timer | undefined;
   private timers = 0;
@@ -45,7 +45,7 @@ export class SimulatedProcess implements Clock {
   }
 
   setTimer(delayMs: number, fire: () => void): Timer {
-    const run: Run = { fire, life: this.life, isSet: true };
+    const run: PendingCallback = { fire, generation: this.generation, isSet: true };
     // A timer must not fire early because of a rounding error.
     const marginMs = this.clockRate === 1 && this.clockAheadMs === 0 ? 0 : MARGIN_MS;
     const afterMs = Math.max(0, delayMs) / this.clockRate + marginMs;
@@ -70,12 +70,12 @@ export class SimulatedProcess implements Clock {
 
   /** Calls `fire` in this process's next event-loop iteration. */
   defer(fire: () => void): void {
-    this.clock.defer(() => this.enqueue(this.dueTimers, { fire, life: this.life }));
+    this.clock.defer(() => this.enqueue(this.dueTimers, { fire, generation: this.generation }));
   }
 
   /** Calls `fire` when the process next polls its sockets and files: immediately, unless it is paused. */
   receive(fire: () => void): void {
-    this.enqueue(this.arrived, { fire, life: this.life });
+    this.enqueue(this.arrived, { fire, generation: this.generation });
   }
 
   /** Changes the rate of the machine's clock from now on. */
@@ -127,7 +127,7 @@ export class SimulatedProcess implements Clock {
 
   /** Kills the process, like SIGKILL. A new process may reuse this object. */
   kill(): void {
-    this.life += 1;
+    this.generation += 1;
     this.timers = 0;
     this.dueTimers.length = 0;
     this.arrived.length = 0;
@@ -137,14 +137,14 @@ export class SimulatedProcess implements Clock {
     this.paused = false;
   }
 
-  private endTimer(run: Run): void {
-    if (run.isSet !== true || run.life !== this.life) return;
+  private endTimer(run: PendingCallback): void {
+    if (run.isSet !== true || run.generation !== this.generation) return;
     run.isSet = false;
     this.timers -= 1;
   }
 
-  private enqueue(queue: Run[], run: Run): void {
-    if (run.life !== this.life) return;
+  private enqueue(queue: PendingCallback[], run: PendingCallback): void {
+    if (run.generation !== this.generation) return;
     if (this.paused) queue.push(run);
     else if (this.backlog.length > 0) this.backlog.push(run);
     else run.fire?.();
@@ -164,10 +164,10 @@ export class SimulatedProcess implements Clock {
   }
 }
 
-interface Run {
+interface PendingCallback {
   /** `undefined` when the timer was cancelled. */
   fire: (() => void) | undefined;
-  readonly life: number;
+  readonly generation: number;
   /** Whether it is a timer that is not due yet. */
   isSet?: boolean;
 }

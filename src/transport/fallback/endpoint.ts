@@ -8,7 +8,7 @@ import {
 } from '../../base/index.js';
 import type { Connection, ConnectionHandler } from '../connection.js';
 import type { ConnectTarget, Endpoint, NodeEndpoint, TransportStatus } from '../endpoint.js';
-import { type EndpointCounters, newEndpointCounters } from '../endpoint-counters.js';
+import { EndpointCounters } from '../endpoint-counters.js';
 import { ProtocolRace, type RaceContext } from './protocol-race.js';
 import { TcpPeers } from './tcp-peers.js';
 
@@ -19,20 +19,20 @@ export type FallbackEndpointParts = {
   readonly whyNoTcp?: string | undefined;
 } & (
   | {
-      readonly quic: Part;
+      readonly quic: ProtocolEndpoint;
       /** A function opens the endpoint lazily. `undefined` disables the fallback. */
-      readonly tcp?: Part | (() => Promise<Part>) | undefined;
+      readonly tcp?: ProtocolEndpoint | (() => Promise<ProtocolEndpoint>) | undefined;
     }
   | {
       readonly quic?: undefined;
       readonly whyNoQuic: string;
-      readonly tcp: Part;
+      readonly tcp: ProtocolEndpoint;
       /** A UDP socket for `datagrams`, which need no QUIC engine. */
       readonly udp: Pick<Endpoint, 'datagrams' | 'close'> & Pick<NodeEndpoint, 'counters'>;
     }
 );
 
-type Part = NodeEndpoint & { readonly identity: PeerIdentity; reloadTls?(): Promise<boolean> };
+type ProtocolEndpoint = NodeEndpoint & { readonly identity: PeerIdentity; reloadTls?(): Promise<boolean> };
 
 /**
  * An endpoint that prefers QUIC and falls back to TLS over TCP. It accepts both on the same port number, and exposes
@@ -44,15 +44,15 @@ export class FallbackEndpoint implements NodeEndpoint {
   readonly datagrams: Endpoint['datagrams'];
   readonly segmentation: string;
   private readonly given: FallbackEndpointParts;
-  private readonly preferred: Part;
+  private readonly preferred: ProtocolEndpoint;
   /** The endpoints that are open. */
-  private readonly parts: Part[];
+  private readonly parts: ProtocolEndpoint[];
   private readonly race: RaceContext | undefined;
   /**
    * Accepted TCP connections that have had a stream. Others may be mere attempts of a caller's {@link ProtocolRace}.
    */
   private readonly used = new WeakSet<Connection>();
-  private openingTcp: Promise<Part> | undefined;
+  private openingTcp: Promise<ProtocolEndpoint> | undefined;
   private denied: readonly string[] = [];
   private closing: Promise<void> | undefined;
 
@@ -66,7 +66,7 @@ export class FallbackEndpoint implements NodeEndpoint {
     this.datagrams = (receive, options) => udp.datagrams(receive, options);
     this.counters = sumOf(() => (quic === undefined ? [udp, ...this.parts] : this.parts));
     if (quic === undefined || tcp === undefined) return;
-    const open = (): Promise<Part> => {
+    const open = (): Promise<ProtocolEndpoint> => {
       this.openingTcp ??= typeof tcp === 'function' ? this.openTcp(tcp) : Promise.resolve(tcp);
       return this.openingTcp;
     };
@@ -91,7 +91,7 @@ export class FallbackEndpoint implements NodeEndpoint {
 
   transportStatus(): TransportStatus {
     const { given, engine } = this;
-    const open = this.connectionsInPlaceOfQuic();
+    const open = this.fallbackConnections();
     return {
       ...(engine === undefined ? {} : { engine }),
       ...(given.quic === undefined ? { whyNoQuic: given.whyNoQuic } : {}),
@@ -145,7 +145,7 @@ export class FallbackEndpoint implements NodeEndpoint {
   }
 
   /** Excludes peers that also have a QUIC connection: a long-lived stream stays on TCP after QUIC has recovered. */
-  private connectionsInPlaceOfQuic(): Connection[] {
+  private fallbackConnections(): Connection[] {
     const { quic } = this.given;
     const tcp = this.parts.find((part) => part !== quic);
     const inUse = openOf(tcp).filter((connection) => connection.initiator || this.used.has(connection));
@@ -154,7 +154,7 @@ export class FallbackEndpoint implements NodeEndpoint {
     return inUse.filter((connection) => !withQuic.has(addressOf(connection)));
   }
 
-  private async openTcp(open: () => Promise<Part>): Promise<Part> {
+  private async openTcp(open: () => Promise<ProtocolEndpoint>): Promise<ProtocolEndpoint> {
     try {
       const tcp = await open();
       tcp.denyCertificates(this.denied);
@@ -181,7 +181,7 @@ export class FallbackEndpoint implements NodeEndpoint {
   }
 }
 
-function openOf(part: Part | undefined): Connection[] {
+function openOf(part: ProtocolEndpoint | undefined): Connection[] {
   return [...(part?.connections() ?? [])].filter(({ state }) => state === 'open');
 }
 
@@ -191,7 +191,7 @@ function addressOf({ remote }: Connection): string {
 
 /** Counters that sum those of `sources` on every read. */
 function sumOf(sources: () => readonly Pick<NodeEndpoint, 'counters'>[]): Readonly<EndpointCounters> {
-  const sums = newEndpointCounters();
+  const sums = new EndpointCounters();
   for (const name of Object.keys(sums) as (keyof EndpointCounters)[]) {
     const get = (): number => sources().reduce((sum, { counters }) => sum + counters[name], 0);
     Object.defineProperty(sums, name, { get, enumerable: true });

@@ -1,1 +1,1 @@
-export { FallbackEndpoint, type FallbackEndpointParts } from './endpoint.js';
+export { FallbackEndpoint } from './endpoint.js';

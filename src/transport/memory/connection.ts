@@ -1,4 +1,5 @@
 import { CLOSE_CODES, type PeerIdentity, type Reason, type SocketAddress, type Timer } from '../../base/index.js';
+import { APPLICATION_REASONS } from '../close-reasons.js';
 import type {
   CloseReason,
   Connection,
@@ -10,30 +11,32 @@ import type {
 } from '../connection.js';
 import type { EndpointCounters } from '../endpoint-counters.js';
 import { type Frame, sizeOf } from './frame.js';
-import type { Path } from './path.js';
-import { type StreamCarrier, type StreamContext, StreamSet } from './stream-set.js';
+import type { MemoryPath } from './path.js';
+import { type MemoryStreamCarrier, type MemoryStreamContext, MemoryStreamSet } from './stream-set.js';
 
 /** One side of the handshake of a connection; see `handshake.ts`. */
-export interface Handshake {
+export interface MemoryHandshake {
   /** See `Connection.earlyData`. */
   readonly earlyData: boolean;
   /** Returns true if the packet arrived before the handshake completed. The handshake then delivers it later. */
-  putsOff(frames: readonly Frame[]): boolean;
+  defers(frames: readonly Frame[]): boolean;
   onFrame(frame: Frame): void;
   cancel(): void;
 }
 
-/** One side of a connection. Its endpoint creates it, a {@link Handshake} opens it, and the peer sends it frames. */
-export class MemoryConnection implements Connection, StreamCarrier {
+/**
+ * One side of a connection. Its endpoint creates it, a {@link MemoryHandshake} opens it, and the peer sends it frames.
+ */
+export class MemoryConnection implements Connection, MemoryStreamCarrier {
   readonly initiator: boolean;
-  readonly endpoint: ConnectionHost;
+  readonly endpoint: MemoryConnectionHost;
   readonly remote: SocketAddress;
-  private readonly streams: StreamSet;
+  private readonly streams: MemoryStreamSet;
   state: ConnectionState = 'connecting';
   resumed = false;
   peer: PeerIdentity | undefined;
   handler: ConnectionHandler;
-  handshake: Handshake = NO_HANDSHAKE;
+  handshake: MemoryHandshake = NO_HANDSHAKE;
   heardMs: number;
   /** 0-RTT data that has arrived at a paused server. */
   private readonly unread: (readonly Frame[])[] = [];
@@ -41,23 +44,23 @@ export class MemoryConnection implements Connection, StreamCarrier {
   other: MemoryConnection | undefined;
   private wasOpen = false;
   /** The path of outgoing packets. */
-  readonly path: Path;
+  readonly path: MemoryPath;
   /** The idle timer. It runs while nothing can arrive from the peer. */
-  private silence: Timer | undefined;
+  private idleTimer: Timer | undefined;
   private keptOpenUntilMs = Number.NEGATIVE_INFINITY;
   /** The timer that retransmits an unanswered packet. */
-  private resend: Timer | undefined;
-  private readonly silentBecause = new Set<Silence>();
+  private retransmitTimer: Timer | undefined;
+  private readonly unreachableCauses = new Set<UnreachableCause>();
   /** Whether the connection was closed during a partition. Its packets held by the partition are then dropped. */
   private isLost = false;
 
-  constructor(endpoint: ConnectionHost, remote: SocketAddress, initiator: boolean, handler: ConnectionHandler) {
+  constructor(endpoint: MemoryConnectionHost, remote: SocketAddress, initiator: boolean, handler: ConnectionHandler) {
     this.endpoint = endpoint;
     this.remote = remote;
     this.initiator = initiator;
     this.heardMs = endpoint.clock.nowMs();
     this.handler = handler;
-    this.streams = new StreamSet(this, endpoint);
+    this.streams = new MemoryStreamSet(this, endpoint);
     this.path = endpoint.network.openPath(endpoint.address, remote);
   }
 
@@ -97,13 +100,13 @@ export class MemoryConnection implements Connection, StreamCarrier {
 
   close(code: number, reason: string): void {
     if (this.state === 'closed') return;
-    this.streams.turn();
+    this.streams.sendPacket();
     this.sendClose(code, reason);
     this.end('local', code, reason, 'CLOSED');
   }
 
   /** Closes the connection because the peer's certificate is not acceptable. */
-  refuse(message: string): void {
+  rejectCertificate(message: string): void {
     this.sendClose(CLOSE_CODES.UNAUTHENTICATED, message);
     this.end('local', CLOSE_CODES.UNAUTHENTICATED, message, 'UNAUTHENTICATED');
   }
@@ -127,20 +130,20 @@ export class MemoryConnection implements Connection, StreamCarrier {
       const isLost = this.isLost || (this.state === 'closed' && this.endpoint.network.isCut(this.local, this.remote));
       if (isLost) return;
       if (this.other === undefined) this.unread.push(frames);
-      else if (this.initiator && this.silentBecause.has('gone')) this.endpoint.network.reset(this);
+      else if (this.initiator && this.unreachableCauses.has('gone')) this.endpoint.network.reset(this);
       else this.other.receive(frames);
     });
   }
 
-  /** Schedules a retransmission. Closing the connection or {@link helloWasRead} cancels it. */
-  sendAgain(pauseMs: number, send: () => void): void {
-    this.resend?.cancel();
-    if (this.state !== 'closed') this.resend = this.endpoint.clock.setTimer(pauseMs, send, { unref: true });
+  /** Schedules a retransmission. Closing the connection or {@link onHelloRead} cancels it. */
+  retransmitLater(pauseMs: number, send: () => void): void {
+    this.retransmitTimer?.cancel();
+    if (this.state !== 'closed') this.retransmitTimer = this.endpoint.clock.setTimer(pauseMs, send, { unref: true });
   }
 
   /** The server has read the client's hello. Delivers the 0-RTT data that followed it. */
-  helloWasRead(): void {
-    this.resend?.cancel();
+  onHelloRead(): void {
+    this.retransmitTimer?.cancel();
     for (const frames of this.unread.splice(0)) this.other?.receive(frames);
   }
 
@@ -154,7 +157,7 @@ export class MemoryConnection implements Connection, StreamCarrier {
     this.heardMs = clock.nowMs();
     counters.datagramsReceived += 1;
     counters.bytesReceived += sizeOf(frames);
-    if (!this.handshake.putsOff(frames)) this.handle(frames);
+    if (!this.handshake.defers(frames)) this.handle(frames);
   }
 
   /** Handles the frames of a packet that was read. */
@@ -168,13 +171,13 @@ export class MemoryConnection implements Connection, StreamCarrier {
   }
 
   /**
-   * Starts the idle timeout, because nothing can arrive from the peer. {@link peerIsBack} stops it, unless the peer is
-   * gone.
+   * Starts the idle timeout, because nothing can arrive from the peer. {@link onPeerReachable} stops it, unless the
+   * peer is gone.
    */
-  peerFellSilent(because: Silence): void {
+  onPeerUnreachable(cause: UnreachableCause): void {
     if (this.state === 'closed') return;
-    this.silentBecause.add(because);
-    this.silence ??= this.endpoint.clock.setTimer(this.endpoint.options.idleTimeoutMs, this.onIdle, { unref: true });
+    this.unreachableCauses.add(cause);
+    this.idleTimer ??= this.endpoint.clock.setTimer(this.endpoint.options.idleTimeoutMs, this.onIdle, { unref: true });
   }
 
   keepOpen(untilMs: number): void {
@@ -184,24 +187,24 @@ export class MemoryConnection implements Connection, StreamCarrier {
   private readonly onIdle = (): void => {
     const { clock, options } = this.endpoint;
     const leftMs = this.keptOpenUntilMs - clock.nowMs();
-    if (leftMs > 0) this.silence = clock.setTimer(Math.max(1, leftMs), this.onIdle, { unref: true });
+    if (leftMs > 0) this.idleTimer = clock.setTimer(Math.max(1, leftMs), this.onIdle, { unref: true });
     else this.fail('timeout', `nothing received from the peer for ${options.idleTimeoutMs} ms`);
   };
 
-  peerIsBack(from: Exclude<Silence, 'gone'>): void {
-    this.silentBecause.delete(from);
-    if (this.silentBecause.size === 0) this.endSilence();
+  onPeerReachable(from: Exclude<UnreachableCause, 'gone'>): void {
+    this.unreachableCauses.delete(from);
+    if (this.unreachableCauses.size === 0) this.cancelIdleTimer();
   }
 
   /** Ends the connection without notifying the peer, whose side ends at its idle timeout. */
   fail(by: 'timeout' | 'transport', message: string, reason?: Reason): void {
-    this.other?.peerFellSilent('gone');
+    this.other?.onPeerUnreachable('gone');
     this.end(by, 0, message, reason ?? (this.wasOpen ? 'CONNECTION_LOST' : 'CONNECT_FAILED'));
   }
 
   /** Ends the connection as a process crash would: neither the handler nor the peer is notified. */
   vanish(): void {
-    this.other?.peerFellSilent('gone');
+    this.other?.onPeerUnreachable('gone');
     this.dispose();
   }
 
@@ -214,7 +217,7 @@ export class MemoryConnection implements Connection, StreamCarrier {
   /** A close is not retransmitted (RFC 9000, section 10.2). If a partition drops it, the peer times out. */
   private sendClose(code: number, message: string): void {
     this.isLost = this.endpoint.network.isCut(this.local, this.remote);
-    if (this.isLost) this.other?.peerFellSilent('gone');
+    if (this.isLost) this.other?.onPeerUnreachable('gone');
     else this.transmit([{ type: 'close', code, message }]);
   }
 
@@ -237,7 +240,7 @@ export class MemoryConnection implements Connection, StreamCarrier {
   }
 
   private reasonOf(code: number): Reason {
-    return REASON_OF_CODE[code] ?? (this.wasOpen ? 'CONNECTION_LOST' : 'CONNECT_FAILED');
+    return APPLICATION_REASONS[code] ?? (this.wasOpen ? 'CONNECTION_LOST' : 'CONNECT_FAILED');
   }
 
   /** Notifies the handler that the connection has ended. Idempotent. */
@@ -255,23 +258,23 @@ export class MemoryConnection implements Connection, StreamCarrier {
     this.state = 'closed';
     this.streams.close();
     this.handshake.cancel();
-    this.resend?.cancel();
-    this.endSilence();
+    this.retransmitTimer?.cancel();
+    this.cancelIdleTimer();
     this.endpoint.ended(this);
     this.endpoint.network.closePath(this.local, this.remote, this.path);
   }
 
-  private endSilence(): void {
-    this.silence?.cancel();
-    this.silence = undefined;
+  private cancelIdleTimer(): void {
+    this.idleTimer?.cancel();
+    this.idleTimer = undefined;
   }
 }
 
 /** Why nothing arrives from the peer: a network partition, a paused process, or a closed connection. */
-export type Silence = 'cut' | 'standstill' | 'gone';
+export type UnreachableCause = 'cut' | 'standstill' | 'gone';
 
 /** What a connection needs from its endpoint. */
-export interface ConnectionHost extends StreamContext {
+export interface MemoryConnectionHost extends MemoryStreamContext {
   readonly address: SocketAddress;
   readonly counters: EndpointCounters;
   readonly denied: ReadonlySet<string>;
@@ -284,19 +287,11 @@ export interface ConnectionHost extends StreamContext {
 /** What a connection needs from the network. */
 export interface PacketNetwork {
   isCut(from: SocketAddress, to: SocketAddress): boolean;
-  openPath(from: SocketAddress, to: SocketAddress): Path;
-  closePath(from: SocketAddress, to: SocketAddress, path: Path): void;
+  openPath(from: SocketAddress, to: SocketAddress): MemoryPath;
+  closePath(from: SocketAddress, to: SocketAddress, path: MemoryPath): void;
   /** A client's packet has arrived at an address where its connection is unknown. */
   reset(client: MemoryConnection): void;
 }
 
-/** Maps close codes to reasons, as the QUIC transport does. */
-const REASON_OF_CODE: Partial<Record<number, Reason>> = {
-  [CLOSE_CODES.UNAUTHENTICATED]: 'UNAUTHENTICATED',
-  [CLOSE_CODES.EXCESSIVE_LOAD]: 'OVERLOADED',
-  [CLOSE_CODES.PROTOCOL_VIOLATION]: 'PEER_VIOLATION',
-  [CLOSE_CODES.VERSION_UNSUPPORTED]: 'PEER_VIOLATION',
-};
-
 /** A placeholder until the endpoint sets the connection's handshake. */
-const NO_HANDSHAKE: Handshake = { earlyData: false, putsOff: () => false, onFrame() {}, cancel() {} };
+const NO_HANDSHAKE: MemoryHandshake = { earlyData: false, defers: () => false, onFrame() {}, cancel() {} };

@@ -8,9 +8,9 @@ import {
   isQuicByte,
   type NodeEndpoint,
 } from '../endpoint.js';
-import { type EndpointCounters, newEndpointCounters } from '../endpoint-counters.js';
+import { EndpointCounters } from '../endpoint-counters.js';
 import type { SessionStore } from '../session-store.js';
-import { type ConnectionHost, MemoryConnection, type PacketNetwork } from './connection.js';
+import { MemoryConnection, type MemoryConnectionHost, type PacketNetwork } from './connection.js';
 import { ClientHandshake, type ClientHello, reasonToReject, ServerHandshake } from './handshake.js';
 import type { MemoryNetworkOptions } from './options.js';
 import { addressKey } from './path.js';
@@ -37,10 +37,11 @@ export interface EndpointProcess extends Clock {
 }
 
 /** An endpoint in a `MemoryNetwork`, created by `createEndpoint`. */
-export class MemoryEndpoint implements NodeEndpoint, ConnectionHost {
+export class MemoryEndpoint implements NodeEndpoint, MemoryConnectionHost {
   readonly address: SocketAddress;
   readonly identity: PeerIdentity;
-  readonly counters: EndpointCounters = newEndpointCounters();
+  readonly counters = new EndpointCounters();
+  /** @deprecated Internal. @hidden */
   readonly network: EndpointNetwork;
   private readonly sessions: SessionStore;
   private readonly process: EndpointProcess | undefined;
@@ -49,6 +50,7 @@ export class MemoryEndpoint implements NodeEndpoint, ConnectionHost {
   private acceptHandler: ((connection: Connection) => ConnectionHandler) | undefined;
   private readonly live = new Set<MemoryConnection>();
   private closed = false;
+  /** @deprecated Internal. @hidden */
   denied: ReadonlySet<string> = new Set();
 
   constructor(network: EndpointNetwork, address: SocketAddress, options: MemoryEndpointOptions, ticketKey: Uint8Array) {
@@ -102,7 +104,7 @@ export class MemoryEndpoint implements NodeEndpoint, ConnectionHost {
     this.denied = new Set(fingerprints);
     for (const connection of [...this.live]) {
       const why = connection.peer === undefined ? undefined : reasonToReject(connection.peer, this);
-      if (why !== undefined) connection.refuse(why);
+      if (why !== undefined) connection.rejectCertificate(why);
     }
   }
 
@@ -133,7 +135,7 @@ export class MemoryEndpoint implements NodeEndpoint, ConnectionHost {
     this.network.remove(this);
   }
 
-  /** A datagram of another protocol has arrived. */
+  /** A datagram of another protocol has arrived. @deprecated Internal. @hidden */
   receiveForeign(bytes: Uint8Array, from: SocketAddress): void {
     this.whenRead(() => this.readForeign(bytes, from));
   }
@@ -148,7 +150,7 @@ export class MemoryEndpoint implements NodeEndpoint, ConnectionHost {
     this.foreign.receive(bytes, from);
   }
 
-  /** A client's hello has arrived. */
+  /** A client's hello has arrived. @deprecated Internal. @hidden */
   receiveHello(client: MemoryConnection, hello: ClientHello): void {
     this.whenRead(() => this.readHello(client, hello));
   }
@@ -171,7 +173,7 @@ export class MemoryEndpoint implements NodeEndpoint, ConnectionHost {
     const handshake = new ServerHandshake(connection, side, hello);
     connection.handshake = handshake;
     handshake.start();
-    client.helloWasRead();
+    client.onHelloRead();
   }
 
   /**
@@ -179,28 +181,32 @@ export class MemoryEndpoint implements NodeEndpoint, ConnectionHost {
    * idle timeouts expire.
    */
   standStill(): void {
-    for (const connection of this.live) connection.other?.peerFellSilent('standstill');
+    for (const connection of this.live) connection.other?.onPeerUnreachable('standstill');
   }
 
   /** Ends {@link standStill}. */
   goOn(): void {
-    for (const connection of this.live) connection.other?.peerIsBack('standstill');
+    for (const connection of this.live) connection.other?.onPeerReachable('standstill');
   }
 
+  /** @deprecated Internal. @hidden */
   defer(run: () => void): void {
     if (this.process === undefined) this.network.defer(run);
     else this.process.defer(run);
   }
 
+  /** @deprecated Internal. @hidden */
   whenRead(run: () => void): void {
     if (this.process === undefined) run();
     else this.process.receive(run);
   }
 
+  /** @deprecated Internal. @hidden */
   get isServing(): boolean {
     return this.acceptHandler !== undefined;
   }
 
+  /** @deprecated Internal. @hidden */
   ended(connection: MemoryConnection): void {
     this.live.delete(connection);
   }
@@ -216,7 +222,7 @@ export class MemoryEndpoint implements NodeEndpoint, ConnectionHost {
     this.network.datagram(this.address, to, bytes);
   }
 
-  /** The connections with the endpoint at `remote`. */
+  /** The connections with the endpoint at `remote`. @deprecated Internal. @hidden */
   *connectionsTo(remote: SocketAddress): Iterable<MemoryConnection> {
     for (const connection of this.live) if (addressKey(connection.remote) === addressKey(remote)) yield connection;
   }

@@ -1,4 +1,5 @@
 import type { Reason } from '../../base/index.js';
+import type { StreamKind } from '../base-stream.js';
 
 /** What one side of a connection sends to the other. Each names the QUIC frame it models (RFC 9000, section 19). */
 export type Frame =
@@ -28,8 +29,6 @@ export type Frame =
   | { readonly type: 'finished' }
   /** The server does not accept the connection. */
   | { readonly type: 'refused'; readonly message: string; readonly reason: Reason };
-
-export type StreamKind = 'bidirectional' | 'unidirectional';
 
 /** The approximate size of a packet with these frames, for the counters. */
 export function sizeOf(frames: readonly Frame[]): number {

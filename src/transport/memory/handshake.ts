@@ -2,7 +2,7 @@ import { certifies, nodeId, nodeRole, type PeerIdentity, type Timer } from '../.
 import type { Connection, ConnectionHandler } from '../connection.js';
 import type { ConnectTarget } from '../endpoint.js';
 import type { SessionStore } from '../session-store.js';
-import type { ConnectionHost, Handshake, MemoryConnection } from './connection.js';
+import type { MemoryConnection, MemoryConnectionHost, MemoryHandshake } from './connection.js';
 import type { Frame } from './frame.js';
 import { addressKey } from './path.js';
 
@@ -18,7 +18,7 @@ import { addressKey } from './path.js';
  *   open         finished ------------------>  open (with 0-RTT data since the hello)
  * ```
  */
-export class ClientHandshake implements Handshake {
+export class ClientHandshake implements MemoryHandshake {
   earlyData = false;
   private readonly connection: MemoryConnection;
   private readonly target: ConnectTarget;
@@ -50,7 +50,7 @@ export class ClientHandshake implements Handshake {
     connection.handler.onOpen(connection);
   }
 
-  putsOff(): boolean {
+  defers(): boolean {
     return false;
   }
 
@@ -61,13 +61,13 @@ export class ClientHandshake implements Handshake {
     const ticket = decodeTicket(frame.ticket);
     const why = ticket === undefined ? 'the session ticket cannot be read' : this.reasonToRejectServer(ticket.server);
     if (ticket === undefined || why !== undefined) {
-      connection.refuse(why ?? '');
+      connection.rejectCertificate(why ?? '');
       return;
     }
     connection.resumed = frame.resumed;
     this.sessions.set(this.sessionKey, frame.ticket);
     connection.endpoint.counters.connectionsOpened += 1;
-    count(connection);
+    countHandshake(connection);
     connection.transmit([{ type: 'finished' }]);
     connection.open(ticket.server);
   }
@@ -85,7 +85,7 @@ export class ClientHandshake implements Handshake {
 }
 
 /** The server's side. */
-export class ServerHandshake implements Handshake {
+export class ServerHandshake implements MemoryHandshake {
   private readonly connection: MemoryConnection;
   private readonly server: ServerSide;
   private readonly client: PeerIdentity;
@@ -114,7 +114,7 @@ export class ServerHandshake implements Handshake {
     const { connection, client, server } = this;
     const why = reasonToReject(client, connection.endpoint);
     if (why !== undefined) {
-      connection.refuse(why);
+      connection.rejectCertificate(why);
       return;
     }
     const session = this.ticket ?? { key: server.ticketKey, client, server: server.identity };
@@ -122,7 +122,7 @@ export class ServerHandshake implements Handshake {
     if (this.earlyData) this.open();
   }
 
-  putsOff(frames: readonly Frame[]): boolean {
+  defers(frames: readonly Frame[]): boolean {
     const { connection } = this;
     if (connection.state !== 'connecting' || frames.some(({ type }) => type === 'finished' || type === 'close')) {
       return false;
@@ -146,7 +146,7 @@ export class ServerHandshake implements Handshake {
     const { connection } = this;
     connection.handler = this.server.accept(connection);
     connection.endpoint.counters.connectionsAccepted += 1;
-    count(connection);
+    countHandshake(connection);
     connection.open(this.client);
     // Later packets may have been read already, and must not overtake these.
     const { early } = this;
@@ -173,13 +173,13 @@ interface ServerSide {
 /** Why an endpoint rejects a certificate; `undefined` if it accepts it. */
 export function reasonToReject(
   { role, id, notAfterMs, fingerprint }: PeerIdentity,
-  { clock, denied }: Pick<ConnectionHost, 'clock' | 'denied'>,
+  { clock, denied }: Pick<MemoryConnectionHost, 'clock' | 'denied'>,
 ): string | undefined {
   if (denied.has(fingerprint)) return `the certificate of ${role} ${id} is on the deny list`;
   return clock.wallMs() > notAfterMs ? `the certificate of ${role} ${id} has expired` : undefined;
 }
 
-function count(connection: MemoryConnection): void {
+function countHandshake(connection: MemoryConnection): void {
   const { counters } = connection.endpoint;
   if (connection.resumed) counters.handshakesResumed += 1;
   else counters.handshakesFull += 1;
@@ -203,7 +203,7 @@ export function encodeTicket(ticket: Ticket): Uint8Array {
 export function decodeTicket(bytes: Uint8Array): Ticket | undefined {
   try {
     const value = JSON.parse(Buffer.from(bytes).toString()) as Ticket;
-    return { key: String(value.key), client: checked(value.client), server: checked(value.server) };
+    return { key: String(value.key), client: parseIdentity(value.client), server: parseIdentity(value.server) };
   } catch {
     return undefined;
   }
@@ -214,7 +214,7 @@ function sessionKey(target: ConnectTarget): string {
   return `${target.role}@${addressKey(target.address)}`;
 }
 
-function checked(identity: PeerIdentity): PeerIdentity {
+function parseIdentity(identity: PeerIdentity): PeerIdentity {
   // JSON writes `Infinity`, for a certificate that does not expire, as null.
   const notAfterMs = identity.notAfterMs ?? Number.POSITIVE_INFINITY;
   return {

@@ -3,7 +3,7 @@ import type { MemoryConnection } from './connection.js';
 import { MemoryEndpoint, type MemoryEndpointOptions, TICKET_KEY_BYTES } from './endpoint.js';
 import type { ClientHello } from './handshake.js';
 import type { MemoryNetworkOptions } from './options.js';
-import { addressKey, Path } from './path.js';
+import { addressKey, MemoryPath } from './path.js';
 
 /**
  * An in-process network, for simulations and for testing services. Its endpoints use no sockets but behave like those
@@ -20,11 +20,14 @@ import { addressKey, Path } from './path.js';
 export class MemoryNetwork {
   readonly clock: Clock;
   readonly options: MemoryNetworkOptions;
-  /** Calls a function in the next step of a simulated clock or, with a real clock, the next event-loop iteration. */
+  /**
+   * Calls a function in the next step of a simulated clock or, with a real clock, the next event-loop iteration.
+   * @deprecated Internal. @hidden
+   */
   readonly defer: (run: () => void) => void;
   private readonly endpoints = new Map<string, MemoryEndpoint>();
   /** The paths of all connections from one address to another. */
-  private readonly paths = new Map<string, Set<Path>>();
+  private readonly paths = new Map<string, Set<MemoryPath>>();
   private readonly cuts = new Set<string>();
   private nextPort = FIRST_PORT;
 
@@ -62,7 +65,7 @@ export class MemoryNetwork {
     const name = pathName(from, to);
     this.cuts.add(name);
     for (const path of this.paths.get(name) ?? []) path.hold();
-    for (const connection of this.connectionsBetween(to, from)) connection.peerFellSilent('cut');
+    for (const connection of this.connectionsBetween(to, from)) connection.onPeerUnreachable('cut');
   }
 
   /** Ends a {@link cut}, and {@link cutOneWay} in either direction. */
@@ -76,18 +79,21 @@ export class MemoryNetwork {
     const name = pathName(from, to);
     this.cuts.delete(name);
     for (const path of [...(this.paths.get(name) ?? [])]) path.release();
-    for (const connection of this.connectionsBetween(to, from)) connection.peerIsBack('cut');
+    for (const connection of this.connectionsBetween(to, from)) connection.onPeerReachable('cut');
   }
 
   isCut(from: SocketAddress, to: SocketAddress): boolean {
     return this.cuts.has(pathName(from, to));
   }
 
-  /** Opens the path of one side of a connection to the other side. Call `closePath` when the connection has ended. */
-  openPath(from: SocketAddress, to: SocketAddress): Path {
+  /**
+   * Opens the path of one side of a connection to the other side. Call `closePath` when the connection has ended.
+   * @deprecated Internal. @hidden
+   */
+  openPath(from: SocketAddress, to: SocketAddress): MemoryPath {
     const { latencyMs, extraDelayMs = () => 0, resendDelayMs = () => 0 } = this.options;
     const delayMs = () => latencyMs + extraDelayMs(from, to);
-    const path = new Path({ clock: this.clock, defer: this.defer, delayMs, resendDelayMs });
+    const path = new MemoryPath({ clock: this.clock, defer: this.defer, delayMs, resendDelayMs });
     const name = pathName(from, to);
     const others = this.paths.get(name) ?? new Set();
     this.paths.set(name, others.add(path));
@@ -95,15 +101,18 @@ export class MemoryNetwork {
     return path;
   }
 
-  /** Packets in flight still arrive, but are not retransmitted after a partition. */
-  closePath(from: SocketAddress, to: SocketAddress, path: Path): void {
+  /** Packets in flight still arrive, but are not retransmitted after a partition. @deprecated Internal. @hidden */
+  closePath(from: SocketAddress, to: SocketAddress, path: MemoryPath): void {
     const name = pathName(from, to);
     const others = this.paths.get(name);
     others?.delete(path);
     if (others?.size === 0) this.paths.delete(name);
   }
 
-  /** Delivers a datagram of another protocol, subject to partitions and `datagramLossRate`. */
+  /**
+   * Delivers a datagram of another protocol, subject to partitions and `datagramLossRate`.
+   * @deprecated Internal. @hidden
+   */
   datagram(from: SocketAddress, name: SocketAddress, bytes: Uint8Array): void {
     const to = this.resolve(name);
     const { latencyMs, datagramLossRate, datagramDuplicateRate = 0, extraDelayMs, random } = this.options;
@@ -122,6 +131,7 @@ export class MemoryNetwork {
   /**
    * Delivers a client's first flight to whichever endpoint has the address on arrival. Until a server reads it, it is
    * retransmitted with exponential backoff, as in QUIC (RFC 9002, section 6.2).
+   * @deprecated Internal. @hidden
    */
   hello(client: MemoryConnection, hello: ClientHello, pauseMs = FIRST_TIMEOUT_MS): void {
     if (client.state === 'closed') return;
@@ -133,7 +143,7 @@ export class MemoryNetwork {
         this.answer(client, () => client.receive([{ type: 'refused', message, reason: 'CONNECT_FAILED' }]));
         return;
       }
-      if (client.other === undefined) client.sendAgain(pauseMs, () => this.hello(client, hello, 2 * pauseMs));
+      if (client.other === undefined) client.retransmitLater(pauseMs, () => this.hello(client, hello, 2 * pauseMs));
       server?.receiveHello(client, hello);
     });
   }
@@ -141,19 +151,21 @@ export class MemoryNetwork {
   /**
    * Sends a client a stateless reset, if an endpoint is listening at its peer's address. Otherwise the client
    * retransmits its packet, and may be reset then.
+   * @deprecated Internal. @hidden
    */
   reset(client: MemoryConnection, pauseMs = PROBE_MS): void {
     if (this.options.resets === false) return;
     const server = this.endpoints.get(addressKey(client.remote));
     if (server?.isServing === true) server.whenRead(() => this.answer(client, () => client.receiveReset()));
-    else client.sendAgain(pauseMs, () => this.reset(client, 2 * pauseMs));
+    else client.retransmitLater(pauseMs, () => this.reset(client, 2 * pauseMs));
   }
 
+  /** @deprecated Internal. @hidden */
   resolve({ host, port }: SocketAddress): SocketAddress {
     return { host: this.options.resolve?.(host) ?? host, port };
   }
 
-  /** Frees the address of an endpoint. */
+  /** Frees the address of an endpoint. @deprecated Internal. @hidden */
   remove(endpoint: MemoryEndpoint): void {
     const key = addressKey(endpoint.address);
     if (this.endpoints.get(key) === endpoint) this.endpoints.delete(key);

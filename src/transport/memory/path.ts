@@ -14,9 +14,9 @@ export interface PathOptions {
  * Carries the packets of one connection in one direction. It delivers them in order once their delay has passed, all
  * due packets in the same event-loop iteration. During a partition packets are held, which models retransmission.
  */
-export class Path {
+export class MemoryPath {
   private readonly options: PathOptions;
-  private readonly waiting: Departure[] = [];
+  private readonly waiting: ScheduledPacket[] = [];
   private timer: Timer | undefined;
   private scheduled = false;
   private heldSinceMs: number | undefined;
@@ -95,7 +95,7 @@ export class Path {
   };
 }
 
-interface Departure {
+interface ScheduledPacket {
   atMs: number;
   readonly deliver: () => void;
 }

@@ -1,7 +1,9 @@
-import { CLOSE_CODES, type Clock, FixedQueue, LIMITS, SendBuffer } from '../../base/index.js';
+import { CLOSE_CODES, type Clock, FixedQueue, LIMITS } from '../../base/index.js';
+import { BaseStream, firstStreamIds, isOwnStream, type StreamKind, streamKind } from '../base-stream.js';
+import { UNSENT_LIMIT_MESSAGE } from '../close-reasons.js';
 import { SILENT_STREAM_HANDLER, type Stream, type StreamHandler, type TrafficClass } from '../connection.js';
 import type { SendScheduler } from '../send-scheduler.js';
-import type { Frame, StreamKind } from './frame.js';
+import type { Frame } from './frame.js';
 import type { MemoryNetworkOptions } from './options.js';
 
 /**
@@ -9,30 +11,28 @@ import type { MemoryNetworkOptions } from './options.js';
  * may send how much, and sends all of it as one packet. A window, reopened by acknowledgements, limits the data in
  * flight.
  */
-export class StreamSet {
-  readonly carrier: StreamCarrier;
-  readonly context: StreamContext;
+export class MemoryStreamSet {
+  readonly carrier: MemoryStreamCarrier;
+  readonly context: MemoryStreamContext;
   private readonly byId = new Map<number, MemoryStream>();
   private readonly nextIds: Record<StreamKind, number>;
   private readonly openCounts = { bidirectional: 0, unidirectional: 0 };
   private keptBytes = 0;
-  readonly credits: Credits;
-  private readonly scheduler: SendScheduler;
+  readonly credits: PendingCredits;
+  readonly scheduler: SendScheduler;
   private frames: Frame[] = [];
-  private readonly finishing: MemoryStream[] = [];
+  private readonly pendingFins: MemoryStream[] = [];
   private inFlightBytes = 0;
   /** Pending bytes of all streams. */
   unsentBytes = 0;
-  private turnRequested = false;
-  private inTurn = false;
+  private isSendScheduled = false;
+  private isSending = false;
 
-  constructor(carrier: StreamCarrier, context: StreamContext) {
+  constructor(carrier: MemoryStreamCarrier, context: MemoryStreamContext) {
     this.carrier = carrier;
     this.context = context;
-    this.nextIds = carrier.initiator
-      ? { bidirectional: 0, unidirectional: 2 }
-      : { bidirectional: 1, unidirectional: 3 };
-    this.credits = new Credits(context, (now) => (now ? this.turn() : this.requestTurn(false)));
+    this.nextIds = firstStreamIds(carrier.initiator);
+    this.credits = new PendingCredits(context, (now) => (now ? this.sendPacket() : this.requestSend(false)));
     this.scheduler = context.options.scheduler();
     this.scheduler.setWindow(context.options.windowBytes);
   }
@@ -60,13 +60,13 @@ export class StreamSet {
         break;
       case 'acknowledged':
         this.inFlightBytes -= frame.bytes;
-        if (this.unsentBytes > 0) this.requestTurn(false);
+        if (this.unsentBytes > 0) this.requestSend(false);
         break;
       case 'consumed': {
         const stream = this.byId.get(frame.id);
         if (stream === undefined) break;
         stream.creditBytes += frame.bytes;
-        if (stream.countedBytes > 0) this.requestTurn(false);
+        if (stream.flushedBytes > 0) this.requestSend(false);
         break;
       }
       case 'streamsEnded':
@@ -83,74 +83,59 @@ export class StreamSet {
 
   /** Forgets a stream if both of its directions have ended. */
   retire(stream: MemoryStream): void {
-    if (!stream.localDone || !stream.remoteDone || !this.byId.delete(stream.id)) return;
+    if (!stream.isDone || !this.byId.delete(stream.id)) return;
     stream.keep(Number.NEGATIVE_INFINITY);
-    if (!stream.isLocal) this.credits.endStream(stream.id, stream.unidirectional ? 'unidirectional' : 'bidirectional');
+    if (!isOwnStream(stream.id, this.carrier.initiator)) this.credits.endStream(stream.id);
   }
 
   /** The connection has ended. */
   close(): void {
+    for (const stream of this.byId.values()) stream.abandon();
     this.byId.clear();
   }
 
-  setClass(stream: MemoryStream): void {
-    this.scheduler.setClass(stream.id, stream.trafficClass);
-  }
-
-  /** The stream has pending bytes or a pending FIN. */
-  ready(stream: MemoryStream): void {
-    const waitingBytes = stream.out.length;
-    this.unsentBytes += waitingBytes - stream.countedBytes;
-    stream.countedBytes = waitingBytes;
-    if (waitingBytes > 0) this.scheduler.markReady(stream.id, waitingBytes);
-    else if (stream.ending) this.finishing.push(stream);
+  /** The stream has `addedBytes` more to send, or a FIN. */
+  ready(stream: MemoryStream, addedBytes: number): void {
+    this.unsentBytes += addedBytes;
+    if (stream.flushedBytes > 0) this.scheduler.markReady(stream.id, stream.flushedBytes);
+    else if (stream.ending) this.pendingFins.push(stream);
     if (this.unsentBytes <= LIMITS.connectionBufferBytesMax) return;
-    this.carrier.close(
-      CLOSE_CODES.EXCESSIVE_LOAD,
-      `more than ${LIMITS.connectionBufferBytesMax} bytes are buffered for a peer that does not read them`,
-    );
-  }
-
-  /** Nothing more is sent on the stream. */
-  drop(stream: MemoryStream): void {
-    this.unsentBytes -= stream.countedBytes;
-    stream.countedBytes = 0;
-    this.finish(stream);
+    this.carrier.close(CLOSE_CODES.EXCESSIVE_LOAD, UNSENT_LIMIT_MESSAGE);
   }
 
   /** Sends a frame that needs no capacity. */
   queue(frame: Frame): void {
     this.frames.push(frame);
-    this.requestTurn(false);
+    this.requestSend(false);
   }
 
-  requestTurn(now: boolean): void {
-    if (now && !this.inTurn) {
-      this.turn();
-    } else if (!this.turnRequested) {
-      this.turnRequested = true;
-      this.context.defer(this.requestedTurn);
+  requestSend(now: boolean): void {
+    if (now && !this.isSending) {
+      this.sendPacket();
+    } else if (!this.isSendScheduled) {
+      this.isSendScheduled = true;
+      this.context.defer(this.onSendDue);
     }
   }
 
   /** Sends everything that the windows and the scheduler allow. */
-  turn(): void {
-    if (!this.carrier.usable || this.inTurn) return;
-    this.inTurn = true;
+  sendPacket(): void {
+    if (!this.carrier.usable || this.isSending) return;
+    this.isSending = true;
     this.sendBytes();
     this.sendFins();
-    this.inTurn = false;
+    this.isSending = false;
     this.credits.moveTo(this.frames);
     if (this.frames.length === 0) return;
     const frames = this.frames;
     this.frames = [];
     this.carrier.transmit(frames);
-    if (this.scheduler.turnLimited) this.requestTurn(false);
+    if (this.scheduler.turnLimited) this.requestSend(false);
   }
 
-  private readonly requestedTurn = (): void => {
-    this.turnRequested = false;
-    this.turn();
+  private readonly onSendDue = (): void => {
+    this.isSendScheduled = false;
+    this.sendPacket();
   };
 
   /** Returns a frame's stream, or `undefined` if it has ended. A stream's first frame opens it on this side. */
@@ -178,35 +163,34 @@ export class StreamSet {
       const { streamId, bytesMax } = pick;
       const stream = this.byId.get(streamId);
       if (stream === undefined) scheduler.remove(streamId);
-      else this.handOver(stream, bytesMax);
+      else this.sendFrom(stream, bytesMax);
     }
   }
 
-  private handOver(stream: MemoryStream, bytesMax: number): void {
+  private sendFrom(stream: MemoryStream, bytesMax: number): void {
     const bytes = Math.min(bytesMax, stream.creditBytes);
     if (bytes > 0) {
       const data = Buffer.from(stream.out.view(bytes));
-      stream.out.consume(bytes);
+      stream.consume(bytes);
       const fin = stream.ending && stream.out.length === 0;
       this.frames.push({ type: 'stream', id: stream.id, opens: stream.announce(), data, fin });
       stream.creditBytes -= bytes;
-      stream.countedBytes -= bytes;
       this.unsentBytes -= bytes;
       this.inFlightBytes += bytes;
-      this.scheduler.sent(stream.id, bytes, stream.countedBytes);
+      this.scheduler.sent(stream.id, bytes, stream.flushedBytes);
       if (fin) this.finish(stream);
     }
     if (bytes < bytesMax) this.scheduler.blocked(stream.id);
-    stream.onSent();
+    stream.notifyIfDrained();
   }
 
   private sendFins(): void {
-    for (const stream of this.finishing) {
-      if (stream.localDone || stream.countedBytes > 0) continue;
+    for (const stream of this.pendingFins) {
+      if (stream.localDone || stream.flushedBytes > 0) continue;
       this.frames.push({ type: 'stream', id: stream.id, opens: stream.announce(), data: NOTHING, fin: true });
       this.finish(stream);
     }
-    this.finishing.length = 0;
+    this.pendingFins.length = 0;
   }
 
   private finish(stream: MemoryStream): void {
@@ -217,7 +201,7 @@ export class StreamSet {
 }
 
 /** What streams need from their connection. */
-export interface StreamCarrier {
+export interface MemoryStreamCarrier {
   readonly initiator: boolean;
   readonly usable: boolean;
   /** Returns the handler for a stream that the peer has opened. */
@@ -227,7 +211,7 @@ export interface StreamCarrier {
 }
 
 /** What the streams of an endpoint share. */
-export interface StreamContext {
+export interface MemoryStreamContext {
   readonly options: MemoryNetworkOptions;
   readonly clock: Clock;
   /** Calls `run` in the next event-loop iteration. */
@@ -235,130 +219,57 @@ export interface StreamContext {
 }
 
 /** One side of a stream. */
-class MemoryStream implements Stream {
-  readonly id: number;
-  readonly out = new SendBuffer();
-  trafficClass: TrafficClass;
-  /**
-   * Nothing more will be sent: FIN or a reset has been sent, the peer has stopped the stream, or it is a unidirectional
-   * stream of the peer.
-   */
-  localDone: boolean;
-  /** The handler will receive no more data. */
-  remoteDone: boolean;
-  /** `end()` was called. */
-  ending = false;
-  /** Whether the peer knows the stream, because a frame has been sent or received. */
-  announced: boolean;
+class MemoryStream extends BaseStream {
   /** How many bytes the peer's window for this stream still accepts. */
   creditBytes: number;
-  /** How many bytes of `out` are included in the `unsentBytes` of the connection. */
-  countedBytes = 0;
-  private handler: StreamHandler;
-  private paused = false;
-  private drainOwed = false;
-  /** The memory that the handler has reserved for a partially received message. */
-  private keptBytes = 0;
   /** Data that has arrived while the stream was paused. The stream window limits it. */
   private readonly unread = new FixedQueue<{ readonly data: Buffer; readonly fin: boolean }>();
-  /** Data that the handler has put back, for redelivery in a later event-loop iteration. */
-  private held: { readonly data: Buffer; readonly fin: boolean } | undefined;
-  private readonly set: StreamSet;
+  private readonly set: MemoryStreamSet;
 
-  constructor(set: StreamSet, id: number, trafficClass: TrafficClass, handler: StreamHandler) {
+  constructor(set: MemoryStreamSet, id: number, trafficClass: TrafficClass, handler: StreamHandler) {
+    super(id, isOwnStream(id, set.carrier.initiator), trafficClass, handler, set);
     this.set = set;
-    this.id = id;
-    this.trafficClass = trafficClass;
-    this.handler = handler;
     this.creditBytes = set.context.options.streamWindowBytes;
-    this.announced = !this.isLocal;
-    this.localDone = this.unidirectional && !this.isLocal;
-    this.remoteDone = this.unidirectional && this.isLocal;
   }
 
-  /** Whether this side opened the stream. Client-initiated streams have even ids (RFC 9000, section 2.1). */
-  get isLocal(): boolean {
-    return ((this.id & 1) === 0) === this.set.carrier.initiator;
-  }
-
-  get unidirectional(): boolean {
-    return (this.id & 2) !== 0;
-  }
-
-  setClass(trafficClass: TrafficClass): void {
-    this.trafficClass = trafficClass;
-    this.set.setClass(this);
-  }
-
-  setHandler(handler: StreamHandler): void {
-    this.handler = handler;
-  }
-
-  flush(now = false): void {
-    if (this.localDone || !this.set.carrier.usable) {
-      this.out.clear();
-      return;
-    }
-    if (this.out.length > LIMITS.streamBufferHighWaterBytes) this.drainOwed = true;
-    this.set.ready(this);
-    this.set.requestTurn(now);
-  }
-
-  end(): void {
-    if (this.ending) return;
-    this.ending = true;
-    this.flush();
-  }
-
-  reset(code: number): void {
-    if (this.localDone || !this.set.carrier.usable) return;
-    this.set.queue({ type: 'reset', id: this.id, opens: this.announce(), code });
-    this.dropUnsent();
-  }
-
-  stop(code: number): void {
-    if (this.remoteDone || !this.set.carrier.usable) return;
-    this.set.queue({ type: 'stop', id: this.id, opens: this.announce(), code });
-    this.endReceiving();
+  override setClass(trafficClass: TrafficClass): void {
+    super.setClass(trafficClass);
+    this.set.scheduler.setClass(this.id, trafficClass);
   }
 
   isTurnOver(): boolean {
     return this.set.context.options.isTurnOver?.() ?? false;
   }
 
-  putBack(rest: Buffer, fin: boolean): void {
-    this.held = { data: Buffer.from(rest), fin };
+  override discardUnread(): void {
+    super.discardUnread();
+    this.unread.clear();
   }
 
-  keep(bytes: number): boolean {
-    const change = Math.max(bytes, -this.keptBytes);
-    if (!this.set.keep(change)) return false;
-    this.keptBytes += change;
-    return true;
+  protected onFlush(addedBytes: number, now: boolean): void {
+    this.set.ready(this, addedBytes);
+    this.set.requestSend(now);
   }
 
-  pause(): void {
-    this.paused = true;
+  protected onUnsentDiscarded(bytes: number): void {
+    this.set.unsentBytes -= bytes;
+    this.set.scheduler.remove(this.id);
   }
 
-  resume(): void {
-    if (!this.paused) return;
-    this.paused = false;
+  protected onResume(): void {
     if (this.hasUnread) this.set.context.defer(this.deliverUnread);
+  }
+
+  protected sendAbort(type: 'reset' | 'stop', code: number): void {
+    this.set.queue({ type, id: this.id, opens: this.announce(), code });
+    this.set.retire(this);
   }
 
   /** Returns true for the first frame of a stream, with which the peer opens its side. */
   announce(): boolean {
-    const opens = !this.announced;
-    this.announced = true;
+    const opens = !this.isAnnounced;
+    this.isAnnounced = true;
     return opens;
-  }
-
-  /** Bytes from `out` were sent. Notifies the handler if it may write again. */
-  onSent(): void {
-    if (!this.drainOwed || this.out.length > LIMITS.streamBufferLowWaterBytes) return;
-    this.drainOwed = false;
-    this.handler.onDrained();
   }
 
   receiveData(data: Buffer, fin: boolean): void {
@@ -369,15 +280,15 @@ class MemoryStream implements Stream {
 
   receiveReset(code: number): void {
     if (this.remoteDone) return;
-    this.endReceiving();
+    this.discardUnread();
+    this.set.retire(this);
     this.handler.onReset(code);
   }
 
   receiveStop(code: number): void {
     if (this.localDone) return;
     // The answer to STOP_SENDING is a reset (RFC 9000, section 3.5).
-    this.set.queue({ type: 'reset', id: this.id, opens: this.announce(), code });
-    this.dropUnsent();
+    this.reset(code);
     this.handler.onStopped(code);
   }
 
@@ -385,26 +296,10 @@ class MemoryStream implements Stream {
     return this.unread.length > 0 || this.held !== undefined;
   }
 
-  private dropUnsent(): void {
-    this.out.clear();
-    this.drainOwed = false;
-    this.set.drop(this);
-  }
-
-  private endReceiving(): void {
-    this.remoteDone = true;
-    this.unread.clear();
-    this.held = undefined;
-    this.set.retire(this);
-  }
-
   private deliver(data: Buffer, fin: boolean, creditBytes = data.length): void {
     if (fin) this.remoteDone = true;
     this.handler.onData(data, fin);
-    if (this.held !== undefined) {
-      this.remoteDone = false;
-      this.set.context.defer(this.deliverUnread);
-    }
+    if (this.held !== undefined) this.set.context.defer(this.deliverUnread);
     // Data is valid only during the call. Overwriting it exposes a handler that keeps it, before production does.
     data.fill(STALE);
     if (fin && this.remoteDone) this.set.retire(this);
@@ -432,8 +327,8 @@ class MemoryStream implements Stream {
  * sent with the next packet, or after `ACK_DELAY_MS` at the latest. Once they amount to a large part of a window, they
  * are sent in the next event-loop iteration.
  */
-class Credits {
-  private readonly context: StreamContext;
+class PendingCredits {
+  private readonly context: MemoryStreamContext;
   private readonly send: (now: boolean) => void;
   private acknowledgedBytes = 0;
   private readonly consumedBytes = new Map<number, number>();
@@ -442,7 +337,7 @@ class Credits {
   private isEmpty = true;
 
   /** @param send sends a packet, immediately or in the next event-loop iteration */
-  constructor(context: StreamContext, send: (now: boolean) => void) {
+  constructor(context: MemoryStreamContext, send: (now: boolean) => void) {
     this.context = context;
     this.send = send;
   }
@@ -461,7 +356,8 @@ class Credits {
   }
 
   /** A stream that the peer had opened has ended. */
-  endStream(id: number, kind: StreamKind): void {
+  endStream(id: number): void {
+    const kind = streamKind(id);
     this.consumedBytes.delete(id);
     this.streamsEnded[kind] += 1;
     this.added(this.streamsEnded[kind], this.context.options.streamsMax);

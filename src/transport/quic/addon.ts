@@ -1,8 +1,6 @@
-import { existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { fileURLToPath } from 'node:url';
 import { messageOf } from '../../base/index.js';
-import { thisPlatform } from './matrixai.js';
+import { findAddons } from './addon-files.js';
 import {
   type Engine,
   type NativeConfig,
@@ -14,54 +12,42 @@ import {
   SHUTDOWN_WRITE,
 } from './native.js';
 
-/**
- * Loads Flotilla's own engine, the crate in `src/engine`. It works in any thread.
- *
- * @returns `undefined` if there is no binary for this platform
- * @throws Error with a one-line cause, if the binary does not load
- */
-export function loadAddon(): Engine | undefined {
-  const file = addonFile();
-  if (file === undefined) return undefined;
-  try {
-    // V8 keeps the exports in dictionary mode. A copy has fast properties.
-    addon = { ...createRequire(file)(file) };
-  } catch (cause) {
-    throw new Error(`the addon ${file} does not load (${messageOf(cause).split('\n')[0]})`, { cause });
-  }
-  if (addon.INTERFACE !== INTERFACE) throw new Error(`the addon ${file} was built from another version of Flotilla`);
-  return {
-    name: 'addon',
-    backdatesPackets: false,
-    configure,
-    retry: (scid, dcid, newId, token, out) => addon.retry(scid, dcid, newId, token).copy(out),
-  };
+export interface LoadedAddon {
+  /** Missing, like `file`, if no binary loads. */
+  readonly engine?: Engine;
+  readonly file?: string;
+  /** Why binaries were passed over, in one line each. Without an engine, an empty list means that none was built. */
+  readonly problems: readonly string[];
 }
 
-/** The path of the binary for this platform, if it exists. */
-export function addonFile(): string | undefined {
-  try {
-    const file = fileURLToPath(new URL(`./engine/flotilla-${addonPlatform()}.node`, import.meta.url));
-    return existsSync(file) ? file : undefined;
-  } catch {
-    return undefined; // In a bundle, the module may have no file URL.
+/** Loads Flotilla's own engine, the crate in `src/engine`. It works in any thread. */
+export function loadAddon(): LoadedAddon {
+  // Open connections have handles of the loaded binary, so one that is built later must not replace it.
+  if (loaded !== undefined) return loaded;
+  const found = findAddons();
+  const problems = [...found.problems];
+  for (const file of found.files) {
+    try {
+      // V8 keeps the exports in dictionary mode. A copy has fast properties.
+      addon = { ...createRequire(file)(file) };
+      if (addon.INTERFACE !== INTERFACE) throw new Error('it was built for another version of Flotilla');
+      loaded = { engine: ENGINE, file, problems };
+      return loaded;
+    } catch (error) {
+      problems.push(`the addon ${file} does not load (${messageOf(error).split('\n')[0]})`);
+    }
   }
+  return { problems };
 }
 
-/** Such as `darwin-arm64` or `linux-x64-musl`. */
-export function addonPlatform(): string {
-  const { platform, arch } = process;
-  return `${platform}-${arch}${platform === 'linux' && usesMusl() ? '-musl' : ''}`;
-}
+let loaded: LoadedAddon | undefined;
 
-/** A glibc system may also have musl installed, so check which libraries this process has loaded. */
-function usesMusl(): boolean {
-  try {
-    return readFileSync('/proc/self/maps', 'latin1').includes('/ld-musl-');
-  } catch {
-    return thisPlatform().glibc === undefined; // Slower, but the permission model allows it.
-  }
-}
+const ENGINE: Engine = {
+  name: 'addon',
+  backdatesPackets: false,
+  configure,
+  retry: (scid, dcid, newId, token, out) => addon.retry(scid, dcid, newId, token).copy(out),
+};
 
 function configure(settings: NativeSettings): NativeConfig {
   const config = new addon.Config(settings);

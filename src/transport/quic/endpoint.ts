@@ -1,15 +1,10 @@
 import {
   CLOSE_CODES,
-  type Clock,
+  isError,
   isPrivateAddress,
-  type Logger,
-  type LoopBudget,
-  loopBudget,
   messageOf,
   type NodeRole,
-  type PeerIdentity,
   pollUntil,
-  type Random,
   type SocketAddress,
   sameAddress,
   serverNameOf,
@@ -23,58 +18,38 @@ import {
   isQuicByte,
   type NodeEndpoint,
 } from '../endpoint.js';
-import { type EndpointCounters, newEndpointCounters } from '../endpoint-counters.js';
-import { EndpointTimers, Housekeeping } from '../housekeeping.js';
+import { Housekeeping, housekeepingIntervalMs } from '../housekeeping.js';
 import type { SendSchedulerFactory } from '../send-scheduler.js';
-import type { SessionStore } from '../session-store.js';
 import { firstTicketKey } from '../tls/credentials.js';
-import type { TlsOptions } from '../tls/key-material.js';
 import { createMemorySessionStore } from '../tls/memory-session-store.js';
-import { PeerCertificates, type PeerTrust } from '../tls/peer-certificate.js';
+import { PeerCertificates } from '../tls/peer-certificate.js';
 import { SessionCache } from '../tls/session-cache.js';
-import type { BufferBudget } from './buffer-budget.js';
-import { LateAcks } from './connection/ack-delay.js';
-import { type ConnectionHost, QuicConnection } from './connection/connection.js';
+import { TlsEndpoint, type TlsEndpointOptions } from '../tls/tls-endpoint.js';
+import { DelayedAcks } from './connection/ack-delay.js';
+import { QuicConnection, type QuicConnectionHost } from './connection/connection.js';
 import { loadEngine } from './engines.js';
 import type { Engine, EngineName, NativeConfig } from './native.js';
 import type { TransportOptions } from './options.js';
 import { PeerCosts } from './peer-costs.js';
-import { Acceptor, type Admission, type Arrival } from './socket/acceptor.js';
+import { RunQueue } from './run-queue.js';
+import { type AcceptDecision, Acceptor, type DatagramSource } from './socket/acceptor.js';
 import { AddressSockets } from './socket/address-sockets.js';
-import { CONNECTION_ID_BYTES, newConnectionId, takesFragments } from './socket/connection-id.js';
-import { DatagramBatch, DatagramSocket, type Outlet, type SocketBuffers } from './socket/datagram-socket.js';
+import { CONNECTION_ID_BYTES, newConnectionId, supportsFragments } from './socket/connection-id.js';
+import { type BatchedSocket, DatagramBatch, DatagramSocket, type SocketBuffers } from './socket/datagram-socket.js';
 import { ForeignDatagrams } from './socket/foreign-datagrams.js';
 import { FRAGMENT, PACKET_BYTES_MAX } from './socket/fragments.js';
-import { Inbox } from './socket/inbox.js';
+import { DatagramInbox } from './socket/inbox.js';
 import { type LongHeader, parseLongHeader } from './socket/long-header.js';
 import { StatelessResets } from './socket/stateless-resets.js';
 import { datagramBytesFor, TlsContext } from './tls-context.js';
-import { TurnQueue } from './turn-queue.js';
-import { YoungGarbage } from './young-garbage.js';
+import { YoungCollector } from './young-collector.js';
 
-export interface QuicEndpointOptions {
-  /** The address to bind. Port 0 picks a free one. `0.0.0.0` binds all IPv4 interfaces, `::` IPv6 as well. */
-  readonly listen: SocketAddress;
-  readonly tls: TlsOptions;
+export interface QuicEndpointOptions extends TlsEndpointOptions {
   readonly transport: TransportOptions;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
   /** Creates the send scheduler for each connection (`ClassScheduler`). */
   readonly scheduler: SendSchedulerFactory;
-  /** Limits the memory that connections use for buffers. All sockets of a node share one. */
-  readonly buffers: BufferBudget;
   /** Detects peers whose datagrams cost too much CPU time. All sockets of a node share one. Default: a new one. */
   readonly peerCosts?: PeerCosts | undefined;
-  /** The class whose share of the event loop the socket uses. Default: `data`. */
-  readonly trafficClass?: 'data' | 'bulk' | undefined;
-  /** Stores TLS sessions for resumption. Default: in memory, until the endpoint is closed. */
-  readonly sessions?: SessionStore | undefined;
-  /**
-   * The 48-byte key that encrypts session tickets. Nodes with the same key resume each other's sessions. Default:
-   * random.
-   */
-  readonly ticketKey?: Uint8Array | undefined;
 }
 
 /**
@@ -102,96 +77,78 @@ export async function createQuicEndpoint(options: QuicEndpointOptions): Promise<
  *
  * Its owner calls `listen` to accept connections and `datagrams` to share the port, both at any time, and `connect` for
  * each outbound connection. `setTicketKey` and `reloadTls` renew keys and certificates. `close` shuts everything down.
- * Its connections see it only as a {@link ConnectionHost}.
+ * Its connections see it only as a {@link QuicConnectionHost}.
  */
-export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
+export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implements NodeEndpoint, QuicConnectionHost {
   readonly engine: EngineName;
+  /** @deprecated Internal. @hidden */
   readonly backdatesPackets: boolean;
   /** The `longPackets` option, with `auto` resolved. */
   readonly longPackets: Exclude<TransportOptions['longPackets'], 'auto'>;
   readonly address: SocketAddress;
+  /** @deprecated Internal. @hidden */
   readonly socket: DatagramSocket;
+  /** @deprecated Internal. @hidden */
   readonly batch: DatagramBatch;
   readonly options: TransportOptions;
+  /** @deprecated Internal. @hidden */
   readonly sessions: SessionCache;
+  /** @deprecated Internal. @hidden */
   readonly scheduler: SendSchedulerFactory;
-  readonly buffers: BufferBudget;
+  /** @deprecated Internal. @hidden */
   readonly peerCosts: PeerCosts;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly budget: LoopBudget;
-  readonly logger: Logger;
+  /** @deprecated Internal. @hidden */
   readonly certificates = new PeerCertificates();
-  readonly counters: EndpointCounters = newEndpointCounters();
-  readonly inbox: Inbox<QuicConnection>;
-  readonly lateAcks: LateAcks;
-  readonly garbage: YoungGarbage | undefined;
+  /** @deprecated Internal. @hidden */
+  readonly inbox: DatagramInbox<QuicConnection>;
+  /** @deprecated Internal. @hidden */
+  readonly lateAcks: DelayedAcks;
+  /** @deprecated Internal. @hidden */
+  readonly garbage: YoungCollector | undefined;
+  /** @deprecated Internal. @hidden */
   readonly receiveBuffer = Buffer.allocUnsafeSlow(RECEIVE_BUFFER_BYTES);
+  /** @deprecated Internal. @hidden */
   readonly burstBytes: number;
-  private readonly tls: TlsContext;
   private readonly addressSockets: AddressSockets;
   private readonly acceptor: Acceptor;
   private readonly resets: StatelessResets;
   private readonly foreign: ForeignDatagrams;
-  private readonly turns: TurnQueue<QuicConnection>;
-  private readonly timers: EndpointTimers;
+  private readonly runQueue: RunQueue<QuicConnection>;
   private readonly housekeeping: Housekeeping<QuicConnection>;
   /**
    * Connections by connection id (20 bytes as latin1). An accepted one has two: its own, and the one its client chose.
    */
   private readonly routes = new Map<string, QuicConnection>();
   private readonly idsOf = new Map<QuicConnection, readonly string[]>();
-  private readonly live = new Set<QuicConnection>();
-  private acceptHandler: ((connection: Connection) => ConnectionHandler) | undefined;
-  private closing: Promise<void> | undefined;
 
   constructor(given: QuicEndpointOptions, engine: Engine, tls: TlsContext, socket: DatagramSocket) {
+    super(given, tls, given.transport.certificateCheckMs);
     this.engine = engine.name;
     this.backdatesPackets = engine.backdatesPackets;
-    this.tls = tls;
     this.socket = socket;
     this.address = socket.address;
     this.options = given.transport;
     this.longPackets = longPacketsOf(given, this.engine);
     this.scheduler = given.scheduler;
-    this.buffers = given.buffers;
-    this.clock = given.clock;
-    this.budget = loopBudget(given.clock, given.trafficClass ?? 'data');
-    this.random = given.random;
-    this.logger = given.logger;
     this.sessions = new SessionCache(given.sessions ?? createMemorySessionStore(), tls.sessionOwner);
     this.peerCosts = given.peerCosts ?? new PeerCosts(given.clock);
     this.batch = new DatagramBatch(socket, this.counters);
     this.burstBytes = Math.min(Math.max(this.socket.buffers.receiveBytes >>> 2, BURST_BYTES_MIN), BURST_BYTES_MAX);
-    this.timers = new EndpointTimers(this.clock);
-    this.inbox = new Inbox(this.clock, this.budget, this.deliver);
+    this.inbox = new DatagramInbox(this.clock, this.budget, this.deliver);
     this.addressSockets = new AddressSockets(socket, this, (added) =>
       this.receiveAt({ socket: added, batch: new DatagramBatch(added, this.counters) }),
     );
-    this.turns = new TurnQueue(this.clock, this.budget, this.runTurn, this.isBlocked, () => this.inbox.isShortTurn);
+    this.runQueue = new RunQueue(this.clock, this.budget, this.poll, this.isBlocked, () => this.inbox.isShortIteration);
     const { collectAfterBytes } = this.options;
-    this.garbage = collectAfterBytes > 0 ? new YoungGarbage(collectAfterBytes) : undefined;
-    this.lateAcks = new LateAcks(this.clock);
+    this.garbage = collectAfterBytes > 0 ? new YoungCollector(collectAfterBytes) : undefined;
+    this.lateAcks = new DelayedAcks(this.clock);
     this.resets = new StatelessResets(this.tls.privateKey, this.address, this.counters, this.clock);
     const { options, counters, random, clock } = this;
     this.acceptor = new Acceptor({ engine, options, counters, random, clock }, this.newId);
     this.foreign = new ForeignDatagrams(this.socket, this.counters, this.logger, this.clock);
     this.receiveAt(this);
-    const { idleTimeoutMs, keepAliveMs, handshakeTimeoutMs } = this.options;
-    const shortestMs = Math.min(idleTimeoutMs, keepAliveMs === 0 ? idleTimeoutMs : keepAliveMs, handshakeTimeoutMs);
-    const intervalMs = Math.max(10, Math.min(1_000, shortestMs / 4));
+    const intervalMs = housekeepingIntervalMs(options);
     this.housekeeping = new Housekeeping(this.clock, this.timers, intervalMs, this.live, this.housekeep);
-    this.timers.every(this.options.certificateCheckMs, () => this.checkCertificates());
-    if (this.tls.reloadIntervalMs > 0) this.timers.every(this.tls.reloadIntervalMs, () => void this.reloadTls());
-  }
-
-  /** The identity in this node's certificate. */
-  get identity(): PeerIdentity {
-    return this.tls.identity;
-  }
-
-  private get isServing(): boolean {
-    return this.acceptHandler !== undefined && this.closing === undefined;
   }
 
   get segmentation(): string {
@@ -203,13 +160,8 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
     return this.socket.buffers;
   }
 
-  /** What peer certificates are verified against. */
-  get trust(): PeerTrust {
-    return this.tls.trust;
-  }
-
-  listen(accept: (connection: Connection) => ConnectionHandler): void {
-    this.acceptHandler = accept;
+  override listen(accept: (connection: Connection) => ConnectionHandler): void {
+    super.listen(accept);
     this.addressSockets.update();
   }
 
@@ -224,55 +176,31 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
     return connection;
   }
 
-  /** @throws RangeError unless the key has 48 bytes */
-  setTicketKey(key: Uint8Array): void {
-    this.tls.setTicketKey(key);
-  }
-
-  denyCertificates(fingerprints: readonly string[]): void {
-    this.tls.denyAlso(fingerprints);
-    this.checkCertificates();
-  }
-
   *connections(): IterableIterator<Connection> {
     for (const connection of this.live) if (connection.isListed) yield connection;
   }
 
   datagrams(receive: DatagramReceiver, options: DatagramOptions): DatagramChannel {
-    this.socket.joined.foreignPrefixBytes = options.prefixBytes ?? 0;
+    this.socket.coalesced.foreignPrefixBytes = options.prefixBytes ?? 0;
     return this.foreign.open(receive, options);
   }
 
-  /**
-   * Reloads the certificate files for new connections, and closes connections whose peer is now on the deny list. If
-   * the files are unusable, the error is logged and the old ones stay in use.
-   *
-   * @returns whether anything changed
-   */
-  async reloadTls(): Promise<boolean> {
-    const hasChanged = await this.tls.reload();
-    this.sessions.setOwner(this.tls.sessionOwner);
-    this.checkCertificates();
-    return hasChanged;
-  }
-
-  close(reason = 'the node is shutting down'): Promise<void> {
-    this.closing ??= this.shutDown(reason);
-    return this.closing;
-  }
-
+  /** @deprecated Internal. @hidden */
   schedule(connection: QuicConnection): void {
-    this.turns.add(connection);
+    this.runQueue.add(connection);
   }
 
+  /** @deprecated Internal. @hidden */
   waitForSocket(connection: QuicConnection): void {
-    this.turns.addBlocked(connection);
+    this.runQueue.addBlocked(connection);
   }
 
+  /** @deprecated Internal. @hidden */
   accept(connection: Connection): ConnectionHandler | undefined {
     return this.acceptHandler?.(connection);
   }
 
+  /** @deprecated Internal. @hidden */
   refusePeer({ peer }: QuicConnection): void {
     if (peer === undefined || this.peerCosts.isRefused(peer.fingerprint)) return;
     this.peerCosts.refuse(peer.fingerprint);
@@ -283,11 +211,13 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
     this.checkCertificates();
   }
 
+  /** @deprecated Internal. @hidden */
   ended(connection: QuicConnection): void {
     this.live.delete(connection);
     this.acceptor.onHandshakeEnd(connection);
   }
 
+  /** @deprecated Internal. @hidden */
   forget(connection: QuicConnection): void {
     for (const id of this.idsOf.get(connection) ?? []) this.routes.delete(id);
     this.idsOf.delete(connection);
@@ -295,18 +225,18 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
 
   private readonly isBlocked = (): boolean => this.socket.isBlocked() || this.addressSockets.isBlocked();
 
-  private receiveAt(outlet: Outlet): void {
-    outlet.socket.onDatagram(
+  private receiveAt(via: BatchedSocket): void {
+    via.socket.onDatagram(
       this.budget,
       (datagrams, host, port, isLast, segmentBytes) =>
-        this.onDatagrams(outlet, datagrams, host, port, isLast, segmentBytes),
+        this.onDatagrams(via, datagrams, host, port, isLast, segmentBytes),
       (error) => this.logger.warn({ error: error.message }, 'UDP socket error'),
     );
   }
 
   /** The first datagram determines where all of them are routed. */
   private onDatagrams(
-    outlet: Outlet,
+    via: BatchedSocket,
     datagrams: Buffer,
     host: string,
     port: number,
@@ -320,13 +250,13 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
     counters.bytesReceived += datagrams.length;
     counters.datagramsJoined += isLast ? count - 1 : count;
     if (datagram.length > 0 && !isQuicByte(datagram[0] as number)) {
-      this.foreign.receive(datagram, { host, port, socket: outlet.socket });
+      this.foreign.receive(datagram, { host, port, socket: via.socket });
       return true;
     }
     try {
-      const connection = this.find(outlet, datagram, host, port);
+      const connection = this.find(via, datagram, host, port);
       if (connection === undefined) return false;
-      if (!connection.path.accepts(datagrams.length, host, port, outlet, connection.confirmed)) {
+      if (!connection.path.accepts(datagrams.length, host, port, via, connection.confirmed)) {
         this.deliverFrom(connection, datagram, { host, port });
         return false;
       }
@@ -343,7 +273,7 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
     const { native, path, confirmed, usable } = connection;
     try {
       const hasShortHeader = ((datagram[0] as number) & 0xc0) === 0x40;
-      if (hasShortHeader && native !== undefined && confirmed && usable && path.mayMove(native))
+      if (hasShortHeader && native !== undefined && confirmed && usable && path.mayMigrate(native))
         connection.receive(datagram, true, datagram.length, from);
       else this.counters.droppedAddressMismatch += 1;
     } catch (error) {
@@ -361,14 +291,14 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
       if (datagram[0] !== FRAGMENT) connection.receive(datagram, isLast, segmentBytes);
       else connection.receiveFragments(datagram, isLast);
       if (connection.confirmed) this.acceptor.onHandshakeEnd(connection);
-      else if (connection.state === 'closed') this.acceptor.onGarbage(connection.remote.host);
+      else if (connection.state === 'closed') this.acceptor.onInvalidInitial(connection.remote.host);
     } catch (error) {
       this.closeAfterError(connection, error);
     }
   };
 
   /** Finds a datagram's connection. A client's first packet may create it. */
-  private find({ socket }: Outlet, datagram: Buffer, host: string, port: number): QuicConnection | undefined {
+  private find({ socket }: BatchedSocket, datagram: Buffer, host: string, port: number): QuicConnection | undefined {
     const { counters } = this;
     if (((datagram[0] ?? 0) & 0x80) !== 0) return this.findByLongHeader(datagram, { host, port, socket });
     if (datagram.length < SHORT_HEADER_BYTES_MIN) {
@@ -382,7 +312,7 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
     return undefined;
   }
 
-  private findByLongHeader(datagram: Buffer, from: Arrival): QuicConnection | undefined {
+  private findByLongHeader(datagram: Buffer, from: DatagramSource): QuicConnection | undefined {
     const header = parseLongHeader(datagram);
     if (header === undefined) {
       this.counters.droppedMalformed += 1;
@@ -402,10 +332,13 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
       : this.createAccepted(admission, header, { host: from.host, port: from.port });
   }
 
-  private createAccepted(admission: Admission, header: LongHeader, remote: SocketAddress): QuicConnection {
+  private createAccepted(admission: AcceptDecision, header: LongHeader, remote: SocketAddress): QuicConnection {
     const { originalId, assignedId } = admission;
     const ownId = assignedId ?? this.newId(remote.host);
-    const { config, fragmentBytes } = this.configFor(remote.host, takesFragments(ownId) && takesFragments(header.scid));
+    const { config, fragmentBytes } = this.configFor(
+      remote.host,
+      supportsFragments(ownId) && supportsFragments(header.scid),
+    );
     const native = config.accept(ownId, originalId, originalId === undefined ? this.resets.token(ownId) : undefined);
     const connection = new QuicConnection(this, remote);
     connection.start(native, remote, originalId !== undefined, fragmentBytes);
@@ -422,7 +355,7 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
       if (connection.state === 'closed') return;
       const remote = { host, port: address.port };
       const ownId = this.newId(host, role);
-      const { config, fragmentBytes } = this.configFor(host, takesFragments(ownId));
+      const { config, fragmentBytes } = this.configFor(host, supportsFragments(ownId));
       connection.start(config.connect(serverNameOf(role), ownId), remote, true, fragmentBytes);
       this.route(connection, [ownId]);
       this.pingConnectionsTo(remote);
@@ -445,19 +378,19 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
 
   /** Creates an id for a connection with `host`. An inbound peer's role is not known yet, so that peer decides. */
   private readonly newId = (host: string, role: NodeRole = 'director'): Buffer =>
-    newConnectionId(this.random, this.wantsLongPackets(host, role));
+    newConnectionId(this.random, this.allowsLongPackets(host, role));
 
   /**
    * quiche counts its congestion window in packets, so a connection with long packets takes more than its fair share of
    * a bottleneck. That is acceptable in controlled environments (RFC 8085, section 3.6), but not on the internet.
    */
-  private wantsLongPackets(host: string, role: NodeRole): boolean {
+  private allowsLongPackets(host: string, role: NodeRole): boolean {
     const { longPackets } = this;
     const { datagramBytesMax } = this.options;
     if (this.segmentation !== 'on' || !isPrivateAddress(host)) return false;
     if (longPackets !== 'directors') return longPackets === 'all';
-    const isNarrow = datagramBytesFor(host, datagramBytesMax) < PACKET_BYTES_MAX;
-    return isNarrow && role === 'director' && this.identity.role === 'director';
+    const hasSmallMtu = datagramBytesFor(host, datagramBytesMax) < PACKET_BYTES_MAX;
+    return hasSmallMtu && role === 'director' && this.identity.role === 'director';
   }
 
   private configFor(host: string, hasLongPackets: boolean): { config: NativeConfig; fragmentBytes?: number } {
@@ -472,9 +405,9 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
     for (const id of ids) this.routes.set(id, connection);
   }
 
-  private readonly runTurn = (connection: QuicConnection): void => {
+  private readonly poll = (connection: QuicConnection): void => {
     try {
-      connection.runTurn();
+      connection.poll();
       this.garbage?.collectIfDue();
     } catch (error) {
       this.closeAfterError(connection, error);
@@ -483,7 +416,7 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
 
   /** Closes a connection after an exception. An error in a connection must not crash the process. */
   private closeAfterError(connection: QuicConnection | undefined, error: unknown): void {
-    this.logger.error({ error: error instanceof Error ? error.stack : String(error) }, 'a connection failed');
+    this.logger.error({ error: isError(error) ? error.stack : String(error) }, 'a connection failed');
     try {
       connection?.fail(`internal error: ${messageOf(error)}`);
     } catch (again) {
@@ -500,23 +433,22 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
         !connection.confirmed &&
         connection.state !== 'closed'
       ) {
-        connection.path.probeSilence(nowMs);
+        connection.path.probeIfUnresponsive(nowMs);
       }
     } catch (error) {
       this.closeAfterError(connection, error);
     }
   };
 
-  private checkCertificates(): void {
-    const now = this.clock.wallMs();
-    for (const connection of this.live) connection.recheckPeer(this.trust.denied, now);
+  protected override onTlsReloaded(): void {
+    this.sessions.setOwner(this.tls.sessionOwner);
   }
 
-  private async shutDown(reason: string): Promise<void> {
+  protected async shutDown(reason: string): Promise<void> {
     this.foreign.close();
     this.timers.cancel();
     for (const connection of [...this.live]) connection.close(CLOSE_CODES.GOING_AWAY, reason);
-    this.turns.runTurn();
+    this.runQueue.runIteration();
     const endMs = this.clock.nowMs() + CLOSE_WAIT_MS;
     await pollUntil(this.clock, CLOSE_POLL_MS, () => !this.isBlocked() || this.clock.nowMs() >= endMs);
     for (const connection of this.idsOf.keys()) connection.abandon();

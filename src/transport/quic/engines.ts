@@ -1,12 +1,13 @@
 import { FlotillaError, type Logger, messageOf } from '../../base/index.js';
-import { addonPlatform, loadAddon } from './addon.js';
+import { loadAddon } from './addon.js';
+import { addonPlatform } from './addon-files.js';
 import { loadMatrixai } from './matrixai.js';
 import type { Engine, EngineName } from './native.js';
 
 const loading = new Map<EngineName | 'auto', Promise<Engine>>();
 
 /**
- * Loads a QUIC engine, once per thread. `auto` prefers the addon, and warns if its binary exists but does not load.
+ * Loads a QUIC engine, once per thread. `auto` prefers the addon, and warns if one was built but cannot be used.
  *
  * @throws FlotillaError `NATIVE_UNAVAILABLE`, with one line that gives the cause and the remedy
  */
@@ -17,28 +18,24 @@ export function loadEngine(choice: EngineName | 'auto' = 'auto', logger?: Logger
 }
 
 async function load(choice: EngineName | 'auto', logger: Logger | undefined): Promise<Engine> {
-  const errors: unknown[] = [];
-  try {
-    const addon = choice === 'matrixai' ? undefined : loadAddon();
-    if (addon !== undefined) return addon;
-  } catch (error) {
-    errors.push(error);
-  }
-  const isAddonMissing = choice !== 'matrixai' && errors.length === 0;
+  const addon = choice === 'matrixai' ? undefined : loadAddon();
+  if (addon?.engine !== undefined) return addon.engine;
+  const causes = [...(addon?.problems ?? [])];
+  let cause: unknown;
   try {
     if (choice !== 'addon') {
       const engine = await loadMatrixai();
-      if (errors.length > 0) logger?.warn({ cause: messageOf(errors[0]), remedy: BUILD }, 'QUIC uses @matrixai/quic');
+      if (causes.length > 0) logger?.warn({ cause: causes.join('; '), remedy: BUILD }, 'QUIC uses @matrixai/quic');
       return engine;
     }
   } catch (error) {
-    errors.push(error);
+    cause = error;
   }
-  const causes = errors.map(messageOf);
-  if (isAddonMissing) causes.unshift(`the addon is not built for ${addonPlatform()}`);
+  if (addon?.problems.length === 0) causes.push(`the addon is not built for ${addonPlatform()}`);
+  if (cause !== undefined) causes.push(messageOf(cause));
   const remedy = choice === 'matrixai' ? 'set transport.engine to "auto" and use the addon' : BUILD;
   const message = areAddonsDisabled() ? DISABLED : `${causes.join('; ')}; for QUIC, ${remedy}`;
-  throw new FlotillaError('NATIVE_UNAVAILABLE', `no QUIC engine loads: ${message}`, { cause: errors.at(-1) });
+  throw new FlotillaError('NATIVE_UNAVAILABLE', `no QUIC engine loads: ${message}`, { cause });
 }
 
 /** With `--no-addons` or the permission model, `dlopen` fails before it checks its arguments. */
@@ -51,6 +48,6 @@ function areAddonsDisabled(): boolean {
   }
 }
 
-const BUILD = 'build the addon with `npm run build:engine` in a checkout of Flotilla';
+const BUILD = 'build the addon with `flotilla engine build`';
 const DISABLED =
   'native addons are disabled; for QUIC, start Node.js without --no-addons, and with --allow-addons if it has --permission';

@@ -1,4 +1,5 @@
-export { BufferBudget } from './buffer-budget.js';
+export { loadAddon } from './addon.js';
+export { addonDirectory, addonPath, addonPlatform, userCacheDirectory, whyUntrusted } from './addon-files.js';
 export type { QuicEndpoint } from './endpoint.js';
 export { createQuicEndpoint, type QuicEndpointOptions } from './endpoint.js';
 export { loadEngine } from './engines.js';

@@ -1,3 +1,5 @@
+import { isError } from '../../base/index.js';
+
 /**
  * What the driver needs from a sans-I/O QUIC implementation. Both engines are bindings of quiche: `addon.ts` wraps
  * Flotilla's own, and `matrixai.ts` wraps `@matrixai/quic`.
@@ -174,10 +176,10 @@ export function stopCodeIn(error: unknown): number | undefined {
 
 /** Whether `error` reports that quiche has released the stream; see {@link resetCodeIn}. */
 export function isStreamGone(error: unknown): boolean {
-  return error instanceof Error && error.message.startsWith('InvalidStreamState');
+  return isError(error) && error.message.startsWith('InvalidStreamState');
 }
 
 function codeIn(error: unknown, pattern: RegExp): number | undefined {
-  const match = error instanceof Error ? pattern.exec(error.message) : null;
+  const match = isError(error) ? pattern.exec(error.message) : null;
   return match === null ? undefined : Number(match[1]);
 }

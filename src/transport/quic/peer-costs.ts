@@ -11,14 +11,14 @@ import type { Clock } from '../../base/index.js';
  */
 export class PeerCosts {
   private readonly clock: Clock;
-  private readonly processor: ProcessorTime;
+  private readonly cpu: CpuTime;
   private readonly accounts = new Map<string, CostAccount>();
   private readonly refusedUntilMs = new Map<string, number>();
 
   /** @param measure replaced in tests */
-  constructor(clock: Clock, measure?: () => ProcessorUse) {
+  constructor(clock: Clock, measure?: () => CpuUsage) {
     this.clock = clock;
-    this.processor = measure === undefined ? cpuTimeOf(clock) : new ProcessorTime(measure);
+    this.cpu = measure === undefined ? cpuTimeOf(clock) : new CpuTime(measure);
   }
 
   /** The account of a certificate. All its connections share it, so that reconnecting does not reset it. */
@@ -26,7 +26,7 @@ export class PeerCosts {
     let account = this.accounts.get(fingerprint);
     if (account === undefined) {
       if (this.accounts.size >= ACCOUNTS_MAX) this.accounts.clear();
-      account = new CostAccount(this.clock, this.processor);
+      account = new CostAccount(this.clock, this.cpu);
       this.accounts.set(fingerprint, account);
     }
     return account;
@@ -56,20 +56,20 @@ export class PeerCosts {
  */
 export class CostAccount {
   private readonly clock: Clock;
-  private readonly processor: ProcessorTime;
+  private readonly cpu: CpuTime;
   private excessMs = 0;
   /** The value of `ownMs` when the last call ended. */
   private endedMs = 0;
 
-  constructor(clock: Clock, processor: ProcessorTime) {
+  constructor(clock: Clock, cpu: CpuTime) {
     this.clock = clock;
-    this.processor = processor;
+    this.cpu = cpu;
   }
 
   /** Call it before a native call, and pass the result to {@link end}. */
   begin(): number {
     const nowMs = this.clock.nowMs();
-    this.processor.begin(nowMs);
+    this.cpu.begin(nowMs);
     return nowMs;
   }
 
@@ -78,8 +78,8 @@ export class CostAccount {
     const datagrams = bytes > segmentBytes ? Math.ceil(bytes / segmentBytes) : 1;
     const nowMs = this.clock.nowMs();
     const tookMs = nowMs - startMs;
-    const costMs = tookMs < SLOW_MS ? tookMs : this.processor.workOf(tookMs, nowMs);
-    const endedMs = Math.max(this.endedMs, this.processor.ownMs(nowMs));
+    const costMs = tookMs < SLOW_MS ? tookMs : this.cpu.workOf(tookMs, nowMs);
+    const endedMs = Math.max(this.endedMs, this.cpu.ownMs(nowMs));
     const allowedMs = datagrams * USUAL_MS + bytes * USUAL_MS_PER_BYTE + (endedMs - this.endedMs) * EXCESS_SHARE;
     this.excessMs = Math.max(0, this.excessMs + costMs - allowedMs);
     this.endedMs = endedMs;
@@ -105,7 +105,7 @@ const USUAL_MS = 0.1;
 const USUAL_MS_PER_BYTE = 0.000_001;
 
 /** What the process has used so far, in milliseconds. */
-export interface ProcessorUse {
+export interface CpuUsage {
   /** CPU time of all threads. */
   readonly cpuMs: number;
   /** How long this thread has waited for a CPU (run-queue delay). */
@@ -117,12 +117,12 @@ export interface ProcessorUse {
  * milliseconds, because its thread waits for a CPU. Reading the CPU time takes longer than most calls, so a call is
  * compared with a sample that is a few milliseconds old.
  */
-class ProcessorTime {
-  private readonly measure: () => ProcessorUse;
-  private last: ProcessorUse = { cpuMs: 0, waitedMs: 0 };
+class CpuTime {
+  private readonly measure: () => CpuUsage;
+  private last: CpuUsage = { cpuMs: 0, waitedMs: 0 };
   private lastMs = Number.NEGATIVE_INFINITY;
 
-  constructor(measure: () => ProcessorUse) {
+  constructor(measure: () => CpuUsage) {
     this.measure = measure;
   }
 
@@ -147,7 +147,7 @@ class ProcessorTime {
     return nowMs - this.last.waitedMs;
   }
 
-  private renew(nowMs: number): ProcessorUse {
+  private renew(nowMs: number): CpuUsage {
     this.lastMs = nowMs;
     this.last = this.measure();
     return this.last;
@@ -155,19 +155,19 @@ class ProcessorTime {
 }
 
 /** All nodes in a thread share the samples, which would be identical anyway. */
-function cpuTimeOf(clock: Clock): ProcessorTime {
-  const time = cpuTimes.get(clock) ?? new ProcessorTime(cpuUse);
+function cpuTimeOf(clock: Clock): CpuTime {
+  const time = cpuTimes.get(clock) ?? new CpuTime(cpuUse);
   cpuTimes.set(clock, time);
   return time;
 }
 
-const cpuTimes = new WeakMap<Clock, ProcessorTime>();
+const cpuTimes = new WeakMap<Clock, CpuTime>();
 
 /**
  * The order matters. When asked for the CPU time, Linux notices that a thread's time slice is over, and runs other
  * threads before returning. The caller has already read the clock, so that wait must not be counted yet.
  */
-function cpuUse(): ProcessorUse {
+function cpuUse(): CpuUsage {
   const waited = waitedMs();
   const { user, system } = process.cpuUsage();
   return { cpuMs: (user + system) / 1_000, waitedMs: waited };

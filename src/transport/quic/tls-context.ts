@@ -1,12 +1,12 @@
 import { type Clock, FlotillaError, isLoopback, LIMITS, type Logger, messageOf } from '../../base/index.js';
-import { Credentials } from '../tls/credentials.js';
+import { EndpointCredentials } from '../tls/credentials.js';
 import { loadTlsMaterial, type TlsMaterial, type TlsOptions } from '../tls/key-material.js';
 import type { Engine, NativeConfig } from './native.js';
 import type { TransportOptions } from './options.js';
 import { verifyByHandshake } from './self-handshake.js';
 
 /** The credentials of an endpoint, and the engine configurations built from them. */
-export class TlsContext extends Credentials {
+export class TlsContext extends EndpointCredentials {
   private readonly engine: Engine;
   private readonly options: TransportOptions;
   /** One per packet size, shared by client and server connections. A connection keeps the one it started with. */
@@ -75,18 +75,18 @@ export class TlsContext extends Credentials {
 
   /** Warns if the certificate works only with some peers or in one direction. @throws FlotillaError `CERT_INVALID` */
   private async selfTest(material: TlsMaterial, config: NativeConfig, packetBytes: number): Promise<void> {
-    const unverifying = (): NativeConfig => this.build(material, packetBytes, false);
-    let cause = material.distrust ?? material.usage.asServer ?? material.usage.asClient;
+    const withoutVerification = (): NativeConfig => this.build(material, packetBytes, false);
+    let cause = material.trustProblem ?? material.usage.asServer ?? material.usage.asClient;
     if (cause === undefined && material.identity.role === 'client') {
       // Skip this when a client starts: it is about to do a real handshake, and may be a short-lived command.
-      if (material !== this.material) await verifyByHandshake(material, unverifying(), config);
+      if (material !== this.material) await verifyByHandshake(material, withoutVerification(), config);
     } else if (cause === undefined) {
       try {
         await verifyByHandshake(material, config, config);
       } catch (error) {
         if (this.isVerified) throw error;
         // A CA may be restricted to servers, which suffices for a node without outbound connections.
-        await verifyByHandshake(material, config, unverifying());
+        await verifyByHandshake(material, config, withoutVerification());
         cause = `${material.names.cert} is accepted only for a server; check that its authorities allow clientAuth`;
       }
     }

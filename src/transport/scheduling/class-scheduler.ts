@@ -15,7 +15,7 @@ import type { SendPick, SendScheduler } from '../send-scheduler.js';
  * The streams of a class share its capacity by deficit round robin (Shreedhar and Varghese, SIGCOMM 1995). A stream
  * keeps its position until its quantum is used up, even across turns, so the shares are equal in bytes.
  */
-export class ClassScheduler implements SendScheduler {
+export class TrafficClassScheduler implements SendScheduler {
   turnLimited = false;
   private readonly streams = new Map<number, ScheduledStream>();
   private readonly queues: Readonly<Record<TrafficClass, ClassQueue>>;
@@ -51,7 +51,7 @@ export class ClassScheduler implements SendScheduler {
     if (stream === undefined || stream.queue === queue) return;
     stream.unlink();
     stream.queue = queue;
-    this.place(stream);
+    this.updateMembership(stream);
   }
 
   remove(streamId: number): void {
@@ -63,7 +63,7 @@ export class ClassScheduler implements SendScheduler {
     const stream = this.streams.get(streamId);
     if (stream === undefined) return;
     stream.bytesWaiting = bytesWaiting;
-    this.place(stream);
+    this.updateMembership(stream);
   }
 
   beginTurn(): void {
@@ -102,7 +102,7 @@ export class ClassScheduler implements SendScheduler {
     stream.quantumLeftBytes -= bytes;
     if (bytes === 0) this.blocked(streamId);
     else if (stream.quantumLeftBytes < 1) stream.unlink();
-    this.place(stream);
+    this.updateMembership(stream);
   }
 
   blocked(streamId: number): void {
@@ -110,7 +110,7 @@ export class ClassScheduler implements SendScheduler {
     if (stream === undefined) return;
     stream.unlink();
     stream.blockedTurn = this.turn;
-    this.place(stream);
+    this.updateMembership(stream);
   }
 
   private offer(stream: ScheduledStream, bytesMax: number): SendPick | null {
@@ -123,7 +123,7 @@ export class ClassScheduler implements SendScheduler {
   }
 
   /** Maintains the invariant that a stream is in a list if and only if it has pending bytes. */
-  private place(stream: ScheduledStream): void {
+  private updateMembership(stream: ScheduledStream): void {
     if (stream.bytesWaiting < 1) stream.unlink();
     else if (!stream.linked) stream.queue.append(stream, stream.blockedTurn === this.turn);
   }

@@ -2,13 +2,14 @@ import type { Http2Stream, IncomingHttpHeaders, ServerHttp2Stream } from 'node:h
 import {
   CLOSE_CODES,
   formatAddress,
+  isError,
   messageOf,
   type PeerIdentity,
-  patientTimer,
   type SocketAddress,
+  stallTolerantTimer,
   type Timer,
 } from '../../base/index.js';
-import { certificateRefused, closedHere } from '../close-reasons.js';
+import { certificateRejected, closedLocally } from '../close-reasons.js';
 import {
   type CloseReason,
   type Connection,
@@ -24,9 +25,9 @@ import {
 import type { ConnectTarget } from '../endpoint.js';
 import { reasonToDisconnect } from '../tls/peer-certificate.js';
 import type { TcpContext } from './context.js';
-import { Dial } from './dial.js';
-import type { Link, LinkOwner } from './link.js';
-import { type StreamCarrier, StreamSet } from './stream-set.js';
+import type { TcpLink, TcpLinkOwner } from './link.js';
+import { OutboundHandshake } from './outbound-handshake.js';
+import { type TcpStreamCarrier, TcpStreamSet } from './stream-set.js';
 import type { Greeting } from './wire.js';
 
 /**
@@ -35,7 +36,7 @@ import type { Greeting } from './wire.js';
  * example because a load balancer picks another node, the first link carries that class too. The connection ends when
  * any open link ends.
  */
-export class TcpConnection implements Connection, LinkOwner, StreamCarrier {
+export class TcpConnection implements Connection, TcpLinkOwner, TcpStreamCarrier {
   readonly protocol = 'tcp';
   readonly earlyData = false;
   readonly initiator: boolean;
@@ -45,14 +46,14 @@ export class TcpConnection implements Connection, LinkOwner, StreamCarrier {
   resumed = false;
   /** The secret with which additional links join the connection. */
   token: string | undefined;
-  private readonly host: ConnectionHost;
+  private readonly host: TcpConnectionHost;
   private readonly target: ConnectTarget | undefined;
-  private readonly streams: StreamSet;
+  private readonly streams: TcpStreamSet;
   private readonly startedMs: number;
   /** The open links, starting with the control link. */
-  private readonly links: Link[] = [];
-  private readonly byClass = new Map<TrafficClass, Link>();
-  private readonly dials = new Map<TrafficClass, Dial>();
+  private readonly links: TcpLink[] = [];
+  private readonly byClass = new Map<TrafficClass, TcpLink>();
+  private readonly dials = new Map<TrafficClass, OutboundHandshake>();
   private handler: ConnectionHandler;
   private idleTimeoutMs: number;
   private keptOpenUntilMs = 0;
@@ -61,7 +62,7 @@ export class TcpConnection implements Connection, LinkOwner, StreamCarrier {
 
   /** An accepted connection has no `target`, and gets its handler from {@link accept}. */
   constructor(
-    host: ConnectionHost,
+    host: TcpConnectionHost,
     remote: SocketAddress,
     target?: ConnectTarget,
     handler = SILENT_CONNECTION_HANDLER,
@@ -73,7 +74,7 @@ export class TcpConnection implements Connection, LinkOwner, StreamCarrier {
     this.initiator = target !== undefined;
     this.startedMs = host.clock.nowMs();
     this.idleTimeoutMs = host.options.idleTimeoutMs;
-    this.streams = new StreamSet(this, host);
+    this.streams = new TcpStreamSet(this, host);
   }
 
   get local(): SocketAddress {
@@ -120,11 +121,11 @@ export class TcpConnection implements Connection, LinkOwner, StreamCarrier {
   }
 
   close(code: number, reason: string): void {
-    this.refuse({ by: 'local', code, message: reason, reason: 'CLOSED', wasOpen: this.state === 'open' });
+    this.closeWith({ by: 'local', code, message: reason, reason: 'CLOSED', wasOpen: this.state === 'open' });
   }
 
   /** Opens the server's side with its first link. */
-  accept(link: Link, notices: Http2Stream, peer: PeerIdentity, greeting: Greeting, accept: Accept): void {
+  accept(link: TcpLink, notices: Http2Stream, peer: PeerIdentity, greeting: Greeting, accept: Accept): void {
     this.guarded(() => {
       this.add(link, notices, peer, greeting);
       this.handler = accept(this);
@@ -137,7 +138,7 @@ export class TcpConnection implements Connection, LinkOwner, StreamCarrier {
     return id === this.peer?.id && role === this.peer.role && this.links.length < TRAFFIC_CLASSES.length;
   }
 
-  add(link: Link, notices: Http2Stream, peer: PeerIdentity, greeting: Greeting): void {
+  add(link: TcpLink, notices: Http2Stream, peer: PeerIdentity, greeting: Greeting): void {
     if (this.links.push(link) === 1) {
       this.byClass.set('control', link);
       this.peer = peer;
@@ -149,7 +150,7 @@ export class TcpConnection implements Connection, LinkOwner, StreamCarrier {
     link.open(this, notices, peer);
   }
 
-  linkFor(trafficClass: TrafficClass): Link | undefined {
+  linkFor(trafficClass: TrafficClass): TcpLink | undefined {
     if (!this.byClass.has(trafficClass) && !this.dials.has(trafficClass)) this.dial(trafficClass);
     return this.byClass.get(trafficClass);
   }
@@ -158,53 +159,51 @@ export class TcpConnection implements Connection, LinkOwner, StreamCarrier {
     return this.handler.onStream(this, stream);
   }
 
-  onRequest(link: Link, wire: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
-    this.guarded(() => this.streams.onRequest(link, wire, headers));
+  onRequest(link: TcpLink, http2Stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
+    this.guarded(() => this.streams.onRequest(link, http2Stream, headers));
   }
 
-  onNotice(link: Link, type: number, id: number, value: number): void {
+  onNotice(link: TcpLink, type: number, id: number, value: number): void {
     if (this.state === 'open') this.guarded(() => this.streams.onNotice(link, type, id, value));
   }
 
-  onBacklog(link: Link, changeBytes: number): void {
+  onBacklog(link: TcpLink, changeBytes: number): void {
     this.streams.countUnsent(changeBytes);
     if (changeBytes < 0 && !link.isCongested) this.streams.onLinkDrained();
   }
 
-  onLinkEnded(link: Link, reason: CloseReason): void {
+  onLinkEnded(link: TcpLink, reason: CloseReason): void {
     if (this.state === 'closed') return;
     if (reason.by !== 'peer' && this.closing === undefined) {
-      this.refuse(reason);
+      this.closeWith(reason);
       return;
     }
-    this.closing ??= { reason, timer: patientTimer(this.host.clock, CLOSING_MS, () => this.refuse(reason)) };
-    this.streams.salvage(link);
+    this.closing ??= { reason, timer: stallTolerantTimer(this.host.clock, CLOSING_MS, () => this.closeWith(reason)) };
+    this.streams.drainReceived(link);
   }
 
-  onTurnEnd(): void {
-    if (this.closing === undefined || this.streams.isBehind) return;
-    if (this.links.every(({ isEnded }) => isEnded)) this.refuse(this.closing.reason);
+  onIterationEnd(): void {
+    if (this.closing === undefined || this.streams.hasUndelivered) return;
+    if (this.links.every(({ isEnded }) => isEnded)) this.closeWith(this.closing.reason);
   }
 
   /** Times out handshakes, closes the connection if it is idle or too old, and sends keep-alives. */
   housekeep(nowMs: number): void {
-    const { handshakeTimeoutMs, keepAliveMs, connectionAgeMsMax } = this.host.options;
+    const { handshakeTimeoutMs, connectionAgeMsMax } = this.host.options;
     for (const dial of this.dials.values()) {
       if (nowMs - dial.startedMs <= handshakeTimeoutMs) continue;
-      dial.link.close(closedHere('timeout', 0, dial.whyNotOpen(handshakeTimeoutMs), false));
+      dial.link.close(closedLocally('timeout', 0, dial.whyNotOpen(handshakeTimeoutMs), false));
     }
     for (const link of this.links) {
       link.checkSession();
-      const silentMs = nowMs - link.heardMs;
-      if (silentMs > this.idleTimeoutMs && nowMs >= this.keptOpenUntilMs) {
-        this.refuse(closedHere('timeout', 0, `nothing received from the peer for ${this.idleTimeoutMs} ms`, true));
-      } else if (this.initiator && keepAliveMs > 0 && silentMs >= Math.min(keepAliveMs, this.idleTimeoutMs / 2))
-        link.ping();
+      this.checkLiveness(link, nowMs);
     }
     if (this.initiator && this.links.some(({ isWornOut }) => isWornOut))
       this.guarded(() => this.handler.onWornOut?.(this));
     if (!this.initiator && connectionAgeMsMax > 0 && nowMs - this.startedMs > connectionAgeMsMax * AGE_GRACE) {
-      this.refuse(closedHere('local', CLOSE_CODES.GOING_AWAY, 'the connection has reached its maximum age', true));
+      this.closeWith(
+        closedLocally('local', CLOSE_CODES.GOING_AWAY, 'the connection has reached its maximum age', true),
+      );
     }
   }
 
@@ -212,18 +211,23 @@ export class TcpConnection implements Connection, LinkOwner, StreamCarrier {
   recheckPeer(denied: ReadonlySet<string>, wallMs: number): void {
     for (const { peer } of this.links) {
       const why = peer && reasonToDisconnect(peer, denied, wallMs);
-      if (why !== undefined) this.refuse(certificateRefused(why, true));
+      if (why !== undefined) this.closeWith(certificateRejected(why, true));
     }
   }
 
   failWith(error: unknown): void {
-    this.host.logger.error({ error: error instanceof Error ? error.stack : String(error) }, 'a connection failed');
+    this.host.logger.error({ error: isError(error) ? error.stack : String(error) }, 'a connection failed');
     const message = `internal error: ${messageOf(error)}`;
-    this.refuse(closedHere('transport', CLOSE_CODES.INTERNAL, message, this.state === 'open'));
+    this.closeWith(closedLocally('transport', CLOSE_CODES.INTERNAL, message, this.state === 'open'));
+  }
+
+  /** The name under which the buffer budget calls {@link closeWith}. It is part of the released types. */
+  refuse(reason: CloseReason): void {
+    this.closeWith(reason);
   }
 
   /** Closes the connection and notifies the peer and the handler. All closes go through here; only the first counts. */
-  refuse(reason: CloseReason): void {
+  closeWith(reason: CloseReason): void {
     if (this.state === 'closed') return;
     const { host, handler, target } = this;
     if (this.state === 'open') host.counters.connectionsClosed += 1;
@@ -244,7 +248,7 @@ export class TcpConnection implements Connection, LinkOwner, StreamCarrier {
     const { target, host } = this;
     if (target === undefined || this.state === 'closed') return;
     const onFailed = (reason: CloseReason): void => this.guarded(() => this.onDialFailed(trafficClass, reason));
-    const onGreeted = (link: Link, notices: Http2Stream, peer: PeerIdentity, greeting: Greeting): void =>
+    const onGreeted = (link: TcpLink, notices: Http2Stream, peer: PeerIdentity, greeting: Greeting): void =>
       this.guarded(() => {
         this.dials.delete(trafficClass);
         this.byClass.set(trafficClass, link);
@@ -258,16 +262,39 @@ export class TcpConnection implements Connection, LinkOwner, StreamCarrier {
       });
     try {
       const expected = { ...target, id: target.id ?? this.peer?.id };
-      this.dials.set(trafficClass, new Dial(host, expected, this.remote, this.token, { onGreeted, onFailed }));
+      this.dials.set(
+        trafficClass,
+        new OutboundHandshake(host, expected, this.remote, this.token, { onGreeted, onFailed }),
+      );
     } catch (error) {
-      onFailed(closedHere('transport', CLOSE_CODES.INTERNAL, messageOf(error), false));
+      onFailed(closedLocally('transport', CLOSE_CODES.INTERNAL, messageOf(error), false));
     }
+  }
+
+  /**
+   * Each link has its own idle timeout on both sides, because a middlebox can drop one and keep the others. TCP's
+   * acknowledgements are invisible here, so a link must carry bytes in both directions. For example, while calls use
+   * the bulk link, the control link carries only the server's credits, and without a PING the server would time it out.
+   *
+   * The client's keep-alives do that. They may be disabled, and release 0.3.0 sends them only when it receives nothing,
+   * so while streams are in use, either side also pings a quiet link.
+   */
+  private checkLiveness(link: TcpLink, nowMs: number): void {
+    const { idleTimeoutMs } = this;
+    const keepAliveMs = this.initiator ? this.host.options.keepAliveMs : 0;
+    const quietSinceMs = Math.min(link.heardMs, link.sentMs);
+    const isNeeded = keepAliveMs > 0 || this.links.some(({ usedMs }) => usedMs > quietSinceMs);
+    if (isNeeded && nowMs - quietSinceMs >= Math.min(keepAliveMs || idleTimeoutMs, idleTimeoutMs / 2)) link.ping();
+    // A PING can be late, after a stall or when streams resume just before the timeout. The peer gets time to answer.
+    const awaitsAnswer = link.pingedMs !== undefined && nowMs - link.pingedMs < idleTimeoutMs / 4;
+    if (nowMs - link.heardMs <= idleTimeoutMs || awaitsAnswer || nowMs < this.keptOpenUntilMs) return;
+    this.closeWith(closedLocally('timeout', 0, `nothing received from the peer for ${idleTimeoutMs} ms`, true));
   }
 
   private onDialFailed(trafficClass: TrafficClass, reason: CloseReason): void {
     const [first] = this.links;
     if (first === undefined || this.state === 'closed') {
-      this.refuse(reason);
+      this.closeWith(reason);
       return;
     }
     this.host.counters.handshakesFailed += 1;
@@ -300,9 +327,9 @@ export class TcpConnection implements Connection, LinkOwner, StreamCarrier {
 export type Accept = (connection: Connection) => ConnectionHandler;
 
 /** The endpoint. */
-export interface ConnectionHost extends TcpContext {
+export interface TcpConnectionHost extends TcpContext {
   /** The connection has ended for its handler. Its links are still closing. */
-  ended(connection: TcpConnection, links: readonly Link[]): void;
+  ended(connection: TcpConnection, links: readonly TcpLink[]): void;
 }
 
 /** How long the other links may take to deliver their remaining data after the peer has closed one. */

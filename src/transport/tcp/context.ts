@@ -1,5 +1,5 @@
 import type { Clock, Logger, LoopBudget, SocketAddress } from '../../base/index.js';
-import type { CloseReason } from '../connection.js';
+import type { BufferBudget } from '../buffer-budget.js';
 import type { EndpointCounters } from '../endpoint-counters.js';
 import type { TcpTls } from './tls-context.js';
 
@@ -8,7 +8,7 @@ export interface TcpContext {
   readonly address: SocketAddress;
   readonly options: TcpOptions;
   readonly tls: TcpTls;
-  readonly buffers: Buffers;
+  readonly buffers: BufferBudget;
   readonly counters: EndpointCounters;
   readonly clock: Clock;
   readonly budget: LoopBudget;
@@ -27,19 +27,4 @@ export interface TcpOptions {
   readonly connectionsMax: number;
   readonly connectionAgeMsMax: number;
   readonly certificateCheckMs: number;
-}
-
-/** The node's `BufferBudget`. */
-export interface Buffers {
-  open(owner: {
-    readonly peer: { readonly fingerprint: string } | undefined;
-    refuse(reason: CloseReason): void;
-  }): Account;
-}
-
-/** One connection's share of that budget. Charging it may close connections, including this one. */
-export interface Account {
-  change(bytes: number): void;
-  keep(bytes: number): boolean;
-  close(): void;
 }

@@ -1,46 +1,23 @@
 import type { ServerHttp2Stream } from 'node:http2';
-import {
-  CLOSE_CODES,
-  type Clock,
-  type Logger,
-  type LoopBudget,
-  loopBudget,
-  type PeerIdentity,
-  pollUntil,
-  type Random,
-  type SocketAddress,
-} from '../../base/index.js';
-import { closedHere } from '../close-reasons.js';
+import { CLOSE_CODES, type PeerIdentity, pollUntil, type SocketAddress } from '../../base/index.js';
+import { closedLocally } from '../close-reasons.js';
 import type { Connection, ConnectionHandler } from '../connection.js';
 import type { ConnectTarget, DatagramChannel, NodeEndpoint } from '../endpoint.js';
-import { type EndpointCounters, newEndpointCounters } from '../endpoint-counters.js';
-import { EndpointTimers, Housekeeping } from '../housekeeping.js';
-import type { SessionStore } from '../session-store.js';
+import { Housekeeping, housekeepingIntervalMs } from '../housekeeping.js';
 import { firstTicketKey } from '../tls/credentials.js';
-import type { TlsOptions } from '../tls/key-material.js';
 import { createMemorySessionStore } from '../tls/memory-session-store.js';
-import type { PeerTrust } from '../tls/peer-certificate.js';
-import { type Accept, type ConnectionHost, TcpConnection } from './connection.js';
-import type { Buffers, TcpOptions } from './context.js';
-import type { Link } from './link.js';
-import { bind, Listener, type ListenerHost } from './listener.js';
+import { TlsEndpoint, type TlsEndpointOptions } from '../tls/tls-endpoint.js';
+import { TcpConnection, type TcpConnectionHost } from './connection.js';
+import type { TcpOptions } from './context.js';
+import type { TcpLink } from './link.js';
+import { bind, type ListenerHost, TcpListener } from './listener.js';
 import { TcpTls } from './tls-context.js';
 import { type Greeting, greetingHeaders } from './wire.js';
 
-/** The members mean the same as those of `QuicEndpointOptions`. */
-export interface TcpEndpointOptions {
-  readonly listen: SocketAddress;
+export interface TcpEndpointOptions extends TlsEndpointOptions {
   /** If false, no port is bound, and the endpoint's address is `listen` as given. Default true. */
   readonly accepts?: boolean | undefined;
-  readonly tls: TlsOptions;
   readonly transport: TcpOptions;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
-  readonly buffers: Buffers;
-  readonly trafficClass?: 'data' | 'bulk' | undefined;
-  readonly sessions?: SessionStore | undefined;
-  readonly ticketKey?: Uint8Array | undefined;
 }
 
 /**
@@ -59,82 +36,36 @@ export async function createTcpEndpoint(options: TcpEndpointOptions): Promise<Tc
  * The endpoint for hosts and networks without QUIC, created by `createTcpEndpoint`. It supports neither 0-RTT data nor
  * datagrams.
  */
-export class TcpEndpoint implements NodeEndpoint, ConnectionHost, ListenerHost {
+export class TcpEndpoint
+  extends TlsEndpoint<TcpTls, TcpConnection>
+  implements NodeEndpoint, TcpConnectionHost, ListenerHost
+{
   readonly address: SocketAddress;
   readonly options: TcpOptions;
-  readonly tls: TcpTls;
-  readonly buffers: Buffers;
-  readonly counters: EndpointCounters = newEndpointCounters();
-  readonly clock: Clock;
-  readonly budget: LoopBudget;
-  readonly logger: Logger;
-  private readonly random: Random;
-  private readonly listener: Listener;
-  private readonly timers: EndpointTimers;
-  private readonly housekeeping: Housekeeping<TcpConnection | Listener>;
-  private readonly live = new Set<TcpConnection>();
+  private readonly listener: TcpListener;
+  private readonly housekeeping: Housekeeping<TcpConnection | TcpListener>;
   /** What needs housekeeping: the connections, and the listener while it has pending handshakes. */
-  private readonly kept = new Set<TcpConnection | Listener>();
+  private readonly maintained = new Set<TcpConnection | TcpListener>();
   private readonly byToken = new Map<string, TcpConnection>();
   /** The links of ended connections, until their sockets are closed. */
-  private readonly lingering = new Set<Link>();
-  private acceptHandler: Accept | undefined;
-  private closing: Promise<void> | undefined;
+  private readonly lingering = new Set<TcpLink>();
 
   constructor(given: TcpEndpointOptions, tls: TcpTls, address: SocketAddress) {
+    super(given, tls, given.transport.certificateCheckMs);
     this.address = address;
     this.options = given.transport;
-    this.tls = tls;
-    this.buffers = given.buffers;
-    this.clock = given.clock;
-    this.budget = loopBudget(given.clock, given.trafficClass ?? 'data');
-    this.logger = given.logger;
-    this.random = given.random;
-    this.listener = new Listener(this, this);
-    this.timers = new EndpointTimers(this.clock);
-    const { idleTimeoutMs, keepAliveMs, handshakeTimeoutMs, certificateCheckMs } = this.options;
-    const shortestMs = Math.min(idleTimeoutMs, keepAliveMs || idleTimeoutMs, handshakeTimeoutMs);
-    const intervalMs = Math.max(10, Math.min(1_000, shortestMs / 4));
-    this.housekeeping = new Housekeeping(this.clock, this.timers, intervalMs, this.kept, this.housekeep);
-    this.timers.every(certificateCheckMs, () => this.checkCertificates());
-    if (tls.reloadIntervalMs > 0) this.timers.every(tls.reloadIntervalMs, () => void this.reloadTls());
-  }
-
-  /** The identity in this node's certificate. */
-  get identity(): PeerIdentity {
-    return this.tls.identity;
-  }
-
-  /** What peer certificates are verified against. */
-  get trust(): PeerTrust {
-    return this.tls.trust;
-  }
-
-  get isServing(): boolean {
-    return this.acceptHandler !== undefined && this.closing === undefined;
-  }
-
-  listen(accept: (connection: Connection) => ConnectionHandler): void {
-    this.acceptHandler = accept;
+    this.listener = new TcpListener(this, this);
+    const intervalMs = housekeepingIntervalMs(this.options);
+    this.housekeeping = new Housekeeping(this.clock, this.timers, intervalMs, this.maintained, this.housekeep);
   }
 
   connect(target: ConnectTarget, handler: ConnectionHandler): Connection {
     const connection = this.register(new TcpConnection(this, target.address, target, handler));
     if (this.closing !== undefined) connection.close(CLOSE_CODES.NONE, 'the endpoint is closed');
     else if (this.live.size > this.options.connectionsMax) {
-      connection.refuse(closedHere('transport', CLOSE_CODES.INTERNAL, this.limitMessage, false));
+      connection.closeWith(closedLocally('transport', CLOSE_CODES.INTERNAL, this.limitMessage, false));
     } else connection.dial('control');
     return connection;
-  }
-
-  /** @throws RangeError unless the key has 48 bytes */
-  setTicketKey(key: Uint8Array): void {
-    this.tls.setTicketKey(key);
-  }
-
-  denyCertificates(fingerprints: readonly string[]): void {
-    this.tls.denyAlso(fingerprints);
-    this.checkCertificates();
   }
 
   connections(): IterableIterator<Connection> {
@@ -150,34 +81,17 @@ export class TcpEndpoint implements NodeEndpoint, ConnectionHost, ListenerHost {
     };
   }
 
-  /**
-   * Reloads the certificate files for new connections, and closes connections whose peer is now on the deny list. If
-   * the files are unusable, the error is logged and the old ones stay in use.
-   *
-   * @returns whether anything changed
-   */
-  async reloadTls(): Promise<boolean> {
-    const hasChanged = await this.tls.reload();
-    this.checkCertificates();
-    return hasChanged;
-  }
-
-  close(reason = 'the node is shutting down'): Promise<void> {
-    this.closing ??= this.shutDown(reason);
-    return this.closing;
-  }
-
   onHandshake(): void {
-    this.kept.add(this.listener);
+    this.maintained.add(this.listener);
     this.housekeeping.schedule();
   }
 
-  onGreeted(link: Link, notices: ServerHttp2Stream, peer: PeerIdentity, greeting: Greeting): void {
+  onGreeted(link: TcpLink, notices: ServerHttp2Stream, peer: PeerIdentity, greeting: Greeting): void {
     const { acceptHandler, options, counters } = this;
     const joined = greeting.token === undefined ? undefined : this.byToken.get(greeting.token);
     const refuse = (code: number, message: string): void => {
       counters.connectionsRefused += 1;
-      link.close(closedHere('local', code, message, false));
+      link.close(closedLocally('local', code, message, false));
     };
     if (acceptHandler === undefined || !this.isServing) {
       refuse(CLOSE_CODES.GOING_AWAY, 'this node does not accept connections');
@@ -203,13 +117,13 @@ export class TcpEndpoint implements NodeEndpoint, ConnectionHost, ListenerHost {
     }
   }
 
-  ended(connection: TcpConnection, links: readonly Link[]): void {
+  ended(connection: TcpConnection, links: readonly TcpLink[]): void {
     this.live.delete(connection);
-    this.kept.delete(connection);
+    this.maintained.delete(connection);
     if (!connection.initiator) this.byToken.delete(connection.token ?? '');
     for (const link of links) {
       this.lingering.add(link);
-      void link.gone.then(() => this.lingering.delete(link));
+      void link.socketClosed.then(() => this.lingering.delete(link));
     }
   }
 
@@ -219,36 +133,39 @@ export class TcpEndpoint implements NodeEndpoint, ConnectionHost, ListenerHost {
 
   private register(connection: TcpConnection): TcpConnection {
     this.live.add(connection);
-    this.kept.add(connection);
+    this.maintained.add(connection);
     this.housekeeping.schedule();
     return connection;
   }
 
-  private readonly housekeep = (kept: TcpConnection | Listener, nowMs: number): void => {
-    if (kept instanceof TcpConnection) kept.housekeep(nowMs);
-    else if (kept.endHandshakes(nowMs - this.options.handshakeTimeoutMs) === 0) this.kept.delete(kept);
+  private readonly housekeep = (maintained: TcpConnection | TcpListener, nowMs: number): void => {
+    if (maintained instanceof TcpConnection) maintained.housekeep(nowMs);
+    else if (maintained.endHandshakes(nowMs - this.options.handshakeTimeoutMs) === 0)
+      this.maintained.delete(maintained);
   };
 
-  private checkCertificates(): void {
-    const wallMs = this.clock.wallMs();
-    for (const connection of this.live) connection.recheckPeer(this.trust.denied, wallMs);
-  }
-
-  private async shutDown(reason: string): Promise<void> {
+  protected async shutDown(reason: string): Promise<void> {
     this.timers.cancel();
     // The port is free when this returns. The callback would wait for the accepted sockets.
     if (this.tls.server.listening) this.tls.server.close();
-    this.listener.endHandshakes(Number.POSITIVE_INFINITY);
+    const { listener, lingering } = this;
     for (const connection of [...this.live]) connection.close(CLOSE_CODES.GOING_AWAY, reason);
-    const endMs = this.clock.nowMs() + CLOSE_WAIT_MS;
-    const isOver = (): boolean =>
-      this.clock.nowMs() >= endMs && [...this.lingering].every(({ socket }) => !socket.writable);
-    await pollUntil(this.clock, CLOSE_POLL_MS, () => this.lingering.size === 0 || isOver());
-    for (const { socket } of this.lingering) socket.destroy();
+    const rttMs = [...lingering].reduce((longestMs, link) => Math.max(longestMs, link.rttMs), 0);
+    const endMs = this.clock.nowMs() + Math.min(CLOSE_WAIT_MS + 2 * rttMs, CLOSE_WAIT_MS_MAX);
+    const isOver = (): boolean => this.clock.nowMs() >= endMs && [...lingering].every(({ socket }) => !socket.writable);
+    // Handshakes that complete meanwhile are rejected with a reason. Aborting them would send RST.
+    await pollUntil(this.clock, CLOSE_POLL_MS, () => (lingering.size === 0 && !listener.hasHandshakes) || isOver());
+    listener.endHandshakes(Number.POSITIVE_INFINITY);
+    // The remaining sockets linger, but must not keep the process alive, as a pending write would.
+    for (const { socket } of lingering) {
+      if (socket.writableLength > 0) socket.destroy();
+      else socket.unref();
+    }
   }
 }
 
 const TOKEN_BYTES = 16;
-/** How long `close` waits for the peers to close their sides. */
+/** How long `close` waits for the peers to close their sides, in addition to two round trips. */
 const CLOSE_WAIT_MS = 200;
+const CLOSE_WAIT_MS_MAX = 1_000;
 const CLOSE_POLL_MS = 2;

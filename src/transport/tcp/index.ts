@@ -1,1 +1,1 @@
-export { createTcpEndpoint, type TcpEndpoint, type TcpEndpointOptions } from './endpoint.js';
+export { createTcpEndpoint } from './endpoint.js';

@@ -2,7 +2,7 @@ import type { Http2Session, Http2Stream, IncomingHttpHeaders, ServerHttp2Stream 
 import type { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import { CLOSE_CODES, type PeerIdentity, type Timer } from '../../base/index.js';
-import { closedHere, printable } from '../close-reasons.js';
+import { closedLocally, printable } from '../close-reasons.js';
 import type { CloseReason } from '../connection.js';
 import type { TcpContext } from './context.js';
 import { SocketPipe } from './socket-pipe.js';
@@ -13,10 +13,14 @@ import { closeFrame, EMPTY_SETTINGS, encodeNotice, NOTICE, readClose, readNotice
  *
  * After the TLS handshake, the dialler or listener calls `start`, exchanges greetings, and calls `open`, which hands
  * the link to its connection. If it ends before that, `onFailed` is called.
+ *
+ * The kernel answers bytes for a closed socket with RST, which can discard the close reason and ends some tunnels, such
+ * as `kubectl port-forward`. So both sides read until the peer's stream ends, and only the side that closes first sends
+ * anything: its process may have exited by the time that an answer arrives.
  */
-export class Link {
+export class TcpLink {
   /** Resolves when the socket is closed. */
-  readonly gone: Promise<void>;
+  readonly socketClosed: Promise<void>;
   readonly socket: TLSSocket;
   session: Http2Session | undefined;
   /** The identity that the peer presented on this link. After a renewal, links may have different certificates. */
@@ -25,10 +29,14 @@ export class Link {
   isEnded = false;
   /** Stream writes that the session has not sent yet. */
   pendingWrites = 0;
+  /** When stream data was last sent or received. */
+  usedMs = Number.NEGATIVE_INFINITY;
+  /** When the PING that awaits its acknowledgement was sent. */
+  pingedMs: number | undefined;
   private readonly context: TcpContext;
   private readonly isClient: boolean;
   private readonly onFailed: (reason: CloseReason) => void;
-  private owner: LinkOwner | undefined;
+  private owner: TcpLinkOwner | undefined;
   private pipe: SocketPipe | undefined;
   private notices: Http2Stream | undefined;
   private partialNotice: Buffer = Buffer.alloc(0);
@@ -36,7 +44,6 @@ export class Link {
   private writeCountAtData: number | undefined;
   private pausedAtWrite: number | undefined;
   private pausedChecks = 0;
-  private isPinging = false;
 
   constructor(context: TcpContext, socket: TLSSocket, isClient: boolean, onFailed: (reason: CloseReason) => void) {
     this.context = context;
@@ -48,12 +55,18 @@ export class Link {
     socket.on('error', (error) => {
       cause = `the TCP connection has failed: ${causeOf(error)}`;
     });
-    this.gone = new Promise((resolve) => socket.once('close', () => resolve()));
-    void this.gone.then(() => this.endWhenRead(cause, READ_ITERATIONS_MAX));
+    // By default, Node.js would answer with a TLS alert.
+    socket.once('end', () => socket.destroy());
+    this.socketClosed = new Promise((resolve) => socket.once('close', () => resolve()));
+    void this.socketClosed.then(() => this.endWhenRead(cause, READ_ITERATIONS_MAX));
   }
 
   get heardMs(): number {
     return this.pipe?.heardMs ?? Number.NEGATIVE_INFINITY;
+  }
+
+  get sentMs(): number {
+    return this.pipe?.sentMs ?? Number.NEGATIVE_INFINITY;
   }
 
   /** Bytes that the session has sent and the kernel has not accepted yet. */
@@ -75,11 +88,11 @@ export class Link {
     this.pipe = new SocketPipe(this.socket, this.context, this.onBacklog);
     const session = begin(this.pipe);
     this.session = session;
-    session.on('error', (error) => this.violation(`HTTP/2 has failed: ${causeOf(error)}`));
-    session.on('close', () => this.violation('the HTTP/2 session has ended'));
+    session.on('error', (error) => this.closeForViolation(`HTTP/2 has failed: ${causeOf(error)}`));
+    session.on('close', () => this.closeForViolation('the HTTP/2 session has ended'));
     session.on('goaway', (code: number, _last: number, data?: Buffer) => {
       const reason = readClose(data, this.owner !== undefined);
-      if (reason === undefined) this.violation(`the peer has ended HTTP/2 with error ${code}`);
+      if (reason === undefined) this.closeForViolation(`the peer has ended HTTP/2 with error ${code}`);
       else this.end(reason);
     });
     // The connection window starts at 65,535 bytes, regardless of the settings.
@@ -88,7 +101,7 @@ export class Link {
   }
 
   /** The greetings have been exchanged on `notices`, which stays open. */
-  open(owner: LinkOwner, notices: Http2Stream, peer: PeerIdentity): void {
+  open(owner: TcpLinkOwner, notices: Http2Stream, peer: PeerIdentity): void {
     const { counters } = this.context;
     this.owner = owner;
     this.notices = notices;
@@ -103,8 +116,8 @@ export class Link {
   }
 
   /** A request after the greeting has arrived. */
-  onRequest(wire: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
-    if (!this.isEnded) this.owner?.onRequest(this, wire, headers);
+  onRequest(http2Stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
+    if (!this.isEnded) this.owner?.onRequest(this, http2Stream, headers);
   }
 
   notify(type: number, id: number, value: number): void {
@@ -112,42 +125,48 @@ export class Link {
     if (this.isEnded || notices?.writable !== true) return;
     notices.write(encodeNotice(type, id, value));
     if (notices.writableLength > NOTICES_BYTES + NOTICES_BYTES_PER_STREAM * this.context.options.streamsMax) {
-      this.close(closedHere('local', CLOSE_CODES.EXCESSIVE_LOAD, 'the peer does not read its notices', true));
+      this.close(closedLocally('local', CLOSE_CODES.EXCESSIVE_LOAD, 'the peer does not read its notices', true));
     }
+  }
+
+  onStreamWrite(): void {
+    this.pendingWrites += 1;
+    this.usedMs = this.context.clock.nowMs();
   }
 
   /** The kernel acknowledges data even while this process is paused, so the sender needs another liveness signal. */
   onStreamData(): void {
+    this.usedMs = Math.max(this.usedMs, this.heardMs);
     this.writeCountAtData = this.pipe?.writeCount;
-    this.aliveTimer ??= this.context.clock.setTimer(ALIVE_DELAY_MS, this.answerData, { unref: true });
+    this.aliveTimer ??= this.context.clock.setTimer(ALIVE_DELAY_MS, this.sendAliveNotice, { unref: true });
   }
 
   /** A stream has closed before both of its directions ended. Flotilla never sends RST_STREAM. */
   onStreamBroken(): void {
     // The session reports a better cause if it has failed.
-    if (this.session?.destroyed === false) this.violation('the peer has reset an HTTP/2 stream');
+    if (this.session?.destroyed === false) this.closeForViolation('the peer has reset an HTTP/2 stream');
   }
 
   /** Elicits a response from the peer, and measures the RTT. */
   ping(): void {
-    if (this.isPinging || this.isEnded || this.session?.destroyed !== false) return;
-    this.isPinging = true;
+    if (this.pingedMs !== undefined || this.isEnded || this.session?.destroyed !== false) return;
+    this.pingedMs = this.context.clock.nowMs();
     this.session.ping((error, durationMs) => {
-      this.isPinging = false;
+      this.pingedMs = undefined;
       if (error === null) this.rttMs = this.rttMs === 0 ? durationMs : (7 * this.rttMs + durationMs) / 8;
     });
   }
 
-  violation(message: string): void {
-    const reason = closedHere('transport', CLOSE_CODES.PROTOCOL_VIOLATION, message, this.owner !== undefined);
+  closeForViolation(message: string): void {
+    const reason = closedLocally('transport', CLOSE_CODES.PROTOCOL_VIOLATION, message, this.owner !== undefined);
     this.close(this.owner === undefined ? reason : { ...reason, reason: 'PEER_VIOLATION' });
   }
 
   /** Closes the link from this side. The peer receives pending writes first, then the reason. */
   close(reason: CloseReason): void {
-    if (!this.report(reason)) return;
+    if (!this.markEnded(reason)) return;
     if (this.session !== undefined) this.flush(reason, FLUSH_POLLS, FLUSH_ITERATIONS);
-    else if (this.isClient) this.socket.destroy();
+    else if (this.socket.connecting || reason.by === 'timeout') this.socket.destroy();
     else this.flush(reason, 0, 0);
   }
 
@@ -158,7 +177,7 @@ export class Link {
     const pausedAtWrite = pipe?.isPaused() === true ? pipe.writeCount : undefined;
     this.pausedChecks = pausedAtWrite !== undefined && pausedAtWrite === this.pausedAtWrite ? this.pausedChecks + 1 : 0;
     this.pausedAtWrite = pausedAtWrite;
-    if (this.pausedChecks >= 2) this.violation('HTTP/2 has failed: the peer has sent an invalid frame');
+    if (this.pausedChecks >= 2) this.closeForViolation('HTTP/2 has failed: the peer has sent an invalid frame');
   }
 
   private flush(reason: CloseReason, pollsLeft: number, iterationsLeft: number): void {
@@ -168,35 +187,35 @@ export class Link {
       clock.setTimer(1, () => this.flush(reason, pollsLeft - 1, iterationsLeft));
     else if (iterationsLeft > 0) setImmediate(() => this.flush(reason, 0, iterationsLeft - 1));
     else {
-      if (socket.writable && this.session === undefined) socket.write(EMPTY_SETTINGS);
-      if (socket.writable) socket.end(closeFrame(reason, this.isClient));
-      this.release();
-      // Closing a socket with unread data sends RST, and the peer may lose the reason. So let the peer close first.
-      const linger = clock.setTimer(LINGER_MS, () => socket.destroy(), { unref: true });
-      void this.gone.then(() => linger.cancel());
+      const frame = closeFrame(reason, this.isClient);
+      if (socket.writable) {
+        if (this.session !== undefined) socket.write(frame);
+        else if (!this.isClient) socket.write(Buffer.concat([EMPTY_SETTINGS, frame]));
+        socket.end();
+      }
+      const isOrderly = this.owner !== undefined && reason.by === 'local' && ORDERLY_CODES.includes(reason.code);
+      this.release(isOrderly ? ORDERLY_LINGER_MS : LINGER_MS);
     }
   }
 
   /** Ends the link without sending anything, because the peer has closed it. */
   private end(reason: CloseReason): void {
-    if (!this.report(reason)) return;
+    if (!this.markEnded(reason)) return;
+    this.pipe?.discardWrites();
     // Let the streams emit their end events first.
-    setImmediate(() => {
-      this.socket.destroy();
-      this.release();
-    });
+    setImmediate(() => this.release(LINGER_MS));
   }
 
   /** The peer's reason may be among the bytes that the session has not parsed yet. */
   private endWhenRead(cause: string, iterationsLeft: number): void {
     if (this.isEnded) return;
-    if (this.pipe?.isRead === false && iterationsLeft > 0)
+    if (this.pipe?.hasParsedAll === false && iterationsLeft > 0)
       setImmediate(() => this.endWhenRead(cause, iterationsLeft - 1));
-    else this.end(closedHere('transport', 0, cause, this.owner !== undefined));
+    else this.end(closedLocally('transport', 0, cause, this.owner !== undefined));
   }
 
   /** All closes go through here. Returns whether this is the first. */
-  private report(reason: CloseReason): boolean {
+  private markEnded(reason: CloseReason): boolean {
     if (this.isEnded) return false;
     this.isEnded = true;
     this.aliveTimer?.cancel();
@@ -205,10 +224,13 @@ export class Link {
     return true;
   }
 
-  private release(): void {
+  /** Frees the session, and discards input until the peer's stream ends or `lingerMs` has passed. */
+  private release(lingerMs: number): void {
     this.session?.destroy();
     this.pipe?.destroy();
     this.socket.resume();
+    const linger = this.context.clock.setTimer(lingerMs, () => this.socket.destroy(), { unref: true });
+    void this.socketClosed.then(() => linger.cancel());
   }
 
   private onNotices(chunk: Buffer): void {
@@ -216,23 +238,23 @@ export class Link {
     this.partialNotice = readNotices(bytes, (type, id, value) => this.owner?.onNotice(this, type, id, value));
   }
 
-  private readonly answerData = (): void => {
+  private readonly sendAliveNotice = (): void => {
     this.aliveTimer = undefined;
     if (this.pipe?.writeCount === this.writeCountAtData) this.notify(NOTICE.ALIVE, 0, 0);
   };
 
   private readonly onBacklog = (changeBytes: number): void => {
     if (this.owner !== undefined) this.owner.onBacklog(this, changeBytes);
-    else if (this.isCongested) this.violation('the peer does not read during the handshake');
+    else if (this.isCongested) this.closeForViolation('the peer does not read during the handshake');
   };
 }
 
 /** The connection of an open link. Its methods do not throw. */
-export interface LinkOwner {
-  onRequest(link: Link, wire: ServerHttp2Stream, headers: IncomingHttpHeaders): void;
-  onNotice(link: Link, type: number, id: number, value: number): void;
-  onBacklog(link: Link, changeBytes: number): void;
-  onLinkEnded(link: Link, reason: CloseReason): void;
+export interface TcpLinkOwner {
+  onRequest(link: TcpLink, http2Stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void;
+  onNotice(link: TcpLink, type: number, id: number, value: number): void;
+  onBacklog(link: TcpLink, changeBytes: number): void;
+  onLinkEnded(link: TcpLink, reason: CloseReason): void;
 }
 
 /** A no-op `error` listener for HTTP/2 streams, whose `close` event follows. */
@@ -252,7 +274,10 @@ const NOTICES_BYTES = 64 * 1024;
 const NOTICES_BYTES_PER_STREAM = 128;
 /** How many 1 ms polls a close waits for writes that are blocked by flow control. */
 const FLUSH_POLLS = 50;
-/** How long it then waits for the peer's close. */
+/** How long it then waits for the peer's close, which may be queued behind data. */
+const ORDERLY_LINGER_MS = 10_000;
+const ORDERLY_CODES: readonly number[] = [CLOSE_CODES.NONE, CLOSE_CODES.GOING_AWAY, CLOSE_CODES.REPLACED];
+/** The same after a close that a peer can provoke, and so could use to hold many sockets. */
 const LINGER_MS = 1_000;
 /** A session completes a write in one event-loop iteration, and sends the accumulated frames in the next. */
 const FLUSH_ITERATIONS = 3;

@@ -9,9 +9,9 @@ import {
   type PeerIdentity,
   type SocketAddress,
 } from '../../base/index.js';
-import { certificateRefused, closedHere } from '../close-reasons.js';
+import { certificateRejected, closedLocally } from '../close-reasons.js';
 import type { TcpContext } from './context.js';
-import { ignoreError, Link } from './link.js';
+import { ignoreError, TcpLink } from './link.js';
 import { whyUnauthorized } from './tls-context.js';
 import { ALPN, GREETING_PATH, type Greeting, readGreeting, sessionOptions } from './wire.js';
 
@@ -19,7 +19,7 @@ import { ALPN, GREETING_PATH, type Greeting, readGreeting, sessionOptions } from
  * Takes accepted sockets through the TLS handshake, client verification and the greeting. At most `halfOpenMax` sockets
  * are in that phase, each for at most `handshakeTimeoutMs`.
  */
-export class Listener {
+export class TcpListener {
   private readonly context: TcpContext;
   private readonly host: ListenerHost;
   /** Keyed by {@link keyOf}, oldest first. */
@@ -33,6 +33,10 @@ export class Listener {
       .on('secureConnection', (socket) => this.onSecure(socket))
       .on('tlsClientError', (_error, socket) => socket.destroy())
       .on('error', ({ message }) => context.logger.warn({ error: message }, 'TCP socket error'));
+  }
+
+  get hasHandshakes(): boolean {
+    return this.halfOpen.size > 0;
   }
 
   /** Aborts the handshakes that started at or before `startedMs`. Returns how many remain. */
@@ -65,7 +69,7 @@ export class Listener {
   }
 
   /** An attacker can fill all slots and send nothing, so evict the oldest handshake of the host that has the most. */
-  private ensureSlot(newcomer: string): boolean {
+  private ensureSlot(newHost: string): boolean {
     const { options, clock } = this.context;
     if (this.halfOpen.size < options.halfOpenMax) return true;
     const counts = new Map<string, number>();
@@ -74,7 +78,7 @@ export class Listener {
     for (const [key, entry] of this.halfOpen) {
       if (counts.get(entry.host) !== most) continue;
       const isOld = clock.nowMs() - entry.startedMs >= LIMITS.handshakeGraceMs;
-      if (!isOld && most <= (counts.get(newcomer) ?? 0) + 1) return false;
+      if (!isOld && most <= (counts.get(newHost) ?? 0) + 1) return false;
       this.drop(key, entry);
       return true;
     }
@@ -83,12 +87,12 @@ export class Listener {
 
   private onSecure(socket: TLSSocket): void {
     const key = keyOf(socket);
-    const link = new Link(this.context, socket, false, () => {});
+    const link = new TcpLink(this.context, socket, false, () => {});
     const leaf: Buffer | undefined = socket.getPeerCertificate()?.raw;
     if (!this.halfOpen.has(key) || socket.alpnProtocol !== ALPN) socket.destroy();
-    else if (leaf === undefined) link.close(certificateRefused('a certificate is required', false));
+    else if (leaf === undefined) link.close(certificateRejected('a certificate is required', false));
     else if (!socket.authorized) {
-      link.close(certificateRefused(`the peer refused: ${whyUnauthorized(socket.authorizationError)}`, false));
+      link.close(certificateRejected(`the peer refused: ${whyUnauthorized(socket.authorizationError)}`, false));
     } else {
       const session = link.start((pipe) => http2.performServerHandshake(pipe, sessionOptions(this.context.options)));
       session.on('stream', (wire, headers) => {
@@ -100,10 +104,10 @@ export class Listener {
     }
   }
 
-  private onGreeting(link: Link, leaf: Buffer, notices: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
+  private onGreeting(link: TcpLink, leaf: Buffer, notices: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
     const greeting = headers[':path'] === GREETING_PATH ? readGreeting(headers) : undefined;
     if (greeting === undefined) {
-      link.violation('the first request is not a greeting');
+      link.closeForViolation('the first request is not a greeting');
       return;
     }
     try {
@@ -111,7 +115,7 @@ export class Listener {
       if ('fingerprint' in peer) this.host.onGreeted(link, notices, peer, greeting);
       else link.close(peer);
     } catch (error) {
-      link.close(closedHere('transport', CLOSE_CODES.INTERNAL, `internal error: ${String(error)}`, false));
+      link.close(closedLocally('transport', CLOSE_CODES.INTERNAL, `internal error: ${String(error)}`, false));
     }
   }
 }
@@ -119,10 +123,10 @@ export class Listener {
 /** The endpoint. */
 export interface ListenerHost {
   readonly isServing: boolean;
-  /** A handshake has started, and may have to be timed out with {@link Listener.endHandshakes}. */
+  /** A handshake has started, and may have to be timed out with {@link TcpListener.endHandshakes}. */
   onHandshake(): void;
   /** Opens the link or closes it. */
-  onGreeted(link: Link, notices: ServerHttp2Stream, peer: PeerIdentity, greeting: Greeting): void;
+  onGreeted(link: TcpLink, notices: ServerHttp2Stream, peer: PeerIdentity, greeting: Greeting): void;
 }
 
 interface HalfOpen {

@@ -12,6 +12,8 @@ import type { TcpContext } from './context.js';
 export class SocketPipe extends Duplex {
   /** When bytes last arrived. */
   heardMs: number;
+  /** When bytes were last written. */
+  sentMs: number;
   /** The number of writes so far. */
   writeCount = 0;
   /** The memory used by writes that the kernel has not accepted yet. */
@@ -21,6 +23,7 @@ export class SocketPipe extends Duplex {
   private readonly onBacklog: (changeBytes: number) => void;
   private spentMs = 0;
   private isYielding = false;
+  private discardsWrites = false;
 
   constructor(socket: Socket, context: TcpContext, onBacklog: (changeBytes: number) => void) {
     super({ readableHighWaterMark: READ_AHEAD_BYTES });
@@ -28,12 +31,17 @@ export class SocketPipe extends Duplex {
     this.context = context;
     this.onBacklog = onBacklog;
     this.heardMs = context.clock.nowMs();
+    this.sentMs = this.heardMs;
     socket.on('data', this.onData);
   }
 
   /** Whether the session has parsed all that has arrived. */
-  get isRead(): boolean {
+  get hasParsedAll(): boolean {
     return this.destroyed || (this.readableLength === 0 && !this.isPaused() && this.socket.readableLength === 0);
+  }
+
+  discardWrites(): void {
+    this.discardsWrites = true;
   }
 
   override _read(): void {
@@ -41,15 +49,16 @@ export class SocketPipe extends Duplex {
   }
 
   override _writev(chunks: { chunk: Buffer }[], done: () => void): void {
-    if (this.socket.writable) {
+    if (this.socket.writable && !this.discardsWrites) {
       // A single buffer yields full TLS records and one system call.
       const bytes =
         chunks.length === 1 ? (chunks[0]?.chunk as Buffer) : Buffer.concat(chunks.map(({ chunk }) => chunk));
       const heldBytes = bytes.length + WRITE_BYTES;
       this.writeCount += 1;
+      this.sentMs = this.context.clock.nowMs();
       this.context.counters.bytesSent += bytes.length;
-      this.socket.write(bytes, () => this.count(-heldBytes));
-      this.count(heldBytes);
+      this.socket.write(bytes, () => this.addBacklog(-heldBytes));
+      this.addBacklog(heldBytes);
     }
     done();
   }
@@ -60,7 +69,7 @@ export class SocketPipe extends Duplex {
     done();
   }
 
-  private count(changeBytes: number): void {
+  private addBacklog(changeBytes: number): void {
     this.backlogBytes += changeBytes;
     this.onBacklog(changeBytes);
   }

@@ -1,5 +1,8 @@
 import type { ClientHttp2Session, IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
-import { CLOSE_CODES, LIMITS } from '../../base/index.js';
+import { LIMITS } from '../../base/index.js';
+import { firstStreamIds, isOwnStream, type StreamKind, streamKind } from '../base-stream.js';
+import type { BufferAccount, BufferOwner } from '../buffer-budget.js';
+import { overloaded, UNSENT_LIMIT_MESSAGE } from '../close-reasons.js';
 import {
   type CloseReason,
   SILENT_STREAM_HANDLER,
@@ -9,24 +12,26 @@ import {
   type TrafficClass,
 } from '../connection.js';
 import type { EndpointCounters } from '../endpoint-counters.js';
-import type { Account, TcpContext } from './context.js';
-import { ignoreError, type Link } from './link.js';
-import { isUnidirectional, type StreamHost, TcpStream } from './stream.js';
+import { ReadSlice } from '../read-slice.js';
+import type { TcpContext } from './context.js';
+import { ignoreError, type TcpLink } from './link.js';
+import { TcpStream, type TcpStreamHost } from './stream.js';
 import { NOTICE, streamIdIn } from './wire.js';
 
 /** The streams of one connection: their ids and limits, their links, and when they send and read. */
-export class StreamSet implements StreamHost {
-  readonly buffers: Account;
+export class TcpStreamSet implements TcpStreamHost {
+  readonly buffers: BufferAccount;
   readonly counters: EndpointCounters;
   /** How many streams this side may open now. */
   readonly left = { bidirectional: 0, unidirectional: 0 };
-  isOpen = true;
+  readonly slice: ReadSlice;
+  private isOpen = true;
   /** Stream bytes that the kernel has not accepted yet. */
   unsentBytes = 0;
-  private readonly carrier: StreamCarrier;
+  private readonly carrier: TcpStreamCarrier;
   private readonly context: TcpContext;
   private readonly byId = new Map<number, TcpStream>();
-  private readonly nextId: Record<Kind, number>;
+  private readonly nextId: Record<StreamKind, number>;
   /** The peer's streams that count against its limit, and how many of them have ended since the last credit. */
   private readonly accepted = { bidirectional: 0, unidirectional: 0 };
   private readonly ended = { bidirectional: 0, unidirectional: 0 };
@@ -34,29 +39,26 @@ export class StreamSet implements StreamHost {
   private readonly toRead = new Set<TcpStream>();
   private readonly toAnnounce = new Set<TcpStream>();
   /** Streams waiting for their link to open, and streams waiting for its backlog to shrink. */
-  private readonly unplaced = new Map<TcpStream, TrafficClass>();
+  private readonly awaitingLink = new Map<TcpStream, TrafficClass>();
   private readonly congested = new Set<TcpStream>();
   private isScheduled = false;
-  /** The time spent in handlers in this event-loop iteration, and when the current one started. */
-  private spentMs = 0;
-  private readingSinceMs = 0;
-  private isSliceOver = false;
 
-  constructor(carrier: StreamCarrier, context: TcpContext) {
+  constructor(carrier: TcpStreamCarrier, context: TcpContext) {
     this.carrier = carrier;
     this.context = context;
     this.counters = context.counters;
     this.buffers = context.buffers.open(carrier);
-    this.nextId = carrier.initiator ? { bidirectional: 0, unidirectional: 2 } : { bidirectional: 1, unidirectional: 3 };
+    this.nextId = firstStreamIds(carrier.initiator);
+    this.slice = new ReadSlice(context.clock, context.budget);
   }
 
   /** Whether any stream has undelivered data. */
-  get isBehind(): boolean {
+  get hasUndelivered(): boolean {
     return this.toRead.size > 0;
   }
 
   /** Returns `undefined` if the peer's stream limit is reached. */
-  open(trafficClass: TrafficClass, handler: StreamHandler, kind: Kind): Stream | undefined {
+  open(trafficClass: TrafficClass, handler: StreamHandler, kind: StreamKind): Stream | undefined {
     if (this.left[kind] <= 0) return undefined;
     const stream = new TcpStream(this, this.nextId[kind], true, trafficClass, handler);
     this.left[kind] -= 1;
@@ -66,38 +68,38 @@ export class StreamSet implements StreamHost {
   }
 
   /** The client has sent the request for a stream that it opened, or for one that this side announced. */
-  onRequest(link: Link, wire: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
+  onRequest(link: TcpLink, http2Stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
     const id = streamIdIn(headers);
     let stream: TcpStream | undefined;
     if (id !== undefined) stream = this.isOwn(id) ? this.byId.get(id) : this.accept(id);
     if (stream?.isAnnounced !== true || stream.link !== undefined) {
-      link.violation('the peer has requested a stream that is unknown, in use, or beyond transport.streamsMax');
-    } else if (wire.destroyed || wire.closed) link.onStreamBroken();
+      link.closeForViolation('the peer has requested a stream that is unknown, in use, or beyond transport.streamsMax');
+    } else if (http2Stream.destroyed || http2Stream.closed) link.onStreamBroken();
     else {
-      wire.respond({ ':status': 200 });
-      stream.attach(link, wire);
-      if (!this.isOwn(stream.id)) this.introduce(stream);
+      http2Stream.respond({ ':status': 200 });
+      stream.attach(link, http2Stream);
+      if (!this.isOwn(stream.id)) this.notifyHandler(stream);
     }
   }
 
-  onNotice(link: Link, type: number, id: number, value: number): void {
-    if (type === NOTICE.CREDIT) this.left[kindOf(id)] += value;
+  onNotice(link: TcpLink, type: number, id: number, value: number): void {
+    if (type === NOTICE.CREDIT) this.left[streamKind(id)] += value;
     else if (type === NOTICE.OPEN) {
       const stream = this.carrier.initiator && !this.isOwn(id) ? this.accept(id) : undefined;
       if (stream === undefined) {
-        link.violation('the peer has announced a stream that is in use, or beyond transport.streamsMax');
+        link.closeForViolation('the peer has announced a stream that is in use, or beyond transport.streamsMax');
         return;
       }
-      this.place(stream, TRAFFIC_CLASSES[value] ?? 'data');
-      this.introduce(stream);
+      this.sendRequest(stream, TRAFFIC_CLASSES[value] ?? 'data');
+      this.notifyHandler(stream);
     } else if (this.byId.get(id)?.link === link) this.byId.get(id)?.onNotice(type, value);
   }
 
   /** The link for a class has opened, or has failed and another link carries the class. */
   onLinkSettled(): void {
-    for (const [stream, trafficClass] of [...this.unplaced]) {
-      this.unplaced.delete(stream);
-      this.place(stream, trafficClass);
+    for (const [stream, trafficClass] of [...this.awaitingLink]) {
+      this.awaitingLink.delete(stream);
+      this.sendRequest(stream, trafficClass);
     }
   }
 
@@ -107,8 +109,8 @@ export class StreamSet implements StreamHost {
   }
 
   /** The peer has closed the link. Data already received is still delivered. */
-  salvage(link: Link): void {
-    for (const stream of this.byId.values()) if (stream.link === link) stream.salvage();
+  drainReceived(link: TcpLink): void {
+    for (const stream of this.byId.values()) if (stream.link === link) stream.drainReceived();
     this.schedule();
   }
 
@@ -120,7 +122,7 @@ export class StreamSet implements StreamHost {
       if (flushes) stream.send(true);
       stream.abandon();
     }
-    for (const each of [this.byId, this.toSend, this.toRead, this.toAnnounce, this.unplaced, this.congested])
+    for (const each of [this.byId, this.toSend, this.toRead, this.toAnnounce, this.awaitingLink, this.congested])
       each.clear();
     this.unsentBytes = 0;
   }
@@ -130,21 +132,14 @@ export class StreamSet implements StreamHost {
     this.unsentBytes += changeBytes;
     this.buffers.change(changeBytes);
     if (changeBytes > 0 && this.unsentBytes > LIMITS.connectionBufferBytesMax) {
-      const message = `more than ${LIMITS.connectionBufferBytesMax} bytes are buffered for a peer that does not read them`;
-      this.carrier.refuse({
-        by: 'local',
-        code: CLOSE_CODES.EXCESSIVE_LOAD,
-        message,
-        reason: 'OVERLOADED',
-        wasOpen: true,
-      });
+      this.carrier.closeWith(overloaded(UNSENT_LIMIT_MESSAGE));
     }
   }
 
   announce(stream: TcpStream): void {
     if (stream.isAnnounced || !this.isOpen || !this.byId.has(stream.id)) return;
     stream.isAnnounced = true;
-    if (this.carrier.initiator) this.place(stream, stream.trafficClass);
+    if (this.carrier.initiator) this.sendRequest(stream, stream.trafficClass);
     else this.carrier.linkFor('control')?.notify(NOTICE.OPEN, stream.id, TRAFFIC_CLASSES.indexOf(stream.trafficClass));
   }
 
@@ -168,35 +163,21 @@ export class StreamSet implements StreamHost {
   }
 
   readNow(stream: TcpStream): void {
-    const { clock } = this.context;
-    this.readingSinceMs = clock.nowMs();
+    const { slice } = this;
+    slice.begin();
     try {
       stream.read();
     } catch (error) {
       this.carrier.failWith(error);
     }
-    this.spentMs += clock.nowMs() - this.readingSinceMs;
-    this.isSliceOver ||= this.spentMs >= this.context.budget.sliceMs('streamReads');
+    slice.end();
+    slice.isOver ||= slice.spentMs >= this.context.budget.sliceMs('streamReads');
     this.schedule();
-  }
-
-  mayRead(): boolean {
-    return !this.isSliceOver;
-  }
-
-  isTurnOver(): boolean {
-    const { clock, budget } = this.context;
-    this.isSliceOver ||= this.spentMs + clock.nowMs() - this.readingSinceMs >= budget.sliceMs('streamReads');
-    return this.isSliceOver;
-  }
-
-  endTurn(): void {
-    this.isSliceOver = true;
   }
 
   retire(stream: TcpStream): void {
     if (!this.byId.delete(stream.id)) return;
-    const kind = kindOf(stream.id);
+    const kind = streamKind(stream.id);
     this.congested.delete(stream);
     if (!stream.isAnnounced) this.left[kind] += 1;
     else if (!this.isOwn(stream.id)) {
@@ -207,12 +188,12 @@ export class StreamSet implements StreamHost {
   }
 
   private isOwn(id: number): boolean {
-    return (id % 2 === 0) === this.carrier.initiator;
+    return isOwnStream(id, this.carrier.initiator);
   }
 
   /** Creates a peer-initiated stream. Returns `undefined` if the peer may not open it. */
   private accept(id: number): TcpStream | undefined {
-    const kind = kindOf(id);
+    const kind = streamKind(id);
     if (this.byId.has(id) || this.accepted[kind] >= this.context.options.streamsMax) return undefined;
     const stream = new TcpStream(this, id, false, 'data', SILENT_STREAM_HANDLER);
     this.accepted[kind] += 1;
@@ -220,35 +201,34 @@ export class StreamSet implements StreamHost {
     return stream;
   }
 
-  private introduce(stream: TcpStream): void {
+  private notifyHandler(stream: TcpStream): void {
     this.buffers.change(STREAM_BYTES);
     if (this.isOpen) stream.handler = this.carrier.onStream(stream);
   }
 
   /** Sends a stream's request on the link for a class. Clients only. */
-  private place(stream: TcpStream, trafficClass: TrafficClass): void {
+  private sendRequest(stream: TcpStream, trafficClass: TrafficClass): void {
     const link = this.carrier.linkFor(trafficClass);
-    if (link === undefined) this.unplaced.set(stream, trafficClass);
+    if (link === undefined) this.awaitingLink.set(stream, trafficClass);
     else if (!link.isEnded && link.session?.destroyed === false) {
-      const wire = (link.session as ClientHttp2Session).request({ ':method': 'POST', ':path': `/${stream.id}` });
-      stream.attach(link, wire.on('error', ignoreError));
+      const http2Stream = (link.session as ClientHttp2Session).request({ ':method': 'POST', ':path': `/${stream.id}` });
+      stream.attach(link, http2Stream.on('error', ignoreError));
     }
   }
 
   private schedule(): void {
     if (this.isScheduled || !this.isOpen) return;
     this.isScheduled = true;
-    setImmediate(this.runTurn);
+    setImmediate(this.runDeferred);
   }
 
   /** Runs deferred reads, and sends everything written in this event-loop iteration. */
-  private readonly runTurn = (): void => {
-    this.spentMs = 0;
-    this.isSliceOver = false;
+  private readonly runDeferred = (): void => {
+    this.slice.reset();
     try {
       // A stream with more data is re-added at the end, so that streams are read round-robin.
       for (const stream of this.toRead) {
-        if (this.isSliceOver) break;
+        if (this.slice.isOver) break;
         this.toRead.delete(stream);
         this.readNow(stream);
       }
@@ -260,15 +240,15 @@ export class StreamSet implements StreamHost {
       }
       this.grantCredit('bidirectional', 0);
       this.grantCredit('unidirectional', 2);
-      this.carrier.onTurnEnd();
+      this.carrier.onIterationEnd();
     } catch (error) {
       this.carrier.failWith(error);
     }
     this.isScheduled = false;
-    if (this.toRead.size > 0 || this.toAnnounce.size > 0 || this.spentMs > 0) this.schedule();
+    if (this.toRead.size > 0 || this.toAnnounce.size > 0 || this.slice.spentMs > 0) this.schedule();
   };
 
-  private grantCredit(kind: Kind, id: number): void {
+  private grantCredit(kind: StreamKind, id: number): void {
     const count = this.ended[kind];
     if (count === 0) return;
     this.accepted[kind] -= count;
@@ -278,23 +258,16 @@ export class StreamSet implements StreamHost {
 }
 
 /** What the streams need from their connection. */
-export interface StreamCarrier {
+export interface TcpStreamCarrier extends BufferOwner {
   readonly initiator: boolean;
-  readonly peer: { readonly fingerprint: string } | undefined;
   /** Returns `undefined` during the link's handshake; `onLinkSettled` is called afterwards. */
-  linkFor(trafficClass: TrafficClass): Link | undefined;
+  linkFor(trafficClass: TrafficClass): TcpLink | undefined;
   /** Returns the handler for a stream that the peer has opened. */
   onStream(stream: Stream): StreamHandler;
-  onTurnEnd(): void;
-  refuse(reason: CloseReason): void;
+  onIterationEnd(): void;
+  closeWith(reason: CloseReason): void;
   /** Closes the connection after an exception in its own code or in a handler. */
   failWith(error: unknown): void;
-}
-
-type Kind = 'bidirectional' | 'unidirectional';
-
-function kindOf(id: number): Kind {
-  return isUnidirectional(id) ? 'unidirectional' : 'bidirectional';
 }
 
 /** The approximate memory of a stream, here and in the session. A peer can open many and leave them idle. */

@@ -1,9 +1,10 @@
 import type { Http2Stream } from 'node:http2';
-import { LIMITS, SendBuffer } from '../../base/index.js';
-import type { Stream, StreamHandler, TrafficClass } from '../connection.js';
-import type { EndpointCounters } from '../endpoint-counters.js';
-import type { Account } from './context.js';
-import type { Link } from './link.js';
+import { BaseStream, isUnidirectional } from '../base-stream.js';
+import type { BufferAccount } from '../buffer-budget.js';
+import type { StreamHandler, TrafficClass } from '../connection.js';
+import { countReceived, countSent, type EndpointCounters } from '../endpoint-counters.js';
+import type { ReadSlice } from '../read-slice.js';
+import type { TcpLink } from './link.js';
 import { NOTICE } from './wire.js';
 
 /**
@@ -13,43 +14,25 @@ import { NOTICE } from './wire.js';
  * notices, and every direction ends with END_STREAM. A side that resets delays its END_STREAM until the peer has
  * responded with a stop, so an END_STREAM that reaches a reader is always a FIN.
  */
-export class TcpStream implements Stream {
-  readonly id: number;
-  readonly out = new SendBuffer();
-  trafficClass: TrafficClass;
-  handler: StreamHandler;
-  /** Whether the peer knows the stream, or will soon. */
-  isAnnounced: boolean;
+export class TcpStream extends BaseStream {
   /** The link that carries the stream. A change of class does not move it. */
-  link: Link | undefined;
-  private readonly host: StreamHost;
-  private wire: Http2Stream | undefined;
-  private isWireClosed = false;
+  link: TcpLink | undefined;
+  private readonly host: TcpStreamHost;
+  private http2Stream: Http2Stream | undefined;
+  private isHttp2Closed = false;
   /** Notices queued until `attach`. */
-  private early: [type: number, code: number][] | undefined;
-  private localDone: boolean;
-  private ending = false;
-  private drainOwed = false;
-  /** The bytes of `out` that are counted as unsent, and those of the single write pending in the session. */
-  private countedBytes = 0;
+  private pendingNotices: [type: number, code: number][] | undefined;
+  /** The bytes of the single write pending in the session. They still count as unsent. */
   private writingBytes = 0;
-  private remoteDone: boolean;
-  private paused = false;
   /** Data not yet delivered to the handler. While there is any, the session does not extend the window. */
   private readonly queue: Buffer[] = [];
   private hasFinArrived = false;
-  /** The memory of received data, here and in the session, and of the handler's partially received message. */
-  private heldBytes = 0;
-  private keptBytes = 0;
+  /** The memory of received data, here and in the session. */
+  private bufferedBytes = 0;
 
-  constructor(host: StreamHost, id: number, isOwn: boolean, trafficClass: TrafficClass, handler: StreamHandler) {
+  constructor(host: TcpStreamHost, id: number, isOwn: boolean, trafficClass: TrafficClass, handler: StreamHandler) {
+    super(id, isOwn, trafficClass, handler, host.buffers);
     this.host = host;
-    this.id = id;
-    this.trafficClass = trafficClass;
-    this.handler = handler;
-    this.isAnnounced = !isOwn;
-    this.localDone = isUnidirectional(id) && !isOwn;
-    this.remoteDone = isUnidirectional(id) && isOwn;
   }
 
   /** Whether there is more to deliver to the handler. */
@@ -57,135 +40,101 @@ export class TcpStream implements Stream {
     return !this.remoteDone && !this.paused && (this.queue.length > 0 || this.hasFinArrived);
   }
 
-  setClass(trafficClass: TrafficClass): void {
-    this.trafficClass = trafficClass;
+  isTurnOver(): boolean {
+    return this.host.slice.check();
   }
 
-  setHandler(handler: StreamHandler): void {
-    this.handler = handler;
+  override discardUnread(): void {
+    super.discardUnread();
+    this.queue.length = 0;
+    this.countBuffered(-this.bufferedBytes);
+    this.http2Stream?.resume();
   }
 
-  flush(now = false): void {
-    if (this.localDone) {
-      this.out.clear();
-      return;
-    }
-    const { length } = this.out;
-    const addedBytes = length - this.countedBytes;
-    if (length > LIMITS.streamBufferHighWaterBytes) this.drainOwed = true;
-    this.countedBytes = length;
+  protected onFlush(addedBytes: number, now: boolean): void {
     this.host.countUnsent(addedBytes);
-    if (now && this.wire !== undefined && !this.drainOwed) this.send();
+    if (now && this.http2Stream !== undefined && !this.needsDrain) this.send();
     else if (this.writingBytes === 0) this.host.sendLater(this);
   }
 
-  end(): void {
-    if (this.ending) return;
-    this.ending = true;
-    this.flush();
+  protected onUnsentDiscarded(bytes: number): void {
+    this.host.countUnsent(-bytes);
   }
 
-  reset(code: number): void {
-    if (this.localDone) return;
-    this.dropUnsent();
-    this.notify(NOTICE.RESET, code);
-  }
-
-  stop(code: number): void {
-    if (this.remoteDone) return;
-    this.dropUnread();
-    if (!this.hasFinArrived) this.notify(NOTICE.STOP, code);
-    this.retireIfDone();
-  }
-
-  isTurnOver(): boolean {
-    return this.host.isTurnOver();
-  }
-
-  putBack(rest: Buffer, fin: boolean): void {
-    if (!this.host.isOpen || (this.remoteDone && !fin)) return;
-    this.remoteDone = false;
-    this.queue.unshift(Buffer.from(rest));
-    this.hold(rest.length + CHUNK_BYTES);
-    this.host.endTurn();
-  }
-
-  keep(bytes: number): boolean {
-    const change = Math.max(bytes, -this.keptBytes);
-    if (!this.host.buffers.keep(change)) return false;
-    this.keptBytes += change;
-    return true;
-  }
-
-  pause(): void {
-    this.paused = true;
-  }
-
-  resume(): void {
-    if (!this.paused) return;
-    this.paused = false;
+  protected onResume(): void {
     if (this.isReadable) this.host.readLater(this);
   }
 
+  protected sendAbort(type: 'reset' | 'stop', code: number): void {
+    if (type === 'reset') this.notify(NOTICE.RESET, code);
+    else {
+      if (!this.hasFinArrived) this.notify(NOTICE.STOP, code);
+      this.retireIfDone();
+    }
+  }
+
   /** Takes over the HTTP/2 stream. */
-  attach(link: Link, wire: Http2Stream): void {
+  attach(link: TcpLink, http2Stream: Http2Stream): void {
     this.link = link;
-    this.wire = wire;
+    this.http2Stream = http2Stream;
     // Data that arrived with the request is already buffered.
-    if (wire.readableLength > 0) this.countArrival(wire.readableLength);
+    if (http2Stream.readableLength > 0) this.countArrival(http2Stream.readableLength);
     // A paused readable emits no event for new data, which must still be counted.
-    const push = wire.push.bind(wire);
-    wire.push = (chunk: Buffer | null) => push(chunk === null ? null : this.onArrival(chunk));
+    const push = http2Stream.push.bind(http2Stream);
+    http2Stream.push = (chunk: Buffer | null) => push(chunk === null ? null : this.onArrival(chunk));
     // If the end has arrived too, Node.js has added a listener that destroys the stream. `onEnd` must run first.
-    wire.on('data', this.onData).prependListener('end', this.onEnd).on('close', this.onClose);
-    for (const [type, code] of this.early ?? []) link.notify(type, this.id, code);
-    if (this.localDone && isUnidirectional(this.id) && this.early?.[0]?.[0] !== NOTICE.RESET) wire.end();
+    http2Stream.on('data', this.onData).prependListener('end', this.onEnd).on('close', this.onClose);
+    for (const [type, code] of this.pendingNotices ?? []) link.notify(type, this.id, code);
+    if (this.localDone && isUnidirectional(this.id) && this.pendingNotices?.[0]?.[0] !== NOTICE.RESET)
+      http2Stream.end();
     else this.host.sendLater(this);
   }
 
   /** Writes the next chunk to the session, unless it or the socket has a backlog. `isLast` ignores the backlog. */
   send(isLast = false): void {
-    const { wire, link, out, host } = this;
-    if (this.localDone || (this.countedBytes === 0 && !this.ending)) return;
-    if (wire === undefined || link === undefined) host.announce(this);
-    else if (link.isEnded || !wire.writable || (this.writingBytes > 0 && !isLast)) return;
+    const { http2Stream, link, out, host } = this;
+    if (this.localDone || (this.flushedBytes === 0 && !this.ending)) return;
+    if (http2Stream === undefined || link === undefined) host.announce(this);
+    else if (link.isEnded || !http2Stream.writable || (this.writingBytes > 0 && !isLast)) return;
     else if (link.isCongested && !isLast) host.sendWhenDrained(this);
     else {
-      const size = Math.min(this.countedBytes, WRITE_BYTES_MAX);
+      const size = Math.min(this.flushedBytes, WRITE_BYTES_MAX);
       if (size > 0) {
-        link.pendingWrites += 1;
+        link.onStreamWrite();
         this.writingBytes += size;
-        this.countedBytes -= size;
-        host.counters[SENT[this.trafficClass]] += size;
+        countSent(host.counters, this.trafficClass, size);
         // Copy, because the session keeps the bytes and `out` reuses its block.
-        wire.write(Buffer.from(out.view(size)), this.onWritten);
-        out.consume(size);
+        http2Stream.write(Buffer.from(out.view(size)), this.onWritten);
+        this.consume(size);
       }
-      if (this.ending && this.countedBytes === 0) {
+      if (this.ending && this.flushedBytes === 0) {
         this.localDone = true;
-        wire.end();
+        http2Stream.end();
       }
-      if (this.drainOwed && this.countedBytes <= LIMITS.streamBufferLowWaterBytes && !isLast) {
-        this.drainOwed = false;
-        this.handler.onDrained();
-      }
+      if (!isLast) this.notifyIfDrained();
     }
   }
 
   /** Delivers queued data to the handler, until the connection's time slice for this event-loop iteration ends. */
   read(): void {
     const { queue, host } = this;
-    while (this.isReadable && host.mayRead()) {
+    while (this.isReadable && !host.slice.isOver) {
       const data = queue.shift() ?? NOTHING;
-      if (data !== NOTHING) this.hold(-data.length - CHUNK_BYTES);
+      if (data !== NOTHING) this.countBuffered(-data.length - CHUNK_BYTES);
       const fin = this.hasFinArrived && queue.length === 0;
       this.remoteDone = fin;
       this.handler.onData(data, fin);
+      if (this.held === undefined) continue;
+      const rest = this.held.data;
+      this.held = undefined;
+      queue.unshift(rest);
+      host.slice.isOver = true;
+      this.countBuffered(rest.length + CHUNK_BYTES);
     }
     if (this.isReadable) host.readLater(this);
     if (this.remoteDone) this.retireIfDone();
-    else if (queue.length > 0) this.wire?.pause();
-    else this.wire?.resume();
+    else if (queue.length > 0) this.http2Stream?.pause();
+    else this.http2Stream?.resume();
   }
 
   onNotice(type: number, code: number): void {
@@ -194,28 +143,22 @@ export class TcpStream implements Stream {
       this.handler.onReset(code);
     } else if (type === NOTICE.STOP) {
       const wasSending = !this.localDone;
-      this.dropUnsent();
-      if (this.wire?.writable === true) this.wire.end();
+      this.discardUnsent();
+      if (this.http2Stream?.writable === true) this.http2Stream.end();
       if (wasSending) this.handler.onStopped(code);
     }
   }
 
   /** The link has ended. Drains what the session has received, before the session is destroyed. */
-  salvage(): void {
-    while (this.wire?.destroyed === false && this.wire.read() !== null);
-  }
-
-  /** The connection has ended. All methods are no-ops from now on. */
-  abandon(): void {
-    this.dropUnsent();
-    this.dropUnread();
+  drainReceived(): void {
+    while (this.http2Stream?.destroyed === false && this.http2Stream.read() !== null);
   }
 
   private notify(type: number, code: number): void {
     if (this.link !== undefined) this.link.notify(type, this.id, code);
-    else if (!this.isAnnounced && this.localDone && this.remoteDone) this.host.retire(this);
+    else if (!this.isAnnounced && this.isDone) this.host.retire(this);
     else {
-      this.early = [...(this.early ?? []), [type, code]];
+      this.pendingNotices = [...(this.pendingNotices ?? []), [type, code]];
       // A peer sends nothing on a stream that it does not know, so a stop can wait.
       if (type === NOTICE.RESET) this.host.announceLater(this);
     }
@@ -226,7 +169,7 @@ export class TcpStream implements Stream {
     this.writingBytes = 0;
     if (this.link !== undefined) this.link.pendingWrites -= 1;
     this.host.countUnsent(-writingBytes);
-    if (!this.localDone && (this.countedBytes > 0 || this.ending)) this.host.sendLater(this);
+    if (!this.localDone && (this.flushedBytes > 0 || this.ending)) this.host.sendLater(this);
   };
 
   /** A chunk is a view of a whole socket read. One that has to be queued is copied, so as not to retain that buffer. */
@@ -239,8 +182,8 @@ export class TcpStream implements Stream {
 
   private countArrival(bytes: number): void {
     if (this.remoteDone) return;
-    this.host.counters[RECEIVED[this.trafficClass]] += bytes;
-    this.hold(bytes + CHUNK_BYTES);
+    countReceived(this.host.counters, this.trafficClass, bytes);
+    this.countBuffered(bytes + CHUNK_BYTES);
   }
 
   private readonly onData = (chunk: Buffer): void => {
@@ -251,50 +194,35 @@ export class TcpStream implements Stream {
 
   private readonly onEnd = (): void => {
     // Node.js also ends the readable of a stream that is reset or destroyed.
-    if (this.wire?.destroyed !== false || this.wire.rstCode) return;
+    if (this.http2Stream?.destroyed !== false || this.http2Stream.rstCode) return;
     this.hasFinArrived = true;
     this.host.readNow(this);
   };
 
   private readonly onClose = (): void => {
-    this.isWireClosed = true;
+    this.isHttp2Closed = true;
     if (this.hasFinArrived && this.localDone) this.retireIfDone();
     else this.link?.onStreamBroken();
   };
 
-  private hold(bytes: number): void {
-    const change = Math.max(bytes, -this.heldBytes);
-    this.heldBytes += change;
+  private countBuffered(bytes: number): void {
+    const change = Math.max(bytes, -this.bufferedBytes);
+    this.bufferedBytes += change;
     this.host.buffers.change(change);
   }
 
-  private dropUnsent(): void {
-    this.localDone = true;
-    this.drainOwed = false;
-    this.host.countUnsent(-this.countedBytes);
-    this.countedBytes = 0;
-    this.out.clear();
-  }
-
-  private dropUnread(): void {
-    this.remoteDone = true;
-    this.queue.length = 0;
-    this.hold(-this.heldBytes);
-    this.wire?.resume();
-  }
-
   private retireIfDone(): void {
-    if (!this.isWireClosed || !this.localDone || !this.remoteDone) return;
-    this.hold(-this.heldBytes);
-    this.keep(-this.keptBytes);
+    if (!this.isHttp2Closed || !this.isDone) return;
+    this.countBuffered(-this.bufferedBytes);
+    this.keep(Number.NEGATIVE_INFINITY);
     this.host.retire(this);
   }
 }
 
 /** What streams need from their connection. */
-export interface StreamHost {
-  readonly isOpen: boolean;
-  readonly buffers: Account;
+export interface TcpStreamHost {
+  readonly slice: ReadSlice;
+  readonly buffers: BufferAccount;
   readonly counters: EndpointCounters;
   /** May close connections, including this one. */
   countUnsent(changeBytes: number): void;
@@ -307,21 +235,10 @@ export interface StreamHost {
   /** Calls `read`, and catches what the handler throws. */
   readNow(stream: TcpStream): void;
   readLater(stream: TcpStream): void;
-  mayRead(): boolean;
-  isTurnOver(): boolean;
-  /** Stops delivering data to handlers for this event-loop iteration. */
-  endTurn(): void;
   retire(stream: TcpStream): void;
-}
-
-/** Stream ids follow QUIC (RFC 9000, section 2.1). */
-export function isUnidirectional(id: number): boolean {
-  return (id & 2) !== 0;
 }
 
 const WRITE_BYTES_MAX = 256 * 1024;
 /** The approximate memory overhead of a received chunk. A peer can send one byte per chunk. */
 const CHUNK_BYTES = 256;
 const NOTHING = Buffer.alloc(0);
-const SENT = { control: 'controlBytesSent', data: 'dataBytesSent', bulk: 'bulkBytesSent' } as const;
-const RECEIVED = { control: 'controlBytesReceived', data: 'dataBytesReceived', bulk: 'bulkBytesReceived' } as const;

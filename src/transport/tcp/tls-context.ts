@@ -9,18 +9,18 @@ import {
   type PeerIdentity,
   serverNameOf,
 } from '../../base/index.js';
-import { certificateRefused } from '../close-reasons.js';
+import { certificateRejected } from '../close-reasons.js';
 import type { CloseReason } from '../connection.js';
 import type { ConnectTarget } from '../endpoint.js';
 import type { SessionStore } from '../session-store.js';
-import { Credentials } from '../tls/credentials.js';
+import { EndpointCredentials } from '../tls/credentials.js';
 import { loadTlsMaterial, type TlsMaterial, type TlsOptions } from '../tls/key-material.js';
 import { PeerCertificates } from '../tls/peer-certificate.js';
 import { SessionCache, sessionKey } from '../tls/session-cache.js';
 import { ALPN } from './wire.js';
 
 /** The credentials of a TCP endpoint in the form that `node:tls` needs, and peer verification. */
-export class TcpTls extends Credentials {
+export class TcpTls extends EndpointCredentials {
   /** Performs the handshakes of accepted connections. It listens only if the endpoint does. */
   readonly server: tls.Server;
   /** The intermediates of this node's certificate, in DER. */
@@ -80,7 +80,7 @@ export class TcpTls extends Credentials {
   verify(chain: readonly Uint8Array[], target?: ConnectTarget): PeerIdentity | CloseReason {
     const purpose = target === undefined ? 'client' : 'server';
     const check = this.certificates.check(chain, purpose, target ?? {}, this.trust, this.wallMs());
-    return check.accepted ? check.identity : certificateRefused(check.why, false);
+    return check.accepted ? check.identity : certificateRejected(check.why, false);
   }
 
   protected async adopt(material: TlsMaterial): Promise<void> {
@@ -118,8 +118,8 @@ export class TcpTls extends Credentials {
 
   /** Warns if the certificate works only with some peers or in one direction. @throws FlotillaError `CERT_INVALID` */
   private async selfTest(material: TlsMaterial, context: tls.SecureContext): Promise<void> {
-    const { distrust, usage, identity, names } = material;
-    let cause = distrust ?? usage.asServer ?? usage.asClient;
+    const { trustProblem, usage, identity, names } = material;
+    let cause = trustProblem ?? usage.asServer ?? usage.asClient;
     // OpenSSL uses the system clock, but the material was validated against the endpoint's clock, which may differ.
     const isCurrent = Date.now() <= identity.notAfterMs;
     // Skip this when a client starts: it is about to do a real handshake, and may be a short-lived command.
@@ -157,9 +157,12 @@ export function whyUnauthorized(error: unknown): string {
  * An in-memory handshake with the node as both client and server. It detects what only OpenSSL checks, such as name
  * constraints.
  */
-function selfHandshake({ ca, cert, key, identity }: TlsMaterial, secureContext: tls.SecureContext): Promise<Problems> {
+function selfHandshake(
+  { ca, cert, key, identity }: TlsMaterial,
+  secureContext: tls.SecureContext,
+): Promise<HandshakeProblems> {
   const [near, far] = duplexPair();
-  return new Promise<Problems>((resolve) => {
+  return new Promise<HandshakeProblems>((resolve) => {
     const fail = ({ message }: Error): void => resolve({ asServer: message, asClient: message });
     const problem = (socket: tls.TLSSocket): string | undefined =>
       socket.authorized ? undefined : whyUnauthorized(socket.authorizationError);
@@ -182,7 +185,7 @@ function selfHandshake({ ca, cert, key, identity }: TlsMaterial, secureContext: 
   });
 }
 
-type Problems = Readonly<Record<'asServer' | 'asClient', string | undefined>>;
+type HandshakeProblems = Readonly<Record<'asServer' | 'asClient', string | undefined>>;
 
 /** Prefixed, because a store may also hold QUIC sessions. */
 function keyOf({ role, address }: ConnectTarget): string {

@@ -16,7 +16,7 @@ import type { PeerTrust } from './peer-certificate.js';
  * The key material, deny lists and ticket key of an endpoint. All can be renewed without a restart. Each transport
  * subclasses this to configure its TLS library.
  */
-export abstract class Credentials {
+export abstract class EndpointCredentials {
   /** The interval in milliseconds at which `reload` should be called; 0 means never. */
   readonly reloadIntervalMs: number;
   protected readonly logger: Logger;

@@ -54,7 +54,7 @@ export interface TlsMaterial {
   /** The files or options that it came from, for error messages. */
   readonly names: CredentialTexts;
   /** Why the node's own CAs reject its certificate; `undefined` if they accept it. */
-  readonly distrust: string | undefined;
+  readonly trustProblem: string | undefined;
   readonly usage: UsageProblems;
 }
 
@@ -76,10 +76,10 @@ export async function loadTlsMaterial(options: TlsOptions, clock: Clock, previou
   if (previous !== undefined && sameCredentials(source, previous.source)) return { ...previous, denied };
   const credentials = parseCredentials(source, names);
   const { chain, authorities } = credentials;
-  const facts = readCertificate(chain[0]);
-  if (typeof facts === 'string') throw invalid(`${names.cert} cannot be used: ${facts}`);
-  const { identity } = facts;
-  const problem = validityProblem(facts, NONE, clock.wallMs());
+  const fields = readCertificate(chain[0]);
+  if (typeof fields === 'string') throw invalid(`${names.cert} cannot be used: ${fields}`);
+  const { identity } = fields;
+  const problem = validityProblem(fields, NONE, clock.wallMs());
   if (problem !== undefined) {
     throw invalid(`${names.cert} ${problem}: issue it again with \`flotilla certs init --renew\``);
   }
@@ -88,9 +88,9 @@ export async function loadTlsMaterial(options: TlsOptions, clock: Clock, previou
     throw invalid(`${names.cert} is the certificate of ${identity.role} ${identity.id}, not of ${own.role} ${own.id}`);
   }
   const usage = usageProblems(credentials, identity.role);
-  const distrust = chainProblem(credentials, clock.wallMs());
+  const trustProblem = chainProblem(credentials, clock.wallMs());
   if (previous !== undefined && (source.cert !== previous.source.cert || source.key !== previous.source.key)) {
-    rejectNewProblems({ usage, distrust }, previous);
+    rejectNewProblems({ usage, trustProblem }, previous);
   }
   const fingerprints = authorities.map(({ fingerprint256 }) => fingerprint256);
   return {
@@ -103,15 +103,18 @@ export async function loadTlsMaterial(options: TlsOptions, clock: Clock, previou
     authoritiesDigest: createHash('sha256').update(fingerprints.sort().join()).digest('hex'),
     source,
     names,
-    distrust,
+    trustProblem,
     usage,
   };
 }
 
-function rejectNewProblems({ usage, distrust }: Pick<TlsMaterial, 'usage' | 'distrust'>, previous: TlsMaterial): void {
+function rejectNewProblems(
+  { usage, trustProblem }: Pick<TlsMaterial, 'usage' | 'trustProblem'>,
+  previous: TlsMaterial,
+): void {
   if (usage.asServer !== undefined && previous.usage.asServer === undefined) throw invalid(usage.asServer);
   if (usage.asClient !== undefined && previous.usage.asClient === undefined) throw invalid(usage.asClient);
-  if (distrust !== undefined && previous.distrust === undefined) throw invalid(distrust);
+  if (trustProblem !== undefined && previous.trustProblem === undefined) throw invalid(trustProblem);
 }
 
 /**

@@ -11,7 +11,7 @@ import {
 import { type CertificatePurpose, followChain } from './certificate-chain.js';
 
 /** The fields of a certificate that this node uses. */
-export interface CertificateFacts {
+export interface CertificateFields {
   readonly identity: PeerIdentity;
   readonly notBeforeMs: number;
 }
@@ -57,9 +57,9 @@ export class PeerCertificates {
     if (leaf === undefined) return reject('the peer presented no certificate');
     const known = this.read(leaf, purpose);
     if (typeof known === 'string') return reject(known);
-    const { identity } = known.facts;
+    const { identity } = known.fields;
     const name = `${identity.role} ${identity.id}`;
-    const problem = validityProblem(known.facts, trust.denied, wallMs);
+    const problem = validityProblem(known.fields, trust.denied, wallMs);
     if (problem !== undefined) return reject(`the certificate of ${name} ${problem}`);
     if (expected.role !== undefined && identity.role !== expected.role) {
       return reject(`the peer's certificate is for ${name}, expected a ${expected.role}`);
@@ -68,7 +68,7 @@ export class PeerCertificates {
       return reject(`the peer's certificate is for ${name}, expected ${expected.id}`);
     }
     if (known.authorities !== trust.authorities || wallMs > known.chainNotAfterMs) {
-      const followed = followChain(chain.flatMap(parsed), trust.authorities, purpose, wallMs);
+      const followed = followChain(chain.flatMap(tryParseCertificate), trust.authorities, purpose, wallMs);
       if (typeof followed === 'string') return reject(`the certificate of ${name} cannot be trusted: ${followed}`);
       known.authorities = trust.authorities;
       known.chainNotAfterMs = followed.notAfterMs;
@@ -80,9 +80,9 @@ export class PeerCertificates {
     const key = purpose + Buffer.from(leaf.buffer, leaf.byteOffset, leaf.length).toString('latin1');
     let known = this.known.get(key);
     if (known === undefined) {
-      const facts = readCertificate(leaf);
-      if (typeof facts === 'string') return facts;
-      known = { facts, authorities: undefined, chainNotAfterMs: 0 };
+      const fields = readCertificate(leaf);
+      if (typeof fields === 'string') return fields;
+      known = { fields, authorities: undefined, chainNotAfterMs: 0 };
     }
     this.known.delete(key);
     this.known.set(key, known); // marks it as most recently used
@@ -95,7 +95,7 @@ export class PeerCertificates {
 }
 
 interface KnownCertificate {
-  readonly facts: CertificateFacts;
+  readonly fields: CertificateFields;
   /** The CAs against which its chain was last verified; `undefined` before the first check. */
   authorities: readonly X509Certificate[] | undefined;
   /** When that result expires, which is when the first of its issuers does. */
@@ -103,7 +103,7 @@ interface KnownCertificate {
 }
 
 /** Returns an empty array for an unparsable certificate, which cannot be part of a chain. */
-function parsed(der: Uint8Array): X509Certificate[] {
+function tryParseCertificate(der: Uint8Array): X509Certificate[] {
   try {
     return [new X509Certificate(der)];
   } catch {
@@ -113,18 +113,18 @@ function parsed(der: Uint8Array): X509Certificate[] {
 
 /** Returns why a certificate may not be used, or `undefined` if it may. */
 export function validityProblem(
-  facts: CertificateFacts,
+  fields: CertificateFields,
   denied: ReadonlySet<string>,
   wallMs: number,
 ): string | undefined {
-  if (denied.has(facts.identity.fingerprint)) return 'is on the deny list';
-  if (wallMs > facts.identity.notAfterMs) return `expired at ${new Date(facts.identity.notAfterMs).toISOString()}`;
-  if (wallMs < facts.notBeforeMs) return `is not valid before ${new Date(facts.notBeforeMs).toISOString()}`;
+  if (denied.has(fields.identity.fingerprint)) return 'is on the deny list';
+  if (wallMs > fields.identity.notAfterMs) return `expired at ${new Date(fields.identity.notAfterMs).toISOString()}`;
+  if (wallMs < fields.notBeforeMs) return `is not valid before ${new Date(fields.notBeforeMs).toISOString()}`;
   return undefined;
 }
 
 /** Parses a certificate in DER or PEM. Returns a description of the problem if that fails. */
-export function readCertificate(certificate: X509Certificate | Uint8Array | string): CertificateFacts | string {
+export function readCertificate(certificate: X509Certificate | Uint8Array | string): CertificateFields | string {
   let parsed: X509Certificate;
   try {
     parsed = certificate instanceof X509Certificate ? certificate : new X509Certificate(certificate);

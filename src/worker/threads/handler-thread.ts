@@ -2,15 +2,15 @@
 import { FlotillaError } from '../../base/index.js';
 import { type CallContext, type Implementation, implement, type MethodKind } from '../../rpc/index.js';
 import { exportedImplementations, isThreaded } from './in-threads.js';
+import { ThreadChannel, type ThreadPort } from './thread-channel.js';
 import { type ContextParts, threadContext } from './thread-context.js';
-import { type LinkEnd, ThreadLink } from './thread-link.js';
-import { Moved } from './values.js';
+import { Transferred } from './values.js';
 
 export interface Task {
   /** The URL of the module with the handlers. */
   readonly module: string;
   /** The channel of a call. Without it, the task only loads the module. */
-  readonly link?: LinkEnd;
+  readonly channel?: ThreadPort;
   /** In shared memory: the thread sets it to 1 when it begins the task. */
   readonly begun?: Int32Array;
 }
@@ -22,16 +22,16 @@ export type Implemented = ReadonlyMap<string, ReadonlyMap<string, MethodKind>>;
 export type Handle = (service: string, method: string, input: unknown, context: ContextParts) => Promise<unknown>;
 
 /** Resolves when the call has ended and the thread is free. */
-export async function run({ module, link: end, begun }: Task): Promise<Implemented | undefined> {
+export async function run({ module, channel: end, begun }: Task): Promise<Implemented | undefined> {
   if (begun !== undefined) Atomics.store(begun, 0, 1);
   loading ??= load(module);
   if (end === undefined) return new Map([...(await loading)].map(([name, found]) => [name, kindsOf(found)]));
   const services = await loading.catch(endThread);
-  const link = new ThreadLink(end, 'handler');
+  const channel = new ThreadChannel(end, 'handler');
   const handle: Handle = (service, method, input, parts) =>
     callHandler(services.get(service), method, input, threadContext(parts));
-  link.offer(handle);
-  await link.closed;
+  channel.offer(handle);
+  await channel.closed;
   return undefined;
 }
 
@@ -65,7 +65,9 @@ async function callHandler(
   }
   const kind = implementation?.service.methods[method]?.kind;
   const output = await handler(input, context);
-  return kind === 'unary' || kind === 'clientStream' ? new Moved(output) : Moved.each(output as AsyncIterable<unknown>);
+  return kind === 'unary' || kind === 'clientStream'
+    ? new Transferred(output)
+    : Transferred.each(output as AsyncIterable<unknown>);
 }
 
 let loading: Promise<ReadonlyMap<string, Implementation>> | undefined;

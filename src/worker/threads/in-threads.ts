@@ -7,6 +7,7 @@ import {
   isRecord,
   parseDuration,
   parseNumber,
+  rejectUnknownOptions,
 } from '../../base/index.js';
 import type { Implementation, Service } from '../../rpc/index.js';
 
@@ -51,10 +52,10 @@ export function inThreads(service: Service, module: URL | string, options: Threa
     throw new FlotillaError('SERVICE_INVALID', 'the first argument of inThreads must be the result of defineService');
   }
   const settings: ThreadSettings = { module: moduleUrl(module), ...checkedOptions(options) };
-  const notHere = (): never => {
+  const unattachedHandler = (): never => {
     throw new FlotillaError('SERVICE_INVALID', `service ${service.name} runs in threads, which only a Worker has`);
   };
-  const handlers = Object.fromEntries(Object.keys(service.methods).map((name) => [name, notHere]));
+  const handlers = Object.fromEntries(Object.keys(service.methods).map((name) => [name, unattachedHandler]));
   const implementation: ThreadedImplementation = { service, handlers, inThreads: settings };
   return implementation;
 }
@@ -91,11 +92,10 @@ function checkedOptions(options: ThreadOptions): Omit<ThreadSettings, 'module'> 
   const invalid = (message: string) => new FlotillaError('OPTION_INVALID', message);
   if (!isRecord(options as unknown))
     throw invalid('the options of inThreads must be an object, such as { threads: 4 }');
-  const { threads: givenThreads, graceMs: givenGrace = GRACE_MS, ...others } = options;
+  rejectUnknownOptions(options, ['threads', 'graceMs'], 'inThreads');
+  const { threads: givenThreads, graceMs: givenGrace = GRACE_MS } = options;
   const threads = givenThreads === undefined ? undefined : parseNumber(givenThreads);
   const graceMs = parseDuration(givenGrace);
-  const [unknown] = Object.keys(others);
-  if (unknown !== undefined) throw invalid(`unknown option ${unknown} of inThreads; known options: threads, graceMs`);
   if (threads !== undefined && !(Number.isInteger(threads) && threads >= 1 && threads <= THREADS_MAX)) {
     throw invalid(`option threads is ${String(givenThreads)}; allowed: 1..${THREADS_MAX}`);
   }

@@ -1,10 +1,10 @@
 import { types } from 'node:util';
-import { offAbort, onAbort, RpcError } from '../../base/index.js';
+import { isError, offAbort, onAbort, RpcError } from '../../base/index.js';
 import { MetadataEntry, MetadataLeadership, MetadataLease, MetadataLock, MetadataWatch } from '../../metadata/index.js';
 import { fromWire, isData, type PackedError, packError, toWire, unpackError } from './values.js';
 
 /** Marks an object that stays in the main thread although it could be copied. */
-export class Shared {
+export class ByReference {
   readonly value: object;
 
   constructor(value: object) {
@@ -20,27 +20,27 @@ export type Reference =
   /** `own` is a value of the receiver, whose proxy the sender has passed back. */
   | { readonly kind: 'own' | 'function' | 'promise' | 'stream'; readonly id: number }
   | { readonly kind: 'signal'; readonly id: number; readonly reason: PackedError | undefined }
-  | { readonly kind: 'object'; readonly id: number; readonly members: readonly Member[] };
+  | { readonly kind: 'object'; readonly id: number; readonly members: readonly ProxyMember[] };
 
-interface Member {
+interface ProxyMember {
   readonly name: string;
   readonly isMethod: boolean;
   readonly enumerable: boolean;
 }
 
 /** Reads a member of a value (no `args`), calls a member, or calls the value itself (no `member`). */
-export interface Use {
+export interface ProxyOperation {
   readonly target: unknown;
   readonly member?: string;
   readonly args?: readonly unknown[];
 }
 
-/** The link to the other thread. */
-export interface Peer {
+/** The channel to the other thread. */
+export interface OtherThread {
   readonly isMain: boolean;
   newId(): number;
   /** Returns the result in the handler's thread, and a promise of it in the main thread. */
-  use(use: Use): unknown;
+  use(use: ProxyOperation): unknown;
   /** Sends the outcome of a promise, for which the other side has called `expect`. */
   settle(id: number, promise: PromiseLike<unknown>): void;
   expect(id: number): Promise<unknown>;
@@ -50,20 +50,20 @@ export interface Peer {
   poll(): void;
 }
 
-/** The values that one end of a link exposes by reference, and its proxies for those of the other end. */
+/** The values that one end of a channel exposes by reference, and its proxies for those of the other end. */
 export class References {
-  private readonly peer: Peer;
-  private readonly lent = new Map<number, object>();
+  private readonly other: OtherThread;
+  private readonly exposed = new Map<number, object>();
   /** Objects that are never copied, even when a method returns them, as `Map.set` does. */
   private readonly shared = new WeakSet<object>();
   private readonly proxies = new WeakMap<object, number>();
-  /** Keeps `lent` at the other end small during a long stream. */
-  private readonly unreachable = new FinalizationRegistry<number>((id) => this.peer.drop(id));
-  private readonly lentSignals = new Map<AbortSignal, { readonly id: number; readonly listener: () => void }>();
+  /** Keeps `exposed` at the other end small during a long stream. */
+  private readonly unreachable = new FinalizationRegistry<number>((id) => this.other.drop(id));
+  private readonly exposedSignals = new Map<AbortSignal, { readonly id: number; readonly listener: () => void }>();
   private readonly mirrors = new Map<number, AbortController>();
 
-  constructor(peer: Peer) {
-    this.peer = peer;
+  constructor(other: OtherThread) {
+    this.other = other;
   }
 
   /** `undefined` for plain data. @throws RpcError `INPUT_INVALID` for a value that cannot be passed */
@@ -71,17 +71,17 @@ export class References {
     if (typeof value === 'symbol') return describeSymbol(value);
     const id = this.proxies.get(value);
     if (id !== undefined) return { kind: 'own', id };
-    if (value instanceof Shared) return this.share(value.value);
+    if (value instanceof ByReference) return this.share(value.value);
     if (this.shared.has(value)) return this.share(value);
     if (isData(value)) return undefined;
-    if (value instanceof Error || types.isNativeError(value)) return { kind: 'error', error: packError(value) };
-    if (value instanceof AbortSignal) return this.lendSignal(value);
+    if (isError(value)) return { kind: 'error', error: packError(value) };
+    if (value instanceof AbortSignal) return this.exposeSignal(value);
     if (value instanceof MetadataEntry) return { kind: 'entry', bytes: toWire({ ...value }, 'entry') };
-    if (typeof value === 'function') return { kind: 'function', id: this.lend(value) };
-    if (types.isPromise(value)) return this.lendPromise(value);
-    if (this.peer.isMain) return this.share(value);
+    if (typeof value === 'function') return { kind: 'function', id: this.expose(value) };
+    if (types.isPromise(value)) return this.exposePromise(value);
+    if (this.other.isMain) return this.share(value);
     if (Symbol.asyncIterator in value) {
-      return { kind: 'stream', id: this.lend((value as AsyncIterable<unknown>)[Symbol.asyncIterator]()) };
+      return { kind: 'stream', id: this.expose((value as AsyncIterable<unknown>)[Symbol.asyncIterator]()) };
     }
     // A class instance in a handler's message: the main thread receives what a remote caller would.
     return { kind: 'wire', bytes: toWire(value, 'a value in the message') };
@@ -98,13 +98,13 @@ export class References {
       case 'symbol':
         return Symbol.for(reference.key);
       case 'own':
-        return this.lent.get(reference.id);
+        return this.exposed.get(reference.id);
       case 'promise':
-        return this.peer.expect(reference.id);
+        return this.other.expect(reference.id);
       case 'signal':
         return this.mirror(reference.id, reference.reason);
       case 'function': {
-        const target: object = (...args: unknown[]) => this.peer.use({ target, args });
+        const target: object = (...args: unknown[]) => this.other.use({ target, args });
         return this.register(target, reference.id);
       }
       case 'stream':
@@ -115,7 +115,7 @@ export class References {
   };
 
   /** Performs an operation that the other end has requested through a proxy. */
-  use({ target, member, args }: Use): unknown {
+  use({ target, member, args }: ProxyOperation): unknown {
     const value: unknown = member === undefined ? target : Reflect.get(target as object, SYMBOLS.get(member) ?? member);
     if (args === undefined) return value;
     // An iterator need not have `return`.
@@ -129,65 +129,65 @@ export class References {
 
   /** The other end's proxy with this id was garbage-collected. Held leases and locks are kept for {@link close}. */
   drop(id: number): void {
-    const value = this.lent.get(id);
-    if (!(isLeased(value) && value.isHeld)) this.lent.delete(id);
+    const value = this.exposed.get(id);
+    if (!(isLeased(value) && value.isHeld)) this.exposed.delete(id);
   }
 
   /**
    * Aborts the other end's `lost` signals for everything that {@link close} will release, because the handler may have
    * left code running.
    */
-  announceLosses(): void {
-    for (const value of this.lent.values()) {
-      const signal = isLeased(value) && value.isHeld ? this.lentSignals.get(value.lost) : undefined;
+  abortLostSignals(): void {
+    for (const value of this.exposed.values()) {
+      const signal = isLeased(value) && value.isHeld ? this.exposedSignals.get(value.lost) : undefined;
       if (signal === undefined) continue;
       const reason = value instanceof MetadataLease ? 'KV_LEASE_UNKNOWN' : 'LOCK_LOST';
-      this.peer.abort(signal.id, RpcError.of(reason, 'the call has ended, and in a thread its leases end with it'));
+      this.other.abort(signal.id, RpcError.of(reason, 'the call has ended, and in a thread its leases end with it'));
     }
   }
 
   close(): void {
-    for (const [signal, { listener }] of this.lentSignals) offAbort(signal, listener);
-    for (const value of this.lent.values()) this.discard(value);
-    this.lent.clear();
+    for (const [signal, { listener }] of this.exposedSignals) offAbort(signal, listener);
+    for (const value of this.exposed.values()) this.discard(value);
+    this.exposed.clear();
   }
 
   /** Ends a lease, watch or stream that the handler cannot reach any more. A lock would otherwise be renewed forever. */
   discard(value: unknown): void {
-    if (!this.peer.isMain) return;
+    if (!this.other.isMain) return;
     if (isLeased(value) || value instanceof MetadataWatch) value[Symbol.asyncDispose]().catch(() => undefined);
     else if (types.isGeneratorObject(value) && Symbol.asyncIterator in value) {
       Promise.resolve(value.return(undefined)).catch(() => undefined);
     }
   }
 
-  private lend(value: object): number {
-    const id = this.peer.newId();
-    this.lent.set(id, value);
+  private expose(value: object): number {
+    const id = this.other.newId();
+    this.exposed.set(id, value);
     return id;
   }
 
   private share(object: object): Reference {
     this.shared.add(object);
-    return { kind: 'object', id: this.lend(object), members: membersOf(object) };
+    return { kind: 'object', id: this.expose(object), members: membersOf(object) };
   }
 
-  private lendPromise(promise: Promise<unknown>): Reference {
-    const id = this.peer.newId();
-    this.peer.settle(id, promise);
+  private exposePromise(promise: Promise<unknown>): Reference {
+    const id = this.other.newId();
+    this.other.settle(id, promise);
     return { kind: 'promise', id };
   }
 
-  private lendSignal(signal: AbortSignal): Reference {
-    let entry = this.lentSignals.get(signal);
+  private exposeSignal(signal: AbortSignal): Reference {
+    let entry = this.exposedSignals.get(signal);
     if (entry === undefined) {
-      const id = this.peer.newId();
-      entry = { id, listener: () => this.peer.abort(id, signal.reason) };
-      this.lentSignals.set(signal, entry);
+      const id = this.other.newId();
+      entry = { id, listener: () => this.other.abort(id, signal.reason) };
+      this.exposedSignals.set(signal, entry);
       onAbort(signal, entry.listener);
     }
     const { aborted, reason } = signal;
-    const error = reason instanceof Error ? reason : RpcError.of('CANCELLED_BY_CALLER', String(reason));
+    const error = isError(reason) ? reason : RpcError.of('CANCELLED_BY_CALLER', String(reason));
     return { kind: 'signal', id: entry.id, reason: aborted ? packError(error) : undefined };
   }
 
@@ -196,18 +196,18 @@ export class References {
     if (controller === undefined) {
       controller = new AbortController();
       this.mirrors.set(id, controller);
-      if (!this.peer.isMain) pollWhenRead(controller.signal, this.peer);
+      if (!this.other.isMain) pollWhenRead(controller.signal, this.other);
     }
     if (reason !== undefined) controller.abort(unpackError(reason));
     return controller.signal;
   }
 
-  private proxy(id: number, members: readonly Member[]): object {
+  private proxy(id: number, members: readonly ProxyMember[]): object {
     const target = {};
     for (const { name: member, isMethod, enumerable } of members) {
       const access = isMethod
-        ? { value: (...args: unknown[]) => this.peer.use({ target, member, args }) }
-        : { get: () => this.peer.use({ target, member }) };
+        ? { value: (...args: unknown[]) => this.other.use({ target, member, args }) }
+        : { get: () => this.other.use({ target, member }) };
       Object.defineProperty(target, SYMBOLS.get(member) ?? member, { configurable: true, enumerable, ...access });
     }
     return this.register(target, id);
@@ -221,19 +221,19 @@ export class References {
 }
 
 /** Lets a handler that computes without `await` see the cancellation, although its event loop delivers no messages. */
-function pollWhenRead(signal: AbortSignal, peer: Peer): void {
+function pollWhenRead(signal: AbortSignal, other: OtherThread): void {
   for (const name of ['aborted', 'reason', 'throwIfAborted']) {
     Object.defineProperty(signal, name, {
       get: () => {
-        peer.poll();
+        other.poll();
         return Reflect.get(AbortSignal.prototype, name, signal);
       },
     });
   }
 }
 
-function membersOf(object: object): Member[] {
-  const members = new Map<string, Member>();
+function membersOf(object: object): ProxyMember[] {
+  const members = new Map<string, ProxyMember>();
   // Stops before `Object.prototype`.
   for (
     let at = object;
@@ -264,7 +264,7 @@ function returnThis(this: unknown): unknown {
   return this;
 }
 
-const ITERATOR = ['next', 'return'].map((name): Member => ({ name, isMethod: true, enumerable: false }));
+const ITERATOR = ['next', 'return'].map((name): ProxyMember => ({ name, isMethod: true, enumerable: false }));
 /** The symbols that can name a member, by their string form. */
 const SYMBOLS: ReadonlyMap<string, symbol> = new Map(
   [Symbol.iterator, Symbol.asyncIterator, Symbol.asyncDispose].map((symbol) => [String(symbol), symbol]),

@@ -1,18 +1,17 @@
-import type { ContextClient, OwnedMethod } from '../../client/index.js';
+import type { ContextClient } from '../../client/index.js';
 import {
   type CallContext,
   type Caller,
   type CallPeer,
   type ClusterCallOptions,
   failedStream,
+  type Messages,
   type MethodRef,
   type Service,
   serviceClient,
 } from '../../rpc/index.js';
 import { systemClock } from '../../system/index.js';
-import { Shared } from './references.js';
-
-type Inputs = AsyncIterable<unknown> | Iterable<unknown>;
+import { ByReference } from './references.js';
 
 /** The parts of a context that the main thread sends. */
 export interface ContextParts {
@@ -28,14 +27,14 @@ export interface ContextParts {
 export function contextParts(context: CallContext): ContextParts {
   const { method, headers, remote, earlyData, signal, peer: caller } = context;
   const { id, role, organizations = [], notAfterMs, fingerprint } = caller;
-  const may = (right: string) => caller.may(right);
-  const demand = (right: string) => caller.demand(right);
+  const may = (permission: string) => caller.may(permission);
+  const demand = (permission: string) => caller.demand(permission);
   const peer: CallPeer = { id, role, organizations, notAfterMs, fingerprint, may, demand };
   return {
-    context: new Shared(context),
+    context: new ByReference(context),
     copied: { method, headers, remote, earlyData, signal, peer },
     remainingMs: context.remainingMs(),
-    values: () => new Shared(context.values),
+    values: () => new ByReference(context.values),
   };
 }
 
@@ -68,16 +67,16 @@ function threadClient(client: ContextClient): ContextClient {
     unary: async (method, input, options) => await unary(withoutSchemas(method), input, options),
     serverStream: (method, input, options) => replies(() => serverStream(withoutSchemas(method), input, options)),
     clientStream: async (method, inputs, options) =>
-      await clientStream(withoutSchemas(method), passable(inputs), options),
+      await clientStream(withoutSchemas(method), forMainThread(inputs), options),
     bidiStream: (method, inputs, options) =>
-      replies(() => bidiStream(withoutSchemas(method), passable(inputs), options)),
+      replies(() => bidiStream(withoutSchemas(method), forMainThread(inputs), options)),
   };
   return override(client, { ...caller, service: (service: Service) => serviceClient(service, caller) });
 }
 
 /** The functions of an actor method cannot be passed either, so its calls find their owner like calls by name. */
 function withoutSchemas({ name, definition: given }: MethodRef): MethodRef {
-  const { input: _input, output: _output, shardOf: _shardOf, resume: _resume, ...definition }: OwnedMethod = given;
+  const { input: _input, output: _output, shardOf: _shardOf, resume: _resume, ...definition } = given;
   return { name, definition };
 }
 
@@ -91,11 +90,11 @@ function replies(call: () => AsyncIterable<unknown>): AsyncGenerator<unknown> {
 }
 
 /** An array is copied as it is now; other inputs are read as the call proceeds. */
-function passable(inputs: Inputs): Inputs {
+function forMainThread(inputs: Messages): Messages {
   return Array.isArray(inputs) ? inputs : asStream(inputs);
 }
 
-async function* asStream(inputs: Inputs): AsyncGenerator<unknown> {
+async function* asStream(inputs: Messages): AsyncGenerator<unknown> {
   yield* inputs;
 }
 

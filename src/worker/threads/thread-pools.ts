@@ -12,7 +12,7 @@ import { usableCores } from './cpu-limit.js';
 import type { Implemented, Task } from './handler-thread.js';
 import { isThreaded, type ThreadSettings } from './in-threads.js';
 import { type CallHost, ThreadedCall } from './threaded-call.js';
-import { Moved } from './values.js';
+import { Transferred } from './values.js';
 
 export interface PoolRuntime {
   readonly clock: Clock;
@@ -95,10 +95,13 @@ export class ThreadPools {
     piscina.on('error', (err: unknown) => {
       if (!this.isClosed) logger.error({ module, err }, 'an idle thread has crashed');
     });
-    const run: CallHost['run'] = async (link, begun, signal) => {
+    const run: CallHost['run'] = async (channel, begun, signal) => {
       // piscina would start new threads.
       if (this.isClosed) throw new Error('the worker is closed');
-      return await piscina.run({ module, link, begun } satisfies Task, { transferList: [link.port] as never, signal });
+      return await piscina.run({ module, channel, begun } satisfies Task, {
+        transferList: [channel.port] as never,
+        signal,
+      });
     };
     const terminate: CallHost['terminate'] = (kill) => {
       const before = readyIds.size;
@@ -147,7 +150,11 @@ function threadedImplementation(service: Service, { slots, host }: Pool): Implem
 function threadedHandler(host: CallHost, service: string, method: string, { kind }: MethodDefinition): UntypedHandler {
   const start = (call: ThreadedCall, input: unknown): Promise<unknown> => {
     const hasOneInput = kind === 'unary' || kind === 'serverStream';
-    return call.start(service, method, hasOneInput ? new Moved(input) : Moved.each(input as AsyncIterable<unknown>));
+    return call.start(
+      service,
+      method,
+      hasOneInput ? new Transferred(input) : Transferred.each(input as AsyncIterable<unknown>),
+    );
   };
   if (kind === 'unary' || kind === 'clientStream') {
     return async (input, context) => {

@@ -3,19 +3,19 @@
  * `Buffer` into a `Uint8Array`, copy its whole underlying `ArrayBuffer`, and drop prototypes.
  */
 import { types } from 'node:util';
-import { FlotillaError, LIMITS, RpcError } from '../../base/index.js';
+import { FlotillaError, isError, LIMITS, RpcError } from '../../base/index.js';
 import { decodeMessage, encodeMessage, joinedMessage } from '../../rpc/index.js';
 
 /** Marks a value whose large buffers are transferred. They are empty for the sender afterwards. */
-export class Moved {
+export class Transferred {
   readonly value: unknown;
 
   constructor(value: unknown) {
     this.value = value;
   }
 
-  static async *each(messages: AsyncIterable<unknown>): AsyncGenerator<Moved> {
-    for await (const message of messages) yield new Moved(message);
+  static async *each(messages: AsyncIterable<unknown>): AsyncGenerator<Transferred> {
+    for await (const message of messages) yield new Transferred(message);
   }
 }
 
@@ -36,10 +36,10 @@ export function pack<Special>(
   transfer: Set<ArrayBuffer>,
 ): Packed<Special> {
   const specials = new Map<unknown, Special>();
-  const walk = (value: unknown, isMoved: boolean, depth: number): unknown => {
+  const walk = (value: unknown, isTransferred: boolean, depth: number): unknown => {
     if (value === null || !['object', 'function', 'symbol'].includes(typeof value)) return value;
-    if (value instanceof Moved) return walk(value.value, true, depth);
-    if (ArrayBuffer.isView(value)) return packView(value, isMoved, transfer);
+    if (value instanceof Transferred) return walk(value.value, true, depth);
+    if (ArrayBuffer.isView(value)) return packView(value, isTransferred, transfer);
     const special = describe(value as object | symbol);
     if (special !== undefined) {
       const placeholder = {};
@@ -52,7 +52,7 @@ export function pack<Special>(
         `a value is nested deeper than ${LIMITS.messageDepthMax}; does it refer to itself?`,
       );
     }
-    return mapItems(value as object, (item) => walk(item, isMoved, depth + 1));
+    return mapItems(value as object, (item) => walk(item, isTransferred, depth + 1));
   };
   const data = walk(root, false, 0);
   for (const buffer of transfer) transferred.add(buffer);
@@ -90,7 +90,7 @@ function mapItems(value: object, map: (item: unknown) => unknown): object {
   return types.isSet(value) ? new Set(Array.from(value, (item) => map(item))) : value;
 }
 
-function packView(view: ArrayBufferView, isMoved: boolean, transfer: Set<ArrayBuffer>): ArrayBufferView {
+function packView(view: ArrayBufferView, isTransferred: boolean, transfer: Set<ArrayBuffer>): ArrayBufferView {
   const { buffer } = view;
   if (!types.isArrayBuffer(buffer)) return view;
   if (transferred.has(buffer) && buffer.byteLength === 0) {
@@ -100,7 +100,7 @@ function packView(view: ArrayBufferView, isMoved: boolean, transfer: Set<ArrayBu
     );
   }
   if (view.byteLength === buffer.byteLength) {
-    if (isMoved && view.byteLength >= TRANSFER_BYTES_MIN) transfer.add(buffer);
+    if (isTransferred && view.byteLength >= TRANSFER_BYTES_MIN) transfer.add(buffer);
     return view;
   }
   if (!types.isTypedArray(view)) return view;
@@ -146,7 +146,7 @@ export function packError(error: Error, depth = 0): PackedError {
     type: ERROR_CLASSES.findIndex((type) => error instanceof type),
     message: String(message),
     fields,
-    cause: cause instanceof Error && depth < CAUSES_MAX ? packError(cause, depth + 1) : undefined,
+    cause: isError(cause) && depth < CAUSES_MAX ? packError(cause, depth + 1) : undefined,
   };
 }
 

@@ -1,5 +1,5 @@
 import { FlotillaError, type Reason, RpcError } from '../../../src/base/index.js';
-import { Refusal } from '../../../src/metadata/protocol/refusal.js';
+import { CommandRejection } from '../../../src/metadata/protocol/rejection.js';
 
 /** Returns what `decode` returns, or `undefined` if it rejects the input with one of its documented errors. */
 export function decoded<T>(promised: readonly Reason[], decode: () => T): T | undefined {
@@ -23,6 +23,6 @@ export async function decodedLater<T>(promised: readonly Reason[], decode: () =>
 }
 
 function reasonOf(error: unknown): string | undefined {
-  if (error instanceof RpcError || error instanceof Refusal) return error.reason;
+  if (error instanceof RpcError || error instanceof CommandRejection) return error.reason;
   return error instanceof FlotillaError ? error.code : undefined;
 }

@@ -8,7 +8,7 @@ import { FLAG, FRAME, frameOf, PREFACE, settingsFrame, uint32 } from '../../../s
 import { encodeHeaders } from '../../../src/etcd/http2/header-encoder.js';
 import { ClientMemory } from '../../../src/etcd/memory.js';
 import { PutRequest, PutResponse } from '../../../src/etcd/messages.js';
-import { LongChunks, systemClock } from '../../../src/system/index.js';
+import { ChunkScheduler, systemClock } from '../../../src/system/index.js';
 
 /** A socket that keeps nothing. */
 class Sink extends EventEmitter {
@@ -33,10 +33,11 @@ class Sink extends EventEmitter {
   }
 }
 
+const memory = new ClientMemory({ bytes: () => 0, byUser: () => [] }).of('peer');
 const server = new GrpcServer({
   methods: { '/put': unary(PutRequest, PutResponse, () => ({})) },
   messageBytesMax: 1_000,
-  memory: new ClientMemory(() => 0),
+  memoryOf: () => memory,
   onLeaderLost: () => () => undefined,
   onDenied: () => undefined,
   errorOf: () => new GrpcError(STATUS.unknown, 'unknown'),
@@ -64,7 +65,7 @@ export function seeds(): Uint8Array[] {
 export function fuzz(data: Buffer): void {
   const socket = new Sink();
   const clock = { ...systemClock, nowMs: () => 0 };
-  new Http2Connection(socket as unknown as Socket, server.callsOf('user'), clock, new LongChunks(clock));
+  new Http2Connection(socket as unknown as Socket, server.callsOf('user'), clock, new ChunkScheduler(clock));
   socket.emit('data', PREFACE);
   socket.emit('data', data.subarray(0, data.length >>> 1));
   if (!socket.destroyed) socket.emit('data', data.subarray(data.length >>> 1));

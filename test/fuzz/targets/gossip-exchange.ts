@@ -21,8 +21,8 @@ export function seeds(): Uint8Array[] {
     tags: { zone: 'a' },
   };
   const entries: StateEntry[] = [
-    { state: 'alive', facts: self },
-    { state: 'left', facts: { ...self, id: nodeId('b'), tags: {} } },
+    { state: 'alive', lastAlive: self },
+    { state: 'left', lastAlive: { ...self, id: nodeId('b'), tags: {} } },
   ];
   return [
     encodeExchangeRequest({ self, digest: new Uint32Array(DIGEST_BUCKETS) }),

@@ -11,7 +11,7 @@ export function seeds(): Uint8Array[] {
 }
 
 function write(group: number, text: string): JournaledWrite {
-  return { place: { group, incarnation: 1, sequence: 2 ** 32 + group }, position: 4_096, bytes: Buffer.from(text) };
+  return { segmentId: { group, incarnation: 1, sequence: 2 ** 32 + group }, position: 4_096, bytes: Buffer.from(text) };
 }
 
 export function fuzz(data: Buffer): void {

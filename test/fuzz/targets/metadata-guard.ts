@@ -5,7 +5,7 @@ import { KvMachine } from '../../../src/metadata/machine/kv-machine.js';
 import { decodeRequest, encodeRequest } from '../../../src/metadata/protocol/command-codec.js';
 import { drawLeaseId, leaseOwner, mayUseLease } from '../../../src/metadata/protocol/lease-id.js';
 import { countPuts } from '../../../src/metadata/protocol/request-bytes.js';
-import { requiredRights } from '../../../src/metadata/protocol/required-rights.js';
+import { requiredPermissions } from '../../../src/metadata/protocol/required-permissions.js';
 import { leasesOf, RequestGuard } from '../../../src/metadata/store/request-guard.js';
 import { CallingPeer } from '../../../src/rpc/index.js';
 import { decoded } from '../engine/decoded.js';
@@ -51,7 +51,7 @@ export function fuzz(data: Buffer): void {
     if (request === undefined) continue;
     for (const lease of [request.session?.id ?? 0, ...leasesOf(request.command)])
       ok(mayUseLease(lease, leaseOwner(user)), 'the lease of another identity was admitted');
-    for (const right of requiredRights(request.command))
+    for (const right of requiredPermissions(request.command))
       ok(user.may(right), 'a command without its right was admitted');
   }
 }

@@ -1,7 +1,7 @@
 import { ok } from 'node:assert';
-import { newEndpointCounters } from '../../../src/transport/endpoint-counters.js';
+import { EndpointCounters } from '../../../src/transport/endpoint-counters.js';
+import { CoalescedDatagrams } from '../../../src/transport/quic/socket/coalesced-datagrams.js';
 import { FRAGMENT, Fragmenter, PACKET_BYTES_MAX, Reassembly } from '../../../src/transport/quic/socket/fragments.js';
-import { JoinedDatagrams } from '../../../src/transport/quic/socket/joined-datagrams.js';
 
 export function seeds(): Uint8Array[] {
   const fragmenter = new Fragmenter(Buffer.alloc(20, 7), 1_200);
@@ -28,8 +28,8 @@ export function fuzz(message: Buffer): void {
   const receive = ({ length }: Buffer): void => {
     packetBytes += length;
   };
-  const reassembly = new Reassembly({ receive, buffers: { change } }, newEndpointCounters());
-  const joined = new JoinedDatagrams();
+  const reassembly = new Reassembly({ receive, buffers: { change } }, new EndpointCounters());
+  const joined = new CoalescedDatagrams();
   for (let start = 0; start < message.length; ) {
     const end = joined.end(message, start);
     ok(end > start && end <= message.length, 'a datagram is empty or ends behind its message');

@@ -1,6 +1,6 @@
 import { ok } from 'node:assert';
 import { RetryTokens } from '../../../src/transport/quic/socket/acceptor.js';
-import { parseLongHeader, QUIC_VERSION_1 } from '../../../src/transport/quic/socket/long-header.js';
+import { firstPacketBytes, parseLongHeader, QUIC_VERSION_1 } from '../../../src/transport/quic/socket/long-header.js';
 
 const tokens = new RetryTokens(Buffer.alloc(32));
 const ids = { client: Buffer.from('client'), server: Buffer.from('server') };
@@ -17,6 +17,8 @@ function initial(token: Uint8Array): Buffer {
 }
 
 export function fuzz(data: Buffer): void {
+  const packetBytes = firstPacketBytes(data);
+  ok(packetBytes <= data.length && (packetBytes > 0 || data.length === 0));
   const header = parseLongHeader(data);
   if (header === undefined) return;
   ok(header.version !== QUIC_VERSION_1 || (header.dcid.length <= 20 && header.scid.length <= 20));

@@ -13,7 +13,7 @@ import {
   writeCallHead,
   writeEmptyFrame,
 } from '../../../src/rpc/wire/frame.js';
-import { FrameReader } from '../../../src/rpc/wire/frame-reader.js';
+import { RpcFrameReader } from '../../../src/rpc/wire/frame-reader.js';
 import { encodeMessage } from '../../../src/rpc/wire/message.js';
 import { decoded } from '../engine/decoded.js';
 
@@ -53,7 +53,7 @@ export function read(parts: readonly Buffer[]): unknown[] {
     seen.push([type, flags, callId, contentOf(type, flags, bytes, start, end)]);
     return true;
   };
-  const reader = new FrameReader(source, { onFrame }, LANE_LENGTH_MAX);
+  const reader = new RpcFrameReader(source, { onFrame }, LANE_LENGTH_MAX);
   for (const [at, part] of parts.entries()) {
     const fault = reader.push(part, at === parts.length - 1);
     if (fault === undefined) continue;

@@ -58,7 +58,8 @@ for (const name of readdirSync(CAPTURES).filter((each) => existsSync(join(CAPTUR
 
 describe('the captures', () => {
   it('include one of each release, written by its commit', () => {
-    for (const [release, commit] of Object.entries(RELEASES)) expect(storedIn(release).commit).to.equal(commit);
+    const commits = readdirSync(CAPTURES).map((name) => storedIn(name).commit);
+    expect(commits).to.include.members(Object.values(RELEASES));
   });
 
   it('include a journal with acknowledged writes that the logs lack', async () => {

@@ -123,6 +123,26 @@ describe('the dashboard over HTTP', () => {
     await directorClient.close();
   });
 
+  it('admits a second certificate when one has taken all live streams', async () => {
+    const { dashboardUrl } = await start('0.0.0.0:0');
+    const [greedy, other] = [
+      await testTls({ role: 'client', id: 'shop' }),
+      await testTls({ role: 'client', id: 'operator' }),
+    ];
+    const open = ({ pem: { ca, cert, key } }: typeof greedy): Promise<number | undefined> =>
+      new Promise((resolve, reject) => {
+        const onResponse = (response: IncomingMessage): void =>
+          resolve(response.resume().on('error', () => undefined).statusCode);
+        request(`${dashboardUrl}dashboard/live`, { ca, cert, key } as object, onResponse)
+          .on('error', reject)
+          .end();
+      });
+    for (let count = 0; count < 16; count += 1) expect(await open(greedy)).to.equal(200);
+    expect(await open(greedy)).to.equal(400);
+    expect(await open(other)).to.equal(200);
+    expect(await open(greedy)).to.equal(400);
+  });
+
   it('disconnects the holder of a denied certificate', async () => {
     const director = await start('0.0.0.0:0');
     const [stolen, admin] = [

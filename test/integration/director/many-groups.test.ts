@@ -34,14 +34,14 @@ describe('a director with hundreds of busy groups', () => {
   it('yields to other work while it formats its metrics', async () => {
     const metrics = director.metrics();
     await formatMetrics(); // loads the library
-    let turns = 0;
+    let iterations = 0;
     let next = setImmediate(function count() {
-      turns += 1;
+      iterations += 1;
       next = setImmediate(count);
     });
     await formatMetrics({ metrics: () => metrics });
     clearImmediate(next);
-    expect(turns).to.be.at.least(4);
+    expect(iterations).to.be.at.least(4);
   });
 
   it('reports its activity in a form that the dashboards of other directors accept', () => {

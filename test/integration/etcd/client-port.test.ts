@@ -240,7 +240,7 @@ describe('etcd: the certificates of existing clients', () => {
   it('fail startup when their files are unusable', async () => {
     for (const [etcdTls, message] of [
       [{ certFile: files.certFile }, 'give both'],
-      [{ clientCA: files.clientCaFile }, 'has no "clientCA"'],
+      [{ clientCA: files.clientCaFile }, 'unknown option clientCA of etcdTls'],
       [{ clientCaFile: files.certFile }, 'server.crt has no certificate of an authority'],
       [{ certFile: files.clientCaFile, keyFile: files.keyFile }, 'server.key is not the key of'],
     ] as const) {

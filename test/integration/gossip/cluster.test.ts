@@ -94,14 +94,14 @@ describe(`${NODES} gossip nodes on real UDP and QUIC sockets`, () => {
 
   it('ignore replayed and forged datagrams from an unknown socket', async () => {
     const victim = hosts[3]!;
-    const stranger = await endpoint('client', 'stranger');
-    const channel = stranger.datagrams(() => {}, { bytesMax: 2_000 });
+    const outsider = await endpoint('client', 'stranger');
+    const channel = outsider.datagrams(() => {}, { bytesMax: 2_000 });
     const incarnations = () =>
       victim.node.members().map(({ id, incarnation, state }) => `${id} ${incarnation} ${state}`);
     const before = incarnations();
     const { datagrams } = victim.node.counters;
-    const heard = victim.heard.slice(-20);
-    for (const { bytes } of heard) {
+    const received = victim.received.slice(-20);
+    for (const { bytes } of received) {
       channel.send(bytes, victim.address);
       channel.send(
         Uint8Array.from(bytes, (byte, i) => (i === 60 ? byte ^ 1 : byte)),
@@ -112,7 +112,7 @@ describe(`${NODES} gossip nodes on real UDP and QUIC sockets`, () => {
       const { replayed, unopened, stale } = victim.node.counters.datagrams;
       return replayed + unopened + stale - (datagrams.replayed + datagrams.unopened + datagrams.stale);
     };
-    await until('all are refused', () => refused() === 2 * heard.length);
+    await until('all are refused', () => refused() === 2 * received.length);
     expect(victim.node.counters.datagrams.replayed).to.be.above(datagrams.replayed);
     expect(incarnations()).to.deep.equal(before);
     expect(isAgreed()).to.equal(true);

@@ -32,7 +32,7 @@ export class GossipHost {
   readonly endpoint: Endpoint;
   readonly server: RpcServer;
   /** Every raw datagram received from the network. */
-  readonly heard: { readonly bytes: Uint8Array; readonly from: SocketAddress }[] = [];
+  readonly received: { readonly bytes: Uint8Array; readonly from: SocketAddress }[] = [];
   private readonly heldBack: (() => void)[] = [];
   private isPaused = false;
   private receiver: DatagramReceiver | undefined;
@@ -102,7 +102,7 @@ export class GossipHost {
   private taking(receive: DatagramReceiver): DatagramReceiver {
     this.receiver = receive;
     return (bytes, from) => {
-      this.heard.push({ bytes: Uint8Array.from(bytes), from });
+      this.received.push({ bytes: Uint8Array.from(bytes), from });
       this.whenRunning(() => receive(bytes, from));
     };
   }

@@ -267,7 +267,7 @@ describe('the HTTP gateway', () => {
         [{ services: ['*'] }, 'SERVICE.METHOD'],
         [{ services: [{ service: Web }] }, 'definition'],
         [{ services: undefined }, 'services must be'],
-        [{ auth: () => 'a' }, 'no option auth'],
+        [{ auth: () => 'a' }, 'unknown option auth'],
         [{ requestHeaders: ['Flotilla-User'] }, 'requestHeaders must be'],
         [{ origins: ['https://app.test/'] }, 'origins must be'],
         [{ messageBytesMax: 'much' }, 'messageBytesMax must be'],

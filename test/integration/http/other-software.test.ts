@@ -127,7 +127,8 @@ describe('the HTTP gateway with other software', () => {
       return await site.listen(app.routing);
     },
     Hono: () => {
-      const app = new Hono().mount('/rpc', gateway());
+      const prefixed = gateway('/rpc');
+      const app = new Hono().all('/rpc/*', (context) => prefixed(context.req.raw));
       // By default it replaces the global `Request` and `Response`, which the other tests of this process would get.
       return site.listen(getRequestListener(app.fetch, { overrideGlobalObjects: false }));
     },

@@ -12,7 +12,7 @@ import {
 } from './net-world.js';
 
 /** Sends heartbeats like a leader until one sent by this call arrives. */
-async function beatUntilHeard(
+async function beatUntilReceived(
   world: NetWorld,
   from: TestDirector,
   to: TestDirector,
@@ -32,11 +32,11 @@ onBothTransports('links between directors', (current) => {
     const world = current();
     const a = await world.director('d1');
     const b = await world.director('d2');
-    await beatUntilHeard(world, a, b, 1);
+    await beatUntilReceived(world, a, b, 1);
     const { address } = b.endpoint;
     await world.crash(b);
     const again = await world.director('d2', { address });
-    await beatUntilHeard(world, a, again, 1_000);
+    await beatUntilReceived(world, a, again, 1_000);
     expect(a.group.lost).to.include(b.id);
     say(again, a, heartbeat(5));
     await world.until('the way back', () => a.group.rounds.includes(5));
@@ -47,7 +47,7 @@ onBothTransports('links between directors', (current) => {
     const world = current();
     const a = await world.director('d1');
     const b = await world.director('d2');
-    await beatUntilHeard(world, a, b, 1);
+    await beatUntilReceived(world, a, b, 1);
     const { address } = a.endpoint;
     await world.crash(a);
     const again = await world.director('d1', { address });
@@ -62,7 +62,7 @@ onBothTransports('links between directors', (current) => {
     const world = current();
     const a = await world.director('d1');
     const b = await world.director('d2');
-    await beatUntilHeard(world, a, b, 1);
+    await beatUntilReceived(world, a, b, 1);
     const { address } = b.endpoint;
     await world.crash(b);
     for (let round = 1; round <= 30; round += 1) {
@@ -72,7 +72,7 @@ onBothTransports('links between directors', (current) => {
     }
     expect(a.group.lost.length).to.be.greaterThan(1);
     const again = await world.director('d2', { address });
-    await beatUntilHeard(world, a, again, 1_000);
+    await beatUntilReceived(world, a, again, 1_000);
   });
 
   it('move with their channel to a new connection without loss', async () => {
@@ -95,8 +95,8 @@ onBothTransports('links between directors', (current) => {
     const world = current();
     const a = await world.director('d1');
     const b = await world.director('d2');
-    await beatUntilHeard(world, a, b, 1);
-    await beatUntilHeard(world, b, a, 1);
+    await beatUntilReceived(world, a, b, 1);
+    await beatUntilReceived(world, b, a, 1);
     await b.network.close();
     await world.until('the loss', () => a.group.lost.includes(b.id));
     await world.until('nothing to be in progress', () => b.server.inFlight === 0 && a.server.inFlight === 0);
@@ -110,12 +110,12 @@ onBothTransports('links between directors', (current) => {
       ['d4', 'd3'],
     ] as const) {
       const [a, b] = [await world.director(self), await world.director(other)];
-      await beatUntilHeard(world, a, b, 1);
-      await beatUntilHeard(world, b, a, 1);
+      await beatUntilReceived(world, a, b, 1);
+      await beatUntilReceived(world, b, a, 1);
       a.network.startDraining();
       expect(await world.run(a.server.drain({ timeoutMs: 10_000 }))).to.equal(true);
-      await beatUntilHeard(world, a, b, 1_000);
-      await beatUntilHeard(world, b, a, 1_000);
+      await beatUntilReceived(world, a, b, 1_000);
+      await beatUntilReceived(world, b, a, 1_000);
     }
   });
 
@@ -137,7 +137,7 @@ describe('links between directors in memory', () => {
 
   it('are abandoned when a peer is silent, long before the connection times out', async () => {
     const [a, b] = [await world.director('d1'), await world.director('d2')];
-    await beatUntilHeard(world, a, b, 1);
+    await beatUntilReceived(world, a, b, 1);
     world.network.cut(a.endpoint.address, b.endpoint.address);
     const cutMs = world.clock.nowMs();
     while (a.network.counters.silences === 0) {
@@ -147,7 +147,7 @@ describe('links between directors in memory', () => {
     expect(world.clock.nowMs() - cutMs).to.be.within(2_000, 3_500);
     expect(a.group.lost).to.include(b.id);
     world.network.heal(a.endpoint.address, b.endpoint.address);
-    await beatUntilHeard(world, a, b, 1_000);
+    await beatUntilReceived(world, a, b, 1_000);
   });
 
   it('of both classes are re-established after a partition that only one side detected', async () => {
@@ -184,7 +184,7 @@ describe('links between directors in memory', () => {
 
   it('are re-established when the peer has lost their connection but still sends on others', async () => {
     const [a, b] = [await world.director('d1'), await world.director('d2')];
-    await beatUntilHeard(world, a, b, 1);
+    await beatUntilReceived(world, a, b, 1);
     world.network.cut(a.endpoint.address, b.endpoint.address);
     for (const connection of [...b.endpoint.connections()]) if (!connection.initiator) connection.close(0, 'lost');
     world.network.heal(a.endpoint.address, b.endpoint.address);
@@ -199,7 +199,7 @@ describe('links between directors in memory', () => {
 
   it('that the peer dialed are used immediately when it has silently lost the others', async () => {
     const [a, b] = [await world.director('d1'), await world.director('d2')];
-    await beatUntilHeard(world, a, b, 1);
+    await beatUntilReceived(world, a, b, 1);
     for (const connection of [...b.endpoint.connections()] as MemoryConnection[]) connection.fail('timeout', 'lost');
     for (let round = 100; round < 110; round += 1) {
       say(a, b, heartbeat(round));
@@ -224,7 +224,7 @@ describe('links between directors in memory', () => {
   it('buffer at most the budget for a peer that does not read, and report what was dropped', async () => {
     const options = { peerBytesMax: 1_000_000, silenceMsMax: 3_600_000 };
     const [a, b] = [await world.director('d1', { options }), await world.director('d2')];
-    await beatUntilHeard(world, a, b, 1);
+    await beatUntilReceived(world, a, b, 1);
     world.network.cut(a.endpoint.address, b.endpoint.address);
     for (let index = 1; index <= 400; index += 1) {
       say(a, b, append(index, 20_000));
@@ -244,7 +244,7 @@ describe('links between directors in memory', () => {
     const a = await world.director('d1', { options });
     const others = [await world.director('d2'), await world.director('d3')];
     for (const other of others) {
-      await beatUntilHeard(world, a, other, 1);
+      await beatUntilReceived(world, a, other, 1);
       world.network.cut(a.endpoint.address, other.endpoint.address);
     }
     for (let index = 1; index <= 200; index += 1) {
@@ -256,7 +256,7 @@ describe('links between directors in memory', () => {
 
   it('batch the heartbeats of many groups for the configured time', async () => {
     const [a, b] = [await world.director('d1', { options: { heartbeatWindowMs: 10 } }), await world.director('d2')];
-    await beatUntilHeard(world, a, b, 1);
+    await beatUntilReceived(world, a, b, 1);
     const before = a.network.counters.framesSent;
     for (let group = 1; group <= 50; group += 1) {
       a.network.send(b.id, group as never, 1 as never, heartbeat(1));

@@ -110,8 +110,8 @@ onBothTransports('the service between directors', (current) => {
         logger: silentLogger,
       });
       const propose = { name: 'flotilla.raft.propose', definition: unary() };
-      const refused = await world.run(channel.unary(propose, Buffer.of(0, 0, 0, 0)).catch((error: Error) => error));
-      expect(refused).to.include({ reason: 'FORBIDDEN' });
+      const rejected = await world.run(channel.unary(propose, Buffer.of(0, 0, 0, 0)).catch((error: Error) => error));
+      expect(rejected).to.include({ reason: 'FORBIDDEN' });
       for (const name of ['link', 'snapshot']) {
         const method = { name: `flotilla.raft.${name}`, definition: bidiStream() };
         const replies = channel.bidiStream(method, [Buffer.of(1)])[Symbol.asyncIterator]();
@@ -119,8 +119,8 @@ onBothTransports('the service between directors', (current) => {
         expect(outcome, name).to.include({ reason: 'FORBIDDEN' });
       }
       const parts = { name: 'flotilla.raft.proposeParts', definition: clientStream() };
-      const refusedParts = channel.clientStream(parts, [Buffer.of(3)]).catch((error: Error) => error);
-      expect(await world.run(refusedParts)).to.include({ reason: 'FORBIDDEN' });
+      const rejectedParts = channel.clientStream(parts, [Buffer.of(3)]).catch((error: Error) => error);
+      expect(await world.run(rejectedParts)).to.include({ reason: 'FORBIDDEN' });
       await channel.close();
     }
     expect(b.network.counters.linksOpened).to.equal(0);
@@ -146,8 +146,8 @@ onBothTransports('the service between directors', (current) => {
       logger: silentLogger,
     });
     for (const parts of [[], [PART], [LAST, LAST], [PART, 'text'], [Buffer.alloc(0)], [Buffer.of(9)], [PART, LAST]]) {
-      const refused = await world.run(channel.clientStream(method, parts).catch((error: Error) => error));
-      expect(refused).to.include({ code: 'INVALID_ARGUMENT' });
+      const rejected = await world.run(channel.clientStream(method, parts).catch((error: Error) => error));
+      expect(rejected).to.include({ code: 'INVALID_ARGUMENT' });
     }
     expect(proposed).to.have.length(1);
     await channel.close();

@@ -109,20 +109,19 @@ onBothTransports('snapshots between directors', (current) => {
     const { a, b } = await pair(world, { options: { snapshot: { compressAboveBytes: Number.POSITIVE_INFINITY } } });
     say(a, b, heartbeat(0));
     await world.until('the link', () => b.group.rounds.length === 1);
-    let done = false;
-    const sending = a.network.sendSnapshot(b.id, GROUP, FROM, install(meta()), await storeWith(content(30_000_000)));
-    const over = sending.finally(() => {
-      done = true;
-    });
-    let beside = 0;
-    for (let round = 1; !done; round += 1) {
-      say(a, b, heartbeat(round));
-      await world.until('the heartbeat', () => b.group.rounds.includes(round));
-      if (!done) beside += 1;
-      await world.pass(1);
-    }
-    await over;
-    expect(beside).to.be.greaterThan(5);
+    // Progress is measured in bytes, because the number of round trips that fit into a transfer depends on the machine.
+    const sizeBytes = 30_000_000;
+    const source = await storeWith(content(sizeBytes));
+    const arrivals: number[] = [];
+    b.group.onReceive = () => {
+      arrivals.push(b.network.counters.snapshotBytesReceived);
+      if (b.group.count('installSnapshot') === 0) say(a, b, heartbeat(arrivals.length + 1));
+    };
+    say(a, b, heartbeat(1));
+    await world.run(a.network.sendSnapshot(b.id, GROUP, FROM, install(meta()), source));
+    const bytesPerHeartbeat = arrivals.map((bytes, at) => bytes - (arrivals[at - 1] ?? 0));
+    expect(arrivals.at(-1)).to.be.at.least(sizeBytes);
+    expect(Math.max(...bytesPerHeartbeat)).to.be.below(sizeBytes / 4);
     expect(b.group.lost).to.deep.equal([]);
   });
 

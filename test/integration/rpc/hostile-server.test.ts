@@ -12,8 +12,7 @@ import {
 } from '../../../src/rpc/index.js';
 import { FRAME, STREAM_KIND } from '../../../src/rpc/wire/frame.js';
 import { RecordingConnection, type RecordingStream, testIdentity, write } from '../../../src/testing/index.js';
-import type { Connection, Endpoint } from '../../../src/transport/index.js';
-import { BufferBudget } from '../../../src/transport/quic/index.js';
+import { BufferBudget, type Connection, type Endpoint } from '../../../src/transport/index.js';
 import { endpoint } from '../transport/quic/support.js';
 import { frame, framesOf, message, preamble } from './raw-peer.js';
 import { collect, failureOf, onBothTransports, QuicWorld } from './world.js';

@@ -9,7 +9,7 @@ import {
   STREAM_KIND,
   writeCallHead,
 } from '../../../src/rpc/wire/frame.js';
-import { FrameReader } from '../../../src/rpc/wire/frame-reader.js';
+import { RpcFrameReader } from '../../../src/rpc/wire/frame-reader.js';
 import { encodeMessage, joinedMessage } from '../../../src/rpc/wire/message.js';
 import { openRecorded, RecordingConnection, type RecordingStream, write } from '../../../src/testing/index.js';
 import type { Connection, Stream } from '../../../src/transport/index.js';
@@ -85,7 +85,7 @@ export function framesOf(data: Buffer): RawFrame[] {
       return true;
     },
   };
-  new FrameReader(EAGER, sink, 64 * 1024 * 1024).push(data, false);
+  new RpcFrameReader(EAGER, sink, 64 * 1024 * 1024).push(data, false);
   return frames;
 }
 

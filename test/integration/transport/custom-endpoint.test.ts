@@ -114,6 +114,7 @@ function pairOn(clock: SimulatedClock): TransportPair & { readonly server: Endpo
     ...limits,
     closedAddress: { host: '127.0.0.1', port: 9 },
     pass: () => clock.advance(1),
+    nowMs: () => clock.nowMs(),
     close: async () => {
       await Promise.all([client.close(), server.close()]);
     },

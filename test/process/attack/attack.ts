@@ -6,7 +6,7 @@ export interface Attack {
   /** What `run` returns if the cluster resists. */
   readonly expected: string;
   /** The attacker has no certificate and only sends datagrams, so honest clients must be barely affected. */
-  readonly isByStranger?: boolean;
+  readonly isUnauthenticated?: boolean;
   /** Runs the attack, and returns a short description of the outcome. */
   run(target: Target): Promise<string>;
 }

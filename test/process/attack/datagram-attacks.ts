@@ -28,7 +28,7 @@ function garbage(index: number): Buffer {
 export const garbageFlood: Attack = {
   name: 'garbage, 20,000 datagrams a second',
   expected: 'calls go on',
-  isByStranger: true,
+  isUnauthenticated: true,
   async run(target) {
     const datagrams = Array.from({ length: 300 }, (_, i) => garbage(i));
     const socket = dgram.createSocket('udp4');
@@ -51,7 +51,7 @@ export const garbageFlood: Attack = {
 export const silentStrangers: Attack = {
   name: 'strangers that answer a Retry and fall silent',
   expected: 'newcomers get in',
-  isByStranger: true,
+  isUnauthenticated: true,
   async run(target) {
     const { ca } = await target.certificate('client', 'stranger');
     const { address } = target.node('d1');

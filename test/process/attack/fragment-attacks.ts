@@ -1,7 +1,7 @@
 /** Attacks with long-packet fragments, which are unauthenticated until they are reassembled. */
 import { randomBytes } from 'node:crypto';
 import { Prng } from '../../../src/base/index.js';
-import { newConnectionId, takesFragments } from '../../../src/transport/quic/socket/connection-id.js';
+import { newConnectionId, supportsFragments } from '../../../src/transport/quic/socket/connection-id.js';
 import {
   FRAGMENT,
   HEADER_BYTES,
@@ -34,7 +34,7 @@ export const hostileFragments: Attack = {
       }
       const ids = clients.map(({ native }) => native.destinationId());
       // On other systems the worker accepts no fragments, and has to drop these.
-      if (process.platform === 'linux' && !ids.every(takesFragments)) return 'the worker takes no fragments';
+      if (process.platform === 'linux' && !ids.every(supportsFragments)) return 'the worker takes no fragments';
       // The worker closes a connection that sends no hello after five seconds.
       for (let round = 0, endMs = performance.now() + 2_500; performance.now() < endMs; round += 1) {
         const at = round % CONNECTIONS;

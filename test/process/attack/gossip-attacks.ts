@@ -1,6 +1,6 @@
 /** Attacks by the holder of one worker certificate, who gets the gossip keys of the cluster. */
 import dgram from 'node:dgram';
-import { nodeId } from '../../../src/base/index.js';
+import { nodeId, RpcError } from '../../../src/base/index.js';
 import { ClusterEnvelope } from '../../../src/gossip/cluster-envelope.js';
 import { memberTags } from '../../../src/gossip/cluster-member.js';
 import { GOSSIP_BOUNDS } from '../../../src/gossip/core/bounds.js';
@@ -63,16 +63,19 @@ export const inventedMembers: Attack = {
   async run(target) {
     const { channel, gossip, clusterId } = await gossipOf(target);
     const envelope = new ClusterEnvelope(clusterId);
-    const facts = { type: 'alive', address: { host: '127.0.0.1', port: 9 }, tags: memberTags({}, 'worker') } as const;
+    const lastAlive = {
+      type: 'alive',
+      address: { host: '127.0.0.1', port: 9 },
+      tags: memberTags({}, 'worker'),
+    } as const;
     for (let incarnation = 1; incarnation <= 20; incarnation += 1) {
       const entries = Array.from({ length: GOSSIP_BOUNDS.membersMax }, (_, at) => ({
         state: 'suspect' as const,
-        facts: { ...facts, id: nodeId(`x${at}`), incarnation },
+        lastAlive: { ...lastAlive, id: nodeId(`x${at}`), incarnation },
       }));
       const push = envelope.wrap(encodeExchangePush({ sender: nodeId('traitor'), entries }));
-      // The director rate-limits these, but accepts the first.
-      await gossip.push(push).catch((error: unknown) => (incarnation === 1 ? Promise.reject(error) : undefined));
-      await pause(200);
+      // Waiting for the rate limit gives the director the same work on a fast machine as on a slow one.
+      while (await gossip.push(push, { timeoutMs: 0 }).then(() => false, isOverloaded)) await pause(200);
     }
     await channel.close();
     await target.addWorker('w3');
@@ -80,3 +83,9 @@ export const inventedMembers: Attack = {
     return isIn ? this.expected : `workers: ${(await target.aliveWorkers()).join(', ')}`;
   },
 };
+
+/** Rethrows any other error. */
+function isOverloaded(error: unknown): true {
+  if (error instanceof RpcError && error.reason === 'OVERLOADED') return true;
+  throw error;
+}

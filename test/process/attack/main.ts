@@ -4,7 +4,7 @@
  */
 import { cpus } from 'node:os';
 import { parseArgs } from 'node:util';
-import { type Column, formatTable } from '../../../src/cli/output/format.js';
+import { formatTable, type TableColumn } from '../../../src/cli/output/format.js';
 import { pause } from './attack.js';
 import { ATTACKS, type AttackRow, runAttacks } from './run-attacks.js';
 
@@ -21,7 +21,7 @@ if (attacks.length === 0) {
   process.exit(2);
 }
 const ms = (value: number | undefined): string => (value === undefined ? '-' : `${value.toFixed(1)} ms`);
-const columns: Column<AttackRow>[] = [
+const columns: TableColumn<AttackRow>[] = [
   { title: 'ATTACK', value: ({ attack }) => attack },
   { title: 'EXPECTED', value: ({ expected }) => expected },
   { title: 'SEEN', value: ({ seen, expected }) => (seen === expected ? 'the same' : seen) },

@@ -130,7 +130,7 @@ export async function runAttacks(options: AttackOptions): Promise<AttackRow[]> {
       if (attack === NO_ATTACK) usualMs = p99Ms;
       const elsewhereMs = elsewhere?.p99Ms;
       const unnoticedMs = P99_FACTOR_MAX * Math.max(usualMs, P99_MS_MIN, elsewhereMs ?? 0);
-      const p99MsMax = attack.isByStranger === true ? unnoticedMs : Math.max(unnoticedMs, P99_MS_MAX);
+      const p99MsMax = attack.isUnauthenticated === true ? unnoticedMs : Math.max(unnoticedMs, P99_MS_MAX);
       const faults = [
         ...(seen === attack.expected ? [] : ['outcome']),
         ...(calls > 0 && failures <= calls * FAILURE_SHARE_MAX ? [] : ['failures']),

@@ -18,6 +18,12 @@ export const BUDGET_BYTES = peerMemoryBytesMax(
   systemMemoryBytes(),
 );
 
+/**
+ * A heap limit that matches the small budget, as in a container. With the limit of a large machine, the heap grows to four
+ * times the live data before it is collected, and that garbage alone can exceed the budget.
+ */
+const HEAP = { NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ''} --max-old-space-size=512` };
+
 /** The services of the workers: the examples, and a method that holds its message for a while. */
 const SERVICES = `
 import { defineService, implement, unary } from '${PUBLIC_API}';
@@ -158,7 +164,7 @@ export class Target {
   }
 
   private async add(id: string, args: readonly string[]): Promise<Victim> {
-    const process = this.sandbox.start([...args, ...LISTEN, '--config', this.config]);
+    const process = this.sandbox.start([...args, ...LISTEN, '--config', this.config], HEAP);
     const [, role, , address] = await process.sees(/^flotilla: ready role=(\w+) id=(\S+) address=(\S+)/m);
     const node = { id: nodeId(id), role: role as NodeRole, address: parseAddress(address ?? ''), process };
     this.nodes.set(id, node);

@@ -11,6 +11,7 @@ import type { ChaosNode } from './node.js';
 /**
  * The kinds of faults. A process is killed, terminated, paused or starved of CPU. One director loses power, or all do
  * together, and only synced bytes remain. Links are cut, drop datagrams or delay them. A director's disk is full.
+ * For 3 to 20 s, the clients are cut off from all workers (`outage`), or can reach them only over TCP (`udp`).
  */
 export const FAULT_KINDS = [
   'kill',
@@ -23,6 +24,8 @@ export const FAULT_KINDS = [
   'loss',
   'delay',
   'full',
+  'outage',
+  'udp',
 ] as const;
 
 export type FaultKind = (typeof FAULT_KINDS)[number];
@@ -37,6 +40,7 @@ export class Faults {
   /** Nodes whose process or disk has a fault. They do not get another one. */
   private readonly busy = new Set<ChaosNode>();
   private readonly running = new Set<Promise<void>>();
+  private outageEndMs = 0;
   private ending = new AbortController();
 
   constructor(cluster: ChaosCluster, health: Health, kinds: readonly FaultKind[], random: Prng) {
@@ -70,6 +74,7 @@ export class Faults {
   /** Ends all faults. Resolves when the processes run again, which they may never do. */
   async heal(): Promise<void> {
     this.ending.abort();
+    this.outageEndMs = 0;
     await Promise.all(this.running);
   }
 
@@ -77,8 +82,11 @@ export class Faults {
     const fault = this.faultOf(kind, random);
     const { nodes = [], touches, begin, end } = fault;
     if (nodes.some((node) => this.busy.has(node) || !node.isReady)) return;
+    // Overlapping outages would last for the whole storm.
+    if (fault.lastsMs !== undefined && performance.now() < this.outageEndMs) return;
+    if (fault.lastsMs !== undefined) this.outageEndMs = performance.now() + fault.lastsMs;
     this.counts.set(kind, (this.counts.get(kind) ?? 0) + 1);
-    const lastsMs = 300 + random.float() ** 2 * 12_000;
+    const lastsMs = fault.lastsMs ?? 300 + random.float() ** 2 * 12_000;
     const { signal } = this.ending;
     const run = async (): Promise<void> => {
       for (const node of nodes) this.busy.add(node);
@@ -115,11 +123,20 @@ export class Faults {
       case 'starve':
         return { nodes: [any], begin: () => any.starve(200 + random.float() * 4_000), end: () => any.resume() };
       case 'full': {
-        const roomBytes = random.int(100_000);
-        return { nodes: [director], begin: () => director.setRoom(roomBytes), end: () => director.setRoom(undefined) };
+        const freeBytes = random.int(100_000);
+        return {
+          nodes: [director],
+          begin: () => director.setFreeSpace(freeBytes),
+          end: () => director.setFreeSpace(undefined),
+        };
       }
       case 'cut':
         return this.linkFault({ lossRate: 1 }, this.drawLinks(random));
+      case 'outage':
+      case 'udp': {
+        const fault = this.linkFault({ lossRate: 1 }, this.drawOutage(random), kind === 'udp');
+        return { ...fault, lastsMs: 3_000 + random.float() * 17_000 };
+      }
       case 'loss':
         return this.linkFault({ lossRate: 0.02 + random.float() * 0.4 }, this.drawLinks(random));
       case 'delay': {
@@ -129,14 +146,23 @@ export class Faults {
     }
   }
 
-  private linkFault(path: Partial<ProxyPath>, affects: Affects): Fault {
+  private linkFault(path: Partial<ProxyPath>, affects: Affects, isUdpOnly = false): Fault {
     const { faults } = this.cluster.network;
-    const fault = { path, affects };
+    const fault = { path, affects, isUdpOnly };
     return {
       touches: (names) => names.some((from) => names.some((to) => from !== to && affects(from, to))),
       begin: () => void faults.add(fault),
       end: () => void faults.delete(fault),
     };
+  }
+
+  /** Between the clients and the workers, around the clients, or around the workers. */
+  private drawOutage(random: Prng): Affects {
+    const isWorker = (name: string): boolean => this.cluster.workers.some(({ id }) => id === name);
+    const isAroundClients: Affects = (from, to) => (from === CLIENTS) !== (to === CLIENTS);
+    const isAroundWorkers: Affects = (from, to) => isWorker(from) !== isWorker(to);
+    const isBetween: Affects = (from, to) => isAroundClients(from, to) && isAroundWorkers(from, to);
+    return pick([isBetween, isAroundClients, isAroundWorkers], random);
   }
 
   /** Between two halves, in one direction between them, between them except for one node, or around one node. */
@@ -160,6 +186,8 @@ interface Fault {
   readonly nodes?: readonly ChaosNode[];
   /** Default: it affects `nodes`. */
   readonly touches?: Touches;
+  /** Default: up to 12 s, mostly short. */
+  readonly lastsMs?: number;
   begin(): Promise<void> | void;
   end(): Promise<void> | void;
 }

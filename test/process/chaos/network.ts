@@ -6,6 +6,7 @@ import { type ChaosTransport, usesTcp } from './transports.js';
 /** A fault on the links between some nodes. */
 export interface LinkFault {
   readonly path: Partial<ProxyPath>;
+  readonly isUdpOnly?: boolean;
   affects(from: string, to: string): boolean;
 }
 
@@ -21,9 +22,10 @@ export class Network {
   private readonly tcpProxies: TcpProxy[] = [];
   private readonly hosts = new Map<string, string>();
   private readonly seed: string;
-  private readonly transport: ChaosTransport;
+  private readonly transport: ChaosTransport | undefined;
 
-  constructor(seed: string, transport: ChaosTransport = 'auto') {
+  /** @param transport without it, only UDP passes */
+  constructor(seed: string, transport?: ChaosTransport) {
     this.seed = seed;
     this.transport = transport;
   }
@@ -48,16 +50,16 @@ export class Network {
     const target = { host, port };
     const listen = { host: '127.0.0.1', port: proxyPort };
     const seed = `${this.seed} ${node} ${this.proxies.length}`;
-    const between = (other: string | undefined, direction: ProxyDirection): Partial<ProxyPath> | undefined =>
-      direction === 'toTarget' ? this.pathOf(other ?? CLIENTS, node) : this.pathOf(node, other ?? CLIENTS);
+    const between = (other = CLIENTS, direction: ProxyDirection, isTcp: boolean): Partial<ProxyPath> | undefined =>
+      direction === 'toTarget' ? this.pathOf(other, node, isTcp) : this.pathOf(node, other, isTcp);
     this.owners.set(target.port, node);
     const udpPath = (client: SocketAddress, direction: ProxyDirection) =>
-      transport === 'tcp' ? { lossRate: 1 } : between(this.owners.get(client.port), direction);
+      transport === 'tcp' ? { lossRate: 1 } : between(this.owners.get(client.port), direction, false);
     const proxy = await UdpProxy.start({ listen, target, seed, pathOf: udpPath, hasExactDelays: false });
     this.proxies.push(proxy);
     if (!usesTcp(transport)) return proxy.address.port;
     const tcpPath = (host: string, direction: ProxyDirection) =>
-      transport === 'tcp' ? between(this.hosts.get(host), direction) : undefined;
+      transport === 'fallback' ? undefined : between(this.hosts.get(host), direction, true);
     const { address } = proxy;
     this.tcpProxies.push(await TcpProxy.start({ listen: address, target, pathOf: tcpPath, random: new Prng(seed) }));
     return address.port;
@@ -67,8 +69,9 @@ export class Network {
     await Promise.all([...this.proxies, ...this.tcpProxies].map((proxy) => proxy.close()));
   }
 
-  private pathOf(from: string, to: string): Partial<ProxyPath> | undefined {
-    const paths = [...this.faults].filter((fault) => fault.affects(from, to)).map(({ path }) => path);
+  private pathOf(from: string, to: string, isTcp: boolean): Partial<ProxyPath> | undefined {
+    const faults = [...this.faults].filter((fault) => fault.affects(from, to) && !(isTcp && fault.isUdpOnly === true));
+    const paths = faults.map(({ path }) => path);
     if (paths.length < 2) return paths[0];
     // A cut takes precedence over any other fault of the link.
     const lossRate = Math.max(...paths.map((path) => path.lossRate ?? 0));

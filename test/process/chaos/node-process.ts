@@ -25,14 +25,14 @@ export interface NodePlan {
   readonly bulkProxyPort: number;
   readonly options: DirectorOptions | Omit<WorkerOptions, 'services'>;
   /** How many bytes the files of a director may still grow by. */
-  readonly roomBytes?: number | undefined;
+  readonly freeBytes?: number | undefined;
   /** The disk reports writes as durable when they are not. */
   readonly hasLyingDisk?: boolean | undefined;
   /** The file to which a worker writes the calls that it executes. */
   readonly executedFile: string;
 }
 
-export type Question = { readonly type: 'state' } | { readonly type: 'room'; readonly bytes: number | undefined };
+export type Question = { readonly type: 'state' } | { readonly type: 'freeSpace'; readonly bytes: number | undefined };
 
 /** The status that a director reports. */
 export interface DirectorState {
@@ -53,7 +53,7 @@ async function startDirector(): Promise<Director> {
   const runtime = await openSockets(checked.node);
   const opened = new TestDisk(dataDir, plan.hasLyingDisk);
   disk = opened;
-  opened.setRoom(plan.roomBytes);
+  opened.setFreeSpace(plan.freeBytes);
   const directory = (name: string) => opened.directory(name);
   const storage = await openDiskStorage({ directory }, runtime, checked.settings.raft.persistence.segmentBytes);
   const director = Director.assemble(await directorDependencies(checked, runtime, storage));
@@ -65,7 +65,7 @@ async function startDirector(): Promise<Director> {
 async function startWorker(): Promise<Worker> {
   const executed = openSync(plan.executedFile, 'a');
   // Written synchronously, so that it survives a crash.
-  const services = [jobsService(id, (call) => writeSync(executed, `${call}\n`))];
+  const services = [jobsService((call) => writeSync(executed, `${call}\n`))];
   const checked = checkWorker({ ...(plan.options as WorkerOptions), services, logger });
   const worker = Worker.assemble(checked, await openSockets(checked.node));
   await worker.ready(Number.POSITIVE_INFINITY);
@@ -89,8 +89,8 @@ async function openSockets(options: NodeOptions): Promise<NodeRuntime> {
 }
 
 function answer(director: Director, question: Question): DirectorState | 'done' {
-  if (question.type === 'room') {
-    disk?.setRoom(question.bytes);
+  if (question.type === 'freeSpace') {
+    disk?.setFreeSpace(question.bytes);
     return 'done';
   }
   return { ...director.metadataHash(), workers: director.workers().map((worker) => worker.id) };

@@ -9,6 +9,8 @@ export class ChaosNode {
   readonly id: string;
   readonly role: NodePlan['role'];
   isReady = false;
+  /** When its processes were killed or terminated, by `performance.now()`. */
+  readonly stoppedMs: number[] = [];
   private plan: NodePlan;
   private readonly logFile: string;
   private readonly onWrong: (message: string) => void;
@@ -46,7 +48,7 @@ export class ChaosNode {
       if (this.child !== child) return;
       this.isReady = false;
       // Only a full disk may make it exit, with an error that reports this.
-      if (code !== 1 || this.plan.roomBytes === undefined) {
+      if (code !== 1 || this.plan.freeBytes === undefined) {
         this.onWrong(`${this.id} ended by itself with ${signal ?? code}; see ${this.logFile}`);
         for (const resolve of this.becomesReady.splice(0)) resolve();
       }
@@ -104,9 +106,9 @@ export class ChaosNode {
   }
 
   /** Lets the files of a director grow by this many more bytes. `undefined` removes the limit. */
-  async setRoom(roomBytes: number | undefined): Promise<void> {
-    this.plan = { ...this.plan, roomBytes };
-    if (this.isReady) await this.ask({ type: 'room', bytes: roomBytes });
+  async setFreeSpace(freeBytes: number | undefined): Promise<void> {
+    this.plan = { ...this.plan, freeBytes };
+    if (this.isReady) await this.ask({ type: 'freeSpace', bytes: freeBytes });
   }
 
   /** The reply of the process, or `undefined` if it exits first. Send one request at a time. */
@@ -127,6 +129,7 @@ export class ChaosNode {
   private release(): ChildProcess | undefined {
     const { child } = this;
     clearTimeout(this.starving);
+    this.stoppedMs.push(performance.now());
     this.child = undefined;
     this.isReady = false;
     return child;

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Prng } from '../../../src/base/index.js';
-import type { ClusterClient } from '../../../src/index.js';
+import type { ClusterClient, RpcError } from '../../../src/index.js';
 import { ChaosCluster } from './chaos-cluster.js';
 import { FAULT_KINDS, type FaultKind, Faults } from './faults.js';
 import { Health } from './health.js';
@@ -203,16 +203,36 @@ class ChaosRun {
     next();
   }
 
-  /** An idempotent call must not fail while a worker, the client and a majority are healthy and connected. */
-  private callFailed({ id, method, startedMs, timeoutMs, mayBeRepeated, error }: EndedCall): void {
+  /**
+   * An idempotent call must not fail while it has time left. It must not time out either while a worker, the client and
+   * a majority are healthy and connected.
+   */
+  private callFailed(call: EndedCall): void {
+    const { id, method, startedMs, timeoutMs, mayBeRepeated, error, leftMs = 0 } = call;
     if (mayBeRepeated !== true || error === undefined) return;
-    if (error.reason === 'DEADLINE' && (timeoutMs < PATIENT_MS || this.clock.nowMs - startedMs < timeoutMs * 0.9))
-      return;
+    const why = `${error.reason}: ${error.message}`;
+    if (leftMs > TIMER_SLACK_MS && !this.mayFailEarly(call, error)) {
+      this.fail(`the idempotent call ${id} (${method}) failed with ${Math.round(leftMs)} ms left: ${why}`);
+    }
+    if (leftMs <= TIMER_SLACK_MS && (timeoutMs < PATIENT_MS || this.clock.nowMs - startedMs < timeoutMs * 0.9)) return;
     const { workers = [] } = this.cluster ?? {};
     const worker = workers.find(({ id: one }) => this.majoritySinceMs(one) < startedMs - SETTLED_MS);
     if (worker === undefined) return;
-    const why = `${error.reason}: ${error.message}`;
-    this.fail(`the idempotent call ${id} (${method}) failed although ${worker.id} was well: ${why}`);
+    this.fail(`the idempotent call ${id} (${method}) failed although ${worker.id} was healthy: ${why}`);
+  }
+
+  /** No worker was registered, all attempts may have run, or two processes have ended while they ran the call. */
+  private mayFailEarly({ hadWorkers, timeoutMs }: EndedCall, { reason, attempts = [] }: RpcError): boolean {
+    if (reason === 'NO_WORKER' || reason === 'DRAINING')
+      return hadWorkers === false || this.endedWorkers(timeoutMs) > 0;
+    const executed = attempts.filter(({ maybeExecuted }) => maybeExecuted).length;
+    return executed >= ATTEMPTS_MAX || (executed >= 2 && this.endedWorkers(timeoutMs) >= 2);
+  }
+
+  /** How many worker processes have ended recently enough for a call with this timeout to have been sent to them. */
+  private endedWorkers(timeoutMs: number): number {
+    const sinceMs = performance.now() - timeoutMs - SETTLED_MS;
+    return (this.cluster?.workers ?? []).flatMap(({ stoppedMs }) => stoppedMs).filter((atMs) => atMs > sinceMs).length;
   }
 
   /** A majority that is healthy and connected to the clients accepts writes, whatever happens to the others. */
@@ -307,6 +327,10 @@ function pause(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
+/** The default of `retry.attemptsMax`. */
+const ATTEMPTS_MAX = 3;
+/** Deadlines travel in whole milliseconds, and timers are rounded. */
+const TIMER_SLACK_MS = 50;
 const STORM_MS = 25_000;
 const STORM_MS_MIN = 5_000;
 const CALM_MS = 3_000;

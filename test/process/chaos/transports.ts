@@ -1,8 +1,8 @@
 import type { Options } from '../../../src/index.js';
 
 /**
- * - `auto`: QUIC with the engine that loads
- * - `addon`, `matrixai`: QUIC with that engine; `mixed`: both, alternately
+ * - `auto`: QUIC with the engine that loads, and the fallback to TCP
+ * - `addon`, `matrixai`: the same with that engine; `mixed`: both, alternately
  * - `tcp`: TLS over TCP, and no UDP passes
  * - `fallback`: link faults affect only UDP, so nodes fall back to TCP and return
  */
@@ -13,11 +13,14 @@ export type ChaosTransport = (typeof TRANSPORTS)[number];
 /** The `transport` options of the node or client with this number. */
 export function transportOptions(transport: ChaosTransport, index: number): NonNullable<Options['transport']> {
   if (transport === 'tcp') return { protocol: 'tcp' };
-  if (transport === 'auto' || transport === 'fallback') return { protocol: 'auto' };
-  if (transport === 'mixed') return { engine: index % 2 === 0 ? 'addon' : 'matrixai', protocol: 'quic' };
-  return { engine: transport, protocol: 'quic' };
+  const protocol = usesTcp(transport) ? 'auto' : 'quic';
+  if (transport === 'auto' || transport === 'fallback') return { protocol };
+  if (transport === 'mixed') return { engine: index % 2 === 0 ? 'addon' : 'matrixai', protocol };
+  return { engine: transport, protocol };
 }
 
-export function usesTcp(transport: ChaosTransport): boolean {
-  return transport === 'tcp' || transport === 'fallback';
+/** The TCP proxies need Linux, so elsewhere the QUIC transports run without the fallback. */
+export function usesTcp(transport: ChaosTransport | undefined): boolean {
+  if (transport === undefined) return false;
+  return transport === 'tcp' || transport === 'fallback' || process.platform === 'linux';
 }

@@ -1,19 +1,35 @@
-/** Runs the compiled `flotilla` in child processes, as users do. */
+/** Runs `flotilla` in child processes, as users do. */
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { writeFileSync } from 'node:fs';
+import { readdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
+import { type Build, CURRENT } from '../../compat/releases.js';
 import { temporaryDirectory } from '../../support/certs.js';
 
-const fromBuild = import.meta.url.endsWith('.js');
-const DIST = new URL(fromBuild ? '../../../' : '../../../dist/', import.meta.url);
-const MAIN = fileURLToPath(new URL('src/cli/main.js', DIST));
+const ROOT = new URL('../../../../', import.meta.url);
+/** The package is what users run, and starts in a third of the time. If it is outdated, the compiled modules stand in. */
+export const UNDER_TEST: Build = isPackageCurrent()
+  ? {
+      dir: fileURLToPath(ROOT),
+      main: fileURLToPath(new URL('lib/flotilla.js', ROOT)),
+      api: new URL('lib/index.js', ROOT).href,
+    }
+  : { ...CURRENT, dir: fileURLToPath(new URL('dist', ROOT)) };
 /** What a module given to `--service` imports. */
-export const PUBLIC_API = new URL('src/index.js', DIST).href;
+export const PUBLIC_API = UNDER_TEST.api;
 /** The module with the services of workers without `--service`. */
-export const BUILTIN_SERVICES = new URL('src/cli/serving/builtin-services.js', DIST).href;
+export const BUILTIN_SERVICES = new URL('dist/src/cli/serving/builtin-services.js', ROOT).href;
+
+/** Whether `lib` is newer than all sources, and than the commit that the compiled modules report as their version. */
+function isPackageCurrent(): boolean {
+  const root = fileURLToPath(ROOT);
+  const changedMs = (...path: string[]) => statSync(join(root, ...path), { throwIfNoEntry: false })?.mtimeMs ?? 0;
+  const sources = readdirSync(join(root, 'src'), { recursive: true, encoding: 'utf8' });
+  const builtMs = changedMs('lib/flotilla.js');
+  return changedMs('dist/src/commit.txt') < builtMs && sources.every((file) => changedMs('src', file) < builtMs);
+}
 
 export interface Outcome {
   readonly code: number | null;
@@ -30,7 +46,7 @@ export interface RunOptions {
 export class Sandbox {
   readonly dir = temporaryDirectory();
   /** The command that is run. Another build can take its place. */
-  main = MAIN;
+  main = UNDER_TEST.main;
   /** A command prefix, for example to enter a network namespace. */
   prefix: readonly string[] = [];
   private readonly running = new Set<Started>();

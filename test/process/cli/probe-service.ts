@@ -1,10 +1,13 @@
 import { PUBLIC_API, type Sandbox } from './flotilla.js';
 
-/** Writes a module for `--service` that lets a test look into a worker and make it misbehave; returns its path. */
-export function writeProbeService(sandbox: Sandbox): string {
+/**
+ * Writes a module for `--service` that lets a test look into a worker and make it misbehave; returns its path. `jam` patches
+ * an internal module, so it needs the compiled modules as `api`.
+ */
+export function writeProbeService(sandbox: Sandbox, api = PUBLIC_API): string {
   return sandbox.file(
     'probe.mjs',
-    `import { bidiStream, clientStream, defineService, implement, serverStream, unary } from '${PUBLIC_API}';
+    `import { bidiStream, clientStream, defineService, implement, serverStream, unary } from '${api}';
 
 const Probe = defineService('probe', {
   pid: unary({ idempotent: true }),
@@ -44,7 +47,7 @@ export const probe = implement(Probe, {
   },
   // An endless loop in the transport, while this handler waits.
   jam: async () => {
-    const { QuicConnection } = await import('${new URL('transport/quic/connection/connection.js', PUBLIC_API).href}');
+    const { QuicConnection } = await import('${new URL('transport/quic/connection/connection.js', api).href}');
     QuicConnection.prototype.writePacket = () => {
       for (;;);
     };

@@ -1,14 +1,16 @@
 import { type ChildProcessByStdio, spawn, spawnSync } from 'node:child_process';
 import type { Readable, Writable } from 'node:stream';
 import { expect } from 'chai';
+import { CURRENT } from '../../compat/releases.js';
 import { skip } from '../../support/skip.js';
-import { PUBLIC_API, Sandbox, Started } from './flotilla.js';
+import { Sandbox, Started } from './flotilla.js';
 import { writeProbeService } from './probe-service.js';
 
 const READY = /^flotilla: ready .* address=(\S+)/m;
 
 describe('the watchdog of a worker', () => {
   const sandbox = new Sandbox();
+  sandbox.main = CURRENT.main;
   let env: Record<string, string>;
 
   before(async () => {
@@ -20,10 +22,11 @@ describe('the watchdog of a worker', () => {
   after(() => sandbox.clean());
 
   async function startWorker(id: string, config: string): Promise<Started> {
+    const service = writeProbeService(sandbox, CURRENT.api);
     const worker = sandbox.start([
       ...['worker', '--id', id, '--listen', '127.0.0.1:0', '--join', env.FLOTILLA_CONNECT ?? '', '--watchdog', '1'],
       ...['--log-level', 'warn'],
-      ...['--service', writeProbeService(sandbox), '--config', sandbox.file(`${id}.toml`, config), '--tags', `n=${id}`],
+      ...['--service', service, '--config', sandbox.file(`${id}.toml`, config), '--tags', `n=${id}`],
     ]);
     await worker.sees(READY);
     return worker;
@@ -61,7 +64,7 @@ describe('the watchdog of process 1', () => {
   it('kills it', async function () {
     const namespace = ['--pid', '--fork', '--kill-child'];
     if (spawnSync('unshare', [...namespace, 'true']).status !== 0) skip(this, 'it needs root and unshare');
-    const program = `import { startWatchdog } from '${new URL('entries/system.js', PUBLIC_API).href}';
+    const program = `import { startWatchdog } from '${new URL('entries/system.js', CURRENT.api).href}';
       console.log('pid', process.pid);
       startWatchdog({ stallMs: 500, onFailure: console.error });
       for (;;);`;

@@ -7,7 +7,7 @@ import { EtcdClient } from '../../integration/etcd/etcd-client.js';
 import { Sandbox, type Started, until } from '../cli/flotilla.js';
 
 /** Built by `.ci/tool etcd`. */
-const ETCDCTL = process.env.ETCDCTL ?? 'etcdctl';
+export const ETCDCTL = process.env.ETCDCTL ?? 'etcdctl';
 
 /** Returns the version output of the command, or `undefined` if it does not exist. */
 export function versionOf(command: string, ...args: readonly string[]): string | undefined {

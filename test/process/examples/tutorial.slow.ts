@@ -8,8 +8,7 @@ import { join } from 'node:path';
 import { expect } from 'chai';
 import { temporaryDirectory } from '../../support/certs.js';
 import { readProjectFile } from '../../unit/project/project-root.js';
-import { Started } from '../cli/flotilla.js';
-import { ROOT } from './program.js';
+import { Started, UNDER_TEST } from '../cli/flotilla.js';
 
 const PAGE_ADDRESS = '127.0.0.1:7401';
 /** These only report the cluster's state, which may need time to settle. */
@@ -94,8 +93,8 @@ class Reader {
   private linkPackage(): void {
     const bin = join(this.folder, 'node_modules/.bin');
     mkdirSync(bin, { recursive: true });
-    symlinkSync(join(ROOT, 'dist'), join(this.folder, 'node_modules/flotilla-rpc'));
-    const script = `#!/bin/sh\nexec "${process.execPath}" "${join(ROOT, 'dist/src/cli/main.js')}" "$@"\n`;
+    symlinkSync(UNDER_TEST.dir, join(this.folder, 'node_modules/flotilla-rpc'));
+    const script = `#!/bin/sh\nexec "${process.execPath}" "${UNDER_TEST.main}" "$@"\n`;
     writeFileSync(join(bin, 'flotilla'), script, { mode: 0o755 });
   }
 

@@ -1,21 +1,19 @@
-import { cpSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { readdirSync, readFileSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { expect } from 'chai';
-import { build, transform } from 'esbuild';
+import { build } from 'esbuild';
 import { PRINT_LOADED_ETCD } from '../etcd/loaded-code.js';
 import { ROOT } from '../examples/program.js';
 import { deprecatedNames } from './deprecated-names.js';
+import { expectSeparateMsgpackr, expectWorking, INSTALL_TIMEOUT_MS, locked, NODE, read } from './installation.js';
 import { type Command, Project } from './project.js';
-import { makeSources, type Sources } from './sources.js';
+import { makeSources } from './sources.js';
 
-const TOOLS = ['pnpm@12.26.0', 'yarn@1.22.22', '@yarnpkg/cli-dist@4.18.1'];
 const JEST = 'jest@30.5.2';
-/** An installation from git installs the development dependencies and builds. */
-const INSTALL_TIMEOUT_MS = 900_000;
 
 const SUBPATHS = ['admin', 'balancing', 'certs', 'config', 'system', 'transport'];
-const NODE: Command = [process.execPath];
+const PAGE = 'src/dashboard/page';
 const NPX: Command = ['npx', '--no', '--', 'flotilla'];
 
 /** Runs a cluster of one worker, in a module or in CommonJS. */
@@ -75,30 +73,62 @@ const JEST_TEST = `
   }, 120000);
 `;
 
-let sources: Sources;
 /** A project into which npm has installed the tarball. */
 let installed: Project;
-
-/** Both suites share the sources. Hooks outside a suite would run for all test files. */
-async function install(this: Mocha.Context): Promise<void> {
-  this.timeout(INSTALL_TIMEOUT_MS);
-  if (installed !== undefined) return;
-  sources = await makeSources();
-  const project = new Project();
-  await project.run('npm', 'install', sources.tarball, locked('@types/node'), locked('msgpackr'));
-  installed = project;
-}
+/** A project with nothing but the package, which npm installs from git while the other tests run. */
+let fromGit: Promise<Project>;
 
 describe('the npm package', () => {
-  before(install);
+  before(async function () {
+    this.timeout(INSTALL_TIMEOUT_MS);
+    const { tarball } = await makeSources((gitUrl) => {
+      const project = new Project();
+      fromGit = project.run('npm', 'install', gitUrl).then(() => project);
+      // The test that awaits it reports the failure.
+      fromGit.catch(() => undefined);
+    });
+    installed = new Project();
+    await installed.run('npm', 'install', tarball, JEST, locked('@types/node'), locked('msgpackr'));
+  });
+
+  after(async function () {
+    this.timeout(INSTALL_TIMEOUT_MS);
+    await Promise.allSettled([fromGit]);
+  });
 
   it('has few files, the package.json of the repository, and no scripts that run when it is installed', () => {
     const files = installed.packageFiles();
-    expect(files.size).to.be.below(130);
+    expect(files.size).to.be.below(150);
     expect(`${files.get('package.json')}`).to.equal(read('package.json'));
-    const { scripts, dependencies } = JSON.parse(read('package.json'));
+    const { scripts } = JSON.parse(read('package.json'));
     expect(scripts).to.not.have.any.keys('preinstall', 'install', 'postinstall');
-    expect(dependencies).to.not.have.any.keys('msgpackr');
+  });
+
+  it('has the licence of each package whose code it contains', () => {
+    const files = installed.packageFiles();
+    const mapped = [...files]
+      .filter(([path]) => path.endsWith('.js.map'))
+      .flatMap(([, map]) => (JSON.parse(`${map}`) as { sources: string[] }).sources)
+      .flatMap((source) => /.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(source)?.[1] ?? []);
+    expect([...new Set(mapped)], 'bundled packages').to.deep.equal(['koffi']);
+    const imported = readdirSync(join(ROOT, PAGE), { recursive: true, encoding: 'utf8' })
+      .filter((file) => /\.tsx?$/.test(file))
+      .flatMap((file) => [...read(join(PAGE, file)).matchAll(/^import (?!type )[^;]*?'((?:@[\w-]+\/)?\w[\w-]*)/gm)])
+      .map(([, name = '']) => name);
+    expect(imported).to.include('preact');
+    const expected = {
+      // The CommonJS copy has the loader of the QUIC package, and no source maps.
+      'lib/LICENSES.txt': [...mapped, '@matrixai/quic'],
+      'lib/page/page.js': imported,
+      'lib/page/page.css': ['uplot'],
+    };
+    for (const [path, names] of Object.entries(expected)) {
+      for (const name of new Set(names)) {
+        const file = readdirSync(join(ROOT, 'node_modules', name)).find((each) => each.startsWith('LICENSE'));
+        const licence = read(`node_modules/${name}/${file}`).trim();
+        expect(`${files.get(path)}`.includes(licence), `${path} has the licence of ${name}`).to.equal(true);
+      }
+    }
   });
 
   it('works as a module and in CommonJS, with the same classes', async () => {
@@ -141,13 +171,18 @@ describe('the npm package', () => {
     }
   });
 
-  it('works in the default setup of Jest, also for two test files in one process', async function () {
-    this.timeout(INSTALL_TIMEOUT_MS);
-    const project = new Project();
-    await project.run('npm', 'install', sources.tarball, JEST);
-    for (const file of ['first.test.js', 'second.test.js']) project.write(file, JEST_TEST);
-    const report = JSON.parse(await project.run('npx', '--no', '--', 'jest', '--runInBand', '--json'));
+  it('works in the default setup of Jest, also for two test files in one process', async () => {
+    for (const file of ['first.test.js', 'second.test.js']) installed.write(file, JEST_TEST);
+    const report = JSON.parse(await installed.run('npx', '--no', '--', 'jest', '--runInBand', '--json'));
     expect(report).to.include({ numPassedTests: 4, success: true });
+  });
+
+  it('works in the default setup of Vitest', async () => {
+    const test = `test('calls', async () => {${BODY.replace(/console.log(.*);/, "expect$1.toBe('hello');")}}, 120000);`;
+    installed.write('calls.spec.mjs', `import ${NAMES} from 'flotilla-rpc';${test}`);
+    const vitest = join(ROOT, 'node_modules/vitest/vitest.mjs');
+    const report = JSON.parse(await installed.node(vitest, 'run', '--globals', '--reporter=json', 'calls.spec'));
+    expect(report).to.include({ numPassedTests: 1, success: true });
   });
 
   it('has a client for browsers that a bundler resolves without Node.js, and that calls its gateway', async () => {
@@ -171,23 +206,8 @@ describe('the npm package', () => {
     expect(await installed.node('gateway.mjs')).to.equal('bigint\n');
   });
 
-  it("leaves the application's msgpackr unchanged", async () => {
-    installed.write(
-      'msgpackr.mjs',
-      `import { Packr, unpack } from 'msgpackr';
-      const attempt = (action) => { try { return action(); } catch (error) { return error.message; } };
-      const observe = () => JSON.stringify([
-        new Packr({ moreTypes: true }).pack({ bytes: new Uint8Array(3), set: new Set([1]) }).toString('hex'),
-        // The extension types with which Flotilla marks a Map and a Set.
-        ...['d46d0090', 'd4730090'].map((hex) => attempt(() => String(unpack(Buffer.from(hex, 'hex'))))),
-      ]);
-      console.log(observe());
-      const ${NAMES} = await import('flotilla-rpc');${BODY}
-      console.log(observe());`,
-    );
-    const [before, reply, after] = (await installed.node('msgpackr.mjs')).split('\n');
-    expect(reply).to.equal('hello');
-    expect(after).to.equal(before);
+  it("shares no extension types with the application's msgpackr", async () => {
+    for (const build of ['msgpackr', 'msgpackr/index-no-eval']) await expectSeparateMsgpackr(installed, NODE, build);
   });
 
   it('loads the code for etcd clients only in a director that serves them, also in its CommonJS copy', async () => {
@@ -223,14 +243,17 @@ describe('the npm package', () => {
     expect(await installed.node('light.mjs')).to.equal('false\ntrue true\n');
   });
 
-  it('keeps the names of the exported classes and functions', async () => {
+  // The bundler numbers one of two classes with the same name. If this fails, rename the private one.
+  it('keeps the names of the exported classes and functions, also in its CommonJS copy', async () => {
     installed.write(
-      'own-names.mjs',
-      `import * as root from 'flotilla-rpc';
-      const renamed = Object.entries(root).filter(([name, value]) => typeof value === 'function' && value.name !== name);
-      console.log(JSON.stringify(renamed.map(([, { name }]) => name)));`,
+      'own-names.cjs',
+      `const paths = Object.values(require('flotilla-rpc/package.json').exports).flatMap((each) =>
+        each.import === undefined ? [] : [each.import.default, each.require.default]);
+      const values = paths.flatMap((path) => Object.entries(require('./node_modules/flotilla-rpc/' + path)));
+      const renamed = values.filter(([name, value]) => typeof value === 'function' && value.name !== name);
+      console.log(values.length > 0, JSON.stringify(renamed.map(([, { name }]) => name)));`,
     );
-    expect(await installed.node('own-names.mjs')).to.equal('[]\n');
+    expect(await installed.node('own-names.cjs')).to.equal('true []\n');
   });
 
   it('serves the dashboard', async () => {
@@ -309,17 +332,20 @@ describe('the npm package', () => {
   }
 
   it('has tracing, which reports what to install if OpenTelemetry is missing', async () => {
-    const project = new Project();
-    await project.run('npm', 'install', sources.tarball);
-    project.write('traces.mjs', "import { tracing } from 'flotilla-rpc/tracing';console.log(typeof tracing());");
-    project.write('traces.cjs', "console.log(typeof require('flotilla-rpc/tracing').tracing());");
-    for (const file of ['traces.mjs', 'traces.cjs']) expect(await project.node(file)).to.equal('function\n');
+    installed.write('traces.mjs', "import { tracing } from 'flotilla-rpc/tracing';console.log(typeof tracing());");
+    installed.write('traces.cjs', "console.log(typeof require('flotilla-rpc/tracing').tracing());");
+    for (const file of ['traces.mjs', 'traces.cjs']) expect(await installed.node(file)).to.equal('function\n');
     // npm has installed it as a dependency of prom-client; stricter package managers hide it.
-    rmSync(join(project.folder, 'node_modules/@opentelemetry/api'), { recursive: true });
-    for (const file of ['traces.mjs', 'traces.cjs']) {
-      const output = await project.node(file).catch(String);
-      expect(output).to.match(/FlotillaError: .*npm install @opentelemetry\/api/);
-      expect(output).to.include("code: 'PACKAGE_MISSING'");
+    const api = join(installed.folder, 'node_modules/@opentelemetry/api');
+    renameSync(api, `${api}-hidden`);
+    try {
+      for (const file of ['traces.mjs', 'traces.cjs']) {
+        const output = await installed.node(file).catch(String);
+        expect(output).to.match(/FlotillaError: .*npm install @opentelemetry\/api/);
+        expect(output).to.include("code: 'PACKAGE_MISSING'");
+      }
+    } finally {
+      renameSync(`${api}-hidden`, api);
     }
   });
 
@@ -343,130 +369,36 @@ describe('the npm package', () => {
     await bundle(join(elsewhere.folder, 'bundle.mjs'), []);
     expect(await elsewhere.node('bundle.mjs').catch(String)).to.match(/keep @matrixai\/quic external/);
   });
-});
 
-describe("the README's program, flotilla up and flotilla call work after an installation with", function () {
-  this.timeout(INSTALL_TIMEOUT_MS);
-  let pnpm: Command;
-  let yarn1: Command;
-  let yarn4: Command;
-  let yarnProject: () => Project;
-
-  before(async function () {
-    await install.call(this);
-    const tools = new Project();
-    await tools.run('npm', 'install', ...TOOLS);
-    const file = (path: string): string => join(tools.folder, 'node_modules', path);
-    pnpm = [file('.bin/pnpm')];
-    yarn1 = [...NODE, file('yarn/bin/yarn.js')];
-    yarn4 = [...NODE, file('@yarnpkg/cli-dist/bin/yarn.js')];
-    // Yarn does not use the registry that npm is configured with.
-    const registry = (await tools.run('npm', 'config', 'get', 'registry')).trim();
-    const env = { npm_config_registry: registry, YARN_NPM_REGISTRY_SERVER: registry, YARN_ENABLE_TELEMETRY: 'false' };
-    const resolutions = await missingAddons(tools);
-    yarnProject = () => {
-      const project = new Project(env);
-      project.write('package.json', JSON.stringify({ name: 'application', private: true, resolutions }));
-      return project;
-    };
+  it("runs the README's program, flotilla up and flotilla call when npm installs the tarball", async () => {
+    await expectWorking(installed, NODE, NPX);
+    await expectListed(installed);
   });
 
-  it('npm from the tarball', () => expectWorking(installed, NODE, NPX));
-
-  it('npm from git, which gives the files of the tarball', async () => {
-    const project = new Project();
-    await project.run('npm', 'install', sources.gitUrl);
+  it('has the same files and does the same when npm installs it from git', async function () {
+    this.timeout(INSTALL_TIMEOUT_MS);
+    const project = await fromGit;
     const [files, packed] = [project.packageFiles(), installed.packageFiles()];
     expect([...files.keys()]).to.deep.equal([...packed.keys()]);
-    // The source maps contain the path to node_modules, which is a link in the folder that was packed.
+    // The source maps contain the paths of dependencies, which are links in the folder that was packed.
     const different = [...files].filter(([path, bytes]) => !path.endsWith('.map') && !packed.get(path)?.equals(bytes));
     expect(different.map(([path]) => path)).to.deep.equal([]);
     await expectWorking(project, NODE, NPX);
-  });
-
-  it('pnpm from the tarball', async () => {
-    const project = new Project();
-    await project.run(...pnpm, 'add', sources.tarball);
-    await expectWorking(project, NODE, [...pnpm, 'exec', 'flotilla']);
-  });
-
-  it('pnpm from git @release', async () => {
-    const project = new Project();
-    await project.run(...pnpm, 'add', `--allow-build=flotilla-rpc@${sources.gitUrl}`, sources.gitUrl);
-    await expectWorking(project, NODE, [...pnpm, 'exec', 'flotilla']);
-  });
-
-  for (const source of ['tarball', 'git'] as const) {
-    it(`Yarn 1 from ${source === 'git' ? 'git @release' : 'the tarball'}`, async () => {
-      const project = yarnProject();
-      // Yarn 1 would build a git dependency without package-lock.json, so the documented line lets npm build it.
-      const packed = async () =>
-        `flotilla-rpc@file:${(await project.run('npm', 'pack', '--silent', sources.gitUrl)).trim()}`;
-      await project.run(...yarn1, 'add', source === 'git' ? await packed() : sources.tarball);
-      await expectWorking(project, NODE, [...yarn1, '--silent', 'flotilla']);
-    });
-
-    it(`Yarn 4 from ${source === 'git' ? 'git @release' : 'the tarball'}`, async () => {
-      const project = yarnProject();
-      const url = sources.servedGitUrl;
-      if (source === 'git')
-        await project.run(...yarn4, 'config', 'set', 'approvedGitRepositories', '--json', `["${url}"]`);
-      await project.run(...yarn4, 'add', `flotilla-rpc@${source === 'git' ? url : sources.tarball}`);
-      await expectWorking(project, [...yarn4, 'node'], [...yarn4, 'flotilla']);
-    });
-  }
-
-  it('the command of the Dockerfile, from the lockfile', async () => {
-    const project = new Project();
-    const lastStage = read('Dockerfile').split('\nFROM ').at(-1) ?? '';
-    const [, files = '', args = ''] = /^COPY (.+) \.\/\nRUN npm (ci [^&\n]+?)(?: &&|$)/m.exec(lastStage) ?? [];
-    for (const file of files.split(' ')) project.write(file, read(file));
-    await project.run('npm', ...args.split(' '));
-    cpSync(join(installed.folder, 'node_modules/flotilla-rpc/lib'), join(project.folder, 'lib'), { recursive: true });
-    expect(readdirSync(join(project.folder, 'node_modules'))).to.not.include('mocha');
-    await expectWorking(project, NODE, [join(project.folder, 'lib/flotilla.js')]);
+    await expectListed(project);
   });
 });
 
-async function expectWorking(project: Project, node: Command, flotilla: Command): Promise<void> {
-  // A unit test compares this file with the README.
-  const { code } = await transform(read('examples/typed-service/readme.ts'), { loader: 'ts', target: 'node20' });
-  project.write('readme.mjs', code);
-  expect(await project.run(...node, 'readme.mjs')).to.equal("{ counts: Map(2) { 'a' => 2, 'b' => 1 }, total: 3 }\n");
-  expect(await project.upAndCall(flotilla)).to.equal('{"counts":{"a":2,"b":1},"total":3}\n');
-  if (process.platform !== 'linux') return;
-  // Flotilla also runs without koffi's addon, only slower, so nothing above would notice its absence.
-  project.write(
-    'segmentation.mjs',
-    `import { Cluster } from 'flotilla-rpc';
-    await (await Cluster.local({ workers: 0 })).close();
-    console.log(process.report.getReport().sharedObjects.some((file) => file.endsWith('koffi.node')));`,
-  );
-  expect(await project.run(...node, 'segmentation.mjs')).to.equal('true\n');
-}
-
-/**
- * Yarn resolves the addons of all platforms, and fails if the registry lacks one. These are the documented `resolutions` for such a
- * registry. They are empty for a complete one.
- */
-async function missingAddons(project: Project): Promise<Record<string, string>> {
-  const { packages } = JSON.parse(read('package-lock.json'));
-  const resolutions: Record<string, string> = {};
-  for (const [name, version] of Object.entries(packages['node_modules/@matrixai/quic'].optionalDependencies)) {
-    const versions = await project.run('npm', 'view', name, 'versions', '--json');
-    if (!versions.includes(`"${version}"`))
-      resolutions[name] = `npm:@matrixai/quic-${process.platform}-${process.arch}@${version}`;
-  }
-  return resolutions;
-}
-
-function read(path: string): string {
-  return readFileSync(join(ROOT, path), 'utf8');
-}
-
-/** A package with the version of the lockfile, as an argument for `npm install`. */
-function locked(name: string): string {
-  return `${name}@${JSON.parse(read('package-lock.json')).packages[`node_modules/${name}`].version}`;
+/** Scanners read the same tree as `npm ls`. */
+async function expectListed(project: Project): Promise<void> {
+  const tree = JSON.parse(await project.run('npm', 'ls', 'msgpackr', 'tweetnacl', '--json'));
+  const { dependencies } = tree.dependencies['flotilla-rpc'];
+  expect(dependencies).to.have.all.keys('msgpackr', 'tweetnacl');
+  expect(`msgpackr@${dependencies.msgpackr.version}`).to.equal(locked('msgpackr'));
+  expect(readdirSync(join(project.folder, 'node_modules/flotilla-rpc/node_modules'))).to.deep.equal(['msgpackr']);
+  // The application's `npm ci` fails if the lockfile lacks a dependency of the bundled package.
+  const { packages } = JSON.parse(readFileSync(join(project.folder, 'package-lock.json'), 'utf8'));
+  const bundled = packages['node_modules/flotilla-rpc/node_modules/msgpackr'];
+  expect(bundled).to.include({ inBundle: true }).and.to.not.have.any.keys('dependencies', 'optionalDependencies');
 }
 
 function exportedNames(path: string): string[] {

@@ -3,7 +3,7 @@ import { cpSync, mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { transform } from 'esbuild';
-import { addonPlatform } from '../../../src/transport/quic/addon.js';
+import { addonPath, addonPlatform } from '../../../src/transport/quic/index.js';
 import { ROOT } from '../examples/program.js';
 import { Project } from './project.js';
 
@@ -17,7 +17,8 @@ describe('the package with the addon', () => {
       `${execFileSync('npm', ['pack', '--dry-run', '--json', '--ignore-scripts'], { cwd: ROOT })}`,
     );
     const paths = files.map(({ path }: { path: string }) => path);
-    expect(paths).to.include.members([`lib/engine/flotilla-${addonPlatform()}.node`, 'lib/engine/LICENSES.txt']);
+    const binary = addonPath('lib/engine', addonPlatform());
+    expect(paths).to.include.members([binary, binary.replace(/node$/, 'LICENSES.txt')]);
   });
 
   for (const [transport, env] of [

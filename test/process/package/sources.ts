@@ -1,6 +1,6 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, existsSync, symlinkSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readdirSync, symlinkSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { basename, dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -15,7 +15,8 @@ export interface Sources {
   readonly servedGitUrl: string;
 }
 
-export async function makeSources(): Promise<Sources> {
+/** @param onCommitted receives `gitUrl` before the tarball is built, so that an installation from git can run meanwhile */
+export async function makeSources(onCommitted?: (gitUrl: string) => void): Promise<Sources> {
   const clone = new Project();
   const { folder } = clone;
   const listed = execFileSync('git', ['ls-files', '-z', '--cached', '--others', '--exclude-standard'], { cwd: ROOT });
@@ -27,7 +28,12 @@ export async function makeSources(): Promise<Sources> {
   const settings = ['user.name=test', 'user.email=test@example.com', 'commit.gpgSign=false'];
   await clone.run('git', ...settings.flatMap((setting) => ['-c', setting]), 'commit', '--message', 'working tree');
 
-  symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'), 'junction');
+  const gitUrl = `git+${pathToFileURL(folder)}`;
+  onCommitted?.(gitUrl);
+
+  linkDependencies(join(folder, 'node_modules'));
+  // With the checkout's output, the compiler has nothing to do. An installation from git builds from nothing.
+  cpSync(join(ROOT, 'dist'), join(folder, 'dist'), { recursive: true });
   const tarball = (await clone.run('npm', 'pack', '--silent')).trim();
   // Fails if packing has changed package.json or another file.
   await clone.run('git', 'diff', '--exit-code');
@@ -46,7 +52,18 @@ export async function makeSources(): Promise<Sources> {
   await once(server.listen(0, '127.0.0.1').unref(), 'listening');
   return {
     tarball: join(folder, tarball),
-    gitUrl: `git+${pathToFileURL(folder)}`,
+    gitUrl,
     servedGitUrl: `git://127.0.0.1:${(server.address() as AddressInfo).port}/${basename(folder)}/.git`,
   };
+}
+
+/** Stands in for `npm ci`. msgpackr is copied, because packing changes and includes it. */
+function linkDependencies(target: string): void {
+  const source = join(ROOT, 'node_modules');
+  mkdirSync(target);
+  for (const entry of readdirSync(source, { withFileTypes: true })) {
+    const [from, to] = [join(source, entry.name), join(target, entry.name)];
+    if (entry.name === 'msgpackr') cpSync(from, to, { recursive: true });
+    else if (!entry.isFile()) symlinkSync(from, to, 'junction');
+  }
 }

@@ -3,7 +3,7 @@
  * 1 when something still grows after the first third of the time.
  */
 import { parseArgs } from 'node:util';
-import { type Column, formatBytes, formatTable } from '../../../src/cli/output/format.js';
+import { formatBytes, formatTable, type TableColumn } from '../../../src/cli/output/format.js';
 import { runSoak, type Series } from './run-soak.js';
 import { writeReport } from './write-report.js';
 
@@ -26,7 +26,7 @@ writeReport(values.report, report);
 const { series, done, failed, lastError } = report;
 const amount = ({ measure }: Series, value: number): string =>
   measure.endsWith('Bytes') ? formatBytes(Math.max(0, Math.round(value))) : value.toFixed(1);
-const columns: Column<Series>[] = [
+const columns: TableColumn<Series>[] = [
   { title: 'PROCESS', value: ({ process }) => process },
   { title: 'MEASURE', value: ({ measure }) => measure },
   { title: 'MEAN', value: (one) => amount(one, one.trend.mean), align: 'right' },

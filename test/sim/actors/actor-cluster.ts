@@ -1,7 +1,7 @@
 import type { ClusterClient } from '../../../src/client/index.js';
 import type { Director } from '../../../src/director/index.js';
 import type { Implementation } from '../../../src/rpc/index.js';
-import { grantToWorkers, neededRights, type Worker } from '../../../src/worker/index.js';
+import { grantToWorkers, requiredPermissions, type Worker } from '../../../src/worker/index.js';
 import { SimulatedCluster } from '../cluster/simulated-cluster.js';
 
 /** A simulated cluster whose workers serve actors. */
@@ -17,7 +17,7 @@ export class ActorCluster extends SimulatedCluster {
   }
 
   async grant(services: readonly Implementation[]): Promise<void> {
-    await this.run(grantToWorkers(this.operator.admin, neededRights(services)));
+    await this.run(grantToWorkers(this.operator.admin, requiredPermissions(services)));
   }
 
   /** Kills a process as SIGKILL does. */

@@ -262,6 +262,27 @@ describe('actors', () => {
     expect(await run(at().get())).to.equal(1);
   });
 
+  it('leave a second certificate room in a full mailbox, and among the active actors', async () => {
+    await start(1, { mailboxMax: 3, actorsMax: 3 });
+    const other = cluster.client('other');
+    for (const key of ['a', 'b', 'c']) await run(at(key).add(1));
+    expect((await failure(at('d').get())).message).to.match(/actorsMax/);
+    expect(await run(Cell.at(other, 'd').add(5))).to.equal(5);
+    expect((await failure(Cell.at(other, 'e').get())).message).to.match(/actorsMax/);
+    script = () => cluster.sleep(20_000);
+    const busy = at('b').run();
+    await cluster.pass(10);
+    const queued = [1, 1, 1].map((amount) =>
+      at('b')
+        .add(amount)
+        .catch((error: RpcError) => error.reason),
+    );
+    await cluster.pass(10);
+    expect(await run(Cell.at(other, 'b').add(10))).to.equal(13);
+    expect(await run(Promise.all(queued))).to.deep.equal([2, 3, 'OVERLOADED']);
+    await run(busy);
+  });
+
   it('check keys, and inputs against their schema', async () => {
     await start(1);
     expect(await run(at().parse('4'))).to.equal(5);

@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { expose } from '../mutant-seeds.js';
 import { MUTANTS } from './mutants.js';
 import { simulateActors } from './simulate.js';
 
@@ -6,17 +7,9 @@ describe('the simulation detects actors that', () => {
   for (const { name, seeds, install } of MUTANTS) {
     it(name, async () => {
       const restore = install();
-      let failed: { seed: number; error: unknown } | undefined;
-      for (const seed of seeds) {
-        failed = await simulateActors(seed).then(
-          () => undefined,
-          (error: unknown) => ({ seed, error }),
-        );
-        if (failed !== undefined) break;
-      }
-      restore();
-      expect(String(failed?.error)).to.match(/is not linearizable|a stream of/);
-      await simulateActors(failed!.seed); // Without the mutation, the same seed has to pass.
+      const { seed, error } = await expose(`actors: ${name}`, seeds, simulateActors).finally(restore);
+      expect(error).to.match(/is not linearizable|a stream of/);
+      await simulateActors(seed); // Without the mutation, the same seed has to pass.
     }).timeout(0);
   }
 });

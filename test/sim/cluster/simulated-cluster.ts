@@ -135,9 +135,9 @@ export class SimulatedCluster {
     return [...(this.endpoints.get(node)?.trust.denied ?? [])];
   }
 
-  /** An operator's connections to individual directors. */
-  channels(id = 'operator'): ChannelPool {
-    const runtime = this.runtime('client', id);
+  /** Connections to individual nodes, by default those of an operator. */
+  channels(id = 'operator', role: NodeRole = 'client'): ChannelPool {
+    const runtime = this.runtime(role, id);
     return new ChannelPool(this.clientParts(runtime).open, runtime.clock);
   }
 

@@ -1,13 +1,13 @@
 import { expect } from 'chai';
-import { cutPair, joinOne, quietTime, SEED } from './scenarios.js';
+import { cutPair, joinOne, runIdle, SEED } from './scenarios.js';
 import { SimulatedGossip } from './simulated-gossip.js';
 
 /** Checks the tests themselves: the protocol passes, and the protocol with one mechanism removed fails. */
 describe(`the simulation detects a protocol, seed ${SEED},`, () => {
   it('without refutation: healthy nodes fail in an idle cluster with loss', () => {
     const setup = { nodes: 15, seed: SEED, lossRate: 0.1 };
-    expect(quietTime(setup, 600_000).failed).to.equal(0);
-    expect(quietTime({ ...setup, mutant: 'withoutRefutation' }, 600_000).failed).to.be.above(0);
+    expect(runIdle(setup, 600_000).failed).to.equal(0);
+    expect(runIdle({ ...setup, mutant: 'withoutRefutation' }, 600_000).failed).to.be.above(0);
   });
 
   it('without re-gossip: updates do not reach everyone in time', () => {
@@ -20,9 +20,7 @@ describe(`the simulation detects a protocol, seed ${SEED},`, () => {
 
   it('in which nodes other than the subject raise an incarnation', () => {
     const setup = { nodes: 8, seed: SEED, mutant: 'raisingOthers' } as const;
-    expect(() => quietTime({ ...setup, lossRate: 0.2 }, 600_000)).to.throw(
-      /claims incarnation \d+ of w\d+, which is at/,
-    );
+    expect(() => runIdle({ ...setup, lossRate: 0.2 }, 600_000)).to.throw(/claims incarnation \d+ of w\d+, which is at/);
   });
 
   it('in which an incarnation decreases at a node', () => {

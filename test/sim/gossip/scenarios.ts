@@ -5,7 +5,7 @@ import { pushPullScale } from '../../../src/gossip/core/dissemination.js';
 import type { GossipOptions } from '../../../src/gossip/core/options.js';
 import { SimulatedGossip, type SimulatedGossipOptions, type SimulatedNode, subjectOf } from './simulated-gossip.js';
 
-export interface QuietFindings {
+export interface IdleFindings {
   /** Healthy members that some node declared dead. */
   readonly failed: number;
   readonly suspected: number;
@@ -23,7 +23,7 @@ export interface QuietFindings {
 }
 
 /** Packet loss is the only fault. */
-export function quietTime(setup: SimulatedGossipOptions, durationMs: number): QuietFindings {
+export function runIdle(setup: SimulatedGossipOptions, durationMs: number): IdleFindings {
   const sim = new SimulatedGossip(setup);
   const since = new Map<string, number>();
   const durations: number[] = [];

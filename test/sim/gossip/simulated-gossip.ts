@@ -5,7 +5,12 @@ import {
   encodeExchangeReply,
   encodeExchangeRequest,
 } from '../../../src/gossip/core/codec/exchange-codec.js';
-import type { Exchange, Fallback, GossipEvent, OutgoingDatagram } from '../../../src/gossip/core/effects.js';
+import type {
+  FallbackProbe,
+  GossipEvent,
+  OutgoingDatagram,
+  PushPullExchange,
+} from '../../../src/gossip/core/effects.js';
 import { GossipCore } from '../../../src/gossip/core/gossip-core.js';
 import { IdTable } from '../../../src/gossip/core/id-table.js';
 import type { Alive, Datagram, GossipMessage } from '../../../src/gossip/core/messages.js';
@@ -317,12 +322,12 @@ export class SimulatedGossip {
   }
 
   private receive(node: SimulatedNode, datagram: Datagram, from: SocketAddress): void {
-    node.core.step(this.heard(node, datagram), from, this.nowMs);
+    node.core.step(this.onReceived(node, datagram), from, this.nowMs);
     this.settle(node);
   }
 
   /** The part of a datagram that reaches a node's core. */
-  private heard(node: SimulatedNode, datagram: Datagram): Datagram {
+  private onReceived(node: SimulatedNode, datagram: Datagram): Datagram {
     if (this.setup.mutant !== 'withoutRefutation') return datagram;
     return { sender: datagram.sender, messages: datagram.messages.filter((m) => !isAbout(m, node.id)) };
   }
@@ -335,7 +340,7 @@ export class SimulatedGossip {
   }
 
   /** An exchange over a lane: reliable, but not through a cut. */
-  private exchange(node: SimulatedNode, exchange: Exchange): void {
+  private exchange(node: SimulatedNode, exchange: PushPullExchange): void {
     this.traffic.exchanges += 1;
     const peer = this.byPort.get(exchange.to.port);
     const { life } = node;
@@ -352,13 +357,13 @@ export class SimulatedGossip {
       this.settle(peer);
       later(() => {
         const isDeaf = this.setup.mutant === 'withoutRefutation';
-        const entries = isDeaf ? reply.entries.filter((entry) => entry.facts.id !== node.id) : reply.entries;
+        const entries = isDeaf ? reply.entries.filter((entry) => entry.lastAlive.id !== node.id) : reply.entries;
         const push = node.core.finishExchange({ ...reply, entries }, this.nowMs);
         this.settle(node);
         if (push === undefined) return;
         this.traffic.laneBytes += encodeExchangePush(push).length;
         later(() => {
-          const told = isDeaf ? push.entries.filter((entry) => entry.facts.id !== peer.id) : push.entries;
+          const told = isDeaf ? push.entries.filter((entry) => entry.lastAlive.id !== peer.id) : push.entries;
           peer.core.acceptPush({ ...push, entries: told }, this.nowMs);
           this.settle(peer);
         });
@@ -367,7 +372,7 @@ export class SimulatedGossip {
   }
 
   /** A probe over a lane to a node that has none open: a handshake, then the call. */
-  private fallBack(node: SimulatedNode, fallback: Fallback): void {
+  private fallBack(node: SimulatedNode, fallback: FallbackProbe): void {
     this.traffic.fallbacks += 1;
     for (const message of fallback.messages) this.checkClaim(node, message);
     const peer = this.byPort.get(fallback.to.port);
@@ -379,7 +384,7 @@ export class SimulatedGossip {
       if (peer === undefined || !isUp() || !this.canReach(peer, node)) return;
       const request = encodeDatagram(node.id, fallback.messages);
       const asked = this.encode({ sender: node.id, messages: fallback.messages });
-      const messages = peer.core.answerFallback(this.heard(peer, asked), node.address, this.nowMs);
+      const messages = peer.core.answerFallback(this.onReceived(peer, asked), node.address, this.nowMs);
       for (const message of messages) this.checkClaim(peer, message);
       this.traffic.laneBytes += request.length + encodeDatagram(peer.id, messages).length + LANE_HANDSHAKE_BYTES;
       this.settle(peer);

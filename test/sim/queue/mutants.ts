@@ -1,10 +1,10 @@
 import type { RpcError } from '../../../src/base/index.js';
-import { Entry } from '../../../src/client/calls/queue/line.js';
-import type { QueueTicket } from '../../../src/client/calls/queue/queue-ticket.js';
+import { QueueEntry } from '../../../src/client/calls/placements/queued/subqueue.js';
 import { CallRetries } from '../../../src/client/calls/retries.js';
-import type { WorkerLink } from '../../../src/client/workers/link.js';
+import type { RemoteWorker } from '../../../src/client/workers/remote-worker.js';
 import type { SlotRequest } from '../../../src/rpc/index.js';
 import { ConnectionCalls, type ServerCall } from '../../../src/rpc/server/connection-calls.js';
+import { SlotDemands } from '../../../src/rpc/server/slot-demands.js';
 import { SlotGrants } from '../../../src/rpc/server/slot-grants.js';
 
 /** A bug in the queue, and the invariant that must detect it. */
@@ -47,17 +47,30 @@ export const QUEUE_MUTANTS: readonly QueueMutant[] = [
       }),
   },
   {
+    name: 'serves the certificate that began to wait first',
+    breaks: 'shares hold',
+    install: () =>
+      around(
+        SlotDemands,
+        'firstOf',
+        (_demands, proceed, _pool: unknown, waiters: Map<unknown, { position: number }>) => {
+          for (const [at, waiter] of [...waiters.values()].entries()) waiter.position = at;
+          return proceed();
+        },
+      ),
+  },
+  {
     name: 'serves the newest call first',
     breaks: 'order holds',
-    install: () => around(Entry, 'precedes', (_entry, proceed) => !proceed()),
+    install: () => around(QueueEntry, 'precedes', (_entry, proceed) => !proceed()),
   },
   {
     name: 'queues a call again whose worker was lost',
     breaks: 'nothing runs twice',
     install: () =>
-      around(CallRetries, 'retry', (retries: CallRetries, proceed, error: RpcError, link: WorkerLink) => {
-        const { ticket } = retries as unknown as { ticket: QueueTicket };
-        if (error.reason === 'CONNECTION_LOST' || error.reason === 'CLOSED') ticket.wait(true, [link]);
+      around(CallRetries, 'retry', (retries: CallRetries, proceed, error: RpcError, worker: RemoteWorker) => {
+        const queued = retries.placement as unknown as { wait(needsSlot: boolean, avoided: RemoteWorker[]): void };
+        if (error.reason === 'CONNECTION_LOST' || error.reason === 'CLOSED') queued.wait(true, [worker]);
         else proceed();
       }),
   },

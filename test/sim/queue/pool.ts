@@ -50,6 +50,8 @@ export class Pool {
   readonly excesses: string[] = [];
   /** The names of the headers that handlers have seen. */
   readonly headers = new Set<string>();
+  /** The id in each client's certificate. */
+  readonly certificates = new Map<ClusterClient, string>();
   directors: Director[] = [];
   /** The definition that clients use. */
   service = jobsService(1);
@@ -108,8 +110,10 @@ export class Pool {
     return workers;
   }
 
-  async client(): Promise<ClusterClient> {
-    const client = this.cluster.client(`c${++this.nodes}`);
+  /** Clients with the same `id` share a certificate. */
+  async client(id = `c${++this.nodes}`): Promise<ClusterClient> {
+    const client = this.cluster.client(id);
+    this.certificates.set(client, id);
     await this.cluster.run(client.begin(10_000));
     await this.cluster.clock.advance(50);
     return client;

@@ -72,10 +72,10 @@ describe('the queue', () => {
     expect(countsByWorker(jobs)).to.deep.equal([6, 6, 6]);
   });
 
-  it('starts calls by priority, and within a priority in arrival order across clients', async () => {
+  it('starts calls by priority, and within a priority in arrival order across the clients of a certificate', async () => {
     const pool = await Pool.start('order');
     await pool.workers(1, 1);
-    const [a, b] = [await pool.client(), await pool.client()];
+    const [a, b] = [await pool.client('web'), await pool.client('web')];
     const calls = [
       [a, 'data'],
       [a, 'bulk'],

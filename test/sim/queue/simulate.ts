@@ -18,7 +18,7 @@ export async function simulateQueue(seed: number): Promise<void> {
   const { cluster } = pool;
   const workers: Worker[] = await pool.workers(random.int(3), 1 + random.int(SLOTS_MAX));
   const clients: ClusterClient[] = [];
-  for (let count = 0; count < 4; count += 1) clients.push(await pool.client());
+  for (let count = 0; count < 4; count += 1) clients.push(await pool.client(count < 3 ? 'shared' : 'single'));
   const gone = new Set<ClusterClient>();
   const takeWorker = (): Worker | undefined => workers.splice(random.int(workers.length + 1), 1)[0];
   const changes = [
@@ -55,7 +55,8 @@ export async function simulateQueue(seed: number): Promise<void> {
     ...pool.excesses.map((what) => `limits hold: ${what}`),
     ...pool.jobs.flatMap(repetitions),
     ...jobs.flatMap((job) => starvation(job, hasFaults)),
-    ...(hasFaults ? [] : jobs.flatMap((job) => overtakings(job, rivals))),
+    ...(hasFaults ? [] : jobs.flatMap((job) => overtakings(job, rivals, pool))),
+    ...(hasFaults ? [] : skippedRounds(pool, rivals)),
   ];
   if (broken.length > 0) throw new Error(`${broken[0]} (seed ${seed})`);
 }
@@ -94,17 +95,54 @@ function withoutFirstCalls(jobs: readonly Job[]): Job[] {
   return jobs.filter(({ runs: [run] }) => run !== undefined && run.atMs > firstMs.get(run.worker)! + DELAY_MS);
 }
 
-/** Workers learn of a client's first waiting call with a delay, so a few calls may start before one that precedes them. */
-function overtakings(job: Job, jobs: readonly Job[]): string[] {
+/** When each worker began its first call. It has seen no call wait before that. */
+function startOf(worker: string | undefined, { jobs }: Pool): number {
+  return Math.min(...jobs.flatMap(({ runs }) => runs.filter((run) => run.worker === worker).map(({ atMs }) => atMs)));
+}
+
+/**
+ * Compares the calls of one certificate. Workers learn of a client's first waiting call with a delay, so a few calls may
+ * start before one that precedes them. Calls of different clients that are older than a worker are of one age to it.
+ */
+function overtakings(job: Job, jobs: readonly Job[], pool: Pool): string[] {
   const startMs = job.runs[0]?.atMs;
   if (startMs === undefined) return [];
   const rank = ({ options }: Job): number => TRAFFIC_CLASSES.indexOf(options.priority ?? 'data');
   const { length } = jobs.filter((other) => {
     const otherMs = other.runs[0]?.atMs ?? Number.POSITIVE_INFINITY;
-    const isBehind = rank(other) > rank(job) || (rank(other) === rank(job) && other.submittedMs > job.submittedMs);
+    if (pool.certificates.get(other.client) !== pool.certificates.get(job.client)) return false;
+    const seenMs = other.client === job.client ? 0 : startOf(other.runs[0]?.worker, pool);
+    const isYounger = other.submittedMs > Math.max(job.submittedMs, seenMs);
+    const isBehind = rank(other) > rank(job) || (rank(other) === rank(job) && isYounger);
     return isBehind && otherMs > job.submittedMs + DELAY_MS && otherMs < startMs - DELAY_MS;
   });
   return length > OVERTAKINGS_MAX ? [`order holds: ${length} calls overtook job ${job.id}`] : [];
+}
+
+/** While a certificate waits and runs nothing on a worker, the other one gets at most one more slot there. */
+function skippedRounds({ jobs, certificates }: Pool, ordered: readonly Job[]): string[] {
+  const starts = ordered.flatMap((job) => job.runs.map((run) => ({ ...run, of: certificates.get(job.client) })));
+  return jobs.flatMap(({ id, client, submittedMs, runs, endedMs = 0 }) => {
+    const certificate = certificates.get(client);
+    const untilMs = (runs[0]?.atMs ?? endedMs) - DELAY_MS;
+    const passing = starts.filter(
+      ({ of, atMs }) => of !== certificate && atMs > submittedMs + ASKED_MS && atMs < untilMs,
+    );
+    const own = jobs.filter((other) => certificates.get(other.client) === certificate);
+    const isServed = (worker: string, fromMs: number, toMs: number): boolean =>
+      own.some(
+        ({ runs: [run], workMs }) =>
+          run?.worker === worker && run.atMs < toMs + DELAY_MS && run.atMs + workMs > fromMs - DELAY_MS,
+      );
+    const skipped = passing.find((first) =>
+      passing.some(
+        ({ worker, atMs }) => worker === first.worker && atMs > first.atMs && !isServed(worker, first.atMs, atMs),
+      ),
+    );
+    return skipped === undefined
+      ? []
+      : [`shares hold: ${skipped.worker} served ${skipped.of} twice while job ${id} waited`];
+  });
 }
 
 const STEPS = 60;
@@ -112,4 +150,6 @@ const LAST_WORKER_STEP = 40;
 const SLOTS_MAX = 3;
 const PATIENT_MS = 120_000;
 const DELAY_MS = 5;
+/** By then a client has asked all workers for a slot. */
+const ASKED_MS = 50;
 const OVERTAKINGS_MAX = 2 * SLOTS_MAX;

@@ -19,7 +19,7 @@ export interface Watched {
   /** The last term in which it was seen leading. */
   ledTerm: number;
   /** Whether it was quiesced at the last check. */
-  isQuiet?: boolean;
+  isQuiesced?: boolean;
 }
 
 /**
@@ -48,8 +48,8 @@ export class SimChecks {
     const node = inside(watched.core);
     this.terms.set(node.id, node.term);
     this.checkElection(watched, node);
-    if (node.isQuiet && node.role === 'leader' && watched.isQuiet !== true) this.quiet += 1;
-    watched.isQuiet = node.isQuiet;
+    if (node.isQuiesced && node.role === 'leader' && watched.isQuiesced !== true) this.quiet += 1;
+    watched.isQuiesced = node.isQuiesced;
     const { entries = [] } = effects.persist ?? {};
     for (const entry of entries) this.checkMatching(node, entry);
     const replacedFrom = entries[0]?.index ?? Number.POSITIVE_INFINITY;

@@ -1,6 +1,6 @@
 import type { AfterPersist, Effects } from '../../../src/raft/core/effects.js';
-import { heartbeatOf } from '../../../src/raft/core/leadership/quiet.js';
-import { restored } from '../../../src/raft/core/log/restore.js';
+import { heartbeatOf } from '../../../src/raft/core/leadership/quiescence.js';
+import { reconcileStoredLog } from '../../../src/raft/core/log/restore.js';
 import type { RaftMessage } from '../../../src/raft/core/message.js';
 import { RaftCore } from '../../../src/raft/core/raft-core.js';
 import { SAFETY_RULES } from '../../../src/raft/core/safety-rules.js';
@@ -16,9 +16,9 @@ import type { Found } from './sim-storage.js';
 
 /** Opens the disk and starts a core on its contents. @throws FlotillaError when the disk is damaged or fails */
 export async function startDirect(parts: EngineParts): Promise<SimEngine> {
-  const { storage, host, founding } = parts;
+  const { storage, host, initialState } = parts;
   const kv = new SimKv(host.faults.skipsDeduplication === true);
-  const found = await storage.open(founding, kv.machine);
+  const found = await storage.open(initialState, kv.machine);
   const { meta } = found.snapshot ?? {};
   if (meta !== undefined) await kv.machine.restore(storage.snapshots.read(meta));
   kv.restored(meta?.index ?? 0);
@@ -41,7 +41,7 @@ class DirectEngine implements SimEngine {
   constructor(parts: EngineParts, kv: SimKv, { log, snapshot }: Found) {
     const { host, id, random, storage, process } = parts;
     const { faults, options, rules, checks } = host;
-    const found = restored(log, snapshot?.meta);
+    const found = reconcileStoredLog(log, snapshot?.meta);
     const hardState = faults.forgetsVote === true ? { ...found.hardState, vote: undefined } : found.hardState;
     this.parts = parts;
     this.kv = kv;
@@ -65,7 +65,7 @@ class DirectEngine implements SimEngine {
   }
 
   receive(from: MemberId, message: RaftMessage): void {
-    const isOutdated = message.type === 'quietRequest' && !this.liveness.isHeard(from, message.epoch);
+    const isOutdated = message.type === 'quietRequest' && !this.liveness.isAlive(from, message.epoch);
     this.core.step(from, isOutdated ? heartbeatOf(message) : message, this.parts.nowMs());
     this.pump();
   }
@@ -94,7 +94,7 @@ class DirectEngine implements SimEngine {
     const { host, id } = this.parts;
     if (!this.parts.isAlive()) return;
     this.core.reportEpoch(host.shape.isSleepy ? this.liveness.epoch : undefined);
-    this.core.reportDiskRoom(this.parts.storage.log.room, this.parts.nowMs());
+    this.core.reportSpaceLevel(this.parts.storage.log.spaceLevel, this.parts.nowMs());
     const effects = this.core.drain();
     host.checks.look(this.watched, effects);
     for (const message of effects.sendNow) {
@@ -105,7 +105,7 @@ class DirectEngine implements SimEngine {
     this.applier.add(effects.apply);
     for (const read of effects.readStates) this.service.readState(read);
     for (const event of effects.events) {
-      if (event.type === 'steppedDown' && event.hasQuietFollowers) this.liveness.beginEpoch();
+      if (event.type === 'steppedDown' && event.hasQuiescedFollowers) this.liveness.beginEpoch();
       host.heard(id, event);
     }
     this.arm();

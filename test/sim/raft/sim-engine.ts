@@ -41,7 +41,7 @@ export interface EngineParts {
   /** Differs between incarnations. */
   readonly random: Prng;
   /** What a bootstrap member stores before its first start. */
-  readonly founding: Restored | undefined;
+  readonly initialState: Restored | undefined;
   /** The member's own monotonic clock, which runs at its own rate. */
   nowMs(): number;
   /** World time until the member's clock reaches `localMs`. */

@@ -3,8 +3,8 @@ import { decodeByteList, FlotillaError, LIMITS, nodeId, RpcError, silentLogger }
 import { KvMachine } from '../../../src/metadata/index.js';
 import type { RaftMessage } from '../../../src/raft/core/message.js';
 import type { RaftCore } from '../../../src/raft/core/raft-core.js';
-import { deferringWith } from '../../../src/raft/group/group-turns.js';
-import type { Liveness } from '../../../src/raft/group/network.js';
+import { deferringWith } from '../../../src/raft/group/group-scheduler.js';
+import type { NodeLivenessView } from '../../../src/raft/group/network.js';
 import {
   type GroupId,
   type LogIndex,
@@ -28,9 +28,9 @@ const HASH_EVERY = 64;
 
 /** Starts the production group on this disk. @throws FlotillaError when the disk is damaged or fails */
 export async function startGroup(parts: EngineParts): Promise<SimEngine> {
-  const { storage, founding } = parts;
+  const { storage, initialState } = parts;
   storage.make();
-  await storage.found(founding, new KvMachine(crc32));
+  await storage.found(initialState, new KvMachine(crc32));
   const engine = new GroupEngine(parts);
   await engine.start();
   return engine;
@@ -159,8 +159,8 @@ class GroupEngine implements SimEngine {
         counts.snapshotsSaved += 1;
       },
       (error: unknown) => {
-        const isRefused = error instanceof FlotillaError || error instanceof RpcError;
-        if (!isRefused) events.track(Promise.reject(error));
+        const isRejected = error instanceof FlotillaError || error instanceof RpcError;
+        if (!isRejected) events.track(Promise.reject(error));
       },
     );
   }
@@ -194,15 +194,15 @@ class GroupEngine implements SimEngine {
     };
   }
 
-  private nodeLiveness(): Liveness {
+  private nodeLiveness(): NodeLivenessView {
     const { liveness } = this;
     return {
       get epoch() {
         return liveness.epoch;
       },
       beginEpoch: () => liveness.beginEpoch(),
-      isHeard: (node, epoch) => liveness.on(node).some((member) => liveness.isHeard(member, epoch)),
-      heardMs: (node) => Math.max(...liveness.on(node).map((member) => liveness.heardMs(member))),
+      isAlive: (node, epoch) => liveness.on(node).some((member) => liveness.isAlive(member, epoch)),
+      lastHeartbeatMs: (node) => Math.max(...liveness.on(node).map((member) => liveness.heardMs(member))),
     };
   }
 

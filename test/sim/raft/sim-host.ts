@@ -37,7 +37,7 @@ export interface SimHost {
   diskDelayMs(): number;
   send(from: MemberId, message: RaftMessage): void;
   /** Sends a liveness signal to the processes of all other members. */
-  tellAlive(from: MemberId, epoch: number): void;
+  sendNodeHeartbeat(from: MemberId, epoch: number): void;
   /** Members run the production driver. */
   readonly hasGroups: boolean;
   /** Transfers a snapshot, and reports the outcome to the sender's core. */

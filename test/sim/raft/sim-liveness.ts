@@ -21,8 +21,8 @@ export class SimLiveness {
       random: random.fork('liveness'),
       intervalMs: host.options.heartbeatIntervalMs,
       silentAfterMs: host.options.electionTimeoutMs,
-      tell: (epoch) => {
-        if (isAlive()) host.tellAlive(id, epoch);
+      broadcast: (epoch) => {
+        if (isAlive()) host.sendNodeHeartbeat(id, epoch);
       },
       onChange: (node) => {
         if (isAlive() && host.faults.sleepsOn !== true) onChange(Number(node) as MemberId);
@@ -43,12 +43,12 @@ export class SimLiveness {
     this.nodes.onAlive(keyOf(from), epoch);
   }
 
-  isHeard(member: MemberId, epoch?: number): boolean {
-    return this.nodes.isHeard(keyOf(member), epoch);
+  isAlive(member: MemberId, epoch?: number): boolean {
+    return this.nodes.isAlive(keyOf(member), epoch);
   }
 
   heardMs(member: MemberId): number {
-    return this.nodes.heardMs(keyOf(member));
+    return this.nodes.lastHeartbeatMs(keyOf(member));
   }
 
   /** The members whose processes run or ran on a machine. */

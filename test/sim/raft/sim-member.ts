@@ -26,17 +26,17 @@ export class SimMember {
   isLost = false;
   private readonly host: SimHost;
   private readonly random: Prng;
-  private readonly founding: Restored | undefined;
+  private readonly initialState: Restored | undefined;
   private readonly clockRate: number;
   private readonly clockOffsetMs: number;
   private isReady = false;
   private receiving: { readonly untilMs: number } | undefined;
 
-  constructor(host: SimHost, id: MemberId, node: string, founding: Restored | undefined) {
+  constructor(host: SimHost, id: MemberId, node: string, initialState: Restored | undefined) {
     this.host = host;
     this.id = id;
     this.node = node;
-    this.founding = founding;
+    this.initialState = initialState;
     this.process = new SimProcess(host.events);
     this.random = host.random.fork(`member ${id} on ${node}`);
     this.storage = new SimStorage(this.process, this.random.fork('disk'), host.counts, () => host.diskDelayMs());
@@ -145,7 +145,7 @@ export class SimMember {
   }
 
   private run(engine: SimEngine): void {
-    if (this.storage.mustRefuse) throw new SafetyViolation(`member ${this.id} starts from a damaged log`);
+    if (this.storage.mustReject) throw new SafetyViolation(`member ${this.id} starts from a damaged log`);
     this.engine = engine;
     this.core = engine.core;
     this.isReady = true;
@@ -153,14 +153,14 @@ export class SimMember {
   }
 
   private partsOf(isAlive: () => boolean): EngineParts {
-    const { id, node, host, process, storage, founding, clockRate } = this;
+    const { id, node, host, process, storage, initialState, clockRate } = this;
     return {
       id,
       node,
       host,
       process,
       storage,
-      founding,
+      initialState,
       random: this.random.fork(`life ${process.life}`),
       nowMs: () => this.nowMs,
       worldMsUntil: (localMs) => (localMs - this.nowMs) / clockRate,

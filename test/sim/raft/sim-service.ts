@@ -1,7 +1,7 @@
 import type { ReadState } from '../../../src/raft/core/effects.js';
 import type { ReadId, ReadMode } from '../../../src/raft/core/message.js';
 import type { RaftCore } from '../../../src/raft/core/raft-core.js';
-import { DISK_ROOM, type MemberId } from '../../../src/raft/index.js';
+import { type MemberId, SPACE_LEVEL } from '../../../src/raft/index.js';
 import type { SimHost } from './sim-host.js';
 import type { SimKv } from './sim-kv.js';
 import type { SimProcess } from './sim-process.js';
@@ -53,7 +53,7 @@ export class SimService {
     const { checks, counts } = this.host;
     checks.read(this.member.id, read.index, asked.mustSee, asked.mode);
     counts.reads += 1;
-    if (asked.mode === 'lease' && asked.isInTurn) counts.leaseReads += 1;
+    if (asked.mode === 'lease' && asked.isSynchronous) counts.leaseReads += 1;
     const { kv } = this.member;
     kv.whenApplied(read.index, () => asked.settle({ type: 'value', value: kv.get(asked.key) }));
   }
@@ -72,10 +72,10 @@ export class SimService {
       return;
     }
     const mustSee = this.host.checks.committedTo;
-    const asked: Asked = { mustSee, mode, key, settle, isInTurn: true };
+    const asked: Asked = { mustSee, mode, key, settle, isSynchronous: true };
     this.reads.set(this.core.readIndex(mode, this.member.nowMs()), asked);
     this.member.pump();
-    asked.isInTurn = false;
+    asked.isSynchronous = false;
   }
 
   private write(question: Extract<Question, { type: 'write' }>, settle: Settle): void {
@@ -99,7 +99,7 @@ export class SimService {
     if (commands.length === 0) return;
     this.commands = [];
     this.answers = [];
-    const isFull = core.diskRoom() < DISK_ROOM.ENOUGH;
+    const isFull = core.spaceLevel() < SPACE_LEVEL.ENOUGH;
     const result = isFull ? undefined : core.propose([encodeBatch(commands)], this.member.nowMs());
     if (result?.isAccepted === true) this.member.kv.expect(result.index, { term: result.term, answers });
     else for (const settle of answers) settle({ type: 'refused' });
@@ -113,5 +113,5 @@ interface Asked {
   readonly key: string;
   readonly settle: Settle;
   /** Still in the iteration of the request, so a reply now needed no round trip. */
-  isInTurn: boolean;
+  isSynchronous: boolean;
 }

@@ -38,10 +38,10 @@ export class SimStorage {
   /** Durable bits have flipped, so the disk may be rejected from now on. */
   wasHarmed = false;
   /** The log was damaged before its tail, so the current start must fail. */
-  mustRefuse = false;
+  mustReject = false;
   /** The complete snapshots, oldest first. The older one is kept until the newer one is verified. */
   private kept: number[] = [];
-  private isFounded = false;
+  private isBootstrapped = false;
   private readonly process: SimProcess;
   private readonly random: Prng;
   private readonly counts: SimCounts;
@@ -62,7 +62,7 @@ export class SimStorage {
   async suffer(): Promise<void> {
     const { damage } = this;
     this.damage = 'none';
-    this.mustRefuse = await this.harm(damage, this.disk.directory('log'), this.disk.directory('snapshots'));
+    this.mustReject = await this.harm(damage, this.disk.directory('log'), this.disk.directory('snapshots'));
   }
 
   /** Creates the unopened stores of a new incarnation. */
@@ -76,15 +76,15 @@ export class SimStorage {
   }
 
   /** Makes the bootstrap state durable, unless it already is. Afterwards the log is a fresh, unopened instance. */
-  async found(founding: Restored | undefined, empty: StateMachine): Promise<void> {
-    if (founding === undefined || this.isFounded) return;
+  async found(initialState: Restored | undefined, empty: StateMachine): Promise<void> {
+    if (initialState === undefined || this.isBootstrapped) return;
     const { hardState } = await this.log.open();
-    if (hardState === undefined && founding.snapshot !== undefined) {
-      await this.snapshots.save(founding.snapshot, empty.snapshot());
-      await this.log.append(founding);
+    if (hardState === undefined && initialState.snapshot !== undefined) {
+      await this.snapshots.save(initialState.snapshot, empty.snapshot());
+      await this.log.append(initialState);
     }
     await this.log.close();
-    this.isFounded = true;
+    this.isBootstrapped = true;
     this.make();
   }
 
@@ -93,9 +93,9 @@ export class SimStorage {
    *
    * @throws FlotillaError when the disk is damaged or fails
    */
-  async open(founding: Restored | undefined, empty: StateMachine): Promise<Found> {
+  async open(initialState: Restored | undefined, empty: StateMachine): Promise<Found> {
     this.make();
-    await this.found(founding, empty);
+    await this.found(initialState, empty);
     const log = await this.log.open();
     const snapshot = await this.snapshots.latest();
     this.kept = snapshot === undefined ? [] : [snapshot.meta.index];
@@ -127,21 +127,21 @@ export class SimStorage {
       return false;
     }
     const names = (await log.list()).filter((name) => segmentSequence(name) !== undefined);
-    const places: { readonly name: string; readonly from: number; readonly to: number }[] = [];
+    const regions: { readonly name: string; readonly from: number; readonly to: number }[] = [];
     for (const name of names) {
       const isLast = name === names.at(-1);
       if (isLast && damage === 'tail') this.leaveUnfinished(name, await log.read(name));
       const bounds = boundsOf(await log.read(name));
       if (bounds === undefined) continue;
-      if (damage === 'log') places.push({ name, from: 0, to: isLast ? bounds.provenTo : bounds.end });
+      if (damage === 'log') regions.push({ name, from: 0, to: isLast ? bounds.provenTo : bounds.end });
       else if (isLast)
-        places.push({
+        regions.push({
           name,
           from: bounds.end,
           to: Math.min(bounds.sizeBytes, Math.max(bounds.usedTo, bounds.end + GARBAGE_BYTES)),
         });
     }
-    const open = places.filter(({ from, to }) => to > from);
+    const open = regions.filter(({ from, to }) => to > from);
     const place = open[open.length - 1 - this.random.int(Math.min(2, open.length) || 1)];
     if (place === undefined) return false;
     for (let flips = damage === 'tail' ? 3 : 1; flips > 0; flips -= 1) this.flip('log', place);

@@ -20,10 +20,10 @@ export async function demandSuccession(world: SimWorld): Promise<void> {
   if (options.quietAfterMs === Number.POSITIVE_INFINITY) return;
   const members = world.currentMembers();
   // A late message may wake a learner, which then waits without a timer, too.
-  const isQuiet = () => members.every((member) => member.core?.nextDeadlineMs() === Number.POSITIVE_INFINITY);
+  const isQuiesced = () => members.every((member) => member.core?.nextDeadlineMs() === Number.POSITIVE_INFINITY);
   await events.run(world.nowMs + REPAIRS_MS);
-  await events.run(world.nowMs + QUIET_MS, isQuiet);
-  if (!isQuiet()) throw new Error(`an idle group is not quiet after ${QUIET_MS} ms`);
+  await events.run(world.nowMs + QUIET_MS, isQuiesced);
+  if (!isQuiesced()) throw new Error(`an idle group is not quiet after ${QUIET_MS} ms`);
   const old = world.leader();
   if (old === undefined) throw new Error('a quiet group has no leader');
   const { voters = [] } = old.core?.status().config ?? {};

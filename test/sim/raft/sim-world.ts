@@ -70,9 +70,9 @@ export class SimWorld implements SimHost {
     this.hasGroups = o.faults === undefined && o.rules === undefined && this.random.fork('driver').chance(0.5);
     this.network = new SimNetwork(this.events, this.random.fork('net'), this.shape, this.members, this.counts);
     const nodes = MACHINES.slice(0, this.shape.founders);
-    const founding = bootstrap(nodes.map(nodeId));
+    const initialState = bootstrap(nodes.map(nodeId));
     this.config = { ...EMPTY_CONFIG, voters: nodes.map((_, at) => memberId(at + 1)) };
-    for (const [at, node] of nodes.entries()) this.add(memberId(at + 1), node, founding);
+    for (const [at, node] of nodes.entries()) this.add(memberId(at + 1), node, initialState);
     this.clients = Array.from({ length: this.shape.clients }, (_, at) => this.newClient(at + 1));
   }
 
@@ -91,7 +91,7 @@ export class SimWorld implements SimHost {
     if (message.type === 'voteReply') this.onVote(this.member(from));
   }
 
-  tellAlive(from: MemberId, epoch: number): void {
+  sendNodeHeartbeat(from: MemberId, epoch: number): void {
     for (const to of this.members.keys()) {
       if (to !== from) this.network.carry(from, to, (target) => target.alive(from, epoch));
     }
@@ -194,11 +194,11 @@ export class SimWorld implements SimHost {
 
   /** The group is about to quiesce, which another fault now would prevent. */
   get isDozing(): boolean {
-    return this.isResting && this.leader()?.core?.status().isQuiet !== true;
+    return this.isResting && this.leader()?.core?.status().isQuiesced !== true;
   }
 
-  private add(id: MemberId, node: string, founding: Restored | undefined): void {
-    const member = new SimMember(this, id, node, founding);
+  private add(id: MemberId, node: string, initialState: Restored | undefined): void {
+    const member = new SimMember(this, id, node, initialState);
     this.members.set(id, member);
     member.start();
   }

@@ -1,11 +1,11 @@
 import type { Director } from '../../../src/director/index.js';
 import type { Implementation } from '../../../src/rpc/index.js';
 import { listSchedules, type ScheduleStatus } from '../../../src/schedule/index.js';
-import { SCHEDULE_RIGHTS } from '../../../src/schedule/state.js';
+import { SCHEDULE_PERMISSIONS } from '../../../src/schedule/state.js';
 import { SimulatedCluster } from '../cluster/simulated-cluster.js';
 
 /** A simulated cluster whose workers may schedule jobs. */
-export async function scheduledCluster(seed: string, directorCount = 1, rights = SCHEDULE_RIGHTS) {
+export async function scheduledCluster(seed: string, directorCount = 1, rights = SCHEDULE_PERMISSIONS) {
   const cluster = new SimulatedCluster(seed);
   const directors: Director[] = await cluster.directors(directorCount);
   const operator = cluster.client('operator');

@@ -1,13 +1,7 @@
-/**
- * Simulates a cluster for each seed that the parent process sends, and answers with the result. The first argument may be the
- * name of a mutant.
- */
+/** Simulates a cluster for each seed that the parent process sends, and answers with the result. */
 import type { SeedResult } from '../seeds.js';
-import { mutantNamed } from './mutants.js';
 import { simulateWhole } from './simulate.js';
 
-const [mutant] = process.argv.slice(2);
-if (mutant !== undefined) mutantNamed(mutant).install();
 // Most errors of a run are expected, and stack traces are expensive. Replaying a seed includes them.
 Error.stackTraceLimit = 0;
 process.on('message', (seed: number) => {

@@ -1,6 +1,6 @@
 import type { Timer } from '../../../src/base/index.js';
-import { BUSY_LOOK_MS, BusyDetector } from '../../../src/system/busy-detector.js';
-import type { WatchHandlers } from '../../../src/system/index.js';
+import { BUSY_CHECK_MS, BusyDetector } from '../../../src/system/busy-detector.js';
+import type { StartHandlerWatch } from '../../../src/system/index.js';
 import { testIdentity } from '../../../src/testing/index.js';
 import type { DatagramChannel } from '../../../src/transport/index.js';
 import { BULK_PORT, type Machine } from './machine.js';
@@ -28,14 +28,14 @@ export class BusyThread {
     return this.channel;
   }
 
-  readonly watch: WatchHandlers = ({ onBlockage }) => ({
+  readonly watch: StartHandlerWatch = ({ onBlocked }) => ({
     update: (worker) => {
       this.detector ??= new BusyDetector(worker, {
         send: (notice, to) => {
           this.sent.push(notice);
           this.socket.send(notice, to);
         },
-        report: (blockage) => onBlockage?.(blockage),
+        report: (period) => onBlocked?.(period),
       });
       this.detector.worker = worker;
     },
@@ -50,13 +50,13 @@ export class BusyThread {
     const look = (): void => {
       const isOver = clock.nowMs() >= endMs;
       if (isOver) this.beat += 1;
-      this.detector?.look(this.beat, false, machine.process.wallMs());
+      this.detector?.check(this.beat, false, machine.process.wallMs());
       if (isOver) machine.resume();
-      else this.timer = clock.setTimer(BUSY_LOOK_MS, look);
+      else this.timer = clock.setTimer(BUSY_CHECK_MS, look);
     };
     this.beat += 1;
     machine.pause();
-    this.timer = clock.setTimer(BUSY_LOOK_MS, look);
+    this.timer = clock.setTimer(BUSY_CHECK_MS, look);
     return new Promise((resolve) => machine.process.setTimer(0, resolve));
   }
 

@@ -98,20 +98,20 @@ export class DirectorMachine extends Machine {
     slowness = 1,
     isStalled = false,
     isFailing = false,
-    roomBytes = Number.POSITIVE_INFINITY,
+    freeBytes = Number.POSITIVE_INFINITY,
   }: DiskState): void {
     this.diskSlowness = slowness;
     this.disk.isFailing = isFailing;
-    this.disk.capacityBytes = this.disk.usedBytes + roomBytes;
+    this.disk.capacityBytes = this.disk.usedBytes + freeBytes;
     this.disk.isStalled = isStalled;
     this.noteHealth();
   }
 
-  protected override get isWell(): boolean {
+  protected override get isHealthy(): boolean {
     const { isFailing, isStalled, capacityBytes } = this.disk;
-    const isDiskWell =
+    const isDiskHealthy =
       !isFailing && !isStalled && capacityBytes === Number.POSITIVE_INFINITY && this.diskSlowness === 1;
-    return isDiskWell && super.isWell;
+    return isDiskHealthy && super.isHealthy;
   }
 
   get cluster(): ClusterRuntime | undefined {
@@ -146,13 +146,15 @@ export class DirectorMachine extends Machine {
     const runtime = this.openRuntime();
     const { settings } = this.world.options;
     const isOld = this.random.fork(`peers ${life}`).chance(0.5);
-    const places = this.joins ? { join: this.world.placesToJoin(this) } : { peers: this.world.peersOf(this, isOld) };
+    const addresses = this.joins
+      ? { join: this.world.joinAddresses(this) }
+      : { peers: this.world.peersOf(this, isOld) };
     const { hasList } = this.world.options;
     const groups = hasList ? [{ id: LIST_GROUP, machine: this.world.lists.machineFor(this) }] : [];
     const listen = formatAddress(this.address);
-    const advertise = this.world.options.hasNames ? this.place : undefined;
+    const advertise = this.world.options.hasNames ? this.advertised : undefined;
     const own = { advertise, operators: ['c*'], groups, ticketRotationMs: 0 };
-    const checked = checkOptions({ ...settings, ...places, ...own, tls: NO_TLS, listen });
+    const checked = checkOptions({ ...settings, ...addresses, ...own, tls: NO_TLS, listen });
     const { clock, random } = runtime;
     const lock = { clock, random, processes: this.processes() };
     const directory = async (name: string) => this.disk.directory(name);
@@ -220,7 +222,7 @@ export interface DiskState {
   readonly slowness?: number;
   readonly isStalled?: boolean;
   readonly isFailing?: boolean;
-  readonly roomBytes?: number;
+  readonly freeBytes?: number;
 }
 
 const RESTART_MS = 1_000;

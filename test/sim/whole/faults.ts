@@ -93,7 +93,7 @@ export class Faults {
         this.harmDisk(director, random, forMs);
         return;
       case 'full':
-        director.setDisk({ roomBytes: random.int(4_000) });
+        director.setDisk({ freeBytes: random.int(4_000) });
         this.until(forMs * 3, () => director.setDisk({}));
         return;
       case 'clock':
@@ -164,7 +164,7 @@ export class Faults {
   private wouldLoseWrites(machine: Machine): boolean {
     const { nowMs, options, directors } = this.world;
     if (!options.isMemoryFirst || !directors.some((director) => director === machine)) return false;
-    return directors.some((other) => other !== machine && nowMs - other.wellSinceMs < CATCH_UP_MS);
+    return directors.some((other) => other !== machine && nowMs - other.healthySinceMs < CATCH_UP_MS);
   }
 
   /** Whether the director that all nodes can find will fail to restart because of bit rot. */
@@ -219,7 +219,7 @@ export class Faults {
         if (!isAnnounced) this.world.tellNewAddresses();
       });
     for (const director of moving) later(director);
-    if (isAnnounced) world.knowsPlaces = true;
+    if (isAnnounced) world.knowsAddresses = true;
     if (!isAnnounced || world.options.hasNames) return;
     for (const machine of [...world.workers, ...world.clients]) {
       machine.kill();

@@ -7,7 +7,7 @@ import { World } from './world.js';
 type Cause = (world: World, leader: DirectorMachine) => unknown;
 
 const CAUSES: readonly (readonly [string, Cause, RegExp])[] = [
-  ['a full disk', (_world, leader) => leader.setDisk({ roomBytes: 0 }), /its disk is full/],
+  ['a full disk', (_world, leader) => leader.setDisk({ freeBytes: 0 }), /its disk is full/],
   [
     'a stalled disk',
     (_world, leader) => leader.setDisk({ isStalled: true }),

@@ -15,13 +15,13 @@ export abstract class Machine {
   readonly process: SimulatedProcess;
   readonly random: Prng;
   host: string;
-  /** The first {@link place} of the machine. */
-  readonly firstPlace: string;
+  /** The first {@link advertised} of the machine. */
+  readonly firstAdvertised: string;
   isUp = false;
   /** Number of processes that have run here. */
   lives = 0;
   /** The time since which the machine has been healthy; `Infinity` while it has a fault. */
-  wellSinceMs = Number.POSITIVE_INFINITY;
+  healthySinceMs = Number.POSITIVE_INFINITY;
   /** The time since which it has had a fault; `Infinity` while it is healthy. */
   illSinceMs = Number.POSITIVE_INFINITY;
   /** When the last process ended. */
@@ -34,7 +34,7 @@ export abstract class Machine {
     this.role = role;
     this.id = id;
     this.host = world.newHost();
-    this.firstPlace = this.place;
+    this.firstAdvertised = this.advertised;
     this.random = world.random.fork(`${id} at ${this.host}`);
     this.process = new SimulatedProcess({ clock: world.clock });
   }
@@ -44,12 +44,12 @@ export abstract class Machine {
   }
 
   /** The address given to other nodes, as a DNS name if names are in use. */
-  get place(): string {
+  get advertised(): string {
     return this.world.options.hasNames ? `${this.id}.sim:${PORT}` : formatAddress(this.address);
   }
 
   /** Whether the machine is healthy now. */
-  protected get isWell(): boolean {
+  protected get isHealthy(): boolean {
     return this.isUp && !this.isDraining && !this.process.isPaused && this.starvedShare === 1;
   }
 
@@ -74,7 +74,7 @@ export abstract class Machine {
     if (!this.isUp) return;
     this.isUp = false;
     this.endedMs = this.world.nowMs;
-    this.wellSinceMs = Number.POSITIVE_INFINITY;
+    this.healthySinceMs = Number.POSITIVE_INFINITY;
     this.starvedShare = 1;
     this.isDraining = false;
     this.noteHealth();
@@ -155,9 +155,9 @@ export abstract class Machine {
   /** Call this after every change to the machine's health. */
   protected noteHealth(): void {
     this.wasLate ||= this.process.isPaused || this.starvedShare < 1;
-    if (!this.isWell) this.wellSinceMs = Number.POSITIVE_INFINITY;
-    else if (this.wellSinceMs === Number.POSITIVE_INFINITY) this.wellSinceMs = this.world.clock.nowMs();
-    this.illSinceMs = this.isWell ? Number.POSITIVE_INFINITY : Math.min(this.illSinceMs, this.world.clock.nowMs());
+    if (!this.isHealthy) this.healthySinceMs = Number.POSITIVE_INFINITY;
+    else if (this.healthySinceMs === Number.POSITIVE_INFINITY) this.healthySinceMs = this.world.clock.nowMs();
+    this.illSinceMs = this.isHealthy ? Number.POSITIVE_INFINITY : Math.min(this.illSinceMs, this.world.clock.nowMs());
   }
 
   /** Runs the node in the new process. */

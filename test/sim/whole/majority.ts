@@ -26,7 +26,7 @@ export function bestMajority(world: World): Majority {
 
 /** The time since which some machines have been healthy and connected to each other. */
 export function togetherSinceMs(world: World, machines: readonly Machine[]): number {
-  return Math.max(connectedSinceMs(world, machines), ...machines.map(({ wellSinceMs }) => wellSinceMs));
+  return Math.max(connectedSinceMs(world, machines), ...machines.map(({ healthySinceMs }) => healthySinceMs));
 }
 
 /** The same, and everything sent between them during a cut has also arrived. */

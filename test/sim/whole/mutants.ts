@@ -4,7 +4,7 @@ import { ClusterTime } from '../../../src/metadata/machine/cluster-time.js';
 import type { RaftNode } from '../../../src/raft/core/node.js';
 import { RaftCore } from '../../../src/raft/core/raft-core.js';
 import { CommandRouter, ForwardedCommands } from '../../../src/raft/group/proposals/command-router.js';
-import type { DiskRoom } from '../../../src/raft/index.js';
+import type { SpaceLevel } from '../../../src/raft/index.js';
 import { Peer } from '../../../src/raft/network/peer.js';
 import { type LinkClass, PeerLink } from '../../../src/raft/network/peer-link.js';
 import { RaftService } from '../../../src/raft/network/service.js';
@@ -48,18 +48,22 @@ export const MUTANTS: readonly Mutant[] = [
         link.out.push(this.helloFor(wanted));
         void link.read(channel.bidiStream(LINK, link.out, { priority: wanted, timeoutMs: 0 }));
       });
-      const { onHeard } = Peer.prototype;
-      const restoreOnHeard = replace(Peer, 'onHeard', function hearAll(this: OpenPeer, link: PeerLink, bytes: number) {
-        onHeard.call(this as unknown as Peer, link, bytes);
-        for (const other of this.links) {
-          other.unansweredMs = 0;
-          other.pingedMs = 0;
-        }
-      });
+      const { onReceived } = Peer.prototype;
+      const restoreOnReceived = replace(
+        Peer,
+        'onReceived',
+        function confirmAll(this: OpenPeer, link: PeerLink, bytes: number) {
+          onReceived.call(this as unknown as Peer, link, bytes);
+          for (const other of this.links) {
+            other.unansweredMs = 0;
+            other.pingedMs = 0;
+          }
+        },
+      );
       return () => {
         restoreLinkFor();
         restoreDial();
-        restoreOnHeard();
+        restoreOnReceived();
       };
     },
   },
@@ -80,12 +84,16 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'keeps leading with a full disk',
     install: () => {
-      const { reportDiskRoom } = RaftCore.prototype;
-      return replace(RaftCore, 'reportDiskRoom', function keepLeading(this: RaftCore, room: DiskRoom, nowMs: number) {
-        const { leadership } = (this as unknown as { readonly node: RaftNode }).node;
-        if (leadership !== undefined) leadership.leaveFullDiskMs = Number.POSITIVE_INFINITY;
-        reportDiskRoom.call(this, room, nowMs);
-      });
+      const { reportSpaceLevel } = RaftCore.prototype;
+      return replace(
+        RaftCore,
+        'reportSpaceLevel',
+        function keepLeading(this: RaftCore, level: SpaceLevel, nowMs: number) {
+          const { leadership } = (this as unknown as { readonly node: RaftNode }).node;
+          if (leadership !== undefined) leadership.leaveFullDiskMs = Number.POSITIVE_INFINITY;
+          reportSpaceLevel.call(this, level, nowMs);
+        },
+      );
     },
   },
   {
@@ -103,7 +111,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'sends a command again that may have been executed',
     install: () =>
-      replace(CommandRouter, 'assertRepeatable', function repeat(this: OpenRouter, error: unknown, deadlineMs: number) {
+      replace(CommandRouter, 'assertRetryable', function repeat(this: OpenRouter, error: unknown, deadlineMs: number) {
         const isPassing = error instanceof RpcError && error.code === 'UNAVAILABLE';
         if (!isPassing || this.parts.clock.nowMs() >= deadlineMs) throw error;
       }),

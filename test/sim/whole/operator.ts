@@ -40,7 +40,7 @@ export class Operator {
     const { world } = this;
     if (id === old.id) await this.remove(old);
     const machine = new DirectorMachine(world, id, true);
-    await this.repeat(`add ${id}`, (admin, options) => admin.addDirector(id, machine.place, options));
+    await this.repeat(`add ${id}`, (admin, options) => admin.addDirector(id, machine.advertised, options));
     world.directors.push(machine);
     machine.start();
     await this.repeat(`promote ${id}`, (admin, options) => admin.promoteDirector(id, options));

@@ -69,7 +69,7 @@ const OUTAGES: readonly Outage[] = [
   },
   { name: 'the disk of the leader stalls', begin: (_, leader) => leader.setDisk({ isStalled: true }) },
   { name: 'the disk of the leader fails', begin: (_, leader) => leader.setDisk({ isFailing: true }) },
-  { name: 'the disk of the leader is full', begin: (_, leader) => leader.setDisk({ roomBytes: 0 }) },
+  { name: 'the disk of the leader is full', begin: (_, leader) => leader.setDisk({ freeBytes: 0 }) },
   { name: 'a worker is killed', begin: (world, _, random) => worker(world, random).kill() },
   { name: 'a worker stands still', begin: (world, _, random) => worker(world, random).pause() },
   { name: 'a worker is cut off', begin: (world, _, random) => cutOff(world, worker(world, random)) },

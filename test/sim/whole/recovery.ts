@@ -20,15 +20,15 @@ export async function demandRecovery(world: World): Promise<void> {
   const { operator, lists } = world;
   const isDone = () => !operator.isBusy;
   await demand(world, ORDER_MS, () => `the operator has done his work, which is: ${operator.state}`, isDone);
-  const serves = ({ isServing, wellSinceMs }: DirectorMachine) => isServing && wellSinceMs <= world.nowMs;
+  const serves = ({ isServing, healthySinceMs }: DirectorMachine) => isServing && healthySinceMs <= world.nowMs;
   await demand(world, BACK_MS, 'all directors serve', () => world.directors.every(serves));
   await demand(world, BACK_MS, 'all workers run', () =>
-    world.workers.every(({ wellSinceMs }) => wellSinceMs <= world.nowMs),
+    world.workers.every(({ healthySinceMs }) => healthySinceMs <= world.nowMs),
   );
   // After it starts, a single director lists its workers for one lease period, including those that have not
   // reconnected yet.
   const [only, second] = world.directors;
-  if (second === undefined) await world.run(Math.max(0, (only?.wellSinceMs ?? 0) + 2 * REGISTERED_MS - world.nowMs));
+  if (second === undefined) await world.run(Math.max(0, (only?.healthySinceMs ?? 0) + 2 * REGISTERED_MS - world.nowMs));
   const running = () => world.workers.map(({ worker }) => worker?.instance).sort();
   const knows = (node: { workers(): readonly WorkerRecord[] } | undefined) => {
     const known = node?.workers().map(({ instance }) => instance);

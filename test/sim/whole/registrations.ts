@@ -85,7 +85,7 @@ export class Registrations {
     const removed = operator.isBusy || isRecent(operator.changedMs) ? 1 : 0;
     const ended = directors.filter(({ endedMs }) => isRecent(endedMs)).length;
     if (removed + ended >= Math.min(2, directors.length)) return false;
-    return Math.max(worker.wellSinceMs, connectedSinceMs(world, [worker, ...directors])) <= nowMs - forMs;
+    return Math.max(worker.healthySinceMs, connectedSinceMs(world, [worker, ...directors])) <= nowMs - forMs;
   }
 }
 

@@ -66,7 +66,7 @@ async function addDirector(world: World, id: string): Promise<void> {
   const machine = new DirectorMachine(world, id, true);
   const leader = leaderOf(world) as DirectorMachine;
   const { cluster } = leader.director as unknown as { readonly cluster: ClusterRuntime };
-  const request = { action: 'add', node: nodeId(id), address: machine.place } as const;
+  const request = { action: 'add', node: nodeId(id), address: machine.advertised } as const;
   let isAdded = false;
   const adding = changeMembers(cluster, request, CHANGE_MS, { clock: leader.process, logger: silentLogger });
   void adding.then(() => {

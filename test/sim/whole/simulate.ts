@@ -95,7 +95,7 @@ function planWorkers(world: World): void {
     world.after(atMs, () => world.workers.push(startWorker(world, `new-${number}`)));
     world.after(atMs + random.float() * (FAULTY_MS - atMs), () => {
       const leaving = world.workers[random.int(world.workers.length - 1)];
-      if (leaving === undefined || leaving.wellSinceMs > world.nowMs - WELL_MS) return;
+      if (leaving === undefined || leaving.healthySinceMs > world.nowMs - WELL_MS) return;
       world.workers.splice(world.workers.indexOf(leaving), 1);
       // A worker that had been starved or paused has a long lease, which a new leader restarts.
       if (leaving.wasLate) world.listedUntilMs = world.nowMs + FAULTY_MS + 2 * LONGEST_LEASE_MS;

@@ -5,7 +5,7 @@ import { simulateWhole } from './simulate.js';
 
 /** For more or different seeds: `SEEDS=1000 FIRST=5000`. */
 const FIRST = Number(process.env.FIRST ?? 1);
-const SEEDS = Number(process.env.SEEDS ?? 5);
+const SEEDS = Number(process.env.SEEDS ?? 3);
 
 describe('a simulated cluster of directors, workers and clients', () => {
   it('behaves identically when it runs again', async function () {

@@ -52,7 +52,7 @@ export class WorkerMachine extends Machine {
   /** The directors that the worker knows: all, or only the configured ones until it has reached one. */
   get knownDirectors(): readonly DirectorMachine[] {
     const { directors } = this.world;
-    return this.hasJoined ? directors : directors.filter(({ place }) => this.told.includes(place));
+    return this.hasJoined ? directors : directors.filter(({ advertised }) => this.told.includes(advertised));
   }
 
   protected run(): void {

@@ -49,7 +49,7 @@ export class World {
   /** Clients start no new operations. */
   isQuiet = false;
   /** Directors are always started with the current addresses of the others, because too many have moved. */
-  knowsPlaces = false;
+  knowsAddresses = false;
   /** When one side of a connection was last lost. */
   lostMs = Number.NEGATIVE_INFINITY;
   /** When a director last moved to a new address. */
@@ -132,24 +132,28 @@ export class World {
    * @param isOld whether it is unchanged since bootstrap, although directors have moved
    */
   peersOf(self: DirectorMachine, isOld: boolean): string[] {
-    if (!isOld || this.knowsPlaces) return this.directors.map(({ id, place }) => `${id}=${place}`);
-    return this.founders.map(({ id, place, firstPlace }) => `${id}=${id === self.id ? place : firstPlace}`);
+    if (!isOld || this.knowsAddresses) return this.directors.map(({ id, advertised }) => `${id}=${advertised}`);
+    return this.founders.map(
+      ({ id, advertised, firstAdvertised }) => `${id}=${id === self.id ? advertised : firstAdvertised}`,
+    );
   }
 
   /**
    * The `join` option of a later director: the addresses of the others, or of the bootstrap directors if there are no
    * others.
    */
-  placesToJoin(self: DirectorMachine): string[] {
+  joinAddresses(self: DirectorMachine): string[] {
     const others = this.directors.filter((director) => director !== self);
-    return others.length > 0 ? others.map(({ place }) => place) : this.founders.map(({ firstPlace }) => firstPlace);
+    return others.length > 0
+      ? others.map(({ advertised }) => advertised)
+      : this.founders.map(({ firstAdvertised }) => firstAdvertised);
   }
 
   /** One or two directors to configure a worker or client with. One of them can start, if any can. */
   someDirectors(random: Prng): string[] {
     const all = random.shuffle([...this.directors]).slice(0, 1 + random.int(2));
     if (all.every(({ isOutOfUse }) => isOutOfUse)) all.push(...this.directors.filter(({ isOutOfUse }) => !isOutOfUse));
-    return all.map((director) => director.place);
+    return all.map((director) => director.advertised);
   }
 
   /** A node that has not found the cluster yet knows only the addresses that it was started with. */
@@ -181,9 +185,9 @@ export class World {
     const startedMs = this.nowMs;
     const look = (): void => {
       if (hasEnded() || machine.lives !== lives || !machine.isUp) return;
-      const { wellSinceMs } = machine;
-      const isExcused = this.nowMs - wellSinceMs < Math.min(timeoutMs, this.nowMs - startedMs) + TOLERANCE_MS;
-      if (wellSinceMs > startedMs && isExcused) this.after(TOLERANCE_MS, look);
+      const { healthySinceMs } = machine;
+      const isExcused = this.nowMs - healthySinceMs < Math.min(timeoutMs, this.nowMs - startedMs) + TOLERANCE_MS;
+      if (healthySinceMs > startedMs && isExcused) this.after(TOLERANCE_MS, look);
       else this.checks.fail(`${what} of ${machine.id} has no result after ${Math.round(this.nowMs - startedMs)} ms`);
     };
     this.after(timeoutMs * CLOCK_TOLERANCE + TOLERANCE_MS, look);

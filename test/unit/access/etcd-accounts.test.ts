@@ -14,7 +14,7 @@ import {
   withEtcdAccounts,
 } from '../../../src/access/index.js';
 import { rangePermission } from '../../../src/base/index.js';
-import { rangeRight } from '../../../src/metadata/index.js';
+import { prefixPermission } from '../../../src/metadata/index.js';
 
 const ENABLED = { type: 'state', value: { isEnabled: true, revision: 1, enabledAt: 1 } } as const;
 const user = (name: string) => ({ role: 'client', id: etcdUserId(name) }) as const;
@@ -53,7 +53,7 @@ describe('access: the rules of etcd users', () => {
         const starts = [wanted.from, ...granted.flatMap(({ to }) => to ?? [])].filter((one) => has(wanted, one));
         const isCovered = starts.every((one) => granted.some((other) => has(other, one)));
         expect(rules.may(user('anna'), rangePermission('read', wanted))).to.equal(isCovered);
-        if (!isCovered) expect(rules.may(user('anna'), rangeRight('read', wanted))).to.equal(false);
+        if (!isCovered) expect(rules.may(user('anna'), prefixPermission('read', wanted))).to.equal(false);
         expect(rules.may(user('anna'), rangePermission('write', wanted))).to.equal(false);
       }),
       { numRuns: 1_000 },

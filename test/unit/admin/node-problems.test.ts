@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import type { NodeReport } from '../../../src/admin/index.js';
-import { cutPairs, problemsOfNodes } from '../../../src/admin/verdict.js';
+import { partitionedPairs, problemsOfNodes } from '../../../src/admin/verdict.js';
 
 const WALL_MS = 1_000_000_000;
 type Paths = Readonly<Record<string, number>>;
@@ -19,7 +19,7 @@ describe('problems that nodes report', () => {
 
   it('shows a link that is cut, if other nodes reach both ends', () => {
     const cut = [report('d1', { d2: 0, d3: 0 }), report('d2', { d1: 0, d3: 4 }), report('d3', { d1: 0, d2: 3 })];
-    expect(cutPairs(cut)).to.deep.equal([['d2', 'd3']]);
+    expect(partitionedPairs(cut)).to.deep.equal([['d2', 'd3']]);
     expect(problems(...cut)).to.deep.equal(['no datagrams pass between d2 and d3, though other nodes reach them']);
   });
 

@@ -25,10 +25,10 @@ function verdict(answering: Survey['answering'], members: readonly ClusterMember
 }
 
 describe('the verdict of flotilla status', () => {
-  const well = IDS.map((id) => director(id, group(id === 'd1' ? { role: 'leader' } : {})));
+  const healthy = IDS.map((id) => director(id, group(id === 'd1' ? { role: 'leader' } : {})));
 
   it('is one line when the cluster is healthy', () => {
-    expect(verdict(well)).to.equal('WELL: 3 directors and 1 worker');
+    expect(verdict(healthy)).to.equal('WELL: 3 directors and 1 worker');
   });
 
   it('expects no workers where directors serve etcd clients', () => {
@@ -45,7 +45,7 @@ describe('the verdict of flotilla status', () => {
   });
 
   it('tells a full disk, an expired certificate, a cut link and a starved worker apart', () => {
-    const [d1, d2, d3] = well as [(typeof well)[0], (typeof well)[0], (typeof well)[0]];
+    const [d1, d2, d3] = healthy as [(typeof healthy)[0], (typeof healthy)[0], (typeof healthy)[0]];
     expect(verdict([d1, d2, director('d3', group({ isDiskFull: true }))])).to.match(
       /^DEGRADED: no space on the disk of director d3: free space/,
     );
@@ -56,20 +56,22 @@ describe('the verdict of flotilla status', () => {
     expect(verdict([d1, d2, ending])).to.match(/^DEGRADED: the certificate of director d3 expires in 2 d/);
     const deaf = director('d1', group({ role: 'leader' }, { silentMs: 9_000 }));
     expect(verdict([deaf, d2, d3])).to.include('directors d1 and d2 have had no contact for 9.0 s');
-    expect(verdict(well, [{ ...WORKER, liveness: 'suspected' }])).to.match(/^DEGRADED: worker w1 at h:1 is suspected/);
-    expect(verdict(well, [{ ...WORKER, role: 'director' }])).to.match(/^DOWN: no worker is registered/);
-    expect(verdict(well, [{ ...WORKER, state: 'draining' }])).to.match(/^DOWN: all workers are draining/);
+    expect(verdict(healthy, [{ ...WORKER, liveness: 'suspected' }])).to.match(
+      /^DEGRADED: worker w1 at h:1 is suspected/,
+    );
+    expect(verdict(healthy, [{ ...WORKER, role: 'director' }])).to.match(/^DOWN: no worker is registered/);
+    expect(verdict(healthy, [{ ...WORKER, state: 'draining' }])).to.match(/^DOWN: all workers are draining/);
   });
 
   it('warns of a nearly full disk, which only writers would notice', () => {
-    const [d1, d2] = well as [(typeof well)[0], (typeof well)[0]];
+    const [d1, d2] = healthy as [(typeof healthy)[0], (typeof healthy)[0]];
     const left = (freeBytes: number) => director('d3', group(), { disk: { freeBytes, sizeBytes: 2 ** 40 } });
     expect(verdict([d1, d2, left(2 ** 30)])).to.match(/^WELL/);
     expect(verdict([d1, d2, left(2 ** 28)])).to.match(/^DEGRADED: the disk of director d3 is nearly full: 256 MiB are/);
   });
 
   it('reports when the metadata is full at the leader, and warns beforehand', () => {
-    const [, d2, d3] = well as [(typeof well)[0], (typeof well)[0], (typeof well)[0]];
+    const [, d2, d3] = healthy as [(typeof healthy)[0], (typeof healthy)[0], (typeof healthy)[0]];
     const filled = (fullness: number) => {
       const metadata = { keys: 9, bytes: 9, memoryBytes: 9, fullness };
       return director('d1', group({ role: 'leader' }), { metadata });
@@ -84,7 +86,7 @@ describe('the verdict of flotilla status', () => {
   });
 
   it('names methods that clients call and no worker serves, and workers whose certificates have expired', () => {
-    const [d1, d2] = well as [(typeof well)[0], (typeof well)[0]];
+    const [d1, d2] = healthy as [(typeof healthy)[0], (typeof healthy)[0]];
     const d3 = director('d3', group(), { missing: [{ method: 'text.count', calls: 3 }], expiredWorkers: ['w2'] });
     expect(verdict([d1, d2, d3])).to.equal(
       [
@@ -95,7 +97,7 @@ describe('the verdict of flotilla status', () => {
   });
 
   it('names a worker that was lost, once and without those whose certificates have expired', () => {
-    const [d1, d2] = well as [(typeof well)[0], (typeof well)[0]];
+    const [d1, d2] = healthy as [(typeof healthy)[0], (typeof healthy)[0]];
     const lost = (...ids: string[]) => ({ lostWorkers: ids.map((id) => ({ id, address: 'h:2', agoMs: 12_000 })) });
     const both = [director('d2', group(), lost('w2')), director('d3', group(), lost('w2'))];
     expect(verdict([d1, ...both])).to.equal(
@@ -107,12 +109,12 @@ describe('the verdict of flotilla status', () => {
   });
 
   it('reports why a director cannot be queried', () => {
-    const survey = { answering: well.slice(0, 2), silent: [] };
+    const survey = { answering: healthy.slice(0, 2), silent: [] };
     const alive = { ...WORKER, id: 'd3', role: 'director', liveness: 'alive' } as const;
     const [cut] = problemsOf(survey, [WORKER, alive], WALL_MS);
     expect(cut?.what).to.equal('director d3 at d3:1 is alive, but does not answer here');
     const error = RpcError.of('UNAUTHENTICATED', 'the certificate has expired');
-    const [refused] = problemsOf({ ...survey, silent: [{ address: 'd3:1', ok: false, error }] }, [WORKER], WALL_MS);
-    expect(refused?.what).to.equal('director d3 cannot be queried: the certificate has expired');
+    const [rejected] = problemsOf({ ...survey, silent: [{ address: 'd3:1', ok: false, error }] }, [WORKER], WALL_MS);
+    expect(rejected?.what).to.equal('director d3 cannot be queried: the certificate has expired');
   });
 });

@@ -82,6 +82,7 @@ describe('the command line', () => {
       'tune',
       'wal inspect',
       'wal repair',
+      'engine build',
     ]);
   });
 

@@ -45,6 +45,7 @@ export class FakeChannel implements NodeChannel {
   peerDraining = false;
   latencyEwmaMs = 1;
   heardMs = 0;
+  readonly hello = {};
   readonly latency = new ClassLatency();
   resumed = false;
   earlyData = false;

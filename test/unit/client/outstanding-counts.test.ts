@@ -170,7 +170,7 @@ describe('the calls counted at each worker', () => {
             channel.pings.shift()?.settle.reject(RpcError.of('DEADLINE', 'no answer'));
           } else if (type === 'wait') await clock.advance(ms);
           for (const promise of work) promise.catch(() => undefined);
-          await nextTurn();
+          await nextIteration();
           check();
         }
 
@@ -179,10 +179,10 @@ describe('the calls counted at each worker', () => {
         for (let round = 0; round < 3; round += 1) {
           for (const server of servers.values()) server.endAll('end');
           await clock.advance(5_000);
-          await nextTurn();
+          await nextIteration();
         }
         await Promise.allSettled(work);
-        expect(cluster.env.links.outstanding()).to.equal(0);
+        expect(cluster.env.workers.outstanding()).to.equal(0);
         expect(cluster.outstanding().every((count) => count === 0)).to.equal(true);
         expect(cluster.env.waiting.size).to.equal(0);
         await client.close();
@@ -194,6 +194,6 @@ describe('the calls counted at each worker', () => {
 });
 
 /** All pending promise callbacks have run by then. */
-function nextTurn(): Promise<void> {
+function nextIteration(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }

@@ -14,6 +14,15 @@ import { groupOptions, peerNetworkOptions } from '../../../src/director/groups/o
 import { readProjectFile } from '../project/project-root.js';
 
 describe('the documented default of an option reaches the component that uses it', () => {
+  // FLOTILLA_ENGINE and FLOTILLA_PROTOCOL replace defaults.
+  const { env } = process;
+  before(() => {
+    process.env = {};
+  });
+  after(() => {
+    process.env = env;
+  });
+
   it('transport', () => {
     const { main, bulk } = endpointSettings(parseOptions());
     expectDefaults('transport', main);

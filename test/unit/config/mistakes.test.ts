@@ -1,8 +1,8 @@
 import { expect } from 'chai';
-import { mergeOptions, mistakesIn, type Options, PRESET_NAMES, parseOptions } from '../../../src/config/index.js';
+import { mergeOptions, type Options, optionWarnings, PRESET_NAMES, parseOptions } from '../../../src/config/index.js';
 
 describe('combinations of options that are mistakes', () => {
-  const mistakes = (options: Options) => mistakesIn(parseOptions(options));
+  const mistakes = (options: Options) => optionWarnings(parseOptions(options));
 
   it('are named, with what to do instead', () => {
     const [early] = mistakes({ raft: { persistence: { strategy: 'memFirst', flushPolicy: 'immediate' } } });

@@ -85,6 +85,7 @@ class World {
       channels: channelPool(runtime, settings),
       machine: new KvMachine(crc32),
       leaseMs: lease.ttlMs,
+      queuedCallsMax: 100_000,
       ticketRotationMs: 0,
       heartbeatMs: 500,
       version: 'test',

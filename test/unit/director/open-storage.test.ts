@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { Prng, silentLogger } from '../../../src/base/index.js';
-import { NodeMemory } from '../../../src/director/node-record.js';
+import { NodeRecordStore } from '../../../src/director/node-record.js';
 import { openDiskStorage } from '../../../src/director/open-storage.js';
 import type { DirectorStorage } from '../../../src/director/storage.js';
 import type { GroupId, LogStore, StoredLog } from '../../../src/raft/index.js';
@@ -36,7 +36,7 @@ class World {
 
   /** What Flotilla 0.1.0, which cannot replay a journal, finds. */
   async found(): Promise<string> {
-    const read = NodeMemory.read(new JsonRecord(this.disk.directory(''), 'node.json'));
+    const read = NodeRecordStore.read(new JsonRecord(this.disk.directory(''), 'node.json'));
     return await this.run(
       read.then(
         () => 'a record that it knows',
@@ -72,7 +72,7 @@ async function crashedWithJournal(): Promise<World> {
   const world = new World();
   const { disk, clock } = world;
   const storage = await world.open();
-  const { record } = await world.run(NodeMemory.open(storage.record, 'd1' as never, () => 'data'));
+  const { record } = await world.run(NodeRecordStore.open(storage.record, 'd1' as never, () => 'data'));
   const { stores } = await world.logsOf(storage);
   for (const index of [1, 2, 3]) await world.writeTo(stores, index);
   await world.run(storage.record.write({ ...record, version: 2 }));

@@ -12,7 +12,7 @@ import {
   WatchedRecords,
 } from '../../../src/metadata/index.js';
 import type { CommandSettle, LogIndex } from '../../../src/raft/index.js';
-import { ALL_RIGHTS } from '../../../src/rpc/index.js';
+import { ALLOW_ALL } from '../../../src/rpc/index.js';
 import { systemCrc32, systemRandom } from '../../../src/system/index.js';
 import { SimulatedClock } from '../../../src/testing/index.js';
 
@@ -45,8 +45,8 @@ function follower() {
     accounts: () => ({ isEnabled }),
     clock,
   } as unknown as EtcdHost;
-  const context = new EtcdContext(host, new ClientMemory(() => 0), {} as CallAudit);
-  const callers = new Callers(context, ALL_RIGHTS, new RejectionLog(clock, silentLogger));
+  const context = new EtcdContext(host, new ClientMemory({ bytes: () => 0, byUser: () => [] }), {} as CallAudit);
+  const callers = new Callers(context, ALLOW_ALL, new RejectionLog(clock, silentLogger));
   const user = callers.ofConnection(ANONYMOUS, { host: '', port: 0 });
   return {
     cluster,

@@ -6,7 +6,7 @@ import { Passwords } from '../../../src/etcd/auth/passwords.js';
 import { Tokens } from '../../../src/etcd/auth/tokens.js';
 import type { EtcdContext, EtcdHost } from '../../../src/etcd/context.js';
 import { RejectionLog } from '../../../src/etcd/rejections.js';
-import { ALL_RIGHTS } from '../../../src/rpc/index.js';
+import { ALLOW_ALL } from '../../../src/rpc/index.js';
 import { SimulatedClock } from '../../../src/testing/index.js';
 
 const ANNA = { name: 'anna', password: 'hash', enabledAt: 3 };
@@ -34,6 +34,24 @@ describe('etcd: a token', () => {
     expect(first.use(token)).to.equal(undefined);
     await clock.advance(300_000);
     expect(second.use(token)).to.equal(undefined);
+  });
+
+  it('is extended by use although another user has filled the table', async () => {
+    const clock = new SimulatedClock();
+    const tokens = new Tokens(director(clock).host, 4);
+    const logIn = async (name: string): Promise<string> => {
+      await clock.advance(1);
+      const token = await tokens.issue({ ...ANNA, name }, 1_000);
+      tokens.use(token);
+      return token;
+    };
+    for (let count = 0; count < 5; count += 1) await logIn('root');
+    const token = await logIn('anna');
+    for (let count = 0; count < 5; count += 1) await logIn('root');
+    for (let round = 0; round < 2; round += 1) {
+      await clock.advance(200_000);
+      expect(tokens.use(token)).to.include(ANNA);
+    }
   });
 
   it('is not valid with another name or in another cluster', async () => {
@@ -67,7 +85,7 @@ describe('etcd: a token', () => {
     };
     const callers = new Callers(
       { host, barrier } as unknown as EtcdContext,
-      ALL_RIGHTS,
+      ALLOW_ALL,
       new RejectionLog(clock, silentLogger),
     );
     const identity = { role: 'client', id: 'etcd' as never, notAfterMs: 0, fingerprint: '' } as const;

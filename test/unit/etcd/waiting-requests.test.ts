@@ -12,13 +12,13 @@ import { headersFrame, RawClient, REQUEST } from './http2/raw-client.js';
 describe('etcd: requests that wait for a leader', () => {
   it('count as memory until they are answered', async () => {
     const waiting: ((reply: object) => void)[] = [];
-    const memory = new ClientMemory(() => 0, 500_000);
+    const memory = new ClientMemory({ bytes: () => 0, byUser: () => [] }, 700_000);
     const server = new GrpcServer({
       methods: {
         '/put': unary(PutRequest, PutResponse, () => new Promise<object>((resolve) => waiting.push(resolve))),
       },
       messageBytesMax: 1_000_000,
-      memory,
+      memoryOf: (user: string) => memory.of(user),
       onLeaderLost: () => () => undefined,
       onDenied: () => undefined,
       errorOf: () => new GrpcError(STATUS.unknown, 'unknown'),
@@ -36,8 +36,8 @@ describe('etcd: requests that wait for a leader', () => {
     };
     const ends = (answers: Awaited<ReturnType<typeof call>>) => answers.filter(({ type }) => type === FRAME.headers);
     expect([ends(await call(1)), ends(await call(3))]).to.deep.equal([[], []]);
-    const [refusal] = ends(await call(5));
-    expect(refusal?.payload.includes(encodeHeaders([['grpc-message', 'etcdserver: too many requests']]))).to.equal(
+    const [rejection] = ends(await call(5));
+    expect(rejection?.payload.includes(encodeHeaders([['grpc-message', 'etcdserver: too many requests']]))).to.equal(
       true,
     );
     expect(waiting).to.have.length(2);

@@ -223,18 +223,18 @@ describe('a gossip node', () => {
     const [director, worker, other] = (await world.cluster(2)) as [GossipHost, GossipHost, GossipHost];
     await world.clock.advance(5_000);
     const before = JSON.stringify(director.node.members());
-    const stranger = { host: '10.9.9.9', port: 9 };
+    const outsider = { host: '10.9.9.9', port: 9 };
     const { counters } = director.node;
-    const good = director.heard.at(-1)!.bytes;
-    director.inject(good, stranger);
-    director.inject(other.heard.at(-1)!.bytes, worker.address);
+    const good = director.received.at(-1)!.bytes;
+    director.inject(good, outsider);
+    director.inject(other.received.at(-1)!.bytes, worker.address);
     director.inject(
       Uint8Array.from(good, (byte, i) => (i === good.length - 1 ? byte ^ 1 : byte)),
-      stranger,
+      outsider,
     );
-    director.inject(Uint8Array.of(5), stranger);
-    director.inject(new Uint8Array(0), stranger);
-    director.inject(noise(1_350), stranger);
+    director.inject(Uint8Array.of(5), outsider);
+    director.inject(new Uint8Array(0), outsider);
+    director.inject(noise(1_350), outsider);
     const { datagrams } = director.node.counters;
     expect(datagrams.replayed).to.equal(counters.datagrams.replayed + 1);
     expect(datagrams.misdirected).to.equal(counters.datagrams.misdirected + 1);
@@ -251,11 +251,11 @@ describe('a gossip node', () => {
   it('spends a bounded time on a flood of forged datagrams, and still receives from its members', async () => {
     const [director, worker] = (await world.cluster(1)) as [GossipHost, GossipHost];
     await world.clock.advance(5_000);
-    const stranger = { host: '10.9.9.9', port: 9 };
+    const outsider = { host: '10.9.9.9', port: 9 };
     const forged = noise(200);
-    forged[1] = director.heard.at(-1)!.bytes[1]!;
+    forged[1] = director.received.at(-1)!.bytes[1]!;
     const before = director.node.counters.datagrams;
-    for (let i = 0; i < 20_000; i += 1) director.inject(forged, stranger);
+    for (let i = 0; i < 20_000; i += 1) director.inject(forged, outsider);
     const after = director.node.counters.datagrams;
     expect(after.unopened - before.unopened).to.be.below(1_100);
     expect(after.overLimit).to.be.above(18_000);
@@ -263,7 +263,7 @@ describe('a gossip node', () => {
     expect(director.node.counters.datagrams.opened).to.be.above(after.opened + 10);
     expect(director.states()).to.deep.equal({ d1: 'alive', w1: 'alive' });
     expect(worker.states()).to.deep.equal({ d1: 'alive', w1: 'alive' });
-    director.inject(forged, stranger);
+    director.inject(forged, outsider);
     expect(director.node.counters.datagrams.unopened, 'the flood is over').to.be.above(after.unopened);
   });
 
@@ -336,7 +336,7 @@ describe('a gossip node', () => {
     const target = { address: director.address, role: 'director' } as const;
     const { clock, random } = world;
     const channel = new RpcChannel({ endpoint, target, identity, clock, random, logger: silentLogger });
-    const facts = {
+    const lastAlive = {
       type: 'alive',
       incarnation: 1,
       address: endpoint.address,
@@ -344,7 +344,7 @@ describe('a gossip node', () => {
     } as const;
     const entries = Array.from({ length: 2_000 }, (_, at) => ({
       state: 'alive' as const,
-      facts: { ...facts, id: nodeId(`x${at}`) },
+      lastAlive: { ...lastAlive, id: nodeId(`x${at}`) },
     }));
     const body = Buffer.concat([clusterTag(CLUSTER), encodeExchangePush({ sender: identity.id, entries })]);
     const { push } = serviceClient(GossipService, channel);

@@ -4,7 +4,7 @@ import { ActivityLog } from '../../../src/node/activity-log.js';
 import { decodeNodeActivity } from '../../../src/node/index.js';
 import { ClassLatency, type MethodLatency } from '../../../src/rpc/index.js';
 import { SimulatedClock } from '../../../src/testing/index.js';
-import { newEndpointCounters } from '../../../src/transport/endpoint-counters.js';
+import { EndpointCounters } from '../../../src/transport/endpoint-counters.js';
 
 const CALLS = { inFlight: 0, started: 0, failed: 0, handlerMs: none(), recentHandlerMs: none() };
 const STATS = {
@@ -34,7 +34,7 @@ function logWith(latencies: readonly MethodLatency[]) {
   let busyMs = 0;
   const log = new ActivityLog({
     server: () => server as never,
-    endpoint: { counters: newEndpointCounters() },
+    endpoint: { counters: new EndpointCounters() },
     bulkEndpoint: undefined,
     clock,
     busyMs: () => busyMs,

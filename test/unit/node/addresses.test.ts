@@ -1,11 +1,11 @@
 import { expect } from 'chai';
 import { formatAddress, parseAddress, silentLogger } from '../../../src/base/index.js';
 import {
+  checkAdvertisedAddress,
   checkBulkPorts,
+  checkListenAddress,
   listenAddress,
   peerCheck,
-  warnOfAdvertised,
-  warnOfListen,
 } from '../../../src/node/addresses.js';
 
 const NAMES: Readonly<Record<string, readonly string[]>> = { both: ['10.0.0.1', 'fd00::1'], debian: ['127.0.1.1'] };
@@ -39,14 +39,14 @@ describe('the addresses of a node', () => {
   ] as const) {
     it(`on ${bound}, advertising ${advertised}, warns ${expected}`, async () => {
       const node = nodeAt(bound);
-      await warnOfAdvertised(node, parseAddress(advertised));
+      await checkAdvertisedAddress(node, parseAddress(advertised));
       expect(node.warnings.join()).to.match(expected);
     });
   }
 
   it('warns when the listen name resolves to loopback, except for localhost', () => {
     const node = nodeAt('127.0.1.1:1');
-    for (const listen of ['localhost:1', 'debian:1']) warnOfListen(node, parseAddress(listen));
+    for (const listen of ['localhost:1', 'debian:1']) checkListenAddress(node, parseAddress(listen));
     expect(node.warnings).to.have.lengthOf(1);
   });
 

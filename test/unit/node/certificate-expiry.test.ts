@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { type Logger, silentLogger } from '../../../src/base/index.js';
-import { warnOfExpiry } from '../../../src/node/certificate-expiry.js';
+import { startExpiryWarnings } from '../../../src/node/certificate-expiry.js';
 import { SimulatedClock } from '../../../src/testing/index.js';
 
 const DAY_MS = 86_400_000;
@@ -12,7 +12,7 @@ describe('certificate expiry warnings', () => {
     const lines: string[] = [];
     const write = (_fields: object, message: string): void => void lines.push(message);
     const logger: Logger = { ...silentLogger, warn: write, error: write };
-    const stop = warnOfExpiry({ notAfterMs: () => notAfterMs, clock, logger });
+    const stop = startExpiryWarnings({ notAfterMs: () => notAfterMs, clock, logger });
     await clock.advance(32 * DAY_MS);
     const said = (when: string): string => `the certificate of this node ${when}: replace its files`;
     expect(lines).to.deep.equal([

@@ -1,11 +1,11 @@
 import { expect } from 'chai';
 import { datagramStatus } from '../../../src/node/index.js';
-import { newEndpointCounters } from '../../../src/transport/endpoint-counters.js';
+import { EndpointCounters } from '../../../src/transport/endpoint-counters.js';
 import type { NodeEndpoint } from '../../../src/transport/index.js';
 
 describe('the status of long packets', () => {
   const socket = (segmentation: string, fragmentsSent = 0) =>
-    ({ segmentation, counters: { ...newEndpointCounters(), fragmentsSent } }) as NodeEndpoint;
+    ({ segmentation, counters: { ...new EndpointCounters(), fragmentsSent } }) as NodeEndpoint;
   const usual = { endpoint: socket('on', 1), bulkEndpoint: socket('on', 20), longPackets: 'bulk' } as const;
 
   it('names the connections that have them, and counts the fragments of both sockets', () => {

@@ -4,7 +4,7 @@ import { decodeNodeStats } from '../../../src/node/index.js';
 import { NodeReporter } from '../../../src/node/reporter.js';
 import { ClassLatency, type MethodLatency } from '../../../src/rpc/index.js';
 import { SimulatedClock } from '../../../src/testing/index.js';
-import { newEndpointCounters } from '../../../src/transport/endpoint-counters.js';
+import { EndpointCounters } from '../../../src/transport/endpoint-counters.js';
 
 const COUNTERS = {
   callsStarted: 9,
@@ -43,7 +43,7 @@ function reporterWith(loop?: ConstructorParameters<typeof NodeReporter>[0]['loop
   const reporter = new NodeReporter({
     identity: { id: nodeId('w1'), role: 'worker' },
     server: () => server,
-    endpoint: { counters: newEndpointCounters() },
+    endpoint: { counters: new EndpointCounters() },
     bulkEndpoint: undefined,
     clock,
     loop,

@@ -1,13 +1,13 @@
-import { once } from 'node:events';
+import { EventEmitter, once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { createServer, request } from 'node:http';
+import { createServer, request, type Server } from 'node:http';
 import { type RequestOptions, request as tlsRequest } from 'node:https';
 import { type AddressInfo, connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { ensureNodeCertificate, initCertificates, readCertificate } from '../../../src/certs/index.js';
 import { silentLogger } from '../../../src/index.js';
-import { type HttpEndpoint, startHttpEndpoint } from '../../../src/observability/http-endpoint.js';
+import { type HttpEndpoint, limitConnections, startHttpEndpoint } from '../../../src/observability/http-endpoint.js';
 import { countersOf, single } from '../../../src/observability/metric.js';
 import { systemClock } from '../../../src/system/index.js';
 import { loadTlsMaterial } from '../../../src/transport/index.js';
@@ -86,6 +86,17 @@ describe('the HTTP endpoint', () => {
     const [answer] = (await once(asking, 'data')) as [Buffer];
     expect(answer.toString()).to.match(/^HTTP\/1.1 200 OK/);
     for (const socket of [...slow, asking]) socket.destroy();
+  });
+
+  it('keeps the connection of a second address while one address opens ever more', () => {
+    const server = new EventEmitter();
+    limitConnections(server as Server);
+    const closed: string[] = [];
+    for (const remoteAddress of ['scraper', ...new Array<string>(100).fill('greedy')]) {
+      const destroy = (): number => closed.push(remoteAddress);
+      server.emit('connection', Object.assign(new EventEmitter(), { remoteAddress, destroy }));
+    }
+    expect(closed).to.deep.equal(new Array(101 - 64).fill('greedy'));
   });
 
   it('is read-only and serves no other path', async () => {

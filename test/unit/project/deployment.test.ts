@@ -27,6 +27,30 @@ describe('the examples of deployments', () => {
     });
   }
 
+  for (const path of ['examples/kubernetes/directors.yaml', 'examples/kubernetes/workers.yaml']) {
+    it(`meet the restricted Pod Security Standard and have a startup probe in ${path}`, () => {
+      const text = readProjectFile(path).replaceAll(/^ *#.*\n/gm, '');
+      const [pod = '', containers = '', volumes = ''] = text.split(/^ {6}(?:containers|volumes):$/m);
+      const blockOf = (part: string, key: string): string =>
+        new RegExp(`^( +)${key}:\\n(?:\\1 .*\\n)+`, 'm').exec(part)?.[0] ?? '';
+      expect(blockOf(pod, 'securityContext'))
+        .to.include('runAsNonRoot: true')
+        .and.include('seccompProfile: { type: RuntimeDefault }');
+      for (const container of containers.split(/^ {8}- /m).slice(1)) {
+        expect(blockOf(container, 'securityContext'))
+          .to.include('allowPrivilegeEscalation: false')
+          .and.include('capabilities: { drop: [ALL] }');
+        // With /readyz, Kubernetes would restart a node that waits for the others.
+        expect(blockOf(container, 'startupProbe')).to.include('httpGet: { path: /livez, port: http }');
+      }
+      expect(containers).to.include('image:');
+      expect(volumes.match(/(?<=^ {10})\w+/gm)).to.satisfy((kinds: string[]) =>
+        kinds.every((kind) => ['secret', 'projected'].includes(kind)),
+      );
+      expect(text).to.not.match(/privileged|host(?:Network|PID|IPC|Port)|runAsUser: 0/);
+    });
+  }
+
   it('have alerts that the runbook covers', () => {
     const alerts = [...readProjectFile('examples/monitoring/alerts.yml').matchAll(/- alert: (\w+)/g)].map(
       ([, name]) => name,

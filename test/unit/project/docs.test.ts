@@ -32,7 +32,8 @@ function findAll(paths: readonly string[], pattern: RegExp): { page: string; fou
  */
 function pathsIn(page: string): string[] {
   const written = page.replace(/<!-- (\S+).*? -->[\s\S]*?<!-- \/\1 -->/g, '');
-  const paths = written.match(/(?<![\w./-])(?:(?:src|test|benches|examples|\.ci)\/[\w./-]*\w|\w[\w./-]*\.ts\b)/g) ?? [];
+  const paths =
+    written.match(/(?<![\w./-])(?:(?:src|test|benches|examples|scripts|\.ci)\/[\w./-]*\w|\w[\w./-]*\.ts\b)/g) ?? [];
   return paths.filter((path) => path !== 'index.ts' && !/\/[A-Z]+\//.test(path));
 }
 

@@ -22,7 +22,7 @@ const { UNITS } = createRequire(import.meta.url)(join(PROJECT_ROOT, '.ci/layers/
 describe('pages made from tables in the code', () => {
   let files: Readonly<Record<string, string>>;
   before(async () => {
-    const url = pathToFileURL(join(PROJECT_ROOT, '.ci/book/files.mjs')).href;
+    const url = pathToFileURL(join(PROJECT_ROOT, 'scripts/book/files.mjs')).href;
     const { generatedFiles } = (await import(url)) as Generator;
     files = generatedFiles({ base, config, units: UNITS, read: readProjectFile });
   });

@@ -9,7 +9,7 @@ const manifest = JSON.parse(readProjectFile('package.json'));
 
 describe('package.json', () => {
   it('exports each entry point of the build, also for compilers that do not read `exports`', async () => {
-    const { ENTRIES } = await import(pathToFileURL(join(PROJECT_ROOT, '.ci/package/entries.mjs')).href);
+    const { ENTRIES } = await import(pathToFileURL(join(PROJECT_ROOT, 'scripts/package/entries.mjs')).href);
     expect(Object.values(ENTRIES)).to.include.members(
       filesBelow(join(PROJECT_ROOT, 'src/entries')).map((path) => path.replace(/\.ts$/, '')),
     );
@@ -50,7 +50,9 @@ describe('package.json', () => {
   it('gives users no dependency with an install script, which pnpm rejects', () => {
     const { packages } = JSON.parse(readProjectFile('package-lock.json'));
     const scripted = Object.keys(packages).filter((path) => packages[path].hasInstallScript && !packages[path].dev);
-    expect(scripted).to.deep.equal([]);
+    // scripts/package/prepare-msgpackr.mjs removes this one.
+    expect(scripted).to.deep.equal(['node_modules/msgpackr-extract']);
+    expect(manifest.bundleDependencies).to.deep.equal(['msgpackr']);
   });
 });
 

@@ -4,8 +4,8 @@ import { workMetrics } from '../../../src/director/groups/work-metrics.js';
 import { directorMetrics } from '../../../src/director/metrics.js';
 import type { ClusterStatus, GroupStatus } from '../../../src/index.js';
 import { countersOf } from '../../../src/observability/index.js';
-import { GroupDurations, newGroupCounters, newLeadershipCounts } from '../../../src/raft/group/counters.js';
-import { newPeerNetworkCounters } from '../../../src/raft/network/counters.js';
+import { GroupCounters, GroupDurations, newLeadershipCounts } from '../../../src/raft/group/counters.js';
+import { PeerNetworkCounters } from '../../../src/raft/network/counters.js';
 import { readProjectFile } from './project-root.js';
 
 const GROUP: GroupStatus = {
@@ -21,14 +21,14 @@ const GROUP: GroupStatus = {
   snapshotIndex: 0,
   isDiskFull: false,
   members: [{ id: 1, node: 'd1', role: 'voter' }],
-  counters: { ...newGroupCounters() },
+  counters: { ...new GroupCounters() },
 };
 const STATUS = {
   workers: { active: 0, draining: 0 },
   registry: { epoch: '', revision: 0, watchers: 0 },
   groups: [GROUP],
   inFlight: 0,
-  counters: { ...newPeerNetworkCounters() },
+  counters: { ...new PeerNetworkCounters() },
 } as unknown as ClusterStatus;
 
 /** What a running group measures. */

@@ -29,6 +29,14 @@ describe('the sources', () => {
   });
 });
 
+describe('the code that Jest loads', () => {
+  it('checks built-in types with src/base/realms.ts, because instanceof misses the values that Node.js creates', () => {
+    const exempt = /^src\/(?:cli\/|dashboard\/page\/|base\/realms\.ts$)/;
+    const check = /\binstanceof (?:(?:Range|Type|Syntax)?Error|Promise|Date|RegExp|Map|Set|Array)\b/;
+    expect(sources.filter((path) => !exempt.test(path) && check.test(readProjectFile(path)))).to.deep.equal([]);
+  });
+});
+
 describe('the tests', () => {
   it('are all run: none is marked only or skip', () => {
     const marked = tests.filter((path) =>
@@ -37,10 +45,12 @@ describe('the tests', () => {
     expect(marked).to.deep.equal([]);
   });
 
-  it('are filed under a kind and an area: test/KIND/AREA/NAME.test.ts, or NAME.slow.ts', () => {
+  it('are filed under a kind and an area: test/KIND/AREA/NAME.TIER.ts', () => {
     const place =
-      /^test\/(?:unit|sim|fuzz|integration|process)\/[a-z0-9-]+\/(?:[a-z0-9-]+\/)*[a-z0-9.-]+\.(?:test|slow)\.ts$/;
-    expect(tests.filter((path) => /\.(?:test|slow)\.ts$/.test(path) && !place.test(path))).to.deep.equal([]);
+      /^test\/(?:unit|sim|fuzz|integration|process)\/[a-z0-9-]+\/(?:[a-z0-9-]+\/)*[a-z0-9.-]+\.(?:test|slow|full|engine)\.ts$/;
+    expect(tests.filter((path) => /\.(?:test|slow|full|engine)\.ts$/.test(path) && !place.test(path))).to.deep.equal(
+      [],
+    );
   });
 });
 

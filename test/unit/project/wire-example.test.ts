@@ -7,7 +7,7 @@ import {
   readCallHead,
   STREAM_KIND,
 } from '../../../src/rpc/wire/frame.js';
-import { FrameReader } from '../../../src/rpc/wire/frame-reader.js';
+import { RpcFrameReader } from '../../../src/rpc/wire/frame-reader.js';
 import { parseHello } from '../../../src/rpc/wire/hello.js';
 import { decodeMessage } from '../../../src/rpc/wire/message.js';
 import { readProjectFile } from './project-root.js';
@@ -29,7 +29,7 @@ function listings(): Buffer[] {
 
 function framesOf(bytes: Buffer): Frame[] {
   const frames: Frame[] = [];
-  const reader = new FrameReader(
+  const reader = new RpcFrameReader(
     { isTurnOver: () => false, putBack: () => {}, keep: () => true },
     {
       onFrame(type, flags, callId, data, start, end) {

@@ -41,7 +41,7 @@ describe('schedule', () => {
     [{ every: 'daily' }, 'every must be milliseconds'],
     [{ every: '1d', timeZone: 'UTC' }, 'timeZone applies only to cron'],
     [{ cron: '0 3 * * *', timezone: 'UTC' }, 'did you mean timeZone?'],
-    [{ cron: '0 3 * * *', tz: 'UTC' }, 'there is no option "tz"'],
+    [{ cron: '0 3 * * *', tz: 'UTC' }, 'unknown option tz; known options: '],
     [{ cron: '0 3 * * *', timeZone: 'Berlin' }, 'not "Berlin"'],
     [{ cron: '0 25 * * *' }, 'hour'],
     [{ cron: '0 0 30 2 *' }, 'matches no date'],

@@ -37,12 +37,12 @@ describe('storage: log store', () => {
 
   it('answers writes in their order and never before the call returns', async () => {
     const store = new MemoryLogStore();
-    const heard: number[] = [];
-    store.write(batch(entry(1)), () => heard.push(1));
-    store.write(batch(entry(2)), () => heard.push(2));
-    expect(heard).to.deep.equal([]);
+    const received: number[] = [];
+    store.write(batch(entry(1)), () => received.push(1));
+    store.write(batch(entry(2)), () => received.push(2));
+    expect(received).to.deep.equal([]);
     await store.append(batch(entry(3)));
-    expect(heard).to.deep.equal([1, 2]);
+    expect(received).to.deep.equal([1, 2]);
   });
 });
 

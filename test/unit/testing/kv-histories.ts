@@ -20,7 +20,7 @@ export function cas(expected: string | undefined, value: string, output: KvOutpu
 }
 
 /** The same call, whose caller got no reply. */
-export function unheard(known: KvOperation): KvOperation {
+export function withoutReply(known: KvOperation): KvOperation {
   return { ...known, output: undefined };
 }
 
@@ -80,9 +80,9 @@ const short: fc.Arbitrary<KvInput> = input.filter((asked) => !('value' in asked)
 /** Any reply of the right type: about half are wrong. */
 export const anyHistory: fc.Arbitrary<KvOperation[]> = fc.array(
   fc
-    .record({ asked: short, state: some, isHeard: fc.boolean(), invokedAt: fc.nat(6), lasts: fc.nat(6) })
-    .map(({ asked, state, isHeard, invokedAt, lasts }) =>
-      operation(asked, isHeard ? answerOf(state, asked) : undefined, from(invokedAt, invokedAt + lasts)),
+    .record({ asked: short, state: some, isAnswered: fc.boolean(), invokedAt: fc.nat(6), lasts: fc.nat(6) })
+    .map(({ asked, state, isAnswered, invokedAt, lasts }) =>
+      operation(asked, isAnswered ? answerOf(state, asked) : undefined, from(invokedAt, invokedAt + lasts)),
     ),
   { minLength: 1, maxLength: 6 },
 );

@@ -11,7 +11,7 @@ import {
   put,
   realHistory,
   remove,
-  unheard,
+  withoutReply,
 } from './kv-histories.js';
 
 function verdict(...history: KvOperation[]): string {
@@ -34,13 +34,13 @@ describe('linearizability: good histories', () => {
   });
 
   it('a write of unknown outcome takes effect late, or never', () => {
-    const lost = unheard(put('1', from(0, 5)));
+    const lost = withoutReply(put('1', from(0, 5)));
     expect(verdict(lost, get(undefined, from(10, 20)), get('1', from(30, 40)))).to.equal('linearizable');
     expect(verdict(lost, get(undefined, from(10, 20)), get(undefined, from(30, 40)))).to.equal('linearizable');
   });
 
   it('a compare-and-set of unknown outcome explains a later read', () => {
-    const lost = unheard(cas('1', '2', { type: 'swapped' }, from(10, 15)));
+    const lost = withoutReply(cas('1', '2', { type: 'swapped' }, from(10, 15)));
     expect(verdict(put('1', from(0, 5)), lost, get('2', from(20, 25)))).to.equal('linearizable');
   });
 
@@ -93,7 +93,7 @@ describe('linearizability: bad histories', () => {
   });
 
   it('a write of unknown outcome cannot take effect before it was invoked', () => {
-    expect(verdict(get('1', from(0, 5)), unheard(put('1', from(10, 15))))).to.equal('violated');
+    expect(verdict(get('1', from(0, 5)), withoutReply(put('1', from(10, 15))))).to.equal('violated');
   });
 
   it('are explained with the operations where they go wrong', () => {
@@ -147,14 +147,14 @@ describe('linearizability: the search', () => {
   });
 
   it('decides quickly about writes that timed out and were never observed', () => {
-    const lost = Array.from({ length: 30 }, (_, at) => unheard(put(`lost ${at}`, from(at, at + 1))));
+    const lost = Array.from({ length: 30 }, (_, at) => withoutReply(put(`lost ${at}`, from(at, at + 1))));
     const history = [put('kept', from(0, 10)), ...lost, get('kept', from(100, 101))];
     expect(checkLinearizable(history, KV_MODEL, { stepsMax: 50_000 }).verdict).to.equal('undecided');
     expect(checkKvHistory(history, { stepsMax: 50_000 }).verdict).to.equal('linearizable');
   });
 
   it('memoizes states, so many writes of unknown outcome stay cheap', () => {
-    const lost = Array.from({ length: 10 }, (_, at) => unheard(put(`lost ${at}`, from(at, at + 1))));
+    const lost = Array.from({ length: 10 }, (_, at) => withoutReply(put(`lost ${at}`, from(at, at + 1))));
     const rest = Array.from({ length: 200 }, (_, at) => put(String(at), from(100 + at * 10, 105 + at * 10)));
     const result = checkLinearizable([...lost, ...rest], KV_MODEL);
     expect(result.verdict).to.equal('linearizable');
@@ -171,7 +171,7 @@ describe('linearizability: revisions that the store reports', () => {
     const history = [
       ...writes,
       ...reads.toReversed(),
-      unheard(put('lost', from(0, 1))),
+      withoutReply(put('lost', from(0, 1))),
       at(16, get('lost', from(0, 100))),
     ];
     expect(checkKvHistory(history, { stepsMax: 1 }).verdict).to.equal('linearizable');

@@ -94,7 +94,7 @@ function writeEntries(entries: readonly StateEntry[]): void {
   writer.uint32BE(entries.length);
   for (const entry of entries) {
     writer.byte(STATES.indexOf(entry.state));
-    writeAlive(writer, entry.facts);
+    writeAlive(writer, entry.lastAlive);
   }
 }
 
@@ -105,7 +105,7 @@ function readEntries(from: ByteReader): StateEntry[] {
   for (let i = 0; i < count; i += 1) {
     const state = STATES[from.byte()];
     if (state === undefined) throw new MalformedBytes('a member is in an unknown state');
-    entries.push({ state, facts: readAlive(from) });
+    entries.push({ state, lastAlive: readAlive(from) });
   }
   return entries;
 }

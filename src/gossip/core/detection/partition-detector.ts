@@ -57,7 +57,7 @@ export class PartitionDetector {
    * Called with the members that have been suspect for longer than a refutation takes. They count as lost if that is
    * enough for a partition, and are ignored otherwise.
    */
-  membersSilent(ids: readonly NodeId[], liveCount: number, nowMs: number): PartitionChange {
+  membersUnresponsive(ids: readonly NodeId[], liveCount: number, nowMs: number): PartitionChange {
     if (this.suspected) return undefined;
     this.forgetOld(nowMs);
     const silent = ids.filter((id) => !this.lost.has(id));
@@ -70,7 +70,7 @@ export class PartitionDetector {
   }
 
   /** Called when a member is alive again, has left, or is forgotten. */
-  memberBack(id: NodeId, liveCount: number): PartitionChange {
+  memberRecovered(id: NodeId, liveCount: number): PartitionChange {
     if (!this.lost.delete(id) || !this.suspected) return undefined;
     if (this.report(liveCount).share >= this.limits.partitionShare / 2) return undefined;
     this.suspected = false;

@@ -12,12 +12,6 @@
 export class PhiAccrual {
   private readonly members = new Map<number, RoundTrips>();
   private readonly all = new RoundTrips();
-  private readonly membersMax: number;
-
-  /** `membersMax` is the number of members with their own statistics. The least recently probed are evicted first. */
-  constructor(membersMax = 4_096) {
-    this.membersMax = membersMax;
-  }
 
   /** Records that an ack came after `rttMs`. */
   observe(slot: number, rttMs: number): void {
@@ -36,7 +30,7 @@ export class PhiAccrual {
   }
 
   /** Records that the member is alive, but answered only an indirect probe or a probe over a lane. */
-  detour(slot: number): void {
+  observeIndirect(slot: number): void {
     this.touch(slot).missed += 1;
   }
 
@@ -69,7 +63,7 @@ export class PhiAccrual {
     const member = known ?? new RoundTrips();
     this.members.delete(slot);
     this.members.set(slot, member);
-    if (this.members.size > this.membersMax) {
+    if (this.members.size > MEMBERS_MAX) {
       for (const oldest of this.members.keys()) {
         this.members.delete(oldest);
         break;
@@ -122,5 +116,7 @@ export function healthScoreOf(phi: number, threshold: number): number {
   return Math.max(0, 1 - phi / threshold);
 }
 
+/** The number of members with their own statistics. The least recently probed are evicted first. */
+const MEMBERS_MAX = 4_096;
 const SAMPLES_MIN = 5;
 const WEIGHT_MIN = 0.02;

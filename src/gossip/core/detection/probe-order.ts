@@ -87,8 +87,8 @@ export class ProbeOrder {
         picked.push(slot);
         continue;
       }
-      const place = random.int(seen);
-      if (place < count) picked[place] = slot;
+      const position = random.int(seen);
+      if (position < count) picked[position] = slot;
     }
   }
 }

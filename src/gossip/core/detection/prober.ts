@@ -1,7 +1,7 @@
 import { type NodeId, type SocketAddress, sameAddress } from '../../../base/index.js';
 import type { GossipContext } from '../context.js';
-import type { Fallback } from '../effects.js';
-import type { Membership } from '../membership.js';
+import type { FallbackProbe } from '../effects.js';
+import type { GossipMembership } from '../membership.js';
 import type { GossipMessage } from '../messages.js';
 import { suspicionMinMs } from './suspicions.js';
 
@@ -19,12 +19,12 @@ import { suspicionMinMs } from './suspicions.js';
  */
 export class Prober {
   private readonly context: GossipContext;
-  private readonly membership: Membership;
+  private readonly membership: GossipMembership;
   private readonly picked: number[] = [];
   private probe: Probe | undefined;
   private startMs: number;
 
-  constructor(context: GossipContext, membership: Membership) {
+  constructor(context: GossipContext, membership: GossipMembership) {
     this.context = context;
     this.membership = membership;
     this.startMs = context.activeMs + context.random.float() * context.options.probeIntervalMs;
@@ -51,7 +51,7 @@ export class Prober {
     this.probe = undefined;
     context.awareness.change(-1);
     if (sender === probe.id) context.phi.observe(probe.slot, context.activeMs - probe.startMs);
-    else context.phi.detour(probe.slot);
+    else context.phi.observeIndirect(probe.slot);
     return true;
   }
 
@@ -64,7 +64,7 @@ export class Prober {
     if (probe?.seq !== seq) return;
     this.probe = undefined;
     context.awareness.change(-1);
-    context.phi.detour(probe.slot);
+    context.phi.observeIndirect(probe.slot);
   }
 
   /**
@@ -81,14 +81,15 @@ export class Prober {
   }
 
   /** Called when a member has answered a fallback probe, after the messages of its answer were processed. */
-  onFallbackAnswer(fallback: Fallback): void {
+  onFallbackAnswer(fallback: FallbackProbe): void {
     const { context } = this;
     const slot = context.table.find(fallback.peer);
     if (slot < 0) return;
     const accusation = this.membership.accusationOf(slot);
     if (accusation === undefined || accusation.type === 'left') return;
     // The member was suspected after this probe was sent. Notify it over the lane, which works, so that it can refute.
-    if (accusation.incarnation > fallback.accusedOf) this.sendFallback(slot, [accusation], accusation.incarnation);
+    if (accusation.incarnation > fallback.accusedIncarnation)
+      this.sendFallback(slot, [accusation], accusation.incarnation);
   }
 
   /** Reports a conflict when a datagram comes from the probed address, but from a node with another id. */
@@ -115,10 +116,10 @@ export class Prober {
     const { factor } = context.awareness;
     this.probe = undefined;
     this.startMs = nowMs + options.probeIntervalMs * factor;
-    const isProbed = (each: number) => table.isLive(each) && !this.membership.isVouchedFor(table.factsOf(each).id);
+    const isProbed = (each: number) => table.isLive(each) && !this.membership.isVouchedFor(table.lastAliveOf(each).id);
     const slot = context.probeOrder.next(context.random, isProbed);
     if (slot < 0) return;
-    const { id, incarnation, address } = table.factsOf(slot);
+    const { id, incarnation, address } = table.lastAliveOf(slot);
     const seq = context.nextSeq();
     const nextStepMs = Math.min(this.startMs, nowMs + options.probeTimeoutMs * factor);
     this.probe = {
@@ -129,7 +130,7 @@ export class Prober {
       seq,
       startMs: nowMs,
       nextStepMs,
-      hasAskedHelpers: false,
+      hasProbedIndirectly: false,
       helpers: [],
       nackedBy: [],
     };
@@ -145,10 +146,10 @@ export class Prober {
   /** Takes the next step of a probe that has no ack yet: first the helpers, then the lane. */
   private advance(probe: Probe, nowMs: number): void {
     const { options, awareness } = this.context;
-    const hadAskedHelpers = probe.hasAskedHelpers;
+    const hadProbedIndirectly = probe.hasProbedIndirectly;
     probe.nextStepMs = Number.POSITIVE_INFINITY;
-    if (!hadAskedHelpers) {
-      this.askHelpers(probe);
+    if (!hadProbedIndirectly) {
+      this.probeIndirectly(probe);
       const waitMs = probe.helpers.length === 0 ? 0 : options.probeTimeoutMs * FALLBACK_SHARE * awareness.factor;
       if (options.fallbackProbes) probe.nextStepMs = nowMs + waitMs;
       if (waitMs > 0) return;
@@ -161,22 +162,22 @@ export class Prober {
     else this.sendFallback(probe.slot, [ping, accusation], accusation.incarnation);
   }
 
-  private sendFallback(slot: number, head: readonly GossipMessage[], accusedOf: number): void {
+  private sendFallback(slot: number, head: readonly GossipMessage[], accusedIncarnation: number): void {
     const { outbox, table, options } = this.context;
-    const { id, address } = table.factsOf(slot);
+    const { id, address } = table.lastAliveOf(slot);
     const messages = outbox.laneMessages(head, table.liveCount);
     const timeoutMs = suspicionMinMs(options, table.liveCount);
-    outbox.fallback({ to: address, peer: id, messages, timeoutMs, accusedOf });
+    outbox.fallback({ to: address, peer: id, messages, timeoutMs, accusedIncarnation });
   }
 
-  private askHelpers(probe: Probe): void {
+  private probeIndirectly(probe: Probe): void {
     const { context, picked } = this;
     const { table, options } = context;
-    probe.hasAskedHelpers = true;
+    probe.hasProbedIndirectly = true;
     const isHelper = (slot: number) => slot !== probe.slot && this.membership.isAlive(slot);
     context.probeOrder.pick(options.indirectChecks, context.random, isHelper, picked);
     for (const slot of picked) {
-      probe.helpers.push(table.factsOf(slot).id);
+      probe.helpers.push(table.lastAliveOf(slot).id);
       context.counters.indirectProbes += 1;
       const { seq, id: target, address } = probe;
       context.sendTo(slot, [{ type: 'pingRequest', seq, target, address, wantsNack: options.nacks }]);
@@ -194,8 +195,8 @@ export class Prober {
     context.awareness.change(expectsNacks ? helpers.length - nackedBy.length : 1);
     context.counters.probesFailed += 1;
     if (context.table.find(id) === probe.slot) context.phi.miss(probe.slot, context.activeMs - probe.startMs);
-    this.membership.applyNews({ type: 'suspect', id, incarnation, by: context.selfId });
-    if (context.phi.lastPhi(probe.slot) >= context.options.phiThreshold) this.membership.foundUnreachable();
+    this.membership.applyUpdate({ type: 'suspect', id, incarnation, by: context.selfId });
+    if (context.phi.lastPhi(probe.slot) >= context.options.phiThreshold) this.membership.onConfirmedUnreachable();
   }
 }
 
@@ -209,7 +210,7 @@ interface Probe {
   readonly startMs: number;
   /** When `advance` is due. */
   nextStepMs: number;
-  hasAskedHelpers: boolean;
+  hasProbedIndirectly: boolean;
   readonly helpers: NodeId[];
   readonly nackedBy: NodeId[];
 }

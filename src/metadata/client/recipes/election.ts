@@ -1,4 +1,4 @@
-import { type Clock, RpcError } from '../../../base/index.js';
+import { brandClass, type Clock, RpcError } from '../../../base/index.js';
 import type { MetadataApi } from '../api.js';
 import type { MetadataEntry, MetadataValue } from '../entry.js';
 import { acquire, lostSignal } from './lock.js';
@@ -45,7 +45,7 @@ export class MetadataElection {
 
   /** The leader's entry, with the value that it campaigned with or proclaimed last; `undefined` without a leader. */
   async leader(options: { readonly signal?: AbortSignal | undefined } = {}): Promise<MetadataEntry | undefined> {
-    return (await this.queue.places(options.signal, ['read'])).places[0];
+    return (await this.queue.entries(options.signal, ['read'])).entries[0];
   }
 
   /**
@@ -58,9 +58,9 @@ export class MetadataElection {
     const { signal } = options;
     let lastYielded = NOTHING_YIELDED;
     while (signal?.aborted !== true) {
-      const { places, revision } = await this.queue.places(signal);
+      const { entries, revision } = await this.queue.entries(signal);
       try {
-        for await (const leader of this.leaders(places, revision + 1, signal)) {
+        for await (const leader of this.leaders(entries, revision + 1, signal)) {
           const change = leader?.modRevision ?? 0;
           if (change !== lastYielded) yield leader;
           lastYielded = change;
@@ -78,13 +78,13 @@ export class MetadataElection {
     await this.leadership?.resign();
   }
 
-  /** Yields the leader according to `places`, then after every batch of changes from `fromRevision` on. */
+  /** Yields the leader according to `entries`, then after every batch of changes from `fromRevision` on. */
   private async *leaders(
-    places: readonly MetadataEntry[],
+    entries: readonly MetadataEntry[],
     fromRevision: number,
     signal: AbortSignal | undefined,
   ): AsyncGenerator<MetadataEntry | undefined, void, undefined> {
-    const byKey = new Map(places.map((entry) => [entry.key, entry]));
+    const byKey = new Map(entries.map((entry) => [entry.key, entry]));
     yield oldest(byKey.values());
     for await (const { events } of this.metadata
       .watch({ prefix: this.queue.prefix }, { fromRevision, signal, waitForRoom: true })
@@ -100,6 +100,10 @@ export class MetadataElection {
 
 /** A leadership that was won. It lasts until {@link resign}, or until `lost` is aborted. */
 export class MetadataLeadership implements AsyncDisposable {
+  static {
+    brandClass(MetadataLeadership, 'MetadataLeadership');
+  }
+
   /** Larger than that of every earlier leader; see `MetadataLock.fencingToken`. */
   readonly fencingToken: number;
   /**

@@ -1,4 +1,4 @@
-import { type Clock, pause, RpcError } from '../../../base/index.js';
+import { type Clock, RpcError, waitAtMost } from '../../../base/index.js';
 import type { MetadataLease } from '../lease.js';
 
 /** The leases of the locks and elections that one client holds or waits for, so that draining can end them. */
@@ -22,11 +22,9 @@ export class HeldLeases {
   async surrender(): Promise<void> {
     this.isDraining = true;
     const revoked = Promise.allSettled([...this.leases].map((lease) => lease.surrender()));
-    const waiting = new AbortController();
-    await Promise.race([revoked, pause(this.clock, SURRENDER_TIMEOUT_MS, waiting.signal)]);
-    waiting.abort();
+    await waitAtMost(this.clock, REVOKE_ALL_TIMEOUT_MS, revoked);
   }
 }
 
 /** Longer than a Raft election, but short enough for a shutdown while no director is reachable. */
-const SURRENDER_TIMEOUT_MS = 3_000;
+const REVOKE_ALL_TIMEOUT_MS = 3_000;

@@ -1,5 +1,5 @@
 import { RpcError } from '../../../base/index.js';
-import { withNeededRights } from '../../../rpc/index.js';
+import { withRequiredPermissions } from '../../../rpc/index.js';
 import type { MetadataApi } from '../api.js';
 import type { MetadataEntry, MetadataValue } from '../entry.js';
 import type { MetadataLease } from '../lease.js';
@@ -31,7 +31,7 @@ export class LockQueue {
    * @throws RpcError any write error
    */
   async join(value: MetadataValue, ttlMs: number, signal: AbortSignal | undefined): Promise<QueuePlace> {
-    const lease = await this.metadata.lease(ttlMs, { signal, priority: 'high' }).catch(this.explain(TO_JOIN));
+    const lease = await this.metadata.lease(ttlMs, { signal, priority: 'high' }).catch(this.explain(JOIN_PERMISSIONS));
     try {
       this.metadata.heldLeases?.add(lease);
       const key = `${this.prefix}${lease.id.toString(16).padStart(LEASE_DIGITS, '0')}`;
@@ -39,22 +39,22 @@ export class LockQueue {
       return { lease, key, revision };
     } catch (error) {
       void lease.revoke().catch(() => undefined);
-      return this.explain(TO_JOIN)(error);
+      return this.explain(JOIN_PERMISSIONS)(error);
     }
   }
 
   /** All queue entries, the holder's first, and the revision at which they were read. */
-  async places(
+  async entries(
     signal?: AbortSignal,
-    needs: readonly string[] = TO_FOLLOW,
-  ): Promise<{ readonly places: readonly MetadataEntry[]; readonly revision: number }> {
-    const places: MetadataEntry[] = [];
+    needs: readonly string[] = OBSERVE_PERMISSIONS,
+  ): Promise<{ readonly entries: readonly MetadataEntry[]; readonly revision: number }> {
+    const entries: MetadataEntry[] = [];
     const { revision } = await this.metadata
       .range({ prefix: this.prefix }, { limit: 1, signal })
       .catch(this.explain(needs));
-    for await (const entry of this.metadata.entries({ prefix: this.prefix }, { revision, signal })) places.push(entry);
-    places.sort((a, b) => a.createRevision - b.createRevision);
-    return { places, revision };
+    for await (const entry of this.metadata.entries({ prefix: this.prefix }, { revision, signal })) entries.push(entry);
+    entries.sort((a, b) => a.createRevision - b.createRevision);
+    return { entries, revision };
   }
 
   /**
@@ -65,7 +65,7 @@ export class LockQueue {
   async waitUntilFirst(place: QueuePlace, signal: AbortSignal): Promise<void> {
     const either = AbortSignal.any([signal, place.lease.lost]);
     for (;;) {
-      const before = await this.placeBefore(place, either).catch((error: unknown) => {
+      const before = await this.predecessorOf(place, either).catch((error: unknown) => {
         throw this.failureOf(place, signal) ?? error;
       });
       if (before === undefined) return;
@@ -76,14 +76,14 @@ export class LockQueue {
   }
 
   /** The predecessor of this entry; `undefined` at the head of the queue. */
-  async placeBefore(
+  async predecessorOf(
     { key, revision: own }: QueuePlace,
     signal: AbortSignal,
   ): Promise<{ readonly key: string; readonly revision: number } | undefined> {
-    const { places, revision } = await this.places(signal);
-    const at = places.findIndex((entry) => entry.key === key);
-    if (at < 0 || places[at]?.createRevision !== own) throw leaseLost(this.prefix);
-    const before = places[at - 1];
+    const { entries, revision } = await this.entries(signal);
+    const at = entries.findIndex((entry) => entry.key === key);
+    if (at < 0 || entries[at]?.createRevision !== own) throw leaseLost(this.prefix);
+    const before = entries[at - 1];
     return before === undefined ? undefined : { key: before.key, revision };
   }
 
@@ -94,7 +94,7 @@ export class LockQueue {
         if (event.type === 'delete') return;
       }
     } catch (thrown) {
-      if (RpcError.from(thrown).reason !== 'KV_COMPACTED') this.explain(TO_FOLLOW)(thrown);
+      if (RpcError.from(thrown).reason !== 'KV_COMPACTED') this.explain(OBSERVE_PERMISSIONS)(thrown);
     }
   }
 
@@ -104,7 +104,7 @@ export class LockQueue {
    */
   private explain(needs: readonly string[]): (error: unknown) => never {
     return (error) => {
-      throw withNeededRights(error, () => needs.map((kind) => `${kind}:${this.prefix}*`));
+      throw withRequiredPermissions(error, () => needs.map((kind) => `${kind}:${this.prefix}*`));
     };
   }
 
@@ -118,7 +118,7 @@ export function leaseLost(what: string): RpcError {
   return RpcError.of('LOCK_LOST', `the lease of ${what} has ended`);
 }
 
-const TO_JOIN = ['read', 'write', 'watch'];
-const TO_FOLLOW = ['read', 'watch'];
+const JOIN_PERMISSIONS = ['read', 'write', 'watch'];
+const OBSERVE_PERMISSIONS = ['read', 'watch'];
 /** Hexadecimal digits of the largest safe integer, so that all keys have the same length. */
 const LEASE_DIGITS = 14;

@@ -1,4 +1,4 @@
-import { type Clock, linkSignals, OPTION, OptionReader, RpcError } from '../../../base/index.js';
+import { brandClass, type Clock, linkSignals, OPTION, OptionReader, RpcError } from '../../../base/index.js';
 import { bytesOfValue, type MetadataValue } from '../entry.js';
 import { type LockQueue, leaseLost, type QueuePlace } from './lock-queue.js';
 
@@ -18,6 +18,10 @@ export interface LockOptions {
 
 /** A lock that is held. It lasts until {@link release}, or until `lost` is aborted. */
 export class MetadataLock implements AsyncDisposable {
+  static {
+    brandClass(MetadataLock, 'MetadataLock');
+  }
+
   readonly name: string;
   /**
    * Larger than that of every earlier holder. Send it with each request to the protected resource, which must reject
@@ -102,7 +106,7 @@ export async function tryAcquire(queue: LockQueue, options: LockOptions): Promis
   const { ttlMs = LOCK_TTL_MS, signal, value = '' } = OPTIONS.read(options);
   const place = await queue.join(bytesOfValue(value), ttlMs, signal);
   try {
-    if ((await queue.placeBefore(place, signal ?? new AbortController().signal)) === undefined) return place;
+    if ((await queue.predecessorOf(place, signal ?? new AbortController().signal)) === undefined) return place;
   } catch (error) {
     void place.lease.revoke().catch(() => undefined);
     throw error;
@@ -111,7 +115,7 @@ export async function tryAcquire(queue: LockQueue, options: LockOptions): Promis
   return undefined;
 }
 
-/** Aborted with `LOCK_LOST` when the lease of `place` is lost. */
+/** Aborted with `LOCK_LOST` when the lease of `position` is lost. */
 export function lostSignal({ lease }: QueuePlace, what: string): AbortSignal {
   const controller = new AbortController();
   const onLost = (): void => controller.abort(leaseLost(what));

@@ -11,13 +11,13 @@ import {
   type Timer,
 } from '../../../base/index.js';
 import type { WritePriority } from '../../../raft/index.js';
-import { withNeededRights } from '../../../rpc/index.js';
+import { withRequiredPermissions } from '../../../rpc/index.js';
 import type { MetadataBackend, SharedPut } from '../../backend.js';
 import type { KvCommand, KvRequest } from '../../protocol/command.js';
 import { encodeRequest, writeRequest } from '../../protocol/command-codec.js';
 import type { KvReply } from '../../protocol/reply.js';
 import { decodeReply, readPutReply } from '../../protocol/reply-codec.js';
-import { requiredRights } from '../../protocol/required-rights.js';
+import { requiredPermissions } from '../../protocol/required-permissions.js';
 import type { AskedConsistency } from '../../read-policy.js';
 import { ANSWERS, COMMAND_RETRIES, type ReplyTo } from './command-reply.js';
 import type { ClientSession, SessionManager, SessionUser } from './session-manager.js';
@@ -134,7 +134,7 @@ export class CommandCall implements SharedPut, SessionUser {
     this.attempt();
   }
 
-  refused(error: RpcError): void {
+  rejected(error: RpcError): void {
     this.fail(error);
   }
 
@@ -279,7 +279,9 @@ export class CommandCall implements SharedPut, SessionUser {
   private fail(error: RpcError, isAnswer = false): void {
     const isOpen = this.uncertain && !isAnswer && !error.maybeExecuted && this.request.consistency === undefined;
     this.end();
-    this.onError(isOpen ? outcomeUnknown(error) : withNeededRights(error, () => requiredRights(this.request.command)));
+    this.onError(
+      isOpen ? outcomeUnknown(error) : withRequiredPermissions(error, () => requiredPermissions(this.request.command)),
+    );
   }
 
   private arm(delayMs: number, fire: () => void): void {

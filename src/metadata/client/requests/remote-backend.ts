@@ -28,7 +28,7 @@ import type { WatchMessage } from '../../protocol/watch-codec.js';
 import type { AskedConsistency } from '../../read-policy.js';
 import { CONSISTENCIES, LEADER_HEADER, type LeaderReply, MetadataService } from '../../service.js';
 import { RemoteWatches } from '../watches/remote-watches.js';
-import { type DirectorLink, DirectorLinks, type PendingCall } from './director-links.js';
+import { DirectorSelector, type KnownDirector, type PendingAttempt } from './director-selector.js';
 
 export interface RemoteBackendDependencies {
   /** The directors known to the rest of the client. These report the others on request. */
@@ -48,21 +48,21 @@ export interface RemoteBackendDependencies {
  */
 export class RemoteBackend implements MetadataBackend {
   private readonly deps: RemoteBackendDependencies;
-  private readonly links: DirectorLinks;
+  private readonly selector: DirectorSelector;
   private readonly ended = new AbortController();
   private readonly batchers: Readonly<Record<WritePriority, CommandBatcher>>;
   /** Options shared by all calls with the default timeout, which saves an allocation per call. */
-  private readonly usual: Readonly<Record<WritePriority, CallOptions>>;
+  private readonly defaultOptions: Readonly<Record<WritePriority, CallOptions>>;
   private readonly onHeaders = (headers: Headers): void => {
     const leader = headers[LEADER_HEADER];
-    if (leader !== undefined) this.links.follow(leader);
+    if (leader !== undefined) this.selector.follow(leader);
   };
   private readonly watches: RemoteWatches;
   private checkTimer: Timer | undefined;
   private isAskingForLeader = false;
   private askedForDirectorsAtMs = Number.NEGATIVE_INFINITY;
   private knownDirectors: readonly SocketAddress[];
-  private lastAsked: DirectorLink | undefined;
+  private lastAsked: KnownDirector | undefined;
 
   constructor(deps: RemoteBackendDependencies) {
     this.deps = deps;
@@ -70,23 +70,27 @@ export class RemoteBackend implements MetadataBackend {
       clock: deps.clock,
       logger: deps.logger,
       ended: this.ended.signal,
-      onDirectorFailed: (link, error) => this.onDirectorFailed(link, error),
+      onDirectorFailed: (director, error) => this.onDirectorFailed(director, error),
     });
     this.knownDirectors = deps.directors();
-    this.links = new DirectorLinks(this.knownDirectors, deps.channels, deps.clock, deps.random);
-    const usual = (priority: WritePriority) => this.optionsOf(priority, DEFAULT_TIMEOUT_MS);
-    this.usual = { high: usual('high'), normal: usual('normal'), low: usual('low') };
+    this.selector = new DirectorSelector(this.knownDirectors, deps.channels, deps.clock, deps.random);
+    const defaultOptions = (priority: WritePriority) => this.optionsOf(priority, DEFAULT_TIMEOUT_MS);
+    this.defaultOptions = {
+      high: defaultOptions('high'),
+      normal: defaultOptions('normal'),
+      low: defaultOptions('low'),
+    };
     this.batchers = { high: this.newBatcher('high'), normal: this.newBatcher('normal'), low: this.newBatcher('low') };
   }
 
   /** `HOST:PORT` of the director that the client considers the leader. */
   get leader(): string {
-    return this.links.leader.address;
+    return this.selector.leader.address;
   }
 
   execute(request: Uint8Array, timeoutMs: number, settle: CommandSettle, priority: WritePriority): void {
     this.batchers[priority].send(); // The puts that came before are sent first.
-    this.begin(this.links.leader, EXECUTE, request, timeoutMs, settle, priority);
+    this.begin(this.selector.leader, EXECUTE, request, timeoutMs, settle, priority);
   }
 
   executeShared(put: SharedPut, timeoutMs: number, priority: WritePriority): void {
@@ -104,7 +108,7 @@ export class RemoteBackend implements MetadataBackend {
     input.set(request, 1);
     const isForLeader = consistency !== 'eventual';
     this.begin(
-      isForLeader ? this.links.leader : this.links.near,
+      isForLeader ? this.selector.leader : this.selector.near,
       RANGE,
       input,
       timeoutMs,
@@ -115,28 +119,28 @@ export class RemoteBackend implements MetadataBackend {
   }
 
   watch(request: MetadataWatchRequest, signal: AbortSignal): AsyncIterable<WatchMessage> {
-    const link = this.links.near;
-    this.askForDirectors(link, this.deps.clock.nowMs());
-    return this.watches.watch(link, request, signal);
+    const director = this.selector.near;
+    this.askForDirectors(director, this.deps.clock.nowMs());
+    return this.watches.watch(director, request, signal);
   }
 
   async close(): Promise<void> {
     if (this.ended.signal.aborted) return;
     this.ended.abort(RpcError.of('CLOSED', 'the metadata client was closed'));
     this.checkTimer?.cancel();
-    this.links.close();
+    this.selector.close();
   }
 
-  /** A call to the director of `link` has failed. */
-  onDirectorFailed(link: DirectorLink, error: RpcError): void {
+  /** A call to the director of `director` has failed. */
+  onDirectorFailed(director: KnownDirector, error: RpcError): void {
     if (this.ended.signal.aborted) return;
     this.addKnownDirectors();
-    this.links.onFailure(link, error);
+    this.selector.onFailure(director, error);
   }
 
   private newBatcher(priority: WritePriority): CommandBatcher {
     const send = (method: MethodRef) => (input: Uint8Array, timeoutMs: number, settle: CommandSettle) =>
-      this.begin(this.links.leader, method, input, timeoutMs, settle, priority);
+      this.begin(this.selector.leader, method, input, timeoutMs, settle, priority);
     return new CommandBatcher({ sendOne: send(EXECUTE), sendList: send(EXECUTE_ALL) });
   }
 
@@ -145,7 +149,7 @@ export class RemoteBackend implements MetadataBackend {
   }
 
   private begin(
-    link: DirectorLink,
+    director: KnownDirector,
     method: MethodRef,
     input: Uint8Array,
     timeoutMs: number,
@@ -157,25 +161,26 @@ export class RemoteBackend implements MetadataBackend {
       settle.reject(RpcError.of('CLOSED', 'the metadata client was closed'));
       return;
     }
-    const options = timeoutMs === DEFAULT_TIMEOUT_MS ? this.usual[priority] : this.optionsOf(priority, timeoutMs);
+    const options =
+      timeoutMs === DEFAULT_TIMEOUT_MS ? this.defaultOptions[priority] : this.optionsOf(priority, timeoutMs);
     const nowMs = this.deps.clock.nowMs();
-    const attempt = new Attempt(this, link, nowMs, isForLeader, settle);
-    link.channel.begin(method, input, options, attempt);
-    this.askForDirectors(link, nowMs);
+    const attempt = new DirectorAttempt(this, director, nowMs, isForLeader, settle);
+    director.channel.begin(method, input, options, attempt);
+    this.askForDirectors(director, nowMs);
     this.checkTimer ??= this.deps.clock.setTimer(CHECK_MS, () => this.checkPending(), { unref: true });
   }
 
   /** Asks a director for all directors and the leader, once every few seconds, because both may change. */
-  private askForDirectors(link: DirectorLink, nowMs: number): void {
+  private askForDirectors(director: KnownDirector, nowMs: number): void {
     if (nowMs - this.askedForDirectorsAtMs < ASK_FOR_DIRECTORS_MS) return;
     this.askedForDirectorsAtMs = nowMs;
     const settle = {
-      resolve: (reply: unknown) => this.onLeaderReply(link, reply),
+      resolve: (reply: unknown) => this.onLeaderReply(director, reply),
       reject: () => {
         this.askedForDirectorsAtMs = Number.NEGATIVE_INFINITY;
       },
     };
-    link.channel.begin(LEADER, {}, ASK_OPTIONS, settle);
+    director.channel.begin(LEADER, {}, ASK_OPTIONS, settle);
   }
 
   /** Runs while calls are pending, and checks the directors whose replies are overdue. */
@@ -184,13 +189,13 @@ export class RemoteBackend implements MetadataBackend {
     this.addKnownDirectors();
     const nowMs = this.deps.clock.nowMs();
     let isBusy = false;
-    for (const link of this.links.all()) {
-      const [oldest] = link.pending;
+    for (const director of this.selector.all()) {
+      const [oldest] = director.pending;
       if (oldest === undefined) continue;
       isBusy = true;
       if (nowMs - oldest.startedMs < ASK_AFTER_MS) continue;
-      this.probeLiveness(link);
-      if (link === this.links.leader) this.askForLeader(link);
+      this.probeLiveness(director);
+      if (director === this.selector.leader) this.askForLeader(director);
     }
     if (isBusy) this.checkTimer = this.deps.clock.setTimer(CHECK_MS, () => this.checkPending(), { unref: true });
   }
@@ -200,22 +205,22 @@ export class RemoteBackend implements MetadataBackend {
    * is the leader, calls move there. If it does not respond, the connection or the process is gone, and the next call
    * reconnects.
    */
-  private probeLiveness(silent: DirectorLink): void {
-    if (silent.isAsked) return;
-    silent.isAsked = true;
+  private probeLiveness(silent: KnownDirector): void {
+    if (silent.isProbing) return;
+    silent.isProbing = true;
     const askedMs = this.deps.clock.nowMs();
     const settle = {
       resolve: (reply: unknown) => {
-        silent.isAsked = false;
+        silent.isProbing = false;
         this.onLeaderReply(silent, reply);
         // It is alive but lags behind the leader, for example because its disk is full. Retry its calls on the leader.
-        const { leader } = this.links;
-        if (silent !== leader && leader.isReachable) silent.giveUpAsLeader(`${leader.address} is used instead`);
+        const { leader } = this.selector;
+        if (silent !== leader && leader.isReachable) silent.abandonLeaderCalls(`${leader.address} is used instead`);
       },
       reject: () => {
-        silent.isAsked = false;
+        silent.isProbing = false;
         if (this.ended.signal.aborted) return;
-        if (silent.pending.size > 0 && silent !== this.links.leader) this.links.leave(silent);
+        if (silent.pending.size > 0 && silent !== this.selector.leader) this.selector.leave(silent);
         silent.onSilence('it does not respond', askedMs);
       },
     };
@@ -227,14 +232,14 @@ export class RemoteBackend implements MetadataBackend {
     const known = this.deps.directors();
     if (known === this.knownDirectors) return;
     this.knownDirectors = known;
-    this.links.learn('client', known.map(formatAddress));
+    this.selector.learn('client', known.map(formatAddress));
   }
 
   /** Asks a director other than `silent` for the leader. */
-  private askForLeader(silent: DirectorLink): void {
-    if (this.isAskingForLeader || this.links.size < 2) return;
-    const next = this.links.after(this.lastAsked ?? silent);
-    const asked = next === silent ? this.links.after(silent) : next;
+  private askForLeader(silent: KnownDirector): void {
+    if (this.isAskingForLeader || this.selector.size < 2) return;
+    const next = this.selector.after(this.lastAsked ?? silent);
+    const asked = next === silent ? this.selector.after(silent) : next;
     this.lastAsked = asked;
     if (asked === silent) return;
     this.isAskingForLeader = true;
@@ -242,8 +247,8 @@ export class RemoteBackend implements MetadataBackend {
       resolve: (reply: unknown) => {
         this.isAskingForLeader = false;
         this.onLeaderReply(asked, reply);
-        if (silent === this.links.leader && silent.channel.state !== 'ready') this.links.avoidAsLeader(silent);
-        if (silent !== this.links.leader) silent.giveUp(`${this.links.leader.address} is used instead`);
+        if (silent === this.selector.leader && silent.channel.state !== 'ready') this.selector.avoidAsLeader(silent);
+        if (silent !== this.selector.leader) silent.abandon(`${this.selector.leader.address} is used instead`);
       },
       reject: () => {
         this.isAskingForLeader = false;
@@ -253,22 +258,22 @@ export class RemoteBackend implements MetadataBackend {
   }
 
   /** Applies a director's report of the leader and the other directors. Malformed fields are ignored. */
-  private onLeaderReply(link: DirectorLink, reply: unknown): void {
+  private onLeaderReply(director: KnownDirector, reply: unknown): void {
     const { leader, term, directors } = (reply ?? {}) as Partial<LeaderReply>;
     if (Array.isArray(directors)) {
       const named = directors.filter((director) => typeof director === 'string');
-      this.links.learn('director', named.slice(0, NAMED_MAX));
+      this.selector.learn('director', named.slice(0, NAMED_MAX));
     }
     if (typeof leader !== 'string' || typeof term !== 'number') return;
-    if (this.links.follow(leader, term)) {
-      this.deps.logger.debug({ leader, term, toldBy: link.address }, 'the metadata client follows another leader');
+    if (this.selector.follow(leader, term)) {
+      this.deps.logger.debug({ leader, term, toldBy: director.address }, 'the metadata client follows another leader');
     }
   }
 }
 
-/** One call to one director. After `giveUp` its answer is ignored. */
-class Attempt implements Settle, PendingCall {
-  private readonly link: DirectorLink;
+/** One call to one director. After `abandon` its answer is ignored. */
+class DirectorAttempt implements Settle, PendingAttempt {
+  private readonly director: KnownDirector;
   readonly startedMs: number;
   readonly isForLeader: boolean;
   private readonly backend: RemoteBackend;
@@ -276,17 +281,17 @@ class Attempt implements Settle, PendingCall {
 
   constructor(
     backend: RemoteBackend,
-    link: DirectorLink,
+    director: KnownDirector,
     startedMs: number,
     isForLeader: boolean,
     settle: CommandSettle,
   ) {
     this.backend = backend;
-    this.link = link;
+    this.director = director;
     this.startedMs = startedMs;
     this.isForLeader = isForLeader;
     this.settle = settle;
-    link.pending.add(this);
+    director.pending.add(this);
   }
 
   resolve(value: unknown): void {
@@ -295,25 +300,25 @@ class Attempt implements Settle, PendingCall {
     if (value instanceof Uint8Array) settle.resolve(value);
     else
       settle.reject(
-        RpcError.of('PEER_VIOLATION', `director ${this.link.address} answered with something other than bytes`),
+        RpcError.of('PEER_VIOLATION', `director ${this.director.address} answered with something other than bytes`),
       );
   }
 
   reject(error: RpcError): void {
     const settle = this.end();
     if (settle === undefined) return;
-    this.backend.onDirectorFailed(this.link, error);
+    this.backend.onDirectorFailed(this.director, error);
     settle.reject(error);
   }
 
-  giveUp(why: string): void {
-    this.end()?.reject(RpcError.of('PROPOSAL_UNKNOWN', `no answer from director ${this.link.address}: ${why}`));
+  abandon(why: string): void {
+    this.end()?.reject(RpcError.of('PROPOSAL_UNKNOWN', `no answer from director ${this.director.address}: ${why}`));
   }
 
   private end(): CommandSettle | undefined {
     const { settle } = this;
     this.settle = undefined;
-    if (settle !== undefined) this.link.pending.delete(this);
+    if (settle !== undefined) this.director.pending.delete(this);
     return settle;
   }
 }

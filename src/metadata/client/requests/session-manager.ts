@@ -24,7 +24,7 @@ export interface SessionUser {
   /** The session has a slot for the command. */
   admitted(session: ClientSession, sequence: number): void;
   /** No session could be obtained for the command. */
-  refused(error: RpcError): void;
+  rejected(error: RpcError): void;
 }
 
 /**
@@ -48,7 +48,7 @@ export class SessionManager {
   /** Admits `user` as soon as a session has a free slot, synchronously if possible. */
   enter(user: SessionUser): void {
     const { current } = this;
-    if (this.closed) user.refused(RpcError.of('CLOSED', 'the metadata client was closed'));
+    if (this.closed) user.rejected(RpcError.of('CLOSED', 'the metadata client was closed'));
     else if (current === undefined || current.isFull || this.waiting.length > 0) {
       this.waiting.push(user);
       if (current === undefined) void this.grant();
@@ -120,7 +120,7 @@ export class SessionManager {
 
   private rejectAll(error: RpcError): void {
     for (let user = this.waiting.shift(); user !== undefined; user = this.waiting.shift()) {
-      if (!user.ended) user.refused(error);
+      if (!user.ended) user.rejected(error);
     }
   }
 
@@ -159,7 +159,7 @@ export class ClientSession {
   /** All commands up to this one have ended. */
   private floor = 0;
   private next = 1;
-  private nextWhenChecked = 1;
+  private nextAtLastCheck = 1;
   /** Which commands above `floor` have ended, by their number modulo the window. */
   private readonly finished = new Uint8Array(WINDOW);
 
@@ -192,8 +192,8 @@ export class ClientSession {
 
   /** Whether there was a command since the last call of this method, or one has not ended yet. */
   hasBeenUsed(): boolean {
-    const used = this.next !== this.nextWhenChecked || this.floor + 1 !== this.next;
-    this.nextWhenChecked = this.next;
+    const used = this.next !== this.nextAtLastCheck || this.floor + 1 !== this.next;
+    this.nextAtLastCheck = this.next;
     return used;
   }
 }

@@ -5,7 +5,7 @@ import { checkWatchedRange } from '../../protocol/key-value.js';
 import { decodeWatchDeliveries, type WatchDelivery } from '../../protocol/shared-watch-codec.js';
 import { decodeWatchMessage, type WatchMessage } from '../../protocol/watch-codec.js';
 import { MetadataService } from '../../service.js';
-import type { DirectorLink } from '../requests/director-links.js';
+import type { KnownDirector } from '../requests/director-selector.js';
 import { isAtWatchLimit } from '../watch-limit.js';
 import { SharedStream } from './shared-stream.js';
 
@@ -14,7 +14,7 @@ export interface RemoteWatchesDependencies {
   readonly logger: Logger;
   /** Ends all watches with its reason. */
   readonly ended: AbortSignal;
-  onDirectorFailed(link: DirectorLink, error: RpcError): void;
+  onDirectorFailed(director: KnownDirector, error: RpcError): void;
 }
 
 /**
@@ -24,9 +24,9 @@ export interface RemoteWatchesDependencies {
 export class RemoteWatches {
   private readonly deps: RemoteWatchesDependencies;
   private readonly silence: WatchSilence;
-  private readonly streams = new Map<DirectorLink, SharedStream>();
+  private readonly streams = new Map<KnownDirector, SharedStream>();
   /** Until this time, new watches on a director use separate streams. It may have been upgraded by then. */
-  private readonly separateUntilMs = new WeakMap<DirectorLink, number>();
+  private readonly separateUntilMs = new WeakMap<KnownDirector, number>();
   private warnedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: RemoteWatchesDependencies) {
@@ -38,14 +38,16 @@ export class RemoteWatches {
    * The messages of a watch on one director. Start iterating immediately. @throws RpcError `KV_RESERVED`,
    * `KV_TOO_LARGE`
    */
-  watch(link: DirectorLink, request: MetadataWatchRequest, signal: AbortSignal): AsyncIterable<WatchMessage> {
+  watch(director: KnownDirector, request: MetadataWatchRequest, signal: AbortSignal): AsyncIterable<WatchMessage> {
     // An oversized request would end the stream for all watches.
     checkWatchedRange(request.range);
-    const isSeparate = this.deps.clock.nowMs() < (this.separateUntilMs.get(link) ?? Number.NEGATIVE_INFINITY);
-    return isSeparate ? this.watchSeparately(link, request, signal) : this.streamTo(link).watch(request, signal);
+    const isSeparate = this.deps.clock.nowMs() < (this.separateUntilMs.get(director) ?? Number.NEGATIVE_INFINITY);
+    return isSeparate
+      ? this.watchSeparately(director, request, signal)
+      : this.streamTo(director).watch(request, signal);
   }
 
-  private async *watchSeparately(link: DirectorLink, request: MetadataWatchRequest, signal: AbortSignal) {
+  private async *watchSeparately(director: KnownDirector, request: MetadataWatchRequest, signal: AbortSignal) {
     const { range, fromRevision, withPrevious } = request;
     const start = {
       from: range.from,
@@ -53,58 +55,58 @@ export class RemoteWatches {
       ...(fromRevision === undefined ? {} : { fromRevision }),
       withPrevious,
     };
-    const open = (options: CallOptions) => link.channel.serverStream(WATCH, start, options);
+    const open = (options: CallOptions) => director.channel.serverStream(WATCH, start, options);
     const decode = (bytes: Uint8Array) => [{ message: decodeWatchMessage(bytes) }];
-    for await (const deliveries of this.call(link, signal, open, decode)) {
+    for await (const deliveries of this.call(director, signal, open, decode)) {
       for (const { message } of deliveries) yield message;
     }
   }
 
-  private streamTo(link: DirectorLink): SharedStream {
-    const known = this.streams.get(link);
+  private streamTo(director: KnownDirector): SharedStream {
+    const known = this.streams.get(director);
     if (known !== undefined) return known;
     const retire = (): void => {
       stopFollowing();
-      if (this.streams.get(link) === stream) this.streams.delete(link);
+      if (this.streams.get(director) === stream) this.streams.delete(director);
     };
     // A replaced connection is about to be closed, or its window is full. Its stream keeps its watches, but takes no new ones.
-    const stopFollowing = link.channel.onReplaced(retire);
+    const stopFollowing = director.channel.onReplaced(retire);
     const stream = new SharedStream({
-      call: (requests, signal) => this.callShared(link, requests, signal),
-      onWatchFailed: (error) => this.onFailure(link, error),
+      call: (requests, signal) => this.callShared(director, requests, signal),
+      onWatchFailed: (error) => this.onFailure(director, error),
       onEnd: retire,
     });
-    this.streams.set(link, stream);
+    this.streams.set(director, stream);
     return stream;
   }
 
-  private async *callShared(link: DirectorLink, requests: AsyncIterable<Uint8Array>, signal: AbortSignal) {
-    const open = (options: CallOptions) => link.channel.bidiStream(WATCH_MANY, requests, options);
+  private async *callShared(director: KnownDirector, requests: AsyncIterable<Uint8Array>, signal: AbortSignal) {
+    const open = (options: CallOptions) => director.channel.bidiStream(WATCH_MANY, requests, options);
     try {
-      yield* this.call(link, signal, open, decodeWatchDeliveries);
+      yield* this.call(director, signal, open, decodeWatchDeliveries);
     } catch (error) {
       if (!forbidsSharing(RpcError.from(error))) throw error;
-      this.separateUntilMs.set(link, this.deps.clock.nowMs() + SEPARATE_MS);
+      this.separateUntilMs.set(director, this.deps.clock.nowMs() + SEPARATE_MS);
       // After this error each watch restarts from the revision that it has reached.
-      throw RpcError.of('CONNECTION_LOST', `watches cannot share a stream to ${link.address}`, { cause: error });
+      throw RpcError.of('CONNECTION_LOST', `watches cannot share a stream to ${director.address}`, { cause: error });
     }
   }
 
   /** Makes a call and yields its decoded messages. Throws when the call ends or the director stops responding. */
   private async *call<Delivery extends Pick<WatchDelivery, 'message'>>(
-    link: DirectorLink,
+    director: KnownDirector,
     signal: AbortSignal,
     open: (options: CallOptions) => AsyncIterable<unknown>,
     decode: (bytes: Uint8Array) => readonly Delivery[],
   ): AsyncGenerator<readonly Delivery[], void, undefined> {
     const silent = new AbortController();
     const onSilence = (sinceMs: number): void => {
-      silent.abort(RpcError.of('CONNECTION_LOST', `director ${link.address} has stopped responding`));
-      link.onSilence('it has stopped responding', sinceMs);
+      silent.abort(RpcError.of('CONNECTION_LOST', `director ${director.address} has stopped responding`));
+      director.onSilence('it has stopped responding', sinceMs);
     };
     // Any traffic from the director proves that it is alive. Otherwise watches would abandon a director that is merely
     // busy.
-    let carrier: Carrier = link.channel;
+    let carrier: Carrier = director.channel;
     const onCarrier = (own: Carrier): void => {
       carrier = own;
     };
@@ -125,10 +127,10 @@ export class RemoteWatches {
         yield deliveries;
         listener.waitingSinceMs = clock.nowMs();
       }
-      if (!signal.aborted) throw RpcError.of('CONNECTION_LOST', `director ${link.address} ended the watch`);
+      if (!signal.aborted) throw RpcError.of('CONNECTION_LOST', `director ${director.address} ended the watch`);
     } catch (thrown) {
       const error = RpcError.from(silent.signal.aborted ? silent.signal.reason : thrown);
-      if (!forbidsSharing(error)) this.onFailure(link, error);
+      if (!forbidsSharing(error)) this.onFailure(director, error);
       throw error;
     } finally {
       ending.unlink();
@@ -137,19 +139,22 @@ export class RemoteWatches {
     }
   }
 
-  private onFailure(link: DirectorLink, error: RpcError): void {
-    if (isAtWatchLimit(error)) this.warn(link, error);
-    this.deps.onDirectorFailed(link, error);
+  private onFailure(director: KnownDirector, error: RpcError): void {
+    if (isAtWatchLimit(error)) this.warn(director, error);
+    this.deps.onDirectorFailed(director, error);
   }
 
   /**
    * Started watches, and those of locks and elections, wait for a slot without an error, so the condition is logged.
    */
-  private warn(link: DirectorLink, { reason, message }: RpcError): void {
+  private warn(director: KnownDirector, { reason, message }: RpcError): void {
     const nowMs = this.deps.clock.nowMs();
     if (nowMs - this.warnedAtMs < WARN_MS) return;
     this.warnedAtMs = nowMs;
-    this.deps.logger.warn({ director: link.address, reason, cause: message }, 'a director has reached its watch limit');
+    this.deps.logger.warn(
+      { director: director.address, reason, cause: message },
+      'a director has reached its watch limit',
+    );
   }
 }
 
@@ -177,7 +182,7 @@ interface SilenceListener {
 /** Detects connections that have stopped receiving. All watches on a connection share one timer. */
 export class WatchSilence {
   private readonly clock: Clock;
-  private readonly groups = new Map<Carrier, Group>();
+  private readonly groups = new Map<Carrier, SilenceGroup>();
 
   constructor(clock: Clock) {
     this.clock = clock;
@@ -208,7 +213,7 @@ export class WatchSilence {
   }
 }
 
-interface Group {
+interface SilenceGroup {
   readonly listeners: Set<SilenceListener>;
   timer: IdleTimer;
 }

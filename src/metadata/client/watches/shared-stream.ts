@@ -1,6 +1,6 @@
 import { RpcError } from '../../../base/index.js';
 import type { MetadataWatchRequest } from '../../backend.js';
-import { encodeWatchRequests, type WatchDelivery, type WatchRequest } from '../../protocol/shared-watch-codec.js';
+import { encodeWatchRequests, type SharedWatchRequest, type WatchDelivery } from '../../protocol/shared-watch-codec.js';
 import type { WatchMessage } from '../../protocol/watch-codec.js';
 import { eventBytesOf } from '../../protocol/watch-event.js';
 
@@ -21,9 +21,9 @@ export interface SharedStreamOptions {
 export class SharedStream {
   private readonly options: SharedStreamOptions;
   /** The watches that have been or will be registered with the director. */
-  private readonly inboxes = new Map<number, Inbox>();
+  private readonly inboxes = new Map<number, WatchInbox>();
   private readonly ended = new AbortController();
-  private readonly unsent: WatchRequest[] = [];
+  private readonly unsent: SharedWatchRequest[] = [];
   private resumeSending: (() => void) | undefined;
   private lastId = 0;
 
@@ -34,7 +34,7 @@ export class SharedStream {
   /** Yields the messages of a watch. Start iterating immediately; that starts the watch. */
   async *watch(request: MetadataWatchRequest, signal: AbortSignal): AsyncGenerator<WatchMessage, void, undefined> {
     const id = ++this.lastId;
-    const inbox = new Inbox();
+    const inbox = new WatchInbox();
     const cancel = (): void => {
       if (this.remove(id)) this.send({ type: 'cancel', id });
       inbox.wake();
@@ -98,7 +98,7 @@ export class SharedStream {
     return true;
   }
 
-  private send(request: WatchRequest): void {
+  private send(request: SharedWatchRequest): void {
     if (this.ended.signal.aborted) return;
     this.unsent.push(request);
     this.resumeSending?.();
@@ -119,7 +119,7 @@ export class SharedStream {
 }
 
 /** The messages of one watch that its reader has not consumed yet. */
-class Inbox {
+class WatchInbox {
   private readonly messages: WatchDelivery['message'][] = [];
   private resume: (() => void) | undefined;
 

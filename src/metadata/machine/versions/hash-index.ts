@@ -15,7 +15,7 @@ import { NO_ROW } from './row-pages.js';
  */
 export class HashIndex {
   /** Whether the last search that returned `NO_ROW` has seen all numbers with its hash. */
-  isSure = true;
+  wasExhaustive = true;
   private readonly parts = Array.from({ length: 1 << PART_BITS }, newPart);
   private pairs: Int32Array = NOTHING;
   private mask = 0;
@@ -26,7 +26,7 @@ export class HashIndex {
 
   /** Begins a search. Returns the first number with this hash, or `NO_ROW`. */
   first(hash: number): number {
-    const part = this.parts[hash >>> PART_SHIFT] as Part;
+    const part = this.parts[hash >>> PART_SHIFT] as IndexPart;
     this.pairs = part.pairs;
     this.mask = part.pairs.length / 2 - 1;
     this.isWhole = part.isWhole;
@@ -45,24 +45,24 @@ export class HashIndex {
       this.left -= 1;
       this.at = (this.at + 1) & mask;
       if (number === NO_ROW) {
-        this.isSure = this.isWhole;
+        this.wasExhaustive = this.isWhole;
         return NO_ROW;
       }
       if (pairs[slot] === hash && number !== DELETED) return number;
     }
-    this.isSure = false;
+    this.wasExhaustive = false;
     return NO_ROW;
   }
 
   /** Adds a number that is not there. */
   add(hash: number, number: number): void {
-    const part = this.parts[hash >>> PART_SHIFT] as Part;
+    const part = this.parts[hash >>> PART_SHIFT] as IndexPart;
     if (part.pairs === EMPTY || part.used * 4 >= part.pairs.length) grow(part);
     put(part, hash, number);
   }
 
   delete(hash: number, number: number): void {
-    const { pairs } = this.parts[hash >>> PART_SHIFT] as Part;
+    const { pairs } = this.parts[hash >>> PART_SHIFT] as IndexPart;
     const mask = pairs.length / 2 - 1;
     for (let left = PROBES_MAX, at = hash & mask; left > 0; left -= 1, at = (at + 1) & mask) {
       if (pairs[at * 2 + 1] !== number) continue;
@@ -72,7 +72,7 @@ export class HashIndex {
   }
 }
 
-interface Part {
+interface IndexPart {
   pairs: Int32Array;
   /**
    * Number of occupied slots, including tombstones. At least half of the slots are free, which keeps searches short.
@@ -82,11 +82,11 @@ interface Part {
   isWhole: boolean;
 }
 
-function newPart(): Part {
+function newPart(): IndexPart {
   return { pairs: EMPTY, used: 0, isWhole: true };
 }
 
-function put(part: Part, hash: number, number: number): void {
+function put(part: IndexPart, hash: number, number: number): void {
   const { pairs } = part;
   const mask = pairs.length / 2 - 1;
   for (let left = PROBES_MAX, at = hash & mask; left > 0; left -= 1, at = (at + 1) & mask) {
@@ -101,7 +101,7 @@ function put(part: Part, hash: number, number: number): void {
 }
 
 /** Rehashes a part, doubling its size or only dropping its tombstones. */
-function grow(part: Part): void {
+function grow(part: IndexPart): void {
   const { pairs } = part;
   let count = 0;
   for (let at = 1; at < pairs.length; at += 2) if ((pairs[at] as number) >= 0) count += 1;

@@ -23,7 +23,7 @@ export class KeyTable {
     const { byHash, names } = this;
     const hash = hashOfName(name);
     for (let key = byHash.first(hash); key !== NO_ROW; key = byHash.next()) if (names[key] === name) return key;
-    return byHash.isSure ? NO_ROW : (this.ordered.get(name) ?? NO_ROW);
+    return byHash.wasExhaustive ? NO_ROW : (this.ordered.get(name) ?? NO_ROW);
   }
 
   /**
@@ -37,23 +37,23 @@ export class KeyTable {
     for (let key = byHash.first(hash); key !== NO_ROW; key = byHash.next()) {
       if (this.isName(key, bytes, from, to)) return key;
     }
-    const { isSure } = byHash;
+    const { wasExhaustive } = byHash;
     const name = bytes.toString('latin1', from, to);
-    return (isSure ? undefined : this.ordered.get(name)) ?? this.add(name, hash);
+    return (wasExhaustive ? undefined : this.ordered.get(name)) ?? this.add(name, hash);
   }
 
   /** Adds a key that has no number, and returns its number. The caller has to give it a version. */
   add(name: string, hash = hashOfName(name)): number {
     const key = this.rows.allocate();
-    const { ints, bytes } = this.rows.own(key);
+    const { ints, bytes } = this.rows.writable(key);
     const at = intsAt(key);
     const size = name.length;
-    const isShort = size <= NAME_BYTES_MAX;
+    const isInline = size <= NAME_BYTES_MAX;
     ints[at + NEWEST] = NO_ROW;
     ints[at + OLDEST] = NO_ROW;
     ints[at + KEY_BYTES] = size;
-    ints[at + NAME_BYTES] = isShort ? size : 0;
-    if (isShort) for (let i = 0; i < size; i += 1) bytes[bytesAt(key) + NAME + i] = name.charCodeAt(i);
+    ints[at + NAME_BYTES] = isInline ? size : 0;
+    if (isInline) for (let i = 0; i < size; i += 1) bytes[bytesAt(key) + NAME + i] = name.charCodeAt(i);
     this.names[key] = name;
     this.nameBytes += size;
     this.byHash.add(hash, key);
@@ -65,7 +65,7 @@ export class KeyTable {
     const name = this.nameOf(key);
     this.names[key] = '';
     this.nameBytes -= name.length;
-    this.rows.own(key).ints[intsAt(key) + NAME_BYTES] = 0;
+    this.rows.writable(key).ints[intsAt(key) + NAME_BYTES] = 0;
     this.byHash.delete(hashOfName(name), key);
     this.ordered.delete(name);
     this.rows.release(key);
@@ -93,8 +93,8 @@ export class KeyTable {
   /** The first byte of the name. */
   firstByteOf(key: number): number {
     const { ints, bytes } = this.rows.page(key);
-    const isShort = (ints[intsAt(key) + NAME_BYTES] as number) > 0;
-    return isShort ? (bytes[bytesAt(key) + NAME] as number) : this.nameOf(key).charCodeAt(0);
+    const isInline = (ints[intsAt(key) + NAME_BYTES] as number) > 0;
+    return isInline ? (bytes[bytesAt(key) + NAME] as number) : this.nameOf(key).charCodeAt(0);
   }
 
   /** Length of the key in bytes, as it counts for the size of the store. */
@@ -111,11 +111,11 @@ export class KeyTable {
   }
 
   setNewest(key: number, version: number): void {
-    this.rows.own(key).ints[intsAt(key) + NEWEST] = version;
+    this.rows.writable(key).ints[intsAt(key) + NEWEST] = version;
   }
 
   setOldest(key: number, version: number): void {
-    this.rows.own(key).ints[intsAt(key) + OLDEST] = version;
+    this.rows.writable(key).ints[intsAt(key) + OLDEST] = version;
   }
 
   /** Names and numbers in key order. */

@@ -39,9 +39,9 @@ export class RowPages {
   }
 
   /** The page of a row, for writing. It may replace a page that `page` has returned before. */
-  own(row: number): RowPage {
+  writable(row: number): RowPage {
     const page = this.pages[row >>> PAGE_BITS] as RowPage;
-    return page.epoch === this.epoch ? page : this.ownCopy(row >>> PAGE_BITS, page);
+    return page.epoch === this.epoch ? page : this.copyPage(row >>> PAGE_BITS, page);
   }
 
   /** Allocates a row, whose content is undefined. */
@@ -49,7 +49,7 @@ export class RowPages {
     if (this.current === NO_ROW || (this.usage[this.current] as PageUsage).free === NO_ROW) this.changePage();
     const usage = this.usage[this.current] as PageUsage;
     const row = usage.free;
-    usage.free = this.own(row).ints[intsAt(row) + NEXT_FREE] as number;
+    usage.free = this.writable(row).ints[intsAt(row) + NEXT_FREE] as number;
     usage.used += 1;
     return row;
   }
@@ -65,7 +65,7 @@ export class RowPages {
       this.held -= 1;
       return;
     }
-    this.own(row).ints[intsAt(row) + NEXT_FREE] = usage.free;
+    this.writable(row).ints[intsAt(row) + NEXT_FREE] = usage.free;
     usage.free = row;
   }
 
@@ -77,11 +77,11 @@ export class RowPages {
     return copy;
   }
 
-  private ownCopy(index: number, page: RowPage): RowPage {
-    const own = newPage(this.epoch);
-    own.cells.set(page.cells);
-    this.pages[index] = own;
-    return own;
+  private copyPage(index: number, page: RowPage): RowPage {
+    const writable = newPage(this.epoch);
+    writable.cells.set(page.cells);
+    this.pages[index] = writable;
+    return writable;
   }
 
   /** Chooses another page to allocate rows in, because the current one is full. A new page is the last resort. */

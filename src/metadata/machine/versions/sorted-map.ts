@@ -4,7 +4,7 @@ import sortedBtree from 'sorted-btree';
 const BTree = sortedBtree.default ?? sortedBtree;
 
 /** A key with its value. */
-export type Pair<K, V> = readonly [K, V];
+export type MapEntry<K, V> = readonly [K, V];
 
 /**
  * A sorted map, which can be copied in O(1); everything else takes O(log n). It wraps the few methods of the
@@ -59,7 +59,7 @@ export class SortedMap<K, V> {
     return this.tree.keysArray();
   }
 
-  first(): Pair<K, V> | undefined {
+  first(): MapEntry<K, V> | undefined {
     const key = this.tree.minKey();
     return key === undefined ? undefined : [key, this.tree.get(key) as V];
   }

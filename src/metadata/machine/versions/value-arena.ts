@@ -3,7 +3,7 @@ import { assert } from '../../../base/index.js';
 /** The table whose rows own the values. The arena notifies it when it moves a value. */
 export interface ValueOwner {
   sizeOf(row: number): number;
-  onMoved(row: number, place: number): void;
+  onMoved(row: number, address: number): void;
 }
 
 /**
@@ -11,9 +11,9 @@ export interface ValueOwner {
  * and to collect.
  *
  * ```
- *   block   ... row (4 bytes), value (begins at a multiple of 8) ...
- *   starts  one bit for every 8 bytes of a block: set where a value in use begins
- *   place   index of the block * BLOCK_BYTES + offset of the value
+ *   block    ... row (4 bytes), value (begins at a multiple of 8) ...
+ *   starts   one bit for every 8 bytes of a block: set where a value in use begins
+ *   address  index of the block * BLOCK_BYTES + offset of the value
  * ```
  *
  * When at most 25 % of what was written to a block is still in use, the rest moves to the open block. So values take at
@@ -22,15 +22,15 @@ export interface ValueOwner {
  * dedicated block.
  */
 export class ValueArena {
-  private blocks: Block[] = [];
-  private open: Block = NO_BLOCK;
+  private blocks: ArenaBlock[] = [];
+  private open: ArenaBlock = NO_BLOCK;
   private openIndex = 0;
   /** Incremented by `copy`. A block with an older epoch is shared with a copy. */
   private epoch = 0;
   private readonly owner: ValueOwner;
   /** Unused indexes in `blocks`. */
   private readonly free: number[] = [];
-  private readonly spare: Block[] = [];
+  private readonly spare: ArenaBlock[] = [];
   private readonly sparse: number[] = [];
   private isEmptying = false;
   /**
@@ -39,7 +39,7 @@ export class ValueArena {
    */
   private source: { readonly bytes: Uint8Array; readonly buffer: ArrayBufferLike; readonly offset: number } | undefined;
   /** The arena is under memory pressure above this size. */
-  ampleBytes = Number.POSITIVE_INFINITY;
+  pressureBytes = Number.POSITIVE_INFINITY;
   /** Size of the blocks that hold values, excluding spare blocks. */
   heldBytes = 0;
 
@@ -47,7 +47,7 @@ export class ValueArena {
     this.owner = owner;
   }
 
-  /** Copies the value of `row` from offsets `from` to `to` of `bytes`. Returns its place in the arena. */
+  /** Copies the value of `row` from offsets `from` to `to` of `bytes`. Returns its address in the arena. */
   add(row: number, bytes: Uint8Array, from: number, to: number): number {
     const size = to - from;
     if (size > SHARED_BYTES_MAX) return this.addLarge(bytes.subarray(from, to));
@@ -71,18 +71,18 @@ export class ValueArena {
     return this.openIndex * BLOCK_BYTES + start;
   }
 
-  /** Frees the memory of a value. Its place must not be used afterwards. */
-  release(place: number, size: number): void {
-    const index = Math.floor(place / BLOCK_BYTES);
-    const block = this.blocks[index] as Block;
+  /** Frees the memory of a value. Its address must not be used afterwards. */
+  release(address: number, size: number): void {
+    const index = Math.floor(address / BLOCK_BYTES);
+    const block = this.blocks[index] as ArenaBlock;
     if (size > SHARED_BYTES_MAX) {
       this.drop(index);
       return;
     }
-    const start = place - index * BLOCK_BYTES;
+    const start = address - index * BLOCK_BYTES;
     block.starts[start >>> 8] = (block.starts[start >>> 8] as number) & ~(1 << (start >>> 3));
     block.held -= weightOf(size);
-    const isSparse = this.hasLittle(block) && block !== this.open && !block.isSparse;
+    const isSparse = this.isMostlyEmpty(block) && block !== this.open && !block.isSparse;
     if (isSparse) this.markSparse(index, block);
     // A compaction frees values in the order in which they were written, so the rest of this block is probably freed
     // next.
@@ -91,17 +91,17 @@ export class ValueArena {
   }
 
   /** The value as a view, which is valid until the arena changes. */
-  view(place: number, size: number): Uint8Array {
-    const index = Math.floor(place / BLOCK_BYTES);
-    const start = place - index * BLOCK_BYTES;
-    const { bytes } = this.blocks[index] as Block;
+  view(address: number, size: number): Uint8Array {
+    const index = Math.floor(address / BLOCK_BYTES);
+    const start = address - index * BLOCK_BYTES;
+    const { bytes } = this.blocks[index] as ArenaBlock;
     // `subarray` of a buffer would cost several times as much.
     return new Uint8Array(bytes.buffer, bytes.byteOffset + start, size);
   }
 
   /** The value as an array that stays valid: a copy, or the block of a large value, which never changes. */
-  read(place: number, size: number): Uint8Array {
-    const view = this.view(place, size);
+  read(address: number, size: number): Uint8Array {
+    const view = this.view(address, size);
     return size > SHARED_BYTES_MAX ? Buffer.from(view.buffer, view.byteOffset, size) : Buffer.from(view);
   }
 
@@ -121,30 +121,30 @@ export class ValueArena {
   private addLarge(value: Uint8Array): number {
     const bytes = Buffer.allocUnsafeSlow(value.length);
     bytes.set(value);
-    return this.place({ ...NO_BLOCK, bytes }) * BLOCK_BYTES;
+    return this.addBlock({ ...NO_BLOCK, bytes }) * BLOCK_BYTES;
   }
 
   /** Opens another block, because the open one is full. */
   private openBlock(): void {
     const { open, openIndex } = this;
     this.open = this.spare.pop() ?? newBlock(this.epoch);
-    this.openIndex = this.place(this.open);
-    if (!this.hasLittle(open) || open === NO_BLOCK) return;
+    this.openIndex = this.addBlock(this.open);
+    if (!this.isMostlyEmpty(open) || open === NO_BLOCK) return;
     this.markSparse(openIndex, open);
   }
 
-  private place(block: Block): number {
+  private addBlock(block: ArenaBlock): number {
     const index = this.free.pop() ?? this.blocks.length;
     this.blocks[index] = block;
     this.heldBytes += block.bytes.length;
     return index;
   }
 
-  private hasLittle({ held, filled }: Block): boolean {
-    return held * (this.heldBytes > this.ampleBytes ? SPARSE_WHEN_SHORT : SPARSE) <= filled;
+  private isMostlyEmpty({ held, filled }: ArenaBlock): boolean {
+    return held * (this.heldBytes > this.pressureBytes ? SPARSE_UNDER_PRESSURE : SPARSE) <= filled;
   }
 
-  private markSparse(index: number, block: Block): void {
+  private markSparse(index: number, block: ArenaBlock): void {
     block.isSparse = true;
     this.sparse.push(index);
   }
@@ -158,7 +158,7 @@ export class ValueArena {
   }
 
   private empty(index: number): void {
-    const block = this.blocks[index] as Block;
+    const block = this.blocks[index] as ArenaBlock;
     for (let word = 0; block.held > 0 && word < block.starts.length; word += 1) {
       for (let bits = block.starts[word] as number; bits !== 0; bits &= bits - 1) {
         this.move(block, (word << 8) | ((31 - Math.clz32(bits & -bits)) << 3));
@@ -169,7 +169,7 @@ export class ValueArena {
     this.drop(index);
   }
 
-  private move(block: Block, start: number): void {
+  private move(block: ArenaBlock, start: number): void {
     const row = block.ints[(start - HEAD_BYTES) >>> 2] as number;
     const size = this.owner.sizeOf(row);
     block.held -= weightOf(size);
@@ -177,7 +177,7 @@ export class ValueArena {
   }
 
   private drop(index: number): void {
-    const block = this.blocks[index] as Block;
+    const block = this.blocks[index] as ArenaBlock;
     this.blocks[index] = NO_BLOCK;
     this.heldBytes -= block.bytes.length;
     this.free.push(index);
@@ -193,7 +193,7 @@ export class ValueArena {
   }
 }
 
-interface Block {
+interface ArenaBlock {
   /** The epoch of the arena in which the block was made. -1: it is never filled again. */
   readonly epoch: number;
   readonly bytes: Uint8Array;
@@ -210,7 +210,7 @@ interface Block {
   isSparse: boolean;
 }
 
-function newBlock(epoch: number): Block {
+function newBlock(epoch: number): ArenaBlock {
   const bytes = Buffer.allocUnsafeSlow(BLOCK_BYTES);
   const ints = new Int32Array(bytes.buffer);
   const starts = new Int32Array(BLOCK_BYTES / 256);
@@ -222,17 +222,17 @@ function weightOf(size: number): number {
   return (HEAD_BYTES + size + 7) & ~7;
 }
 
-/** Sentinel place for a missing value. */
-export const NO_PLACE = -1;
+/** Sentinel address for a missing value. */
+export const NO_ADDRESS = -1;
 const BLOCK_BYTES = 64 * 1024;
 const HEAD_BYTES = 4;
 const SHARED_BYTES_MAX = BLOCK_BYTES / 8;
 /** A block is sparse when at most 1 / SPARSE of the bytes written to it are still in use. */
 const SPARSE = 4;
-const SPARSE_WHEN_SHORT = 4 / 3;
+const SPARSE_UNDER_PRESSURE = 4 / 3;
 /** Number of spare blocks that are always kept. Beyond that, one is kept for every two blocks in use. */
 const SPARE_MIN = 16;
-const NO_BLOCK: Block = {
+const NO_BLOCK: ArenaBlock = {
   epoch: -1,
   bytes: new Uint8Array(0),
   ints: new Int32Array(0),

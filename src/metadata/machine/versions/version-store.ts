@@ -56,8 +56,8 @@ export class VersionStore {
   }
 
   /** Above this size, the memory of deleted values is freed more aggressively, which costs CPU time. */
-  set ampleBytes(bytes: number) {
-    this.versions.ampleBytes = bytes;
+  set pressureBytes(bytes: number) {
+    this.versions.pressureBytes = bytes;
   }
 
   /** The latest state of a key; `undefined` when it does not exist. */
@@ -254,7 +254,12 @@ export class VersionStore {
   }
 
   /** Counts up to `max` keys of a range, and what is skipped on the way. `last` is the version of the last one found. */
-  count(range: KeyRange, max: number, revision: number, skippedMax?: number): Search & { found: number; last: number } {
+  count(
+    range: KeyRange,
+    max: number,
+    revision: number,
+    skippedMax?: number,
+  ): RangeScan & { found: number; last: number } {
     let [found, last] = [0, NO_ROW];
     const add = (version: number): boolean => {
       found += 1;
@@ -462,9 +467,9 @@ export class VersionStore {
     revision: number,
     visit: (version: number) => boolean,
     skippedMax = Number.POSITIVE_INFINITY,
-  ): Search {
+  ): RangeScan {
     const { keys, versions } = this;
-    const search: Search = { skipped: 0, next: undefined };
+    const search: RangeScan = { skipped: 0, next: undefined };
     keys.visit(range, (key) => {
       if (search.skipped >= skippedMax) {
         search.next = keys.nameOf(key);
@@ -492,7 +497,7 @@ export class VersionStore {
 }
 
 /** How a search of a range has ended. */
-interface Search {
+interface RangeScan {
   /** The number of keys without a value, and of other versions, that were skipped. */
   skipped: number;
   /** The key at which the search has stopped because it had skipped too many. */
@@ -574,9 +579,9 @@ export class ChangeLog {
   length = 0;
 
   /** The version at a position, the oldest at 0; `NO_ROW` beyond the end. */
-  at(place: number): number {
-    if (place >= this.length) return NO_ROW;
-    const at = this.start + place;
+  at(address: number): number {
+    if (address >= this.length) return NO_ROW;
+    const at = this.start + address;
     return (this.pages[at >>> PAGE_BITS] as Int32Array)[at & (PAGE_SLOTS - 1)] as number;
   }
 

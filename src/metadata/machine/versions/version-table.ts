@@ -1,6 +1,6 @@
 import type { ByteWriter } from '../../../base/index.js';
 import { cellsAt, intsAt, NO_ROW, RowPages } from './row-pages.js';
-import { NO_PLACE, ValueArena, type ValueOwner } from './value-arena.js';
+import { NO_ADDRESS, ValueArena, type ValueOwner } from './value-arena.js';
 
 /**
  * The versions of all keys. A version is the state of a key at a revision: a value, or a deletion (`isLive` is false,
@@ -8,7 +8,7 @@ import { NO_PLACE, ValueArena, type ValueOwner } from './value-arena.js';
  * and the next version of the same key.
  *
  * ```
- *   cells   0 create revision · 1 revision · 2 version · 3 lease · 4 place of the value
+ *   cells   0 create revision · 1 revision · 2 version · 3 lease · 4 address of the value
  *   ints    10 key · 11 size of the value · 12 older version · 13 newer version
  * ```
  */
@@ -22,25 +22,25 @@ export class VersionTable implements ValueOwner {
    */
   add(key: number, older: number, modRevision: number): number {
     const row = this.rows.allocate();
-    const { cells, ints } = this.rows.own(row);
+    const { cells, ints } = this.rows.writable(row);
     const cell = cellsAt(row);
     cells[cell + CREATED] = 0;
     cells[cell + MODIFIED] = modRevision;
     cells[cell + VERSION] = 0;
     cells[cell + LEASE] = 0;
-    cells[cell + PLACE] = NO_PLACE;
+    cells[cell + ADDRESS] = NO_ADDRESS;
     const int = intsAt(row);
     ints[int + KEY] = key;
     ints[int + SIZE] = 0;
     ints[int + OLDER] = older;
     ints[int + NEWER] = NO_ROW;
-    if (older !== NO_ROW) this.rows.own(older).ints[intsAt(older) + NEWER] = row;
+    if (older !== NO_ROW) this.rows.writable(older).ints[intsAt(older) + NEWER] = row;
     return row;
   }
 
   /** Sets the numbers of a new version that has a value. {@link setBytes} has to follow. */
   setNumbers(row: number, createRevision: number, version: number, lease: number): void {
-    const { cells } = this.rows.own(row);
+    const { cells } = this.rows.writable(row);
     const cell = cellsAt(row);
     cells[cell + CREATED] = createRevision;
     cells[cell + VERSION] = version;
@@ -49,22 +49,22 @@ export class VersionTable implements ValueOwner {
 
   /** Sets the value of a new version to a copy of `bytes` from `from` up to `to`. */
   setBytes(row: number, bytes: Uint8Array, from: number, to: number): void {
-    const place = this.values.add(row, bytes, from, to);
-    const { cells, ints } = this.rows.own(row);
-    cells[cellsAt(row) + PLACE] = place;
+    const address = this.values.add(row, bytes, from, to);
+    const { cells, ints } = this.rows.writable(row);
+    cells[cellsAt(row) + ADDRESS] = address;
     ints[intsAt(row) + SIZE] = to - from;
   }
 
   release(row: number): void {
-    const place = this.placeOf(row);
+    const address = this.addressOf(row);
     const size = this.sizeOf(row);
-    this.rows.own(row).cells[cellsAt(row) + PLACE] = NO_PLACE;
+    this.rows.writable(row).cells[cellsAt(row) + ADDRESS] = NO_ADDRESS;
     this.rows.release(row);
-    if (place !== NO_PLACE) this.values.release(place, size);
+    if (address !== NO_ADDRESS) this.values.release(address, size);
   }
 
   isLive(row: number): boolean {
-    return this.placeOf(row) !== NO_PLACE;
+    return this.addressOf(row) !== NO_ADDRESS;
   }
 
   createRevisionOf(row: number): number {
@@ -104,20 +104,20 @@ export class VersionTable implements ValueOwner {
 
   /** The value as an array that stays valid. */
   valueOf(row: number): Uint8Array {
-    return this.values.read(this.placeOf(row), this.sizeOf(row));
+    return this.values.read(this.addressOf(row), this.sizeOf(row));
   }
 
   /** Writes a flag, which is 0 for a deletion, and after a 1 the create revision, version, lease and value. */
   write(row: number, writer: ByteWriter): void {
     const { cells, ints } = this.rows.page(row);
     const cell = cellsAt(row);
-    const place = cells[cell + PLACE] as number;
-    writer.byte(place === NO_PLACE ? 0 : 1);
-    if (place === NO_PLACE) return;
+    const address = cells[cell + ADDRESS] as number;
+    writer.byte(address === NO_ADDRESS ? 0 : 1);
+    if (address === NO_ADDRESS) return;
     writer.uint(cells[cell + CREATED] as number);
     writer.uint(cells[cell + VERSION] as number);
     writer.uint(cells[cell + LEASE] as number);
-    writer.data(this.values.view(place, ints[intsAt(row) + SIZE] as number));
+    writer.data(this.values.view(address, ints[intsAt(row) + SIZE] as number));
   }
 
   /** A read-only point-in-time copy. */
@@ -134,16 +134,16 @@ export class VersionTable implements ValueOwner {
   }
 
   /** Above this size, the memory of deleted values is freed more aggressively, which costs CPU time. */
-  set ampleBytes(bytes: number) {
-    this.values.ampleBytes = bytes;
+  set pressureBytes(bytes: number) {
+    this.values.pressureBytes = bytes;
   }
 
-  private placeOf(row: number): number {
-    return this.rows.page(row).cells[cellsAt(row) + PLACE] as number;
+  private addressOf(row: number): number {
+    return this.rows.page(row).cells[cellsAt(row) + ADDRESS] as number;
   }
 
-  onMoved(row: number, place: number): void {
-    this.rows.own(row).cells[cellsAt(row) + PLACE] = place;
+  onMoved(row: number, address: number): void {
+    this.rows.writable(row).cells[cellsAt(row) + ADDRESS] = address;
   }
 }
 
@@ -151,7 +151,7 @@ const CREATED = 0;
 const MODIFIED = 1;
 const VERSION = 2;
 const LEASE = 3;
-const PLACE = 4;
+const ADDRESS = 4;
 const KEY = 10;
 const SIZE = 11;
 const OLDER = 12;

@@ -1,7 +1,7 @@
 import { LIMITS } from '../../../base/index.js';
 import type { RangeOp, TxnOp } from '../../protocol/command.js';
 import { isSingleKey, type KeyRange, overlap, withoutReserved } from '../../protocol/key-value.js';
-import { TooManyKeys } from '../../protocol/refusal.js';
+import { TooManyKeys } from '../../protocol/rejection.js';
 import { REPLY_ITEMS_MAX, type VersionStore } from './version-store.js';
 
 /**
@@ -26,7 +26,7 @@ export class VisitBudget {
   }
 
   /**
-   * Charges for scanning to the first `keysMax` keys of a range, and returns how many there are. @throws Refusal
+   * Charges for scanning to the first `keysMax` keys of a range, and returns how many there are. @throws CommandRejection
    * `KV_TOO_LARGE`
    */
   spend(range: KeyRange, keysMax: number, revision = 0): number {
@@ -39,7 +39,7 @@ export class VisitBudget {
     throw tooManyVisits();
   }
 
-  /** Charges for operations that are executed in this order. @throws Refusal `KV_TOO_LARGE` */
+  /** Charges for operations that are executed in this order. @throws CommandRejection `KV_TOO_LARGE` */
   spendOn(ops: readonly TxnOp[]): void {
     const deletes: { readonly range: KeyRange; readonly keys: number }[] = [];
     for (const op of ops) {

@@ -1,8 +1,8 @@
 import { LIMITS, type Quota, RpcError } from '../../../base/index.js';
 import type { CallPeer } from '../../../rpc/index.js';
 import { checkWatchedRange, isSingleKey, type KeyRange, withoutReserved } from '../../protocol/key-value.js';
-import { demandRange } from '../../protocol/required-rights.js';
-import { decodeWatchRequests, type WatchDelivery, type WatchRequest } from '../../protocol/shared-watch-codec.js';
+import { demandRange } from '../../protocol/required-permissions.js';
+import { decodeWatchRequests, type SharedWatchRequest, type WatchDelivery } from '../../protocol/shared-watch-codec.js';
 import { WatchSet, type WatchSetOptions } from './watch-set.js';
 
 export interface SharedWatchStreamOptions extends WatchSetOptions {
@@ -10,7 +10,7 @@ export interface SharedWatchStreamOptions extends WatchSetOptions {
   readonly requests: AsyncIterable<unknown>;
   readonly peer: Pick<CallPeer, 'may' | 'demand'>;
   /** This director's `LIMITS.kvWatchesMax` watch slots. */
-  readonly places: Quota;
+  readonly slots: Quota;
 }
 
 /**
@@ -38,7 +38,7 @@ export async function* sharedWatchStream(
       if (arrived.length > 0) {
         const bytes = arrived.pop();
         if (!(bytes instanceof Uint8Array)) throw RpcError.of('INPUT_INVALID', 'the metadata service expects bytes');
-        yield await set.inTurn(bytes.length > FEW_REQUESTS_BYTES, () => apply(options, set, bytes));
+        yield await set.scheduleRead(bytes.length > FEW_REQUESTS_BYTES, () => apply(options, set, bytes));
         receive();
       }
       yield await set.next();
@@ -69,20 +69,20 @@ function apply(options: SharedWatchStreamOptions, set: WatchSet, bytes: Uint8Arr
 
 /** @throws RpcError `FORBIDDEN`, `KV_RESERVED`, `KV_TOO_LARGE`, `OVERLOADED` */
 function start(
-  { peer, places, user }: SharedWatchStreamOptions,
+  { peer, slots, user }: SharedWatchStreamOptions,
   set: WatchSet,
-  request: WatchRequest & { readonly type: 'start' },
+  request: SharedWatchRequest & { readonly type: 'start' },
 ): void {
   const { id, range, creditBytes } = request;
   const checkPermission = (): void => demandRange(peer, 'watch', range);
   checkPermission();
   checkWatchedRange(range);
   const count = slotsOf(withoutReserved(range));
-  if (!places.take(user, count)) {
+  if (!slots.take(user, count)) {
     const message = `this certificate has used its share of the director’s ${LIMITS.kvWatchesMax} places for watches`;
     throw RpcError.of('OVERLOADED', message);
   }
-  set.add({ id, request, creditBytes, checkPermission, onEnd: () => places.give(user, count) });
+  set.add({ id, request, creditBytes, checkPermission, onEnd: () => slots.give(user, count) });
 }
 
 /**

@@ -1,6 +1,6 @@
 import { type Clock, LIMITS, linkSignals, Quota, RpcError } from '../../../base/index.js';
 import type { AccessPolicy, CallContext } from '../../../rpc/index.js';
-import { demandRange } from '../../protocol/required-rights.js';
+import { demandRange } from '../../protocol/required-permissions.js';
 import { encodeWatchDeliveries, type WatchDelivery } from '../../protocol/shared-watch-codec.js';
 import { encodeWatchMessage } from '../../protocol/watch-codec.js';
 import { eventBytesOf, type WatchEvent } from '../../protocol/watch-event.js';
@@ -8,8 +8,8 @@ import type { WatchStart } from '../../service.js';
 import { CallReader, forClients } from '../client-calls.js';
 import type { MetadataStore } from '../metadata-store.js';
 import { sharedWatchStream } from './shared-watch-stream.js';
-import { WatchPulse } from './watch-pulse.js';
 import { watchStream } from './watch-set.js';
+import { WatchTicker } from './watch-ticker.js';
 
 export interface WatchHandlersDependencies {
   readonly store: MetadataStore;
@@ -32,20 +32,20 @@ export interface WatchHandlersDependencies {
 export class WatchHandlers {
   private readonly deps: WatchHandlersDependencies;
   private readonly heartbeatMs: number;
-  private readonly pulse: WatchPulse;
-  private readonly places = new Quota(LIMITS.kvWatchesMax);
+  private readonly ticker: WatchTicker;
+  private readonly slots = new Quota(LIMITS.kvWatchesMax);
 
   constructor(deps: WatchHandlersDependencies) {
     this.deps = deps;
     this.heartbeatMs = deps.heartbeatMs ?? HEARTBEAT_MS;
-    this.pulse = new WatchPulse(deps.clock, this.heartbeatMs / 2);
+    this.ticker = new WatchTicker(deps.clock, this.heartbeatMs / 2);
   }
 
   async *watchMany(requests: AsyncIterable<unknown>, context: CallContext): AsyncGenerator<Uint8Array> {
     const { peer } = context;
     const { unlink, ...options } = this.open(context);
     try {
-      for await (const deliveries of sharedWatchStream({ ...options, requests, peer, places: this.places })) {
+      for await (const deliveries of sharedWatchStream({ ...options, requests, peer, slots: this.slots })) {
         const messages = deliveries.map(({ message }) => message);
         const bytes = budgetFor(messages);
         if (bytes > LARGE_BYTES) await options.store.replies.within(options.receiver, bytes, options.signal);
@@ -85,13 +85,13 @@ export class WatchHandlers {
 
   /** The options of the call's `WatchSet`. Call `unlink` at its end. */
   private open(context: CallContext) {
-    const { pulse, heartbeatMs } = this;
+    const { ticker, heartbeatMs } = this;
     return {
       ...linkSignals(context.signal, this.deps.ending),
       store: this.deps.store,
       user: context.peer.fingerprint,
       receiver: new CallReader(context),
-      pulse,
+      ticker,
       heartbeatMs,
       sendsHeartbeats: !context.heartbeat(heartbeatMs),
     };

@@ -10,7 +10,7 @@ export interface WatchReaderOptions {
   readonly request: MetadataWatchRequest;
   /** Events are read while this is above 0, and reduce it by their `eventBytesOf`. Default: no limit. */
   readonly creditBytes?: number;
-  /** Throws if the caller has lost permission to watch these keys. Called before each message and on every pulse. */
+  /** Throws if the caller has lost permission to watch these keys. Called before each message and on every tick. */
   readonly checkPermission?: (() => void) | undefined;
   /** Called once, when the watch has ended for any reason. */
   readonly onEnd?: () => void;
@@ -29,7 +29,7 @@ export class WatchReader {
   private watch: KvWatch | undefined;
   private creditBytes: number;
   /** The history may have events that were not read yet. */
-  private hasNews = true;
+  private hasUnread = true;
   /** The caller must be sent the current revision, even if there are no events. */
   private isReportDue = false;
   private hasSent = false;
@@ -48,7 +48,7 @@ export class WatchReader {
 
   /** Whether {@link read} has something to do, once the watch has begun. */
   get isDue(): boolean {
-    return this.failure !== undefined || (this.creditBytes > 0 && (this.hasNews || this.isReportDue));
+    return this.failure !== undefined || (this.creditBytes > 0 && (this.hasUnread || this.isReportDue));
   }
 
   /** How many changes {@link read} has yet to scan. */
@@ -75,18 +75,18 @@ export class WatchReader {
     const answer = this.watch.poll(EVENTS_PER_MESSAGE, BYTES_PER_MESSAGE);
     if (answer.type === 'compacted') return answer;
     const { events, revision, more } = answer;
-    this.hasNews = more;
+    this.hasUnread = more;
     if (events.length === 0 && !this.isReportDue) return undefined;
     this.creditBytes -= eventBytesOf(events);
     this.onSent(revision);
     return { type: 'events', events, revision, isPartial: (events.at(-1)?.revision ?? 0) > revision };
   }
 
-  /** @param sendsHeartbeats whether the watch must send a message at least every second pulse */
-  onPulse(sendsHeartbeats: boolean): void {
+  /** @param sendsHeartbeats whether the watch must send a message at least every second tick */
+  onTick(sendsHeartbeats: boolean): void {
     if (this.watch === undefined) return;
     this.checkPermission();
-    this.isReportDue = sendsHeartbeats ? !this.hasSent : this.isAging();
+    this.isReportDue = sendsHeartbeats ? !this.hasSent : this.isNearCompaction();
     this.hasSent = false;
     this.report();
   }
@@ -100,11 +100,11 @@ export class WatchReader {
     const { revision, compactRevision } = this.store.machine;
     const { range, withPrevious, fromRevision = revision + 1 } = this.options.request;
     if (fromRevision <= compactRevision) return { type: 'compacted', oldestRevision: compactRevision + 1 };
-    const onNews = (): void => {
-      this.hasNews = true;
+    const onChange = (): void => {
+      this.hasUnread = true;
       this.report();
     };
-    this.watch = this.store.watch({ range, fromRevision, withPrevious, splitsRevisions: true }, onNews, 'user');
+    this.watch = this.store.watch({ range, fromRevision, withPrevious, splitsRevisions: true }, onChange, 'user');
     this.onSent(fromRevision - 1);
     return { type: 'started', revision: fromRevision - 1, heartbeatMs };
   }
@@ -131,7 +131,7 @@ export class WatchReader {
    * Whether the caller's last revision is older than the newest 25 % of the history. If its connection broke much
    * later, that revision might have been compacted by then.
    */
-  private isAging(): boolean {
+  private isNearCompaction(): boolean {
     const { revision, compactRevision } = this.store.machine;
     const behind = revision - this.sentRevision;
     return behind > 0 && behind >= (revision - compactRevision) / 4;

@@ -5,9 +5,9 @@ import type { WatchDelivery } from '../../protocol/shared-watch-codec.js';
 import type { WatchMessage } from '../../protocol/watch-codec.js';
 import { eventBytesOf, type WatchEvent } from '../../protocol/watch-event.js';
 import type { MetadataStore } from '../metadata-store.js';
-import type { ReplyReader } from '../reply-room.js';
-import type { WatchPulse } from './watch-pulse.js';
+import type { ReplyReader } from '../reply-budget.js';
 import { BYTES_PER_MESSAGE, EVENTS_PER_MESSAGE, WatchReader, type WatchReaderOptions } from './watch-reader.js';
+import type { WatchTicker } from './watch-ticker.js';
 
 export interface WatchSetOptions {
   readonly store: MetadataStore;
@@ -16,7 +16,7 @@ export interface WatchSetOptions {
   /** Ends the wait of `next`. */
   readonly signal: AbortSignal;
   /** Half of `heartbeatMs`. All watches may share it. */
-  readonly pulse: WatchPulse;
+  readonly ticker: WatchTicker;
   /** Maximum interval between messages to the caller, in milliseconds. */
   readonly heartbeatMs: number;
   /**
@@ -33,7 +33,7 @@ export interface WatchSetOptions {
 /** The watches of one stream. They are read round-robin in batches, and only when the stream pulls. */
 export class WatchSet {
   private readonly options: WatchSetOptions;
-  private readonly watches = new Map<number, { readonly reader: WatchReader; readonly stopPulse: () => void }>();
+  private readonly watches = new Map<number, { readonly reader: WatchReader; readonly stopTicking: () => void }>();
   /** Watches that may have a message to send. The first is next. */
   private readonly due = new Set<WatchReader>();
   /** Watches with a large backlog. They are queued separately, so that they do not delay the others. */
@@ -45,13 +45,13 @@ export class WatchSet {
   private beginning = new Set<WatchReader>();
   private asked = new Set<WatchReader>();
   private isAskingLeader = false;
-  private leaderlessPulses = 0;
+  private leaderlessTicks = 0;
   private resume: (() => void) | undefined;
-  private readonly stopPulse: () => void;
+  private readonly stopTicking: () => void;
 
   constructor(options: WatchSetOptions) {
     this.options = options;
-    this.stopPulse = options.pulse.add(() => this.onPulse());
+    this.stopTicking = options.ticker.add(() => this.onTick());
     options.signal.addEventListener('abort', this.wake);
   }
 
@@ -61,9 +61,9 @@ export class WatchSet {
 
   /** Adds a watch. Its id must be unique in this set. */
   add(options: WatchReaderOptions): void {
-    const { store, pulse, sendsHeartbeats } = this.options;
+    const { store, ticker, sendsHeartbeats } = this.options;
     const reader = new WatchReader(store, options, this.onDue);
-    this.watches.set(reader.id, { reader, stopPulse: pulse.add(() => reader.onPulse(sendsHeartbeats)) });
+    this.watches.set(reader.id, { reader, stopTicking: ticker.add(() => reader.onTick(sendsHeartbeats)) });
     if (options.request.fromRevision !== undefined) this.onDue(reader);
     else {
       this.beginning.add(reader);
@@ -81,7 +81,7 @@ export class WatchSet {
     if (watch === undefined) return;
     this.watches.delete(id);
     for (const queue of [this.due, this.behind, this.beginning, this.asked]) queue.delete(watch.reader);
-    watch.stopPulse();
+    watch.stopTicking();
     watch.reader.close();
   }
 
@@ -99,22 +99,22 @@ export class WatchSet {
         this.resume = resolve;
       });
     }
-    if (this.leaderlessPulses >= LEADERLESS_PULSES_MAX) {
+    if (this.leaderlessTicks >= LEADERLESS_TICKS_MAX) {
       throw RpcError.of('NO_LEADER', 'this director has lost contact with the leader; others may be more up to date');
     }
     this.servesBacklog = behind.size > 0 && (due.size === 0 || !this.servesBacklog);
     if (this.servesBacklog) return await this.readBehind();
     if (due.size <= 1) return this.read(due);
-    return await this.inTurn(due.size > FEW_WATCHES, () => this.read(due));
+    return await this.scheduleRead(due.size > FEW_WATCHES, () => this.read(due));
   }
 
   /**
    * Runs work for these watches through the read scheduler. Long work does not consume the time slice for other users'
    * small reads.
    */
-  async inTurn<Result>(isLong: boolean, work: () => Result): Promise<Result> {
+  async scheduleRead<Result>(isLarge: boolean, work: () => Result): Promise<Result> {
     const { store, user } = this.options;
-    return await (isLong ? store.reads.runPart(user, work) : store.reads.run(user, Number.POSITIVE_INFINITY, work));
+    return await (isLarge ? store.reads.runPart(user, work) : store.reads.run(user, Number.POSITIVE_INFINITY, work));
   }
 
   /** Ends the wait of {@link next}, if it waits. */
@@ -125,7 +125,7 @@ export class WatchSet {
 
   close(): void {
     for (const id of this.watches.keys()) this.remove(id);
-    this.stopPulse();
+    this.stopTicking();
     this.options.signal.removeEventListener('abort', this.wake);
   }
 
@@ -164,10 +164,10 @@ export class WatchSet {
     const ofFirst = first?.backlog ?? 0;
     // Only one batch is read. A larger budget would be held for longer, and the watches would fall further behind.
     const backlog = Math.max(ofFirst, Math.min(ofFirst * this.behind.size, CHANGES_PER_BATCH));
-    const inTurn = () => this.inTurn(backlog > EVENTS_PER_MESSAGE, () => this.read(this.behind));
-    if (receiver === undefined) return await inTurn();
+    const scheduleRead = () => this.scheduleRead(backlog > EVENTS_PER_MESSAGE, () => this.read(this.behind));
+    if (receiver === undefined) return await scheduleRead();
     const bytes = Math.min(backlog * EVENT_BYTES, BYTES_PER_MESSAGE);
-    return (await store.replies.within(receiver, bytes, signal, inTurn)) ?? [];
+    return (await store.replies.within(receiver, bytes, signal, scheduleRead)) ?? [];
   }
 
   /** Reads the first watches of a queue, for a few milliseconds at most. */
@@ -195,10 +195,10 @@ export class WatchSet {
     return batch.deliveries;
   }
 
-  private onPulse(): void {
+  private onTick(): void {
     const { leader } = this.options.store.group.leadership;
-    this.leaderlessPulses = leader === undefined ? this.leaderlessPulses + 1 : 0;
-    if (this.leaderlessPulses >= LEADERLESS_PULSES_MAX) this.wake();
+    this.leaderlessTicks = leader === undefined ? this.leaderlessTicks + 1 : 0;
+    if (this.leaderlessTicks >= LEADERLESS_TICKS_MAX) this.wake();
   }
 }
 
@@ -285,5 +285,5 @@ const FEW_WATCHES = 32;
 const CHANGES_PER_BATCH = 2_000;
 /** Memory that a small event uses until it is sent. */
 const EVENT_BYTES = 256;
-/** Number of pulses without a leader after which the watches end. An election is usually over sooner. */
-const LEADERLESS_PULSES_MAX = 6;
+/** Number of ticks without a leader after which the watches end. An election is usually over sooner. */
+const LEADERLESS_TICKS_MAX = 6;

@@ -5,10 +5,10 @@ import type { RaftNode } from '../node.js';
 import { confirmRounds } from '../read-index.js';
 import { broadcastHeartbeat } from '../replication/heartbeat.js';
 import { becomeFollower, setLeader } from '../transitions.js';
-import { leaveFullDisk, updateQuorumRoom } from './disk-room.js';
+import { leaveFullDisk, updateQuorumSpaceLevel } from './disk-space.js';
 import { Leadership } from './leadership.js';
 import { quorumContactMs, quorumDeadlineMs } from './lease.js';
-import { askForQuiet, mayBeQuiet } from './quiet.js';
+import { mayQuiesce, requestQuiescence } from './quiescence.js';
 import { abortTransfer, sendTimeoutNowToBest } from './transfer.js';
 
 /**
@@ -49,7 +49,7 @@ export function tickLeader(node: RaftNode, leadership: Leadership): void {
   }
   leaveFullDisk(node, leadership);
   if (node.nowMs < leadership.heartbeatDueMs) return;
-  if (mayBeQuiet(node, leadership)) askForQuiet(node, leadership);
+  if (mayQuiesce(node, leadership)) requestQuiescence(node, leadership);
   else startRound(node, leadership);
 }
 
@@ -74,7 +74,7 @@ export function leaderDeadlineMs(node: RaftNode, leadership: Leadership): number
 
 /** Sends heartbeats, and evaluates them immediately: in a group of one, the leader is the quorum. */
 function startRound(node: RaftNode, leadership: Leadership): void {
-  updateQuorumRoom(node, leadership); // the members may have changed
+  updateQuorumSpaceLevel(node, leadership); // the members may have changed
   broadcastHeartbeat(node, leadership);
   confirmRounds(node, leadership);
 }

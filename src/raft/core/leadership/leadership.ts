@@ -1,10 +1,10 @@
 import type { LogIndex, MemberId } from '../../log-entry.js';
-import { DISK_ROOM, type DiskRoom } from '../../log-store.js';
+import { SPACE_LEVEL, type SpaceLevel } from '../../log-store.js';
 import type { ReadId } from '../message.js';
-import type { Progress } from '../replication/progress.js';
+import type { FollowerProgress } from '../replication/progress.js';
 
 /** A read that waits until a quorum confirms that the leader is still the leader. */
-export interface WaitingRead {
+export interface PendingReadIndex {
   readonly id: ReadId;
   /** The member where the read started: the leader itself, or one that forwarded it. */
   readonly from: MemberId;
@@ -15,7 +15,7 @@ export interface WaitingRead {
 }
 
 /** A leadership transfer in progress (Raft dissertation, section 3.10). */
-export interface Transfer {
+export interface LeadershipTransfer {
   readonly to: MemberId;
   /** The leader rejects proposals until this time. Then it aborts the transfer and remains the leader. */
   readonly deadlineMs: number;
@@ -26,33 +26,33 @@ export interface Transfer {
 /** The state that only a leader has. Each term that a member leads begins with a new one. */
 export class Leadership {
   /** What the leader knows about the other members. */
-  readonly peers = new Map<MemberId, Progress>();
+  readonly peers = new Map<MemberId, FollowerProgress>();
   readonly rounds = new HeartbeatRounds();
   heartbeatDueMs: number;
   /** When the leader last had anything to do besides heartbeats. */
   busyMs: number;
   /** The first round in which the leader asked to quiesce; 0 if it has sent heartbeats or had work since. */
-  quietRound = 0;
+  quiesceRound = 0;
   /** When the leader's process last resumed after a pause. */
   resumedMs = Number.NEGATIVE_INFINITY;
   /** Payload bytes of entries that are not committed. */
   uncommittedBytes: number;
-  transfer: Transfer | undefined;
+  transfer: LeadershipTransfer | undefined;
   /**
    * The leader has asked another member to campaign. It must not rely on a lease for the rest of the term, because that
    * request, and the votes that follow it, may arrive at any later time.
    */
   isLeaseOff = false;
   /** The disk space for entries on a quorum, as the members last reported it. */
-  quorumRoom: DiskRoom = DISK_ROOM.ENOUGH;
+  quorumSpaceLevel: SpaceLevel = SPACE_LEVEL.ENOUGH;
   /** Before this time the leader does not transfer leadership because of a full disk. */
   leaveFullDiskMs = Number.NEGATIVE_INFINITY;
   /** A member needs a newer snapshot than the last one; see `sendSnapshot`. */
   isSnapshotWanted = false;
   /** Reads that wait until an entry of this term is committed. */
-  readsHeld: Pick<WaitingRead, 'id' | 'from'>[] = [];
+  readsHeld: Pick<PendingReadIndex, 'id' | 'from'>[] = [];
   /** Reads that wait for the answers to a heartbeat round, oldest first. */
-  readsWaiting: WaitingRead[] = [];
+  readsWaiting: PendingReadIndex[] = [];
 
   constructor(nowMs: number, uncommittedBytes: number) {
     this.heartbeatDueMs = nowMs;
@@ -61,7 +61,7 @@ export class Leadership {
   }
 
   /** Whether a member may be quiesced, because it has not answered a heartbeat since it was asked to quiesce. */
-  get hasQuietFollowers(): boolean {
+  get hasQuiescedFollowers(): boolean {
     for (const { askedRound, ackedRound } of this.peers.values()) {
       if (askedRound > 0 && ackedRound <= askedRound) return true;
     }

@@ -15,7 +15,7 @@ export function waitForEntries(node: RaftNode): void {
   const isAlone = node.config.voters.length <= 1;
   // In its first term a group has no leader yet, so there was nothing to acknowledge.
   if (isAlone || node.term <= FIRST_TERM) return;
-  node.lackingUntilMs = node.nowMs + PATIENCE_ELECTIONS * node.options.electionTimeoutMs;
+  node.abstainUntilMs = node.nowMs + ABSTAIN_ELECTIONS * node.options.electionTimeoutMs;
   node.resetElectionTimer();
 }
 
@@ -26,9 +26,9 @@ export function waitForEntries(node: RaftNode): void {
 export function noteEntriesReceived(node: RaftNode, { commit }: AppendRequest): void {
   const { log } = node;
   if (!node.mayLackEntries || commit > log.commit || log.termAt(log.commit) !== node.term) return;
-  node.lackingUntilMs = Number.NEGATIVE_INFINITY;
+  node.abstainUntilMs = Number.NEGATIVE_INFINITY;
   node.resetElectionTimer();
 }
 
 const FIRST_TERM = 1;
-const PATIENCE_ELECTIONS = 3;
+const ABSTAIN_ELECTIONS = 3;

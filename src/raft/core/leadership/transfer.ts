@@ -1,7 +1,7 @@
 import type { MemberId } from '../../log-entry.js';
 import { isVoter } from '../membership/cluster-config.js';
 import type { RaftNode } from '../node.js';
-import type { Progress } from '../replication/progress.js';
+import type { FollowerProgress } from '../replication/progress.js';
 import type { Leadership } from './leadership.js';
 import { wake } from './wake.js';
 
@@ -12,14 +12,14 @@ import { wake } from './wake.js';
  * - `TRANSFER_TARGET`: the target is the leader itself, a learner or not a member
  * - `TRANSFER_BUSY`: another transfer is in progress
  */
-export type TransferRefusal = 'TRANSFER_NOT_LEADER' | 'TRANSFER_TARGET' | 'TRANSFER_BUSY';
+export type TransferRejection = 'TRANSFER_NOT_LEADER' | 'TRANSFER_TARGET' | 'TRANSFER_BUSY';
 
 /**
  * Transfers leadership to another voter (Raft dissertation, section 3.10). The leader rejects new proposals and sends
  * the rest of its log; then the target starts an election immediately. The leader aborts the transfer after an election
  * timeout. It uses no lease for the rest of the term.
  */
-export function transferLeadership(node: RaftNode, to: MemberId): TransferRefusal | undefined {
+export function transferLeadership(node: RaftNode, to: MemberId): TransferRejection | undefined {
   const { leadership } = node;
   if (leadership === undefined) return 'TRANSFER_NOT_LEADER';
   const target = leadership.peers.get(to);
@@ -56,7 +56,7 @@ export function abortTransfer(node: RaftNode, leadership: Leadership): void {
  * so that the group does not have to wait for an election timeout.
  */
 export function sendTimeoutNowToBest(node: RaftNode, leadership: Leadership): void {
-  let best: readonly [MemberId, Progress] | undefined;
+  let best: readonly [MemberId, FollowerProgress] | undefined;
   for (const peer of leadership.peers) {
     if (isVoter(node.config, peer[0]) && (best === undefined || peer[1].match > best[1].match)) best = peer;
   }

@@ -124,7 +124,7 @@ export class RaftLog {
   }
 
   /** The number of `entries` before the first one that this log does not have. */
-  countHeld(entries: readonly LogEntry[]): number {
+  countMatching(entries: readonly LogEntry[]): number {
     const differing = entries.findIndex((entry) => !this.holds(entry));
     return differing < 0 ? entries.length : differing;
   }

@@ -23,7 +23,7 @@ export class Persistence {
   /** A snapshot that has replaced the log. The next write includes it. */
   snapshot: SnapshotMeta | undefined;
   private sequence = 0;
-  private underWay: UnderWay[] = [];
+  private pendingWrites: PendingWrite[] = [];
   private issuedState: HardState;
 
   constructor(next: LogIndex, hardState: HardState) {
@@ -38,7 +38,7 @@ export class Persistence {
 
   /** The time at which the oldest unfinished write began; `Infinity` when there is none. */
   get oldestMs(): number {
-    return this.underWay[0]?.issuedMs ?? Number.POSITIVE_INFINITY;
+    return this.pendingWrites[0]?.issuedMs ?? Number.POSITIVE_INFINITY;
   }
 
   /** Whether a snapshot, a term or a vote has to be written. */
@@ -60,20 +60,20 @@ export class Persistence {
     this.snapshot = undefined;
     const lastIndex = entries.at(-1)?.index ?? snapshot?.index ?? logIndex(0);
     this.next = maxIndex(this.next, logIndex(lastIndex + 1));
-    this.underWay.push({ sequence: this.sequence, lastIndex, hardState: written, snapshot, issuedMs: nowMs });
+    this.pendingWrites.push({ sequence: this.sequence, lastIndex, hardState: written, snapshot, issuedMs: nowMs });
     return { sequence: this.sequence, snapshot, entries, hardState: written };
   }
 
   /** The entries from `index` on were removed from the log. */
   truncated(index: LogIndex): void {
     this.next = minIndex(this.next, index);
-    for (const write of this.underWay) write.lastIndex = minIndex(write.lastIndex, logIndex(index - 1));
+    for (const write of this.pendingWrites) write.lastIndex = minIndex(write.lastIndex, logIndex(index - 1));
   }
 
   /** The whole log was replaced by `snapshot`. */
   replacedBy(snapshot: SnapshotMeta): void {
     this.truncated(logIndex(1));
-    for (const write of this.underWay) write.snapshot = undefined;
+    for (const write of this.pendingWrites) write.snapshot = undefined;
     this.snapshot = snapshot;
     this.next = logIndex(snapshot.index + 1);
   }
@@ -84,9 +84,9 @@ export class Persistence {
     let hardState: HardState | undefined;
     let snapshot: SnapshotMeta | undefined;
     for (;;) {
-      const oldest = this.underWay[0];
+      const oldest = this.pendingWrites[0];
       if (oldest === undefined || oldest.sequence > sequence) return { lastIndex, hardState, snapshot };
-      this.underWay.shift();
+      this.pendingWrites.shift();
       lastIndex = maxIndex(lastIndex, oldest.lastIndex);
       hardState = oldest.hardState ?? hardState;
       snapshot = oldest.snapshot ?? snapshot;
@@ -95,7 +95,7 @@ export class Persistence {
 }
 
 /** A write that has not finished. */
-interface UnderWay {
+interface PendingWrite {
   readonly sequence: number;
   lastIndex: LogIndex;
   readonly hardState: HardState | undefined;

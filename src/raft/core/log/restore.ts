@@ -49,7 +49,7 @@ export function joining(): Restored {
  * continues a newer snapshot that is damaged. This member has acknowledged those entries, so it must not participate
  * without them.
  */
-export function restored(stored: StoredLog, snapshot: SnapshotMeta | undefined): Restored {
+export function reconcileStoredLog(stored: StoredLog, snapshot: SnapshotMeta | undefined): Restored {
   const { hardState, base, entries, mayLackEntries } = stored;
   const reached = snapshot?.index ?? 0;
   if (base > reached) {

@@ -2,7 +2,7 @@ import type { NodeId } from '../../../base/index.js';
 import type { MemberId } from '../../log-entry.js';
 
 /** A member of the group and the node that it runs on. */
-export interface Member {
+export interface RaftMember {
   readonly id: MemberId;
   readonly node: NodeId;
 }
@@ -13,7 +13,7 @@ export interface Member {
  */
 export interface ClusterConfig {
   /** All members that the lists below name, by ascending id. */
-  readonly members: readonly Member[];
+  readonly members: readonly RaftMember[];
   /** Members whose votes and acknowledgements count. Never empty. */
   readonly voters: readonly MemberId[];
   /**

@@ -1,6 +1,6 @@
 import { LIMITS, type NodeId } from '../../../base/index.js';
 import type { LogIndex, MemberId } from '../../log-entry.js';
-import { type ClusterConfig, isJoint, isMember, type Member } from './cluster-config.js';
+import { type ClusterConfig, isJoint, isMember, type RaftMember } from './cluster-config.js';
 
 /** One change to one member. Several of them may take effect together (Raft dissertation, section 4.3). */
 export type MemberChange =
@@ -25,7 +25,7 @@ export type MemberChange =
  * - `CONFIG_ROLE`: it promotes a member that is not a learner, or demotes one that is not a voter
  * - `CONFIG_TOO_LARGE`: the group would have more than 64 members
  */
-export type ConfigRefusal =
+export type ConfigRejection =
   | 'CONFIG_EMPTY'
   | 'CONFIG_TWO_JOIN'
   | 'CONFIG_MEMBER_UNKNOWN'
@@ -41,10 +41,10 @@ export function enterJoint(
   current: ClusterConfig,
   changes: readonly MemberChange[],
   index: LogIndex,
-): ClusterConfig | ConfigRefusal {
-  const refusal = refusalOf(current, changes);
-  if (refusal !== undefined) return refusal;
-  const next = new Draft(current);
+): ClusterConfig | ConfigRejection {
+  const rejection = rejectionOf(current, changes);
+  if (rejection !== undefined) return rejection;
+  const next = new ConfigDraft(current);
   for (const change of changes) next.apply(change, index);
   if (next.voters.size === 0) return 'CONFIG_EMPTY';
   return next.asJoint(current);
@@ -66,7 +66,7 @@ export function leaveJoint(joint: ClusterConfig): ClusterConfig {
   };
 }
 
-function refusalOf(current: ClusterConfig, changes: readonly MemberChange[]): ConfigRefusal | undefined {
+function rejectionOf(current: ClusterConfig, changes: readonly MemberChange[]): ConfigRejection | undefined {
   if (changes.length === 0 || isJoint(current)) return 'CONFIG_EMPTY';
   const named = changes.flatMap((change) => (change.type === 'addLearner' ? [] : [change.id]));
   const joining = changes.flatMap((change) => (change.type === 'addLearner' ? [change.node] : []));
@@ -74,7 +74,7 @@ function refusalOf(current: ClusterConfig, changes: readonly MemberChange[]): Co
   if (new Set(named).size !== named.length) return 'CONFIG_MEMBER_TWICE';
   if (named.some((id) => !isMember(current, id))) return 'CONFIG_MEMBER_UNKNOWN';
   const removed = new Set(changes.flatMap((change) => (change.type === 'remove' ? [change.id] : [])));
-  const isThere = ({ id, node }: Member) => joining.includes(node) && !removed.has(id);
+  const isThere = ({ id, node }: RaftMember) => joining.includes(node) && !removed.has(id);
   if (current.members.some(isThere)) return 'CONFIG_MEMBER_TWICE';
   if (changes.some((change) => !fitsRole(current, change))) return 'CONFIG_ROLE';
   return current.members.length + joining.length > LIMITS.groupMembersMax ? 'CONFIG_TOO_LARGE' : undefined;
@@ -87,11 +87,11 @@ function fitsRole(current: ClusterConfig, change: MemberChange): boolean {
 }
 
 /** A configuration while changes are applied to it. */
-class Draft {
+class ConfigDraft {
   readonly voters: Set<MemberId>;
   private readonly learners: Set<MemberId>;
   private readonly learnersNext = new Set<MemberId>();
-  private readonly members: Map<MemberId, Member>;
+  private readonly members: Map<MemberId, RaftMember>;
 
   constructor(current: ClusterConfig) {
     this.voters = new Set(current.voters);

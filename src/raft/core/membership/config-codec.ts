@@ -1,6 +1,6 @@
 import { type NodeId, nodeId } from '../../../base/index.js';
 import type { MemberId } from '../../log-entry.js';
-import type { ClusterConfig, Member } from './cluster-config.js';
+import type { ClusterConfig, RaftMember } from './cluster-config.js';
 
 /**
  * Encodes a configuration for a log entry or for a snapshot, little-endian:
@@ -35,7 +35,7 @@ export function decodeConfig(bytes: Uint8Array): ClusterConfig | undefined {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   if (view.getUint8(0) !== VERSION) return undefined;
   const count = view.getUint16(1, true);
-  const members: Member[] = [];
+  const members: RaftMember[] = [];
   const sets: MemberId[][] = [[], [], [], []];
   let at = HEAD_BYTES;
   for (let i = 0; i < count; i += 1) {

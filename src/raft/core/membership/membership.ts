@@ -4,12 +4,12 @@ import { abortTransfer, sendTimeoutNowToBest } from '../leadership/transfer.js';
 import { wake } from '../leadership/wake.js';
 import { appendAsLeader, hasCommittedInTerm } from '../log/leader-log.js';
 import type { RaftNode } from '../node.js';
-import type { ProposalRefusal, ProposalResult } from '../proposal.js';
-import { Progress } from '../replication/progress.js';
+import type { ProposalRejection, ProposalResult } from '../proposal.js';
+import { FollowerProgress } from '../replication/progress.js';
 import { sendAppends } from '../replication/send-appends.js';
 import { becomeFollower, reportConfigChange } from '../transitions.js';
 import { isJoint, isMember, isVoter } from './cluster-config.js';
-import { type ConfigRefusal, enterJoint, leaveJoint, type MemberChange } from './conf-change.js';
+import { type ConfigRejection, enterJoint, leaveJoint, type MemberChange } from './conf-change.js';
 import { encodeConfig } from './config-codec.js';
 
 /**
@@ -19,12 +19,12 @@ import { encodeConfig } from './config-codec.js';
 export function proposeChange(
   node: RaftNode,
   changes: readonly MemberChange[],
-): ProposalResult<ProposalRefusal | ConfigRefusal> {
+): ProposalResult<ProposalRejection | ConfigRejection> {
   const { leadership } = node;
   if (leadership === undefined) return { isAccepted: false, reason: 'PROPOSAL_NOT_LEADER' };
   wake(node);
-  const refusal = refusalOf(node, leadership, changes);
-  if (refusal !== undefined) return { isAccepted: false, reason: refusal };
+  const rejection = rejectionOf(node, leadership, changes);
+  if (rejection !== undefined) return { isAccepted: false, reason: rejection };
   const joint = enterJoint(node.config, changes, logIndex(node.log.lastIndex + 1));
   if (typeof joint === 'string') return { isAccepted: false, reason: joint };
   const index = appendAsLeader(node, leadership, 'config', encodeConfig(joint));
@@ -62,7 +62,7 @@ export function syncPeers(node: RaftNode, leadership: Leadership): void {
   ids.delete(node.id);
   for (const id of [...peers.keys()]) if (!ids.has(id)) peers.delete(id);
   for (const id of ids) {
-    if (!peers.has(id)) peers.set(id, new Progress(node.log.lastIndex, node.nowMs, node.options));
+    if (!peers.has(id)) peers.set(id, new FollowerProgress(node.log.lastIndex, node.nowMs, node.options));
   }
 }
 
@@ -73,11 +73,11 @@ function configAppended(node: RaftNode, leadership: Leadership): void {
   if (transfer !== undefined && !isVoter(node.config, transfer.to)) abortTransfer(node, leadership);
 }
 
-function refusalOf(
+function rejectionOf(
   node: RaftNode,
   leadership: Leadership,
   changes: readonly MemberChange[],
-): ProposalRefusal | undefined {
+): ProposalRejection | undefined {
   if (leadership.transfer !== undefined) return 'PROPOSAL_TRANSFERRING';
   if (!isMember(node.config, node.id)) return 'PROPOSAL_REMOVED';
   const { index, config } = node.configs.latest;

@@ -24,9 +24,10 @@ export function majorityValue(ids: readonly MemberId[], reachedBy: (id: MemberId
   const values: number[] = [];
   for (const id of ids) {
     const value = reachedBy(id);
-    let place = values.length;
-    for (; place > 0 && (values[place - 1] as number) < value; place -= 1) values[place] = values[place - 1] as number;
-    values[place] = value;
+    let position = values.length;
+    for (; position > 0 && (values[position - 1] as number) < value; position -= 1)
+      values[position] = values[position - 1] as number;
+    values[position] = value;
   }
   return values[ids.length >> 1] as number;
 }

@@ -9,20 +9,20 @@ import type { AppendAccept, AppendReject, AppendRequest } from '../message.js';
 import type { RaftNode } from '../node.js';
 import { reportConfigChange, reportViolation } from '../transitions.js';
 import { advanceCommit } from './commit.js';
-import type { Progress } from './progress.js';
+import type { FollowerProgress } from './progress.js';
 
 /** A follower appends the leader's entries to its log (Raft dissertation, section 3.5 and figure 3.1). */
 export function onAppendRequest(node: RaftNode, from: MemberId, message: AppendRequest): void {
   const { previous, entries } = message;
   const { log } = node;
-  const fault = faultOf(message);
+  const fault = violationOf(message);
   const diverged = fault === undefined ? divergence(log, message) : undefined;
   if (fault !== undefined) reportViolation(node, from, fault);
   else if (diverged !== undefined) node.outbox.event({ type: 'diverged', index: diverged, from });
   else if (previous.index < log.commit)
     accept(node, from, log.commit); // committed entries are equal on all members
   else if (!log.holds(previous)) reject(node, from, message);
-  else appendMissing(node, from, message, entries.slice(log.countHeld(entries)));
+  else appendMissing(node, from, message, entries.slice(log.countMatching(entries)));
   noteEntriesReceived(node, message);
 }
 
@@ -87,7 +87,7 @@ function reject(node: RaftNode, to: MemberId, { previous }: AppendRequest): void
 }
 
 /** Describes what no correct leader would send; `undefined` for a valid message. */
-function faultOf({ previous, entries, term }: AppendRequest): string | undefined {
+function violationOf({ previous, entries, term }: AppendRequest): string | undefined {
   let index: number = previous.index;
   let last: number = previous.term;
   for (const entry of entries) {
@@ -139,7 +139,7 @@ export function onAppendReject(
     reportViolation(node, from, `it acknowledged index ${before}, but its log matches only up to ${agreement}`);
 }
 
-function resumeReplication(node: RaftNode, progress: Progress): void {
+function resumeReplication(node: RaftNode, progress: FollowerProgress): void {
   if (progress.state === 'replicate') progress.inFlights.freeTo(progress.match);
   else if (progress.state === 'probe') progress.becomeReplicate();
   // The member may have installed a different snapshot from the one sent. The leader's log only has to continue from

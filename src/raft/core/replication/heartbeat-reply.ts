@@ -1,5 +1,5 @@
 import type { MemberId } from '../../log-entry.js';
-import { updateQuorumRoom } from '../leadership/disk-room.js';
+import { updateQuorumSpaceLevel } from '../leadership/disk-space.js';
 import type { Leadership } from '../leadership/leadership.js';
 import type { HeartbeatReply } from '../message.js';
 import type { RaftNode } from '../node.js';
@@ -14,7 +14,7 @@ export function onHeartbeatReply(
   node: RaftNode,
   leadership: Leadership,
   from: MemberId,
-  { round, isBehind, diskRoom }: Pick<HeartbeatReply, 'round' | 'isBehind' | 'diskRoom'>,
+  { round, isBehind, diskRoom: spaceLevel }: Pick<HeartbeatReply, 'round' | 'isBehind' | 'diskRoom'>,
 ): void {
   const progress = leadership.peers.get(from);
   if (progress === undefined) return;
@@ -23,9 +23,9 @@ export function onHeartbeatReply(
     return;
   }
   progress.activeMs = node.nowMs;
-  if (progress.diskRoom !== diskRoom) {
-    progress.diskRoom = diskRoom;
-    updateQuorumRoom(node, leadership);
+  if (progress.spaceLevel !== spaceLevel) {
+    progress.spaceLevel = spaceLevel;
+    updateQuorumSpaceLevel(node, leadership);
   }
   if (isBehind && progress.state === 'replicate') progress.becomeProbe();
   progress.answered(round, node.log.lastIndex);

@@ -7,13 +7,13 @@ import type { RaftNode } from '../node.js';
 /** Starts a heartbeat round to all other members, including learners. */
 export function broadcastHeartbeat(node: RaftNode, leadership: Leadership): void {
   const round = leadership.rounds.begin(node.nowMs);
-  leadership.quietRound = 0;
+  leadership.quiesceRound = 0;
   leadership.heartbeatDueMs = node.nowMs + node.options.heartbeatIntervalMs;
   for (const [to, progress] of leadership.peers) {
     // The log of the member may differ after the last entry that it has acknowledged.
     const commit = minIndex(progress.match, node.log.commit);
     node.outbox.now({ type: 'heartbeat', to, term: node.term, commit, round });
-    progress.toldCommit(commit);
+    progress.noteCommitSent(commit);
   }
 }
 
@@ -25,12 +25,12 @@ export function onHeartbeat(node: RaftNode, from: MemberId, { commit, round }: H
   node.noteRound(round);
   const isBehind = commit > node.log.lastIndex;
   if (!isBehind) node.log.commitTo(commit);
-  const { term, diskRoom } = node;
-  node.outbox.now({ type: 'heartbeatReply', to: from, term, round, isBehind, diskRoom });
+  const { term, spaceLevel } = node;
+  node.outbox.now({ type: 'heartbeatReply', to: from, term, round, isBehind, diskRoom: spaceLevel });
 }
 
 /** Tells the leader immediately that the free space on this disk has changed. Round 0 answers no heartbeat. */
-export function tellDiskRoom({ leader, term, diskRoom, outbox }: RaftNode): void {
+export function sendSpaceLevel({ leader, term, spaceLevel, outbox }: RaftNode): void {
   if (leader !== undefined)
-    outbox.now({ type: 'heartbeatReply', to: leader, term, round: 0, isBehind: false, diskRoom });
+    outbox.now({ type: 'heartbeatReply', to: leader, term, round: 0, isBehind: false, diskRoom: spaceLevel });
 }

@@ -1,5 +1,5 @@
 import type { LogEntry, LogIndex } from '../../log-entry.js';
-import type { DiskRoom } from '../../log-store.js';
+import type { SpaceLevel } from '../../log-store.js';
 import { logIndex, maxIndex, minIndex } from '../ids.js';
 import type { RaftOptions } from '../options.js';
 
@@ -13,7 +13,7 @@ import type { RaftOptions } from '../options.js';
 export type ProgressState = 'probe' | 'replicate' | 'snapshot';
 
 /** What the leader knows about the log of one other member. Invariant: `match < next`. */
-export class Progress {
+export class FollowerProgress {
   /** The last entry that the member has stored durably, as far as it has acknowledged. */
   match = logIndex(0);
   /** The index of the next entry to send. */
@@ -24,7 +24,7 @@ export class Progress {
   /** The time of the member's last answer in this term. */
   activeMs: number;
   /** The free space on the member's disk; `undefined` until it has answered a heartbeat. */
-  diskRoom: DiskRoom | undefined;
+  spaceLevel: SpaceLevel | undefined;
   /** In state `probe`: an append was sent. The next one waits until the member answers it or a heartbeat. */
   isPaused = false;
   /** An append without entries is due, to find out whether earlier ones were lost. */
@@ -34,7 +34,7 @@ export class Progress {
   /** The last round in which the member was asked to quiesce; 0 when it never was. */
   askedRound = 0;
   /** The last round in which the member has agreed to quiesce. */
-  quietRound = 0;
+  quiesceRound = 0;
   readonly inFlights: InFlights;
   /** The heartbeat round during which the last append was sent. */
   private sentRound = 0;
@@ -125,7 +125,7 @@ export class Progress {
   }
 
   /** A heartbeat told the member the commit index `commit`. */
-  toldCommit(commit: LogIndex): void {
+  noteCommitSent(commit: LogIndex): void {
     this.sentCommit = maxIndex(this.sentCommit, commit);
   }
 
@@ -136,14 +136,14 @@ export class Progress {
 
   /** The member has stored the log up to `index`. Returns false when that was already known. */
   accepted(index: LogIndex): boolean {
-    const isNews = index > this.match || (index === this.match && this.state === 'probe');
+    const hasAdvanced = index > this.match || (index === this.match && this.state === 'probe');
     if (index > this.match) {
       this.match = index;
       this.next = maxIndex(this.next, logIndex(index + 1));
       this.isPaused = false;
       this.isPingDue = false; // the answer to a heartbeat has only overtaken this one
     }
-    return isNews;
+    return hasAdvanced;
   }
 
   /**

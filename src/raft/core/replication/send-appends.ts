@@ -2,7 +2,7 @@ import type { LogEntry, MemberId } from '../../log-entry.js';
 import { logIndex } from '../ids.js';
 import type { Leadership } from '../leadership/leadership.js';
 import type { RaftNode } from '../node.js';
-import type { Progress } from './progress.js';
+import type { FollowerProgress } from './progress.js';
 
 /**
  * Sends each member the entries that it does not have, within the limits of {@link InFlights}. Called once for each
@@ -17,12 +17,12 @@ export function sendAppends(node: RaftNode, leadership: Leadership): void {
 }
 
 /** Returns false only if {@link sendAppends} has nothing for the member. */
-export function mayNeedAppend(node: RaftNode, progress: Progress): boolean {
-  return !isStopped(progress) && (progress.next <= node.log.lastIndex || isEmptyDue(node, progress));
+export function mayNeedAppend(node: RaftNode, progress: FollowerProgress): boolean {
+  return !isStopped(progress) && (progress.next <= node.log.lastIndex || isEmptyAppendDue(node, progress));
 }
 
 /** Sends one message, if one is due. Returns whether another one may follow immediately. */
-function sendAppend(node: RaftNode, leadership: Leadership, to: MemberId, progress: Progress): boolean {
+function sendAppend(node: RaftNode, leadership: Leadership, to: MemberId, progress: FollowerProgress): boolean {
   if (isStopped(progress)) return false;
   const { log, options } = node;
   const index = logIndex(progress.next - 1);
@@ -33,19 +33,19 @@ function sendAppend(node: RaftNode, leadership: Leadership, to: MemberId, progre
   }
   const isOpen = progress.state === 'probe' || !progress.inFlights.isFull;
   const entries = isOpen ? log.slice(progress.next, log.lastIndex, options.appendBytesMax) : NOTHING;
-  if (entries.length === 0 && !isEmptyDue(node, progress)) return false;
+  if (entries.length === 0 && !isEmptyAppendDue(node, progress)) return false;
   const previous = { index, term: previousTerm };
   node.outbox.now({ type: 'appendRequest', to, term: node.term, previous, entries, commit: log.commit });
   progress.sent(entries, bytesOf(entries), log.commit, leadership.rounds.current, node.nowMs);
   return entries.length > 0 && progress.state === 'replicate';
 }
 
-function isStopped({ state, isPaused }: Progress): boolean {
+function isStopped({ state, isPaused }: FollowerProgress): boolean {
   return state === 'snapshot' || (state === 'probe' && isPaused);
 }
 
 /** Whether to send an append without entries, to compare the logs or to announce a commit. */
-function isEmptyDue(node: RaftNode, progress: Progress): boolean {
+function isEmptyAppendDue(node: RaftNode, progress: FollowerProgress): boolean {
   return progress.state === 'probe' || progress.isPingDue || progress.lacksCommit(node.log.commit);
 }
 
@@ -54,7 +54,7 @@ function isEmptyDue(node: RaftNode, progress: Progress): boolean {
  * When entries after the snapshot are no longer in memory, the member could not continue after it, so a newer one is
  * needed first.
  */
-function sendSnapshot(node: RaftNode, leadership: Leadership, to: MemberId, progress: Progress): void {
+function sendSnapshot(node: RaftNode, leadership: Leadership, to: MemberId, progress: FollowerProgress): void {
   const { snapshot, log } = node;
   if (!progress.isAnswering(node.nowMs)) return;
   if (snapshot === undefined || snapshot.index < log.baseIndex) {

@@ -1,7 +1,7 @@
 import { FixedQueue, RpcError } from '../../../base/index.js';
-import type { ProposalRefusal } from '../../core/proposal.js';
+import type { ProposalRejection } from '../../core/proposal.js';
 import type { LogEntry, LogIndex } from '../../log-entry.js';
-import { DISK_ROOM } from '../../log-store.js';
+import { SPACE_LEVEL } from '../../log-store.js';
 import type { CommandSettle, ProposeOptions } from '../../replicated-group.js';
 import type { StateMachine } from '../../state-machine.js';
 import type { BatchOptions } from '../options.js';
@@ -72,10 +72,10 @@ export class BatchProposer {
     nowMs: number,
   ): void {
     const queue = options?.priority === 'low' ? this.low.queue : this.queue;
-    const refusal = this.refusalOf(bytes, listed, queue);
-    if (refusal !== undefined) {
+    const rejection = this.rejectionOf(bytes, listed, queue);
+    if (rejection !== undefined) {
       this.host.counters.refused += listed ?? 1;
-      settle.reject(refusal);
+      settle.reject(rejection);
       return;
     }
     const deadlineMs = nowMs + (options?.timeoutMs ?? this.host.options.proposeTimeoutMs);
@@ -186,7 +186,7 @@ export class BatchProposer {
       this.queue.rejectDue(nowMs, full) +
       this.low.queue.rejectDue(nowMs, full) +
       (this.held?.rejectDue(nowMs, full) ?? 0);
-    this.held = this.held?.rest();
+    this.held = this.held?.unanswered();
     this.orphans = this.orphans.filter((batch) => this.isAwaited(batch));
     const queued = Math.min(this.queue.nextDeadlineMs(), this.low.queue.nextDeadlineMs());
     let next = Math.min(queued, this.held?.nextDeadlineMs() ?? Number.POSITIVE_INFINITY);
@@ -205,7 +205,7 @@ export class BatchProposer {
     this.orphans = [];
   }
 
-  private refusalOf(bytes: Uint8Array, listed: number | undefined, queue: CommandQueue): RpcError | undefined {
+  private rejectionOf(bytes: Uint8Array, listed: number | undefined, queue: CommandQueue): RpcError | undefined {
     const { commandBytesMax, queueBytesMax } = this.host.options;
     if (bytes.length > commandBytesMax) {
       return RpcError.of(
@@ -213,12 +213,13 @@ export class BatchProposer {
         `the command has ${bytes.length} bytes; at most ${commandBytesMax} are allowed`,
       );
     }
-    const room = this.host.core.diskRoom();
+    const spaceLevel = this.host.core.spaceLevel();
     const full = this.machine.whyFull?.();
-    if (room < DISK_ROOM.ENOUGH || full !== undefined) {
-      const isVital = listed === undefined && this.machine.mayUseReserve?.(bytes) === true;
-      if (room === DISK_ROOM.NONE || (room === DISK_ROOM.RESERVE && !isVital)) return this.host.diskFull();
-      if (!isVital) return full;
+    if (spaceLevel < SPACE_LEVEL.ENOUGH || full !== undefined) {
+      const mayUseReserve = listed === undefined && this.machine.mayUseReserve?.(bytes) === true;
+      if (spaceLevel === SPACE_LEVEL.NONE || (spaceLevel === SPACE_LEVEL.RESERVE && !mayUseReserve))
+        return this.host.diskFull();
+      if (!mayUseReserve) return full;
     }
     const queued = queue.bytes + (this.held?.payload.length ?? 0);
     if (queued + costOf({ bytes }) > queueBytesMax) {
@@ -234,7 +235,7 @@ export class BatchProposer {
     const result = core.propose([batch.payload], nowMs);
     if (!result.isAccepted) {
       if (result.reason === 'PROPOSAL_TAIL_FULL') this.held = batch;
-      else this.refuse(batch, refusalError(result.reason));
+      else this.rejectBatch(batch, rejectionError(result.reason));
       return false;
     }
     batch.index = result.index;
@@ -249,7 +250,7 @@ export class BatchProposer {
     return true;
   }
 
-  private refuse(batch: PendingBatch, error: RpcError): void {
+  private rejectBatch(batch: PendingBatch, error: RpcError): void {
     this.host.counters.refused += batch.reject(error);
     this.rejectQueued(error);
   }
@@ -307,7 +308,7 @@ const REASON_COUNTERS = {
   late: 'batchesLate',
 } as const;
 
-function refusalError(reason: ProposalRefusal): RpcError {
+function rejectionError(reason: ProposalRejection): RpcError {
   if (reason === 'PROPOSAL_TRANSFERRING') {
     return RpcError.of('NO_LEADER', 'a leadership transfer is in progress; the command was not proposed');
   }
@@ -348,7 +349,8 @@ class LowPriorityCommands {
   applied(index: LogIndex, nowMs: number): void {
     if (this.inFlight === undefined || this.inFlight.index > index) return;
     this.inFlight = undefined;
-    if (nowMs - this.othersMs <= OTHERS_MS) this.pausedUntilMs = nowMs + Math.min(PAUSE_MS, nowMs - this.proposedMs);
+    if (nowMs - this.othersMs <= OTHER_WRITERS_ACTIVE_MS)
+      this.pausedUntilMs = nowMs + Math.min(PAUSE_MS, nowMs - this.proposedMs);
   }
 
   /** No entry is awaited any more. */
@@ -360,5 +362,5 @@ class LowPriorityCommands {
 /** Bytes of an entry. Other commands may have to wait until it is written and sent. */
 const ENTRY_BYTES = 64 * 1024;
 /** Other writers count as active while their last command is at most this old. */
-const OTHERS_MS = 1_000;
+const OTHER_WRITERS_ACTIVE_MS = 1_000;
 const PAUSE_MS = 100;

@@ -52,7 +52,7 @@ export class CommandRouter {
     options: ProposeOptions | undefined,
     deadlineMs: number,
   ): Promise<Uint8Array> {
-    this.assertRepeatable(error, deadlineMs);
+    this.assertRetryable(error, deadlineMs);
     return this.forward(command, options, deadlineMs);
   }
 
@@ -62,14 +62,14 @@ export class CommandRouter {
     deadlineMs: number,
   ): Promise<Uint8Array> {
     const cost = costOf({ bytes: command });
-    this.checkRoom(command, cost);
+    this.checkCapacity(command, cost);
     this.forwardedBytes += cost;
     try {
       for (;;) {
         try {
           return await this.attempt(command, options, deadlineMs);
         } catch (error) {
-          this.assertRepeatable(error, deadlineMs);
+          this.assertRetryable(error, deadlineMs);
         }
         await this.leaderChange(Math.min(RETRY_MS, deadlineMs - this.parts.clock.nowMs()));
       }
@@ -78,7 +78,7 @@ export class CommandRouter {
     }
   }
 
-  private checkRoom(command: Uint8Array, cost: number): void {
+  private checkCapacity(command: Uint8Array, cost: number): void {
     const { commandBytesMax, queueBytesMax } = this.parts.options;
     if (command.length > commandBytesMax) {
       throw RpcError.of(
@@ -108,7 +108,7 @@ export class CommandRouter {
   }
 
   /** Throws unless the command may be retried. */
-  private assertRepeatable(error: unknown, deadlineMs: number): void {
+  private assertRetryable(error: unknown, deadlineMs: number): void {
     if (!(error instanceof RpcError) || error.maybeExecuted || !isTransient(error, AT_LEADER)) throw error;
     if (this.parts.clock.nowMs() >= deadlineMs)
       throw RpcError.of('NO_LEADER', `no leader accepted the command in time: ${error.message}`);

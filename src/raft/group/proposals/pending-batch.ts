@@ -44,7 +44,7 @@ export class PendingBatch {
   }
 
   /** A batch without the commands that have been answered already; `undefined` when none is left. */
-  rest(): PendingBatch | undefined {
+  unanswered(): PendingBatch | undefined {
     const left = this.commands.filter(({ settle }) => settle !== undefined);
     if (left.length === this.commands.length) return this;
     return left.length === 0 ? undefined : new PendingBatch(left);

@@ -1,6 +1,6 @@
 import { promisify } from 'node:util';
 import * as zlib from 'node:zlib';
-import { CRC_FRAME_BYTES, type Crc32, combineCrc32, RpcError, tableCrc32 } from '../../../base/index.js';
+import { CRC_FRAME_BYTES, combineCrc32, RpcError } from '../../../base/index.js';
 import type { SnapshotPart } from '../../snapshot-store.js';
 import type { TransferChunk } from './frames.js';
 
@@ -19,9 +19,6 @@ export const threadedDeflate: ChunkDeflate = {
   inflate: (packed, bytesMax) => inflateRaw(packed, { maxOutputLength: Math.max(1, bytesMax) }),
 };
 
-/** The native checksum of Node.js 20.15 and 22.2 or newer, or else the one in TypeScript. */
-export const nativeCrc32: Crc32 = (zlib as { readonly crc32?: Crc32 }).crc32 ?? tableCrc32;
-
 /** Builds the chunks of one transfer. Each has a checksum, and is compressed if that saves 20%. */
 export class ChunkPacker {
   private readonly zip: ChunkDeflate;
@@ -37,14 +34,14 @@ export class ChunkPacker {
   }
 
   /** @param checksum the CRC-32 of `plain` */
-  async pack(plain: Uint8Array, offset: number, checksum = nativeCrc32(plain)): Promise<TransferChunk> {
+  async pack(plain: Uint8Array, offset: number, checksum = zlib.crc32(plain)): Promise<TransferChunk> {
     const chunk = { checksum, plainBytes: plain.length, offset };
     if (plain.length < this.aboveBytes) return { ...chunk, isCompressed: false, bytes: plain };
     if (this.skipping > 0) {
       this.skipping -= 1;
       return { ...chunk, isCompressed: false, bytes: plain };
     }
-    const packed = (await this.isPromising(plain)) ? await this.zip.deflate(plain) : plain;
+    const packed = (await this.isCompressible(plain)) ? await this.zip.deflate(plain) : plain;
     if (packed.length <= plain.length * WORTHWHILE) {
       this.nextSkip = SKIPPED_CHUNKS_MIN;
       return { ...chunk, isCompressed: true, bytes: packed };
@@ -57,7 +54,7 @@ export class ChunkPacker {
   /**
    * After an unsuccessful attempt, a sample from the start of a large chunk must compress before the whole is tried.
    */
-  private async isPromising(plain: Uint8Array): Promise<boolean> {
+  private async isCompressible(plain: Uint8Array): Promise<boolean> {
     if (this.nextSkip === SKIPPED_CHUNKS_MIN || plain.length < 2 * SAMPLE_BYTES) return true;
     return (await this.zip.deflate(plain.subarray(0, SAMPLE_BYTES))).length <= SAMPLE_BYTES * WORTHWHILE;
   }
@@ -93,10 +90,10 @@ function checksumsOf(plain: Uint8Array): { readonly whole: number; readonly chec
   let whole = 0;
   for (let at = 0; at < plain.length; at += CRC_FRAME_BYTES) {
     const frame = plain.subarray(at, at + CRC_FRAME_BYTES);
-    if (frame.length < CRC_FRAME_BYTES) return { whole: nativeCrc32(frame, whole), checksums };
-    const checksum = nativeCrc32(frame);
+    if (frame.length < CRC_FRAME_BYTES) return { whole: zlib.crc32(frame, whole), checksums };
+    const checksum = zlib.crc32(frame);
     checksums.push(checksum);
-    whole = combineCrc32(whole, frame, checksum, nativeCrc32);
+    whole = combineCrc32(whole, frame, checksum, zlib.crc32);
   }
   return { whole, checksums };
 }
@@ -116,7 +113,7 @@ export async function* inChunks(
     for (let at = 0; at < part.bytes.length; ) {
       const piece = part.bytes.subarray(at, at + chunkBytes - filled);
       const known = piece.length === part.bytes.length ? part.checksum : undefined;
-      checksum = known === undefined ? nativeCrc32(piece, checksum) : combineCrc32(checksum, piece, known, nativeCrc32);
+      checksum = known === undefined ? zlib.crc32(piece, checksum) : combineCrc32(checksum, piece, known, zlib.crc32);
       chunk.set(piece, filled);
       filled += piece.length;
       at += piece.length;

@@ -1,4 +1,4 @@
-import { FlotillaError, type Logger, type NodeId, RpcError } from '../../../base/index.js';
+import { FlotillaError, type NodeId, RpcError } from '../../../base/index.js';
 import type { CallContext } from '../../../rpc/index.js';
 import type { GroupInbox } from '../../group/network.js';
 import { type SnapshotMeta, sameSnapshot } from '../../log-entry.js';
@@ -11,7 +11,6 @@ import { type ChunkDeflate, unpackChunk } from './chunk-packer.js';
 import { decodeTransfer, encodeProgress, type TransferBegin, type TransferChunk } from './frames.js';
 
 export interface SnapshotReceiverHost {
-  readonly logger: Logger;
   readonly counters: PeerNetworkCounters;
   readonly transfer: SnapshotTransferOptions;
   readonly zip: ChunkDeflate;
@@ -21,7 +20,7 @@ export interface SnapshotReceiverHost {
 }
 
 /** A transfer in progress. */
-interface Running {
+interface RunningTransfer {
   readonly begin: TransferBegin;
   /** Ends the transfer soon. */
   stop(): void;
@@ -34,7 +33,7 @@ interface Running {
  */
 export class SnapshotReceiver {
   private readonly host: SnapshotReceiverHost;
-  private readonly running = new Map<GroupId, Running>();
+  private readonly running = new Map<GroupId, RunningTransfer>();
   /** The drafts of transfers that are in progress or were interrupted. */
   private readonly drafts = new Map<GroupId, SnapshotDraft>();
   private isClosed = false;

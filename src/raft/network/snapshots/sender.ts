@@ -3,7 +3,7 @@ import {
   deferred,
   FlotillaError,
   IdleTimer,
-  isRefusal,
+  isPermanentRejection,
   type Logger,
   type NodeId,
   pause,
@@ -81,7 +81,7 @@ export class SnapshotSender {
         if (this.unreadable !== undefined) throw this.unreadable;
         if (this.renewal.signal.aborted && !this.ending.signal.aborted) continue;
         failures = this.receivedBytes > receivedBefore ? 1 : failures + 1;
-        if (failures >= host.transfer.attemptsMax || !this.isWorthRepeating(error)) throw error;
+        if (failures >= host.transfer.attemptsMax || !this.isRetryable(error)) throw error;
         host.counters.snapshotRetries += 1;
         host.logger.debug(
           { peer: this.job.to, receivedBytes: this.receivedBytes, error: error.message },
@@ -117,8 +117,8 @@ export class SnapshotSender {
     throw new FlotillaError('SNAPSHOT_CORRUPT', `snapshot ${message.meta.index} is damaged or missing`);
   }
 
-  private isWorthRepeating(error: unknown): error is RpcError {
-    return error instanceof RpcError && !isRefusal(error) && !this.ending.signal.aborted;
+  private isRetryable(error: unknown): error is RpcError {
+    return error instanceof RpcError && !isPermanentRejection(error) && !this.ending.signal.aborted;
   }
 
   private async attempt(stored: StoredSnapshot): Promise<void> {

@@ -184,7 +184,14 @@ class SegmentWalk {
     if (recovered?.tornTail !== undefined && last !== undefined) {
       const { from, to } = recovered.tornTail;
       const what = `an unfinished write of at least ${to - from} bytes, which no later record proves to have been durable`;
-      const problem = { kind: 'torn', file: last.file, offset: from, endOffset: to, what, advice: CUT } as const;
+      const problem = {
+        kind: 'torn',
+        file: last.file,
+        offset: from,
+        endOffset: to,
+        what,
+        advice: TRUNCATION_ADVICE,
+      } as const;
       this.problems.push(problem);
     }
     return { recovered };
@@ -227,10 +234,10 @@ function describe(file: string, sequence: number, sizeBytes: number, report: Seg
 /** A damaged snapshot prevents a start only if there is no valid snapshot from which the log continues. */
 function problemOf({ file, state, what }: SnapshotInspection, newest: number | undefined, base: number): LogProblem[] {
   if (state !== 'damaged') return [];
-  const place = { file, offset: 0, what: what ?? 'it is corrupt' };
-  if (newest === undefined || newest < base) return [{ kind: 'damaged', ...place, advice: REBUILD }];
+  const location = { file, offset: 0, what: what ?? 'it is corrupt' };
+  if (newest === undefined || newest < base) return [{ kind: 'damaged', ...location, advice: REBUILD }];
   const advice = `the node starts from the snapshot of entry ${newest} instead; the file can be removed`;
-  return [{ kind: 'bypassed', ...place, advice }];
+  return [{ kind: 'bypassed', ...location, advice }];
 }
 
 /** A snapshot file. */
@@ -304,5 +311,5 @@ async function withFile<T>(
 const REBUILD =
   'stop the node, move its data aside with `flotilla wal repair DIR --discard-damaged`, then remove this director ' +
   'from the cluster and add it again: it is rebuilt from its peers';
-const CUT = 'nothing: the node truncates it when it starts, or `flotilla wal repair DIR` does';
+const TRUNCATION_ADVICE = 'nothing: the node truncates it when it starts, or `flotilla wal repair DIR` does';
 const ATTEMPTS_MAX = 4;

@@ -53,10 +53,10 @@ export async function findGroups(
   if (names.includes('log') || names.includes('snapshots'))
     return { root: rootOf(path), groups: [directoriesOf(path)] };
   if (names.some((name) => segmentSequence(name) !== undefined)) return await findGroups(dirname(path));
-  const isThere = await stat(path).catch(() => undefined);
+  const found = await stat(path).catch(() => undefined);
   throw new FlotillaError(
     'FILE_UNUSABLE',
-    isThere === undefined
+    found === undefined
       ? `${dir} does not exist; name the --data directory of a director`
       : `${dir} holds no log; name the --data directory of a director, or one of its groups (DIR/groups/0)`,
   );

@@ -5,7 +5,7 @@ import { syncNameOf, systemClock } from '../../../system/index.js';
 import { DataDirLock } from '../data-dir-lock.js';
 import { diskError, isMissing } from '../errors.js';
 import { NodeFileSystem } from '../files/node-file-system.js';
-import { cutTornTail } from '../log/recover-segments.js';
+import { truncateTornTail } from '../log/recover-segments.js';
 import { JOURNAL, replayJournal } from '../replay-journal.js';
 import type { GroupInspection, LogProblem } from './inspect-group.js';
 import { findGroups, inspectLog } from './inspect-log.js';
@@ -89,7 +89,7 @@ async function cut(directory: string, { file, offset, endOffset = offset }: LogP
   const files = await NodeFileSystem.at(join(directory, 'log'));
   const opened = await files.open(basename(file));
   try {
-    await cutTornTail(opened, { from: offset, to: endOffset });
+    await truncateTornTail(opened, { from: offset, to: endOffset });
   } finally {
     await opened.close();
   }

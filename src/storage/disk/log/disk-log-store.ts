@@ -9,11 +9,11 @@ import {
   type Timer,
 } from '../../../base/index.js';
 import {
-  DISK_ROOM,
-  type DiskRoom,
   type LogBatch,
   type LogIndex,
   type LogStore,
+  SPACE_LEVEL,
+  type SpaceLevel,
   type StoredLog,
 } from '../../../raft/index.js';
 import { systemCrc32 } from '../../../system/index.js';
@@ -39,7 +39,7 @@ export interface DiskLogStoreOptions extends LogSource {
    * Whether an invalid write was truncated at the end of the journal, which may have had records of this log. Default
    * false.
    */
-  readonly wasJournalCut?: boolean;
+  readonly wasJournalTruncated?: boolean;
 }
 
 /** Called when a batch is durable, or with the error that prevented it. */
@@ -47,10 +47,8 @@ export type Appended = (error: FlotillaError | undefined) => void;
 
 /** Counters since the log was opened. */
 export interface LogStoreCounters {
-  batches: number;
-  /** Durable writes. Group commit puts `batches / writes` batches into one write on average. */
+  /** Durable writes. Group commit puts several batches into one. */
   writes: number;
-  bytes: number;
   segments: number;
   /** Number of segments in a recycled file, which did not have to be filled with zeros. */
   recycled: number;
@@ -69,15 +67,15 @@ export interface LogStoreCounters {
  * is used up too, batches wait. The allocation is retried until it succeeds.
  */
 export class DiskLogStore implements LogStore {
-  readonly counters: LogStoreCounters = { batches: 0, writes: 0, bytes: 0, segments: 0, recycled: 0 };
+  readonly counters: LogStoreCounters = { writes: 0, segments: 0, recycled: 0 };
   private readonly options: DiskLogStoreOptions;
   private readonly files: FileSystem;
   private readonly segmentBytes: number;
   private readonly recycled: RecycledSegments;
   private readonly spare: SpareSegment;
   private readonly sealTimer: SealTimer;
-  private readonly queue = new FixedQueue<Waiting>();
-  private readonly roomListeners = new Listeners();
+  private readonly queue = new FixedQueue<QueuedAppend>();
+  private readonly spaceListeners = new Listeners();
   private catalog: SegmentCatalog | undefined;
   private writer: LogWriter | undefined;
   private file: DiskFile | undefined;
@@ -116,15 +114,15 @@ export class DiskLogStore implements LogStore {
    * The free space on the disk. When another segment cannot be allocated, the rest of the current one is the reserve.
    * Its end is kept for votes and accepted entries, so that the disk cannot stop elections.
    */
-  get room(): DiskRoom {
-    if (!this.full) return DISK_ROOM.ENOUGH;
+  get spaceLevel(): SpaceLevel {
+    if (!this.full) return SPACE_LEVEL.ENOUGH;
     const { writer } = this;
-    const isUsedUp = writer === undefined || writer.leftBytes < writer.segmentBytes / LAST_PART;
-    return isUsedUp || this.isBlocked ? DISK_ROOM.NONE : DISK_ROOM.RESERVE;
+    const isUsedUp = writer === undefined || writer.leftBytes < writer.segmentBytes / RESERVE_DIVISOR;
+    return isUsedUp || this.isBlocked ? SPACE_LEVEL.NONE : SPACE_LEVEL.RESERVE;
   }
 
-  onRoom(listener: () => void): void {
-    this.roomListeners.add(listener);
+  onSpaceLevel(listener: () => void): void {
+    this.spaceListeners.add(listener);
   }
 
   /** @throws FlotillaError `LOG_CORRUPT`, `DATA_DIR_FOREIGN`, `DISK_FAILED`, `DISK_FULL` */
@@ -142,8 +140,8 @@ export class DiskLogStore implements LogStore {
       await this.recycled.adopt(names);
       if (last === undefined) await this.roll(EMPTY_BATCH);
       if ((recovered.unconfirmed?.bytes.length ?? 0) > RECORD_HEAD_BYTES) this.sealTimer.noteWrite();
-      const wasCut = recovered.tornTail !== undefined || this.options.wasJournalCut === true;
-      return wasCut ? { ...recovered.stored, mayLackEntries: true } : recovered.stored;
+      const wasTruncated = recovered.tornTail !== undefined || this.options.wasJournalTruncated === true;
+      return wasTruncated ? { ...recovered.stored, mayLackEntries: true } : recovered.stored;
     } catch (error) {
       await this.closeFiles().catch(nothing);
       throw diskError(error, this.files.path);
@@ -250,7 +248,6 @@ export class DiskLogStore implements LogStore {
     this.inFlightHasSnapshot = this.pendingHasSnapshot;
     this.pendingHasSnapshot = false;
     this.chunk = writer.nextChunk();
-    this.counters.bytes += this.chunk.bytes.length;
     this.writeChunk();
     if (this.chunk.position + this.chunk.bytes.length > writer.segmentBytes / 2) this.prepareSpare();
   }
@@ -283,12 +280,11 @@ export class DiskLogStore implements LogStore {
     if (this.spare.sizeBytes > 0) this.setFull(false);
     if (this.inFlightHasSnapshot) this.catalog?.noteSnapshot();
     this.counters.writes += 1;
-    this.counters.batches += this.inFlightCallbacks.length;
-    const answered = this.inFlightCallbacks.splice(0);
-    if (answered.length > 0) this.sealTimer.noteWrite();
+    const completed = this.inFlightCallbacks.splice(0);
+    if (completed.length > 0) this.sealTimer.noteWrite();
     // The next write starts before the callbacks, so that the disk does not wait for the work that they cause.
     this.pump();
-    for (const done of answered) done(undefined);
+    for (const done of completed) done(undefined);
   }
 
   /** Starts a new segment for a batch that does not fit into the current one. All chunks must be durable. */
@@ -367,7 +363,7 @@ export class DiskLogStore implements LogStore {
     if (isFull) logger.error({ path }, 'the disk is full: free some space; until then only a small reserve is left');
     else logger.info({ path }, 'the disk has space again');
     if (!isFull) this.sealTimer.noteWrite();
-    this.roomListeners.emit();
+    this.spaceListeners.emit();
   }
 
   private fail(failure: FlotillaError): void {
@@ -375,9 +371,9 @@ export class DiskLogStore implements LogStore {
     this.failure = failure;
     this.sealTimer.stop();
     this.chunk = undefined;
-    const refused = [...this.inFlightCallbacks.splice(0), ...this.pendingCallbacks.splice(0)];
-    for (let next = this.queue.shift(); next !== undefined; next = this.queue.shift()) refused.push(next.done);
-    for (const done of refused) done(failure);
+    const rejected = [...this.inFlightCallbacks.splice(0), ...this.pendingCallbacks.splice(0)];
+    for (let next = this.queue.shift(); next !== undefined; next = this.queue.shift()) rejected.push(next.done);
+    for (const done of rejected) done(failure);
   }
 
   private settle(): Promise<void> {
@@ -392,7 +388,7 @@ export class DiskLogStore implements LogStore {
   }
 }
 
-interface Waiting {
+interface QueuedAppend {
   readonly batch: LogBatch;
   readonly done: Appended;
 }
@@ -422,7 +418,7 @@ class SealTimer {
   /** Call this after each write that is not a seal. A busy log sets two timers a second. */
   noteWrite(): void {
     if (this.timer !== undefined) this.wasWritten = true;
-    else this.timer = this.clock.setTimer(IDLE_MS, this.look, { unref: true });
+    else this.timer = this.clock.setTimer(IDLE_MS, this.check, { unref: true });
   }
 
   stop(): void {
@@ -430,7 +426,7 @@ class SealTimer {
     this.timer = undefined;
   }
 
-  private readonly look = (): void => {
+  private readonly check = (): void => {
     const { wasWritten } = this;
     this.timer = undefined;
     this.wasWritten = false;
@@ -443,6 +439,6 @@ const EMPTY_BATCH: LogBatch = { snapshot: undefined, entries: [], hardState: und
 const RETRY_MS = 1_000;
 const FIRST_SEGMENT_BYTES = 256 * 1024;
 /** The last 1/8 of a segment is not available to commands. */
-const LAST_PART = 8;
+const RESERVE_DIVISOR = 8;
 
 const IDLE_MS = 500;

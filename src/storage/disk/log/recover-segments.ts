@@ -64,7 +64,7 @@ export async function reopenSegment(
   try {
     if (tornTail !== undefined) {
       logger.warn({ file: name, ...tornTail }, 'truncated an unfinished write at the end of the log');
-      await cutTornTail(file, tornTail);
+      await truncateTornTail(file, tornTail);
     }
     if (unconfirmed !== undefined) {
       await toPromise((done) => file.writeDurably(unconfirmed.bytes, unconfirmed.from, done));
@@ -82,7 +82,7 @@ export async function reopenSegment(
  * Truncates an unfinished write at the end of a log: overwrites the bytes from `from` to `to` with zeros, durably.
  * `LogRecovery` finds out where such a write begins, and {@link RecoveredLog.tornTail} says why it must be removed.
  */
-export function cutTornTail(
+export function truncateTornTail(
   file: DiskFile,
   { from, to }: { readonly from: number; readonly to: number },
 ): Promise<void> {

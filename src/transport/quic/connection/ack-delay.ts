@@ -19,7 +19,7 @@ import type { Clock } from '../../../base/index.js';
  * After several delays with nothing to piggyback on, the connection stops delaying, and tries again occasionally.
  */
 export class AckDelay {
-  private state: State = SEND;
+  private state: AckState = SEND;
   /** How many delayed acknowledgements in a row had to be sent alone. */
   private wastedDelays = 0;
   private skipped = 0;
@@ -27,13 +27,13 @@ export class AckDelay {
   private unacknowledged = 0;
   private unacknowledgedBytes = 0;
   /** How many small datagrams have arrived since the last large one. */
-  private smallInARow = SMALL_MIN;
-  /** Whether the acknowledgement has already waited for a whole interval of `LateAcks`. */
+  private consecutiveSmall = SMALL_MIN;
+  /** Whether the acknowledgement has already waited for a whole interval of `DelayedAcks`. */
   private isOld = false;
-  /** Whether this turn must send for a reason other than the number and size of the received datagrams. */
+  /** Whether this poll must send for a reason other than the number and size of the received datagrams. */
   private isRequested = true;
 
-  /** There may be more than an acknowledgement to send, so this turn sends. */
+  /** There may be more than an acknowledgement to send, so this poll sends. */
   requestSend(): void {
     if (this.state === WAITING) this.wastedDelays = 0;
     this.state = SEND;
@@ -44,8 +44,8 @@ export class AckDelay {
   onDatagram(bytes: number, mayWait: boolean): void {
     this.unacknowledged += 1;
     this.isRequested ||= !mayWait;
-    this.smallInARow = bytes < LARGE_BYTES ? this.smallInARow + 1 : 0;
-    const isInteractive = this.smallInARow > SMALL_MIN && this.unacknowledged < UNACKNOWLEDGED_MAX;
+    this.consecutiveSmall = bytes < LARGE_BYTES ? this.consecutiveSmall + 1 : 0;
+    const isInteractive = this.consecutiveSmall > SMALL_MIN && this.unacknowledged < UNACKNOWLEDGED_MAX;
     this.unacknowledgedBytes += bytes;
     const isStream = bytes >= LONG_PACKET_BYTES && this.unacknowledgedBytes < UNACKNOWLEDGED_BYTES_MAX;
     if (mayWait && isStream && this.state !== SEND) this.state = STREAMING;
@@ -65,7 +65,7 @@ export class AckDelay {
 
   /** The datagrams have completed a large message, and no other message is partially received. */
   onWholeMessage(): void {
-    this.smallInARow = SMALL_MIN;
+    this.consecutiveSmall = SMALL_MIN;
     if (this.state === NOTHING || this.isRequested || this.unacknowledgedBytes >= UNACKNOWLEDGED_BYTES_MAX) return;
     this.unacknowledged = 1;
     this.state = DELIVERED;
@@ -130,7 +130,7 @@ export class AckDelay {
   }
 }
 
-type State = 0 | 1 | 2 | 3 | 4 | 5;
+type AckState = 0 | 1 | 2 | 3 | 4 | 5;
 const NOTHING = 0;
 /** Small datagrams have delivered data in this event-loop iteration, and nothing has been sent since. */
 const DELIVERED = 1;
@@ -162,7 +162,7 @@ export interface WaitingConnection {
  * Flushes delayed acknowledgements that found nothing to piggyback on, after one to two intervals. One timer serves all
  * connections of an endpoint, and runs only while one of them is waiting.
  */
-export class LateAcks {
+export class DelayedAcks {
   private readonly clock: Clock;
   private readonly waiting = new Set<WaitingConnection>();
 

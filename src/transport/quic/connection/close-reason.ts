@@ -1,5 +1,5 @@
 import { CLOSE_CODES, type Reason } from '../../../base/index.js';
-import { closedHere, closedWithCode, printable } from '../../close-reasons.js';
+import { closedLocally, closedWithCode, printable } from '../../close-reasons.js';
 import type { CloseReason } from '../../connection.js';
 import type { NativeConnection, NativeConnectionError } from '../native.js';
 
@@ -37,26 +37,26 @@ export function closeReasonOf(error: NativeConnectionError, by: 'local' | 'peer'
 }
 
 /** The reason for rejecting a peer whose datagrams cost much CPU time and carry little data. */
-export function tooCostly(wasOpen: boolean): CloseReason {
+export function excessiveCpuUse(wasOpen: boolean): CloseReason {
   const message = 'packets from this certificate use too much CPU time; it is blocked for a minute';
-  return { ...closedHere('local', CLOSE_CODES.EXCESSIVE_LOAD, message, wasOpen), reason: 'OVERLOADED' };
+  return { ...closedLocally('local', CLOSE_CODES.EXCESSIVE_LOAD, message, wasOpen), reason: 'OVERLOADED' };
 }
 
 /** The close reason of a draining connection, which the peer has closed. */
 export function peerCloseReason(native: NativeConnection, wasOpen: boolean): CloseReason {
   const error = native.peerError();
   if (error !== null) return closeReasonOf(error, 'peer', wasOpen);
-  return closedHere('transport', 0, 'the connection is draining', wasOpen);
+  return closedLocally('transport', 0, 'the connection is draining', wasOpen);
 }
 
 /** The reason why quiche considers a connection closed. */
 export function nativeEndReason(native: NativeConnection, wasOpen: boolean, idleTimeoutMs: number): CloseReason {
   if (native.isTimedOut()) {
-    return closedHere('timeout', 0, `nothing received from the peer for ${idleTimeoutMs} ms`, wasOpen);
+    return closedLocally('timeout', 0, `nothing received from the peer for ${idleTimeoutMs} ms`, wasOpen);
   }
   const error = native.localError();
   if (error !== null) return closeReasonOf(error, 'local', wasOpen);
-  return closedHere('transport', 0, 'the peer does not know this connection: it was restarted', wasOpen);
+  return closedLocally('transport', 0, 'the peer does not know this connection: it was restarted', wasOpen);
 }
 
 /** The TLS alerts (RFC 8446, section 6.2) that misconfiguration causes, with descriptions. */

@@ -1,12 +1,15 @@
 import {
   CLOSE_CODES,
+  enterTransport,
   formatAddress,
+  isError,
   type Logger,
+  leaveTransport,
   type PeerIdentity,
   type SocketAddress,
-  transportMark,
 } from '../../../base/index.js';
-import { certificateRefused, closedHere, peerText } from '../../close-reasons.js';
+import type { BufferAccount, BufferBudget } from '../../buffer-budget.js';
+import { certificateRejected, closedLocally, peerText } from '../../close-reasons.js';
 import {
   type CloseReason,
   type Connection,
@@ -21,50 +24,52 @@ import {
 } from '../../connection.js';
 import type { ConnectTarget } from '../../endpoint.js';
 import { reasonToDisconnect } from '../../tls/peer-certificate.js';
-import type { BufferAccount, BufferBudget } from '../buffer-budget.js';
 import type { NativeConnection } from '../native.js';
 import type { CostAccount } from '../peer-costs.js';
 import { Reassembly } from '../socket/fragments.js';
-import type { Inbox, InboxPlace } from '../socket/inbox.js';
+import type { DatagramInbox, PeerQueue } from '../socket/inbox.js';
+import { firstPacketBytes, LONG_HEADER } from '../socket/long-header.js';
 import { NOTICE } from '../streams/notices.js';
-import { type StreamCarrier, type StreamContext, StreamSet } from '../streams/stream-set.js';
-import { AckDelay, type LateAcks } from './ack-delay.js';
+import { type QuicStreamCarrier, type QuicStreamContext, QuicStreamSet } from '../streams/stream-set.js';
+import { AckDelay, type DelayedAcks } from './ack-delay.js';
 import * as reasons from './close-reason.js';
 import { DatagramSender, type PacketSource, type SenderContext, type SendOutcome } from './datagram-sender.js';
-import { Handshake, type HandshakeContext } from './handshake.js';
+import { type HandshakeContext, QuicHandshake } from './handshake.js';
 import { PacerPadding } from './pacer-padding.js';
-import { Path, type PathContext } from './path.js';
-import { ConnectionTimer, ConnectionUpkeep } from './timers.js';
+import { type PathContext, QuicPath } from './path.js';
+import { ConnectionMaintenance, ConnectionTimer } from './timers.js';
 
 /**
  * A QUIC connection. It drives a quiche connection, which does no I/O itself, and reports to a handler.
  *
  * - *Start*: the endpoint calls `start` once, when it has created the quiche connection.
- * - *I/O*: the endpoint calls `receive` for each datagram, and `runTurn` at the end of each event-loop iteration in
- *   which the connection called `endpoint.schedule`. Datagrams are sent in `runTurn` and when the timer fires; only a
+ * - *I/O*: the endpoint calls `receive` for each datagram, and `beginIteration` at the end of each event-loop iteration
+ * in
+ *   which the connection called `endpoint.schedule`. Datagrams are sent in `beginIteration` and when the timer fires; only a
  *   close and an explicit `flush(true)` send immediately.
  * - *Maintenance*: the endpoint calls `housekeep` about once a second, and `recheckPeer` to check that the peer's
  *   certificate is still valid.
  * - *Use*: the methods of {@link Connection} may be called at any time.
- * - *Parts*: the streams use it as their {@link StreamCarrier}, and the sender as its {@link PacketSource}.
- * - *End*: `close`, `fail` and `refuse` notify the peer and the handler; only the first call counts. `abandon` follows
+ * - *Parts*: the streams use it as their {@link QuicStreamCarrier}, and the sender as its {@link PacketSource}.
+ * - *End*: `close`, `fail` and `closeWith` notify the peer and the handler; only the first call counts. `abandon`
+ * follows
  *   when nothing is left to send, and frees the quiche connection.
  *
  * An error closes only this connection: the endpoint catches what its own calls throw, and the connection the rest.
  */
-export class QuicConnection implements Connection, StreamCarrier, PacketSource {
+export class QuicConnection implements Connection, QuicStreamCarrier, PacketSource {
   readonly initiator: boolean;
-  readonly path: Path;
+  readonly path: QuicPath;
   readonly buffers: BufferAccount;
   readonly ackDelay = new AckDelay();
-  /** Owned by the endpoint's `TurnQueue`, for which a flag is cheaper than a set of connections. */
+  /** Owned by the endpoint's `RunQueue`, for which a flag is cheaper than a set of connections. */
   scheduled = false;
-  private readonly endpoint: ConnectionHost;
-  private readonly handshake: Handshake;
-  private readonly streams: StreamSet;
+  private readonly endpoint: QuicConnectionHost;
+  private readonly handshake: QuicHandshake;
+  private readonly streams: QuicStreamSet;
   private readonly sender: DatagramSender;
   private readonly timer: ConnectionTimer;
-  private readonly upkeep: ConnectionUpkeep;
+  private readonly maintenance: ConnectionMaintenance;
   private readonly padding: PacerPadding | undefined;
   private quiche: NativeConnection | undefined;
   private handler: ConnectionHandler;
@@ -74,7 +79,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
   private identity: PeerIdentity | undefined;
   /** The cost of native calls for this peer, once its certificate is known. */
   private costs: CostAccount | undefined;
-  private place: InboxPlace;
+  private queue: PeerQueue;
   /** Present if the peer may send long packets. */
   private reassembly: Reassembly | undefined;
   /** Whether datagrams have arrived since the last scan for stopped streams. */
@@ -82,7 +87,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
 
   /** An accepted connection has no `target`, and gets its handler after the handshake. */
   constructor(
-    endpoint: ConnectionHost,
+    endpoint: QuicConnectionHost,
     remote: SocketAddress,
     target?: ConnectTarget,
     handler: ConnectionHandler = SILENT_CONNECTION_HANDLER,
@@ -90,15 +95,15 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     this.endpoint = endpoint;
     this.handler = handler;
     this.initiator = target !== undefined;
-    this.path = new Path(endpoint, remote, this.initiator);
-    this.place = endpoint.inbox.strangers;
+    this.path = new QuicPath(endpoint, remote, this.initiator);
+    this.queue = endpoint.inbox.unauthenticated;
     this.buffers = endpoint.buffers.open(this);
-    this.handshake = new Handshake(endpoint, target);
-    this.streams = new StreamSet(this, endpoint);
+    this.handshake = new QuicHandshake(endpoint, target);
+    this.streams = new QuicStreamSet(this, endpoint);
     this.sender = new DatagramSender(this, endpoint);
     this.padding = endpoint.backdatesPackets ? new PacerPadding() : undefined;
     this.timer = new ConnectionTimer(endpoint.clock, this.onTimer);
-    this.upkeep = new ConnectionUpkeep(endpoint.options, endpoint.counters, endpoint.clock, () => {
+    this.maintenance = new ConnectionMaintenance(endpoint.options, endpoint.counters, endpoint.clock, () => {
       if (this.usable) endpoint.schedule(this);
     });
   }
@@ -137,12 +142,12 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     return this.isConfirmed;
   }
 
-  get inboxPlace(): InboxPlace {
-    return this.place;
+  get peerQueue(): PeerQueue {
+    return this.queue;
   }
 
   get isSilent(): boolean {
-    return this.upkeep.isSilent;
+    return this.maintenance.isSilent;
   }
 
   get earlyData(): boolean {
@@ -160,7 +165,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     return this.initiator || this.wasOpen;
   }
 
-  /** Whether the last turn ended with data left to read. */
+  /** Whether the last poll ended with data left to read. */
   get isBehind(): boolean {
     return this.usable && this.streams.reader.isBehind;
   }
@@ -170,7 +175,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
   }
 
   get heardMs(): number {
-    return this.upkeep.lastReceivedMs;
+    return this.maintenance.lastReceivedMs;
   }
 
   readonly rttMs = (): number => this.native?.pathStats()?.rtt ?? 0;
@@ -187,7 +192,8 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
   ): Stream | undefined {
     const { native } = this;
     if (native === undefined || !this.usable) return undefined;
-    return this.streams.open(native, trafficClass, handler, options?.unidirectional === true);
+    const kind = options?.unidirectional === true ? 'unidirectional' : 'bidirectional';
+    return this.streams.open(native, kind, trafficClass, handler);
   }
 
   whyNotOpen(waitedMs: number): string {
@@ -195,16 +201,16 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
   }
 
   close(code: number, reason: string): void {
-    this.refuse({ by: 'local', code, message: reason, reason: 'CLOSED', wasOpen: this.wasOpen });
+    this.closeWith({ by: 'local', code, message: reason, reason: 'CLOSED', wasOpen: this.wasOpen });
   }
 
   keepOpen(untilMs: number): void {
-    this.upkeep.excusedUntilMs = untilMs;
+    this.maintenance.keptOpenUntilMs = untilMs;
   }
 
   /** Closes the connection after an internal error, or because it could not be started. */
   fail(message: string): void {
-    this.refuse(closedHere('transport', CLOSE_CODES.INTERNAL, message, this.wasOpen));
+    this.closeWith(closedLocally('transport', CLOSE_CODES.INTERNAL, message, this.wasOpen));
   }
 
   /**
@@ -228,7 +234,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     }
     if (!this.initiator) return;
     this.handshake.offerSession(native);
-    this.requestTurn();
+    this.requestPoll();
   }
 
   /**
@@ -240,7 +246,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
   receive(datagrams: Buffer, isLast: boolean, segmentBytes: number = datagrams.length, from?: SocketAddress): void {
     const { length } = datagrams;
     let at = 0;
-    transportMark[0] = 1;
+    enterTransport();
     try {
       while (at < length && this.native !== undefined) {
         const end = this.confirmed && this.native.batches ? length : Math.min(length, at + segmentBytes);
@@ -251,7 +257,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
         this.process(isLast && at === length);
       }
     } finally {
-      transportMark[0] = 0;
+      leaveTransport();
     }
   }
 
@@ -261,8 +267,10 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     const startMs = this.costs?.begin() ?? 0;
     let bytes = datagrams.length;
     try {
-      if (from === undefined) bytes = native.recv(datagrams, segmentBytes);
-      else if (!this.path.receiveFrom(native, datagrams, from)) return 0;
+      if (from !== undefined) {
+        if (!this.path.receiveFrom(native, datagrams, from)) return 0;
+      } else if ((datagrams[0] as number) < LONG_HEADER) bytes = native.recv(datagrams, segmentBytes);
+      else receiveEachPacket(native, datagrams);
     } catch (error) {
       // quiche records every protocol error by the peer, so any other error is an engine failure.
       if (this.state !== 'closed' && native.localError() === null && !native.isDraining()) throw error;
@@ -273,7 +281,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     const nowMs = this.endpoint.clock.nowMs();
     for (let left = bytes; left > 0; left -= segmentBytes) {
       const size = Math.min(left, segmentBytes);
-      this.upkeep.onReceived(nowMs, size);
+      this.maintenance.onReceived(nowMs, size);
       this.ackDelay.onDatagram(size, this.confirmed && this.usable);
     }
     return bytes;
@@ -303,30 +311,30 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     if (native === undefined || !path.acceptsReset(host, port)) return false;
     native.recv(Buffer.from(datagram));
     if (!native.isClosed()) return false;
-    this.requestTurn();
+    this.requestPoll();
     return true;
   }
 
-  /** Runs one turn: performs deferred reads, sends pending data, and sets the timer. */
-  runTurn(): void {
-    transportMark[0] = 1;
+  /** Performs deferred reads, sends pending data, and sets the timer. */
+  poll(): void {
+    enterTransport();
     try {
       this.readAndSend();
     } finally {
-      transportMark[0] = 0;
+      leaveTransport();
     }
   }
 
   private readAndSend(): void {
     const { native } = this;
     if (this.streams.reader.isPending) this.ackDelay.requestSend();
-    const isReading = native !== undefined && this.usable && this.streams.reader.runTurn(native);
-    if (isReading) this.requestTurn();
+    const isReading = native !== undefined && this.usable && this.streams.reader.beginIteration(native);
+    if (isReading) this.requestPoll();
     if (native !== undefined && this.usable && this.hasReceived) this.streams.readNotices(native);
     if (native !== undefined && this.usable && this.hasReceived) this.findStoppedStreams(native);
     // Data that arrived before the peer's CONNECTION_CLOSE is read first.
     if (!isReading && native?.isDraining() === true) this.finish(reasons.peerCloseReason(native, this.wasOpen));
-    const next = this.ackDelay.next(this.streams.writer.needsRoom, this.buffers.keptBytes > 0);
+    const next = this.ackDelay.next(this.streams.writer.isWindowLimited, this.buffers.keptBytes > 0);
     if (next === 'send') this.transmit();
     else if (next === 'again') this.endpoint.schedule(this);
     else if (next === 'wait') this.endpoint.lateAcks.add(this);
@@ -336,7 +344,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
   /** Sends immediately if `now`, otherwise batched at the end of this event-loop iteration. */
   requestFlush(now: boolean): void {
     if (now && this.usable) this.transmitGuarded();
-    else this.requestTurn();
+    else this.requestPoll();
   }
 
   onStream(stream: Stream): StreamHandler {
@@ -356,20 +364,23 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
       'a connection has stalled although the peer is reading; it is closed and replaced',
     );
     const message = `the connection has stalled: ${unsentBytes} bytes could not be sent although the peer is reading`;
-    this.refuse(closedHere('local', CLOSE_CODES.GOING_AWAY, message, this.wasOpen));
+    this.closeWith(closedLocally('local', CLOSE_CODES.GOING_AWAY, message, this.wasOpen));
   }
 
   /** Makes the client replace the connection. In-flight calls continue. */
   onWornOut(): void {
     if (this.initiator) this.handler.onWornOut?.(this);
     else this.streams.notices.add(NOTICE.WORN_OUT);
-    this.requestTurn();
+    this.requestPoll();
   }
 
   fill(native: NativeConnection, hasBacklog: boolean): 'done' | 'more' {
     if (!this.usable) return 'done';
-    this.padding?.fill(native);
-    return this.streams.fill(native, hasBacklog, this.upkeep.receivedBytes) ? 'more' : 'done';
+    // The losses may come from a path that drops large packets. Detecting that takes round trips, which the inflated
+    // estimate prolongs, and lost padding would stall the connection meanwhile.
+    const paddingPackets = this.padding?.fill(native) ?? 0;
+    if (paddingPackets > 0) this.sender.size?.useBaseSize(paddingPackets);
+    return this.streams.fill(native, hasBacklog, this.maintenance.receivedBytes) ? 'more' : 'done';
   }
 
   writePacket(native: NativeConnection, buffer: Buffer, segmentBytes: number = buffer.length): number {
@@ -387,38 +398,38 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
 
   /** Closes the connection if it is overdue or at a limit, releases stopped streams, and sends keep-alives. */
   housekeep(nowMs: number): void {
-    const { native, upkeep, streams } = this;
-    upkeep.keptMs = nowMs;
+    const { native, maintenance, streams } = this;
+    maintenance.lastHousekeepingMs = nowMs;
     if (this.state === 'closed') return;
     const { handshakeTimeoutMs, streamsMax } = this.endpoint.options;
     // `wasOpen` would be wrong here: 0-RTT data opens a server's side before the client has proved that it exists.
-    if (!this.confirmed && upkeep.isHandshakeOverdue(nowMs)) {
-      this.refuse(closedHere('timeout', 0, this.path.whyNoHandshake(handshakeTimeoutMs), false));
-    } else if (!this.initiator && this.usable && (upkeep.isTooOld(nowMs) || streams.isWornOut(streamsMax))) {
+    if (!this.confirmed && maintenance.isHandshakeOverdue(nowMs)) {
+      this.closeWith(closedLocally('timeout', 0, this.path.whyNoHandshake(handshakeTimeoutMs), false));
+    } else if (!this.initiator && this.usable && (maintenance.isTooOld(nowMs) || streams.isWornOut(streamsMax))) {
       const message = 'the connection has reached its maximum age or number of streams';
-      this.refuse(closedHere('local', CLOSE_CODES.GOING_AWAY, message, this.wasOpen));
+      this.closeWith(closedLocally('local', CLOSE_CODES.GOING_AWAY, message, this.wasOpen));
     }
-    this.buffers.countHidden(upkeep.receivedBytes, streams.reader.readBytes, this.sender.sentBytes);
+    this.buffers.countHidden(maintenance.receivedBytes, streams.reader.readBytes, this.sender.sentBytes);
     if (native === undefined || !this.usable) return;
     this.findStoppedStreams(native);
-    upkeep.countLosses(native, nowMs);
-    if (upkeep.keyUse >= KEY_USE_TO_CLOSE) {
+    maintenance.countLosses(native, nowMs);
+    if (maintenance.keyUse >= KEY_USE_TO_CLOSE) {
       const message = 'the connection has reached the packet limit of its encryption keys';
-      this.refuse(closedHere('local', CLOSE_CODES.GOING_AWAY, message, this.wasOpen));
+      this.closeWith(closedLocally('local', CLOSE_CODES.GOING_AWAY, message, this.wasOpen));
       return;
     }
-    if (upkeep.keyUse >= KEY_USE_TO_REPLACE || streams.lacksStreams(native, nowMs)) this.onWornOut();
-    if (this.padding?.check(native, streams.writer.sentBytes) === true) this.requestTurn();
+    if (maintenance.keyUse >= KEY_USE_TO_REPLACE || streams.isStarvedOfStreams(native, nowMs)) this.onWornOut();
+    if (this.padding?.check(native, streams.writer.sentBytes) === true) this.requestPoll();
     const isSwept = streams.sweep(native);
-    if ((this.initiator && upkeep.keepAlive(native, nowMs)) || isSwept) this.requestTurn();
+    if ((this.initiator && maintenance.keepAlive(native, nowMs)) || isSwept) this.requestPoll();
   }
 
   /** Closes the connection if the peer's certificate has expired or was put on the deny list. */
   recheckPeer(denied: ReadonlySet<string>, wallMs: number): void {
     if (this.peer === undefined || this.state === 'closed') return;
-    if (this.endpoint.peerCosts.isRefused(this.peer.fingerprint)) this.refuse(reasons.tooCostly(this.wasOpen));
+    if (this.endpoint.peerCosts.isRefused(this.peer.fingerprint)) this.closeWith(reasons.excessiveCpuUse(this.wasOpen));
     const reason = reasonToDisconnect(this.peer, denied, wallMs);
-    if (reason !== undefined) this.refuse(certificateRefused(reason, this.wasOpen));
+    if (reason !== undefined) this.closeWith(certificateRejected(reason, this.wasOpen));
   }
 
   /** Frees the quiche connection. Datagrams that arrive later are dropped. */
@@ -440,14 +451,14 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     if (this.state !== 'connecting' && this.state !== 'early') return;
     const verdict = this.handshake.verify(native);
     if ('fingerprint' in verdict) this.open(verdict);
-    else this.refuse(verdict);
+    else this.closeWith(verdict);
   }
 
   private open(peer: PeerIdentity): void {
     const { endpoint } = this;
     this.identity = peer;
     this.costs = endpoint.peerCosts.accountOf(peer.fingerprint);
-    this.place = endpoint.inbox.placeOf(peer.fingerprint);
+    this.queue = endpoint.inbox.queueOf(peer.fingerprint);
     const handler = this.initiator ? this.handler : endpoint.accept(this);
     if (handler === undefined) {
       this.close(CLOSE_CODES.GOING_AWAY, 'this node does not accept connections');
@@ -467,30 +478,30 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
       return;
     }
     // `fail` would send again.
-    this.finish(closedHere('transport', CLOSE_CODES.INTERNAL, `internal error: ${String(error)}`, this.wasOpen));
+    this.finish(closedLocally('transport', CLOSE_CODES.INTERNAL, `internal error: ${String(error)}`, this.wasOpen));
     this.abandon();
   }
 
   /** Sends at the end of this event-loop iteration. */
-  private requestTurn(): void {
+  private requestPoll(): void {
     this.ackDelay.requestSend();
     this.endpoint.schedule(this);
   }
 
   private readonly onTimer = (): void => {
-    if (this.confirmed && this.usable && this.upkeep.postponesTimeouts(this.endpoint.clock.nowMs())) {
+    if (this.confirmed && this.usable && this.maintenance.postponesTimeouts(this.endpoint.clock.nowMs())) {
       this.timer.set(POSTPONED_MS);
       return;
     }
     const startMs = this.costs?.begin() ?? 0;
-    transportMark[0] = 1;
+    enterTransport();
     try {
       if (this.native?.onTimeout() === true) this.sender.onTimeout();
     } catch (error) {
       this.fail(`internal error: ${String(error)}`);
       this.abandon();
     }
-    transportMark[0] = 0;
+    leaveTransport();
     this.sender.allowBurst();
     if (this.costs?.end(startMs, 0) === true) this.endpoint.refusePeer(this);
     this.transmitGuarded();
@@ -524,10 +535,9 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
 
   private send(native: NativeConnection): SendOutcome {
     // Handlers also call this and continue afterwards, so the mark is restored.
-    const mark = transportMark[0] as number;
-    transportMark[0] = 1;
+    const mark = enterTransport();
     const outcome = this.sender.send(native);
-    transportMark[0] = mark;
+    leaveTransport(mark);
     if (outcome !== 'done') this.ackDelay.requestSend();
     if (outcome === 'more') this.endpoint.schedule(this);
     else if (outcome === 'blocked') this.endpoint.waitForSocket(this);
@@ -545,7 +555,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
 
   /** quiche has no event for a stream that the peer has stopped, so all streams are scanned periodically. */
   private findStoppedStreams(native: NativeConnection): void {
-    if (!this.upkeep.isStopScanDue(this.streams.byId.size)) return;
+    if (!this.maintenance.isStopScanDue(this.streams.byId.size)) return;
     this.hasReceived = false;
     this.streams.writer.checkAllStopped(native);
     if (this.confirmed) this.handshake.saveFirstSession(native);
@@ -557,11 +567,16 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     if (this.state !== 'closed' && error !== null) this.finish(reasons.closeReasonOf(error, 'local', this.wasOpen));
     // quiche panics if it has to send a transport error while it writes with 0-RTT keys.
     if (this.initiator && !this.confirmed && native.isInEarlyData()) this.abandon();
-    else this.requestTurn();
+    else this.requestPoll();
+  }
+
+  /** The name under which the buffer budget calls {@link closeWith}. It is part of the released types. */
+  refuse(reason: CloseReason): void {
+    this.closeWith(reason);
   }
 
   /** Closes the connection from this side. The peer receives pending writes first, then the reason. */
-  refuse(reason: CloseReason): void {
+  closeWith(reason: CloseReason): void {
     if (this.state === 'closed') return;
     const { native } = this;
     this.sender.allowBurst();
@@ -589,7 +604,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     else endpoint.counters.handshakesFailed += 1;
     endpoint.ended(this);
     if (native === undefined) this.abandon();
-    else this.requestTurn();
+    else this.requestPoll();
     this.handler = SILENT_CONNECTION_HANDLER;
     queueMicrotask(() => this.guarded(() => handler.onClosed(this, reason)));
   }
@@ -599,10 +614,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     try {
       step();
     } catch (error) {
-      this.endpoint.logger.error(
-        { error: error instanceof Error ? error.stack : String(error) },
-        'closing a connection',
-      );
+      this.endpoint.logger.error({ error: isError(error) ? error.stack : String(error) }, 'closing a connection');
     }
   }
 }
@@ -617,16 +629,16 @@ const KEY_USE_TO_CLOSE = 0.9;
 const POSTPONED_MS = 100;
 
 /** What a connection needs from its endpoint: shared resources and callbacks. */
-export interface ConnectionHost extends StreamContext, SenderContext, HandshakeContext, PathContext {
+export interface QuicConnectionHost extends QuicStreamContext, SenderContext, HandshakeContext, PathContext {
   readonly address: SocketAddress;
   readonly backdatesPackets: boolean;
   readonly logger: Logger;
   readonly buffers: BufferBudget;
-  readonly inbox: Pick<Inbox<QuicConnection>, 'strangers' | 'placeOf'>;
-  readonly lateAcks: LateAcks;
-  /** Calls the connection's `runTurn` once, at the end of this event-loop iteration. */
+  readonly inbox: Pick<DatagramInbox<QuicConnection>, 'unauthenticated' | 'queueOf'>;
+  readonly lateAcks: DelayedAcks;
+  /** Calls the connection's `beginIteration` once, at the end of this event-loop iteration. */
   schedule(connection: QuicConnection): void;
-  /** Calls the connection's `runTurn` when the socket's send buffer has space again. */
+  /** Calls the connection's `beginIteration` when the socket's send buffer has space again. */
   waitForSocket(connection: QuicConnection): void;
   /** Returns the handler for an accepted connection, or `undefined` if the node is not listening. */
   accept(connection: QuicConnection): ConnectionHandler | undefined;
@@ -637,3 +649,20 @@ export interface ConnectionHost extends StreamContext, SenderContext, HandshakeC
   /** Later datagrams for the connection are dropped. */
   forget(connection: QuicConnection): void;
 }
+
+/**
+ * quiche drops the rest of a datagram after a packet whose keys it has discarded, contrary to RFC 9000, section 12.2.
+ * A retransmitted Handshake packet would then take the data behind it along, so each packet is passed separately.
+ * It takes one datagram: only datagrams with a short header arrive in batches.
+ */
+function receiveEachPacket(native: NativeConnection, datagram: Buffer): void {
+  let rest = datagram;
+  for (let packets = 1; rest.length > 0; packets += 1) {
+    const bytes = packets < PACKET_TYPES ? firstPacketBytes(rest) : rest.length;
+    native.recv(rest.subarray(0, bytes));
+    rest = rest.subarray(bytes);
+  }
+}
+
+/** Initial, 0-RTT, Handshake and 1-RTT. This limits the native calls that one datagram can cause. */
+const PACKET_TYPES = 4;

@@ -2,15 +2,16 @@ import { type Clock, LIMITS, type LoopBudget } from '../../../base/index.js';
 import type { ConnectionState } from '../../connection.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
 import type { NativeConnection } from '../native.js';
-import { takesFragments } from '../socket/connection-id.js';
+import { supportsFragments } from '../socket/connection-id.js';
 import { TransferSlice } from '../socket/datagram-socket.js';
 import { FRAGMENT_BYTES_MAX, Fragmenter, HEADER_BYTES } from '../socket/fragments.js';
+import { LONG_HEADER } from '../socket/long-header.js';
 import { LongPackets } from './long-packets.js';
-import type { NewAddress } from './new-address.js';
-import type { Path } from './path.js';
+import type { QuicPath } from './path.js';
 import { PathSize } from './path-size.js';
+import type { PathValidation } from './path-validation.js';
 
-/** `more`: the connection needs another turn. `blocked`: the socket's send buffer is full. */
+/** `more`: the connection needs another poll. `blocked`: the socket's send buffer is full. */
 export type SendOutcome = 'done' | 'more' | 'blocked';
 /** `paced`: the connection's timer resumes sending. */
 type BurstOutcome = SendOutcome | 'paced';
@@ -26,21 +27,21 @@ export class DatagramSender {
   private readonly source: PacketSource;
   private readonly context: SenderContext;
   /** Bytes that may still be sent before the peer's address is validated (RFC 9000, section 8.1). */
-  private allowance = Number.POSITIVE_INFINITY;
+  private unvalidatedBytesLeft = Number.POSITIVE_INFINITY;
   /** Whether quiche has bytes queued because of the burst limit or the pacer. */
   private hasBacklog = false;
   sentBytes = 0;
-  /** The approximate space that this turn's datagrams take in the receiver's socket buffer. */
+  /** The approximate space that this poll's datagrams take in the receiver's socket buffer. */
   private burst = 0;
   private readonly slice: TransferSlice;
   /** Packets sent since the clock was read for the slice. */
-  private unclockedPackets = 0;
+  private packetsSinceClockRead = 0;
   /** The size of datagrams to the peer. Once the handshake is complete, it is known and datagrams are batched. */
   size: PathSize | undefined;
   /** The IP address to which `size` applies. */
   private sizeHost = '';
   /** Whether the last handshake packets have been sent. They must arrive although the path MTU is still unknown. */
-  private isHandshakeOut = false;
+  private isHandshakeSent = false;
   /** The maximum size of a datagram, if quiche is configured for larger packets. */
   private pathBytes = Number.POSITIVE_INFINITY;
   /** Present if both sides requested long packets. */
@@ -56,17 +57,17 @@ export class DatagramSender {
 
   /** The peer's address is not validated, so nothing may be sent before something is received. */
   limitToReceived(): void {
-    this.allowance = 0;
+    this.unvalidatedBytesLeft = 0;
   }
 
   /** `bytes` have arrived from the address, so 3 times as many may be sent to it. */
   onReceived(bytes: number): void {
-    this.allowance += LIMITS.amplificationFactor * bytes;
+    this.unvalidatedBytesLeft += LIMITS.amplificationFactor * bytes;
   }
 
   /** The peer's address is validated. */
   unlimit(): void {
-    this.allowance = Number.POSITIVE_INFINITY;
+    this.unvalidatedBytesLeft = Number.POSITIVE_INFINITY;
   }
 
   /** quiche may produce packets larger than a datagram of `bytes`. They are fragmented, if the peer supports that. */
@@ -92,22 +93,22 @@ export class DatagramSender {
   send(native: NativeConnection): SendOutcome {
     const outcome = this.sendBurst(native);
     this.hasBacklog ||= outcome === 'paced';
-    if (!this.source.path.outlet.batch.flush()) return 'blocked';
+    if (!this.source.path.via.batch.flush()) return 'blocked';
     return outcome === 'paced' ? 'done' : outcome;
   }
 
   private sendBurst(native: NativeConnection): BurstOutcome {
     const { source } = this;
     const startMs = this.context.clock.nowMs();
-    if (source.confirmed) this.reviewPath(native, startMs);
+    if (source.confirmed) this.updatePathSize(native, startMs);
     const isLong = this.long?.packets.areAllowed(startMs, source.heardMs) === true;
     this.slice.begin(startMs, isLong);
     let outcome: SendOutcome = source.fill(native, this.hasBacklog);
-    this.unclockedPackets = 0;
+    this.packetsSinceClockRead = 0;
     for (;;) {
       // quiche 0.18 itself exceeds the anti-amplification limit. To stay below it, nothing is sent unless a whole
       // datagram is allowed.
-      if (this.allowance < LIMITS.initialDatagramBytesMin) return 'done';
+      if (this.unvalidatedBytesLeft < LIMITS.initialDatagramBytesMin) return 'done';
       if (this.isBurstOver(isLong)) {
         this.hasBacklog = true;
         return 'more';
@@ -127,12 +128,12 @@ export class DatagramSender {
   private isBurstOver(isLong: boolean): boolean {
     const { burstBytes, clock } = this.context;
     if (this.burst >= burstBytes) return true;
-    if (this.unclockedPackets < (isLong ? CLOCK_PACKETS.long : CLOCK_PACKETS.short)) return false;
-    this.unclockedPackets = 0;
+    if (this.packetsSinceClockRead < (isLong ? CLOCK_PACKETS.long : CLOCK_PACKETS.short)) return false;
+    this.packetsSinceClockRead = 0;
     return this.slice.isOver(clock.nowMs());
   }
 
-  private sendChallenge(native: NativeConnection, newAddress: NewAddress, nowMs: number): void {
+  private sendChallenge(native: NativeConnection, newAddress: PathValidation, nowMs: number): void {
     const { source } = this;
     newAddress.sendChallenge(
       native,
@@ -140,7 +141,7 @@ export class DatagramSender {
       (buffer) => source.writePacket(native, buffer),
       (packet, hasChallenge) => {
         const { host, port } = hasChallenge ? newAddress.address : source.path.remote;
-        source.path.outlet.socket.sendBytes(packet, host, port, () => undefined);
+        source.path.via.socket.sendBytes(packet, host, port, () => undefined);
         this.count(packet.length, 1);
       },
     );
@@ -150,23 +151,23 @@ export class DatagramSender {
     return this.size !== undefined && this.size.nextBytes > this.size.bytes;
   }
 
-  private reviewPath(native: NativeConnection, nowMs: number): void {
+  private updatePathSize(native: NativeConnection, nowMs: number): void {
     const { path, heardMs, usable } = this.source;
     const { newAddress } = path;
     if (newAddress !== undefined && usable) this.sendChallenge(native, newAddress, nowMs);
-    this.size ??= this.firstSize(native);
+    this.size ??= this.initialPathSize(native);
     const { size, long } = this;
     if (path.remote.host !== this.sizeHost) size.restart(nowMs);
     this.sizeHost = path.remote.host;
-    size.review(nowMs, heardMs);
+    size.update(nowMs, heardMs);
     if (long !== undefined && long.fragmenter.datagramBytes !== size.bytes) {
       long.fragmenter = new Fragmenter(native.destinationId(), size.bytes);
     }
   }
 
-  private firstSize(native: NativeConnection): PathSize {
+  private initialPathSize(native: NativeConnection): PathSize {
     let bytesMax = Math.min(native.probedBytesMax || native.maxSendUdpPayloadSize(), this.pathBytes);
-    if (this.pathBytes !== Number.POSITIVE_INFINITY && takesFragments(native.destinationId())) {
+    if (this.pathBytes !== Number.POSITIVE_INFINITY && supportsFragments(native.destinationId())) {
       bytesMax = Math.min(bytesMax, FRAGMENT_BYTES_MAX);
       const packets = new LongPackets(() => native.stats().lost, this.context.clock.nowMs());
       this.long = { packets, fragmenter: new Fragmenter(native.destinationId(), bytesMax) };
@@ -182,31 +183,31 @@ export class DatagramSender {
   /** Sends a packet in one datagram. Returns `done` if there was none. */
   private sendShort(native: NativeConnection, nowMs: number): BurstOutcome {
     const { size: pathSize } = this;
-    const { remote, outlet } = this.source.path;
-    const wanted = pathSize !== undefined && this.isHandshakeOut ? pathSize.nextBytes : LIMITS.initialDatagramBytesMin;
+    const { remote, via } = this.source.path;
+    const wanted = pathSize !== undefined && this.isHandshakeSent ? pathSize.nextBytes : LIMITS.initialDatagramBytesMin;
     // A probe is sent alone, because the kernel rejects a whole batch whose datagrams exceed the interface MTU.
     const segmentBytes = pathSize === undefined || wanted > pathSize.bytes ? 0 : pathSize.bytes;
-    const place = outlet.batch.next(remote.host, remote.port, segmentBytes);
-    const bytesMax = Math.min(this.allowance, wanted);
+    const slot = via.batch.next(remote.host, remote.port, segmentBytes);
+    const bytesMax = Math.min(this.unvalidatedBytesLeft, wanted);
     // quiche enforces the maximum itself, unless it is configured for long packets.
     const fits =
-      bytesMax >= place.length || (bytesMax === pathSize?.bytesMax && this.pathBytes === Number.POSITIVE_INFINITY);
+      bytesMax >= slot.length || (bytesMax === pathSize?.bytesMax && this.pathBytes === Number.POSITIVE_INFINITY);
     const run = bytesMax === segmentBytes ? this.runBuffer(native, segmentBytes) : undefined;
     if (run !== undefined) return this.sendRun(native, run, segmentBytes, nowMs);
-    const size = this.source.writePacket(native, fits ? place : place.subarray(0, bytesMax));
+    const size = this.source.writePacket(native, fits ? slot : slot.subarray(0, bytesMax));
     if (size === 0) return native.isPaced ? 'paced' : 'done';
-    this.isHandshakeOut ||= pathSize !== undefined && ((place[0] as number) & LONG_HEADER) === 0;
+    this.isHandshakeSent ||= pathSize !== undefined && ((slot[0] as number) & LONG_HEADER) === 0;
     pathSize?.onPacket(size, nowMs);
     this.count(size, 1);
-    return outlet.batch.add(size) ? 'more' : 'blocked';
+    return via.batch.add(size) ? 'more' : 'blocked';
   }
 
   /** The buffer for the rest of the batch and of the burst, if the engine may fill it with one call. */
   private runBuffer(native: NativeConnection, segmentBytes: number): Buffer | undefined {
     const { source } = this;
-    if (!native.batches || !this.isHandshakeOut || this.size?.isSettled !== true || !source.usable) return undefined;
+    if (!native.batches || !this.isHandshakeSent || this.size?.isSettled !== true || !source.usable) return undefined;
     const count = Math.ceil((this.context.burstBytes - this.burst) / (segmentBytes + DATAGRAM_OVERHEAD_BYTES));
-    return source.path.outlet.batch.rest(count);
+    return source.path.via.batch.rest(count);
   }
 
   /** Like {@link sendShort}, for as many packets as fit in `buffer`. */
@@ -215,12 +216,12 @@ export class DatagramSender {
     if (bytes === 0) return native.isPaced ? 'paced' : 'done';
     for (let left = bytes; left > 0; left -= segmentBytes) this.size?.onPacket(Math.min(left, segmentBytes), nowMs);
     this.count(bytes, Math.ceil(bytes / segmentBytes));
-    return this.source.path.outlet.batch.add(bytes) ? 'more' : 'blocked';
+    return this.source.path.via.batch.add(bytes) ? 'more' : 'blocked';
   }
 
   /** Sends a packet in as many datagrams as it needs. Returns `done` if there was none. */
   private sendLong(native: NativeConnection): BurstOutcome {
-    const { remote, outlet } = this.source.path;
+    const { remote, via } = this.source.path;
     const { packets, fragmenter } = this.long as NonNullable<DatagramSender['long']>;
     const size = this.source.writePacket(native, fragmenter.packet);
     if (size === 0) return native.isPaced ? 'paced' : 'done';
@@ -232,13 +233,13 @@ export class DatagramSender {
     }
     this.size?.onFragments(size);
     this.count(size, datagrams, 1);
-    return fragmenter.send(size, outlet.batch, remote.host, remote.port) ? 'more' : 'blocked';
+    return fragmenter.send(size, via.batch, remote.host, remote.port) ? 'more' : 'blocked';
   }
 
   private count(size: number, datagrams: number, packets: number = datagrams): void {
     const { counters } = this.context;
-    this.unclockedPackets += packets;
-    this.allowance -= size;
+    this.packetsSinceClockRead += packets;
+    this.unvalidatedBytesLeft -= size;
     this.sentBytes += size;
     this.burst += size + datagrams * DATAGRAM_OVERHEAD_BYTES;
     counters.datagramsSent += datagrams;
@@ -257,12 +258,12 @@ export class DatagramSender {
 
 /** What the sender needs from its connection. */
 export interface PacketSource {
-  readonly path: Path;
+  readonly path: QuicPath;
   readonly state: ConnectionState;
   readonly usable: boolean;
   readonly confirmed: boolean;
   readonly heardMs: number;
-  /** Passes the unsent bytes of the streams to quiche; see `StreamWriter.fill`. */
+  /** Passes the unsent bytes of the streams to quiche; see `QuicStreamWriter.fill`. */
   fill(native: NativeConnection, hasBacklog: boolean): 'done' | 'more';
   /**
    * Writes one packet into `buffer`, or several of `segmentBytes`. Returns their size, or 0 if there is nothing to
@@ -283,6 +284,5 @@ export interface SenderContext {
 /** The approximate overhead of a datagram in the receiver's socket buffer. */
 const DATAGRAM_OVERHEAD_BYTES = 1_024;
 const CLOSE_DATAGRAMS_MAX = 4;
-const LONG_HEADER = 0x80;
 /** The clock is read after this many packets. Four long packets fill a batch. */
 const CLOCK_PACKETS = { short: 8, long: 4 };

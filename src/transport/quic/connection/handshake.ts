@@ -1,5 +1,5 @@
 import type { Clock, PeerIdentity } from '../../../base/index.js';
-import { certificateRefused } from '../../close-reasons.js';
+import { certificateRejected } from '../../close-reasons.js';
 import type { CloseReason } from '../../connection.js';
 import type { ConnectTarget } from '../../endpoint.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
@@ -8,10 +8,10 @@ import { type SessionCache, sessionKey } from '../../tls/session-cache.js';
 import type { NativeConnection } from '../native.js';
 import type { TransportOptions } from '../options.js';
 import type { PeerCosts } from '../peer-costs.js';
-import { tooCostly } from './close-reason.js';
+import { excessiveCpuUse } from './close-reason.js';
 
 /** The TLS side of a connection: peer certificate verification and, on a client, resumption and 0-RTT data. */
-export class Handshake {
+export class QuicHandshake {
   /** Whether this side has offered 0-RTT data. */
   offeredEarlyData = false;
   /** Whether the handshake resumed a TLS session. */
@@ -56,8 +56,8 @@ export class Handshake {
     this.resumed = native.isResumed();
     const purpose = this.target === undefined ? 'client' : 'server';
     const check = certificates.check(native.peerCertChain(), purpose, this.target ?? {}, trust, clock.wallMs());
-    if (!check.accepted) return certificateRefused(check.why, false);
-    return peerCosts.isRefused(check.identity.fingerprint) ? tooCostly(false) : check.identity;
+    if (!check.accepted) return certificateRejected(check.why, false);
+    return peerCosts.isRefused(check.identity.fingerprint) ? excessiveCpuUse(false) : check.identity;
   }
 
   /** The connection is open. A session that the server did not accept is deleted. */

@@ -37,11 +37,11 @@ export class LongPackets {
     if (this.uncounted > 0) this.uncounted += COUNT_PACKETS;
   }
 
-  /** Call it once per burst. @param heardMs when the last datagram from the peer arrived */
-  areAllowed(nowMs: number, heardMs: number): boolean {
+  /** Call it once per burst. @param lastReceivedMs when the last datagram from the peer arrived */
+  areAllowed(nowMs: number, lastReceivedMs: number): boolean {
     const { isProbing } = this;
     this.isProbing = false;
-    if (isProbing || nowMs < this.pausedUntilMs || heardMs <= this.startedMs) return false;
+    if (isProbing || nowMs < this.pausedUntilMs || lastReceivedMs <= this.startedMs) return false;
     if (this.lostBefore === undefined || this.uncounted === 0) return true;
     const isDue = nowMs - this.countedMs >= (this.uncounted >= COUNT_PACKETS ? COUNT_MS : COUNT_FEW_MS);
     return !isDue || this.chargeLosses(nowMs, this.lostBefore);

@@ -1,5 +1,5 @@
 import type { NativeConnection } from '../native.js';
-import { takesNotices } from '../streams/notices.js';
+import { supportsNotices } from '../streams/notices.js';
 
 /**
  * Keeps quiche's RTT estimate from growing without bound after early losses.
@@ -26,17 +26,21 @@ export class PacerPadding {
     if (path === null) return false;
     const initialBytes = INITIAL_WINDOW_PACKETS * path.pmtu;
     if (streamBytes >= initialBytes) this.leftBytes = 0;
-    else if (path.cwnd < initialBytes && takesNotices(native)) this.leftBytes = initialBytes - streamBytes;
+    else if (path.cwnd < initialBytes && supportsNotices(native)) this.leftBytes = initialBytes - streamBytes;
     return (this.leftBytes ?? 0) > 0;
   }
 
-  /** Passes padding to quiche in small amounts, so that notices and streams are not queued behind much of it. */
-  fill(native: NativeConnection): void {
-    if (this.leftBytes === undefined) return;
+  /**
+   * Passes padding to quiche in small amounts, so that notices and streams are not queued behind much of it. Returns
+   * how many packets the queued padding fills.
+   */
+  fill(native: NativeConnection): number {
+    if (this.leftBytes === undefined || this.leftBytes <= 0) return 0;
     while (this.leftBytes > 0 && native.dgramSendQueueLen() < QUEUED_MAX) {
       native.dgramSend(PADDING);
       this.leftBytes -= PADDING.length;
     }
+    return native.dgramSendQueueLen();
   }
 }
 

@@ -29,13 +29,13 @@ export class PathSize implements DatagramSize {
   private sinceMs = Number.NEGATIVE_INFINITY;
   private largeBytes = 0;
   /** Evidence of a black hole from consecutive observations. */
-  private strikes = 0;
+  private blackHoleCount = 0;
   private checkedMs = Number.NEGATIVE_INFINITY;
   private hasSentSinceCheck = false;
   /** When a timer fired whose outcome has not been checked yet. */
   private timeoutMs = NEVER;
   private basePacketsLeft = 0;
-  private trial: Trial | undefined;
+  private sizeProbe: SizeProbe | undefined;
   /** The next search step runs when a packet from the peer arrives after this time. */
   private stepMs = NEVER;
   private isSearching = false;
@@ -57,20 +57,20 @@ export class PathSize implements DatagramSize {
   get nextBytes(): number {
     if (this.basePacketsLeft > 0) return BASE_BYTES;
     if (this.isDiscovering) return this.bytesMax;
-    const { trial } = this;
-    return trial !== undefined && trial.sizes.length < PROBES ? trial.bytes : this.bytes;
+    const { sizeProbe } = this;
+    return sizeProbe !== undefined && sizeProbe.sizes.length < PROBES ? sizeProbe.bytes : this.bytes;
   }
 
   /** A packet was sent in one datagram. */
   onPacket(size: number, nowMs: number): void {
     if (this.basePacketsLeft > 0) this.basePacketsLeft -= 1;
-    const { trial } = this;
-    if (trial === undefined || size <= this.bytes) {
+    const { sizeProbe } = this;
+    if (sizeProbe === undefined || size <= this.bytes) {
       this.onFragments(size);
       return;
     }
-    trial.before ??= this.feedback.losses();
-    if (trial.sizes.push(size) === PROBES) this.stepMs = nowMs + this.verdictMs();
+    sizeProbe.before ??= this.feedback.losses();
+    if (sizeProbe.sizes.push(size) === PROBES) this.stepMs = nowMs + this.lossDetectionMs();
   }
 
   /** A packet was sent in datagrams of at most `bytes`. */
@@ -82,33 +82,39 @@ export class PathSize implements DatagramSize {
 
   /** A quiche timer has fired. The next packets may be loss probes, which must get through. */
   onTimeout(nowMs: number): void {
-    if (this.largeBytes === 0 && this.trial === undefined && !this.isDiscovering) return;
-    this.basePacketsLeft = TIMEOUT_PACKETS;
+    if (this.largeBytes === 0 && this.sizeProbe === undefined && !this.isDiscovering) return;
+    this.useBaseSize(TIMEOUT_PACKETS);
     this.timeoutMs = Math.min(this.timeoutMs, nowMs);
+  }
+
+  /** The next packets must get through, so they have the size that every path carries. */
+  useBaseSize(packets: number): void {
+    this.basePacketsLeft = Math.max(this.basePacketsLeft, packets);
   }
 
   /** The path is unknown, so only the base size is safe until a search has found a larger one. */
   restart(nowMs: number): void {
     if (this.ceilingBytes === BASE_BYTES || this.isDiscovering) return;
     this.bytes = BASE_BYTES;
-    this.trial = undefined;
-    this.strikes = 0;
+    this.sizeProbe = undefined;
+    this.blackHoleCount = 0;
     this.largeBytes = 0;
     this.isSearching = true;
     // Packets that are still in flight must not count as lost probes.
-    this.stepMs = nowMs + this.verdictMs();
+    this.stepMs = nowMs + this.lossDetectionMs();
   }
 
-  /** Call it before each burst. @param heardMs when the last datagram from the peer arrived */
-  review(nowMs: number, heardMs: number): void {
-    if (this.isDiscovering) this.awaitDiscovery(nowMs, heardMs);
-    if (heardMs > this.stepMs) this.step(nowMs);
-    const isDue = heardMs > this.timeoutMs || (this.hasSentSinceCheck && heardMs > this.checkedMs + CHECK_MS);
+  /** Call it before each burst. @param lastReceivedMs when the last datagram from the peer arrived */
+  update(nowMs: number, lastReceivedMs: number): void {
+    if (this.isDiscovering) this.awaitDiscovery(nowMs, lastReceivedMs);
+    if (lastReceivedMs > this.stepMs) this.step(nowMs);
+    const isDue =
+      lastReceivedMs > this.timeoutMs || (this.hasSentSinceCheck && lastReceivedMs > this.checkedMs + CHECK_MS);
     if (isDue) this.checkForBlackHole(nowMs);
   }
 
-  private awaitDiscovery(nowMs: number, heardMs: number): void {
-    if (heardMs > this.timeoutMs) {
+  private awaitDiscovery(nowMs: number, lastReceivedMs: number): void {
+    if (lastReceivedMs > this.timeoutMs) {
       // An idle connection has no other packets that would use these up before the next probe.
       this.basePacketsLeft = 0;
       this.timeoutMs = NEVER;
@@ -129,10 +135,11 @@ export class PathSize implements DatagramSize {
     const lost = losses.lost - this.before.lost;
     // A shorter observation might see the losses of one queue overflow, and hardly any packet sent after them.
     if (lost === 0 || nowMs - this.sinceMs < OBSERVATION_MS_MIN + 2 * this.feedback.rttMs()) return;
-    const isHole = losses.lostBytes - this.before.lostBytes >= HOLE_SHARE * this.largeBytes;
-    if (this.largeBytes > 0) this.strikes = isHole ? this.strikes + Math.min(lost, STRIKES_MAX / 2) : 0;
+    const isBlackHole = losses.lostBytes - this.before.lostBytes >= BLACK_HOLE_SHARE * this.largeBytes;
+    if (this.largeBytes > 0)
+      this.blackHoleCount = isBlackHole ? this.blackHoleCount + Math.min(lost, BLACK_HOLE_COUNT_MAX / 2) : 0;
     this.observe(losses, nowMs);
-    if (this.strikes >= STRIKES_MAX) this.restart(nowMs);
+    if (this.blackHoleCount >= BLACK_HOLE_COUNT_MAX) this.restart(nowMs);
   }
 
   private observe(losses: Losses, nowMs: number): void {
@@ -143,19 +150,19 @@ export class PathSize implements DatagramSize {
 
   /** Ends the current trial, and starts the next one or a pause. */
   private step(nowMs: number): void {
-    const { trial } = this;
+    const { sizeProbe } = this;
     let next = this.ceilingBytes;
-    if (trial?.before !== undefined) {
+    if (sizeProbe?.before !== undefined) {
       const losses = this.feedback.losses();
-      const size = Math.min(...trial.sizes);
-      const hasArrived = losses.lostBytes - trial.before.lostBytes < (PROBES / 2) * size;
+      const size = Math.min(...sizeProbe.sizes);
+      const hasArrived = losses.lostBytes - sizeProbe.before.lostBytes < (PROBES / 2) * size;
       if (hasArrived) this.bytes = size;
       // Probes are only as large as the pending data. If they were below the trial's size, that is still unconfirmed.
-      next = hasArrived ? trial.bytes : (COMMON_BYTES.find((bytes) => bytes < trial.bytes) ?? BASE_BYTES);
+      next = hasArrived ? sizeProbe.bytes : (COMMON_BYTES.find((bytes) => bytes < sizeProbe.bytes) ?? BASE_BYTES);
       this.observe(losses, nowMs);
     }
     this.isSearching = next > this.bytes;
-    this.trial = this.isSearching ? { bytes: next, sizes: [] } : undefined;
+    this.sizeProbe = this.isSearching ? { bytes: next, sizes: [] } : undefined;
     this.stepMs = NEVER;
     if (this.bytes === this.ceilingBytes) this.pauseMs = PAUSE_MS_MIN;
     else if (!this.isSearching) {
@@ -165,8 +172,8 @@ export class PathSize implements DatagramSize {
   }
 
   /** How long quiche takes to learn whether a packet was lost: a probe timeout plus a round trip. */
-  private verdictMs(): number {
-    return VERDICT_MS_MIN + 4 * this.feedback.rttMs();
+  private lossDetectionMs(): number {
+    return LOSS_DETECTION_MS_MIN + 4 * this.feedback.rttMs();
   }
 }
 
@@ -185,7 +192,7 @@ interface Losses {
 }
 
 /** The probes for one size. */
-interface Trial {
+interface SizeProbe {
   readonly bytes: number;
   /** The sizes of the probes sent so far. */
   readonly sizes: number[];
@@ -201,13 +208,13 @@ const NEVER = Number.POSITIVE_INFINITY;
 const PROBES = 3;
 /** quiche sends at most this many packets for a probe timeout. */
 const TIMEOUT_PACKETS = 2;
-const HOLE_SHARE = 0.75;
+const BLACK_HOLE_SHARE = 0.75;
 /** Each lost packet is a strike, but one observation adds at most half of this number. */
-const STRIKES_MAX = 4;
+const BLACK_HOLE_COUNT_MAX = 4;
 const CHECK_MS = 100;
 /** Less than the shortest probe timeout, which is the peer's `max_ack_delay` of 25 ms. */
 const OBSERVATION_MS_MIN = 20;
-const VERDICT_MS_MIN = 30;
+const LOSS_DETECTION_MS_MIN = 30;
 const PAUSE_MS_MIN = 1_000;
 /** PMTU_RAISE_TIMER of RFC 8899. */
 const PAUSE_MS_MAX = 600_000;

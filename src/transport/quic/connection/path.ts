@@ -8,42 +8,42 @@ import {
 } from '../../../base/index.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
 import type { NativeConnection } from '../native.js';
-import type { Outlet } from '../socket/datagram-socket.js';
-import { askForReset } from '../socket/stateless-resets.js';
-import { takesNotices } from '../streams/notices.js';
-import { NewAddress } from './new-address.js';
+import type { BatchedSocket } from '../socket/datagram-socket.js';
+import { elicitReset } from '../socket/stateless-resets.js';
+import { supportsNotices } from '../streams/notices.js';
+import { PathValidation } from './path-validation.js';
 
 /**
  * The addresses of a connection: where its datagrams go, from which socket, and from where it accepts them.
  *
  * - *A client may migrate*, usually because of a NAT rebinding. The server accepts authenticated packets from anywhere,
- *   and sends to their source once that has answered a challenge ({@link NewAddress}).
+ *   and sends to their source once that has answered a challenge ({@link PathValidation}).
  * - *A server may respond from a different IP address* than the one dialled, because it listens on a wildcard address
  *   and its kernel chooses the source. The client accepts the address that responds to its handshake, and keeps sending
  *   to the dialled one.
  */
-export class Path {
+export class QuicPath {
   remote: SocketAddress;
   /** The socket that sends. A server uses the one on which its client's datagrams arrive. */
-  outlet: Outlet;
+  via: BatchedSocket;
   private readonly context: PathContext;
   private readonly isClient: boolean;
   /** The other IP address from which the server responds. */
   private alias: string | undefined;
-  private moving: NewAddress | undefined;
+  private validation: PathValidation | undefined;
   private triedMs = Number.NEGATIVE_INFINITY;
   /** What a client has observed of the server, to diagnose a failed handshake. */
   private isAnswered = false;
-  private answersSmall = false;
+  private respondsToSmall = false;
   private probes = 0;
-  private stray: SocketAddress | undefined;
+  private unexpectedSource: SocketAddress | undefined;
   private readonly startedMs: number;
 
   constructor(context: PathContext, remote: SocketAddress, isClient: boolean) {
     this.context = context;
     this.remote = remote;
     this.isClient = isClient;
-    this.outlet = context;
+    this.via = context;
     this.startedMs = context.clock.nowMs();
   }
 
@@ -53,36 +53,37 @@ export class Path {
   }
 
   /** The address to which the client appears to have migrated, while it is being validated. */
-  get newAddress(): NewAddress | undefined {
-    if (this.moving !== undefined && this.context.clock.nowMs() > this.moving.expiresMs) this.moving = undefined;
-    return this.moving;
+  get newAddress(): PathValidation | undefined {
+    if (this.validation !== undefined && this.context.clock.nowMs() > this.validation.expiresMs)
+      this.validation = undefined;
+    return this.validation;
   }
 
   /** Returns whether a datagram of this connection, received at `outlet`, comes from a known address of the peer. */
-  accepts(bytes: number, host: string, port: number, outlet: Outlet, isConfirmed: boolean): boolean {
+  accepts(bytes: number, host: string, port: number, via: BatchedSocket, isConfirmed: boolean): boolean {
     if (this.isClient && !isConfirmed) this.onHandshakeAnswer(host, port);
     if (!this.isPeer(host, port)) {
       const { newAddress } = this;
       if (newAddress?.address.host !== host || newAddress.address.port !== port) return false;
       newAddress.onReceived(bytes);
     }
-    if (!this.isClient) this.outlet = outlet;
+    if (!this.isClient) this.via = via;
     return true;
   }
 
   /** Returns whether a possible stateless reset comes from this connection's server. */
   acceptsReset(host: string, port: number): boolean {
     if (!this.isClient || !this.isPeer(host, port)) return false;
-    this.answersSmall ||= this.probes <= EARLY_PROBES;
+    this.respondsToSmall ||= this.probes <= EARLY_PROBES;
     return true;
   }
 
   /** Rate-limits {@link receiveFrom}: anyone who has seen the connection id can send datagrams from another address. */
-  mayMove(native: NativeConnection): boolean {
+  mayMigrate(native: NativeConnection): boolean {
     const nowMs = this.context.clock.nowMs();
-    if (this.isClient || nowMs - this.triedMs < MOVE_INTERVAL_MS) return false;
+    if (this.isClient || nowMs - this.triedMs < MIGRATION_INTERVAL_MS) return false;
     this.triedMs = nowMs;
-    return takesNotices(native);
+    return supportsNotices(native);
   }
 
   /**
@@ -98,16 +99,16 @@ export class Path {
       counters.droppedAddressMismatch += 1;
       return false;
     }
-    this.moving = new NewAddress(from, random, clock.nowMs());
-    this.moving.onReceived(datagram.length);
+    this.validation = new PathValidation(from, random, clock.nowMs());
+    this.validation.onReceived(datagram.length);
     return true;
   }
 
   /** The client has answered a challenge. */
   onResponse(native: NativeConnection, first: number, second: number): void {
-    if (this.moving?.isAnswer(first, second) !== true) return;
-    this.remote = this.moving.address;
-    this.moving = undefined;
+    if (this.validation?.isAnswer(first, second) !== true) return;
+    this.remote = this.validation.address;
+    this.validation = undefined;
     // The acknowledgement of this packet lets quiche detect what was lost at the old address.
     native.sendAckEliciting();
   }
@@ -115,10 +116,10 @@ export class Path {
   /**
    * Call it periodically during a client's handshake. If the server does not respond, probes it with small datagrams.
    */
-  probeSilence(nowMs: number): void {
+  probeIfUnresponsive(nowMs: number): void {
     if (this.isAnswered || nowMs - this.startedMs < SILENCE_MS) return;
     this.probes += 1;
-    askForReset(this.outlet.socket, this.remote);
+    elicitReset(this.via.socket, this.remote);
   }
 
   /** Describes why the handshake has not completed after `timeoutMs`. */
@@ -126,11 +127,11 @@ export class Path {
     const late = `no connection within ${timeoutMs} ms`;
     if (!this.isClient) return late;
     if (this.isAnswered) return `${late}: the peer answers, but the handshake loses packets or the peer is overloaded`;
-    if (this.stray !== undefined) {
-      const stray = formatAddress(unmappedAddress(this.stray));
-      return `answers from another address: ${late}, because the answers come from ${stray}; a NAT or load balancer has to translate both directions`;
+    if (this.unexpectedSource !== undefined) {
+      const unexpectedSource = formatAddress(unmappedAddress(this.unexpectedSource));
+      return `answers from another address: ${late}, because the answers come from ${unexpectedSource}; a NAT or load balancer has to translate both directions`;
     }
-    if (!this.answersSmall)
+    if (!this.respondsToSmall)
       return `no answer: ${late}; check the address, that the node is running, and that UDP is not blocked`;
     const needed = LIMITS.initialDatagramBytesMin;
     return `packets too large: ${late}, but the peer answers small datagrams; the path has to carry ${needed} bytes of UDP payload (or the peer is at its connection limit)`;
@@ -143,7 +144,7 @@ export class Path {
   /** Only a host that has seen the client's first packet knows the connection id, and TLS authenticates it. */
   private onHandshakeAnswer(host: string, port: number): void {
     if (port !== this.remote.port) {
-      this.stray = { host, port };
+      this.unexpectedSource = { host, port };
       return;
     }
     this.isAnswered = true;
@@ -151,14 +152,14 @@ export class Path {
   }
 }
 
-/** What a path needs from its endpoint, whose main socket is the {@link Outlet}. */
-export interface PathContext extends Outlet {
+/** What a path needs from its endpoint, whose main socket is the {@link BatchedSocket}. */
+export interface PathContext extends BatchedSocket {
   readonly clock: Clock;
   readonly random: Random;
   readonly counters: EndpointCounters;
 }
 
-const MOVE_INTERVAL_MS = 5;
+const MIGRATION_INTERVAL_MS = 5;
 /** A server that has not responded after this time is probed with small datagrams. */
 const SILENCE_MS = 500;
 /**

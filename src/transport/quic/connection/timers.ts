@@ -103,13 +103,13 @@ class LazyTimer {
 }
 
 /** The periodic work of a connection: keep-alives, timeouts, loss counters, and the scan for stopped streams. */
-export class ConnectionUpkeep {
+export class ConnectionMaintenance {
   private readonly startedMs: number;
   lastReceivedMs: number;
   /** When the connection's housekeeping last ran. */
-  keptMs: number;
+  lastHousekeepingMs: number;
   /** The idle timeout is suspended until this time. */
-  excusedUntilMs = 0;
+  keptOpenUntilMs = 0;
   private received = 0;
   receivedBytes = 0;
   /** The fraction of {@link packetsPerKeyMax} that the busier direction has used. May lag by a few seconds. */
@@ -135,7 +135,7 @@ export class ConnectionUpkeep {
     this.startedMs = clock.nowMs();
     this.lastReceivedMs = this.startedMs;
     this.lossesMs = this.startedMs;
-    this.keptMs = this.startedMs;
+    this.lastHousekeepingMs = this.startedMs;
   }
 
   /** Whether the peer has sent nothing beyond a client's first flight, which is one or two datagrams. */
@@ -154,10 +154,10 @@ export class ConnectionUpkeep {
    * process was itself blocked and has not read the peer's packets yet.
    */
   postponesTimeouts(nowMs: number): boolean {
-    if (nowMs - this.keptMs > BLOCKED_MS) {
-      this.excusedUntilMs = Math.max(this.excusedUntilMs, nowMs + EXCUSED_SILENCE_MS);
+    if (nowMs - this.lastHousekeepingMs > BLOCKED_MS) {
+      this.keptOpenUntilMs = Math.max(this.keptOpenUntilMs, nowMs + POSTPONE_AFTER_MS);
     }
-    return nowMs < this.excusedUntilMs && nowMs - this.lastReceivedMs > EXCUSED_SILENCE_MS;
+    return nowMs < this.keptOpenUntilMs && nowMs - this.lastReceivedMs > POSTPONE_AFTER_MS;
   }
 
   isHandshakeOverdue(nowMs: number): boolean {
@@ -237,7 +237,7 @@ const BUSY_MS = 5;
 /** Housekeeping runs every second, so a longer gap means that the event loop was blocked. */
 const BLOCKED_MS = 2_000;
 /** A shorter gap may be packet loss, whose recovery must not be delayed. */
-const EXCUSED_SILENCE_MS = 1_000;
+const POSTPONE_AFTER_MS = 1_000;
 const AGE_GRACE = 1.1;
 const LOSSES_MS = 5_000;
 const STOP_SCAN_STREAMS = 32;

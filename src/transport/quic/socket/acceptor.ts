@@ -1,6 +1,6 @@
 import { createHmac, timingSafeEqual } from 'node:crypto';
-import { CLOSE_CODES, type Clock, LIMITS, type Random, type SocketAddress } from '../../../base/index.js';
-import { closedHere } from '../../close-reasons.js';
+import { CLOSE_CODES, type Clock, LIMITS, type Random, type SocketAddress, TokenBucket } from '../../../base/index.js';
+import { closedLocally } from '../../close-reasons.js';
 import type { CloseReason } from '../../connection.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
 import type { Engine } from '../native.js';
@@ -9,7 +9,7 @@ import type { DatagramSocket } from './datagram-socket.js';
 import { type LongHeader, QUIC_VERSION_1 } from './long-header.js';
 
 /** The decision to accept a new connection. Both ids are set only if the client has answered a Retry. */
-export interface Admission {
+export interface AcceptDecision {
   /** The connection id in the client's first packet. */
   readonly originalId?: Buffer;
   /** The connection id that the Retry assigned. */
@@ -17,7 +17,7 @@ export interface Admission {
 }
 
 /** A datagram's source, and the socket that received it and sends the response. */
-export interface Arrival extends SocketAddress {
+export interface DatagramSource extends SocketAddress {
   readonly socket: DatagramSocket;
 }
 
@@ -31,11 +31,11 @@ interface AcceptorContext {
 }
 
 /** An accepted connection during its handshake. */
-interface Handshaking {
+interface HalfOpenConnection {
   readonly remote: SocketAddress;
   /** Whether the client has sent nothing since its first flight. */
   readonly isSilent: boolean;
-  refuse(reason: CloseReason): void;
+  closeWith(reason: CloseReason): void;
 }
 
 /**
@@ -61,7 +61,7 @@ export class Acceptor {
   }
 
   /** Returns how to accept the connection, or `undefined` if the datagram does not start one. */
-  admit(datagram: Buffer, header: LongHeader, from: Arrival, liveCount: number): Admission | undefined {
+  admit(datagram: Buffer, header: LongHeader, from: DatagramSource, liveCount: number): AcceptDecision | undefined {
     const { host, port } = from;
     const { counters, options, clock } = this.context;
     if (datagram.length < LIMITS.initialDatagramBytesMin) {
@@ -98,23 +98,23 @@ export class Acceptor {
       return { originalId: Buffer.from(proof), assignedId: Buffer.from(header.dcid) };
     }
     const { retryAboveHalfOpen } = options;
-    const isCrowded = retryAboveHalfOpen === 0 || this.halfOpen.size > retryAboveHalfOpen;
-    if (isCrowded || this.budget.wantsProof(host)) this.retry(header, from);
+    const isAboveRetryThreshold = retryAboveHalfOpen === 0 || this.halfOpen.size > retryAboveHalfOpen;
+    if (isAboveRetryThreshold || this.budget.requiresRetry(host)) this.retry(header, from);
     else return this.halfOpen.hasFreeSlot ? {} : this.refuse();
     return undefined;
   }
 
-  onHandshakeStart(connection: Handshaking, { originalId }: Admission): void {
+  onHandshakeStart(connection: HalfOpenConnection, { originalId }: AcceptDecision): void {
     this.halfOpen.add(connection, originalId !== undefined, this.context.clock.nowMs());
   }
 
   /** The handshake is complete, or the connection has ended. May be called more than once. */
-  onHandshakeEnd(connection: Handshaking): void {
+  onHandshakeEnd(connection: HalfOpenConnection): void {
     this.halfOpen.delete(connection);
   }
 
   /** The first datagram of a connection was not a valid client Initial. */
-  onGarbage(host: string): void {
+  onInvalidInitial(host: string): void {
     this.budget.spend(host, this.context.clock.nowMs());
   }
 
@@ -124,7 +124,7 @@ export class Acceptor {
     return undefined;
   }
 
-  private negotiateVersion(header: LongHeader, from: Arrival): void {
+  private negotiateVersion(header: LongHeader, from: DatagramSource): void {
     // The ids of an unknown version may have up to 255 bytes (RFC 8999). They are echoed unchanged.
     const answer = from.socket.sendBuffer;
     let at = answer.writeUInt8(0x80 | (this.context.random.int(128) & 0x7f), 0);
@@ -138,7 +138,7 @@ export class Acceptor {
     this.send(at, from);
   }
 
-  private retry(header: LongHeader, from: Arrival): void {
+  private retry(header: LongHeader, from: DatagramSource): void {
     const { engine, counters, clock } = this.context;
     const { host, port, socket } = from;
     const assignedId = this.newId(host);
@@ -148,7 +148,7 @@ export class Acceptor {
     this.send(size, from);
   }
 
-  private send(size: number, { host, port, socket }: Arrival): void {
+  private send(size: number, { host, port, socket }: DatagramSource): void {
     this.budget.spend(host, this.context.clock.nowMs());
     this.context.counters.datagramsSent += 1;
     this.context.counters.bytesSent += size;
@@ -169,7 +169,7 @@ const CLIENT_ID_BYTES_MIN = 8;
 class HalfOpenConnections {
   private readonly max: number;
   /** Oldest first. */
-  private readonly entries = new Map<Handshaking, Entry>();
+  private readonly entries = new Map<HalfOpenConnection, HalfOpenEntry>();
 
   constructor(max: number) {
     this.max = max;
@@ -179,12 +179,12 @@ class HalfOpenConnections {
     return this.entries.size;
   }
 
-  add(connection: Handshaking, isValidated: boolean, nowMs: number): void {
+  add(connection: HalfOpenConnection, isValidated: boolean, nowMs: number): void {
     this.entries.set(connection, { host: connection.remote.host, isValidated, startedMs: nowMs });
   }
 
   /** The handshake is complete, or the connection has ended. May be called more than once. */
-  delete(connection: Handshaking): void {
+  delete(connection: HalfOpenConnection): void {
     if (this.entries.size > 0) this.entries.delete(connection);
   }
 
@@ -200,15 +200,15 @@ class HalfOpenConnections {
     const isShareUsed = ofHost >= Math.max(1, Math.floor(this.max / 8));
     if (!isShareUsed && this.hasFreeSlot) return true;
     const replaced = this.oldest(isShareUsed ? host : undefined, nowMs);
-    replaced?.refuse(
-      closedHere('local', CLOSE_CODES.EXCESSIVE_LOAD, 'the handshake was dropped to admit another', false),
+    replaced?.closeWith(
+      closedLocally('local', CLOSE_CODES.EXCESSIVE_LOAD, 'the handshake was dropped to admit another', false),
     );
     return replaced !== undefined;
   }
 
   /** The oldest handshake, of `host` if given. Clients that have stopped sending are preferred. */
-  private oldest(host: string | undefined, nowMs: number): Handshaking | undefined {
-    let oldest: Handshaking | undefined;
+  private oldest(host: string | undefined, nowMs: number): HalfOpenConnection | undefined {
+    let oldest: HalfOpenConnection | undefined;
     for (const [connection, entry] of this.entries) {
       if (nowMs - entry.startedMs < LIMITS.handshakeGraceMs) break;
       if (host !== undefined && (entry.host !== host || !entry.isValidated)) continue;
@@ -219,7 +219,7 @@ class HalfOpenConnections {
   }
 }
 
-interface Entry {
+interface HalfOpenEntry {
   readonly host: string;
   readonly isValidated: boolean;
   readonly startedMs: number;
@@ -282,20 +282,18 @@ const MAC_BYTES = 32;
  * A flood uses up a second's budget within milliseconds, so only the first few are decrypted and the rest get a Retry.
  */
 export class SourceBudget {
-  private readonly all: Bucket = { left: ALL_PER_S, atMs: 0 };
-  private readonly bySource = new Map<string, Bucket>();
+  private readonly all = new TokenBucket(ALL_PER_S);
+  private readonly bySource = new Map<string, TokenBucket>();
 
   /** Whether there is budget left for a datagram from this address. */
   admits(host: string, nowMs: number): boolean {
-    if (refill(this.all, ALL_PER_S, nowMs) < 1) return false;
-    const source = this.bySource.get(host);
-    return source === undefined || refill(source, SOURCE_PER_S, nowMs) >= 1;
+    return this.all.refill(nowMs) && (this.bySource.get(host)?.refill(nowMs) ?? true);
   }
 
   /** Whether so much budget was wasted recently that this address must answer a Retry first. Call it after `admits`. */
-  wantsProof(host: string): boolean {
-    const left = this.bySource.get(host)?.left ?? SOURCE_PER_S;
-    return left < SOURCE_PER_S - SOURCE_UNPROVEN || this.all.left < ALL_PER_S - ALL_UNPROVEN;
+  requiresRetry(host: string): boolean {
+    const left = this.bySource.get(host)?.tokens ?? SOURCE_PER_S;
+    return left < SOURCE_PER_S - SOURCE_INVALID_BURST || this.all.tokens < ALL_PER_S - ALL_INVALID_BURST;
   }
 
   /** Charges for a datagram from this address that has not led to a connection yet. */
@@ -304,37 +302,26 @@ export class SourceBudget {
     if (source === undefined) {
       // Spoofed addresses can fill the table. The global budget then limits them.
       if (this.bySource.size >= SOURCES_MAX) this.bySource.clear();
-      source = { left: SOURCE_PER_S, atMs: nowMs };
+      source = new TokenBucket(SOURCE_PER_S);
+      source.refill(nowMs);
       this.bySource.set(host, source);
     }
-    source.left -= 1;
-    this.all.left -= 1;
+    source.tokens -= 1;
+    this.all.tokens -= 1;
   }
 
   /** The client at this address has answered its Retry. */
   refund(host: string): void {
     const source = this.bySource.get(host);
-    if (source !== undefined) source.left += 1;
-    this.all.left += 1;
+    if (source !== undefined) source.tokens += 1;
+    this.all.tokens += 1;
   }
-}
-
-interface Bucket {
-  left: number;
-  atMs: number;
-}
-
-/** Adds the tokens accrued since the last call, up to one second's worth. */
-function refill(bucket: Bucket, perS: number, nowMs: number): number {
-  bucket.left = Math.min(perS, bucket.left + ((nowMs - bucket.atMs) * perS) / 1_000);
-  bucket.atMs = nowMs;
-  return bucket.left;
 }
 
 export const SOURCE_PER_S = 100;
 export const ALL_PER_S = 500;
 /** The burst of garbage datagrams that is tolerated before a Retry is required. */
-const SOURCE_UNPROVEN = 8;
+const SOURCE_INVALID_BURST = 8;
 /** A single address must not cost all other clients a round trip. */
-const ALL_UNPROVEN = SOURCE_PER_S + SOURCE_UNPROVEN;
+const ALL_INVALID_BURST = SOURCE_PER_S + SOURCE_INVALID_BURST;
 const SOURCES_MAX = 4_096;

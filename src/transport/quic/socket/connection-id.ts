@@ -7,14 +7,14 @@ export const CONNECTION_ID_BYTES = 20;
  * sides thus know of the request from the first packet, when they must choose their packet size, and the handshake
  * authenticates it (RFC 9000, section 7.3).
  */
-export function newConnectionId(random: Random, takesFragments: boolean): Buffer {
+export function newConnectionId(random: Random, supportsFragments: boolean): Buffer {
   const id = Buffer.from(random.bytes(CONNECTION_ID_BYTES));
-  if (takesFragments) MARK.copy(id, MARK_AT);
+  if (supportsFragments) MARK.copy(id, MARK_AT);
   return id;
 }
 
 /** Whether the peer that chose this id requests long packets. */
-export function takesFragments(id: Uint8Array): boolean {
+export function supportsFragments(id: Uint8Array): boolean {
   return id.length === CONNECTION_ID_BYTES && MARK.equals(id.subarray(MARK_AT));
 }
 

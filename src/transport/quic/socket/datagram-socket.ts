@@ -8,12 +8,12 @@ import {
   LIMITS,
   type LoopBudget,
   type SocketAddress,
-  unmapped,
+  unmapIpv4,
 } from '../../../base/index.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
 import type { TransportOptions } from '../options.js';
+import { COALESCED_BYTES_MAX, CoalescedDatagrams } from './coalesced-datagrams.js';
 import { FRAGMENT } from './fragments.js';
-import { JOINED_BYTES_MAX, JoinedDatagrams } from './joined-datagrams.js';
 import { Segmentation } from './segmentation.js';
 import { handleOf, SocketOptions } from './socket-options.js';
 
@@ -37,7 +37,7 @@ export type DatagramListener = (
 ) => boolean;
 
 /** A socket with the batch that its connections share. */
-export interface Outlet {
+export interface BatchedSocket {
   readonly socket: DatagramSocket;
   readonly batch: DatagramBatch;
 }
@@ -58,7 +58,7 @@ export class DatagramSocket {
   sendBuffer = Buffer.allocUnsafeSlow(SEND_BUFFER_BYTES);
   /** `on` if UDP GSO and GRO are in use; otherwise the reason why not. */
   readonly segmentation: 'on' | string;
-  readonly joined: JoinedDatagrams;
+  readonly coalesced: CoalescedDatagrams;
   private readonly socket: dgram.Socket;
   private readonly settings: SocketSettings;
   private readonly options: SocketOptions | undefined;
@@ -69,12 +69,12 @@ export class DatagramSocket {
     socket: dgram.Socket,
     settings: SocketSettings,
     options: SocketOptions | string,
-    joined = new JoinedDatagrams(),
+    coalesced = new CoalescedDatagrams(),
   ) {
     const { address, port, family } = socket.address();
     this.socket = socket;
     this.settings = settings;
-    this.joined = joined;
+    this.coalesced = coalesced;
     this.address = { host: address, port };
     this.family = family === 'IPv6' ? 6 : 4;
     this.options = typeof options === 'string' ? undefined : options;
@@ -104,19 +104,19 @@ export class DatagramSocket {
     const socket = await bindSocket(this.mapped(host), { host, port: this.address.port }, true).finally(() => {
       if (!this.isClosed) this.options?.sharePort(false);
     });
-    return new DatagramSocket(socket.unref(), this.settings, await SocketOptions.of(socket), this.joined);
+    return new DatagramSocket(socket.unref(), this.settings, await SocketOptions.of(socket), this.coalesced);
   }
 
   onDatagram(budget: LoopBudget, listener: DatagramListener, onError: (error: Error) => void): void {
-    const { joined, kernel } = this;
+    const { coalesced, kernel } = this;
     const slice = new ReceiveSlice(this.socket, budget);
     this.socket.on('message', (message, { address, port }) => {
       slice.begin(message);
       let start = 0;
       let isWanted = true;
       do {
-        const firstEnd = kernel === undefined ? message.length : joined.end(message, start);
-        const end = firstEnd === message.length ? firstEnd : joined.runEnd(message, start, firstEnd);
+        const firstEnd = kernel === undefined ? message.length : coalesced.end(message, start);
+        const end = firstEnd === message.length ? firstEnd : coalesced.runEnd(message, start, firstEnd);
         const isLast = end === message.length;
         const datagrams = start === 0 && isLast ? message : message.subarray(start, end);
         isWanted = listener(datagrams, address, port, isLast, firstEnd - start);
@@ -137,7 +137,7 @@ export class DatagramSocket {
   send(size: number, host: string, port: number, segmentBytes = 0): boolean {
     const { kernel } = this;
     if (this.isClosed) return true;
-    if (kernel !== undefined && !this.cutAt(kernel, size, host, segmentBytes)) return false;
+    if (kernel !== undefined && !this.useSegmentSize(kernel, size, host, segmentBytes)) return false;
     if (kernel === undefined || kernel.segmentBytes === 0) this.socket.send(this.sendBuffer, 0, size, port, host);
     else this.socket.send(this.sendBuffer, 0, size, port, host, kernel.watch(host));
     if (this.socket.getSendQueueSize() === 0) return true;
@@ -153,7 +153,7 @@ export class DatagramSocket {
     if (this.isClosed) return;
     const isLarge = bytes.length > LIMITS.initialDatagramBytesMin;
     // With GSO on, the kernel does not fragment a datagram, and rejects it on some paths.
-    if (!this.isBlocked()) this.kernel?.cutAt(0);
+    if (!this.isBlocked()) this.kernel?.setSegmentSize(0);
     if (isLarge) this.options?.allowFragments(true, this.family);
     this.socket.send(bytes, 0, bytes.length, port, host, sent);
     if (isLarge) this.options?.allowFragments(false, this.family);
@@ -168,9 +168,9 @@ export class DatagramSocket {
    * Sets the GSO segment size for the next message. It cannot change while queued messages depend on the current size.
    * In that case this returns false, and the datagram is lost.
    */
-  private cutAt(kernel: Segmentation, size: number, host: string, segmentBytes: number): boolean {
-    if (segmentBytes === 0 ? kernel.keepsWhole(size, host) : kernel.segmentBytes === segmentBytes) return true;
-    return !this.isBlocked() && kernel.cutAt(segmentBytes);
+  private useSegmentSize(kernel: Segmentation, size: number, host: string, segmentBytes: number): boolean {
+    if (segmentBytes === 0 ? kernel.fitsOneDatagram(size, host) : kernel.segmentBytes === segmentBytes) return true;
+    return !this.isBlocked() && kernel.setSegmentSize(segmentBytes);
   }
 
   /** How many bytes are queued for the kernel. */
@@ -190,7 +190,7 @@ export class DatagramSocket {
 
   /** Like {@link resolve} without the resolver. Returns `undefined` if `host` is a name. */
   literal(host: string): string | undefined {
-    return net.isIP(host) === 0 ? undefined : this.mapped(unmapped(canonical(host)));
+    return net.isIP(host) === 0 ? undefined : this.mapped(unmapIpv4(canonical(host)));
   }
 
   close(): Promise<void> {
@@ -208,7 +208,7 @@ export class DatagramSocket {
   }
 
   private onlyIpv6(): boolean {
-    return this.family === 6 && this.address.host !== '::' && unmapped(this.address.host) === this.address.host;
+    return this.family === 6 && this.address.host !== '::' && unmapIpv4(this.address.host) === this.address.host;
   }
 
   private mapped(host: string): string {
@@ -248,7 +248,7 @@ async function bindSocket(host: string, listen: SocketAddress, reuseAddr: boolea
 /** Enables UDP GSO and GRO. Returns the reason if that is not possible. */
 function startSegmentation(options: SocketOptions | string): Segmentation | string {
   if (typeof options === 'string') return options;
-  const isKnown = options.setSegmentBytes(0) && options.joinDatagrams();
+  const isKnown = options.setSegmentBytes(0) && options.enableGro();
   return isKnown ? new Segmentation(options) : 'the kernel does not support UDP_SEGMENT and UDP_GRO';
 }
 
@@ -331,7 +331,7 @@ export class DatagramBatch {
    */
   next(host: string, port: number, segmentBytes: number): Buffer {
     const { socket } = this;
-    const isCut = segmentBytes > 0 && segmentBytes <= JOINED_BYTES_MAX && socket.cuts(host, segmentBytes);
+    const isCut = segmentBytes > 0 && segmentBytes <= COALESCED_BYTES_MAX && socket.cuts(host, segmentBytes);
     const wanted = isCut ? segmentBytes : 0;
     if (this.bytes > 0 && (this.port !== port || this.host !== host || this.segmentBytes !== wanted)) this.flush();
     this.host = host;
@@ -431,7 +431,7 @@ class ReceiveSlice {
     if (this.isOpen || message.length < LARGE_BYTES) return;
     this.isOpen = true;
     this.slice.begin(performance.now(), message[0] === FRAGMENT);
-    setImmediate(this.endTurn);
+    setImmediate(this.endIteration);
   }
 
   /** Call it after handling a message. */
@@ -440,7 +440,7 @@ class ReceiveSlice {
     this.isStopped = handleOf(this.socket).recvStop?.() === 0;
   }
 
-  private readonly endTurn = (): void => {
+  private readonly endIteration = (): void => {
     this.isOpen = false;
     if (!this.isStopped) return;
     this.isStopped = false;

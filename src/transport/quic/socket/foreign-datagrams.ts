@@ -1,7 +1,7 @@
-import { type Clock, type Logger, type SocketAddress, unmapped } from '../../../base/index.js';
+import { type Clock, isError, type Logger, type SocketAddress, unmapIpv4 } from '../../../base/index.js';
 import { type DatagramChannel, type DatagramOptions, type DatagramReceiver, isQuicByte } from '../../endpoint.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
-import type { Arrival } from './acceptor.js';
+import type { DatagramSource } from './acceptor.js';
 import type { DatagramSocket } from './datagram-socket.js';
 
 /** Sends and receives the datagrams of another protocol on the socket of a QUIC endpoint. */
@@ -15,7 +15,7 @@ export class ForeignDatagrams implements DatagramChannel {
   private bytesMax = 0;
   private isClosed = false;
   /** The datagram that the receiver is handling. A response is sent from the socket that received it. */
-  private arrival: Arrival | undefined;
+  private arrival: DatagramSource | undefined;
 
   constructor(socket: ForeignDatagrams['socket'], counters: EndpointCounters, logger: Logger, clock: Clock) {
     this.socket = socket;
@@ -35,7 +35,7 @@ export class ForeignDatagrams implements DatagramChannel {
     this.receiver = undefined;
   }
 
-  receive(bytes: Uint8Array, from: Arrival): void {
+  receive(bytes: Uint8Array, from: DatagramSource): void {
     if (this.receiver === undefined || bytes.length > this.bytesMax) {
       this.counters.foreignDropped += 1;
       return;
@@ -43,9 +43,9 @@ export class ForeignDatagrams implements DatagramChannel {
     this.counters.foreignReceived += 1;
     this.arrival = from;
     try {
-      this.receiver(bytes, { host: unmapped(from.host), port: from.port });
+      this.receiver(bytes, { host: unmapIpv4(from.host), port: from.port });
     } catch (error) {
-      this.logger.error({ error: error instanceof Error ? error.stack : String(error) }, 'a datagram handler threw');
+      this.logger.error({ error: isError(error) ? error.stack : String(error) }, 'a datagram handler threw');
     }
     this.arrival = undefined;
   }

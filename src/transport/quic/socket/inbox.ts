@@ -17,25 +17,25 @@ import { freeMemory } from './datagram-socket.js';
  * single queue that holds 10,000 small datagrams. Node.js reads only 32 of them per iteration. So while there are more,
  * most iterations are short: they skip the queued datagrams.
  */
-export class Inbox<Connection extends { readonly inboxPlace: InboxPlace }> {
+export class DatagramInbox<Connection extends { readonly peerQueue: PeerQueue }> {
   /** The queue shared by all connections whose peer is not authenticated yet. */
-  readonly strangers = new InboxPlace();
+  readonly unauthenticated = new PeerQueue();
   private readonly clock: Clock;
   private readonly budget: LoopBudget;
   private readonly handle: DatagramHandler<Connection>;
-  private readonly places = new Map<string, InboxPlace>();
+  private readonly queues = new Map<string, PeerQueue>();
   /** The peers with queued datagrams, in round-robin order. */
-  private readonly waiting: InboxPlace[] = [];
-  private turn = 0;
-  private arrivedInTurn = 0;
+  private readonly waiting: PeerQueue[] = [];
+  private iteration = 0;
+  private arrivedInIteration = 0;
   private isScheduled = false;
   /** Whether this event-loop iteration is short, because more datagrams are probably in the socket buffer. */
-  isShortTurn = false;
+  isShortIteration = false;
   /** How many consecutive iterations were short. */
-  private shortTurns = 0;
-  /** The GRO message being received, and how many consecutive bytes of it went to `messagePlace`. */
+  private shortIterations = 0;
+  /** The GRO message being received, and how many consecutive bytes of it went to `messageQueue`. */
   private message: ArrayBufferLike | undefined;
-  private messagePlace: InboxPlace | undefined;
+  private messageQueue: PeerQueue | undefined;
   private messageBytes = 0;
 
   /** @param handle must not throw */
@@ -46,14 +46,14 @@ export class Inbox<Connection extends { readonly inboxPlace: InboxPlace }> {
   }
 
   /** The queue of a certificate, shared by all its connections. */
-  placeOf(fingerprint: string): InboxPlace {
-    let place = this.places.get(fingerprint);
-    if (place === undefined) {
-      if (this.places.size >= PLACES_MAX) this.places.clear();
-      place = new InboxPlace();
-      this.places.set(fingerprint, place);
+  queueOf(fingerprint: string): PeerQueue {
+    let queue = this.queues.get(fingerprint);
+    if (queue === undefined) {
+      if (this.queues.size >= QUEUES_MAX) this.queues.clear();
+      queue = new PeerQueue();
+      this.queues.set(fingerprint, queue);
     }
-    return place;
+    return queue;
   }
 
   /**
@@ -63,23 +63,23 @@ export class Inbox<Connection extends { readonly inboxPlace: InboxPlace }> {
    * @param segmentBytes the size of each but the last, if the buffer holds several datagrams
    */
   add(connection: Connection, datagram: Buffer, isLast: boolean, segmentBytes: number = datagram.length): boolean {
-    const { inboxPlace: place } = connection;
-    this.arrivedInTurn += 1;
+    const { peerQueue: queue } = connection;
+    this.arrivedInIteration += 1;
     if (!this.isScheduled) this.schedule();
-    const isWhole = this.endsWholeMessage(place, datagram, isLast);
-    if (place.turn !== this.turn) {
-      place.turn = this.turn;
-      place.spentMs = 0;
+    const isWhole = this.endsWholeMessage(queue, datagram, isLast);
+    if (queue.iteration !== this.iteration) {
+      queue.iteration = this.iteration;
+      queue.spentMs = 0;
     }
-    if (place.datagrams.length === 0 && place.spentMs < this.budget.sliceMs('peerDatagrams')) {
-      this.run(place, { connection, datagram, segmentBytes, isLast, isWhole });
+    if (queue.datagrams.length === 0 && queue.spentMs < this.budget.sliceMs('peerDatagrams')) {
+      this.run(queue, { connection, datagram, segmentBytes, isLast, isWhole });
       return true;
     }
     const bytes = datagram.length + OVERHEAD_BYTES;
-    if (place.bytes + bytes > PEER_BYTES_MAX) return false;
-    if (place.datagrams.length === 0) this.waiting.push(place);
-    place.datagrams.push({ connection, datagram, segmentBytes, isLast, isWhole });
-    place.bytes += bytes;
+    if (queue.bytes + bytes > PEER_BYTES_MAX) return false;
+    if (queue.datagrams.length === 0) this.waiting.push(queue);
+    queue.datagrams.push({ connection, datagram, segmentBytes, isLast, isWhole });
+    queue.bytes += bytes;
     return true;
   }
 
@@ -87,70 +87,70 @@ export class Inbox<Connection extends { readonly inboxPlace: InboxPlace }> {
    * Whether the datagram ends a message that belongs entirely to this peer, whose memory can then be freed. Datagrams
    * of other peers, or of the other protocol on the port, may be needed for longer.
    */
-  private endsWholeMessage(place: InboxPlace, { buffer, length }: Buffer, isLast: boolean): boolean {
-    if (buffer !== this.message || place !== this.messagePlace) this.messageBytes = 0;
+  private endsWholeMessage(queue: PeerQueue, { buffer, length }: Buffer, isLast: boolean): boolean {
+    if (buffer !== this.message || queue !== this.messageQueue) this.messageBytes = 0;
     this.messageBytes += length;
     this.message = isLast ? undefined : buffer;
-    this.messagePlace = place;
+    this.messageQueue = queue;
     return isLast && this.messageBytes === buffer.byteLength;
   }
 
   private schedule(): void {
     this.isScheduled = true;
-    setImmediate(this.endTurn);
+    setImmediate(this.endIteration);
   }
 
   /** Handles queued datagrams for a short time, so that the event loop soon returns to newly arriving ones. */
-  private readonly endTurn = (): void => {
+  private readonly endIteration = (): void => {
     const { waiting, clock } = this;
-    const hasMore = this.arrivedInTurn >= SOCKET_BATCH;
-    this.isShortTurn = hasMore && this.shortTurns < SHORT_TURNS_MAX;
-    this.shortTurns = this.isShortTurn ? this.shortTurns + 1 : 0;
+    const hasMore = this.arrivedInIteration >= SOCKET_BATCH;
+    this.isShortIteration = hasMore && this.shortIterations < SHORT_ITERATIONS_MAX;
+    this.shortIterations = this.isShortIteration ? this.shortIterations + 1 : 0;
     this.isScheduled = false;
-    this.arrivedInTurn = 0;
-    this.turn += 1;
-    if (this.isShortTurn) this.schedule();
-    if (waiting.length === 0 || this.isShortTurn) return;
+    this.arrivedInIteration = 0;
+    this.iteration += 1;
+    if (this.isShortIteration) this.schedule();
+    if (waiting.length === 0 || this.isShortIteration) return;
     const endMs = clock.nowMs() + this.budget.sliceMs('datagramBacklog');
     do {
-      const place = waiting.shift() as InboxPlace;
-      place.spentMs = 0;
-      while (place.datagrams.length > 0 && place.spentMs < WAITING_PEER_MS) this.runNext(place);
-      if (place.datagrams.length > 0) waiting.push(place);
+      const queue = waiting.shift() as PeerQueue;
+      queue.spentMs = 0;
+      while (queue.datagrams.length > 0 && queue.spentMs < WAITING_PEER_MS) this.runNext(queue);
+      if (queue.datagrams.length > 0) waiting.push(queue);
     } while (waiting.length > 0 && clock.nowMs() < endMs);
     if (waiting.length > 0) this.schedule();
   };
 
-  private runNext(place: InboxPlace): void {
-    const next = place.datagrams.shift() as Arrived;
-    place.bytes -= next.datagram.length + OVERHEAD_BYTES;
-    this.run(place, next);
+  private runNext(queue: PeerQueue): void {
+    const next = queue.datagrams.shift() as QueuedDatagram;
+    queue.bytes -= next.datagram.length + OVERHEAD_BYTES;
+    this.run(queue, next);
   }
 
-  private run(place: InboxPlace, { connection, datagram, segmentBytes, isLast, isWhole }: Arrived): void {
+  private run(queue: PeerQueue, { connection, datagram, segmentBytes, isLast, isWhole }: QueuedDatagram): void {
     const startMs = this.clock.nowMs();
     this.handle(connection as Connection, datagram, isLast, segmentBytes);
     if (isWhole) freeMemory(datagram);
     const tookMs = this.clock.nowMs() - startMs;
-    place.spentMs += tookMs;
+    queue.spentMs += tookMs;
     this.budget.spend('peerDatagrams', tookMs);
   }
 }
 
-/** The {@link Inbox}'s queue and time accounting for one peer. */
-export class InboxPlace {
-  readonly datagrams = new FixedQueue<Arrived>();
+/** The {@link DatagramInbox}'s queue and time accounting for one peer. */
+export class PeerQueue {
+  readonly datagrams = new FixedQueue<QueuedDatagram>();
   /** The memory used by queued datagrams. */
   bytes = 0;
-  /** The time spent on this peer's datagrams in iteration number `turn`. */
+  /** The time spent on this peer's datagrams in the numbered `iteration`. */
   spentMs = 0;
-  turn = 0;
-  /** The time that this peer's connections spent reading and sending at the end of iteration number `sendTurn`. */
+  iteration = 0;
+  /** The time that this peer's connections spent reading and sending at the end of iteration number `sendIteration`. */
   sendMs = 0;
-  sendTurn = 0;
+  sendIteration = 0;
 }
 
-interface Arrived {
+interface QueuedDatagram {
   /** The connection that was passed to `add`. */
   readonly connection: unknown;
   readonly datagram: Buffer;
@@ -169,11 +169,11 @@ type DatagramHandler<Connection> = (
 
 /** How long one peer's queued datagrams are handled before moving on to the next peer. */
 const WAITING_PEER_MS = 0.5;
-const SHORT_TURNS_MAX = 7;
+const SHORT_ITERATIONS_MAX = 7;
 /** Node.js reads at most this many datagrams from a socket per event-loop iteration. */
 const SOCKET_BATCH = 32;
 /** More than a connection has in flight. Beyond it, the peer has to retransmit, as with a full socket buffer. */
 const PEER_BYTES_MAX = 16 * 1024 * 1024;
 /** The approximate memory overhead of a datagram in Node.js. */
 const OVERHEAD_BYTES = 512;
-const PLACES_MAX = 65_536;
+const QUEUES_MAX = 65_536;

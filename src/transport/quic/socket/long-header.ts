@@ -12,6 +12,8 @@ export interface LongHeader {
 
 export type LongHeaderType = 'initial' | 'zeroRtt' | 'handshake' | 'retry' | 'versionNegotiation';
 
+/** The bit of a packet's first byte that marks a long header. */
+export const LONG_HEADER = 0x80;
 export const QUIC_VERSION_1 = 1;
 /** Maximum length of a connection id in version 1. */
 const CONNECTION_ID_BYTES_MAX = 20;
@@ -28,7 +30,7 @@ const EMPTY = Buffer.alloc(0);
 export function parseLongHeader(datagram: Buffer): LongHeader | undefined {
   if (datagram.length < 7) return undefined;
   const first = datagram[0] ?? 0;
-  if ((first & 0x80) === 0) return undefined;
+  if ((first & LONG_HEADER) === 0) return undefined;
   const version = datagram.readUInt32BE(1);
   let at = 5;
   const dcidLength = datagram[at] ?? 0;
@@ -48,17 +50,33 @@ export function parseLongHeader(datagram: Buffer): LongHeader | undefined {
   const type = TYPES[(first >> 4) & 3] ?? 'initial';
   if (type !== 'initial') return { version, type, dcid, scid, token: EMPTY };
   const token = readToken(datagram, at);
-  if (token === undefined || !hasPacket(datagram, token.byteOffset - datagram.byteOffset + token.length))
+  if (token === undefined || packetEnd(datagram, token.byteOffset - datagram.byteOffset + token.length) < 0)
     return undefined;
   return { version, type, dcid, scid, token };
 }
 
-/** Whether the length field after the token fits the datagram. This filters out most random datagrams. */
-function hasPacket(datagram: Buffer, at: number): boolean {
+/**
+ * The size of a datagram's first packet (RFC 9000, section 12.2). A packet without a valid length field extends to the
+ * end of the datagram.
+ */
+export function firstPacketBytes(datagram: Buffer): number {
+  const header = parseLongHeader(datagram);
+  if (header?.version !== QUIC_VERSION_1 || header.type === 'retry') return datagram.length;
+  const lastField = header.type === 'initial' ? header.token : header.scid;
+  const end = packetEnd(datagram, lastField.byteOffset - datagram.byteOffset + lastField.length);
+  return end < 0 ? datagram.length : end;
+}
+
+/**
+ * The end of the packet whose length field is at `at`, or -1 if the packet does not fit the datagram. This filters out
+ * most random datagrams.
+ */
+function packetEnd(datagram: Buffer, at: number): number {
   const lengthBytes = 1 << ((datagram[at] ?? 0) >> 6);
-  if (lengthBytes > 4 || at + lengthBytes > datagram.length) return false;
+  if (lengthBytes > 4 || at + lengthBytes > datagram.length) return -1;
   const length = readInteger(datagram, at, lengthBytes);
-  return length >= PACKET_BYTES_MIN && at + lengthBytes + length <= datagram.length;
+  const end = at + lengthBytes + length;
+  return length >= PACKET_BYTES_MIN && end <= datagram.length ? end : -1;
 }
 
 const TYPES: readonly LongHeaderType[] = ['initial', 'zeroRtt', 'handshake', 'retry'];

@@ -14,7 +14,7 @@ export class Segmentation {
   private readonly nowMs: () => number;
   /** The smallest rejected size, by host. */
   private readonly rejections = new Map<string, { readonly bytes: number; readonly untilMs: number }>();
-  private watched: Watch | undefined;
+  private watched: WatchedSend | undefined;
 
   constructor(options: Segmentation['options'], nowMs = () => performance.now()) {
     this.options = options;
@@ -32,12 +32,12 @@ export class Segmentation {
    * Whether a message of `bytes` reaches `host` as one datagram. A path that rejects GSO also rejects messages that
    * need no splitting.
    */
-  keepsWhole(bytes: number, host: string): boolean {
+  fitsOneDatagram(bytes: number, host: string): boolean {
     return this.segmentBytes === 0 || (bytes <= this.segmentBytes && this.cuts(host, this.segmentBytes));
   }
 
   /** Sets the GSO segment size; 0 disables GSO. Returns false if the kernel rejects the value. */
-  cutAt(segmentBytes: number): boolean {
+  setSegmentSize(segmentBytes: number): boolean {
     if (this.segmentBytes === segmentBytes) return true;
     if (!this.options.setSegmentBytes(segmentBytes)) return false;
     this.segmentBytes = segmentBytes;
@@ -45,7 +45,7 @@ export class Segmentation {
   }
 
   /** Returns the send callback for a message to `host`. It records a rejection; QUIC retransmits what was lost. */
-  watch(host: string): Watch['onSent'] {
+  watch(host: string): WatchedSend['onSent'] {
     const { segmentBytes, watched } = this;
     if (watched?.host === host && watched.segmentBytes === segmentBytes) return watched.onSent;
     const onSent = (error: NodeJS.ErrnoException | null): void => {
@@ -62,7 +62,7 @@ export class Segmentation {
   }
 }
 
-interface Watch {
+interface WatchedSend {
   readonly host: string;
   readonly segmentBytes: number;
   readonly onSent: (error: NodeJS.ErrnoException | null) => void;

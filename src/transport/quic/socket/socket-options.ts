@@ -33,7 +33,7 @@ export class SocketOptions {
   }
 
   /** UDP GRO: datagrams of one sender may arrive as one message. */
-  joinDatagrams(): boolean {
+  enableGro(): boolean {
     return this.set(SOL_UDP, UDP_GRO, 1);
   }
 

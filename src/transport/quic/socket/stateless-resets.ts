@@ -1,6 +1,6 @@
 import { createHmac, randomFillSync } from 'node:crypto';
 import { hostname } from 'node:os';
-import { type Clock, formatAddress, type SocketAddress } from '../../../base/index.js';
+import { type Clock, formatAddress, type SocketAddress, TokenBucket } from '../../../base/index.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
 import { CONNECTION_ID_BYTES } from './connection-id.js';
 import type { DatagramSocket } from './datagram-socket.js';
@@ -17,13 +17,13 @@ export class StatelessResets {
   private readonly key: Buffer;
   private readonly counters: EndpointCounters;
   private readonly clock: Clock;
-  private left = BURST;
-  private refilledMs = 0;
+  /** A rate limit, so that garbage cannot take much of the event loop. Clients retransmit unanswered packets. */
+  private readonly rate = new TokenBucket(PER_S, BURST);
 
   /** @param privateKey as PEM. Processes that share it still have distinct tokens, because their addresses differ. */
   constructor(privateKey: string, address: SocketAddress, counters: EndpointCounters, clock: Clock) {
-    const place = `${hostname()} ${formatAddress(address)}`;
-    this.key = createHmac('sha256', privateKey).update(`flotilla stateless reset ${place}`).digest();
+    const location = `${hostname()} ${formatAddress(address)}`;
+    this.key = createHmac('sha256', privateKey).update(`flotilla stateless reset ${location}`).digest();
     this.counters = counters;
     this.clock = clock;
   }
@@ -48,7 +48,8 @@ export class StatelessResets {
     socket?: DatagramSocket,
   ): void {
     const isLarger = datagram.length > RESET_BYTES;
-    if (datagram.length < RESET_BYTES || (isLarger && socket === undefined) || !this.isWithinRate()) return;
+    if (datagram.length < RESET_BYTES || (isLarger && socket === undefined)) return;
+    if (!this.rate.take(this.clock.nowMs())) return;
     if (isLarger && socket !== undefined) this.answer(datagram, host, port, socket);
     else for (const each of connections) if (each.receiveReset(datagram, host, port)) this.counters.resetsReceived += 1;
   }
@@ -59,20 +60,10 @@ export class StatelessResets {
     socket.sendBytes(reset, host, port, () => undefined);
     this.counters.resetsSent += 1;
   }
-
-  /** A rate limit, so that garbage cannot take much of the event loop. Clients retransmit unanswered packets. */
-  private isWithinRate(): boolean {
-    const nowMs = this.clock.nowMs();
-    this.left = Math.min(BURST, this.left + ((nowMs - this.refilledMs) * PER_S) / 1_000);
-    this.refilledMs = nowMs;
-    if (this.left < 1) return false;
-    this.left -= 1;
-    return true;
-  }
 }
 
 /** Sends a small packet with a random connection id, which a running server answers with a reset. */
-export function askForReset(socket: DatagramSocket, { host, port }: SocketAddress): void {
+export function elicitReset(socket: DatagramSocket, { host, port }: SocketAddress): void {
   socket.sendBytes(randomPacket(RESET_BYTES + 1), host, port, () => undefined);
 }
 

@@ -1,5 +1,5 @@
 import { isStreamGone, type NativeConnection, SHUTDOWN_READ, SHUTDOWN_WRITE } from '../native.js';
-import { fitsNotice, NOTICE, type Notices, takesNotices } from './notices.js';
+import { fitsNotice, NOTICE, type Notices, supportsNotices } from './notices.js';
 
 /**
  * Aborts streams without leaking connection window.
@@ -30,8 +30,8 @@ export class StreamAborts {
   /** The streams whose last byte is waiting for send capacity. */
   private readonly ending = new Set<number>();
   private readonly stopped = new StoppedStreams();
-  /** When the last datagram from the peer arrived, as of the last {@link repeat}. */
-  private heardMs = Number.NEGATIVE_INFINITY;
+  /** When the last datagram from the peer arrived, as of the last {@link retransmit}. */
+  private lastReceivedMs = Number.NEGATIVE_INFINITY;
 
   /** @param discard drops the unread data of a stream, and returns whether the stream has ended */
   constructor(notices: Notices, discard: (native: NativeConnection, id: number) => boolean) {
@@ -39,7 +39,7 @@ export class StreamAborts {
     this.discard = discard;
   }
 
-  /** Whether {@link repeat} has work to do. */
+  /** Whether {@link retransmit} has work to do. */
   get isWaiting(): boolean {
     return this.stopping.size > 0 || this.resetting.size > 0;
   }
@@ -49,19 +49,19 @@ export class StreamAborts {
     return this.stopped.stuck;
   }
 
-  /** Aborts the receiving half of a stream. @param isKnown whether the peer knows the stream, or will */
-  stop(native: NativeConnection, id: number, code: number, isKnown: boolean): void {
+  /** Aborts the receiving half of a stream. @param isAnnounced whether the peer knows the stream, or will */
+  stop(native: NativeConnection, id: number, code: number, isAnnounced: boolean): void {
     if (this.discard(native, id)) this.stopped.add(id);
-    else if (isKnown && fitsNotice(code) && takesNotices(native)) {
-      this.stopping.set(id, { code, repeats: 0 });
+    else if (isAnnounced && fitsNotice(code) && supportsNotices(native)) {
+      this.stopping.set(id, { code, retransmissions: 0 });
       this.notices.add(NOTICE.STOP, id, code);
     } else this.shutdown(native, id, SHUTDOWN_READ, code);
   }
 
-  /** Aborts the sending half of a stream. @param isKnown whether the peer knows the stream, or will */
-  reset(native: NativeConnection, id: number, code: number, isKnown: boolean): void {
-    if (isKnown && fitsNotice(code) && takesNotices(native)) {
-      this.resetting.set(id, { code, repeats: 0 });
+  /** Aborts the sending half of a stream. @param isAnnounced whether the peer knows the stream, or will */
+  reset(native: NativeConnection, id: number, code: number, isAnnounced: boolean): void {
+    if (isAnnounced && fitsNotice(code) && supportsNotices(native)) {
+      this.resetting.set(id, { code, retransmissions: 0 });
       this.notices.add(NOTICE.RESET, id, code);
     } else this.shutdown(native, id, SHUTDOWN_WRITE, code);
   }
@@ -101,18 +101,18 @@ export class StreamAborts {
   /**
    * Retransmits unanswered notices. Attempts do not count while the peer sends nothing, because it may be paused.
    *
-   * @param heardMs when the last datagram from the peer arrived
+   * @param lastReceivedMs when the last datagram from the peer arrived
    */
-  repeat(native: NativeConnection, heardMs: number): void {
-    const isResponsive = heardMs > this.heardMs;
-    this.heardMs = heardMs;
+  retransmit(native: NativeConnection, lastReceivedMs: number): void {
+    const isResponsive = lastReceivedMs > this.lastReceivedMs;
+    this.lastReceivedMs = lastReceivedMs;
     for (const [aborts, type, direction] of [
       [this.stopping, NOTICE.STOP, SHUTDOWN_READ],
       [this.resetting, NOTICE.RESET, SHUTDOWN_WRITE],
     ] as const) {
       for (const [id, abort] of aborts) {
-        if (isResponsive) abort.repeats += 1;
-        if (abort.repeats <= REPEATS_MAX) this.notices.add(type, id, abort.code);
+        if (isResponsive) abort.retransmissions += 1;
+        if (abort.retransmissions <= RETRANSMISSIONS_MAX) this.notices.add(type, id, abort.code);
         else {
           aborts.delete(id);
           this.shutdown(native, id, direction, abort.code);
@@ -140,11 +140,11 @@ export class StreamAborts {
 
 interface Abort {
   readonly code: number;
-  repeats: number;
+  retransmissions: number;
 }
 
 /** Maximum number of retransmissions of a notice to a responsive peer. They take at least 30 s. */
-const REPEATS_MAX = 300;
+const RETRANSMISSIONS_MAX = 300;
 const LAST_BYTE = Buffer.alloc(1);
 
 /**

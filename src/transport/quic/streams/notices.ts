@@ -18,7 +18,7 @@ export class Notices {
   flush(native: NativeConnection): void {
     const { waiting } = this;
     if (waiting.length === 0) return;
-    if (takesNotices(native)) {
+    if (supportsNotices(native)) {
       for (let at = 0; at < waiting.length && !native.isDgramSendQueueFull(); ) {
         let size = 0;
         while (at < waiting.length && size < DATAGRAM.length) {
@@ -63,7 +63,7 @@ export const NOTICE = {
 type NoticeType = (typeof NOTICE)[keyof typeof NOTICE];
 
 /** Whether the peer's transport parameters allow DATAGRAM frames. Those of releases before 0.3.0 do not. */
-export function takesNotices(native: NativeConnection): boolean {
+export function supportsNotices(native: NativeConnection): boolean {
   return native.isEstablished() && native.dgramMaxWritableLen() >= DATAGRAM.length;
 }
 

@@ -1,8 +1,9 @@
 import { CLOSE_CODES, type Clock, type LoopBudget } from '../../../base/index.js';
-import type { StreamHandler, TrafficClass } from '../../connection.js';
-import type { EndpointCounters } from '../../endpoint-counters.js';
+import { type BaseStream, isUnidirectional } from '../../base-stream.js';
+import { countReceived, type EndpointCounters } from '../../endpoint-counters.js';
+import { ReadSlice } from '../../read-slice.js';
 import { type NativeConnection, READABLE_NONE, resetCodeIn } from '../native.js';
-import type { YoungGarbage } from '../young-garbage.js';
+import type { YoungCollector } from '../young-collector.js';
 
 /**
  * Reads received bytes from quiche and passes them to the streams' handlers.
@@ -16,18 +17,18 @@ import type { YoungGarbage } from '../young-garbage.js';
  * gap last. So a connection reads only for a time slice per iteration, and continues in the next one, starting with
  * other streams.
  */
-export class StreamReader<S extends ReceivingStream> {
+export class QuicStreamReader {
   /** How many stream bytes have been read. */
   readBytes = 0;
-  /** Whether there may be more to read in the next turn. */
+  /** Whether there may be more to read in the next iteration. */
   isPending = false;
+  pausedCount = 0;
   /** How many chunks have been delivered to handlers so far. */
   private chunks = 0;
-  private scannedThisTurn = false;
-  private pausedCount = 0;
-  private readonly streams: ReadStreams<S>;
+  private hasScanned = false;
+  private readonly streams: ReaderStreams;
   private readonly context: ReaderContext;
-  private readonly lanes: S[] = [];
+  private readonly lanes: BaseStream[] = [];
   /** The id of the next bidirectional stream that the peer opens. Checking it directly saves most scans. */
   private nextPeerStream: number;
   private readonly slice: ReadSlice;
@@ -35,41 +36,41 @@ export class StreamReader<S extends ReceivingStream> {
   isBehind = false;
   /** Where the next scan begins in the list of readable streams, if the last slice was used up. */
   private scanFrom = 0;
-  /** The stream that had more data when the slice was used up. The next turn skips it when polling the lanes. */
-  private lastRead: S | undefined;
+  /** The stream that had more data when the slice was used up. The next iteration skips it when polling the lanes. */
+  private lastRead: BaseStream | undefined;
   /** Streams whose handlers have put data back. */
-  private readonly held: S[] = [];
+  private readonly held: BaseStream[] = [];
 
-  constructor(streams: ReadStreams<S>, context: ReaderContext, isClient: boolean) {
+  constructor(streams: ReaderStreams, context: ReaderContext, isClient: boolean) {
     this.streams = streams;
     this.context = context;
     this.nextPeerStream = isClient ? 1 : 0;
     this.slice = new ReadSlice(context.clock, context.budget);
   }
 
-  add(stream: S): void {
-    if (this.lanes.length < LANES_MAX && (stream.id & 2) === 0) this.lanes.push(stream);
+  add(stream: BaseStream): void {
+    if (this.lanes.length < LANES_MAX && !isUnidirectional(stream.id)) this.lanes.push(stream);
   }
 
-  remove(stream: S): void {
+  remove(stream: BaseStream): void {
     const at = this.lanes.indexOf(stream);
     if (at >= 0) this.lanes.splice(at, 1);
   }
 
-  /** Whether this turn's slice is used up. Handlers call it while they read. */
-  isTurnOver(): boolean {
+  /** Whether this iteration's slice is used up. Handlers call it while they read. */
+  isSliceOver(): boolean {
     return this.slice.check();
   }
 
-  /** Starts a turn and continues where the last one stopped. Returns whether another turn is needed. */
-  runTurn(native: NativeConnection): boolean {
-    this.scannedThisTurn = false;
+  /** Starts a new slice and continues where the last one stopped. Returns whether another is needed. */
+  beginIteration(native: NativeConnection): boolean {
+    this.hasScanned = false;
     this.slice.reset();
     if (this.isPending) this.pump(native);
     return this.isPending;
   }
 
-  /** Reads until there is no data or this turn's slice is used up. Returns whether a handler received anything. */
+  /** Reads until there is no data or this iteration's slice is used up. Returns whether a handler received anything. */
   pump(native: NativeConnection): boolean {
     const { slice, chunks } = this;
     if (slice.isOver) return false;
@@ -84,7 +85,7 @@ export class StreamReader<S extends ReceivingStream> {
     return this.chunks !== chunks;
   }
 
-  /** Returns false if other streams may be readable, but the list was already requested in this turn. */
+  /** Returns false if other streams may be readable, but the list was already requested in this iteration. */
   private readAll(native: NativeConnection): boolean {
     const { streams, slice } = this;
     if (this.held.length === 0 && this.readSole(native)) return true;
@@ -96,8 +97,8 @@ export class StreamReader<S extends ReceivingStream> {
     }
     if (!streams.usable || slice.isOver) return true;
     if (!native.isReadable()) return true;
-    if (this.scannedThisTurn) return false;
-    this.scannedThisTurn = this.pausedCount > 0;
+    if (this.hasScanned) return false;
+    this.hasScanned = this.pausedCount > 0;
     this.scan(native);
     return true;
   }
@@ -114,15 +115,9 @@ export class StreamReader<S extends ReceivingStream> {
     return !stream.remoteDone;
   }
 
-  setPaused(stream: S, paused: boolean): void {
+  setPaused(stream: BaseStream, paused: boolean): void {
     if (stream.paused !== paused) this.pausedCount += paused ? 1 : -1;
     stream.paused = paused;
-  }
-
-  /** Stops delivering to the stream's handler. */
-  drop(stream: S): void {
-    this.endRemote(stream);
-    stream.held = undefined;
   }
 
   /**
@@ -161,7 +156,7 @@ export class StreamReader<S extends ReceivingStream> {
   /** Redelivers data that handlers have put back. Each gets one attempt, because it may yield again. */
   private readHeld(native: NativeConnection): void {
     for (let left = this.held.length; left > 0 && this.streams.usable && !this.slice.isOver; left -= 1) {
-      const stream = this.held.shift() as S;
+      const stream = this.held.shift() as BaseStream;
       if (stream.held === undefined) continue;
       if (stream.paused) this.held.push(stream);
       else this.read(native, stream);
@@ -185,20 +180,20 @@ export class StreamReader<S extends ReceivingStream> {
     }
   }
 
-  private open(native: NativeConnection, id: number): S | undefined {
+  private open(native: NativeConnection, id: number): BaseStream | undefined {
     const stream = this.streams.accept(native, id);
     if (stream === undefined) return undefined;
-    if ((id & 2) === 0 && id >= this.nextPeerStream) this.nextPeerStream = id + 4;
+    if (!isUnidirectional(id) && id >= this.nextPeerStream) this.nextPeerStream = id + 4;
     // Opening a stream costs as much time as several hundred bytes on a lane.
     this.slice.onRead(OPENED_BYTES);
     return this.streams.usable ? stream : undefined;
   }
 
-  private read(native: NativeConnection, stream: S): void {
+  private read(native: NativeConnection, stream: BaseStream): void {
     const { streams, context } = this;
     const buffer = context.receiveBuffer;
     // Check this first, because quiche forgets the code of a STOP_SENDING once the stream's reset has been read.
-    streams.checkStopped(native, stream);
+    streams.writer.checkStopped(native, stream);
     for (;;) {
       let data: Buffer;
       let fin: boolean;
@@ -225,7 +220,6 @@ export class StreamReader<S extends ReceivingStream> {
       if (fin) this.endRemote(stream);
       stream.handler.onData(data, fin);
       if (stream.held !== undefined) {
-        stream.remoteDone = false;
         this.held.push(stream);
         this.slice.isOver = true;
         return;
@@ -245,12 +239,12 @@ export class StreamReader<S extends ReceivingStream> {
     }
   }
 
-  private endRemote(stream: S): void {
+  private endRemote(stream: BaseStream): void {
     stream.remoteDone = true;
     this.setPaused(stream, false);
   }
 
-  private onError(stream: S, error: unknown): void {
+  private onError(stream: BaseStream, error: unknown): void {
     this.endRemote(stream);
     this.streams.aborts.onResetRead(stream.id);
     stream.handler.onReset(resetCodeIn(error) ?? CLOSE_CODES.CANCELLED);
@@ -258,29 +252,16 @@ export class StreamReader<S extends ReceivingStream> {
   }
 }
 
-/** The receiving half of a stream. */
-export interface ReceivingStream {
-  readonly id: number;
-  readonly trafficClass: TrafficClass;
-  readonly handler: StreamHandler;
-  /** The handler will receive no more data. */
-  remoteDone: boolean;
-  paused: boolean;
-  /** Data that the handler has put back, for redelivery in a later event-loop iteration. */
-  held: { readonly data: Buffer; readonly fin: boolean } | undefined;
-}
-
-interface ReadStreams<S> {
-  readonly byId: ReadonlyMap<number, S>;
+interface ReaderStreams {
+  readonly byId: ReadonlyMap<number, BaseStream>;
   /** False once the connection has ended, which any handler call may cause. */
   readonly usable: boolean;
   /** `drain` discards a stream's data if this side has stopped it, and returns whether it had. */
   readonly aborts: { drain(native: NativeConnection, id: number): boolean; onResetRead(id: number): void };
+  readonly writer: { checkStopped(native: NativeConnection, stream: BaseStream): void };
   /** Creates the stream for an unknown id with data. Returns `undefined` for an ended stream of this side. */
-  accept(native: NativeConnection, id: number): S | undefined;
-  /** Checks whether the peer has stopped the sending half. */
-  checkStopped(native: NativeConnection, stream: S): void;
-  retire(stream: S): void;
+  accept(native: NativeConnection, id: number): BaseStream | undefined;
+  retire(stream: BaseStream): void;
 }
 
 /** What the readers of an endpoint share. */
@@ -288,69 +269,11 @@ export interface ReaderContext {
   readonly clock: Clock;
   readonly budget: LoopBudget;
   readonly counters: EndpointCounters;
-  readonly garbage: YoungGarbage | undefined;
+  readonly garbage: YoungCollector | undefined;
   /** The buffer in which stream data is passed to handlers. One is enough, because handlers may not keep the data. */
   readonly receiveBuffer: Buffer;
-}
-
-/**
- * Limits how long a connection reads per event-loop iteration. It reads the clock only every few kilobytes, because so
- * few bytes are usually handled quickly. Handlers that did slow work call `check`.
- */
-class ReadSlice {
-  /** Whether the time is used up for this turn. */
-  isOver = false;
-  private readonly clock: Clock;
-  private readonly budget: LoopBudget;
-  private spentMs = 0;
-  private bytes = 0;
-  private startedMs = 0;
-
-  constructor(clock: Clock, budget: LoopBudget) {
-    this.clock = clock;
-    this.budget = budget;
-  }
-
-  /** Starts a new turn. */
-  reset(): void {
-    this.isOver = false;
-    this.spentMs = 0;
-    this.bytes = 0;
-  }
-
-  /** Reading starts. It may start and end several times in a turn. */
-  begin(): void {
-    this.startedMs = this.clock.nowMs();
-  }
-
-  /** `bytes` have been read and handled. */
-  onRead(bytes: number): void {
-    this.bytes += bytes;
-    if (this.bytes >= CLOCK_BYTES) this.check();
-  }
-
-  /** Reads the clock, and returns whether the slice is used up. */
-  check(): boolean {
-    this.bytes = 0;
-    this.isOver ||= this.spentMs + this.clock.nowMs() - this.startedMs >= this.budget.sliceMs('streamReads');
-    return this.isOver;
-  }
-
-  /** Reading ends. */
-  end(): void {
-    this.spentMs += this.clock.nowMs() - this.startedMs;
-  }
-}
-
-function countReceived(counters: EndpointCounters, trafficClass: TrafficClass, bytes: number): void {
-  if (trafficClass === 'data') counters.dataBytesReceived += bytes;
-  else if (trafficClass === 'bulk') counters.bulkBytesReceived += bytes;
-  else counters.controlBytesReceived += bytes;
 }
 
 const LANES_MAX = 12;
 const OPENED_BYTES = 1_024;
 const DISCARD = Buffer.allocUnsafeSlow(65_536);
-
-/** The clock is read after this many bytes. */
-const CLOCK_BYTES = 4_096;

@@ -13,14 +13,14 @@ export class StallGuard {
   /** The bytes passed to quiche, and the bytes read by the peer, when progress was last made. */
   private sentBytes = Number.NEGATIVE_INFINITY;
   private readBytes = Number.NEGATIVE_INFINITY;
-  private isAsking = false;
-  private answers = 0;
-  private firstAnswerMs = 0;
+  private isQuerying = false;
+  private responses = 0;
+  private firstResponseMs = 0;
 
   /** quiche has accepted all pending bytes. */
   onDrained(): void {
     this.sentBytes = Number.NEGATIVE_INFINITY;
-    this.isAsking = false;
+    this.isQuerying = false;
   }
 
   /**
@@ -29,14 +29,14 @@ export class StallGuard {
    * @param sentBytes how many stream bytes have been passed to quiche so far
    */
   check(sentBytes: number): boolean {
-    this.isAsking = sentBytes - this.sentBytes < PROGRESS_BYTES;
-    if (this.isAsking) this.idleChecks += 1;
+    this.isQuerying = sentBytes - this.sentBytes < PROGRESS_BYTES;
+    if (this.isQuerying) this.idleChecks += 1;
     else {
       this.sentBytes = sentBytes;
       this.idleChecks = 0;
-      this.answers = 0;
+      this.responses = 0;
     }
-    return this.isAsking;
+    return this.isQuerying;
   }
 
   /**
@@ -45,25 +45,25 @@ export class StallGuard {
    * @param sentBytes as for {@link check}
    */
   onReading(readBytes: number, sentBytes: number, nowMs: number): 'wait' | 'probe' | 'stalled' {
-    if (!this.isAsking || sentBytes - this.sentBytes >= PROGRESS_BYTES) return 'wait';
-    this.isAsking = false;
+    if (!this.isQuerying || sentBytes - this.sentBytes >= PROGRESS_BYTES) return 'wait';
+    this.isQuerying = false;
     // On a congested path, the peer is still receiving data that quiche accepted long ago.
     const isArriving = readBytes - this.readBytes >= PROGRESS_BYTES;
-    if (isArriving || this.answers === 0) {
+    if (isArriving || this.responses === 0) {
       this.readBytes = readBytes;
-      this.firstAnswerMs = nowMs;
-      this.answers = 1;
+      this.firstResponseMs = nowMs;
+      this.responses = 1;
       return 'wait';
     }
-    this.answers += 1;
+    this.responses += 1;
     // Send the next query without backoff.
     this.idleChecks = 0;
-    return this.answers >= ANSWERS_MIN && nowMs - this.firstAnswerMs >= STALLED_MS ? 'stalled' : 'probe';
+    return this.responses >= RESPONSES_MIN && nowMs - this.firstResponseMs >= STALLED_MS ? 'stalled' : 'probe';
   }
 }
 
 /** The minimum duration and number of responses before a stall is declared. */
 export const STALLED_MS = 3_000;
-const ANSWERS_MIN = 8;
+const RESPONSES_MIN = 8;
 /** Less does not count as progress: probes and a few control frames still fit in a blocked connection's reserves. */
 const PROGRESS_BYTES = 1_024;

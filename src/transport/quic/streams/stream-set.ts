@@ -1,4 +1,7 @@
-import { CLOSE_CODES, type Clock, LIMITS, SendBuffer, type Timer } from '../../../base/index.js';
+import { CLOSE_CODES, type Clock, LIMITS, type Timer } from '../../../base/index.js';
+import { BaseStream, firstStreamIds, isOwnStream, type StreamKind } from '../../base-stream.js';
+import type { BufferAccount } from '../../buffer-budget.js';
+import { overloaded, UNSENT_LIMIT_MESSAGE } from '../../close-reasons.js';
 import {
   type CloseReason,
   SILENT_STREAM_HANDLER,
@@ -6,40 +9,36 @@ import {
   type StreamHandler,
   type TrafficClass,
 } from '../../connection.js';
-import type { BufferAccount } from '../buffer-budget.js';
 import type { NativeConnection } from '../native.js';
 import { StreamAborts } from './aborts.js';
-import { NOTICE, Notices, takesNotices } from './notices.js';
-import { type ReaderContext, type ReceivingStream, StreamReader } from './reader.js';
+import { NOTICE, Notices, supportsNotices } from './notices.js';
+import { QuicStreamReader, type ReaderContext } from './reader.js';
 import { STALLED_MS, StallGuard } from './stall-guard.js';
-import { type SendingStream, StreamWriter, type WriterContext } from './writer.js';
+import { QuicStreamWriter, type WriterContext } from './writer.js';
 
 /** The streams of one connection, from when they open until quiche has released them. */
-export class StreamSet {
-  readonly byId = new Map<number, QuicStream>();
-  readonly reader: StreamReader<QuicStream>;
-  readonly writer: StreamWriter<QuicStream>;
+export class QuicStreamSet {
+  readonly byId = new Map<number, BaseStream>();
+  readonly reader: QuicStreamReader;
+  readonly writer: QuicStreamWriter;
   readonly notices = new Notices();
   readonly aborts: StreamAborts;
-  private readonly carrier: StreamCarrier;
+  private readonly carrier: QuicStreamCarrier;
   private readonly clock: Clock;
   private readonly guard = new StallGuard();
   /** Runs while data is pending or notices are unanswered. */
   private timer: Timer | undefined;
-  /** This side's next stream ids. Ids of one kind increase by 4 (RFC 9000, section 2.1). */
-  private nextBidirectional: number;
-  private nextUnidirectional: number;
+  private readonly nextIds: Record<StreamKind, number>;
   private acceptedCount = 0;
-  private lackingSinceMs: number | undefined;
+  private starvedSinceMs: number | undefined;
 
-  constructor(carrier: StreamCarrier, context: StreamContext) {
+  constructor(carrier: QuicStreamCarrier, context: QuicStreamContext) {
     this.carrier = carrier;
-    this.reader = new StreamReader(this, context, carrier.initiator);
-    this.writer = new StreamWriter(this, context, carrier.buffers);
+    this.reader = new QuicStreamReader(this, context, carrier.initiator);
+    this.writer = new QuicStreamWriter(this, context, carrier.buffers);
     this.clock = context.clock;
     this.aborts = new StreamAborts(this.notices, (native, id) => this.reader.discard(native, id));
-    this.nextBidirectional = carrier.initiator ? 0 : 1;
-    this.nextUnidirectional = carrier.initiator ? 2 : 3;
+    this.nextIds = firstStreamIds(carrier.initiator);
   }
 
   get usable(): boolean {
@@ -49,19 +48,17 @@ export class StreamSet {
   /** Returns `undefined` if the peer's stream limit is reached. */
   open(
     native: NativeConnection,
+    kind: StreamKind,
     trafficClass: TrafficClass,
     handler: StreamHandler,
-    isUnidirectional: boolean,
   ): Stream | undefined {
-    if ((isUnidirectional ? native.peerStreamsLeftUni() : native.peerStreamsLeftBidi()) <= 0) return undefined;
-    const id = isUnidirectional ? this.nextUnidirectional : this.nextBidirectional;
-    const stream = this.add(native, id, trafficClass, handler);
-    if (isUnidirectional) this.nextUnidirectional += 4;
-    else this.nextBidirectional += 4;
+    if ((kind === 'unidirectional' ? native.peerStreamsLeftUni() : native.peerStreamsLeftBidi()) <= 0) return undefined;
+    const stream = this.add(native, this.nextIds[kind], trafficClass, handler);
+    this.nextIds[kind] += 4;
     return stream;
   }
 
-  accept(native: NativeConnection, id: number): QuicStream | undefined {
+  accept(native: NativeConnection, id: number): BaseStream | undefined {
     if (this.isOwn(id)) {
       this.aborts.stop(native, id, CLOSE_CODES.CANCELLED, false);
       return undefined;
@@ -75,24 +72,20 @@ export class StreamSet {
 
   /** Whether this side has opened the stream. */
   isOwn(id: number): boolean {
-    return ((id & 1) === 0) === this.carrier.initiator;
+    return isOwnStream(id, this.carrier.initiator);
   }
 
-  checkStopped(native: NativeConnection, stream: QuicStream): void {
-    if (!stream.localDone) this.writer.checkStopped(native, stream);
-  }
-
-  /** Passes notices and unsent bytes to quiche; see `StreamWriter.fill`. */
+  /** Passes notices and unsent bytes to quiche; see `QuicStreamWriter.fill`. */
   fill(native: NativeConnection, hasBacklog: boolean, receivedBytes: number): boolean {
     const { writer, aborts } = this;
     this.notices.flush(native);
     aborts.flush(native);
     const { sentBytes } = writer;
-    const isTurnLimited = writer.fill(native, hasBacklog, receivedBytes);
+    const hasMore = writer.fill(native, hasBacklog, receivedBytes);
     // Discarded bytes do not count, or callers with short deadlines would hide a stall.
     if (writer.unsentBytes === 0 && writer.sentBytes > sentBytes) this.guard.onDrained();
     if (this.timer === undefined && (writer.unsentBytes > 0 || aborts.isWaiting)) this.checkLater();
-    return isTurnLimited;
+    return hasMore;
   }
 
   /** Handles received notices. Call it after reading, so that the streams they refer to are known. */
@@ -123,7 +116,7 @@ export class StreamSet {
   private onResetNotice(id: number, code: number): void {
     const stream = this.byId.get(id);
     if (stream?.remoteDone === false) {
-      stream.isKnown = true;
+      stream.isAnnounced = true;
       stream.stop(code);
       stream.handler.onReset(code);
     } else if (stream !== undefined || this.isOwn(id)) {
@@ -153,9 +146,9 @@ export class StreamSet {
     if (native === undefined || !carrier.usable) return;
     // While congestion control delays earlier notices, more of them would not help.
     if (native.dgramSendQueueLen() === 0) {
-      this.aborts.repeat(native, carrier.heardMs);
+      this.aborts.retransmit(native, carrier.heardMs);
       if (writer.unsentBytes > 0 && this.guard.check(writer.sentBytes)) {
-        if (takesNotices(native)) this.notices.add(NOTICE.BLOCKED);
+        if (supportsNotices(native)) this.notices.add(NOTICE.BLOCKED);
         else writer.isProbeDue = true;
       }
     }
@@ -163,8 +156,8 @@ export class StreamSet {
   };
 
   /** Forgets a stream if both of its directions have ended. */
-  retire(stream: QuicStream): void {
-    if (!stream.localDone || !stream.remoteDone || !this.byId.delete(stream.id)) return;
+  retire(stream: BaseStream): void {
+    if (!stream.isDone || !this.byId.delete(stream.id)) return;
     stream.keep(Number.NEGATIVE_INFINITY);
     if (!this.isOwn(stream.id)) this.carrier.buffers.change(-STREAM_BYTES);
     this.reader.remove(stream);
@@ -187,27 +180,21 @@ export class StreamSet {
    * Whether the peer has allowed no new stream for seconds, although at most half of its limit is in use. quiche 0.18
    * does not retransmit MAX_STREAMS, and sends the next one only when another stream ends.
    */
-  lacksStreams(native: NativeConnection, nowMs: number): boolean {
-    let isLacking = native.peerStreamsLeftBidi() === 0 || native.peerStreamsLeftUni() === 0;
-    if (isLacking) {
+  isStarvedOfStreams(native: NativeConnection, nowMs: number): boolean {
+    let isStarved = native.peerStreamsLeftBidi() === 0 || native.peerStreamsLeftUni() === 0;
+    if (isStarved) {
       const { peerInitialMaxStreamsBidi, peerInitialMaxStreamsUni } = native.stats();
       const usable = Math.min(peerInitialMaxStreamsBidi, peerInitialMaxStreamsUni) / 2;
-      isLacking = [...this.byId.keys()].filter((id) => this.isOwn(id)).length <= usable && usable > 0;
+      isStarved = [...this.byId.keys()].filter((id) => this.isOwn(id)).length <= usable && usable > 0;
     }
-    this.lackingSinceMs = isLacking ? (this.lackingSinceMs ?? nowMs) : undefined;
-    return nowMs - (this.lackingSinceMs ?? nowMs) >= STALLED_MS;
+    this.starvedSinceMs = isStarved ? (this.starvedSinceMs ?? nowMs) : undefined;
+    return nowMs - (this.starvedSinceMs ?? nowMs) >= STALLED_MS;
   }
 
   /** The connection has ended. All methods of its streams are no-ops from now on. */
   close(): void {
     this.timer?.cancel();
-    for (const stream of this.byId.values()) {
-      stream.localDone = true;
-      stream.remoteDone = true;
-      stream.held = undefined;
-      stream.countedBytes = 0;
-      stream.out.clear();
-    }
+    for (const stream of this.byId.values()) stream.abandon();
     this.byId.clear();
   }
 
@@ -220,10 +207,10 @@ export class StreamSet {
   }
 }
 
-export type StreamContext = ReaderContext & WriterContext;
+export type QuicStreamContext = ReaderContext & WriterContext;
 
 /** What streams need from their connection. */
-export interface StreamCarrier {
+export interface QuicStreamCarrier {
   readonly initiator: boolean;
   readonly usable: boolean;
   readonly native: NativeConnection | undefined;
@@ -235,7 +222,7 @@ export interface StreamCarrier {
   /** A large message is complete, and no other is partially received. */
   onWholeMessage(): void;
   requestFlush(now: boolean): void;
-  refuse(reason: CloseReason): void;
+  closeWith(reason: CloseReason): void;
   rttMs(): number;
   /** Data is pending and none is sent, although the peer has read everything. */
   onStalled(): void;
@@ -243,119 +230,76 @@ export interface StreamCarrier {
   onWornOut(): void;
 }
 
-/** A QUIC stream. It holds the state that the reader and the writer operate on. */
-class QuicStream implements Stream, ReceivingStream, SendingStream {
-  readonly id: number;
-  readonly out = new SendBuffer();
-  trafficClass: TrafficClass;
-  handler: StreamHandler;
-  localDone: boolean;
-  remoteDone: boolean;
-  ending = false;
-  paused = false;
-  countedBytes = 0;
-  held: ReceivingStream['held'];
-  drainOwed = false;
-  isKnown: boolean;
-  /** The memory that the handler has reserved for a partially received message. */
-  private keptBytes = 0;
-  private readonly set: StreamSet;
-  private readonly carrier: StreamCarrier;
+/** A QUIC stream. The reader and the writer of its connection move its bytes. */
+class QuicStream extends BaseStream {
+  private readonly set: QuicStreamSet;
+  private readonly carrier: QuicStreamCarrier;
 
-  constructor(set: StreamSet, carrier: StreamCarrier, id: number, trafficClass: TrafficClass, handler: StreamHandler) {
+  constructor(
+    set: QuicStreamSet,
+    carrier: QuicStreamCarrier,
+    id: number,
+    trafficClass: TrafficClass,
+    handler: StreamHandler,
+  ) {
+    super(id, set.isOwn(id), trafficClass, handler, carrier.buffers);
     this.set = set;
     this.carrier = carrier;
-    this.id = id;
-    this.trafficClass = trafficClass;
-    this.handler = handler;
-    this.isKnown = !set.isOwn(id);
-    const isUnidirectional = (id & 2) !== 0;
-    this.localDone = isUnidirectional && !set.isOwn(id);
-    this.remoteDone = isUnidirectional && set.isOwn(id);
   }
 
-  setClass(trafficClass: TrafficClass): void {
+  override setClass(trafficClass: TrafficClass): void {
     if (this.trafficClass === trafficClass) return;
-    this.trafficClass = trafficClass;
+    super.setClass(trafficClass);
     const { native } = this.carrier;
     if (native !== undefined) this.set.writer.setClass(native, this);
   }
 
-  setHandler(handler: StreamHandler): void {
-    this.handler = handler;
-  }
-
-  flush(now = false): void {
-    if (this.localDone) {
-      this.out.clear();
-      return;
-    }
-    const { carrier } = this;
-    const { writer } = this.set;
-    writer.count(this);
-    if (!carrier.usable) return;
-    if (writer.unsentBytes > LIMITS.connectionBufferBytesMax) {
-      const message = `more than ${LIMITS.connectionBufferBytesMax} bytes are buffered for a peer that does not read them`;
-      carrier.refuse({ by: 'local', code: CLOSE_CODES.EXCESSIVE_LOAD, message, reason: 'OVERLOADED', wasOpen: true });
-      return;
-    }
-    writer.markReady(this);
-    carrier.requestFlush(now);
-  }
-
-  end(): void {
-    if (this.ending) return;
-    this.ending = true;
-    this.flush();
-  }
-
-  reset(code: number): void {
-    if (this.localDone) return;
-    this.set.writer.drop(this);
-    this.abort('reset', code);
-  }
-
-  stop(code: number): void {
-    if (this.remoteDone) return;
-    this.set.reader.drop(this);
-    this.abort('stop', code);
-  }
-
   isTurnOver(): boolean {
-    return this.set.reader.isTurnOver();
-  }
-
-  putBack(rest: Buffer, fin: boolean): void {
-    this.held = { data: Buffer.from(rest), fin };
-  }
-
-  keep(bytes: number): boolean {
-    const change = Math.max(bytes, -this.keptBytes);
-    if (!this.carrier.buffers.keep(change)) return false;
-    this.keptBytes += change;
-    return true;
+    return this.set.reader.isSliceOver();
   }
 
   longMessageEnded(): void {
     if (this.trafficClass !== 'bulk' && this.carrier.buffers.keptBytes === 0) this.carrier.onWholeMessage();
   }
 
-  pause(): void {
+  /** The reader counts paused streams, because they disable its fast path. */
+  override pause(): void {
     if (!this.remoteDone) this.set.reader.setPaused(this, true);
   }
 
-  resume(): void {
-    if (!this.paused || this.remoteDone) return;
+  override discardUnread(): void {
+    super.discardUnread();
+    this.set.reader.setPaused(this, false);
+  }
+
+  protected onFlush(addedBytes: number, now: boolean): void {
+    const { carrier } = this;
+    const { writer } = this.set;
+    writer.changeUnsent(addedBytes);
+    if (!carrier.usable) return;
+    if (writer.unsentBytes > LIMITS.connectionBufferBytesMax) carrier.closeWith(overloaded(UNSENT_LIMIT_MESSAGE));
+    else {
+      writer.markReady(this);
+      carrier.requestFlush(now);
+    }
+  }
+
+  protected onUnsentDiscarded(bytes: number): void {
+    this.set.writer.changeUnsent(-bytes);
+    this.set.writer.remove(this);
+  }
+
+  protected onResume(): void {
     const { reader } = this.set;
-    reader.setPaused(this, false);
+    reader.pausedCount -= 1;
     // Read at the end of this event-loop iteration, because the receive buffer may be in use now.
     reader.isPending = true;
     this.carrier.requestFlush(false);
   }
 
-  private abort(how: 'stop' | 'reset', code: number): void {
+  protected sendAbort(type: 'reset' | 'stop', code: number): void {
     const { native } = this.carrier;
-    if (native !== undefined) this.set.aborts[how](native, this.id, code, this.isKnown);
+    if (native !== undefined) this.set.aborts[type](native, this.id, code, this.isAnnounced);
     this.set.retire(this);
     this.carrier.requestFlush(false);
   }

@@ -1,38 +1,39 @@
-import { CLOSE_CODES, type Clock, LIMITS, type SendBuffer } from '../../../base/index.js';
-import type { StreamHandler, TrafficClass } from '../../connection.js';
-import type { EndpointCounters } from '../../endpoint-counters.js';
+import { CLOSE_CODES, type Clock } from '../../../base/index.js';
+import type { BaseStream } from '../../base-stream.js';
+import type { BufferAccount } from '../../buffer-budget.js';
+import type { TrafficClass } from '../../connection.js';
+import { countSent, type EndpointCounters } from '../../endpoint-counters.js';
 import type { SendScheduler, SendSchedulerFactory } from '../../send-scheduler.js';
-import type { BufferAccount } from '../buffer-budget.js';
 import { type NativeConnection, stopCodeIn } from '../native.js';
-import type { YoungGarbage } from '../young-garbage.js';
+import type { YoungCollector } from '../young-collector.js';
 
 /** Passes the unsent bytes of the streams to quiche, in the order that the scheduler chooses. */
-export class StreamWriter<S extends SendingStream> {
+export class QuicStreamWriter {
   /** Pending bytes in the buffers of all streams. */
   unsentBytes = 0;
   /** Bytes that quiche has accepted so far. */
   sentBytes = 0;
   /** Whether the next `fill` may take a byte from the reserve for probes; see `StallGuard`. */
   isProbeDue = false;
-  private readonly streams: WrittenStreams<S>;
+  private readonly streams: WriterStreams;
   private readonly context: WriterContext;
   private readonly buffers: BufferAccount;
   private readonly scheduler: SendScheduler;
   /** Streams with only a FIN left to send, which needs no capacity. */
-  private readonly ending: S[] = [];
+  private readonly ending: BaseStream[] = [];
   /**
    * A control stream. quiche reports capacity only per stream, and this stream's window is hardly ever exhausted, so
    * its capacity is the connection's.
    */
-  private capacityStream: S | undefined;
+  private capacityStream: BaseStream | undefined;
   private windowMeasuredMs = 0;
   /**
    * How many bytes had been received when a write used nearly all capacity; -1 after a later write with enough to
    * spare. The capacity excludes packet headers, so quiche may still have some of that write queued.
    */
-  private tightAtBytes = -1;
+  private windowFullAtBytes = -1;
 
-  constructor(streams: WrittenStreams<S>, context: WriterContext, buffers: BufferAccount) {
+  constructor(streams: WriterStreams, context: WriterContext, buffers: BufferAccount) {
     this.streams = streams;
     this.context = context;
     this.buffers = buffers;
@@ -40,11 +41,11 @@ export class StreamWriter<S extends SendingStream> {
   }
 
   /** Whether bytes may be waiting for a window to open, here or in quiche. */
-  get needsRoom(): boolean {
-    return this.unsentBytes > 0 || this.tightAtBytes >= 0;
+  get isWindowLimited(): boolean {
+    return this.unsentBytes > 0 || this.windowFullAtBytes >= 0;
   }
 
-  add(native: NativeConnection, stream: S): void {
+  add(native: NativeConnection, stream: BaseStream): void {
     if (stream.localDone) return;
     this.scheduler.add(stream.id, stream.trafficClass);
     if (stream.trafficClass === 'control') this.capacityStream ??= stream;
@@ -52,7 +53,7 @@ export class StreamWriter<S extends SendingStream> {
   }
 
   /** The class of a stream has changed. */
-  setClass(native: NativeConnection, stream: S): void {
+  setClass(native: NativeConnection, stream: BaseStream): void {
     if (stream.localDone) return;
     this.scheduler.setClass(stream.id, stream.trafficClass);
     if (stream.trafficClass === 'control') this.capacityStream ??= stream;
@@ -64,33 +65,20 @@ export class StreamWriter<S extends SendingStream> {
     }
   }
 
-  /** Accounts for what was written to the stream since the last call. May close connections, including this one. */
-  count(stream: S): void {
-    const waiting = stream.out.length;
-    if (waiting > LIMITS.streamBufferHighWaterBytes) stream.drainOwed = true;
-    const added = waiting - stream.countedBytes;
-    stream.countedBytes = waiting;
-    this.changeUnsent(added);
-  }
-
-  private changeUnsent(bytes: number): void {
+  /** May close connections, including this one. */
+  changeUnsent(bytes: number): void {
     this.unsentBytes += bytes;
     this.buffers.change(bytes);
   }
 
   /** The stream has pending bytes or a pending FIN. */
-  markReady(stream: S): void {
-    if (stream.countedBytes > 0) this.scheduler.markReady(stream.id, stream.countedBytes);
+  markReady(stream: BaseStream): void {
+    if (stream.flushedBytes > 0) this.scheduler.markReady(stream.id, stream.flushedBytes);
     else if (stream.ending) this.ending.push(stream);
   }
 
-  /** Discards a stream's unsent bytes. Nothing more is sent on it. */
-  drop(stream: S): void {
-    stream.localDone = true;
-    this.changeUnsent(-stream.countedBytes);
-    stream.countedBytes = 0;
-    stream.drainOwed = false;
-    stream.out.clear();
+  /** Nothing more is sent on the stream. */
+  remove(stream: BaseStream): void {
     this.scheduler.remove(stream.id);
     if (this.capacityStream === stream) this.capacityStream = undefined;
   }
@@ -121,7 +109,7 @@ export class StreamWriter<S extends SendingStream> {
         scheduler.remove(pick.streamId);
         continue;
       }
-      const accepted = this.handOver(native, stream, pick.bytesMax);
+      const accepted = this.writeFrom(native, stream, pick.bytesMax);
       if (!streams.usable) return false;
       if (accepted >= 0) capacity = capacity === Number.POSITIVE_INFINITY ? capacity : capacity - accepted;
     }
@@ -137,17 +125,17 @@ export class StreamWriter<S extends SendingStream> {
     for (;;) {
       const pick = this.scheduler.pick(Number.POSITIVE_INFINITY);
       const stream = pick === null ? undefined : this.streams.byId.get(pick.streamId);
-      if (stream === undefined || this.handOver(native, stream, 1) > 0) return;
+      if (stream === undefined || this.writeFrom(native, stream, 1) > 0) return;
     }
   }
 
   private noteHeadroom(leftBytes: number, passedBytes: number, receivedBytes: number): void {
-    if (leftBytes < passedBytes * HEADER_SHARE + HEADER_BYTES) this.tightAtBytes = receivedBytes;
-    else if (receivedBytes !== this.tightAtBytes) this.tightAtBytes = -1;
+    if (leftBytes < passedBytes * HEADER_SHARE + HEADER_BYTES) this.windowFullAtBytes = receivedBytes;
+    else if (receivedBytes !== this.windowFullAtBytes) this.windowFullAtBytes = -1;
   }
 
   /** Returns how many bytes quiche has accepted, or -1 if the stream has ended. */
-  private handOver(native: NativeConnection, stream: S, bytesMax: number): number {
+  private writeFrom(native: NativeConnection, stream: BaseStream, bytesMax: number): number {
     const { out } = stream;
     const chunk = out.view(bytesMax);
     const isLast = stream.ending && chunk.length === out.length;
@@ -161,25 +149,21 @@ export class StreamWriter<S extends SendingStream> {
     if (accepted > 0) {
       countSent(this.context.counters, stream.trafficClass, accepted);
       this.sentBytes += accepted;
-      stream.isKnown = true;
-      out.consume(accepted);
+      stream.isAnnounced = true;
+      stream.consume(accepted);
       this.context.garbage?.count(accepted);
-      stream.countedBytes -= accepted;
       this.changeUnsent(-accepted);
     }
-    this.scheduler.sent(stream.id, accepted, stream.countedBytes);
+    this.scheduler.sent(stream.id, accepted, stream.flushedBytes);
     if (accepted < chunk.length) this.scheduler.blocked(stream.id);
     else if (isLast) this.finish(stream);
-    if (stream.drainOwed && stream.countedBytes <= LIMITS.streamBufferLowWaterBytes) {
-      stream.drainOwed = false;
-      stream.handler.onDrained();
-    }
+    stream.notifyIfDrained();
     return accepted;
   }
 
   private sendFins(native: NativeConnection): void {
     for (const stream of this.ending) {
-      if (stream.localDone || stream.countedBytes > 0) continue;
+      if (stream.localDone || stream.flushedBytes > 0) continue;
       try {
         native.streamEnd(stream.id);
         this.finish(stream);
@@ -191,21 +175,20 @@ export class StreamWriter<S extends SendingStream> {
   }
 
   /** quiche has accepted the FIN. */
-  private finish(stream: S): void {
+  private finish(stream: BaseStream): void {
     stream.localDone = true;
-    this.scheduler.remove(stream.id);
-    if (this.capacityStream === stream) this.capacityStream = undefined;
+    this.remove(stream);
     this.streams.retire(stream);
   }
 
-  private onError(stream: S, error: unknown): void {
+  private onError(stream: BaseStream, error: unknown): void {
     this.onStopped(stream, stopCodeIn(error) ?? CLOSE_CODES.CANCELLED);
   }
 
   /** The peer has stopped the stream. */
-  onStopped(stream: S, code: number): void {
+  onStopped(stream: BaseStream, code: number): void {
     if (stream.localDone) return;
-    this.drop(stream);
+    stream.discardUnsent();
     stream.handler.onStopped(code);
     this.streams.retire(stream);
   }
@@ -214,14 +197,14 @@ export class StreamWriter<S extends SendingStream> {
   checkAllStopped(native: NativeConnection): void {
     if (!native.mayHaveStops) return;
     for (const stream of this.streams.byId.values()) {
-      if (!stream.localDone) this.checkStopped(native, stream);
+      this.checkStopped(native, stream);
       if (!this.streams.usable) return;
     }
   }
 
   /** Checks whether the peer has stopped the stream. */
-  checkStopped(native: NativeConnection, stream: S): void {
-    if (!native.mayHaveStops) return;
+  checkStopped(native: NativeConnection, stream: BaseStream): void {
+    if (stream.localDone || !native.mayHaveStops) return;
     try {
       native.streamCapacity(stream.id);
     } catch (error) {
@@ -248,46 +231,19 @@ export class StreamWriter<S extends SendingStream> {
   }
 }
 
-/** The sending half of a stream. */
-export interface SendingStream {
-  readonly id: number;
-  readonly trafficClass: TrafficClass;
-  readonly handler: StreamHandler;
-  readonly out: SendBuffer;
-  /** `end()` was called. */
-  readonly ending: boolean;
-  /**
-   * Nothing more will be sent: quiche has accepted a FIN or RESET_STREAM, the peer has stopped the stream, or it is a
-   * unidirectional stream of the peer.
-   */
-  localDone: boolean;
-  /** How many bytes of `out` are included in `unsentBytes`. */
-  countedBytes: number;
-  /** Whether `out` has passed the high-water mark, so that the handler is waiting for `onDrained`. */
-  drainOwed: boolean;
-  /** Whether the peer has opened the stream, or quiche has accepted bytes of it. */
-  isKnown: boolean;
-}
-
-interface WrittenStreams<S> {
-  readonly byId: ReadonlyMap<number, S>;
+interface WriterStreams {
+  readonly byId: ReadonlyMap<number, BaseStream>;
   /** False once the connection has ended, which any handler call may cause. */
   readonly usable: boolean;
-  retire(stream: S): void;
+  retire(stream: BaseStream): void;
 }
 
 /** What the writers of an endpoint share. */
 export interface WriterContext {
   readonly clock: Clock;
   readonly counters: EndpointCounters;
-  readonly garbage: YoungGarbage | undefined;
+  readonly garbage: YoungCollector | undefined;
   readonly scheduler: SendSchedulerFactory;
-}
-
-function countSent(counters: EndpointCounters, trafficClass: TrafficClass, bytes: number): void {
-  if (trafficClass === 'data') counters.dataBytesSent += bytes;
-  else if (trafficClass === 'bulk') counters.bulkBytesSent += bytes;
-  else counters.controlBytesSent += bytes;
 }
 
 const URGENCY: Readonly<Record<TrafficClass, number>> = { control: 0, data: 3, bulk: 7 };

@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import { expect } from 'chai';
 import { serverNameOf } from '../../../../src/base/index.js';
 import { UdpProxy } from '../../../../src/testing/index.js';
-import { type Addon, addonFile } from '../../../../src/transport/quic/addon.js';
+import { type Addon, loadAddon } from '../../../../src/transport/quic/addon.js';
 import type { QuicConnection } from '../../../../src/transport/quic/connection/connection.js';
 import {
   type NativeConnection,
@@ -18,7 +18,7 @@ import { RawProxy } from './raw-peer.js';
 import { closeEndpoints, connect, echo, endpoint, listenEcho, pemFor, until } from './support.js';
 
 const run = promisify(execFile);
-const file = addonFile() ?? expect.fail('these tests need the addon: npm run build:engine && npm run build');
+const file = loadAddon().file ?? expect.fail('these tests need the addon: npm run build:engine');
 const addon: Addon = createRequire(import.meta.url)(file);
 const ADDON = { engine: 'addon', handshakeTimeoutMs: 60_000, idleTimeoutMs: 180_000 } as const;
 const SETTINGS: NativeSettings = {

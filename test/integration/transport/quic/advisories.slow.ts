@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { CLOSE_CODES } from '../../../../src/base/index.js';
-import type { TlsPem } from '../../../../src/transport/index.js';
-import { BufferBudget, type QuicEndpoint } from '../../../../src/transport/quic/index.js';
+import { BufferBudget, type TlsPem } from '../../../../src/transport/index.js';
+import type { QuicEndpoint } from '../../../../src/transport/quic/index.js';
 import { skip } from '../../../support/skip.js';
 import { cryptoFrame, FrameForger, newConnectionId, newConnectionIds, pathChallenge } from './forged-frames.js';
 import { RawClient } from './raw-peer.js';
@@ -22,7 +22,7 @@ const CRYPTO_BUFFER_EXCEEDED = 13;
  * - CVE-2024-1765 (CRYPTO frames are kept without limit): below.
  * - CVE-2025-7054 (infinite loop after connection ids are retired): version 0.18 needs a connection with several
  *   paths for it, and Flotilla's have one. `test/process/attack/datagram-attacks.ts` tries it against a separate
- *   process, which it would hang. The watchdog covers other hangs; see `test/unit/system/stall-detector.test.ts`.
+ *   process, which it would hang. The watchdog covers other hangs; see `test/unit/system/hang-detector.test.ts`.
  * - CVE-2025-4820 and CVE-2025-4821 (false acknowledgements inflate the congestion window): the node then sends
  *   faster than the path allows. That harms the path, not the node, and is not observable over loopback.
  */

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { CLOSE_CODES } from '../../../../src/base/index.js';
-import { BufferBudget } from '../../../../src/transport/quic/index.js';
+import { BufferBudget } from '../../../../src/transport/index.js';
 import { describeTransports } from '../tcp/support.js';
 import { closeEndpoints, connect, echo, listen, openStream, until, type Watched, write } from './support.js';
 

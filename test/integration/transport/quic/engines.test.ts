@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import { expect } from 'chai';
-import { addonFile, addonPlatform } from '../../../../src/transport/quic/addon.js';
+import { addonPlatform, findAddons } from '../../../../src/transport/quic/addon-files.js';
 import type { QuicConnection } from '../../../../src/transport/quic/connection/connection.js';
 import { closeEndpoints, connect, echo, endpoint, listenEcho, openStream, pemFor, rogueCa, write } from './support.js';
 
@@ -17,7 +17,7 @@ describe('the choice of a QUIC engine', () => {
 
   it('is the addon if it was built, which has no long packets by default', async () => {
     const { engine, longPackets } = await endpoint('client', 'c1', { transport: { engine: 'auto' } });
-    const expected = addonFile() === undefined ? ['matrixai', 'directors'] : ['addon', 'off'];
+    const expected = findAddons().files.length === 0 ? ['matrixai', 'directors'] : ['addon', 'off'];
     expect([engine, longPackets]).to.deep.equal(expected);
   });
 
@@ -48,7 +48,7 @@ describe('the choice of a QUIC engine', () => {
     const root = fileURLToPath(new URL('../../../../..', import.meta.url));
     const code = `
       import(${ENGINES}).then((m) => m.loadEngine()).catch(async ({ code }) => {
-        console.log(code, (await import(new URL('addon.js', ${ENGINES}))).addonPlatform());
+        console.log(code, (await import(new URL('addon-files.js', ${ENGINES}))).addonPlatform());
       })`;
     const { stdout } = await promisify(execFile)(process.execPath, [flag, `--allow-fs-read=${root}`, '--eval', code]);
     expect(stdout).to.equal(`NATIVE_UNAVAILABLE ${addonPlatform()}\n`);

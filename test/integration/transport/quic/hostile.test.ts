@@ -232,11 +232,11 @@ describe('address validation by Retry', () => {
     const server = await endpoint('worker', 'w1', { transport: { retryAboveHalfOpen: 0, halfOpenMax: 16 } });
     listenEcho(server);
     const tls = await pemFor('client', 'c1');
-    const strangers: RawClient[] = [];
+    const unauthenticated: RawClient[] = [];
     /** Sends an Initial packet and then one with the token, and nothing more. */
     const occupy = async (): Promise<void> => {
       const client = await RawClient.open(server.address, { ca: ca.certPem, tls });
-      strangers.push(client);
+      unauthenticated.push(client);
       await client.flush();
       await until('the retry', () => client.peer.received.length > 0);
       client.native.recv(client.peer.received[0] as Buffer, { from: server.address, to: client.peer.address });
@@ -252,7 +252,7 @@ describe('address validation by Retry', () => {
       }
       expect([...server.connections()]).to.have.length(3);
     } finally {
-      for (const client of strangers) client.close();
+      for (const client of unauthenticated) client.close();
     }
   });
 

@@ -3,7 +3,8 @@ import { silentLogger } from '../../../../src/base/index.js';
 import { bufferBytesMax, OPTION_DOCS, parseOptions, parseTransportOptions } from '../../../../src/config/index.js';
 import { ClassScheduler } from '../../../../src/node/standalone.js';
 import { systemClock, systemRandom } from '../../../../src/system/index.js';
-import { BufferBudget, createQuicEndpoint } from '../../../../src/transport/quic/index.js';
+import { BufferBudget } from '../../../../src/transport/index.js';
+import { createQuicEndpoint } from '../../../../src/transport/quic/index.js';
 import { recordReads } from '../../../support/read-recorder.js';
 import { connect, echo, listenEcho, pemFor, until } from './support.js';
 

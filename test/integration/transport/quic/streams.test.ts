@@ -183,6 +183,20 @@ describe('a QUIC stream', () => {
     });
   });
 
+  /**
+   * Opens streams as slots become free. Each is written to immediately, because quiche 0.30 advertises released slots
+   * only when the peer has used half of those that it has.
+   */
+  async function ask(connection: Connection, count: number, text: string): Promise<WatchedStream[]> {
+    const streams: WatchedStream[] = [];
+    while (streams.length < count) {
+      await until(`a slot for stream ${streams.length}`, () => connection.streamsLeft?.().bidirectional !== 0);
+      streams.push(openStream(connection));
+      write(streams.at(-1)!, text);
+    }
+    return streams;
+  }
+
   it('releases its slot when the server stops it after its reply was acknowledged', async () => {
     const [connection] = await pair(
       (own) => {
@@ -190,22 +204,14 @@ describe('a QUIC stream', () => {
           own.react = () => {};
           write(own, 'answer');
           own.stream?.end();
-          setTimeout(() => own.stream?.stop(5), 30);
+          // Five slots are released first, and the other three later.
+          setTimeout(() => own.stream?.stop(5), (own.stream?.id ?? 0) % 32 < 20 ? 30 : 90);
         };
       },
       { streamsMax: 8, keepAliveMs: 100 },
     );
     for (let round = 0; round < 4; round += 1) {
-      const watched: WatchedStream[] = [];
-      await until(`8 streams in round ${round}`, () => {
-        try {
-          watched.push(openStream(connection));
-        } catch {
-          return false;
-        }
-        return watched.length === 8;
-      });
-      for (const each of watched) write(each, 'question without an end');
+      const watched = await ask(connection, 8, 'question without an end');
       await until('the stops', () => watched.every((each) => each.fin && each.stoppedCode === 5));
     }
   });
@@ -221,16 +227,7 @@ describe('a QUIC stream', () => {
       { streamsMax: 8, keepAliveMs: 100 },
     );
     for (let round = 0; round < 6; round += 1) {
-      const watched: WatchedStream[] = [];
-      await until(`8 streams in round ${round}`, () => {
-        try {
-          watched.push(openStream(connection));
-        } catch {
-          return false;
-        }
-        return watched.length === 8;
-      });
-      for (const each of watched) write(each, 'question');
+      const watched = await ask(connection, 8, 'question');
       await until('resets and stops', () => watched.every((each) => each.resetCode === 4 && each.stoppedCode === 5));
     }
   });
@@ -331,17 +328,17 @@ describe('a QUIC stream', () => {
   });
 
   it('delivers a backlog over several event-loop iterations, interleaved with other streams', async () => {
-    let turn = 0;
+    let round = 0;
     let counting = true;
     const count = (): void => {
-      turn += 1;
+      round += 1;
       if (counting) setImmediate(count);
     };
-    const reads: [turn: number, text: string][] = [];
+    const reads: [round: number, text: string][] = [];
     const [connection, accepted] = await pair((watched) => {
       watched.keep = false;
       watched.react = (own, data) => {
-        reads.push([turn, data.toString('latin1', 0, 5)]);
+        reads.push([round, data.toString('latin1', 0, 5)]);
         if (reads.length === 1) own.stream?.pause();
         // Longer than a connection may read without yielding.
         const endMs = performance.now() + 15;
@@ -369,6 +366,6 @@ describe('a QUIC stream', () => {
   });
 });
 
-function isShort([, text]: [turn: number, text: string]): boolean {
+function isShort([, text]: [round: number, text: string]): boolean {
   return text === 'short';
 }

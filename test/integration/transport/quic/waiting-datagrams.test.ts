@@ -3,7 +3,7 @@ import { loopBudget } from '../../../../src/base/index.js';
 import { systemClock } from '../../../../src/system/index.js';
 import type { QuicConnection } from '../../../../src/transport/quic/connection/connection.js';
 import { DatagramSocket } from '../../../../src/transport/quic/socket/datagram-socket.js';
-import { Inbox, InboxPlace } from '../../../../src/transport/quic/socket/inbox.js';
+import { DatagramInbox, PeerQueue } from '../../../../src/transport/quic/socket/inbox.js';
 import { until } from './support.js';
 
 const COUNT = 10;
@@ -17,9 +17,9 @@ describe('datagrams queued in the inbox of a socket', () => {
       ),
     );
     if (sender === undefined || receiver === undefined) throw new Error('expected: two sockets');
-    const connection = { inboxPlace: new InboxPlace() } as QuicConnection;
+    const connection = { peerQueue: new PeerQueue() } as QuicConnection;
     const handled: (readonly [number, number | undefined])[] = [];
-    const inbox = new Inbox(systemClock, loopBudget(systemClock, 'data'), (_connection, datagram) => {
+    const inbox = new DatagramInbox(systemClock, loopBudget(systemClock, 'data'), (_connection, datagram) => {
       handled.push([datagram.length, datagram.at(-1)]);
       const endMs = performance.now() + 1;
       while (performance.now() < endMs);
@@ -33,7 +33,7 @@ describe('datagrams queued in the inbox of a socket', () => {
       for (let i = 0; i < COUNT; i += 1) {
         sender.sendBuffer.fill(0x40 + i, 0, BYTES);
         sender.send(BYTES, '127.0.0.1', receiver.address.port);
-        await until('it has arrived or waits', () => connection.inboxPlace.datagrams.length + handled.length > i);
+        await until('it has arrived or waits', () => connection.peerQueue.datagrams.length + handled.length > i);
       }
       await until('all', () => handled.length === COUNT);
       expect(handled).to.deep.equal(Array.from({ length: COUNT }, (_, i) => [BYTES, 0x40 + i]));

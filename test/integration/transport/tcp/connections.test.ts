@@ -1,27 +1,16 @@
 import type { Socket } from 'node:net';
 import { expect } from 'chai';
-import { CLOSE_CODES, type Clock, silentLogger } from '../../../../src/base/index.js';
+import { CLOSE_CODES, silentLogger } from '../../../../src/base/index.js';
 import { systemClock } from '../../../../src/system/index.js';
-import { createMemorySessionStore, type SessionStore } from '../../../../src/transport/index.js';
-import { BufferBudget } from '../../../../src/transport/quic/index.js';
+import { BufferBudget, createMemorySessionStore, type SessionStore } from '../../../../src/transport/index.js';
 import { authority, issue } from '../../../support/pki.js';
 import { rejects } from '../../../support/rejects.js';
 import { connect, echo, listen, listenEcho, openStream, pemFor, until, WatchedStream, write } from '../quic/support.js';
-import { closeTcpEndpoints, forward, tcpEndpoint, tcpServer } from './support.js';
+import { closeTcpEndpoints, forward, skippingClock, tcpEndpoint, tcpServer } from './support.js';
 
 const MiB = 1024 * 1024;
 /** Timeouts are checked four times in this interval. */
 const keepAliveMs = 40;
-
-/** A clock that a test can advance, so that timeouts need no waiting and never expire in real time. */
-function skippingClock(): Clock & { skippedMs: number } {
-  const clock = {
-    ...systemClock,
-    skippedMs: 0,
-    nowMs: () => systemClock.nowMs() + clock.skippedMs,
-  };
-  return clock;
-}
 
 describe('a connection over TCP', () => {
   afterEach(closeTcpEndpoints);
@@ -184,6 +173,29 @@ describe('a connection over TCP', () => {
       return dialled.closed !== undefined;
     });
     expect(dialled.closed).to.include({ by: 'timeout', message: 'nothing received from the peer for 200000 ms' });
+  });
+
+  it('sends keep-alives on a link on which it only receives, as a server of release 0.3.0 needs', async () => {
+    // Time passes only for the client, so the server never pings.
+    const clock = skippingClock();
+    const transport = { idleTimeoutMs: 3_600_000, keepAliveMs: 600_000 };
+    const server = await tcpEndpoint('worker', 'w1', { transport });
+    listenEcho(server);
+    const sockets: Socket[] = [];
+    const address = await tcpServer((socket) => void sockets.push(socket, forward(socket, server.address)));
+    const client = await tcpEndpoint('client', 'c1', { clock, transport });
+    const connection = await connect(client, server, { address }).open();
+    const credits = connection.streamsLeft?.().bidirectional;
+    const echoAndCredit = async (): Promise<void> => {
+      await echo(connection, 'busy');
+      await until('the credit on the control link', () => connection.streamsLeft?.().bidirectional === credits);
+    };
+    await echoAndCredit();
+    clock.skippedMs += 400_000;
+    await echoAndCredit();
+    const sentBytes = sockets[0]?.bytesRead;
+    clock.skippedMs += 400_000;
+    await until('a keep-alive', () => sockets[0]?.bytesRead !== sentBytes);
   });
 
   it('ends with its maximum age on the accepting side', async () => {

@@ -1,11 +1,12 @@
 import { transportContract } from '../../../../src/testing/index.js';
 import { closeTcpEndpoints, tcpEndpoint } from './support.js';
 
-const transport = { streamsMax: 20, streamWindowBytes: 256 * 1024 };
+const LIMITS = { streamsMax: 20, streamWindowBytes: 256 * 1024 };
 
 transportContract(
   'TCP transport',
-  async () => {
+  async (timeouts) => {
+    const transport = { ...LIMITS, ...timeouts };
     const server = await tcpEndpoint('worker', 'w1', { transport });
     const client = await tcpEndpoint('client', 'c1', { transport });
     return {
@@ -13,8 +14,7 @@ transportContract(
       client,
       serverIdentity: server.identity,
       clientIdentity: client.identity,
-      streamsMax: transport.streamsMax,
-      streamWindowBytes: transport.streamWindowBytes,
+      ...LIMITS,
       // The client's endpoint is bound, and refuses every connection.
       closedAddress: client.address,
       close: closeTcpEndpoints,

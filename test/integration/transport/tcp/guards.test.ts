@@ -4,11 +4,10 @@ import net from 'node:net';
 import tls from 'node:tls';
 import { expect } from 'chai';
 import { CLOSE_CODES, type SocketAddress } from '../../../../src/base/index.js';
-import type { CloseReason } from '../../../../src/transport/index.js';
-import { BufferBudget } from '../../../../src/transport/quic/index.js';
+import { BufferBudget, type CloseReason } from '../../../../src/transport/index.js';
 import { ALPN, encodeNotice, greetingHeaders, NOTICE, readClose } from '../../../../src/transport/tcp/wire.js';
 import { ca, connect, echo, listen, listenEcho, openStream, pemFor, until, write } from '../quic/support.js';
-import { closedLater, closeTcpEndpoints, tcpEndpoint, tcpServer } from './support.js';
+import { closedLater, closeTcpEndpoints, skippingClock, tcpEndpoint, tcpServer } from './support.js';
 
 const MiB = 1024 * 1024;
 const GREETING = { token: undefined, port: 0, streamsMax: 8, idleTimeoutMs: 600_000, intermediates: [] };
@@ -32,7 +31,7 @@ function rawClient(address: SocketAddress, options: tls.ConnectionOptions) {
     const [headers] = await once(notices, 'response');
     return { notices, token: String(headers['flotilla-token']) };
   };
-  return { request, closed, greet };
+  return { session, request, closed, greet };
 }
 
 /** One HTTP/2 frame. */
@@ -124,6 +123,26 @@ describe('a TCP endpoint', () => {
     await new Promise((resolve) => setTimeout(resolve, 300));
     await expectServing(server);
     await until('a seventh to be closed', () => sockets.filter(({ closed }) => closed).length === 7);
+  });
+
+  it('pings the quiet link of a busy client that sends no keep-alives, as in release 0.3.0', async () => {
+    const clock = skippingClock();
+    const server = await tcpEndpoint('worker', 'w1', { clock, transport: { idleTimeoutMs: 400_000, keepAliveMs: 40 } });
+    const accepted = listen(server);
+    const pem = await pemFor('client', 'c1');
+    const [control, data] = [rawClient(server.address, pem), rawClient(server.address, pem)];
+    let pings = 0;
+    control.session.on('ping', () => (pings += 1));
+    await data.greet((await control.greet()).token);
+    const stream = data.request('/0');
+    // The first PING measures the RTT. Each round trip after one follows its acknowledgement.
+    for (let round = 1; round <= 4; round += 1) {
+      await until('a PING', () => pings >= round || accepted[0]?.closed !== undefined);
+      expect(accepted[0]?.closed).to.equal(undefined);
+      await new Promise((resolve) => control.session.ping(resolve));
+      clock.skippedMs += 250_000;
+      stream.write('x');
+    }
   });
 
   type Raw = ReturnType<typeof rawClient>;

@@ -1,10 +1,11 @@
 import { once } from 'node:events';
 import net from 'node:net';
-import { type NodeRole, type SocketAddress, silentLogger } from '../../../../src/base/index.js';
+import { type Clock, type NodeRole, type SocketAddress, silentLogger } from '../../../../src/base/index.js';
 import { parseTransportOptions } from '../../../../src/config/index.js';
 import type { QuicEndpointOptions } from '../../../../src/node/index.js';
 import { systemClock, systemRandom } from '../../../../src/system/index.js';
-import { BufferBudget, type QuicEndpoint } from '../../../../src/transport/quic/index.js';
+import { BufferBudget } from '../../../../src/transport/index.js';
+import type { QuicEndpoint } from '../../../../src/transport/quic/index.js';
 import { createTcpEndpoint } from '../../../../src/transport/tcp/index.js';
 import { endpoint, pemFor } from '../quic/support.js';
 
@@ -31,6 +32,16 @@ export async function tcpEndpoint(
   });
   opened.push(made);
   return made as unknown as QuicEndpoint;
+}
+
+/** A clock that a test can advance, so that timeouts need no waiting and never expire in real time. */
+export function skippingClock(): Clock & { skippedMs: number } {
+  const clock = {
+    ...systemClock,
+    skippedMs: 0,
+    nowMs: () => systemClock.nowMs() + clock.skippedMs,
+  };
+  return clock;
 }
 
 export async function closeTcpEndpoints(): Promise<void> {

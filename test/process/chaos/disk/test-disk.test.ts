@@ -84,11 +84,11 @@ describe('the disk of a director under test', () => {
     const disk = new TestDisk(dataDir);
     const file = await keep((await disk.directory('log')).create('a'));
     await write(file, '12345678');
-    disk.setRoom(2);
+    disk.setFreeSpace(2);
     await write(file, 'over');
     await write(file, '1234567890');
     expect(await write(file, '12345678901').catch(({ code }) => code)).to.equal('ENOSPC');
-    disk.setRoom(undefined);
+    disk.setFreeSpace(undefined);
     await write(file, '12345678901');
   });
 });

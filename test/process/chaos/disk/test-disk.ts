@@ -33,7 +33,7 @@ export class TestDisk {
   }
 
   /** Lets files grow by this many more bytes. `undefined` removes the limit. */
-  setRoom(bytes: number | undefined): void {
+  setFreeSpace(bytes: number | undefined): void {
     this.capacityBytes = bytes === undefined ? Number.POSITIVE_INFINITY : usedBytes(this.dataDir) + bytes;
   }
 
@@ -121,7 +121,7 @@ class TestFile implements DiskFile {
   }
 
   write(bytes: Uint8Array, position: number, done: Done): void {
-    this.whenThereIsRoom(position + bytes.length, done, () => {
+    this.ifSpaceIsFree(position + bytes.length, done, () => {
       this.file.write(bytes, position, (error) => {
         this.disk.wrote(this.inode, bytes, position, false);
         done(error);
@@ -130,7 +130,7 @@ class TestFile implements DiskFile {
   }
 
   writeDurably(bytes: Uint8Array, position: number, done: Done): void {
-    this.whenThereIsRoom(position + bytes.length, done, () => {
+    this.ifSpaceIsFree(position + bytes.length, done, () => {
       this.file.writeDurably(bytes, position, (error) => {
         this.disk.wrote(this.inode, bytes, position, error === undefined);
         done(error);
@@ -167,7 +167,7 @@ class TestFile implements DiskFile {
     return this.file.close();
   }
 
-  private whenThereIsRoom(endBytes: number, done: Done, run: () => void): void {
+  private ifSpaceIsFree(endBytes: number, done: Done, run: () => void): void {
     if (!this.disk.isLimited) {
       run();
       return;

@@ -14,6 +14,9 @@ export interface EndedCall {
   /** A stream that has delivered a message is not retried at another worker. */
   readonly mayBeRepeated?: boolean;
   readonly error?: RpcError;
+  /** The time that a failed call had left, and whether its client knew a worker that was not draining. */
+  readonly leftMs?: number;
+  readonly hadWorkers?: boolean;
 }
 
 /** Calls of several clients to the workers. */
@@ -34,17 +37,18 @@ export class CallUse {
   /** Makes one random call. It never rejects. */
   async use(client: ClusterClient, random: Prng): Promise<void> {
     this.begun += 1;
-    const job = { id: this.begun, workMs: random.float() ** 4 * 300 };
+    const job = { id: this.begun, workMs: random.float() ** 4 * 300, padding: random.chance(0.05) ? LARGE : SMALL };
     const method = (['read', 'read', 'write', 'count'] as const)[random.int(4)] ?? 'read';
     const timeoutMs = random.chance(0.2) ? PATIENT_MS : 200 + random.float() ** 2 * 8_000;
     const call = { id: job.id, method, startedMs: this.clock.nowMs, timeoutMs };
     const jobs = client.service(Jobs);
     const numbers: number[] = [];
+    const endMs = performance.now() + timeoutMs;
     this.pendingCount += 1;
     try {
       if (method !== 'count') await jobs[method](job, { timeoutMs });
       else {
-        for await (const number of jobs.count(job, { timeoutMs })) numbers.push(number);
+        for await (const { number } of jobs.count(job, { timeoutMs })) numbers.push(number);
         if (numbers.join() !== '1,2,3,4,5') throw new Error(`the stream ${job.id} brought ${numbers.join()} and ended`);
       }
       this.ended.push(call);
@@ -53,6 +57,8 @@ export class CallUse {
         ...call,
         mayBeRepeated: method !== 'write' && numbers.length === 0,
         error: this.failures.add(thrown),
+        leftMs: endMs - performance.now(),
+        hadWorkers: client.workers().some(({ state }) => state === 'active'),
       };
       this.ended.push(failed);
       this.onFailed(failed);
@@ -86,6 +92,10 @@ export class CallUse {
     return undefined;
   }
 }
+
+const SMALL = new Uint8Array(0);
+/** Too large for a lane, so it gets its own stream. */
+const LARGE = new Uint8Array(100_000);
 
 /** With this timeout, a call succeeds even if its first worker goes silent. */
 export const PATIENT_MS = 20_000;

@@ -4,33 +4,35 @@ export interface Job {
   /** Different for each call. */
   readonly id: number;
   readonly workMs: number;
+  /** Makes the request large. The reply and each message of a stream get the same size. */
+  readonly padding: Uint8Array;
 }
 
-/** The service of the workers. They do some work and return their id. */
+/** The service of the workers. They do some work and return the padding. */
 export const Jobs = defineService('jobs', {
   /** May run twice. */
-  read: unary<Job, string>({ idempotent: true }),
+  read: unary<Job, Uint8Array>({ idempotent: true }),
   /** Must not run twice. */
-  write: unary<Job, string>(),
+  write: unary<Job, Uint8Array>(),
   /** Sends the numbers from 1 to 5. */
-  count: serverStream<Job, number>({ idempotent: true }),
+  count: serverStream<Job, { number: number; padding: Uint8Array }>({ idempotent: true }),
 });
 
 /** @param onExecuted receives the id of each call when its execution begins */
-export function jobsService(worker: string, onExecuted: (id: number) => void): Implementation {
-  const run = async ({ id, workMs }: Job): Promise<string> => {
+export function jobsService(onExecuted: (id: number) => void): Implementation {
+  const run = async ({ id, workMs, padding }: Job): Promise<Uint8Array> => {
     onExecuted(id);
     await work(workMs);
-    return worker;
+    return padding;
   };
   return implement(Jobs, {
     read: run,
     write: run,
-    async *count({ id, workMs }) {
+    async *count({ id, workMs, padding }) {
       onExecuted(id);
       for (let number = 1; number <= 5; number += 1) {
         await work(workMs / 5);
-        yield number;
+        yield { number, padding };
       }
     },
   });

@@ -17,7 +17,7 @@ interface Addition {
   /** When another leader first answered a later text of this director. */
   overtakenMs?: number;
   /** Its 1-based position in the list; `undefined` if unknown. */
-  place?: number;
+  position?: number;
   /** It was reported as not appended. */
   isRefused?: boolean;
 }
@@ -91,8 +91,11 @@ export class Lists {
     if (leader === undefined) return undefined;
     for (const addition of waiting) {
       const { text, director, startedMs, overtakenMs = Number.POSITIVE_INFINITY } = addition;
-      const wellMs = Math.max(sinceMs, this.leadership.sinceMs, settledSinceMs(world, [director, ...directors]));
-      const dueMs = Math.min(Math.max(wellMs, startedMs) + ANSWER_MS, Math.max(wellMs, overtakenMs) + OVERTAKEN_MS);
+      const healthyMs = Math.max(sinceMs, this.leadership.sinceMs, settledSinceMs(world, [director, ...directors]));
+      const dueMs = Math.min(
+        Math.max(healthyMs, startedMs) + ANSWER_MS,
+        Math.max(healthyMs, overtakenMs) + OVERTAKEN_MS,
+      );
       if (!director.isUp || !text.startsWith(`${director.id}-${director.lives}-`)) waiting.delete(addition);
       else if (dueMs <= world.nowMs)
         return `${text} has waited for ${Math.round(world.nowMs - startedMs)} ms although ${leader.id} leads and is well`;
@@ -105,12 +108,12 @@ export class Lists {
     const lists = this.world.directors.map((director) => this.machines.get(director)?.items ?? []);
     const [list = []] = lists;
     if (lists.some((other) => other.join() !== list.join())) return 'the lists of the directors differ';
-    const places = new Map(list.map((text, index) => [text, index + 1]));
-    if (places.size !== list.length) return 'a text is in the list twice';
-    for (const { text, place, isRefused } of this.additions) {
-      if (place !== undefined && places.get(text) !== place)
-        return `${text} was added as number ${place}, but is number ${places.get(text)}`;
-      if (isRefused === true && places.has(text)) return `${text} is in the list, but its error says that it is not`;
+    const positions = new Map(list.map((text, index) => [text, index + 1]));
+    if (positions.size !== list.length) return 'a text is in the list twice';
+    for (const { text, position, isRefused } of this.additions) {
+      if (position !== undefined && positions.get(text) !== position)
+        return `${text} was added as number ${position}, but is number ${positions.get(text)}`;
+      if (isRefused === true && positions.has(text)) return `${text} is in the list, but its error says that it is not`;
     }
     return undefined;
   }
@@ -120,7 +123,7 @@ export class Lists {
     if (group === undefined) return;
     addition.leader = group.leadership.leader;
     const reply = await group.propose(Buffer.from(addition.text), { timeoutMs: TIMEOUT_MS });
-    addition.place = Number(Buffer.from(reply).toString());
+    addition.position = Number(Buffer.from(reply).toString());
     this.noteOvertaken(addition, group.leadership.leader);
   }
 

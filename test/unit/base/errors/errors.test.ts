@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import {
   FlotillaError,
-  isRefusal,
+  isPermanentRejection,
   REASONS,
   RPC_CODES,
   RPC_REASONS,
@@ -130,12 +130,12 @@ describe('base: RpcError', () => {
 describe('base: a rejection by the peer', () => {
   it('is a permanent error, unless the peer reports that a retry may help', () => {
     for (const reason of ['UNAUTHENTICATED', 'FORBIDDEN', 'CLUSTER_MISMATCH', 'METHOD_UNKNOWN'] as const) {
-      expect(isRefusal(RpcError.of(reason, 'no')), reason).to.equal(true);
+      expect(isPermanentRejection(RpcError.of(reason, 'no')), reason).to.equal(true);
     }
     for (const reason of ['CONNECT_FAILED', 'HANDLER_FAILED', 'GROUP_UNKNOWN', 'DISK_FULL', 'CLOSED'] as const) {
-      expect(isRefusal(RpcError.of(reason, 'no')), reason).to.equal(false);
+      expect(isPermanentRejection(RpcError.of(reason, 'no')), reason).to.equal(false);
     }
-    expect(isRefusal(RpcError.of('FORBIDDEN', 'not yet', { retryable: true }))).to.equal(false);
+    expect(isPermanentRejection(RpcError.of('FORBIDDEN', 'not yet', { retryable: true }))).to.equal(false);
   });
 });
 

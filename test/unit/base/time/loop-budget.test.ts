@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import { type Clock, loopBudget, WorkSlices } from '../../../../src/base/index.js';
-import { ReadTurns } from '../../../../src/metadata/store/read-turns.js';
-import { GroupTurns } from '../../../../src/raft/group/group-turns.js';
-import { HttpTurns } from '../../../../src/system/index.js';
+import { ReadScheduler } from '../../../../src/metadata/store/read-scheduler.js';
+import { GroupScheduler } from '../../../../src/raft/group/group-scheduler.js';
+import { HttpScheduler } from '../../../../src/system/index.js';
 
 const STEP_MS = 1 / 16;
 
@@ -52,16 +52,16 @@ describe('the event-loop budget', () => {
   });
 
   function busyGroups(name = 'groups'): void {
-    const turns = new GroupTurns(loop, () => undefined);
-    const turn = (): void => {
+    const scheduler = new GroupScheduler(loop, () => undefined);
+    const run = (): void => {
       loop.work(name);
-      if (isBusy) turns.add(turn, false);
+      if (isBusy) scheduler.add(run, false);
     };
-    for (let at = 0; at < 200; at += 1) turns.add(turn, false);
+    for (let at = 0; at < 200; at += 1) scheduler.add(run, false);
   }
 
   function busyClients(): void {
-    const [reads, http] = [new ReadTurns(loop), new HttpTurns(loop)];
+    const [reads, http] = [new ReadScheduler(loop), new HttpScheduler(loop)];
     for (let at = 0; at < BACKLOG; at += 1) void reads.run('user', Number.POSITIVE_INFINITY, () => loop.work('reads'));
     for (let at = 0; at < BACKLOG; at += 1) http.take(() => loop.work('http'));
   }

@@ -32,9 +32,9 @@ describe('the file of kv import', () => {
 
   it('gives a repeated key its last value, with a note', async () => {
     const file = fileWith(['x'.repeat(100_000), 'last'].map((value) => JSON.stringify({ key: 'k', value })).join('\n'));
-    const { pairs, repeats } = await readImportFile(file);
+    const { pairs, duplicates } = await readImportFile(file);
     expect([...pairs]).to.deep.equal([{ key: 'k', value: Buffer.from('last') }]);
-    expect(repeats).to.equal(`${file}:2 repeats the key "k"; the last value is used`);
+    expect(duplicates).to.equal(`${file}:2 repeats the key "k"; the last value is used`);
   });
 
   it('is rejected with file, line and cause', async () => {

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { LoadRecord, WorkerCalls } from '../../../../src/cli/load/record.js';
-import { createReport, formatReport, milliseconds, Progress } from '../../../../src/cli/load/report.js';
+import { createReport, formatReport, LoadProgress, milliseconds } from '../../../../src/cli/load/report.js';
 import { RpcError } from '../../../../src/index.js';
 
 function exampleReport(failures: number) {
@@ -83,7 +83,7 @@ describe('progress', () => {
     let text = '';
     const record = new LoadRecord();
     const output = { isTTY, columns: 60, write: (more: string) => (text += more) };
-    const progress = new Progress(output, record, 10_000);
+    const progress = new LoadProgress(output, record, 10_000);
     for (let i = 0; i < 2_000; i += 1) record.success(2);
     progress.show(1_000);
     record.failure(new Error('x'));

@@ -138,7 +138,7 @@ describe('an idempotent call at a silent worker', () => {
   it('loses no attempts to workers that drain', async () => {
     const { cluster, result, first, besides, silence } = calling(6);
     await silence(first);
-    for (let refusal = 0; refusal < 4; refusal++) {
+    for (let rejection = 0; rejection < 4; rejection++) {
       besides(first).fail('DRAINING');
       await cluster.clock.advance(100);
     }
@@ -176,11 +176,26 @@ describe('an idempotent call that crashes every worker it reaches', () => {
     first.lose();
     const second = cluster.holder();
     second.lose();
+    for (const { target } of [first, second]) cluster.add(String(target.id), { instance: 'second' });
+    await cluster.clock.advance(100);
     const error = await errorOf(result);
     expect(holders()).to.deep.equal([]);
     expect(error).to.include({ reason: 'CONNECTION_LOST', maybeExecuted: true, retryable: false });
     expect(error.message).to.include('2 workers were lost while they ran this call');
     expect(error.attempts?.map(({ node }) => node)).to.deep.equal([first.target.id, second.target.id]);
+  });
+
+  it('does not count workers that respond again', async () => {
+    const { cluster, result, first, holders } = calling(3);
+    first.lose();
+    cluster.holder().lose();
+    await cluster.clock.advance(5_000);
+    expect(holders()).to.deep.equal([]);
+    first.setState('ready');
+    first.heardMs = cluster.clock.nowMs();
+    await cluster.clock.advance(1_000);
+    cluster.holder().answer('third');
+    expect(await result).to.equal('third');
   });
 
   it('does not count workers that it never reached', async () => {
@@ -189,6 +204,37 @@ describe('an idempotent call that crashes every worker it reaches', () => {
     cluster.holder().lose();
     cluster.holder().answer('third');
     expect(await result).to.equal('third');
+  });
+});
+
+describe('an idempotent call whose connection was lost', () => {
+  it('loses no attempts to workers that are overloaded or drain, and waits as long as they ask', async () => {
+    const { cluster, result, first, holders } = calling(6);
+    first.lose();
+    for (const reason of ['OVERLOADED', 'DRAINING', 'OVERLOADED'] as const) {
+      cluster.holder().fail(reason);
+      await cluster.clock.advance(200);
+    }
+    cluster
+      .holder()
+      .calls.shift()
+      ?.settle.reject(RpcError.of('OVERLOADED', 'busy', { retryAfterMs: 700 }));
+    await cluster.clock.advance(699);
+    expect(holders()).to.deep.equal([]);
+    await cluster.clock.advance(2);
+    cluster.holder().answer('at last');
+    expect(await result).to.equal('at last');
+  });
+
+  it('goes to an ejected worker when the others are unreachable', async () => {
+    const { cluster, result, first } = calling(2);
+    const other = cluster.env.workers.list().find(({ channel }) => channel !== first)!;
+    for (let failure = 0; failure < 5; failure += 1) cluster.env.workers.countFailure(other);
+    expect(other.outlier.ejectedUntilMs).to.be.above(500);
+    first.lose();
+    await cluster.clock.advance(500);
+    cluster.holder().answer('ejected');
+    expect(await result).to.equal('ejected');
   });
 });
 

@@ -26,7 +26,7 @@ function clusterWith(...levels: readonly number[]): (id: string) => AccessRecord
   };
 }
 
-function clientRights({ control }: AccessRecords): readonly string[] | undefined {
+function clientPermissions({ control }: AccessRecords): readonly string[] | undefined {
   return control.state?.rules.find(({ who }) => who === 'client:*')?.rights;
 }
 
@@ -35,25 +35,25 @@ describe('access rules while a director of 0.1.0 is in the cluster', () => {
     const start = clusterWith(1, 1, 1);
     const first = start('d1');
     await first.inherit();
-    expect(clientRights(first)).to.include('administer');
+    expect(clientPermissions(first)).to.include('administer');
     await first.setRule('client:*', undefined);
     const second = start('d2');
     await second.inherit();
-    expect(clientRights(second)).not.to.include('administer');
+    expect(clientPermissions(second)).not.to.include('administer');
   });
 
   it('keep a rule for all clients that was set at a director of 0.2.0', async () => {
     const records = clusterWith(1, 4, 4)('d1');
     await records.setRule('client:*', ['read:*']);
     await records.inherit();
-    expect(clientRights(records)).to.deep.equal(['read:*']);
+    expect(clientPermissions(records)).to.deep.equal(['read:*']);
   });
 
   it('stay strict when an operator has set any rule at a director of 0.2.0', async () => {
     const records = clusterWith(1, 4, 4)('d1');
     await records.setRule('client:backup', ['administer']);
     await records.inherit();
-    expect(clientRights(records)).not.to.include('administer');
+    expect(clientPermissions(records)).not.to.include('administer');
   });
 
   it('reject an administrative call with a transient error until they are known', async () => {
@@ -73,6 +73,6 @@ describe('access rules of a cluster whose feature level has not risen yet', () =
   it('stay strict when all its directors know access rules', async () => {
     const records = clusterWith(4, 4)('d1');
     await records.inherit();
-    expect(clientRights(records)).to.deep.equal(['read:*', 'write:*', 'watch:*', 'call:*']);
+    expect(clientPermissions(records)).to.deep.equal(['read:*', 'write:*', 'watch:*', 'call:*']);
   });
 });

@@ -35,7 +35,7 @@ async function* once(bytes: Buffer): AsyncGenerator<Uint8Array> {
   yield bytes;
 }
 
-function refusalOf(bytes: Buffer): string {
+function rejectionOf(bytes: Buffer): string {
   try {
     openBackup(bytes);
   } catch (error) {
@@ -90,38 +90,38 @@ describe('director: backup', () => {
   it('does not block the director', async () => {
     const machine = new KvMachine(crc32);
     for (let at = 0; at < 40; at += 1) run(machine, put(`config/${at}`, 'x'.repeat(200_000)));
-    let turns = 0;
-    const turn = () => {
-      turns += 1;
-      next = setImmediate(turn);
+    let iterations = 0;
+    const iteration = () => {
+      iterations += 1;
+      next = setImmediate(iteration);
     };
-    let next = setImmediate(turn);
+    let next = setImmediate(iteration);
     await backupOf(machine);
     clearImmediate(next);
-    expect(turns).to.be.at.least(10);
+    expect(iterations).to.be.at.least(10);
   });
 
   it('is rejected when it is corrupt, truncated or not a backup', async () => {
     const machine = new KvMachine(crc32);
     run(machine, put('a', 'b'.repeat(5_000)));
     const bytes = await backupOf(machine);
-    expect(refusalOf(bytes)).to.equal('accepted');
+    expect(rejectionOf(bytes)).to.equal('accepted');
     for (const at of [3, 60, 2_000, bytes.length - 1]) {
       const damaged = Buffer.from(bytes);
       damaged.writeUInt8((damaged.readUInt8(at) + 1) % 256, at);
-      expect(refusalOf(damaged), `byte ${at}`).to.equal('BACKUP_CORRUPT');
+      expect(rejectionOf(damaged), `byte ${at}`).to.equal('BACKUP_CORRUPT');
     }
     for (const size of [0, 10, 100, bytes.length - 40, bytes.length - 1]) {
-      expect(refusalOf(bytes.subarray(0, size)), `${size} bytes`).to.equal('BACKUP_CORRUPT');
+      expect(rejectionOf(bytes.subarray(0, size)), `${size} bytes`).to.equal('BACKUP_CORRUPT');
     }
-    expect(refusalOf(Buffer.from('hello\nworld'))).to.equal('BACKUP_CORRUPT');
+    expect(rejectionOf(Buffer.from('hello\nworld'))).to.equal('BACKUP_CORRUPT');
   });
 
   it('is rejected when its first line was made invalid and its hash recomputed', () => {
     for (const line of ['{"clusterId":', 'null', '{"clusterId":"a","revision":"3"}']) {
       const content = Buffer.from(`flotilla-backup 1 ${line}\n`);
       const hash = createHash('sha256').update(content).digest();
-      expect(refusalOf(Buffer.concat([content, hash])), line).to.equal('BACKUP_CORRUPT');
+      expect(rejectionOf(Buffer.concat([content, hash])), line).to.equal('BACKUP_CORRUPT');
     }
   });
 

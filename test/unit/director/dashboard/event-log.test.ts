@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { Listeners, silentLogger } from '../../../../src/base/index.js';
-import { EventLog, type FollowedCluster } from '../../../../src/director/dashboard/event-log.js';
+import { EventLog, type EventSources } from '../../../../src/director/dashboard/event-log.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
 import { FakeCluster, type FakeMember } from '../../../support/fake-metadata.js';
 
@@ -21,7 +21,7 @@ class World {
       gossip: { started: async () => undefined },
       gossipKeys: keys,
       ticketKeys: keys,
-    } as unknown as FollowedCluster;
+    } as unknown as EventSources;
     const cluster = { ...followed, metadata: member.store };
     return new EventLog({ cluster, clock: this.clock, logger: silentLogger });
   }

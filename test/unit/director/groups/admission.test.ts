@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { nodeId, RpcError } from '../../../../src/base/index.js';
 import { askForGroup } from '../../../../src/director/groups/admission.js';
-import { groupViewer, isFounderGone } from '../../../../src/director/groups/views.js';
+import { groupViewer, isFounderRemoved } from '../../../../src/director/groups/views.js';
 import type { CallOptions } from '../../../../src/rpc/index.js';
 
 const SELF = { node: nodeId('d4'), dataId: 'disk-four', address: '127.0.0.1:7404' };
@@ -46,10 +46,10 @@ describe('director: its query to the others about a group', () => {
     expect(others).to.deep.equal({ answers: 2, views: [] });
     expect(asked, 'one question for both groups').to.deep.equal([...OTHERS, 'd4']);
     expect(views).to.deep.equal({ answers: 2, views: [{ commitIndex: 9, members: [1] }] });
-    expect([1, 3].map((member) => isFounderGone(views, member, 3))).to.deep.equal([false, true]);
-    const refuses = { others: () => OTHERS, call: async () => Promise.reject(RpcError.of('CONNECT_FAILED', 'gone')) };
-    const none = await groupViewer(refuses, 'c')(7, signal);
-    expect(() => isFounderGone(none, 3, 3)).to.throw(/it takes 1/);
-    expect(isFounderGone(none, 1, 1), 'it is alone anyway').to.equal(false);
+    expect([1, 3].map((member) => isFounderRemoved(views, member, 3))).to.deep.equal([false, true]);
+    const rejects = { others: () => OTHERS, call: async () => Promise.reject(RpcError.of('CONNECT_FAILED', 'gone')) };
+    const none = await groupViewer(rejects, 'c')(7, signal);
+    expect(() => isFounderRemoved(none, 3, 3)).to.throw(/it takes 1/);
+    expect(isFounderRemoved(none, 1, 1), 'it is alone anyway').to.equal(false);
   });
 });

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { type Logger, nodeId, pause, silentLogger } from '../../../../src/base/index.js';
-import { foundGroups } from '../../../../src/director/groups/director-groups.js';
+import { bootstrapGroups } from '../../../../src/director/groups/director-groups.js';
 import { type DirectorStorage, volatileStorage } from '../../../../src/director/storage.js';
 import { MemoryLogStore, MemorySnapshotStore } from '../../../../src/storage/index.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
@@ -29,12 +29,12 @@ describe('the groups of a director', () => {
     const userGroups = Array.from({ length: 999 }, (_, i) => ({ id: i + 1, machine: new ListMachine() }));
     const dependencies = { storage: slowStorage(clock), machine: new ListMachine(), userGroups };
     let isDone = false;
-    const founding = foundGroups({ ...dependencies, runtime: { clock, logger } }, [nodeId('d1')]).then(() => {
+    const bootstrapping = bootstrapGroups({ ...dependencies, runtime: { clock, logger } }, [nodeId('d1')]).then(() => {
       isDone = true;
     });
     await clock.advance((1_000 * OPEN_MS) / 10);
     expect(isDone).to.equal(true);
-    await founding;
+    await bootstrapping;
     expect(lines[0]).to.match(/^bootstrapped \d+ of 1000 Raft groups$/);
   });
 });

@@ -1,10 +1,10 @@
 import { expect } from 'chai';
 import { FlotillaError, type NodeId, nodeId, Prng, RpcError, silentLogger } from '../../../../src/base/index.js';
-import { startGroupFounder } from '../../../../src/director/groups/founding.js';
+import { startGroupBootstrap } from '../../../../src/director/groups/bootstrap.js';
 import { JoiningGroups } from '../../../../src/director/groups/joining-groups.js';
 import { GroupRecords } from '../../../../src/director/groups/records.js';
 import type { GroupViews } from '../../../../src/director/groups/views.js';
-import { NodeMemory } from '../../../../src/director/node-record.js';
+import { NodeRecordStore } from '../../../../src/director/node-record.js';
 import { type DirectorStorage, volatileStorage } from '../../../../src/director/storage.js';
 import { singleKey } from '../../../../src/metadata/index.js';
 import type { ClusterConfig, LogIndex, MemberId, Term } from '../../../../src/raft/index.js';
@@ -134,7 +134,7 @@ class Life {
         disk.record = value as NonNullable<Disk['record']>;
       },
     };
-    const memory = await NodeMemory.open(file, nodeId(node), () => world.newDataId());
+    const memory = await NodeRecordStore.open(file, nodeId(node), () => world.newDataId());
     const metadata = world.members.get(node) ?? 0;
     if (memory.record.cluster === undefined) {
       await memory.write({ cluster: { id: 'c', founders: {}, members: { 0: metadata } } });
@@ -142,7 +142,7 @@ class Life {
     return new Life(world, node, disk, memory, options);
   }
 
-  private constructor(world: World, node: string, disk: Disk, memory: NodeMemory, options: LifeOptions) {
+  private constructor(world: World, node: string, disk: Disk, memory: NodeRecordStore, options: LifeOptions) {
     const { groups = [STOCK], views } = options;
     if (views !== undefined) this.views = views;
     this.node = nodeId(node);
@@ -150,7 +150,7 @@ class Life {
     const known = world.metadata.members.find((each) => each.node === node);
     this.member = known ?? world.metadata.join(node);
     this.records = new GroupRecords(this.member.store);
-    this.duty = startGroupFounder({
+    this.duty = startGroupBootstrap({
       group: this.member,
       records: this.records,
       clock,
@@ -204,7 +204,7 @@ describe('director: a group that is added to the options', () => {
     expect(world.founders).to.equal(undefined);
     expect(lives[0]!.late.waiting()).to.deep.equal([{ id: STOCK, name: 'stock', hasBegun: false, missing: ['d3'] }]);
     expect(lives[0]!.late.whyAbsent(STOCK)).to.include({ reason: 'GROUP_WAITING', retryable: true });
-    expect(lives[0]!.late.coming()).to.deep.equal([]);
+    expect(lives[0]!.late.startingSoon()).to.deep.equal([]);
     const started = lives[1]!.late.started(STOCK, undefined);
     lives.push(await Life.begin(world, 'd3', disks[2]!));
     await settle(world.clock, started);
@@ -296,7 +296,9 @@ describe('director: a group that is added to the options', () => {
     const ids = Array.from({ length: 1_000 }, (_, at) => at + 1);
     const founders = { d1: 'disk-1', d2: 'disk-2', d3: 'disk-3' };
     await settle(world.clock, Promise.all(lives.map(({ records }) => records.ensure(ids, founders))));
-    expect(ids.filter((id) => lives.some(({ records }) => records.founding(id) === undefined))).to.deep.equal([]);
+    expect(ids.filter((id) => lives.some(({ records }) => records.bootstrapRecord(id) === undefined))).to.deep.equal(
+      [],
+    );
     expect(world.metadata.log.length - before).to.be.below(150);
   });
 
@@ -311,7 +313,7 @@ describe('director: a group that is added to the options', () => {
         dataId: 'disk',
         name: 'stock',
       }));
-      const duty = startGroupFounder({
+      const duty = startGroupBootstrap({
         group: {
           leadership: { term: 1 as Term, leader: nodeId('d1'), isLeading: true },
           onLeadership: () => () => undefined,
@@ -381,13 +383,13 @@ describe('director: a group that is added to the options', () => {
     await world.clock.advance(20_000);
     expect(after.runsAs).to.equal(undefined);
     expect(after.errors.map(({ code }) => code)).to.deep.equal(['MEMBER_CLAIMED']);
-    expect(after.late.coming(), 'there is nothing to wait for').to.deep.equal([]);
+    expect(after.late.startingSoon(), 'there is nothing to wait for').to.deep.equal([]);
     expect(after.late.stuck()).to.deep.equal([STOCK]);
     after.answer = () => {
       throw RpcError.of('NO_LEADER', 'nobody there');
     };
     await world.clock.advance(10_000);
-    expect(after.late.coming(), 'a change of members must not leave it out').to.deep.equal([STOCK]);
+    expect(after.late.startingSoon(), 'a change of members must not leave it out').to.deep.equal([STOCK]);
     expect(after.late.stuck()).to.deep.equal([]);
     after.answer = () => 44;
     await world.clock.advance(10_000);

@@ -12,19 +12,19 @@ const STEP_MS = 6_000;
 class World {
   readonly clock = new SimulatedClock();
   readonly cluster = new FakeCluster(this.clock);
-  readonly heard: GossipKeySet[][] = [];
+  readonly received: GossipKeySet[][] = [];
 
   director(id: string): { member: FakeMember; keys: GossipKeys } {
     const member = this.cluster.join(id);
-    const heard: GossipKeySet[] = [];
-    this.heard.push(heard);
+    const received: GossipKeySet[] = [];
+    this.received.push(received);
     const keys = new GossipKeys({
       metadata: member.store,
       clock: this.clock,
       random: new Prng(id),
       logger: silentLogger,
       stepMs: STEP_MS,
-      onKeys: (set) => heard.push(set),
+      onKeys: (set) => received.push(set),
     });
     return { member, keys };
   }
@@ -38,7 +38,7 @@ describe('the gossip keys of a cluster', () => {
     expect(first.keys.current?.keys).to.have.lengthOf(1);
     expect(second.keys.current).to.deep.equal(first.keys.current);
     await world.clock.advance(60_000);
-    expect(world.heard.map((sets) => sets.length)).to.deep.equal([1, 1]);
+    expect(world.received.map((sets) => sets.length)).to.deep.equal([1, 1]);
   });
 
   it('rotate in three steps, and tolerate a node that is one step behind', async () => {
@@ -47,10 +47,10 @@ describe('the gossip keys of a cluster', () => {
     await world.clock.advance(10);
     const [old] = keys.current?.keys ?? [];
     expect(await keys.rotate()).to.deep.equal({ version: 2 });
-    const refused = await keys.rotate().catch((error: RpcError) => error.reason);
-    expect(refused).to.equal('MEMBERSHIP_BUSY');
+    const rejected = await keys.rotate().catch((error: RpcError) => error.reason);
+    expect(rejected).to.equal('MEMBERSHIP_BUSY');
     await world.clock.advance(3 * STEP_MS);
-    const sets = world.heard[0]?.map((set) => set.keys) ?? [];
+    const sets = world.received[0]?.map((set) => set.keys) ?? [];
     const fresh = sets.at(-1)?.[0];
     expect(sets).to.deep.equal([[old], [old, fresh], [fresh, old], [fresh]]);
     // Two consecutive key sets decrypt each other's datagrams.
@@ -93,14 +93,14 @@ describe('the liveness of workers', () => {
     });
     const say = (of: ClusterMember) =>
       listeners[0]?.({ type: 'suspected', member: of, atMs: 0 } as unknown as MembershipEvent);
-    expect(liveness.doubted).to.deep.equal({ suspected: ['w1'], failed: [] });
+    expect(liveness.unhealthy).to.deep.equal({ suspected: ['w1'], failed: [] });
     say(member('w2', 'dead'));
     say(member('w2', 'dead'));
     say(member('invented', 'dead'));
-    expect(liveness.doubted).to.deep.equal({ suspected: ['w1'], failed: ['w2'] });
+    expect(liveness.unhealthy).to.deep.equal({ suspected: ['w1'], failed: ['w2'] });
     say(member('w1', 'alive'));
     say(member('w2', 'left'));
-    expect(liveness.doubted).to.deep.equal({ suspected: [], failed: [] });
+    expect(liveness.unhealthy).to.deep.equal({ suspected: [], failed: [] });
     expect(changes).to.equal(3);
     // The status of a process does not apply to the next one with the same name.
     const process = (instance: string, port: number) => ({
@@ -118,6 +118,6 @@ describe('the liveness of workers', () => {
     expect(liveness.of(nodeId('w1'))).to.equal('alive');
     say(member('w2', 'dead'));
     liveness.removed(nodeId('w2'));
-    expect(liveness.doubted, 'a worker that is gone for good').to.deep.equal({ suspected: [], failed: [] });
+    expect(liveness.unhealthy, 'a worker that is gone for good').to.deep.equal({ suspected: [], failed: [] });
   });
 });

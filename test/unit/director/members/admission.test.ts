@@ -2,9 +2,9 @@ import { expect } from 'chai';
 import { nodeId, RpcError, silentLogger } from '../../../../src/base/index.js';
 import type { DirectorGroups } from '../../../../src/director/groups/director-groups.js';
 import { GroupRecords } from '../../../../src/director/groups/records.js';
-import { Admission } from '../../../../src/director/members/admission.js';
+import { MemberAdmission } from '../../../../src/director/members/admission.js';
 import { DirectorAddresses } from '../../../../src/director/members/director-addresses.js';
-import { Membership } from '../../../../src/director/members/membership.js';
+import { ClusterMembership } from '../../../../src/director/members/membership.js';
 import type { GroupId, LogIndex, MemberChange, MemberId, RaftGroup } from '../../../../src/raft/index.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
 import { FakeCluster } from '../../../support/fake-metadata.js';
@@ -61,7 +61,7 @@ function world() {
   const directors = groups as unknown as DirectorGroups;
   const metadata = new FakeCluster(clock).join('d1').store;
   const records = new GroupRecords(metadata);
-  const admission = new Admission({
+  const admission = new MemberAdmission({
     groups: directors,
     metadata,
     records,
@@ -71,10 +71,10 @@ function world() {
   const forward = { to: (_to: string): Promise<unknown> => Promise.reject(new Error('nobody to forward to')) };
   const coming: GroupId[] = [];
   const stuck: GroupId[] = [];
-  const membership = new Membership({
+  const membership = new ClusterMembership({
     node: nodeId('d1'),
     groups: directors,
-    coming: () => coming,
+    startingSoon: () => coming,
     stuck: () => stuck,
     forward: (to) => forward.to(to),
     clock,
@@ -110,7 +110,7 @@ describe('director: members and their data directories', () => {
     const { groups, admission, records, admit } = world();
     groups.all.delete(1 as GroupId);
     await admission.claimForFounders();
-    expect(records.founding(1)?.founders).to.deep.equal({ d1: 'disk-1', d2: 'disk-2' });
+    expect(records.bootstrapRecord(1)?.founders).to.deep.equal({ d1: 'disk-1', d2: 'disk-2' });
     groups.all.set(1 as GroupId, { name: '1', group: groups.group(1) });
     groups.members.get(0)?.set('d2', 9);
     expect(await admit('d2', 'disk-new')).to.equal('MEMBER_CLAIMED');

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { formatAddress, nodeId, parseAddress } from '../../../../src/base/index.js';
 import { DirectorAddresses } from '../../../../src/director/members/director-addresses.js';
-import { type DirectorPlace, DirectorSearch } from '../../../../src/director/members/director-search.js';
+import { DirectorSearch, type DirectorTarget } from '../../../../src/director/members/director-search.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
 
 const [d1, d2, d3] = [nodeId('d1'), nodeId('d2'), nodeId('d3')];
@@ -43,7 +43,7 @@ describe('DirectorSearch', () => {
     const addresses = new DirectorAddresses({ d1: '127.0.0.1:1', d2: '127.0.0.1:2' }, () => undefined);
     const found: string[] = [];
     const asked: string[] = [];
-    const ask = async ({ id, address }: DirectorPlace) => {
+    const ask = async ({ id, address }: DirectorTarget) => {
       asked.push(formatAddress(address));
       const [who, others] = answering[address.port] ?? ['nobody', {}];
       if (who === 'nobody' || (id !== undefined && id !== who)) throw new Error('it is not there');

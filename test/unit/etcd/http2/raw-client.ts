@@ -3,7 +3,7 @@ import type { Socket } from 'node:net';
 import { type AcceptStream, Http2Connection } from '../../../../src/etcd/http2/connection.js';
 import { FLAG, FRAME, FRAME_HEAD_BYTES, frameOf, PREFACE, settingsFrame } from '../../../../src/etcd/http2/frame.js';
 import { encodeHeaders } from '../../../../src/etcd/http2/header-encoder.js';
-import { LongChunks, systemClock } from '../../../../src/system/index.js';
+import { ChunkScheduler, systemClock } from '../../../../src/system/index.js';
 
 /** A frame from the server, with its payload and, for an error, its code. */
 export interface Answer {
@@ -19,7 +19,7 @@ export class RawClient {
 
   constructor(accept: AcceptStream) {
     const clock = { ...systemClock, nowMs: () => this.nowMs };
-    new Http2Connection(this.socket as unknown as Socket, accept, clock, new LongChunks(clock));
+    new Http2Connection(this.socket as unknown as Socket, accept, clock, new ChunkScheduler(clock));
     this.socket.emit('data', Buffer.concat([PREFACE, settingsFrame([])]));
   }
 

@@ -98,15 +98,16 @@ describe('etcd: importing a snapshot', () => {
     const key = [put(2, 'a', '', { lease: ended }), deletion(3, 'a'), put(4, 'b', '', { lease: WIDE })];
     const { machine, etcd } = await restore(await snapshot({ key, lease: [lease(7, 30), lease(WIDE, 60, 20)] }));
     const ids = new LeaseIds(machine);
-    const leases = machine.leases().map(({ id, ttlMs, expiresAtMs }) => [ids.outward(id), ttlMs, expiresAtMs]);
+    const leases = machine.leases().map(({ id, ttlMs, expiresAtMs }) => [ids.toExternal(id), ttlMs, expiresAtMs]);
     expect(leases).to.deep.equal([
       [7, 30_000, 30_000],
       [WIDE, 60_000, 20_000],
     ]);
-    expect([etcd.keys, etcd.leases, machine.leaseKeyCount(ids.inward(WIDE))]).to.deep.equal([1, 2, 1]);
-    expect(ids.outward(itemsAt(machine, 2)[0]!.lease)).to.equal(ended);
+    expect([etcd.keys, etcd.leases, machine.leaseKeyCount(ids.toInternal(WIDE))]).to.deep.equal([1, 2, 1]);
+    expect(ids.toExternal(itemsAt(machine, 2)[0]!.lease)).to.equal(ended);
     // Neither another ID of 63 bits nor the alias itself reaches the lease.
-    for (const other of [WIDE + 2n, ids.inward(WIDE)]) expect(Number.isSafeInteger(ids.inward(other))).to.equal(false);
+    for (const other of [WIDE + 2n, ids.toInternal(WIDE)])
+      expect(Number.isSafeInteger(ids.toInternal(other))).to.equal(false);
   });
 
   it('keeps imported lease IDs in later backups', async () => {
@@ -115,7 +116,7 @@ describe('etcd: importing a snapshot', () => {
     const parts: Uint8Array[] = [];
     for await (const part of new Backup(store, 'cluster', systemClock).chunks()) parts.push(part);
     const restored = (await restore(Buffer.concat(parts))).machine;
-    expect(restored.leases().map(({ id }) => new LeaseIds(restored).outward(id))).to.deep.equal([WIDE]);
+    expect(restored.leases().map(({ id }) => new LeaseIds(restored).toExternal(id))).to.deep.equal([WIDE]);
   });
 
   it('reads trees of several levels and large values, reports progress, and gives every director the same bytes', async () => {

@@ -33,5 +33,5 @@ export const message: fc.Arbitrary<GossipMessage> = fc.oneof(
 
 export const entry: fc.Arbitrary<StateEntry> = fc.record({
   state: fc.constantFrom('alive' as const, 'suspect' as const, 'dead' as const, 'left' as const),
-  facts: alive,
+  lastAlive: alive,
 });

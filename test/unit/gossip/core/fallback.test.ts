@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { nodeId } from '../../../../src/base/index.js';
-import type { Fallback } from '../../../../src/gossip/core/effects.js';
+import type { FallbackProbe } from '../../../../src/gossip/core/effects.js';
 import { GossipCore } from '../../../../src/gossip/core/gossip-core.js';
 import type { Alive } from '../../../../src/gossip/core/messages.js';
 import type { GossipOptions } from '../../../../src/gossip/core/options.js';
@@ -24,7 +24,7 @@ function coreOf(self: number, others: readonly number[], options: Partial<Gossip
 
 /** Drops all datagrams until a probe over a lane is requested. */
 function firstFallback(core: GossipCore): {
-  readonly fallback: Fallback;
+  readonly fallback: FallbackProbe;
   readonly pingMs: number;
   readonly atMs: number;
 } {
@@ -45,7 +45,7 @@ describe('a probe over a lane', () => {
     const { fallback, pingMs, atMs } = firstFallback(coreOf(0, [1, 2, 3, 4, 5]));
     expect(atMs - pingMs).to.equal(625);
     expect(fallback.messages.map((each) => each.type)).to.deep.equal(['ping']);
-    expect(fallback.accusedOf).to.equal(0);
+    expect(fallback.accusedIncarnation).to.equal(0);
   });
 
   it('is requested immediately when no member can probe indirectly, and never when it is disabled', () => {
@@ -72,12 +72,12 @@ describe('a probe over a lane', () => {
     expect(core.member(w(1))?.state).to.equal('suspect');
     core.drain();
     const other = coreOf(1, [0]);
-    const ask = (asked: Fallback) => ({
+    const ask = (asked: FallbackProbe) => ({
       sender: w(1),
       messages: other.answerFallback({ sender: w(0), messages: asked.messages }, at(0), 0),
     });
     core.finishFallback(fallback, ask(fallback), pingMs + 1_200);
-    const [second] = core.drain().fallbacks as [Fallback];
+    const [second] = core.drain().fallbacks as [FallbackProbe];
     expect(second.messages[0]).to.deep.include({ type: 'suspect', id: w(1), incarnation: 1 });
     core.finishFallback(second, ask(second), pingMs + 1_210);
     expect(core.member(w(1))).to.include({ state: 'alive', incarnation: 2 });
@@ -89,7 +89,7 @@ describe('a probe over a lane', () => {
     const { fallback, pingMs } = firstFallback(core);
     core.tick(pingMs + 1_001);
     core.drain();
-    const accused = { ...fallback, accusedOf: 1 };
+    const accused = { ...fallback, accusedIncarnation: 1 };
     core.finishFallback(accused, { sender: fallback.peer, messages: [] }, pingMs + 1_100);
     core.finishFallback(fallback, { sender: nodeId('other'), messages: [] }, pingMs + 1_100);
     expect(core.drain().fallbacks).to.deep.equal([]);
@@ -98,6 +98,6 @@ describe('a probe over a lane', () => {
   it('introduces the member to a node that does not know it, which requests an exchange', () => {
     const core = coreOf(1, []);
     core.answerFallback({ sender: w(0), messages: [{ type: 'ping', seq: 1, target: w(1) }] }, at(0), 2_000);
-    expect(core.drain().exchanges).to.deep.equal([{ to: at(0), peer: w(0), cause: 'stranger' }]);
+    expect(core.drain().exchanges).to.deep.equal([{ to: at(0), peer: w(0), cause: 'unknownNode' }]);
   });
 });

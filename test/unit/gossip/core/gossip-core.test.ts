@@ -219,7 +219,7 @@ describe('a gossip core', () => {
   it('requests an exchange with an unknown node that probes it', () => {
     const core = coreOf(1);
     core.step({ sender: w(9), messages: [{ type: 'ping', seq: 9, target: w(0) }] }, at(9), 1);
-    expect(core.drain().exchanges).to.deep.equal([{ to: at(9), peer: w(9), cause: 'stranger' }]);
+    expect(core.drain().exchanges).to.deep.equal([{ to: at(9), peer: w(9), cause: 'unknownNode' }]);
   });
 
   it('does not count time while it was paused: a late tick fails no probe and expires no suspicion', () => {

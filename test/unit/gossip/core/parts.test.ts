@@ -11,7 +11,7 @@ import { Suspicions, suspicionMinMs, suspicionTimeoutMs } from '../../../../src/
 import { pushPullScale } from '../../../../src/gossip/core/dissemination.js';
 import { IdTable } from '../../../../src/gossip/core/id-table.js';
 import { MemberTable, STATE } from '../../../../src/gossip/core/member-table.js';
-import type { Alive, News } from '../../../../src/gossip/core/messages.js';
+import type { Alive, MemberUpdate } from '../../../../src/gossip/core/messages.js';
 import { testGossipOptions } from '../../../support/options.js';
 
 const w = (index: number) => nodeId(`w${index}`);
@@ -77,14 +77,14 @@ describe('suspicions', () => {
 });
 
 describe('the broadcast queue (SWIM, section 4.1)', () => {
-  const suspect = (index: number): News => ({ type: 'suspect', id: w(index), incarnation: 1, by: w(0) });
+  const suspect = (index: number): MemberUpdate => ({ type: 'suspect', id: w(index), incarnation: 1, by: w(0) });
 
-  function take(queue: BroadcastQueue, roomBytes: number, limit = 3): string[] {
-    const out: News[] = [];
-    const used = queue.collect(roomBytes, limit, out);
-    expect(used).to.equal(out.reduce((sum, news) => sum + messageSize(news), 0));
-    expect(used).to.be.at.most(roomBytes);
-    return out.map((news) => `${news.type} ${news.id}`);
+  function take(queue: BroadcastQueue, freeBytes: number, limit = 3): string[] {
+    const out: MemberUpdate[] = [];
+    const used = queue.collect(freeBytes, limit, out);
+    expect(used).to.equal(out.reduce((sum, update) => sum + messageSize(update), 0));
+    expect(used).to.be.at.most(freeBytes);
+    return out.map((update) => `${update.type} ${update.id}`);
   }
 
   it('sends critical updates first, and within each kind the least transmitted', () => {
@@ -202,7 +202,7 @@ describe('the member table', () => {
     const differing = a.differingBuckets(b.digest);
     expect(differing).to.have.length(1);
     const entries = a.entriesIn(differing);
-    expect(entries.some((entry) => entry.facts.id === w(77))).to.equal(true);
+    expect(entries.some((entry) => entry.lastAlive.id === w(77))).to.equal(true);
     expect(entries.length, 'only a small part is exchanged').to.be.below(20);
     b.setState(b.find(w(78)), STATE.suspect);
     expect(a.differingBuckets(b.digest), 'a suspect is live').to.have.length(1);
@@ -284,19 +284,19 @@ describe('the partition detector', () => {
   it('counts members that do not refute once they decide', () => {
     const detector = new PartitionDetector(limits);
     expect(detector.memberLost(w(1), 9, 0)).to.equal(undefined);
-    expect(detector.membersSilent([w(2)], 9, 0)).to.equal(undefined);
-    expect(detector.membersSilent([w(2), w(3)], 9, 0)).to.equal('suspected');
+    expect(detector.membersUnresponsive([w(2)], 9, 0)).to.equal(undefined);
+    expect(detector.membersUnresponsive([w(2), w(3)], 9, 0)).to.equal('suspected');
     expect(detector.report(9).missing).to.deep.equal([w(1), w(2), w(3)]);
-    expect(detector.memberBack(w(2), 9)).to.equal(undefined);
-    expect(detector.memberBack(w(3), 10)).to.equal('healed');
+    expect(detector.memberRecovered(w(2), 9)).to.equal(undefined);
+    expect(detector.memberRecovered(w(3), 10)).to.equal('healed');
   });
 
   it('ends a partition when the remaining losses are below half of the threshold', () => {
     const detector = new PartitionDetector(limits);
     for (let i = 0; i < 4; i += 1) detector.memberLost(w(i), 10 - i, 0);
     expect(detector.isSuspected).to.equal(true);
-    expect(detector.memberBack(w(9), 7), 'was never lost').to.equal(undefined);
-    expect([0, 1, 2, 3].map((i) => detector.memberBack(w(i), 7 + i))).to.deep.equal([
+    expect(detector.memberRecovered(w(9), 7), 'was never lost').to.equal(undefined);
+    expect([0, 1, 2, 3].map((i) => detector.memberRecovered(w(i), 7 + i))).to.deep.equal([
       undefined,
       undefined,
       'healed',

@@ -1,12 +1,12 @@
 import { Readable } from 'node:stream';
 import { expect } from 'chai';
-import { type Envelope, encodeEnvelope, readEnvelopes } from '../../../../src/http/browser/envelope.js';
+import { type ConnectEnvelope, encodeEnvelope, readEnvelopes } from '../../../../src/http/browser/envelope.js';
 import { rejects } from '../../../support/rejects.js';
 
 describe('the envelopes of Connect', () => {
   const envelopes = ['"ä😀"', '', '{}'].map((text, flags) => ({ flags, text }));
   const bytes = Buffer.concat(envelopes.map(({ flags, text }) => encodeEnvelope(flags, text)));
-  const read = (...chunks: Uint8Array[]): Promise<Envelope[]> =>
+  const read = (...chunks: Uint8Array[]): Promise<ConnectEnvelope[]> =>
     Readable.from(readEnvelopes(Readable.from(chunks))).toArray();
 
   it('are read wherever the chunks end', async () => {

@@ -23,7 +23,7 @@ interface Sent {
 /** A batcher whose calls are recorded, with the results of the commands that were added. */
 class Gathering {
   readonly sent: Sent[] = [];
-  readonly heard: string[] = [];
+  readonly received: string[] = [];
   readonly kept: string[] = [];
   private readonly gatherer = new CommandBatcher({
     sendOne: (request, timeoutMs, settle) => this.sent.push({ commands: [textOf(request)], timeoutMs, settle }),
@@ -39,9 +39,9 @@ class Gathering {
         if (name === UNENCODABLE) throw RpcError.of('KV_INVALID', 'no encoding');
       },
       keep: (request) => this.kept.push(textOf(request)),
-      resolve: (reply) => this.heard.push(`${name}: ${textOf(reply)}`),
-      resolveFrom: (replies, from, to) => this.heard.push(`${name}: ${textOf(replies.subarray(from, to))}`),
-      reject: ({ reason, maybeExecuted }) => this.heard.push(`${name}: ${reason}${maybeExecuted ? '?' : ''}`),
+      resolve: (reply) => this.received.push(`${name}: ${textOf(reply)}`),
+      resolveFrom: (replies, from, to) => this.received.push(`${name}: ${textOf(replies.subarray(from, to))}`),
+      reject: ({ reason, maybeExecuted }) => this.received.push(`${name}: ${reason}${maybeExecuted ? '?' : ''}`),
     };
     this.gatherer.add(put, timeoutMs);
   }
@@ -55,17 +55,17 @@ const UNENCODABLE = 'unencodable';
 
 describe('metadata/client: commands of one event-loop iteration', () => {
   it('share a call, and each gets its own reply', async () => {
-    const { sent, heard } = await gathered((given) => ['a', 'b', 'c'].map((name) => given.add(name)));
+    const { sent, received } = await gathered((given) => ['a', 'b', 'c'].map((name) => given.add(name)));
     expect(sent.map(({ commands }) => commands)).to.deep.equal([['a', 'b', 'c']]);
     sent[0]?.settle.resolve(encodeByteList(['1', '2', '3'].map((text) => Buffer.from(text))));
-    expect(heard).to.deep.equal(['a: 1', 'b: 2', 'c: 3']);
+    expect(received).to.deep.equal(['a: 1', 'b: 2', 'c: 3']);
   });
 
   it('are sent without a list when there is only one', async () => {
-    const { sent, heard } = await gathered((given) => given.add('a'));
+    const { sent, received } = await gathered((given) => given.add('a'));
     expect(sent.map(({ commands }) => commands)).to.deep.equal([['a']]);
     sent[0]?.settle.resolve(Buffer.from('1'));
-    expect(heard).to.deep.equal(['a: 1']);
+    expect(received).to.deep.equal(['a: 1']);
   });
 
   it('never form a list that is too large for a lane', async () => {
@@ -112,9 +112,9 @@ describe('metadata/client: commands of one event-loop iteration', () => {
   });
 
   it('all get the error of their call', async () => {
-    const { sent, heard } = await gathered((given) => ['a', 'b'].map((name) => given.add(name)));
+    const { sent, received } = await gathered((given) => ['a', 'b'].map((name) => given.add(name)));
     sent[0]?.settle.reject(RpcError.of('NO_LEADER', 'none'));
-    expect(heard).to.deep.equal(['a: NO_LEADER', 'b: NO_LEADER']);
+    expect(received).to.deep.equal(['a: NO_LEADER', 'b: NO_LEADER']);
   });
 
   it('send the same bytes when they are retried', async () => {
@@ -140,9 +140,9 @@ describe('metadata/client: commands of one event-loop iteration', () => {
 
   it('may have been executed when the answer is not a list with one reply for each', async () => {
     for (const answer of [Buffer.from('x'), encodeByteList([Buffer.from('1')])]) {
-      const { sent, heard } = await gathered((given) => ['a', 'b'].map((name) => given.add(name)));
+      const { sent, received } = await gathered((given) => ['a', 'b'].map((name) => given.add(name)));
       sent[0]?.settle.resolve(answer);
-      expect(heard).to.deep.equal(['a: PEER_VIOLATION?', 'b: PEER_VIOLATION?']);
+      expect(received).to.deep.equal(['a: PEER_VIOLATION?', 'b: PEER_VIOLATION?']);
     }
   });
 });
@@ -185,17 +185,17 @@ describe('metadata: replies to a list of commands', () => {
   ];
   for (const [fact, ends, expected] of cases) {
     it(fact, () => {
-      const heard: string[] = [];
+      const received: string[] = [];
       const replies = new BatchedReplies(ends.length, {
-        resolve: (list) => heard.push((decodeByteList(list) ?? []).map(textOf).join()),
-        reject: ({ reason, maybeExecuted }) => heard.push(`${reason}${maybeExecuted ? '?' : ''}`),
+        resolve: (list) => received.push((decodeByteList(list) ?? []).map(textOf).join()),
+        reject: ({ reason, maybeExecuted }) => received.push(`${reason}${maybeExecuted ? '?' : ''}`),
       });
       for (const [at, end] of ends.entries()) {
-        expect(heard).to.deep.equal([]);
+        expect(received).to.deep.equal([]);
         if (end instanceof RpcError) replies.at(at).reject(end);
         else replies.at(at).resolve(Buffer.from(end));
       }
-      expect(heard).to.deep.equal([expected]);
+      expect(received).to.deep.equal([expected]);
     });
   }
 });

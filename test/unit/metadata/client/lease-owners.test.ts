@@ -39,7 +39,7 @@ describe('metadata: owners of sessions and leases', () => {
     );
     return decodeReply(reply).answer;
   };
-  const refusal = async (from: TestClient, command: KvCommand, session?: SessionStamp): Promise<string> =>
+  const rejection = async (from: TestClient, command: KvCommand, session?: SessionStamp): Promise<string> =>
     send(from, command, session).then(
       (answer) => answer.type,
       (error: { reason: string }) => error.reason,
@@ -52,8 +52,8 @@ describe('metadata: owners of sessions and leases', () => {
   it('no client can suppress another’s next write by using up its sequence number', async () => {
     const id = await grant(owner);
     const next = { id, sequence: 1, acknowledged: 0 };
-    expect(await refusal(other, range(''), next)).to.equal('FORBIDDEN');
-    expect(await refusal(other, put('mine', ''), next)).to.equal('FORBIDDEN');
+    expect(await rejection(other, range(''), next)).to.equal('FORBIDDEN');
+    expect(await rejection(other, put('mine', ''), next)).to.equal('FORBIDDEN');
     expect(await send(owner, put('key', 'value'), next)).to.include({ type: 'put' });
     expect((await cluster.run(owner.metadata.get('key')))?.text()).to.equal('value');
   });
@@ -68,8 +68,8 @@ describe('metadata: owners of sessions and leases', () => {
       { type: 'timeToLive', lease, withKeys: true },
       { type: 'revokeLease', lease },
     ] satisfies KvCommand[]) {
-      expect(await refusal(other, command), command.type).to.equal('FORBIDDEN');
-      expect(await refusal(owner, command), command.type).to.not.equal('FORBIDDEN');
+      expect(await rejection(other, command), command.type).to.equal('FORBIDDEN');
+      expect(await rejection(owner, command), command.type).to.not.equal('FORBIDDEN');
     }
   });
 

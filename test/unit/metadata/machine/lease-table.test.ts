@@ -13,21 +13,21 @@ describe('the leases of the metadata', () => {
   it('are never all taken by one user, and can be taken again when they end', () => {
     const table = new LeaseTable();
     const ids: number[] = [];
-    while (table.hasRoomFor(greedy)) ids.push(table.open(drawLeaseId(greedy, random), 1_000).id);
+    while (table.isBelowQuota(greedy)) ids.push(table.open(drawLeaseId(greedy, random), 1_000).id);
     expect(ids.length).to.equal(37_500);
-    expect([table.hasRoomFor(modest), table.hasRoomFor(undefined)]).to.deep.equal([true, true]);
+    expect([table.isBelowQuota(modest), table.isBelowQuota(undefined)]).to.deep.equal([true, true]);
     table.keepAlive(ids[0] as number, true);
-    expect(table.hasRoomFor(greedy)).to.equal(false);
+    expect(table.isBelowQuota(greedy)).to.equal(false);
     table.end(ids[0] as number);
-    expect(table.hasRoomFor(greedy)).to.equal(true);
+    expect(table.isBelowQuota(greedy)).to.equal(true);
   });
 
   it('without an owner share one quota, and those of the cluster count against none', () => {
     const table = new LeaseTable();
-    while (table.hasRoomFor(undefined)) table.grant(1_000, false);
-    expect(table.hasRoomFor(modest)).to.equal(true);
+    while (table.isBelowQuota(undefined)) table.grant(1_000, false);
+    expect(table.isBelowQuota(modest)).to.equal(true);
     const other = new LeaseTable();
     for (let granted = 0; granted < 40_000; granted += 1) other.grant(1_000, true);
-    expect(other.hasRoomFor(undefined)).to.equal(true);
+    expect(other.isBelowQuota(undefined)).to.equal(true);
   });
 });

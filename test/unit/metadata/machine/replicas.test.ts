@@ -149,7 +149,7 @@ describe('metadata/machine: replicas', () => {
     const bytes = await collect(kv.machine.snapshot());
     const other = new KvHarness();
     other.apply(put('own', 'state'));
-    const refused = async (changed: Uint8Array) => {
+    const rejected = async (changed: Uint8Array) => {
       const error = await other.machine.restore(inPieces(changed, 50)).then(
         () => undefined,
         (thrown: unknown) => thrown,
@@ -159,11 +159,11 @@ describe('metadata/machine: replicas', () => {
     for (let at = 0; at < bytes.length; at += 1) {
       const changed = Buffer.from(bytes);
       changed[at]! ^= 1 << (at % 8);
-      await refused(changed);
-      await refused(bytes.subarray(0, at));
+      await rejected(changed);
+      await rejected(bytes.subarray(0, at));
     }
-    await refused(Buffer.concat([bytes, Buffer.alloc(1)]));
-    await refused(Buffer.concat([bytes, bytes]));
+    await rejected(Buffer.concat([bytes, Buffer.alloc(1)]));
+    await rejected(Buffer.concat([bytes, bytes]));
     expect(other.contents()).to.deep.equal(['own=state']);
   });
 

@@ -124,16 +124,16 @@ describe('metadata/machine: snapshot records', () => {
     expect(await checked(bytes)).to.equal('accepted');
     expect(await checked(await collect(kv.machine.snapshot()))).to.equal('SNAPSHOT_CORRUPT');
 
-    let refused = 0;
+    let rejected = 0;
     for (let bit = 64; bit < bytes.length * 8; bit += 1) {
       const damaged = Buffer.from(bytes);
       damaged.writeUInt8(damaged.readUInt8(bit >>> 3) ^ (1 << (bit & 7)), bit >>> 3);
       damaged.writeUInt32LE(crc32(damaged.subarray(8)), 4);
       const expected = await outcome(new KvMachine(crc32).restore(inPieces(damaged, 100)));
       if (expected === 'accepted') continue;
-      refused += 1;
+      rejected += 1;
       expect(await checked(damaged), `bit ${bit}`).to.equal(expected);
     }
-    expect(refused).to.be.above(100);
+    expect(rejected).to.be.above(100);
   });
 });

@@ -39,14 +39,14 @@ describe('raft membership changes (4.3)', () => {
   });
 
   it('invalid changes are rejected', () => {
-    const refusal = (...changes: MemberChange[]) => enterJoint(THREE, changes, logIndex(9));
+    const rejection = (...changes: MemberChange[]) => enterJoint(THREE, changes, logIndex(9));
     const all = THREE.voters.map((id) => ({ type: 'remove', id }) as const);
-    expect(refusal()).to.equal('CONFIG_EMPTY');
-    expect(refusal(...all)).to.equal('CONFIG_EMPTY');
-    expect(refusal({ type: 'remove', id: memberId(7) })).to.equal('CONFIG_MEMBER_UNKNOWN');
-    expect(refusal({ type: 'promote', id: memberId(1) })).to.equal('CONFIG_ROLE');
-    expect(refusal({ type: 'addLearner', node: nodeId('n1') })).to.equal('CONFIG_MEMBER_TWICE');
-    expect(refusal({ type: 'addLearner', node: nodeId('a') }, { type: 'addLearner', node: nodeId('b') })).to.equal(
+    expect(rejection()).to.equal('CONFIG_EMPTY');
+    expect(rejection(...all)).to.equal('CONFIG_EMPTY');
+    expect(rejection({ type: 'remove', id: memberId(7) })).to.equal('CONFIG_MEMBER_UNKNOWN');
+    expect(rejection({ type: 'promote', id: memberId(1) })).to.equal('CONFIG_ROLE');
+    expect(rejection({ type: 'addLearner', node: nodeId('n1') })).to.equal('CONFIG_MEMBER_TWICE');
+    expect(rejection({ type: 'addLearner', node: nodeId('a') }, { type: 'addLearner', node: nodeId('b') })).to.equal(
       'CONFIG_TWO_JOIN',
     );
   });

@@ -5,7 +5,7 @@ import { HeartbeatRounds } from '../../../../src/raft/core/leadership/leadership
 import { RaftLog } from '../../../../src/raft/core/log/log.js';
 import { Persistence } from '../../../../src/raft/core/log/persistence.js';
 import { quorumValue, tally } from '../../../../src/raft/core/membership/quorum.js';
-import { Progress } from '../../../../src/raft/core/replication/progress.js';
+import { FollowerProgress } from '../../../../src/raft/core/replication/progress.js';
 import type { MemberId } from '../../../../src/raft/index.js';
 import { testRaftOptions } from '../../../support/options.js';
 import { entry, position } from './core-harness.js';
@@ -109,7 +109,7 @@ describe('in-flight raft writes', () => {
 
 describe('raft progress', () => {
   it('a window of lost appends is detected from the reply to a later heartbeat', () => {
-    const progress = new Progress(logIndex(0), 0, testRaftOptions({ inFlightEntriesMax: 2 }));
+    const progress = new FollowerProgress(logIndex(0), 0, testRaftOptions({ inFlightEntriesMax: 2 }));
     progress.accepted(logIndex(0));
     progress.becomeReplicate();
     progress.sent([entry(1, 1), entry(2, 1)], 0, logIndex(0), 7, 0);
@@ -123,7 +123,7 @@ describe('raft progress', () => {
   });
 
   it('needs no ping when the answer to a heartbeat has only overtaken an acknowledgement', () => {
-    const progress = new Progress(logIndex(0), 0, testRaftOptions());
+    const progress = new FollowerProgress(logIndex(0), 0, testRaftOptions());
     progress.becomeReplicate();
     progress.sent([entry(1, 1), entry(2, 1)], 0, logIndex(0), 7, 0);
     progress.answered(8, logIndex(2));
@@ -134,7 +134,7 @@ describe('raft progress', () => {
   });
 
   it('a rejection of entries that are already acknowledged is stale', () => {
-    const progress = new Progress(logIndex(4), 0, testRaftOptions());
+    const progress = new FollowerProgress(logIndex(4), 0, testRaftOptions());
     progress.accepted(logIndex(4));
     progress.becomeReplicate();
     progress.rejected(logIndex(3), logIndex(1));
@@ -142,7 +142,7 @@ describe('raft progress', () => {
   });
 
   it('a member that lost what it acknowledged is served again from where its log ends', () => {
-    const progress = new Progress(logIndex(9), 0, testRaftOptions());
+    const progress = new FollowerProgress(logIndex(9), 0, testRaftOptions());
     progress.accepted(logIndex(9));
     progress.becomeProbe();
     progress.rejected(logIndex(9), logIndex(6));
@@ -150,7 +150,7 @@ describe('raft progress', () => {
   });
 
   it('a learner has caught up when a round was shorter than an election timeout (4.2.1)', () => {
-    const progress = new Progress(logIndex(10), 0, testRaftOptions({ electionTimeoutMs: 300 }));
+    const progress = new FollowerProgress(logIndex(10), 0, testRaftOptions({ electionTimeoutMs: 300 }));
     const accepted = (match: number, nowMs: number, lastIndex: number) => {
       progress.activeMs = nowMs;
       progress.accepted(logIndex(match));
@@ -165,7 +165,7 @@ describe('raft progress', () => {
   });
 
   it('a learner that holds the whole log has caught up for as long as it answers and no entry waits for it', () => {
-    const progress = new Progress(logIndex(10), 0, testRaftOptions({ electionTimeoutMs: 300 }));
+    const progress = new FollowerProgress(logIndex(10), 0, testRaftOptions({ electionTimeoutMs: 300 }));
     progress.becomeReplicate();
     progress.accepted(logIndex(10));
     progress.noteCatchUp(5_000, logIndex(10));

@@ -80,8 +80,8 @@ export class ScenarioCluster {
       this.node(id).pump(this.nowMs);
     },
     transfer: ([id, to]) => {
-      const refusal = this.node(id).core.transferLeadership(memberId(Number(to)), this.nowMs);
-      if (refusal !== undefined) this.print(`${id} refuses: ${refusal}`);
+      const rejection = this.node(id).core.transferLeadership(memberId(Number(to)), this.nowMs);
+      if (rejection !== undefined) this.print(`${id} refuses: ${rejection}`);
       this.node(id).pump(this.nowMs);
     },
     snapshot: ([id]) => {
@@ -230,7 +230,7 @@ export class ScenarioCluster {
 
   private printStatus(node: ScenarioNode): void {
     const s = node.core.status();
-    const lease = `${s.leaseUntilMs > this.nowMs ? ' lease' : ''}${s.isQuiet ? ' quiet' : ''}`;
+    const lease = `${s.leaseUntilMs > this.nowMs ? ' lease' : ''}${s.isQuiesced ? ' quiet' : ''}`;
     this.print(
       `${s.id} ${s.role} t${s.term} leader=${s.leader ?? '-'} commit=${s.commit} durable=${s.durable} last=${s.lastIndex} config=${formatConfig(s.config)}${lease}`,
     );

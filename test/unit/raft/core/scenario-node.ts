@@ -128,7 +128,7 @@ export class ScenarioNode {
     for (const event of effects.events) this.print(`${this.id} ${describeEvent(event)}`);
     for (const read of effects.readStates) {
       const name = this.reads.get(read.id) ?? 'nobody asked for';
-      const answer = read.index === undefined ? `refused: ${read.refused}` : `may see ${read.index}`;
+      const answer = read.index === undefined ? `refused: ${read.rejection}` : `may see ${read.index}`;
       this.print(`${this.id} read ${name} ${answer}`);
     }
     for (const message of effects.sendNow) this.send(this.id, message);

@@ -25,14 +25,14 @@ describe('raft/group: batches', () => {
   });
 
   it('a command on an idle group does not wait', async () => {
-    const { cluster, leader } = await quiet();
+    const { cluster, leader } = await idleCluster();
     const startMs = cluster.clock.nowMs();
     await cluster.run(leader.group.propose(bytes('a')));
     expect(cluster.clock.nowMs() - startMs).to.equal(2); // one round trip
   });
 
   it('commands of one event-loop iteration share an entry, and those that arrive while it is in flight share the next', async () => {
-    const { cluster, leader } = await quiet({ batch: { timeThresholdMs: 1_000 } });
+    const { cluster, leader } = await idleCluster({ batch: { timeThresholdMs: 1_000 } });
     const proposed = [leader.group.propose(bytes('a')), leader.group.propose(bytes('b'))];
     await cluster.clock.advance(0.1);
     for (const name of ['c', 'd', 'e']) {
@@ -47,7 +47,7 @@ describe('raft/group: batches', () => {
   });
 
   it('commands gather behind an entry in flight for the time threshold at most', async () => {
-    const { cluster, leader } = await quiet({ batch: { timeThresholdMs: 3 } });
+    const { cluster, leader } = await idleCluster({ batch: { timeThresholdMs: 3 } });
     cluster.network.latencyMs = 20;
     const proposed = [leader.group.propose(bytes('a'))];
     await cluster.clock.advance(1);
@@ -60,7 +60,7 @@ describe('raft/group: batches', () => {
   });
 
   it('an entry stays within its limits on commands and bytes', async () => {
-    const { cluster, leader } = await quiet({ batch: { commandsMax: 4, bytesMax: 100 } });
+    const { cluster, leader } = await idleCluster({ batch: { commandsMax: 4, bytesMax: 100 } });
     const many = Array.from({ length: 10 }, () => leader.group.propose(bytes('x')));
     await cluster.run(Promise.all(many));
     expect(leader.machine.batches).to.deep.equal([4, 4, 2]);
@@ -70,7 +70,7 @@ describe('raft/group: batches', () => {
   });
 
   it('commands that came as a list stay together, and are answered with the list of their replies', async () => {
-    const { cluster, leader } = await quiet({ batch: { commandsMax: 4 } });
+    const { cluster, leader } = await idleCluster({ batch: { commandsMax: 4 } });
     const listOf = (...names: string[]) =>
       new Promise<Uint8Array>((resolve, reject) =>
         leader.group.submitAll(encodeByteList(names.map(bytes)), names.length, undefined, { resolve, reject }),
@@ -90,7 +90,7 @@ describe('raft/group: batches', () => {
   });
 
   it('a list that does not contain the declared number of commands is rejected', async () => {
-    const { leader } = await quiet();
+    const { leader } = await idleCluster();
     const list = encodeByteList([bytes('a'), bytes('b')]);
     for (const [given, count] of [
       [list, 1],
@@ -106,7 +106,7 @@ describe('raft/group: batches', () => {
   });
 
   it('a list that times out before it is proposed is rejected as a whole', async () => {
-    const { cluster, leader } = await quiet({
+    const { cluster, leader } = await idleCluster({
       raft: { uncommittedBytesMax: 200, electionTimeoutMs: 1_000 },
       batch: { timeThresholdMs: 0 },
     });
@@ -124,7 +124,7 @@ describe('raft/group: batches', () => {
   });
 
   it('an urgent command goes ahead of those that wait, and takes them along', async () => {
-    const { cluster, leader } = await quiet({ batch: { timeThresholdMs: 1_000 } });
+    const { cluster, leader } = await idleCluster({ batch: { timeThresholdMs: 1_000 } });
     const first = leader.group.propose(bytes('a'));
     await cluster.clock.advance(0.1);
     const normal = leader.group.propose(bytes('normal'));
@@ -138,7 +138,7 @@ describe('raft/group: batches', () => {
   });
 
   it('low-priority commands have their own small entries, one at a time, and delay no others', async () => {
-    const { cluster, leader } = await quiet({ batch: { commandsMax: 4, timeThresholdMs: 0 } });
+    const { cluster, leader } = await idleCluster({ batch: { commandsMax: 4, timeThresholdMs: 0 } });
     const low = Array.from({ length: 10 }, () => leader.group.propose(bytes('low'), { priority: 'low' }));
     await cluster.clock.advance(0.1);
     expect(leader.group.status()).to.include({ pendingProposals: 4, queuedProposals: 6 });
@@ -151,7 +151,7 @@ describe('raft/group: batches', () => {
   });
 
   it('while others write, an entry of low priority waits as long as the one before it took', async () => {
-    const { cluster, leader } = await quiet({ batch: { commandsMax: 1 } });
+    const { cluster, leader } = await idleCluster({ batch: { commandsMax: 1 } });
     const importMs = async (): Promise<number> => {
       const startMs = cluster.clock.nowMs();
       const low = Array.from({ length: 10 }, () => leader.group.propose(bytes('low'), { priority: 'low' }));
@@ -166,7 +166,7 @@ describe('raft/group: batches', () => {
   });
 
   it('low-priority commands continue after a leader change', async () => {
-    const { cluster, leader } = await quiet({ batch: { commandsMax: 1 } });
+    const { cluster, leader } = await idleCluster({ batch: { commandsMax: 1 } });
     const low = Array.from({ length: 5 }, (_, at) => leader.group.propose(bytes(`${at}`), { priority: 'low' }));
     await cluster.clock.advance(0.1);
     const [next] = cluster.others(leader);
@@ -177,7 +177,7 @@ describe('raft/group: batches', () => {
   });
 
   it('without batching, each command has its own entry, and none waits for others', async () => {
-    const { cluster, leader } = await quiet({ batch: { enabled: false, timeThresholdMs: 1_000 } });
+    const { cluster, leader } = await idleCluster({ batch: { enabled: false, timeThresholdMs: 1_000 } });
     const startMs = cluster.clock.nowMs();
     await cluster.run(Promise.all(Array.from({ length: 200 }, () => leader.group.propose(bytes('x')))));
     expect(leader.machine.batches).to.deep.equal(Array(200).fill(1));
@@ -185,7 +185,7 @@ describe('raft/group: batches', () => {
   });
 
   it('commands that wait are proposed as soon as nothing is in flight any more', async () => {
-    const { cluster, leader } = await quiet({ batch: { timeThresholdMs: 1_000 } });
+    const { cluster, leader } = await idleCluster({ batch: { timeThresholdMs: 1_000 } });
     const first = leader.group.propose(bytes('a'));
     await cluster.clock.advance(0.5);
     const startMs = cluster.clock.nowMs();
@@ -198,17 +198,17 @@ describe('raft/group: batches', () => {
   });
 
   it('commands above the limit of queued bytes are rejected with PROPOSALS_FULL; the others continue', async () => {
-    const { cluster, leader } = await quiet({ queueBytesMax: 1_000 });
+    const { cluster, leader } = await idleCluster({ queueBytesMax: 1_000 });
     const ends = Array.from({ length: 10 }, (_, at) => endOf(leader.group.propose(bytes(`${at}`))));
-    const heard = await cluster.run(Promise.all(ends));
-    expect(heard.filter((end) => end === 'PROPOSALS_FULL')).to.have.length(3);
+    const received = await cluster.run(Promise.all(ends));
+    expect(received.filter((end) => end === 'PROPOSALS_FULL')).to.have.length(3);
     expect(leader.machine.items).to.have.length(7);
     expect(leader.group.counters.refused).to.equal(3);
     expect(await cluster.run(endOf(leader.group.propose(bytes('again'))))).to.equal('8');
   });
 
   it('while too much is uncommitted commands wait, and are rejected only at their deadline', async () => {
-    const { cluster, leader } = await quiet({
+    const { cluster, leader } = await idleCluster({
       raft: { uncommittedBytesMax: 200, electionTimeoutMs: 1_000 },
       batch: { timeThresholdMs: 0 },
     });
@@ -227,7 +227,7 @@ describe('raft/group: batches', () => {
   });
 
   it('the buffer of a command may be reused once its entry is built: all members apply the same bytes', async () => {
-    const { cluster, leader } = await quiet();
+    const { cluster, leader } = await idleCluster();
     const command = Buffer.from('good');
     const proposed = leader.group.propose(command);
     await cluster.until(() => leader.group.status().pendingProposals === 1, 'the entry is made');
@@ -238,7 +238,7 @@ describe('raft/group: batches', () => {
   });
 
   it('a long run of entries is applied in slices, yielding to the event loop between them', async () => {
-    const { cluster, leader } = await quiet({ batch: { commandsMax: 1 }, applySliceMs: 5 });
+    const { cluster, leader } = await idleCluster({ batch: { commandsMax: 1 }, applySliceMs: 5 });
     const now = cluster.clock.nowMs.bind(cluster.clock);
     let spentMs = 0;
     cluster.clock.nowMs = () => now() + spentMs;
@@ -251,13 +251,13 @@ describe('raft/group: batches', () => {
       turns.push(leader.group.counters.turns);
     });
     await cluster.run(Promise.all(proposed));
-    const perTurn = [...new Set(turns)].map((turn) => turns.filter((other) => other === turn).length);
-    expect(perTurn).to.deep.equal([3, 3, 3, 3]);
+    const perIteration = [...new Set(turns)].map((turn) => turns.filter((other) => other === turn).length);
+    expect(perIteration).to.deep.equal([3, 3, 3, 3]);
     expect(leader.group.counters.batches).to.equal(12);
   });
 
   it('a state machine that throws ends the group on that member', async () => {
-    const { cluster, leader } = await quiet();
+    const { cluster, leader } = await idleCluster();
     const [other] = cluster.others(leader);
     if (other === undefined) throw new Error('expected another member');
     other.machine.onApply = () => {
@@ -272,14 +272,14 @@ describe('raft/group: batches', () => {
   });
 
   it('so does one that leaves a command without a reply', async () => {
-    const { cluster, leader } = await quiet();
+    const { cluster, leader } = await idleCluster();
     leader.machine.apply = () => [];
     expect(await cluster.run(endOf(leader.group.propose(bytes('a'))))).to.equal('PROPOSAL_UNKNOWN');
     expect(leader.failures.map(({ code }) => code)).to.deep.equal(['STATE_MACHINE_FAILED']);
   });
 });
 
-async function quiet(options = {}): Promise<{ cluster: GroupCluster; leader: GroupNode<ListMachine> }> {
+async function idleCluster(options = {}): Promise<{ cluster: GroupCluster; leader: GroupNode<ListMachine> }> {
   const cluster = await GroupCluster.start({ options });
   return { cluster, leader: await cluster.leader() };
 }

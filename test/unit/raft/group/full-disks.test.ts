@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import type { Logger, NodeId } from '../../../../src/base/index.js';
 import { encodeRequest, type KvCommand, KvMachine } from '../../../../src/metadata/index.js';
-import { DISK_ROOM } from '../../../../src/raft/index.js';
+import { SPACE_LEVEL } from '../../../../src/raft/index.js';
 import { systemCrc32 } from '../../../../src/system/index.js';
 import { DiskStores } from '../../../support/disk-stores.js';
 import { GroupCluster, type GroupNode } from '../../../support/group-cluster.js';
@@ -14,7 +14,7 @@ describe('raft/group: full disks', () => {
     const proposer = cluster.others(full)[0] as GroupNode<KvMachine>;
     for (let at = 0; at < 100; at += 1) {
       const { group } = at % 2 === 0 ? full : proposer;
-      expect(await cluster.run(refusalOf(group.propose(put(`k${at}`, 2_000))))).to.equal('none');
+      expect(await cluster.run(rejectionOf(group.propose(put(`k${at}`, 2_000))))).to.equal('none');
     }
     const leader = await cluster.leader();
     expect(leader).to.not.equal(full);
@@ -30,8 +30,10 @@ describe('raft/group: full disks', () => {
     const { cluster, stores, fill } = await onDisks();
     const leader = await cluster.leader();
     for (const one of cluster.nodes) fill(one);
-    const { refusal } = await writeUntilRefused(cluster, leader);
-    expect(refusal).to.match(/^the disks of .* are full: free space there, or delete keys and compact their history$/);
+    const { rejection } = await writeUntilRejected(cluster, leader);
+    expect(rejection).to.match(
+      /^the disks of .* are full: free space there, or delete keys and compact their history$/,
+    );
     await cluster.until(() => cluster.nodes.every(({ group }) => group.status().isDiskFull), 'all are full');
     const { term } = (await cluster.leader()).group.leadership;
     await cluster.clock.advance(60_000);
@@ -39,24 +41,24 @@ describe('raft/group: full disks', () => {
     await cluster.run(leader.group.readBarrier('linearizable'));
     for (const { node } of cluster.nodes) stores.diskOf(node).capacityBytes = Number.POSITIVE_INFINITY;
     const last = await cluster.leader();
-    await cluster.until(() => knowsOfRoom(last), 'there is room');
-    expect(await cluster.run(refusalOf(leader.group.propose(put('after', 2_000))))).to.equal('none');
+    await cluster.until(() => knowsOfFreeSpace(last), 'there is room');
+    expect(await cluster.run(rejectionOf(leader.group.propose(put('after', 2_000))))).to.equal('none');
   });
 
   it('a leader with free space rejects commands when most other disks are full, instead of using up their reserve', async () => {
     const { cluster, fill } = await onDisks();
     const leader = await cluster.leader();
     for (const one of cluster.others(leader)) fill(one);
-    const { refusal } = await writeUntilRefused(cluster, leader);
+    const { rejection } = await writeUntilRejected(cluster, leader);
     const [a, b] = cluster.others(leader).map(({ node }) => node);
-    expect(refusal).to.match(new RegExp(`^the disks of ${a}, ${b} are full`));
+    expect(rejection).to.match(new RegExp(`^the disks of ${a}, ${b} are full`));
   });
 
   it('clients can empty a disk that the cluster itself has filled', async () => {
     const { cluster, stores } = await onDisks();
     const leader = await cluster.leader();
     for (const { node } of cluster.nodes) stores.diskOf(node).capacityBytes = 1_000_000;
-    const { count } = await writeUntilRefused(cluster, leader, 20_000);
+    const { count } = await writeUntilRejected(cluster, leader, 20_000);
     expect(count).to.be.above(20);
     for (let at = 0; at < count; at += 1) {
       const range = { from: `k${at}`, to: undefined };
@@ -65,9 +67,9 @@ describe('raft/group: full disks', () => {
     await cluster.run(leader.group.propose(request({ type: 'compact', revision: leader.machine.revision })));
     // There is space for the next segment a moment before all old ones are gone.
     const isEmptied = () => cluster.nodes.every(({ node }) => stores.diskOf(node).usedBytes < 700_000);
-    await cluster.until(() => isEmptied() && knowsOfRoom(leader), 'there is room');
+    await cluster.until(() => isEmptied() && knowsOfFreeSpace(leader), 'there is room');
     for (let at = 0; at < 10; at += 1) {
-      expect(await cluster.run(refusalOf(leader.group.propose(put(`k${at}`, 20_000))))).to.equal('none');
+      expect(await cluster.run(rejectionOf(leader.group.propose(put(`k${at}`, 20_000))))).to.equal('none');
     }
   });
 });
@@ -92,21 +94,21 @@ async function onDisks() {
 }
 
 /** Writes until the disks are full. Returns how many keys were written, and the message of the rejection. */
-async function writeUntilRefused(cluster: GroupCluster<KvMachine>, { group }: GroupNode<KvMachine>, size = 2_000) {
+async function writeUntilRejected(cluster: GroupCluster<KvMachine>, { group }: GroupNode<KvMachine>, size = 2_000) {
   for (let count = 0; count < 500; count += 1) {
-    const refusal = await cluster.run(refusalOf(group.propose(put(`k${count}`, size))));
-    if (refusal !== 'none') return { count, refusal };
+    const rejection = await cluster.run(rejectionOf(group.propose(put(`k${count}`, size))));
+    if (rejection !== 'none') return { count, rejection };
   }
   throw new Error('expected: a full disk');
 }
 
 /** Whether the leader knows that all directors have free space. */
-function knowsOfRoom({ group }: GroupNode<KvMachine>): boolean {
+function knowsOfFreeSpace({ group }: GroupNode<KvMachine>): boolean {
   const status = group.status();
-  return [status, ...status.peers].every(({ diskRoom }) => diskRoom === DISK_ROOM.ENOUGH);
+  return [status, ...status.peers].every(({ spaceLevel }) => spaceLevel === SPACE_LEVEL.ENOUGH);
 }
 
-async function refusalOf(promise: Promise<unknown>): Promise<string> {
+async function rejectionOf(promise: Promise<unknown>): Promise<string> {
   return promise.then(
     () => 'none',
     (error: Error) => error.message,

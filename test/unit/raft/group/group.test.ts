@@ -77,9 +77,9 @@ describe('raft/group: a group', () => {
 
   it('starts with the state of the machine that it was bootstrapped with', async () => {
     const { group, clock, store, snapshots, machine } = makeGroup();
-    const founding = new ListMachine();
-    founding.items = ['a', 'b'];
-    await bootstrapGroup(store, snapshots, [nodeId('d1')], founding);
+    const initial = new ListMachine();
+    initial.items = ['a', 'b'];
+    await bootstrapGroup(store, snapshots, [nodeId('d1')], initial);
     await group.start();
     expect(machine.items).to.deep.equal(['a', 'b']);
     await clock.runUntil(() => group.leadership.isLeading, 10_000);

@@ -1,11 +1,11 @@
 import { expect } from 'chai';
 import type { RaftMessage } from '../../../../src/raft/core/message.js';
-import { CommitNews } from '../../../../src/raft/group/held-messages.js';
+import { CommitNotifications } from '../../../../src/raft/group/held-messages.js';
 
 /** A leader that has sent the entries 1 and 2 to one follower, the second one at the time `pauseMs`. */
 function afterTwoEntries(pauseMs = 1, busyGroups = 1) {
   const sent: string[] = [];
-  const news = new CommitNews(
+  const news = new CommitNotifications(
     (message) => sent.push('commit' in message ? `${message.type} ${message.commit}` : message.type),
     150,
   );

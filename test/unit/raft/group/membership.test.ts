@@ -9,7 +9,7 @@ const d4 = nodeId('d4');
 
 describe('raft/group: membership', () => {
   it('a director that is added learns everything, is promoted when it has caught up, and then votes', async () => {
-    const { cluster, leader } = await founded();
+    const { cluster, leader } = await bootstrapped();
     for (let at = 0; at < 10; at += 1) await cluster.run(leader.group.propose(bytes(`c${at}`)));
     const added = await addLearner(cluster, leader, d4);
     await cluster.until(() => added.machine.items.length === 10, 'it has learnt everything');
@@ -46,14 +46,14 @@ describe('raft/group: membership', () => {
   }
 
   it('a learner that lags behind is not promoted', async () => {
-    const { cluster, leader } = await founded();
+    const { cluster, leader } = await bootstrapped();
     const { index } = await cluster.run(leader.group.changeMembers([{ type: 'addLearner', node: d4 }]));
     const promotion = leader.group.changeMembers([{ type: 'promote', id: memberOf(index) }]);
     expect(await cluster.run(reasonOf(promotion))).to.equal('MEMBER_NOT_CAUGHT_UP');
   });
 
   it('a director is removed when the call resolves, and the others continue without it', async () => {
-    const { cluster, leader } = await founded();
+    const { cluster, leader } = await bootstrapped();
     const [leaving, staying] = cluster.others(leader);
     if (leaving === undefined || staying === undefined) throw new Error('expected two followers');
     await cluster.run(leader.group.changeMembers([{ type: 'remove', id: leaving.member }]));
@@ -64,7 +64,7 @@ describe('raft/group: membership', () => {
   });
 
   it('the leader can remove itself: the change is done when the call resolves, and another one takes over', async () => {
-    const { cluster, leader } = await founded();
+    const { cluster, leader } = await bootstrapped();
     const change = leader.group.changeMembers([{ type: 'remove', id: leader.member }]);
     expect((await cluster.run(change)).index).to.be.above(3);
     await cluster.until(() => cluster.others(leader).some(({ group }) => group.leadership.isLeading), 'another leader');
@@ -99,7 +99,7 @@ describe('raft/group: membership', () => {
   });
 
   it('a lost director is replaced in one change', async () => {
-    const { cluster, leader } = await founded();
+    const { cluster, leader } = await bootstrapped();
     const [lost] = cluster.others(leader);
     if (lost === undefined) throw new Error('expected a follower');
     cluster.kill(lost);
@@ -118,7 +118,7 @@ describe('raft/group: membership', () => {
   });
 
   it('one change at a time: another one is rejected while it is in progress', async () => {
-    const { cluster, leader } = await founded();
+    const { cluster, leader } = await bootstrapped();
     const first = leader.group.changeMembers([{ type: 'addLearner', node: d4 }]);
     const second = leader.group.changeMembers([{ type: 'addLearner', node: nodeId('d5') }]);
     expect(await cluster.run(reasonOf(second))).to.equal('MEMBERSHIP_BUSY');
@@ -126,7 +126,7 @@ describe('raft/group: membership', () => {
   });
 
   it('an impossible change is rejected, and so is a change at a member that is not the leader', async () => {
-    const { cluster, leader } = await founded();
+    const { cluster, leader } = await bootstrapped();
     const [other] = cluster.others(leader);
     const wrong: MemberChange[][] = [
       [],
@@ -144,7 +144,7 @@ describe('raft/group: membership', () => {
   });
 
   it('a change whose leader was cut off is lost when another entry takes its place', async () => {
-    const { cluster, leader } = await founded();
+    const { cluster, leader } = await bootstrapped();
     cluster.network.isolate(leader.node);
     const lost = reasonOf(leader.group.changeMembers([{ type: 'addLearner', node: d4 }], 60_000));
     const others = cluster.others(leader);
@@ -155,14 +155,14 @@ describe('raft/group: membership', () => {
   });
 
   it('a change that is not decided in time has an unknown outcome', async () => {
-    const { cluster, leader } = await founded();
+    const { cluster, leader } = await bootstrapped();
     for (const other of cluster.others(leader)) cluster.network.isolate(other.node);
     const change = leader.group.changeMembers([{ type: 'addLearner', node: d4 }], 100);
     expect(await cluster.run(reasonOf(change))).to.equal('PROPOSAL_UNKNOWN');
   });
 
   it('a transfer resolves when the other one leads, and commands proposed meanwhile are executed by it', async () => {
-    const { cluster, leader } = await founded();
+    const { cluster, leader } = await bootstrapped();
     const [next] = cluster.others(leader);
     if (next === undefined) throw new Error('expected a follower');
     const transfer = leader.group.transferLeadership(next.node);
@@ -175,7 +175,7 @@ describe('raft/group: membership', () => {
   });
 
   it('a transfer to an unresponsive member is rejected, and the leader stays', async () => {
-    const { cluster, leader } = await founded();
+    const { cluster, leader } = await bootstrapped();
     const [next] = cluster.others(leader);
     if (next === undefined) throw new Error('expected a follower');
     cluster.kill(next);
@@ -184,7 +184,7 @@ describe('raft/group: membership', () => {
   });
 
   it('leadership goes to voters only, and only from the leader', async () => {
-    const { cluster, leader } = await founded();
+    const { cluster, leader } = await bootstrapped();
     const [other] = cluster.others(leader);
     const added = await addLearner(cluster, leader, d4);
     expect(await cluster.run(reasonOf(leader.group.transferLeadership(added.node)))).to.equal('MEMBERSHIP_INVALID');
@@ -195,7 +195,7 @@ describe('raft/group: membership', () => {
   });
 
   it('a member that impersonates another node is ignored', async () => {
-    const { cluster, leader } = await founded();
+    const { cluster, leader } = await bootstrapped();
     const [follower] = cluster.others(leader);
     if (follower === undefined) throw new Error('expected a follower');
     const { term } = leader.group.leadership;
@@ -207,7 +207,7 @@ describe('raft/group: membership', () => {
   });
 
   it('replication starts over with a member whose connection broke', async () => {
-    const { cluster, leader } = await founded();
+    const { cluster, leader } = await bootstrapped();
     const [follower] = cluster.others(leader);
     if (follower === undefined) throw new Error('expected a follower');
     const stateOf = () => leader.group.status().peers.find(({ id }) => id === follower.member)?.state;
@@ -218,7 +218,7 @@ describe('raft/group: membership', () => {
   });
 });
 
-async function founded(): Promise<{ cluster: GroupCluster; leader: GroupNode<ListMachine> }> {
+async function bootstrapped(): Promise<{ cluster: GroupCluster; leader: GroupNode<ListMachine> }> {
   const cluster = await GroupCluster.start();
   return { cluster, leader: await cluster.leader() };
 }

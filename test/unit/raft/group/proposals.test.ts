@@ -67,10 +67,10 @@ describe('raft/group: proposals', () => {
   it('submit at a member that does not lead is rejected immediately', async () => {
     const cluster = await GroupCluster.start();
     const [other] = cluster.others(await cluster.leader());
-    const refusals: RpcError[] = [];
-    const settle = { resolve: () => expect.fail('executed'), reject: (error: RpcError) => void refusals.push(error) };
+    const rejections: RpcError[] = [];
+    const settle = { resolve: () => expect.fail('executed'), reject: (error: RpcError) => void rejections.push(error) };
     other?.group.submit(bytes('a'), undefined, settle);
-    expect(refusals.map(({ reason }) => reason)).to.deep.equal(['NOT_LEADER']);
+    expect(rejections.map(({ reason }) => reason)).to.deep.equal(['NOT_LEADER']);
   });
 
   it('a forwarded command is not forwarded again', async () => {
@@ -111,7 +111,7 @@ describe('raft/group: proposals', () => {
     const cluster = await GroupCluster.start();
     const leader = await cluster.leader();
     const [other] = cluster.others(leader);
-    let refused = 0;
+    let rejected = 0;
     cluster.network.drops = (_message, from) => from === leader.node;
     cluster.network.attach(leader.node, {
       id: leader.group.id,
@@ -119,15 +119,15 @@ describe('raft/group: proposals', () => {
       receive: () => undefined,
       unreachable: () => undefined,
       proposeHere: async () => {
-        refused += 1;
+        rejected += 1;
         throw RpcError.of('GROUP_UNKNOWN', `${leader.node} runs no such group`, { retryable: false });
       },
     });
     expect(await cluster.run(endOf(other?.group.propose(bytes('early'), { timeoutMs: 20 })))).to.equal('NO_LEADER');
-    const early = refused;
+    const early = rejected;
     expect(early).to.be.above(0);
     expect(await cluster.run(endOf(other?.group.propose(bytes('a'))))).to.equal('1');
-    expect(refused).to.be.above(early);
+    expect(rejected).to.be.above(early);
     expect(other?.machine.items).to.deep.equal(['a']);
   });
 
@@ -243,18 +243,18 @@ describe('raft/group: proposals', () => {
     const leader = await cluster.leader();
     const [next] = cluster.others(leader);
     if (next === undefined) throw new Error('expected another member');
-    const heard: { readonly isLeading: boolean; readonly applied: number; readonly last: number }[] = [];
+    const received: { readonly isLeading: boolean; readonly applied: number; readonly last: number }[] = [];
     next.group.onLeadership(({ isLeading }) => {
       const { appliedIndex, lastIndex } = next.group.status();
-      heard.push({ isLeading, applied: appliedIndex, last: lastIndex });
+      received.push({ isLeading, applied: appliedIndex, last: lastIndex });
     });
     await cluster.run(leader.group.transferLeadership(next.node));
     await cluster.until(() => next.group.leadership.isLeading, 'it may write');
-    const leading = heard.filter(({ isLeading }) => isLeading);
+    const leading = received.filter(({ isLeading }) => isLeading);
     expect(leading).to.have.length(1);
     expect(leading[0]?.applied).to.equal(leading[0]?.last);
     // Before that it knew itself as the leader, with its first entry in the log and not applied.
-    const elected = heard.at(-2);
+    const elected = received.at(-2);
     expect(elected?.applied).to.be.below(elected?.last ?? 0);
   });
 

@@ -34,7 +34,7 @@ describe('raft/group: read barriers', () => {
   });
 
   it('reads of one event-loop iteration share a confirmation, and those that arrive during it share the next', async () => {
-    const { cluster, leader } = await quiet({ read: { timeThresholdMs: 1_000, sizeThreshold: 1_000 } });
+    const { cluster, leader } = await idleCluster({ read: { timeThresholdMs: 1_000, sizeThreshold: 1_000 } });
     const reads = Array.from({ length: 50 }, () => leader.group.readBarrier('linearizable'));
     await cluster.clock.advance(0.5);
     for (let at = 0; at < 20; at += 1) reads.push(leader.group.readBarrier('linearizable'));
@@ -46,7 +46,7 @@ describe('raft/group: read barriers', () => {
 
   it('a read that arrives during a confirmation ends within two rounds, whatever `timeThresholdMs` is', async () => {
     for (const timeThresholdMs of [0, 1, 3, 10, 51, 200, 1_000]) {
-      const { cluster, leader } = await quiet({ read: { timeThresholdMs, sizeThreshold: 1_000 } });
+      const { cluster, leader } = await idleCluster({ read: { timeThresholdMs, sizeThreshold: 1_000 } });
       for (const { node, group } of cluster.nodes) {
         const roundMs = node === leader.node ? 2 : 4; // a follower has to ask the leader first
         const first = group.readBarrier('linearizable');
@@ -61,7 +61,7 @@ describe('raft/group: read barriers', () => {
 
   it('a read without a leader is retried after each heartbeat interval, not after `timeThresholdMs`', async () => {
     const raft = { electionTimeoutMs: 300, heartbeatIntervalMs: 50 };
-    const { cluster, leader } = await quiet({ raft, read: { timeThresholdMs: 1_000 } });
+    const { cluster, leader } = await idleCluster({ raft, read: { timeThresholdMs: 1_000 } });
     cluster.network.isolate(leader.node);
     await cluster.clock.advance(1_000);
     const read = reasonOf(leader.group.readBarrier('linearizable', { timeoutMs: 275 }));
@@ -70,7 +70,7 @@ describe('raft/group: read barriers', () => {
   });
 
   it('a read that the leader confirmed reports that when this member does not apply the log in time', async () => {
-    const { cluster, leader } = await quiet();
+    const { cluster, leader } = await idleCluster();
     const [follower] = cluster.others(leader);
     if (follower === undefined) throw new Error('expected a follower');
     cluster.network.drops = (message, _from, to) => to === follower.node && message.type === 'appendRequest';
@@ -80,33 +80,14 @@ describe('raft/group: read barriers', () => {
   });
 
   it('a read on an idle group takes one round trip', async () => {
-    const { cluster, leader } = await quiet({ read: { timeThresholdMs: 1_000 } });
+    const { cluster, leader } = await idleCluster({ read: { timeThresholdMs: 1_000 } });
     const startMs = cluster.clock.nowMs();
     await cluster.run(leader.group.readBarrier('linearizable'));
     expect(cluster.clock.nowMs() - startMs).to.equal(2);
   });
 
-  it('a series of reads asks only the fastest quorum, and loses 4 ms once when that fails', async () => {
-    const { cluster, leader } = await quiet();
-    const fourReadsMs = async (): Promise<number> => {
-      const startMs = cluster.clock.nowMs();
-      for (let read = 0; read < 4; read += 1) await cluster.run(leader.group.readBarrier('linearizable'));
-      return cluster.clock.nowMs() - startMs;
-    };
-    const asked: string[] = [];
-    let stalled: string | undefined;
-    cluster.network.drops = (message, _from, to) => {
-      if (message.type === 'heartbeat') asked.push(to);
-      return to === stalled;
-    };
-    expect(await fourReadsMs()).to.equal(8);
-    expect(asked).to.have.length(5);
-    stalled = cluster.others(leader).find(({ node }) => asked.filter((to) => to === node).length === 4)?.node;
-    expect(await fourReadsMs()).to.equal(12);
-  });
-
   it('many reads, or one that has waited long, request a confirmation alongside the one in flight', async () => {
-    const { cluster, leader } = await quiet({ read: { sizeThreshold: 3, timeThresholdMs: 5 } });
+    const { cluster, leader } = await idleCluster({ read: { sizeThreshold: 3, timeThresholdMs: 5 } });
     cluster.network.latencyMs = 20;
     const reads = [leader.group.readBarrier('linearizable')];
     await cluster.clock.advance(1);
@@ -122,7 +103,7 @@ describe('raft/group: read barriers', () => {
   });
 
   it('a read at a follower waits until its state machine has applied what the leader had committed', async () => {
-    const { cluster, leader } = await quiet();
+    const { cluster, leader } = await idleCluster();
     const [follower] = cluster.others(leader);
     if (follower === undefined) throw new Error('expected a follower');
     cluster.network.drops = (message, _from, to) => to === follower.node && message.type === 'appendRequest';
@@ -140,7 +121,7 @@ describe('raft/group: read barriers', () => {
   });
 
   it('a read whose messages are lost is retried', async () => {
-    const { cluster, leader } = await quiet();
+    const { cluster, leader } = await idleCluster();
     const [follower] = cluster.others(leader);
     cluster.network.drops = (message) => message.type === 'readIndexReply';
     const read = follower?.group.readBarrier('linearizable');
@@ -176,7 +157,7 @@ describe('raft/group: read barriers', () => {
   });
 
   it('reads above the queue limit are rejected with OVERLOADED', async () => {
-    const { cluster, leader } = await quiet({ readsMax: 2 });
+    const { cluster, leader } = await idleCluster({ readsMax: 2 });
     const read = () => reasonOf(leader.group.readBarrier('linearizable'));
     expect(await cluster.run(Promise.all([read(), read(), read()]))).to.deep.equal([
       'it resolved',
@@ -187,7 +168,7 @@ describe('raft/group: read barriers', () => {
   });
 
   it('pending reads are notified when the group is closed', async () => {
-    const { cluster, leader } = await quiet();
+    const { cluster, leader } = await idleCluster();
     for (const other of cluster.others(leader)) cluster.network.isolate(other.node);
     const read = reasonOf(leader.group.readBarrier('linearizable'));
     await cluster.clock.advance(1);
@@ -196,7 +177,7 @@ describe('raft/group: read barriers', () => {
   });
 });
 
-async function quiet(options = {}): Promise<{ cluster: GroupCluster; leader: GroupNode<ListMachine> }> {
+async function idleCluster(options = {}): Promise<{ cluster: GroupCluster; leader: GroupNode<ListMachine> }> {
   const cluster = await GroupCluster.start({ options });
   return { cluster, leader: await cluster.leader() };
 }

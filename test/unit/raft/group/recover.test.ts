@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { decodeByteList, type FlotillaError, type NodeId, nodeId } from '../../../../src/base/index.js';
 import { encodeConfig } from '../../../../src/raft/core/membership/config-codec.js';
-import { readRemains, recoverGroup } from '../../../../src/raft/group/offline.js';
+import { readMemberState, recoverGroup } from '../../../../src/raft/group/offline.js';
 import type { LogEntry, LogIndex, MemberId, SnapshotMeta, Term } from '../../../../src/raft/index.js';
 import { MemoryLogStore, MemorySnapshotStore } from '../../../../src/storage/index.js';
 
@@ -33,9 +33,9 @@ async function survivor() {
 describe('raft: a group after the loss of its majority', () => {
   it('keeps all entries of the survivor, which becomes its only member in a new term', async () => {
     const { store, snapshots } = await survivor();
-    expect(await readRemains(store, snapshots)).to.include({ lastIndex: 6, lastTerm: 3, commit: 5 });
+    expect(await readMemberState(store, snapshots)).to.include({ lastIndex: 6, lastTerm: 3, commit: 5 });
     await recoverGroup(store, snapshots, D2, [Buffer.from('command')]);
-    const { config, entries, lastTerm } = await readRemains(store, snapshots);
+    const { config, entries, lastTerm } = await readMemberState(store, snapshots);
     expect(config).to.deep.include({ members: [{ id: 2, node: D2 }], voters: [2], outgoing: [], learners: [] });
     expect(lastTerm).to.equal(5);
     expect(entries.map(({ index, type }) => `${index} ${type}`)).to.deep.equal([
@@ -49,8 +49,8 @@ describe('raft: a group after the loss of its majority', () => {
     const { store, snapshots } = await survivor();
     await recoverGroup(store, snapshots, D2, []);
     await recoverGroup(store, snapshots, D2, []);
-    expect((await readRemains(store, snapshots)).config.voters).to.deep.equal([2]);
-    const refusal = await recoverGroup(store, snapshots, D1, []).catch((error: FlotillaError) => error.code);
-    expect(refusal).to.equal('MEMBER_UNKNOWN');
+    expect((await readMemberState(store, snapshots)).config.voters).to.deep.equal([2]);
+    const rejection = await recoverGroup(store, snapshots, D1, []).catch((error: FlotillaError) => error.code);
+    expect(rejection).to.equal('MEMBER_UNKNOWN');
   });
 });

@@ -2,11 +2,11 @@
 import fc from 'fast-check';
 import type { RaftMessage, ReadId } from '../../../../src/raft/core/message.js';
 import {
-  DISK_ROOM,
   type GroupId,
   type LogEntry,
   type LogIndex,
   type MemberId,
+  SPACE_LEVEL,
   type Term,
 } from '../../../../src/raft/index.js';
 
@@ -47,7 +47,7 @@ export const anyMessage: fc.Arbitrary<RaftMessage> = fc.oneof<fc.Arbitrary<RaftM
     ...head,
     round: count,
     isBehind: fc.boolean(),
-    diskRoom: fc.constantFrom(...Object.values(DISK_ROOM)),
+    diskRoom: fc.constantFrom(...Object.values(SPACE_LEVEL)),
   }),
   fc.record({
     type: fc.constant('installSnapshot' as const),

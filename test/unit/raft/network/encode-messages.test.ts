@@ -1,11 +1,11 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { entryBytes, type LogEntry, writeEntry } from '../../../../src/raft/index.js';
-import { type Envelope, readMessages } from '../../../../src/raft/network/decode-messages.js';
+import { type MessageEnvelope, readMessages } from '../../../../src/raft/network/decode-messages.js';
 import { messageBytes, writeMessage } from '../../../../src/raft/network/encode-messages.js';
 import { anyEntry, anyEnvelope } from './arbitraries.js';
 
-function encode(envelopes: readonly Envelope[]): Buffer {
+function encode(envelopes: readonly MessageEnvelope[]): Buffer {
   const size = envelopes.reduce((sum, { message }) => sum + messageBytes(message), 0);
   const bytes = Buffer.alloc(size);
   let at = 0;
@@ -36,10 +36,10 @@ describe('the codec of Raft messages', () => {
   it('carries entries in the same encoding as the log file', () => {
     fc.assert(
       fc.property(anyEntry, (entry: LogEntry) => {
-        const [sample] = fc.sample(anyEnvelope, 1) as [Envelope];
+        const [sample] = fc.sample(anyEnvelope, 1) as [MessageEnvelope];
         const previous = { index: 1, term: 1 };
         const message = { ...sample.message, type: 'appendRequest', previous, entries: [entry], commit: 0 };
-        const bytes = encode([{ ...sample, message } as unknown as Envelope]);
+        const bytes = encode([{ ...sample, message } as unknown as MessageEnvelope]);
         const stored = Buffer.alloc(entryBytes(entry));
         writeEntry(stored, 0, entry);
         expect(bytes.subarray(bytes.length - stored.length)).to.deep.equal(stored);
@@ -60,7 +60,7 @@ describe('the codec of Raft messages', () => {
 
   it('decodes mutated bytes to nothing or to valid messages, and never throws', () => {
     const change = fc.record({ at: fc.nat(), value: fc.nat(255) });
-    let refused = 0;
+    let rejected = 0;
     fc.assert(
       fc.property(
         fc.array(anyEnvelope, { minLength: 1, maxLength: 3 }),
@@ -69,13 +69,13 @@ describe('the codec of Raft messages', () => {
           const bytes = encode(envelopes);
           for (const { at, value } of changes) bytes[at % bytes.length] = value;
           const read = readMessages(bytes);
-          if (read === undefined) refused += 1;
+          if (read === undefined) rejected += 1;
           else expect(readMessages(encode(read))).to.deep.equal(read);
         },
       ),
       { numRuns: 2_000 },
     );
-    expect(refused).to.be.greaterThan(100);
+    expect(rejected).to.be.greaterThan(100);
   });
 
   it('decodes garbage to nothing', () => {
@@ -90,7 +90,7 @@ describe('the codec of Raft messages', () => {
 
   it('rejects numbers that are fractional, inexact or below their minimum', () => {
     const heartbeat = { type: 'heartbeat', to: 2, term: 3, commit: 4, round: 5 };
-    const envelope = { group: 0, from: 1, message: heartbeat } as unknown as Envelope;
+    const envelope = { group: 0, from: 1, message: heartbeat } as unknown as MessageEnvelope;
     for (const value of [-1, 0.5, 2 ** 53, Number.NaN, Number.POSITIVE_INFINITY, -0]) {
       for (const at of [4, 12, 20, 28, 36]) {
         const bytes = encode([envelope]);

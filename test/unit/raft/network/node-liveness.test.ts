@@ -14,8 +14,9 @@ class Harness {
     random: new Prng('liveness'),
     intervalMs: 100,
     silentAfterMs: 400,
-    tell: (epoch) => this.told.push(epoch),
-    onChange: (node) => this.changes.push({ node, heardMs: this.liveness.heardMs(node), atMs: this.clock.nowMs() }),
+    broadcast: (epoch) => this.told.push(epoch),
+    onChange: (node) =>
+      this.changes.push({ node, heardMs: this.liveness.lastHeartbeatMs(node), atMs: this.clock.nowMs() }),
   });
 }
 
@@ -39,12 +40,12 @@ describe('the liveness signals of nodes', () => {
     await clock.advance(50);
     const heardMs = clock.nowMs();
     liveness.onAlive(OTHER, 7);
-    expect(liveness.isHeard(OTHER, 7)).to.equal(true);
-    expect(liveness.isHeard(OTHER, 8)).to.equal(false);
+    expect(liveness.isAlive(OTHER, 7)).to.equal(true);
+    expect(liveness.isAlive(OTHER, 8)).to.equal(false);
     await clock.advance(2_000);
-    expect(liveness.isHeard(OTHER)).to.equal(false);
+    expect(liveness.isAlive(OTHER)).to.equal(false);
     liveness.onAlive(OTHER, 7);
-    expect(liveness.isHeard(OTHER)).to.equal(true);
+    expect(liveness.isAlive(OTHER)).to.equal(true);
     expect(changes).to.deep.equal([
       { node: OTHER, heardMs: Number.NEGATIVE_INFINITY, atMs: heardMs },
       { node: OTHER, heardMs, atMs: heardMs + 400 },
@@ -60,6 +61,6 @@ describe('the liveness signals of nodes', () => {
     await clock.advance(90);
     liveness.onAlive(OTHER, 8);
     expect(changes.slice(1)).to.deep.equal([{ node: OTHER, heardMs, atMs: heardMs + 90 }]);
-    expect(liveness.isHeard(OTHER, 8)).to.equal(true);
+    expect(liveness.isAlive(OTHER, 8)).to.equal(true);
   });
 });

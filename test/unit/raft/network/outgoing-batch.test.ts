@@ -5,11 +5,11 @@ import type { Heartbeat, RaftMessage } from '../../../../src/raft/core/message.j
 import type { GroupId, LogIndex, MemberId, Term } from '../../../../src/raft/index.js';
 import { readMessages } from '../../../../src/raft/network/decode-messages.js';
 import { FrameQueue } from '../../../../src/raft/network/frame-queue.js';
+import { LargeBatchAssembler } from '../../../../src/raft/network/large-batch.js';
 import { FRAME_KIND } from '../../../../src/raft/network/link-frames.js';
-import { LongAssembly } from '../../../../src/raft/network/long-batch.js';
-import { LongPace, PART_BYTES_MAX } from '../../../../src/raft/network/long-pace.js';
 import { OutgoingBatch } from '../../../../src/raft/network/outgoing-batch.js';
 import { OutgoingData } from '../../../../src/raft/network/outgoing-data.js';
+import { PART_BYTES_MAX, PartPacer } from '../../../../src/raft/network/part-pacer.js';
 import { ActiveLink, type PeerLink } from '../../../../src/raft/network/peer-link.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
 import { anyEnvelope } from './arbitraries.js';
@@ -76,11 +76,11 @@ describe('a batch of messages for one peer', () => {
     const batch = new OutgoingBatch();
     batch.add(1 as GroupId, FROM, heartbeat(1));
     batch.add(1 as GroupId, FROM, { ...heartbeat(1), type: 'heartbeatReply', isBehind: false } as never);
-    expect(batch.isQuiet).to.equal(true);
+    expect(batch.hasOnlyHeartbeats).to.equal(true);
     batch.add(1 as GroupId, FROM, { type: 'timeoutNow', to: FROM, term: 1 as Term });
-    expect(batch.isQuiet).to.equal(false);
+    expect(batch.hasOnlyHeartbeats).to.equal(false);
     batch.clear();
-    expect(batch.isQuiet).to.equal(true);
+    expect(batch.hasOnlyHeartbeats).to.equal(true);
   });
 
   it('hands out frames that later messages do not modify', () => {
@@ -102,10 +102,10 @@ describe('messages with log entries', () => {
 
     constructor() {
       const clock = new SimulatedClock();
-      const pace = new LongPace(clock);
-      super(() => undefined, pace);
+      const pacer = new PartPacer(clock);
+      super(() => undefined, pacer);
       this.clock = clock;
-      this.data = new OutgoingData(pace);
+      this.data = new OutgoingData(pacer);
     }
 
     override next() {
@@ -216,7 +216,7 @@ describe('the parts of a large batch', () => {
         anyParts,
         fc.constantFrom(0, 1, 500, 10_000, Number.POSITIVE_INFINITY),
         (a, b, expected) => {
-          const batch = new LongAssembly(() => expected);
+          const batch = new LargeBatchAssembler(() => expected);
           for (const parts of [a, b]) {
             for (const part of parts) batch.add(Buffer.from(part));
             expect(Buffer.compare(batch.finish(), Buffer.concat(parts))).to.equal(0);
@@ -232,7 +232,7 @@ describe('a queue of frames', () => {
     let bytes = 0;
     const made = new FrameQueue((by) => {
       bytes += by;
-    }, new LongPace(new SimulatedClock()));
+    }, new PartPacer(new SimulatedClock()));
     return { made, bytes: () => bytes };
   }
 

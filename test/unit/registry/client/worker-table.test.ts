@@ -82,8 +82,8 @@ describe('WorkerTable', () => {
 
   it('applies the failure detector’s verdict to the registered process, not to the next one', () => {
     const { table } = tableOf(worker('w1'), worker('w2'));
-    const heard: string[] = [];
-    table.onLiveness((id, liveness) => heard.push(`${id} ${liveness}`));
+    const received: string[] = [];
+    table.onLiveness((id, liveness) => received.push(`${id} ${liveness}`));
     table.setLiveness(nodeId('w1'), 'suspected');
     table.setLiveness(nodeId('w1'), 'suspected');
     table.setLiveness(nodeId('w2'), 'failed');
@@ -95,7 +95,7 @@ describe('WorkerTable', () => {
     table.apply([{ type: 'removed', revision: 8, id: nodeId('w2'), instance: 'i1', cause: 'expired' }]);
     table.apply([{ type: 'put', revision: 9, worker: worker('w2', { revision: 9 }) }]);
     expect(table.livenessOf(nodeId('w2'))).to.equal('alive');
-    expect(heard).to.deep.equal(['w1 suspected', 'w2 failed', 'w1 alive']);
+    expect(received).to.deep.equal(['w1 suspected', 'w2 failed', 'w1 alive']);
   });
 
   it('keeps workers that a new director has not confirmed until they have had time to register', () => {

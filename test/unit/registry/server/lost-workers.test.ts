@@ -35,6 +35,17 @@ describe('the workers that were lost', () => {
     expect(lost.list()).to.deep.equal([]);
   });
 
+  it('include one of a second certificate, however many another one loses', () => {
+    change({ type: 'removed', id: worker.id, cause: 'expired' });
+    for (let at = 0; at < 200; at += 1) {
+      change({ type: 'put', worker: { ...worker, id: `greedy-${at}`, certificate: 'greedy' } });
+      change({ type: 'removed', id: `greedy-${at}`, cause: 'expired' });
+    }
+    expect(lost.list().map(({ id }) => id))
+      .to.have.length(100)
+      .and.to.include('w1');
+  });
+
   it('are not those that left, were replaced, or came back', () => {
     for (const cause of ['deregistered', 'replaced', 'expired']) {
       change({ type: 'removed', id: worker.id, cause });

@@ -44,7 +44,7 @@ class Director {
       metadata: this.member.store,
       clusterId: 'c',
       clock: cluster.clock,
-      answers: async () => undefined,
+      probeInstance: async () => undefined,
     });
     this.store.watch(this.store.revision, (change) => this.changes.push(textOf(change)));
   }
@@ -88,7 +88,7 @@ function interrupted(clock: SimulatedClock, { member }: Director, interrupt: () 
     },
     clusterId: 'c',
     clock,
-    answers: async () => undefined,
+    probeInstance: async () => undefined,
   });
 }
 
@@ -158,7 +158,7 @@ describe('the registry in the metadata', () => {
         metadata: first.member.store,
         clusterId: 'c',
         clock: cluster.clock,
-        answers: async () => instance,
+        probeInstance: async () => instance,
       });
     await run(first.store.register(registration('w1', 1, 'old'), LEASE_MS, false));
     const second = registration('w1', 1, 'new');
@@ -386,6 +386,14 @@ describe('the registry in the metadata', () => {
     const move = once(() => first.store.register(registration('w1', 2), LEASE_MS, true));
     await run(interrupted(clock, first, move).register(registration('w2', 1), LEASE_MS, true));
     expect(first.ids).to.deep.equal(['w1', 'w2']);
+  });
+
+  it('keeps no lease of a registration that lost against another one', async () => {
+    const { clock, first, run } = start();
+    const rivals = Array.from({ length: 4 }, (_, at) => registration('w1', 1, `i${at}`));
+    await run(Promise.allSettled(rivals.map((rival) => first.store.register(rival, 60_000, true))));
+    await clock.advance(1_000);
+    expect(first.member.store.machine.leaseCount).to.equal(1);
   });
 
   it('registers with another lease when the first one expired before it was used', async () => {

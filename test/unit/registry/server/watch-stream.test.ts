@@ -15,7 +15,7 @@ class Fixture {
     metadata: this.member.store,
     clusterId: 'e',
     clock: this.clock,
-    answers: async () => undefined,
+    probeInstance: async () => undefined,
   });
   readonly contact = new LeaderContact({ group: this.member, clock: this.clock, graceMs: 900 });
   readonly watchers = { count: 0 };
@@ -34,6 +34,7 @@ class Fixture {
       contact,
       request,
       signal: ended.signal,
+      waitForReadSlice: () => undefined,
     });
   }
 
@@ -177,13 +178,14 @@ describe('a registry watch', () => {
       metadata: late.store,
       clusterId: 'e',
       clock: fixture.clock,
-      answers: async () => undefined,
+      probeInstance: async () => undefined,
     });
     late.pause(true);
     await fixture.register('w1');
     const { clock, watchers, ended } = fixture;
     const options = { store, clock, watchers, heartbeatMs: 500, settledInMs: 0, signal: ended.signal };
-    const started = next(watchRegistry({ ...options, request: { epoch: 'e', revision: 1 } }));
+    const request = { epoch: 'e', revision: 1 };
+    const started = next(watchRegistry({ ...options, request, waitForReadSlice: () => undefined }));
     await clock.advance(100);
     late.pause(false);
     expect(await started).to.deep.include({ type: 'resumed', revision: 1 });

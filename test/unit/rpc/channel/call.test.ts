@@ -1,9 +1,9 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { LIMITS } from '../../../../src/base/index.js';
-import { CallTable, type Expiring } from '../../../../src/rpc/channel/call.js';
+import { CallTable, type HasDeadline } from '../../../../src/rpc/channel/call.js';
 
-interface Call extends Expiring {
+interface Call extends HasDeadline {
   readonly name: number;
 }
 

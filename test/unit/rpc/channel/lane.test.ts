@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { SendBuffer } from '../../../../src/base/index.js';
-import { ClientLane, type LaneOwner } from '../../../../src/rpc/channel/lane.js';
+import { ClientLane, type ClientLaneOwner } from '../../../../src/rpc/channel/lane.js';
 import type { Stream } from '../../../../src/transport/index.js';
 
 describe('the requests of one event-loop iteration on a lane', () => {
@@ -39,7 +39,7 @@ function sentAtOnce(turn: { requests: number; underWay: number; elsewhere?: numb
     if (now && turn.isBlocked !== true) out.clear();
   };
   const stream = { out, trafficClass: 'data', flush, setHandler: () => undefined } as unknown as Stream;
-  const lane = new ClientLane(stream, {} as LaneOwner);
+  const lane = new ClientLane(stream, {} as ClientLaneOwner);
   for (made = 1; made <= turn.requests; made += 1) {
     const mark = out.length;
     out.append(Buffer.of(1));

@@ -31,7 +31,7 @@ describe('the heartbeats of a connection', () => {
     const heardAt: number[] = [];
     for (const pauseMs of [100, 300, 450, 700, 900, 999, 400, 1_700]) {
       await clock.advance(pauseMs);
-      heartbeats.hasSpoken = true;
+      heartbeats.hasSent = true;
       heardAt.push(clock.nowMs());
     }
     const all = [...heardAt, ...sentAt].sort((a, b) => a - b);

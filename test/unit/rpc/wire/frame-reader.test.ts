@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import fc from 'fast-check';
 import { SendBuffer } from '../../../../src/base/index.js';
 import { abandonFrame, beginFrame, endFrame, FLAG, writeEmptyFrame } from '../../../../src/rpc/wire/frame.js';
-import { FrameReader } from '../../../../src/rpc/wire/frame-reader.js';
+import { RpcFrameReader } from '../../../../src/rpc/wire/frame-reader.js';
 
 interface Frame {
   readonly type: number;
@@ -18,7 +18,7 @@ const EAGER = { isTurnOver: () => false, putBack: () => {}, keep: () => true };
 /** A reader that keeps copies of its frames; `stopAt` makes the sink reject that frame. */
 function reading(lengthMax = LENGTH_MAX, stopAt = Number.POSITIVE_INFINITY) {
   const frames: Frame[] = [];
-  const reader = new FrameReader(
+  const reader = new RpcFrameReader(
     EAGER,
     {
       onFrame(type, flags, callId, bytes, start, end) {
@@ -72,7 +72,7 @@ describe('FrameReader', () => {
       },
     };
     const sink = { onFrame: (_type: number, _flags: number, callId: number) => got.push(callId) > 0 };
-    const reader = new FrameReader(source, sink, LENGTH_MAX);
+    const reader = new RpcFrameReader(source, sink, LENGTH_MAX);
     const counts: number[] = [];
     while (reader.push(rest, true) === 'later') counts.push(got.length);
     // Once a time slice has been used up, small frames may be slow too.
@@ -195,8 +195,8 @@ describe('FrameReader', () => {
       return true;
     };
     const sink = { onFrame: () => true };
-    const first = new FrameReader({ ...EAGER, keep }, sink, bytes.length);
-    const second = new FrameReader({ ...EAGER, keep }, sink, bytes.length);
+    const first = new RpcFrameReader({ ...EAGER, keep }, sink, bytes.length);
+    const second = new RpcFrameReader({ ...EAGER, keep }, sink, bytes.length);
     for (let round = 0; round < 3; round++) {
       expect(first.push(bytes.subarray(0, 70_000), false)).to.equal(undefined);
       expect(second.push(bytes.subarray(0, 60_000), false)).to.equal('overBudget');
@@ -256,7 +256,7 @@ describe('FrameReader and large messages', () => {
     const longMessageEnded = () => {
       isTold = true;
     };
-    const reader = new FrameReader({ ...EAGER, longMessageEnded }, { onFrame: () => true }, 100_000);
+    const reader = new RpcFrameReader({ ...EAGER, longMessageEnded }, { onFrame: () => true }, 100_000);
     const bytes = bytesOf(sizes.map(frameOf));
     return [0, ...cuts].map((from, at) => {
       isTold = false;

@@ -1,13 +1,13 @@
 import { expect } from 'chai';
 import { silentLogger } from '../../../../src/base/index.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
-import { newEndpointCounters } from '../../../../src/transport/endpoint-counters.js';
+import { EndpointCounters } from '../../../../src/transport/endpoint-counters.js';
 import { ForeignDatagrams } from '../../../../src/transport/quic/socket/foreign-datagrams.js';
 
 describe('datagrams to a host name', () => {
   it('follow a node that has moved and kept its name', async () => {
     const clock = new SimulatedClock();
-    const counters = newEndpointCounters();
+    const counters = new EndpointCounters();
     const sent: string[] = [];
     let address = '10.0.0.1';
     const socket = {

@@ -1,18 +1,18 @@
 import { expect } from 'chai';
-import { ClassScheduler } from '../../../../src/transport/index.js';
+import { TrafficClassScheduler } from '../../../../src/transport/index.js';
 
 const OPTIONS = { controlReserveBytes: 100, streamQuantumBytes: 50, bulkQuantumBytes: 80 };
 const PLENTY = 10_000;
 
-function scheduler(): ClassScheduler {
-  const made = new ClassScheduler(OPTIONS);
+function scheduler(): TrafficClassScheduler {
+  const made = new TrafficClassScheduler(OPTIONS);
   made.setWindow(PLENTY);
   made.beginTurn();
   return made;
 }
 
 /** Picks, hands over all that was offered, and describes it, for example `4:50`; `-` when nothing may be sent. */
-function handOver(scheduler: ClassScheduler, waiting: Map<number, number>, capacityBytes: number): string {
+function sendPicked(scheduler: TrafficClassScheduler, waiting: Map<number, number>, capacityBytes: number): string {
   const pick = scheduler.pick(capacityBytes);
   if (pick === null) return '-';
   const { streamId, bytesMax } = pick;
@@ -24,7 +24,7 @@ function handOver(scheduler: ClassScheduler, waiting: Map<number, number>, capac
 
 /** Adds streams `[id, class, bytes]` and marks them ready. */
 function fill(
-  scheduler: ClassScheduler,
+  scheduler: TrafficClassScheduler,
   streams: readonly (readonly [number, 'control' | 'data' | 'bulk', number])[],
 ): Map<number, number> {
   const waiting = new Map<number, number>();
@@ -44,7 +44,7 @@ describe('transport/scheduling: class scheduler', () => {
       [4, 'data', 10],
       [0, 'control', 10],
     ]);
-    const order = [1, 2, 3, 4].map(() => handOver(lanes, waiting, PLENTY));
+    const order = [1, 2, 3, 4].map(() => sendPicked(lanes, waiting, PLENTY));
     expect(order).to.deep.equal(['0:10', '4:10', '8:10', '-']);
   });
 
@@ -70,7 +70,7 @@ describe('transport/scheduling: class scheduler', () => {
   });
 
   it('keeps less in reserve than the headers of a window take, so that a saturated one is full and may grow', () => {
-    const lanes = new ClassScheduler({ ...OPTIONS, controlReserveBytes: 8_192, streamQuantumBytes: 1_000_000 });
+    const lanes = new TrafficClassScheduler({ ...OPTIONS, controlReserveBytes: 8_192, streamQuantumBytes: 1_000_000 });
     lanes.add(4, 'data');
     for (const datagrams of [2, 10, 40, 400]) {
       const windowBytes = 1_350 * datagrams;
@@ -92,7 +92,7 @@ describe('transport/scheduling: class scheduler', () => {
   });
 
   it('assumes the smallest window of RFC 9002, section 7.2, until it is told one', () => {
-    const lanes = new ClassScheduler({ ...OPTIONS, controlReserveBytes: 1_000_000, streamQuantumBytes: 10_000 });
+    const lanes = new TrafficClassScheduler({ ...OPTIONS, controlReserveBytes: 1_000_000, streamQuantumBytes: 10_000 });
     lanes.add(4, 'data');
     lanes.markReady(4, 5_000);
     expect(lanes.pick(2_400)).to.include({ bytesMax: 1_800 });
@@ -104,7 +104,7 @@ describe('transport/scheduling: class scheduler', () => {
       [4, 'data', 120],
       [8, 'data', 60],
     ]);
-    const order = [1, 2, 3, 4, 5, 6].map(() => handOver(lanes, waiting, PLENTY));
+    const order = [1, 2, 3, 4, 5, 6].map(() => sendPicked(lanes, waiting, PLENTY));
     expect(order).to.deep.equal(['4:50', '8:50', '4:50', '8:10', '4:20', '-']);
   });
 
@@ -114,10 +114,10 @@ describe('transport/scheduling: class scheduler', () => {
       [4, 'data', 200],
       [8, 'data', 200],
     ]);
-    expect(handOver(lanes, waiting, 120)).to.equal('4:20');
+    expect(sendPicked(lanes, waiting, 120)).to.equal('4:20');
     lanes.beginTurn();
-    expect(handOver(lanes, waiting, PLENTY)).to.equal('4:30');
-    expect(handOver(lanes, waiting, PLENTY)).to.equal('8:50');
+    expect(sendPicked(lanes, waiting, PLENTY)).to.equal('4:30');
+    expect(sendPicked(lanes, waiting, PLENTY)).to.equal('8:50');
   });
 
   it('offers all bulk streams together one bulk quantum per iteration, and requests another iteration', () => {
@@ -126,12 +126,12 @@ describe('transport/scheduling: class scheduler', () => {
       [4, 'bulk', 30],
       [8, 'bulk', 200],
     ]);
-    const first = [1, 2, 3].map(() => handOver(lanes, waiting, PLENTY));
+    const first = [1, 2, 3].map(() => sendPicked(lanes, waiting, PLENTY));
     expect(first).to.deep.equal(['4:30', '8:50', '-']);
     expect(lanes.turnLimited).to.equal(true);
     lanes.beginTurn();
     expect(lanes.turnLimited).to.equal(false);
-    expect(handOver(lanes, waiting, PLENTY)).to.equal('8:30');
+    expect(sendPicked(lanes, waiting, PLENTY)).to.equal('8:30');
   });
 
   it('does not request another iteration when bulk waits for capacity', () => {
@@ -150,10 +150,10 @@ describe('transport/scheduling: class scheduler', () => {
     lanes.blocked(4);
     lanes.markReady(4, 20);
     waiting.set(4, 20);
-    expect(handOver(lanes, waiting, PLENTY)).to.equal('8:10');
-    expect(handOver(lanes, waiting, PLENTY)).to.equal('-');
+    expect(sendPicked(lanes, waiting, PLENTY)).to.equal('8:10');
+    expect(sendPicked(lanes, waiting, PLENTY)).to.equal('-');
     lanes.beginTurn();
-    expect(handOver(lanes, waiting, PLENTY)).to.equal('4:20');
+    expect(sendPicked(lanes, waiting, PLENTY)).to.equal('4:20');
   });
 
   it('keeps a blocked stream blocked through a change of class', () => {
@@ -181,7 +181,7 @@ describe('transport/scheduling: class scheduler', () => {
     ]);
     lanes.markReady(4, 25);
     waiting.set(4, 25);
-    expect(handOver(lanes, waiting, PLENTY)).to.equal('4:25');
+    expect(sendPicked(lanes, waiting, PLENTY)).to.equal('4:25');
   });
 
   it('forgets a removed stream and what waited on it, and ignores calls about it', () => {

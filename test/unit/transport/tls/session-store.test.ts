@@ -32,7 +32,7 @@ class Recorder implements Logger {
 }
 
 /** A frozen wall clock; timers never fire, so nothing is written unless `flush` is called. */
-class StandingClock implements Clock {
+class FrozenClock implements Clock {
   wall = 1_700_000_000_000;
   nowMs(): number {
     return 0;
@@ -74,13 +74,13 @@ describe('the file session store', () => {
   let directory = '';
   let file = '';
   let logger: Recorder;
-  let clock: StandingClock;
+  let clock: FrozenClock;
 
   beforeEach(() => {
     directory = mkdtempSync(join(tmpdir(), 'flotilla-store-'));
     file = join(directory, 'sessions.json');
     logger = new Recorder();
-    clock = new StandingClock();
+    clock = new FrozenClock();
   });
 
   afterEach(() => rmSync(directory, { recursive: true }));

@@ -6,7 +6,7 @@ import { HashIndex } from '../../../../../src/metadata/machine/versions/hash-ind
 function search(index: HashIndex, hash: number): { readonly found: number[]; readonly isSure: boolean } {
   const found: number[] = [];
   for (let number = index.first(hash); number >= 0; number = index.next()) found.push(number);
-  return { found: found.sort((a, b) => a - b), isSure: index.isSure };
+  return { found: found.sort((a, b) => a - b), isSure: index.wasExhaustive };
 }
 
 describe('metadata/machine: the index by hash', () => {

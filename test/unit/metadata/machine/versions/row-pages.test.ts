@@ -11,7 +11,7 @@ const step: fc.Arbitrary<Step> = fc.record({
 });
 
 function write(rows: RowPages, row: number, mark: number): void {
-  const { cells, ints } = rows.own(row);
+  const { cells, ints } = rows.writable(row);
   cells[cellsAt(row)] = mark;
   ints[intsAt(row) + 14] = mark;
 }

@@ -1,24 +1,27 @@
 import { expect } from 'chai';
 import { LIMITS, Quota } from '../../../../../src/base/index.js';
 import { singleKey } from '../../../../../src/metadata/index.js';
-import { encodeWatchRequests, type WatchRequest } from '../../../../../src/metadata/protocol/shared-watch-codec.js';
+import {
+  encodeWatchRequests,
+  type SharedWatchRequest,
+} from '../../../../../src/metadata/protocol/shared-watch-codec.js';
 import { sharedWatchStream } from '../../../../../src/metadata/store/watches/shared-watch-stream.js';
-import { WatchPulse } from '../../../../../src/metadata/store/watches/watch-pulse.js';
+import { WatchTicker } from '../../../../../src/metadata/store/watches/watch-ticker.js';
 import { MetadataCluster } from '../../../../support/metadata-cluster.js';
 
 describe('a director’s stream of watches', () => {
   let cluster: MetadataCluster;
-  let places: Quota;
+  let slots: Quota;
   /** How many messages of the client the stream has read. */
   let taken: number;
   beforeEach(() => {
     cluster = new MetadataCluster({ directors: 1 });
-    places = new Quota(1_000);
+    slots = new Quota(1_000);
     taken = 0;
   });
   afterEach(() => cluster.close());
 
-  const start = (id: number, key = 'k', fromRevision = 1): WatchRequest => {
+  const start = (id: number, key = 'k', fromRevision = 1): SharedWatchRequest => {
     return { type: 'start', id, range: singleKey(key), fromRevision, withPrevious: false, creditBytes: 1e9 };
   };
   function open(messages: readonly unknown[]) {
@@ -33,11 +36,11 @@ describe('a director’s stream of watches', () => {
       user: 'user',
       heartbeatMs: 1_000,
       sendsHeartbeats: false,
-      places,
+      slots,
       requests: requests(),
       peer: { may: () => true, demand: () => undefined },
       signal: new AbortController().signal,
-      pulse: new WatchPulse(cluster.clock, 500),
+      ticker: new WatchTicker(cluster.clock, 500),
       receiver: { user: 'user', unsentBytes: 0 },
     });
   }
@@ -54,15 +57,15 @@ describe('a director’s stream of watches', () => {
         for await (const _ of open([...encodeWatchRequests([start(9)]), ...messages]));
       };
       expect((await cluster.failure(read())).reason).to.equal('INPUT_INVALID');
-      expect([places.total, cluster.leader.store.machine.watchCount]).to.deep.equal([0, 0]);
+      expect([slots.total, cluster.leader.store.machine.watchCount]).to.deep.equal([0, 0]);
     });
   }
 
   it('reads no further requests while its rejections are unread', async () => {
     const stream = open(encodeWatchRequests(Array.from({ length: 10_000 }, (_, id) => start(id, '\u0000reserved'))));
-    let refusals = await cluster.run(stream.next());
-    while (refusals.value?.length === 0) refusals = await cluster.run(stream.next());
-    expect(refusals.value?.[0]?.message).to.have.nested.property('error.reason', 'KV_RESERVED');
+    let rejections = await cluster.run(stream.next());
+    while (rejections.value?.length === 0) rejections = await cluster.run(stream.next());
+    expect(rejections.value?.[0]?.message).to.have.nested.property('error.reason', 'KV_RESERVED');
     await cluster.clock.advance(1_000);
     expect(taken).to.equal(1);
   });
@@ -87,16 +90,16 @@ describe('a director’s stream of watches', () => {
 
   it('counts the empty key as a range, because the store keeps its watch among those', async () => {
     const stream = open(encodeWatchRequests([start(1, '')]));
-    while (places.total === 0) await cluster.run(stream.next());
-    expect(places.total).to.equal(4);
+    while (slots.total === 0) await cluster.run(stream.next());
+    expect(slots.total).to.equal(4);
   });
 
   it('reserves no more capacity than a batch needs, however many watches are behind', async () => {
     const { metadata, store } = cluster.leader;
     await cluster.run(Promise.all(Array.from({ length: 100 }, () => metadata.put('k', ''))));
     const asked: number[] = [];
-    const enter = store.replies.enter.bind(store.replies);
-    store.replies.enter = (reader, bytes, ...rest) => {
+    const enter = store.replies.acquire.bind(store.replies);
+    store.replies.acquire = (reader, bytes, ...rest) => {
       asked.push(bytes);
       return enter(reader, bytes, ...rest);
     };

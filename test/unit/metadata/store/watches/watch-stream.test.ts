@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { prefixRange } from '../../../../../src/metadata/index.js';
-import { WatchPulse } from '../../../../../src/metadata/store/watches/watch-pulse.js';
 import { watchStream } from '../../../../../src/metadata/store/watches/watch-set.js';
+import { WatchTicker } from '../../../../../src/metadata/store/watches/watch-ticker.js';
 import { MetadataCluster } from '../../../../support/metadata-cluster.js';
 
 describe('a watch reads many changes only after its client has consumed the earlier ones', () => {
@@ -20,7 +20,7 @@ describe('a watch reads many changes only after its client has consumed the earl
         sendsHeartbeats: false,
         request: { range: prefixRange('a'), fromRevision: isPast ? 1 : undefined, withPrevious: false },
         signal: new AbortController().signal,
-        pulse: new WatchPulse(cluster.clock, 500),
+        ticker: new WatchTicker(cluster.clock, 500),
       });
       expect((await cluster.run(stream.next())).value).to.include({ type: 'started' });
       let hasRead = false;

@@ -18,7 +18,7 @@ import type {
   SnapshotStore,
   Term,
 } from '../../../../../src/raft/index.js';
-import { newPeerNetworkCounters } from '../../../../../src/raft/network/counters.js';
+import { PeerNetworkCounters } from '../../../../../src/raft/network/counters.js';
 import type { SnapshotTransferOptions } from '../../../../../src/raft/network/options.js';
 import { encodeBegin, encodeChunk, encodeEnd } from '../../../../../src/raft/network/snapshots/frames.js';
 import { SnapshotReceiver } from '../../../../../src/raft/network/snapshots/receiver.js';
@@ -53,7 +53,7 @@ type Line = (frames: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>;
 
 class TransferWorld {
   readonly clock = new SimulatedClock();
-  readonly counters = newPeerNetworkCounters();
+  readonly counters = new PeerNetworkCounters();
   readonly received: InstallSnapshot[] = [];
   readonly source = new MemorySnapshotStore();
   store: SnapshotStore = new MemorySnapshotStore();
@@ -77,7 +77,6 @@ class TransferWorld {
         receive: (_node: NodeId, _from: MemberId, message: InstallSnapshot) => void this.received.push(message),
       }) as unknown as GroupInbox;
     return new SnapshotReceiver({
-      logger: silentLogger,
       counters,
       transfer,
       zip: promptDeflate,
@@ -335,8 +334,7 @@ describe('a snapshot receiver', () => {
   }
 
   function chunk(bytes: Buffer, offset: number) {
-    const crc = (zlib as { crc32?: (bytes: Uint8Array) => number }).crc32;
-    const checksum = crc === undefined ? 0 : crc(bytes);
+    const checksum = zlib.crc32(bytes);
     return encodeChunk({ isCompressed: false, checksum, plainBytes: bytes.length, offset, bytes });
   }
 
@@ -370,9 +368,9 @@ describe('a snapshot receiver', () => {
     const world = new TransferWorld({ receiversMax: 2 });
     const running = [feed(world, 1), feed(world, 2)];
     for (const { replies } of running) await replies.next();
-    const refused = (await failureOf(feed(world, 3).replies.next())) as RpcError;
-    expect(refused.reason).to.equal('OVERLOADED');
-    expect(refused.retryAfterMs).to.be.greaterThan(0);
+    const rejected = (await failureOf(feed(world, 3).replies.next())) as RpcError;
+    expect(rejected.reason).to.equal('OVERLOADED');
+    expect(rejected.retryAfterMs).to.be.greaterThan(0);
     await running[0]?.replies.return();
     expect((await feed(world, 3).replies.next()).done).to.equal(false);
   });

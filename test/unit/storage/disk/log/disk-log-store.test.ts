@@ -2,12 +2,12 @@ import { expect } from 'chai';
 import fc from 'fast-check';
 import { FlotillaError } from '../../../../../src/base/index.js';
 import {
-  DISK_ROOM,
-  type DiskRoom,
   type HardState,
   type LogBatch,
   type LogIndex,
   type SnapshotMeta,
+  SPACE_LEVEL,
+  type SpaceLevel,
   type Term,
 } from '../../../../../src/raft/index.js';
 import { inspectSegment } from '../../../../../src/storage/wal/inspect-segment.js';
@@ -82,7 +82,7 @@ describe('storage/disk: log store', () => {
   it('reports a full disk early, waits when it is out of space, and resumes automatically', async () => {
     const log = new LogHarness();
     await log.open();
-    const rooms: DiskRoom[] = [];
+    const levels: SpaceLevel[] = [];
     await log.clock.advance(100);
     log.disk.capacityBytes = log.disk.usedBytes;
     let acknowledged = 0;
@@ -92,15 +92,15 @@ describe('storage/disk: log store', () => {
         acknowledged += 1;
       });
       await log.clock.advance(10);
-      if (acknowledged === i && rooms.at(-1) !== log.store.room) rooms.push(log.store.room);
+      if (acknowledged === i && levels.at(-1) !== log.store.spaceLevel) levels.push(log.store.spaceLevel);
     }
     // It was reported while appends still succeeded, and the last ones wait.
-    expect(rooms).to.deep.equal([DISK_ROOM.ENOUGH, DISK_ROOM.RESERVE, DISK_ROOM.NONE]);
+    expect(levels).to.deep.equal([SPACE_LEVEL.ENOUGH, SPACE_LEVEL.RESERVE, SPACE_LEVEL.NONE]);
     expect(acknowledged).to.be.within(10, 39);
     log.disk.capacityBytes = Number.POSITIVE_INFINITY;
     await log.clock.advance(5_000);
     expect(acknowledged).to.equal(40);
-    expect(log.store.room).to.equal(DISK_ROOM.ENOUGH);
+    expect(log.store.spaceLevel).to.equal(SPACE_LEVEL.ENOUGH);
     await log.run(log.store.close());
     expect(indices(await log.open()).length).to.equal(40);
   });
@@ -129,11 +129,11 @@ describe('storage/disk: log store', () => {
     await log.open();
     await log.run(log.store.append(batchOf(entryOf(2))));
     await log.clock.advance(10);
-    expect(log.store.room).to.equal(DISK_ROOM.RESERVE);
+    expect(log.store.spaceLevel).to.equal(SPACE_LEVEL.RESERVE);
     await log.run(log.store.append(batchOf(entryOf(3, 1, SEGMENT_BYTES / 8))));
     log.disk.capacityBytes = Number.POSITIVE_INFINITY;
     await log.clock.advance(5_000);
-    expect(log.store.room).to.equal(DISK_ROOM.ENOUGH);
+    expect(log.store.spaceLevel).to.equal(SPACE_LEVEL.ENOUGH);
   });
 
   it('is closed without a seal when its segment has no space for one', async () => {
@@ -279,10 +279,10 @@ describe('storage/disk: log store', () => {
     let acknowledged = 0;
     for (let i = 1; i <= 3; i += 1) log.store.write(batchOf(entryOf(i)), () => (acknowledged += 1));
     await log.clock.advance(3_000);
-    expect([acknowledged, log.store.room]).to.deep.equal([0, DISK_ROOM.NONE]);
+    expect([acknowledged, log.store.spaceLevel]).to.deep.equal([0, SPACE_LEVEL.NONE]);
     log.disk.capacityBytes = Number.POSITIVE_INFINITY;
     await log.clock.advance(3_000);
-    expect([acknowledged, log.store.room]).to.deep.equal([3, DISK_ROOM.ENOUGH]);
+    expect([acknowledged, log.store.spaceLevel]).to.deep.equal([3, SPACE_LEVEL.ENOUGH]);
     log.disk.crash();
     expect(indices(await log.open())).to.deep.equal([1, 2, 3]);
   });

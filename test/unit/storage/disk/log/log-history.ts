@@ -146,34 +146,34 @@ export class LogHistory {
   /** Flips bits while nothing runs. */
   private async suffer(): Promise<void> {
     const kind = this.random.int(4);
-    const places = await this.places();
-    this.counts.reused += places.filter(({ isUsedAgain }) => isUsedAgain).length;
-    const last = places.at(-1);
+    const regions = await this.regions();
+    this.counts.reused += regions.filter(({ isUsedAgain }) => isUsedAgain).length;
+    const last = regions.at(-1);
     if (last === undefined) return;
     if (last.tornTo > last.end) this.counts.torn += 1;
-    if (kind === 0) await this.damage(places);
+    if (kind === 0) await this.damage(regions);
     else if (kind === 1 && last.tornTo > last.end) {
       this.flip(last.name, last.end, last.tornTo);
       this.counts.flippedTails += 1;
     } else if (kind === 2) {
-      const place = places[this.random.int(places.length)] as Place;
-      if (place.tornTo === place.sizeBytes) return;
-      this.flip(place.name, place.tornTo, place.sizeBytes);
+      const region = regions[this.random.int(regions.length)] as SegmentRegion;
+      if (region.tornTo === region.sizeBytes) return;
+      this.flip(region.name, region.tornTo, region.sizeBytes);
       this.counts.flippedLeftovers += 1;
     }
   }
 
   /** A durable bit flips: the log is rejected until it flips back. */
-  private async damage(places: readonly Place[]): Promise<void> {
-    const { name, provenTo, end } = places[this.random.int(places.length)] as Place;
-    const turnBack = this.flip(name, 0, name === places.at(-1)?.name ? provenTo : end);
+  private async damage(regions: readonly SegmentRegion[]): Promise<void> {
+    const { name, provenTo, end } = regions[this.random.int(regions.length)] as SegmentRegion;
+    const undo = this.flip(name, 0, name === regions.at(-1)?.name ? provenTo : end);
     const code = await this.log.open().then(
       () => 'opened',
       (error: { code: string }) => error.code,
     );
     expect(code).to.equal('LOG_CORRUPT');
     this.counts.refused += 1;
-    turnBack();
+    undo();
   }
 
   private flip(name: string, from: number, to: number): () => void {
@@ -183,18 +183,18 @@ export class LogHistory {
     return () => this.log.disk.corrupt(this.log.directory, name, offset, bit);
   }
 
-  private async places(): Promise<Place[]> {
+  private async regions(): Promise<SegmentRegion[]> {
     const files = this.log.disk.directory(this.log.directory);
-    const places: Place[] = [];
+    const regions: SegmentRegion[] = [];
     for (const name of await this.log.segments()) {
       const bounds = boundsOf(await this.log.run(files.read(name)));
-      if (bounds !== undefined) places.push({ name, ...bounds });
+      if (bounds !== undefined) regions.push({ name, ...bounds });
     }
-    return places;
+    return regions;
   }
 }
 
-interface Place extends Bounds {
+interface SegmentRegion extends Bounds {
   readonly name: string;
 }
 

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { silentLogger } from '../../../../../src/base/index.js';
-import { DISK_ROOM, type LogIndex } from '../../../../../src/raft/index.js';
+import { type LogIndex, SPACE_LEVEL } from '../../../../../src/raft/index.js';
 import { toPromise } from '../../../../../src/storage/disk/files/file-system.js';
 import { DiskLogStore, type FileSystem } from '../../../../../src/storage/disk/index.js';
 import { RecycledSegments } from '../../../../../src/storage/disk/log/spare-segment.js';
@@ -221,7 +221,7 @@ describe('storage/disk: recycled segments', () => {
       last += 8;
       await log.run(log.store.compact((last - 1) as LogIndex));
       await log.clock.advance(3_000);
-      expect(log.store.room, `round ${round}`).to.equal(DISK_ROOM.ENOUGH);
+      expect(log.store.spaceLevel, `round ${round}`).to.equal(SPACE_LEVEL.ENOUGH);
     }
     log.disk.crash();
     expect(indices(await log.open()).at(-1)).to.equal(last);

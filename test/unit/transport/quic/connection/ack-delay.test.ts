@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { SimulatedClock } from '../../../../../src/testing/index.js';
-import { AckDelay, LateAcks } from '../../../../../src/transport/quic/connection/ack-delay.js';
+import { AckDelay, DelayedAcks } from '../../../../../src/transport/quic/connection/ack-delay.js';
 
 const SHORT = 100;
 const LONG = 1_200;
@@ -33,11 +33,11 @@ describe('AckDelay', () => {
     ackDelay.onDatagram(16_000, true);
     expect([ackDelay.next(), ackDelay.next()]).to.deep.equal(['again', 'send']);
     ackDelay.onSent();
-    const turns = Array.from({ length: 17 }, () => {
+    const polls = Array.from({ length: 17 }, () => {
       ackDelay.onDatagram(16_000, true);
       return ackDelay.next();
     });
-    expect(turns).to.deep.equal([...Array(16).fill('again'), 'send']);
+    expect(polls).to.deep.equal([...Array(16).fill('again'), 'send']);
   });
 
   it('sends immediately after a long packet if bytes wait, because it may have opened the window for them', () => {
@@ -169,10 +169,10 @@ describe('AckDelay', () => {
   });
 });
 
-describe('LateAcks', () => {
+describe('DelayedAcks', () => {
   it('sends an acknowledgement alone within the 25 ms that peers expect, and then needs no timer', async () => {
     const clock = new SimulatedClock();
-    const lateAcks = new LateAcks(clock);
+    const lateAcks = new DelayedAcks(clock);
     const sentMs: number[] = [];
     const ackDelay = new AckDelay();
     const connection = {

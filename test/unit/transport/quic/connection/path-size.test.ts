@@ -13,7 +13,7 @@ describe('PathSize', () => {
     const unknown: number[] = [];
     const send = (packets: number): boolean => {
       let hasArrived = false;
-      size.review(path.nowMs, heardMs);
+      size.update(path.nowMs, heardMs);
       for (let packet = 0; packet < packets; packet += 1) {
         const bytes = Math.min(size.nextBytes, path.messageBytes);
         size.onPacket(bytes, path.nowMs);
@@ -45,7 +45,7 @@ describe('PathSize', () => {
     expect([size.bytes, size.nextBytes, size.isSettled]).to.deep.equal([1_200, 1_452, false]);
     size.onTimeout(0);
     expect(size.nextBytes).to.equal(1_200);
-    size.review(2, 1);
+    size.update(2, 1);
     expect(size.nextBytes).to.equal(1_452);
     discovered = 1_400;
     run(1_000);

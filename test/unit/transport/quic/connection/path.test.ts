@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { SimulatedClock } from '../../../../../src/testing/index.js';
-import { Path, type PathContext } from '../../../../../src/transport/quic/connection/path.js';
+import { type PathContext, QuicPath } from '../../../../../src/transport/quic/connection/path.js';
 
 const SERVER = { host: '192.0.2.1', port: 7401 };
 
@@ -8,9 +8,9 @@ const SERVER = { host: '192.0.2.1', port: 7401 };
 function causeWithServerUpAt(upMs: number): string {
   const clock = new SimulatedClock();
   const context = { clock, address: { host: '192.0.2.2', port: 50_000 }, socket: { sendBytes: () => undefined } };
-  const path = new Path(context as unknown as PathContext, SERVER, true);
+  const path = new QuicPath(context as unknown as PathContext, SERVER, true);
   for (let ms = 1_000; ms < 5_000; ms += 1_000) {
-    path.probeSilence(clock.nowMs() + ms);
+    path.probeIfUnresponsive(clock.nowMs() + ms);
     if (ms >= upMs) path.acceptsReset(SERVER.host, SERVER.port);
   }
   return path.whyNoHandshake(5_000);

@@ -96,17 +96,21 @@ describe('the budget for datagrams that open no connection', () => {
 
   it('requires a Retry only from a source that floods, until the flood is over', () => {
     const budget = new SourceBudget();
-    const wantsProof = (host: string, nowMs: number) => budget.admits(host, nowMs) && budget.wantsProof(host);
+    const requiresRetry = (host: string, nowMs: number) => budget.admits(host, nowMs) && budget.requiresRetry(host);
     budget.spend('a', 0);
-    expect(wantsProof('a', 0)).to.equal(false);
+    expect(requiresRetry('a', 0)).to.equal(false);
     attempts(budget, 'a', 0);
-    expect([wantsProof('b', 0), wantsProof('a', 100), wantsProof('a', 1_100)]).to.deep.equal([false, true, false]);
+    expect([requiresRetry('b', 0), requiresRetry('a', 100), requiresRetry('a', 1_100)]).to.deep.equal([
+      false,
+      true,
+      false,
+    ]);
   });
 
   it('requires a Retry from all sources while many flood', () => {
     const budget = new SourceBudget();
     for (let i = 0; i < ALL_PER_S / 2; i += 1) budget.spend(`forged ${i}`, 0);
-    expect(budget.wantsProof('a')).to.equal(true);
+    expect(budget.requiresRetry('a')).to.equal(true);
   });
 
   it('is not used up by clients that answer their Retry', () => {

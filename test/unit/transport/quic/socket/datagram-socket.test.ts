@@ -1,12 +1,12 @@
 import { expect } from 'chai';
-import { newEndpointCounters } from '../../../../../src/transport/endpoint-counters.js';
+import { EndpointCounters } from '../../../../../src/transport/endpoint-counters.js';
 import { DatagramBatch, freeMemory } from '../../../../../src/transport/quic/socket/datagram-socket.js';
 
 describe('DatagramBatch', () => {
   function setUp(segmentation = 'on') {
     const sent: [bytes: number, segmentBytes: number][] = [];
     const ports: number[] = [];
-    const counters = newEndpointCounters();
+    const counters = new EndpointCounters();
     const socket = {
       sendBuffer: Buffer.alloc(65_536),
       cuts: () => segmentation === 'on',

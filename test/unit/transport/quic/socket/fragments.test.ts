@@ -2,8 +2,9 @@ import { randomBytes } from 'node:crypto';
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { Prng } from '../../../../../src/base/index.js';
-import { newEndpointCounters } from '../../../../../src/transport/endpoint-counters.js';
-import { newConnectionId, takesFragments } from '../../../../../src/transport/quic/socket/connection-id.js';
+import { EndpointCounters } from '../../../../../src/transport/endpoint-counters.js';
+import { CoalescedDatagrams } from '../../../../../src/transport/quic/socket/coalesced-datagrams.js';
+import { newConnectionId, supportsFragments } from '../../../../../src/transport/quic/socket/connection-id.js';
 import {
   FRAGMENT_BYTES_MAX,
   Fragmenter,
@@ -11,7 +12,6 @@ import {
   PACKET_BYTES_MAX,
   Reassembly,
 } from '../../../../../src/transport/quic/socket/fragments.js';
-import { JoinedDatagrams } from '../../../../../src/transport/quic/socket/joined-datagrams.js';
 
 const ID = Buffer.alloc(20, 0xab);
 
@@ -20,13 +20,13 @@ function cut(fragmenter: Fragmenter, size: number): { packet: Buffer; datagrams:
   const packet = randomBytes(size);
   packet.copy(fragmenter.packet);
   const datagrams: Buffer[] = [];
-  let place = Buffer.alloc(0);
+  let slot = Buffer.alloc(0);
   const batch = {
     next: (_host: string, _port: number, bytes: number) => {
-      place = Buffer.alloc(bytes);
-      return place;
+      slot = Buffer.alloc(bytes);
+      return slot;
     },
-    add: (bytes: number) => datagrams.push(place.subarray(0, bytes)) > 0,
+    add: (bytes: number) => datagrams.push(slot.subarray(0, bytes)) > 0,
   };
   fragmenter.send(size, batch, 'host', 1);
   expect(datagrams).to.have.length(fragmenter.datagramsOf(size));
@@ -34,7 +34,7 @@ function cut(fragmenter: Fragmenter, size: number): { packet: Buffer; datagrams:
 }
 
 function receiver() {
-  const got = { packets: [] as Buffer[], lasts: [] as boolean[], heldBytes: 0, counters: newEndpointCounters() };
+  const got = { packets: [] as Buffer[], lasts: [] as boolean[], heldBytes: 0, counters: new EndpointCounters() };
   const receive = (packet: Buffer, isLast: boolean): void => {
     got.packets.push(Buffer.from(packet));
     got.lasts.push(isLast);
@@ -94,7 +94,7 @@ describe('fragments of long packets', () => {
     const own = Buffer.concat(sent.flatMap(({ datagrams }) => datagrams));
     const other = cut(new Fragmenter(Buffer.alloc(20, 1), 1_350), 2_000).datagrams[0] as Buffer;
     for (const next of [other, Buffer.alloc(100, 0x40)]) {
-      expect(new JoinedDatagrams().end(Buffer.concat([own, next]), 0)).to.equal(own.length);
+      expect(new CoalescedDatagrams().end(Buffer.concat([own, next]), 0)).to.equal(own.length);
     }
     const { got, reassembly } = receiver();
     reassembly.add(own, true);
@@ -124,7 +124,10 @@ describe('fragments of long packets', () => {
 
   it('are requested by the suffix of a connection id', () => {
     const random = new Prng(1);
-    expect([true, false].map((wants) => takesFragments(newConnectionId(random, wants)))).to.deep.equal([true, false]);
-    expect(takesFragments(newConnectionId(random, true).subarray(12))).to.equal(false);
+    expect([true, false].map((wants) => supportsFragments(newConnectionId(random, wants)))).to.deep.equal([
+      true,
+      false,
+    ]);
+    expect(supportsFragments(newConnectionId(random, true).subarray(12))).to.equal(false);
   });
 });

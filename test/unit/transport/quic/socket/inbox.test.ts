@@ -2,15 +2,15 @@ import { expect } from 'chai';
 import { loopBudget } from '../../../../../src/base/index.js';
 import { SimulatedClock } from '../../../../../src/testing/index.js';
 import type { QuicConnection } from '../../../../../src/transport/quic/connection/connection.js';
-import { Inbox } from '../../../../../src/transport/quic/socket/inbox.js';
+import { DatagramInbox } from '../../../../../src/transport/quic/socket/inbox.js';
 
-const nextTurn = () => new Promise<void>((resolve) => setImmediate(resolve));
+const nextIteration = () => new Promise<void>((resolve) => setImmediate(resolve));
 
 describe('the inbox of a socket', () => {
   let nowMs: number;
   let handled: string[];
   let costMs: number;
-  let inbox: Inbox<QuicConnection>;
+  let inbox: DatagramInbox<QuicConnection>;
 
   beforeEach(() => {
     const clock = new SimulatedClock();
@@ -18,7 +18,7 @@ describe('the inbox of a socket', () => {
     handled = [];
     costMs = 0.4;
     clock.nowMs = () => nowMs;
-    inbox = new Inbox(clock, loopBudget(clock, 'data'), (_connection, datagram) => {
+    inbox = new DatagramInbox(clock, loopBudget(clock, 'data'), (_connection, datagram) => {
       nowMs += costMs;
       handled.push(datagram.toString());
     });
@@ -26,7 +26,7 @@ describe('the inbox of a socket', () => {
 
   /** A connection of a certificate holder, which sends numbered datagrams. */
   function peer(name: string): { send(count?: number): boolean } {
-    const connection = { inboxPlace: inbox.placeOf(name) } as QuicConnection;
+    const connection = { peerQueue: inbox.queueOf(name) } as QuicConnection;
     let sent = 0;
     return {
       send(count = 1) {
@@ -42,18 +42,18 @@ describe('the inbox of a socket', () => {
 
   it('handles datagrams immediately while their peer uses little time', async () => {
     const a = peer('a');
-    for (let turn = 1; turn <= 3; turn += 1) {
+    for (let iteration = 1; iteration <= 3; iteration += 1) {
       a.send(2);
-      expect(handled).to.have.length(2 * turn);
-      await nextTurn();
+      expect(handled).to.have.length(2 * iteration);
+      await nextIteration();
     }
   });
 
   it('keeps the memory of a message while one of its datagrams waits, also if another peer has the last one', async () => {
-    const [a, b] = [inbox.placeOf('a'), inbox.placeOf('b')];
+    const [a, b] = [inbox.queueOf('a'), inbox.queueOf('b')];
     costMs = 2;
-    const add = (inboxPlace: typeof a, datagram: Buffer, isLast: boolean) =>
-      inbox.add({ inboxPlace } as QuicConnection, datagram, isLast);
+    const add = (peerQueue: typeof a, datagram: Buffer, isLast: boolean) =>
+      inbox.add({ peerQueue } as QuicConnection, datagram, isLast);
     const [first, shared, own] = [0, 1, 2].map((at) => Buffer.allocUnsafeSlow(20_000).fill(at + 0x61)) as [
       Buffer,
       Buffer,
@@ -64,7 +64,7 @@ describe('the inbox of a socket', () => {
     add(b, shared.subarray(10_000), true);
     add(a, own.subarray(0, 10_000), false);
     add(a, own.subarray(10_000), true);
-    while (handled.length < 5) await nextTurn();
+    while (handled.length < 5) await nextIteration();
     expect(handled.map((text) => text.length)).to.deep.equal([20_000, 10_000, 10_000, 10_000, 10_000]);
     expect([first, shared, own].map(({ length }) => length)).to.deep.equal([0, 20_000, 0]);
   });
@@ -74,7 +74,7 @@ describe('the inbox of a socket', () => {
     a.send(40);
     b.send();
     expect(handled).to.deep.equal(['a1', 'a2', 'a3', 'b1']);
-    while (handled.length < 41) await nextTurn();
+    while (handled.length < 41) await nextIteration();
     expect(handled.filter((name) => name.startsWith('a'))).to.deep.equal(
       Array.from({ length: 40 }, (_, i) => `a${i + 1}`),
     );
@@ -82,15 +82,15 @@ describe('the inbox of a socket', () => {
 
   it('keeps reading while the socket probably has more, and handles queued datagrams in every eighth iteration', async () => {
     const [a, b] = [peer('a'), peer('b')];
-    for (let turn = 1; turn <= 8; turn += 1) {
+    for (let iteration = 1; iteration <= 8; iteration += 1) {
       a.send(31);
       b.send();
-      expect(handled.at(-1)).to.equal(`b${turn}`);
-      expect(handled).to.have.length(3 + turn);
-      await nextTurn();
+      expect(handled.at(-1)).to.equal(`b${iteration}`);
+      expect(handled).to.have.length(3 + iteration);
+      await nextIteration();
     }
     expect(handled.length).to.be.above(11);
-    while (handled.length < 8 * 32) await nextTurn();
+    while (handled.length < 8 * 32) await nextIteration();
   });
 
   it('serves peers with queued datagrams round-robin', async () => {
@@ -98,22 +98,22 @@ describe('the inbox of a socket', () => {
     a.send(9);
     b.send(9);
     handled.length = 0;
-    await nextTurn();
+    await nextIteration();
     expect(handled.slice(0, 8)).to.deep.equal(['a4', 'a5', 'b4', 'b5', 'a6', 'a7', 'b6', 'b7']);
   });
 
   it('shares one slot among the connections of a certificate, and one among all unauthenticated peers', () => {
-    expect(inbox.placeOf('a')).to.equal(inbox.placeOf('a'));
-    expect(inbox.placeOf('b')).not.to.equal(inbox.placeOf('a'));
-    const strangers = [1, 2].map(() => ({ inboxPlace: inbox.strangers }) as QuicConnection);
+    expect(inbox.queueOf('a')).to.equal(inbox.queueOf('a'));
+    expect(inbox.queueOf('b')).not.to.equal(inbox.queueOf('a'));
+    const unauthenticated = [1, 2].map(() => ({ peerQueue: inbox.unauthenticated }) as QuicConnection);
     costMs = 2;
-    for (const stranger of strangers) inbox.add(stranger, Buffer.from('x'), true);
+    for (const connection of unauthenticated) inbox.add(connection, Buffer.from('x'), true);
     expect(handled).to.have.length(1);
   });
 
   it('drops datagrams beyond a limit for each peer', () => {
     costMs = 2;
-    const connection = { inboxPlace: inbox.placeOf('a') } as QuicConnection;
+    const connection = { peerQueue: inbox.queueOf('a') } as QuicConnection;
     const results = Array.from({ length: 400 }, () => inbox.add(connection, Buffer.alloc(65_000), true));
     expect(results.lastIndexOf(true)).to.be.within(200, 300);
     expect(results.slice(300)).not.to.include(true);

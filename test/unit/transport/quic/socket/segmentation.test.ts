@@ -5,7 +5,7 @@ describe('Segmentation', () => {
   function afterError(code: string) {
     const time = { nowMs: 0 };
     const segmentation = new Segmentation({ setSegmentBytes: () => true }, () => time.nowMs);
-    segmentation.cutAt(1_350);
+    segmentation.setSegmentSize(1_350);
     const onSent = segmentation.watch('10.0.0.1');
     segmentation.watch('10.0.0.2')(null);
     onSent(Object.assign(new Error(code), { code }));
@@ -14,8 +14,11 @@ describe('Segmentation', () => {
 
   it('is disabled only for the host whose path rejects it, also for its small datagrams', () => {
     const { segmentation } = afterError('EIO');
-    expect([segmentation.cuts('10.0.0.1', 1_350), segmentation.keepsWhole(100, '10.0.0.1')]).to.eql([false, false]);
-    expect([segmentation.cuts('10.0.0.2', 1_350), segmentation.keepsWhole(100, '10.0.0.2')]).to.eql([true, true]);
+    expect([segmentation.cuts('10.0.0.1', 1_350), segmentation.fitsOneDatagram(100, '10.0.0.1')]).to.eql([
+      false,
+      false,
+    ]);
+    expect([segmentation.cuts('10.0.0.2', 1_350), segmentation.fitsOneDatagram(100, '10.0.0.2')]).to.eql([true, true]);
   });
 
   it('is tried with smaller datagrams, and again after ten minutes', () => {

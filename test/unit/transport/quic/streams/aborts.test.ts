@@ -21,13 +21,13 @@ function aborted(methods: Partial<NativeConnection> = {}) {
 describe('StreamAborts', () => {
   it('waits for a paused peer without limit, because QUIC frames would lose window', () => {
     const { aborts, native, shutdowns } = aborted();
-    for (let repeat = 0; repeat < 1_000; repeat += 1) aborts.repeat(native, 0);
+    for (let repeat = 0; repeat < 1_000; repeat += 1) aborts.retransmit(native, 0);
     expect([aborts.isWaiting, shutdowns]).to.deep.equal([true, []]);
   });
 
   it('uses QUIC frames for a peer that runs and does not answer', () => {
     const { aborts, native, shutdowns } = aborted();
-    for (let repeat = 0; repeat < 1_000; repeat += 1) aborts.repeat(native, 100 * repeat);
+    for (let repeat = 0; repeat < 1_000; repeat += 1) aborts.retransmit(native, 100 * repeat);
     expect([aborts.isWaiting, shutdowns]).to.deep.equal([false, [SHUTDOWN_READ, SHUTDOWN_WRITE]]);
   });
 

@@ -1,0 +1,3 @@
+module flotilla/benches/link
+
+go 1.26.0

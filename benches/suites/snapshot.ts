@@ -1,0 +1,209 @@
+import { existsSync, readFileSync, rmSync } from 'node:fs';
+import { constants } from 'node:os';
+import { LIMITS, messageOf } from '../../src/base/index.js';
+import type { BenchOptions } from '../harness/arguments.js';
+import { CertificateFiles } from '../harness/certificates.js';
+import type { Progress } from '../harness/progress.js';
+import { type Figure, medianRows, type Row } from '../harness/row.js';
+import { type Suite, selected, type Timeline } from '../harness/suite.js';
+import { runnableSystems } from '../systems/flotilla/engines.js';
+import { makeDataDirectory } from '../systems/raft/data-directory.js';
+import { SnapshotClusters, type Transfer, type TransferJob } from '../systems/snapshot/cluster.js';
+import { flotillaStore } from '../systems/snapshot/flotilla.js';
+import { HOSTS, Link, type LinkPath } from '../systems/snapshot/link.js';
+import type { ProbeJob, Store } from '../systems/snapshot/types.js';
+
+interface SnapshotCase {
+  readonly name: string;
+  readonly path: LinkPath;
+  readonly operation: ProbeJob['operation'];
+}
+
+/** An unlimited link has no queue. */
+const BOTTLENECKS = {
+  '10M-50ms': { bitsPerSecond: 10e6, queueMs: 50 },
+  '10M-1s': { bitsPerSecond: 10e6, queueMs: 1_000 },
+  '100M-50ms': { bitsPerSecond: 100e6, queueMs: 50 },
+  '100M-1s': { bitsPerSecond: 100e6, queueMs: 1_000 },
+  unlimited: { bitsPerSecond: 0, queueMs: 0 },
+};
+
+const CASES: readonly SnapshotCase[] = (['read', 'write'] as const).flatMap((operation) =>
+  Object.entries(BOTTLENECKS).flatMap(([name, bottleneck]) =>
+    [0, 0.02].map((lossRate) => ({
+      name: `${name}${lossRate > 0 ? '-loss' : ''}${operation === 'write' ? '-writes' : ''}`,
+      path: { ...bottleneck, delayMs: 10, lossRate },
+      operation,
+    })),
+  ),
+);
+
+/** A snapshot has the size that its link carries in this time. */
+const LINK_SECONDS = 5;
+/** The rate that sets the size of the snapshot on an unlimited link. */
+const UNLIMITED_BITS_PER_SECOND = 100e6;
+const LIMIT_MS = 15_000;
+const WRITES_MS = 2_500;
+const PROBES = { intervalMs: 30, timeoutMs: 5_000 };
+
+/** Measures heartbeats and writes while a member receives a snapshot over a slow link. */
+export const snapshotSuite: Suite = {
+  cases: CASES.map(({ name }) => name),
+  systems: ['addon', 'matrixai', 'tcp', 'single-stream'],
+  onRequest: ['flotilla', 'tcp-cubic'],
+  goals: ['addon', 'matrixai'].flatMap((system) =>
+    CASES.flatMap(({ name, path }) => [
+      ...['elections', 'notArrived', 'failedRuns'].map((metric) => ({ case: name, metric, system, atMost: 0 })),
+      { case: name, metric: 'addedP99Ms', system, atMost: 30 },
+      { case: name, metric: 'linkShare', system, atLeast: path.lossRate > 0 ? 60 : 80 },
+    ]),
+  ),
+  describe: ({ rounds, seconds }) =>
+    `${rounds} rounds with new processes, systems interleaved, median of rounds, but counts are totals; a case names the link's ` +
+    `bit/s and router queue; 20 ms round trip; loss: 2 % in each direction; a snapshot of ${LINK_SECONDS} s of the link, abandoned after ` +
+    `${LIMIT_MS / 1_000} s; heartbeat: a linearizable read every ${PROBES.intervalMs} ms with one member down (idle: ${seconds} s before ` +
+    `the transfer); writes: the first ${WRITES_MS / 1_000} s of a transfer with all members up; TCP uses ${tcpAlgorithm()}`,
+  datagrams: ({ datagramBytes }) => `at most ${datagramBytes ?? LIMITS.datagramBytesWan} bytes; MTU 1500`,
+  run: runSnapshot,
+};
+
+async function runSnapshot(options: BenchOptions, progress: Progress, timelines: Timeline[]): Promise<Row[]> {
+  const router = await Link.build().catch((error: unknown) => {
+    throw new Error(`this machine cannot emulate a link: ${messageOf(error)}`);
+  });
+  const stores = await storesOf(options);
+  const [dir, issuer] = [await makeDataDirectory(), new CertificateFiles()];
+  // The directory has hundreds of megabytes, so it is also removed after a signal.
+  process.once('exit', () => {
+    issuer.remove();
+    rmSync(dir, { recursive: true, force: true, maxRetries: 5 });
+  });
+  for (const signal of ['SIGINT', 'SIGTERM'] as const)
+    process.once(signal, () => process.exit(128 + constants.signals[signal]));
+  const certificates = await Promise.all(HOSTS.map((_, at) => issuer.issue('director', `m${at + 1}`, HOSTS)));
+  const clusters = new SnapshotClusters({ router, dir, certificates });
+  const names = selected(snapshotSuite.cases, options.cases);
+  const rows: Row[] = [];
+  for (const each of CASES.filter(({ name }) => names.includes(name))) {
+    const results = [...stores].map(([system, store]) => ({ system, store, transfers: [] as Transfer[] }));
+    for (let round = 1; round <= options.rounds; round += 1) {
+      for (const { system, store, transfers } of results) {
+        const run = `${each.name} ${system} round ${round}/${options.rounds}`;
+        const report = (text: string): void => {
+          progress.clear();
+          process.stdout.write(`${run}: ${text}\n`);
+        };
+        progress.show(run);
+        const job = jobOf(each, system, store, options);
+        try {
+          const transfer = await clusters.measure(job);
+          transfers.push(transfer);
+          if (each.operation === 'read' && !transfer.hasArrived) report(shortfallOf(transfer, job));
+        } catch (error) {
+          report(`failed: ${messageOf(error)}`);
+        }
+      }
+    }
+    for (const { system, transfers } of results) {
+      rows.push(...rowsOf(each, system, transfers, options));
+      const [first] = transfers;
+      // Its seconds of latency would flatten all other lines.
+      const isDrawn = system !== 'single-stream' || options.systems.includes(system);
+      if (first !== undefined && each.operation === 'read' && isDrawn) timelines.push(timelineOf(each, system, first));
+    }
+  }
+  return rows;
+}
+
+async function storesOf(options: BenchOptions): Promise<Map<string, Store>> {
+  const stores = new Map<string, Store>();
+  for (const system of await runnableSystems(snapshotSuite, options)) {
+    stores.set(system, flotillaStore(system.replace(/-cubic$/, '')));
+  }
+  return stores;
+}
+
+function jobOf({ path, operation }: SnapshotCase, system: string, store: Store, options: BenchOptions): TransferJob {
+  const bytesPerSecond = (path.bitsPerSecond || UNLIMITED_BITS_PER_SECOND) / 8;
+  const isRead = operation === 'read';
+  return {
+    store,
+    path,
+    tcpAlgorithm: system.endsWith('-cubic') ? 'cubic' : undefined,
+    snapshotBytes: options.smoke ? 1_000_000 : bytesPerSecond * LINK_SECONDS,
+    probes: { operation, ...PROBES },
+    beforeMs: 1_000 * (warmupSeconds(options) + (isRead ? options.seconds : 0)),
+    limitMs: isRead ? LIMIT_MS : WRITES_MS,
+    afterMs: isRead ? 500 : 0,
+  };
+}
+
+/** The probes are too few to warm up V8, so this only has to cover the first calls. */
+function warmupSeconds(options: BenchOptions): number {
+  return options.warmupSeconds / 2;
+}
+
+function shortfallOf({ movedBytes }: Transfer, { snapshotBytes, limitMs }: TransferJob): string {
+  const [moved, size] = [movedBytes, snapshotBytes].map((bytes) => (bytes / 1e6).toFixed(1));
+  return `the snapshot did not arrive within ${limitMs / 1_000} s; about ${moved} of ${size} MB crossed the link`;
+}
+
+function rowsOf(each: SnapshotCase, system: string, transfers: readonly Transfer[], options: BenchOptions): Row[] {
+  const where = { suite: 'snapshot', case: each.name, system };
+  // A median would hide a rare election.
+  const counts = {
+    elections: transfers.reduce((sum, { elections }) => sum + elections, 0),
+    ...(each.operation === 'read' && { notArrived: transfers.filter(({ hasArrived }) => !hasArrived).length }),
+    ...(transfers.length < options.rounds && { failedRuns: options.rounds - transfers.length }),
+  };
+  const figures = transfers.map((transfer) => figuresOf(each, transfer, options.seconds * 1_000));
+  return [
+    ...medianRows(where, figures),
+    ...Object.entries(counts).map(([metric, value]) => ({ ...where, metric, value, unit: '' })),
+  ];
+}
+
+function figuresOf({ path, operation }: SnapshotCase, transfer: Transfer, idleMs: number): Figure[] {
+  const { probes, receiverStartMs, beginMs, endMs, movedBytes } = transfer;
+  const percentiles = (name: string, fromMs: number, toMs: number): Figure[] => {
+    const sorted = probes
+      .filter(({ startMs }) => startMs >= fromMs && startMs <= toMs)
+      .map(({ latencyMs }) => latencyMs)
+      .sort((a, b) => a - b);
+    return [50, 99].flatMap((percent) => {
+      const value = sorted[Math.ceil((sorted.length * percent) / 100) - 1];
+      return value === undefined ? [] : [{ metric: `${name}P${percent}Ms`, value, unit: 'ms' }];
+    });
+  };
+  if (operation === 'write') return percentiles('write', beginMs, endMs);
+  const idle = percentiles('idle', receiverStartMs - idleMs, receiverStartMs);
+  const during = percentiles('heartbeat', beginMs, endMs);
+  const [[, idleP99], [, duringP99]] = [idle, during];
+  const seconds = (endMs - beginMs) / 1_000;
+  const bitsPerSecond = (8 * movedBytes) / seconds;
+  return [
+    ...idle,
+    ...during,
+    ...(idleP99 && duringP99 ? [{ metric: 'addedP99Ms', value: duringP99.value - idleP99.value, unit: 'ms' }] : []),
+    { metric: 'snapshotSeconds', value: seconds, unit: 's' },
+    path.bitsPerSecond > 0
+      ? { metric: 'linkShare', value: (100 * bitsPerSecond) / path.bitsPerSecond, unit: '%' }
+      : { metric: 'snapshotMbits', value: bitsPerSecond / 1e6, unit: 'Mbit/s' },
+  ];
+}
+
+function timelineOf({ path }: SnapshotCase, system: string, transfer: Transfer): Timeline {
+  const { bitsPerSecond, queueMs, lossRate } = path;
+  const link = bitsPerSecond > 0 ? `${bitsPerSecond / 1e6} Mbit/s, router queue of ${queueMs} ms` : 'Unlimited link';
+  const [originMs = 0] = transfer.probes.map(({ startMs }) => startMs);
+  return {
+    title: `${link}, ${lossRate > 0 ? `${lossRate * 100} %` : 'no'} loss`,
+    label: `Flotilla (${system})`,
+    points: transfer.probes.map(({ startMs, latencyMs }) => [(startMs - originMs) / 1_000, latencyMs]),
+  };
+}
+
+function tcpAlgorithm(): string {
+  const file = '/proc/sys/net/ipv4/tcp_congestion_control';
+  return existsSync(file) ? readFileSync(file, 'utf8').trim() : 'the default congestion control';
+}

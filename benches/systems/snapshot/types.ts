@@ -1,0 +1,59 @@
+import type { Launcher } from '../../harness/child.js';
+import type { TlsMaterial } from '../types.js';
+
+/** A replicated store of the snapshot suite. */
+export interface Store {
+  /** Systems with the same format share their prepared data directories. */
+  readonly format: string;
+  /** Does as much as is possible without contacting other members. */
+  create(place: MemberPlace): Promise<Member>;
+}
+
+export interface MemberPlace {
+  /** An index of `HOSTS`. */
+  readonly index: number;
+  readonly dataDir: string;
+  readonly launcher: Launcher;
+  readonly tls: TlsMaterial;
+  /** The paths of the same certificates. */
+  readonly files: TlsMaterial;
+  /** Whether the member only prepares a data directory. Otherwise it has default options. */
+  readonly isPreparing: boolean;
+}
+
+export interface Member {
+  /** Resolves when the member belongs to a cluster with a leader. */
+  start(): Promise<void>;
+  state(): Promise<MemberState>;
+  /** On the leader: writes `count` values of `valueBytes` random bytes. */
+  fill(job: { readonly count: number; readonly valueBytes: number }): Promise<void>;
+  /** Takes a snapshot, so that after a restart the log no longer has what `fill` wrote. */
+  compact(): Promise<void>;
+  /** On the leader: starts a call at each interval, whether or not earlier ones have ended. */
+  beginProbes(job: ProbeJob): Promise<void>;
+  /** Waits for the calls in flight, and returns all calls. */
+  endProbes(): Promise<Probe[]>;
+  /** Kills the member, and resolves when it has exited. */
+  kill(): Promise<void>;
+}
+
+export interface MemberState {
+  readonly isLeader: boolean;
+  readonly term: number;
+  /** The size of the snapshot that this member has sent and the receiver has stored; 0 until then. */
+  readonly sentSnapshotBytes: number;
+}
+
+export interface ProbeJob {
+  /** A read is linearizable. */
+  readonly operation: 'read' | 'write';
+  readonly intervalMs: number;
+  readonly timeoutMs: number;
+}
+
+export interface Probe {
+  /** Unix time, which all processes share. */
+  readonly startMs: number;
+  /** The timeout, if the call failed. */
+  readonly latencyMs: number;
+}

@@ -1,0 +1,32 @@
+/** Bundles the dashboard's page with its libraries into `dist/src/dashboard/page`, from where directors serve it. */
+import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { build } from 'esbuild';
+import { noticesOf } from './package/notices.mjs';
+
+const root = join(fileURLToPath(import.meta.url), '../..');
+const source = join(root, 'src/dashboard/page');
+const target = join(root, 'dist/src/dashboard/page');
+
+mkdirSync(target, { recursive: true });
+for (const name of ['index.html', 'icon.svg']) copyFileSync(join(source, name), join(target, name));
+const { outputFiles, metafile } = await build({
+  absWorkingDir: root,
+  entryPoints: ['main.tsx', 'page.css'].map((name) => ({ in: join(source, name), out: 'page' })),
+  outdir: target,
+  bundle: true,
+  minify: true,
+  format: 'esm',
+  target: ['es2022'],
+  legalComments: 'eof',
+  logLevel: 'warning',
+  metafile: true,
+  write: false,
+});
+// Browsers receive copies of the libraries, so each file ends with the licences of those that it contains.
+for (const [output, { inputs }] of Object.entries(metafile.outputs)) {
+  const { path, text } = outputFiles.find((file) => file.path === resolve(root, output));
+  const notices = noticesOf(Object.keys(inputs).map((input) => resolve(root, input)));
+  writeFileSync(path, notices === '' ? text : `${text}/*!\n${notices.replaceAll('*/', '* /')}\n*/\n`);
+}

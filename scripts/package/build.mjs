@@ -1,0 +1,47 @@
+/**
+ * Builds `lib`, which is what package.json exports, from the compiled modules in `dist/src`. It runs as the `prepare` script: that is
+ * the one script that npm, pnpm and Yarn all run for an installation from git, and `npm pack` runs it too.
+ */
+import { once } from 'node:events';
+import { chmodSync, copyFileSync, cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { Worker } from 'node:worker_threads';
+import { bundle } from './bundle.mjs';
+import { addCommonJs } from './common-js.mjs';
+import { fingerprint } from './fingerprint.mjs';
+import { noticesOf } from './notices.mjs';
+
+const root = join(fileURLToPath(import.meta.url), '../../..');
+const lib = join(root, 'lib');
+const source = join(root, 'dist/src');
+const { bin, dependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+
+// npm runs `prepare` twice for an installation from git, and for `npm ci && npm pack`.
+const stamp = join(root, 'dist/lib.sha256');
+const state = () =>
+  fingerprint(root, ['dist/src', 'scripts/package', 'package.json', 'package-lock.json', 'src/index.ts', 'lib']);
+if (existsSync(stamp) && readFileSync(stamp, 'utf8') === state()) process.exit();
+
+rmSync(lib, { recursive: true, force: true });
+const types = new Worker(new URL('./types.mjs', import.meta.url), { workerData: root });
+const typesWritten = once(types, 'exit');
+const modules = await bundle(root, Object.keys(dependencies));
+types.postMessage(new Map(modules.filter(({ isEntry }) => isEntry).map(({ name, exports }) => [name, exports])));
+const commonJs = await addCommonJs(root);
+await typesWritten;
+
+const inputs = [...modules, ...commonJs].flatMap(({ moduleIds }) => moduleIds);
+writeFileSync(join(lib, 'LICENSES.txt'), `${noticesOf(inputs)}\n`);
+copyFileSync(join(root, 'scripts/package/tweetnacl.cjs'), join(lib, 'tweetnacl.cjs'));
+chmodSync(join(root, bin.flotilla), 0o755);
+const commit = join(source, 'node/commit.txt');
+if (existsSync(commit)) copyFileSync(commit, join(lib, 'commit.txt'));
+// Directors serve the page from a folder next to their code.
+cpSync(join(source, 'dashboard/page'), join(lib, 'page'), { recursive: true });
+// The source for `flotilla engine build`.
+cpSync(join(source, 'cli/engine/crate'), join(lib, 'crate'), { recursive: true });
+// The QUIC addons that `npm run build:engine` has built.
+const addons = join(source, 'transport/quic/engine');
+if (existsSync(addons)) cpSync(addons, join(lib, 'engine'), { recursive: true });
+writeFileSync(stamp, state());

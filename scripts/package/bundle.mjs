@@ -1,0 +1,110 @@
+import { existsSync, readFileSync, realpathSync } from 'node:fs';
+import { join } from 'node:path';
+import { transform } from 'esbuild';
+import { rollup } from 'rollup';
+import { ENTRIES } from './entries.mjs';
+
+/**
+ * Writes the modules of the npm package to `lib`: the entry points, the command and the handler thread, with their common parts in
+ * files that they share. A package of single modules would have more files than most whole applications, and the command
+ * would start in twice the time.
+ *
+ * @param dependencies the packages that stay external
+ * @returns Rollup's descriptions of the files
+ */
+export async function bundle(root, dependencies) {
+  const compiled = (path) => join(root, 'dist', `${path}.js`);
+  const { browser, ...forNode } = ENTRIES;
+  const entries = {
+    ...forNode,
+    flotilla: 'src/cli/main',
+    'handler-thread': 'src/worker/threads/handler-thread',
+  };
+  const input = Object.fromEntries(Object.entries(entries).map(([name, path]) => [name, compiled(path)]));
+  const options = {
+    external: (id) => id.startsWith('node:') || dependencies.some((name) => id === name || id.startsWith(`${name}/`)),
+    plugins: [koffiLoader(root), readSourceMaps, compact],
+    // Importing a folder's index must not load the modules whose exports are unused.
+    treeshake: { moduleSideEffects: (id) => !id.startsWith(join(root, 'dist')) },
+    onwarn: (warning) => {
+      throw new Error(warning.message);
+    },
+  };
+  const dir = join(root, 'lib');
+  // The watchdog thread shares no file with the library, which would fill its small heap.
+  const watchdog = await rollup({ ...options, input: compiled('src/system/watchdog-thread') });
+  const { output: watchdogOutput } = await watchdog.write({ dir, format: 'es', sourcemap: true });
+  // The module for browsers is one file without imports, because the shared files import Node.js.
+  const page = await rollup({ ...options, input: { browser: compiled(browser) }, external: [] });
+  const { output: pageOutput } = await page.write({ dir, format: 'es', sourcemap: true });
+  const modules = await rollup({ ...options, input });
+  const graph = await importGraph(modules);
+  // The code of the other entry points is loaded only when they are imported.
+  const core = Object.values(forNode)
+    .filter((path) => path === ENTRIES.index || path.startsWith('src/entries/'))
+    .map(compiled);
+  // A module goes into the first of these chunks that needs it.
+  const chunks = Object.entries({
+    version: reachable(graph, [compiled('src/node/version')]),
+    'client-core': reachable(graph, [compiled(ENTRIES.client)]),
+    core: reachable(graph, core),
+  });
+  const { output } = await modules.write({
+    dir,
+    format: 'es',
+    sourcemap: true,
+    hoistTransitiveImports: false,
+    paths: { tweetnacl: './tweetnacl.cjs' },
+    chunkFileNames: ({ name }) => (chunks.some(([chunk]) => chunk === name) ? '[name].js' : 'part-[hash].js'),
+    onlyExplicitManualChunks: true,
+    manualChunks: (id) => (core.includes(id) ? null : chunks.find(([, ids]) => ids.has(id))?.[0]),
+  });
+  return [...output, ...pageOutput, ...watchdogOutput].filter(({ type }) => type === 'chunk');
+}
+
+/** The static imports of each module that remain after tree shaking. */
+async function importGraph(modules) {
+  const { output } = await modules.generate({ format: 'es', preserveModules: true, hoistTransitiveImports: false });
+  const ids = new Map(
+    output.map(({ fileName, facadeModuleId, moduleIds }) => [fileName, facadeModuleId ?? moduleIds[0]]),
+  );
+  return new Map(
+    output.map(({ fileName, imports }) => [ids.get(fileName), imports.flatMap((file) => ids.get(file) ?? [])]),
+  );
+}
+
+function reachable(graph, roots) {
+  const ids = new Set(roots);
+  for (const id of ids) for (const imported of graph.get(id)) ids.add(imported);
+  return ids;
+}
+
+/**
+ * Parsing is most of the cost of importing the package. This removes comments and indentation, and escapes the few characters
+ * outside ASCII, any one of which makes V8 store the whole file with two bytes per character. Names stay, for stack traces,
+ * except that one of two classes with the same name in a file gets a number. The package's test checks the exported names.
+ */
+const compact = {
+  name: 'compact',
+  renderChunk: async (code, _chunk, { preserveModules }) => {
+    if (preserveModules) return null;
+    return await transform(code, { charset: 'ascii', minifyWhitespace: true, lineLimit: 120, sourcemap: true });
+  },
+};
+
+/**
+ * koffi's loader becomes a part of the package, because its install script makes `pnpm add` fail, although it has nothing to do
+ * where a prebuilt addon exists. Those addons are the optional dependencies, and must have the version of koffi.
+ */
+function koffiLoader(root) {
+  const file = realpathSync(join(root, 'node_modules/koffi/index.js'));
+  return { name: 'koffi-loader', resolveId: (id) => (id === 'koffi' ? file : null) };
+}
+
+const readSourceMaps = {
+  name: 'source-maps',
+  load: (id) => {
+    const code = readFileSync(id, 'utf8');
+    return { code, map: existsSync(`${id}.map`) ? JSON.parse(readFileSync(`${id}.map`, 'utf8')) : null };
+  },
+};

@@ -1,0 +1,82 @@
+/**
+ * Adds the type declarations to `lib`: one file for each entry point and one that they share, for `import` and for `require`.
+ * It runs in a thread while the code is bundled, and then receives the names of the values that each entry point exports.
+ */
+import { once } from 'node:events';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { parentPort, workerData } from 'node:worker_threads';
+import { rollup } from 'rollup';
+import dts from 'rollup-plugin-dts';
+import { ENTRIES } from './entries.mjs';
+
+await bundleTypes(workerData);
+
+async function bundleTypes(root) {
+  const bundle = await rollup({
+    input: Object.fromEntries(
+      Object.entries(ENTRIES).map(([name, path]) => [name, join(root, 'dist', `${path}.d.ts`)]),
+    ),
+    external: (id) => /^[@\w]/.test(id) && !/^[A-Za-z]:/.test(id),
+    plugins: [dts()],
+    onwarn: (warning) => {
+      // Types that the API mentions without exporting them are intentionally unexported.
+      if (!warning.message.includes('private shared type exports')) console.warn(warning.message);
+    },
+  });
+  const { output } = await bundle.generate({
+    format: 'es',
+    entryFileNames: '[name].d.ts',
+    // Declarations that add to an interface need its name.
+    minifyInternalExports: false,
+    chunkFileNames: 'types.d.ts',
+    manualChunks: (id, { getModuleInfo }) => {
+      const { isEntry } = getModuleInfo(id);
+      // The types of OpenTelemetry, which is optional, must stay out of the shared file.
+      return isEntry || /[\\/]src[\\/](?:testing|tracing)[\\/]/.test(id) ? null : 'types';
+    },
+  });
+  const [values] = await once(parentPort, 'message');
+  for (const { name, fileName, code, isEntry } of output) {
+    const file = join(root, 'lib', fileName);
+    const text = isEntry ? annotate(code, values.get(name), name === 'index' ? deprecations(root) : new Map()) : code;
+    writeFileSync(file, text);
+    writeFileSync(file.replace(/\.ts$/, '.cts'), text.replaceAll(/(['"])(\.\/\w+)\.js\1/g, '$1$2.cjs$1'));
+  }
+}
+
+/** The deprecated names of the root export, each with the comment of its statement. */
+function deprecations(root) {
+  const source = readFileSync(join(root, 'src/index.ts'), 'utf8');
+  const statements = source.matchAll(/(\/\*\* @deprecated .*\*\/)\s*export (?:type )?\{([^}]*)\}/g);
+  return new Map(
+    [...statements].flatMap(([, comment, list]) => specifiersOf(list).map((each) => [exportedName(each), comment])),
+  );
+}
+
+/**
+ * Restores what Rollup drops from export statements: `type` before classes that are exported only as types, and `@deprecated`, which
+ * TypeScript reads only from single names.
+ */
+function annotate(code, values, comments) {
+  return code.replaceAll(/^(export (?:type )?)\{([^}]*)\}/gm, (_, keywords, list) => {
+    const lines = specifiersOf(list).flatMap((each) => {
+      const name = exportedName(each);
+      const isMarked = keywords.includes('type') || each.startsWith('type ');
+      const line = isMarked || values.includes(name) ? `${each},` : `type ${each},`;
+      return comments.has(name) ? [comments.get(name), line] : [line];
+    });
+    return `${keywords}{\n  ${lines.join('\n  ')}\n}`;
+  });
+}
+
+function specifiersOf(list) {
+  return list
+    .split(',')
+    .map((each) => each.trim())
+    .filter((each) => each !== '');
+}
+
+function exportedName(specifier) {
+  return specifier.split(' ').at(-1);
+}

@@ -1,0 +1,75 @@
+// Fails when the build in `dist` lacks something that a release offered, or when the report of its own version is stale.
+//
+//   npm run surface                        compares the build with all reports in test/compat/reports
+//   npm run surface -- --write             writes the report of this version first
+//   npm run surface -- --root CHECKOUT     takes the build of another checkout
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { parseArgs } from 'node:util';
+import { ENTRIES, subpathOf } from '../package/entries.mjs';
+import { compareTypes, readDeclarations } from './compare-types.mjs';
+import { reportNames } from './report-names.mjs';
+import { reportTypes } from './report-types.mjs';
+
+const REPORTS = fileURLToPath(new URL('../../test/compat/reports', import.meta.url));
+const { values } = parseArgs({ options: { write: { type: 'boolean' }, root: { type: 'string' } } });
+const root = resolve(values.root ?? join(REPORTS, '../../..'));
+const { version, exports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+
+// Within `dist`, so that the declarations find the packages that they import.
+const build = mkdtempSync(join(root, 'dist/surface-'));
+try {
+  const entries = entriesOf();
+  const expected = values.write ? [] : releases().flatMap((release) => namesIn(join(REPORTS, release)));
+  const files = {
+    'types.d.ts': reportTypes(entries, build),
+    'names.txt': `${(await reportNames(entries, build, expected)).join('\n')}\n`,
+  };
+  for (const folder of values.write ? [build, join(REPORTS, version)] : [build]) {
+    mkdirSync(folder, { recursive: true });
+    for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text);
+  }
+  const problems = findProblems();
+  for (const problem of problems) console.error(problem);
+  console.log(`surface: ${problems.length} problems in ${version}, compared with ${releases().join(', ')}`);
+  process.exitCode = problems.length === 0 ? 0 : 1;
+} finally {
+  rmSync(build, { recursive: true, force: true });
+}
+
+/** Each key of `exports` in package.json is an entry point; the root is called `index`. */
+function entriesOf() {
+  const names = Object.keys(ENTRIES).filter((name) => subpathOf(name) in exports);
+  return Object.fromEntries(names.map((name) => [name, ENTRIES[name]]));
+}
+
+/** The versions that have a report, up to that of the build. */
+function releases() {
+  const { compare } = new Intl.Collator('en', { numeric: true });
+  return readdirSync(REPORTS)
+    .filter((release) => compare(release, version) <= 0)
+    .sort(compare);
+}
+
+function namesIn(folder) {
+  return readFileSync(join(folder, 'names.txt'), 'utf8').trimEnd().split(/\r?\n/);
+}
+
+function findProblems() {
+  const typesIn = (folder) => join(folder, 'types.d.ts');
+  const program = readDeclarations([build, ...releases().map((release) => join(REPORTS, release))].map(typesIn));
+  const missing = (before, after) => {
+    const names = new Set(namesIn(after));
+    const gone = namesIn(before).filter((name) => !names.has(name));
+    return [...compareTypes(program, typesIn(before), typesIn(after)), ...gone.map((name) => `${name} is gone`)];
+  };
+  const breaks = releases().flatMap((release) => {
+    return missing(join(REPORTS, release), build).map((finding) => `breaks ${release}: ${finding}`);
+  });
+  const advice = 'run `npm run surface -- --write`';
+  if (!releases().includes(version)) return [...breaks, `${version} has no report: ${advice}`];
+  const added = missing(build, join(REPORTS, version)).filter((finding) => finding.endsWith(' is gone'));
+  const stale = added.map((finding) => `the report of ${version} lacks ${finding.replace(/ is gone$/, '')}: ${advice}`);
+  return [...breaks, ...stale];
+}

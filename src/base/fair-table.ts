@@ -1,0 +1,74 @@
+/**
+ * A bounded map whose entries have owners, such as certificates. At capacity, the owner with the most entries loses its
+ * oldest, so that none can crowd out the others.
+ */
+export class FairTable<Key, Value> {
+  private readonly sizeMax: number;
+  private readonly all = new Map<Key, { readonly owner: string; readonly value: Value }>();
+  /** No set is empty. */
+  private readonly byOwner = new Map<string, Set<Key>>();
+
+  constructor(sizeMax: number) {
+    this.sizeMax = sizeMax;
+  }
+
+  get(key: Key): Value | undefined {
+    return this.all.get(key)?.value;
+  }
+
+  /** Adds or replaces an entry, which becomes the newest. Returns the key that was evicted for it, in O(owners). */
+  set(owner: string, key: Key, value: Value): Key | undefined {
+    this.delete(key);
+    this.all.set(key, { owner, value });
+    this.byOwner.set(owner, (this.byOwner.get(owner) ?? new Set<Key>()).add(key));
+    if (this.all.size <= this.sizeMax) return undefined;
+    let largest = new Set<Key>();
+    for (const keys of this.byOwner.values()) if (keys.size > largest.size) largest = keys;
+    const [oldest] = largest;
+    this.delete(oldest as Key);
+    return oldest;
+  }
+
+  delete(key: Key): void {
+    const entry = this.all.get(key);
+    if (entry === undefined) return;
+    this.all.delete(key);
+    const keys = this.byOwner.get(entry.owner);
+    keys?.delete(key);
+    if (keys?.size === 0) this.byOwner.delete(entry.owner);
+  }
+
+  /** The oldest first. */
+  entries(): [Key, Value][] {
+    return Array.from(this.all, ([key, { value }]) => [key, value]);
+  }
+}
+
+/** Yields the first item of each owner, then the second of each, and so on. Any prefix is thus a fair selection. */
+export function* roundRobin<Item>(items: Iterable<Item>, ownerOf: (item: Item) => string): Generator<Item> {
+  const counts = new Map<string, number>();
+  const rounds: Item[][] = [];
+  for (const item of items) {
+    const owner = ownerOf(item);
+    const round = counts.get(owner) ?? 0;
+    counts.set(owner, round + 1);
+    if (round === rounds.length) rounds.push([]);
+    rounds[round]?.push(item);
+  }
+  for (const round of rounds) yield* round;
+}
+
+/**
+ * Chooses the item of a full list that makes way for one of `owner`: the last of the owner that has the most. Returns
+ * its index, or -1 if `owner` has its share already.
+ */
+export function displacedBy<Item>(owner: string, items: readonly Item[], ownerOf: (item: Item) => string): number {
+  const counts = new Map<string, number>();
+  let [most, index] = [0, -1];
+  for (const [at, item] of items.entries()) {
+    const count = (counts.get(ownerOf(item)) ?? 0) + 1;
+    counts.set(ownerOf(item), count);
+    if (count >= most) [most, index] = [count, at];
+  }
+  return most > (counts.get(owner) ?? 0) + 1 ? index : -1;
+}

@@ -1,0 +1,44 @@
+import { nearest, RpcError } from '../../base/index.js';
+import type { RemoteWorker } from '../workers/remote-worker.js';
+import { filterAdvice } from './filter-advice.js';
+import type { WorkerRoute } from './router.js';
+
+/**
+ * Returns the error of a call for which no worker could be picked. It distinguishes a wrong name (`METHOD_UNKNOWN`)
+ * from workers that are missing or do not accept calls (`NO_WORKER`), and suggests a name that workers serve.
+ *
+ * @param all every worker that the client knows
+ */
+export function noWorker(route: WorkerRoute, all: readonly RemoteWorker[]): RpcError {
+  const { method, filterText, workers } = route;
+  const which = `serves ${method}${filterText === undefined ? '' : ` and matches ${JSON.stringify(filterText)}`}`;
+  if (workers.length > 0) {
+    return RpcError.of('NO_WORKER', `no worker that ${which} accepts calls at the moment (${workers.length} known)`);
+  }
+  const names = servedNames(all);
+  if (names.has(method)) {
+    const serving = all.filter(({ record }) => record.methods.some(({ name }) => name === method));
+    const advice = filterAdvice(
+      filterText ?? '',
+      serving.map(({ record }) => record.tags),
+    );
+    return RpcError.of('NO_WORKER', `no worker ${which}${advice}`);
+  }
+  const similar = nearest(method, [...names]);
+  const hint = similar === undefined ? '' : `; did you mean ${similar}?`;
+  const service = method.slice(0, method.lastIndexOf('.') + 1);
+  const isServiceThere = [...names].some((name) => name.startsWith(service) && !name.includes('.', service.length));
+  return RpcError.of(isServiceThere ? 'METHOD_UNKNOWN' : 'NO_WORKER', `no worker serves ${method}${hint}`);
+}
+
+/** The names of all methods that workers serve. Cached per worker list, because many calls may fail. */
+function servedNames(all: readonly RemoteWorker[]): ReadonlySet<string> {
+  let names = namesOf.get(all);
+  if (names === undefined) {
+    names = new Set(all.flatMap(({ record }) => record.methods.map(({ name }) => name)));
+    namesOf.set(all, names);
+  }
+  return names;
+}
+
+const namesOf = new WeakMap<readonly RemoteWorker[], ReadonlySet<string>>();

@@ -1,0 +1,88 @@
+import type { WorkerRecord } from '../../registry/index.js';
+import type { RemoteWorker } from '../workers/remote-worker.js';
+import type { CallEnvironment } from './environment.js';
+
+/**
+ * The guard against poison calls. It tracks the workers whose connection was lost while they may have been running one
+ * call. The call may have crashed or hung them, so it may take down at most half of the workers that serve it. Two are
+ * always allowed, or no call could fail over from a worker that died for another reason.
+ *
+ * A crash looks like a broken network path. So a worker stays on this list until the same process responds again, and
+ * it has *ended* only when the registry shows that.
+ */
+export class LostWorkers {
+  private readonly env: CallEnvironment;
+  private losses: Loss[] = [];
+
+  constructor(env: CallEnvironment) {
+    this.env = env;
+  }
+
+  add({ record }: RemoteWorker): void {
+    const others = this.losses.filter((loss) => !isSameProcess(loss.record, record));
+    const nowMs = this.env.clock.nowMs();
+    this.losses = [...others, { record, atMs: nowMs, registeredMs: nowMs }];
+  }
+
+  /** Pings the workers that are still registered, so that those that are alive leave the list. */
+  probe(): void {
+    for (const loss of this.losses) {
+      const worker = this.registered(loss);
+      if (worker !== undefined) this.env.workers.probe(worker);
+    }
+  }
+
+  /**
+   * Counts the workers that have not responded since.
+   *
+   * @param running workers that count too, because they are running the call
+   */
+  countSilent(running: readonly RemoteWorker[] = []): number {
+    this.losses = this.losses.filter((loss) => this.registered(loss)?.hasRespondedSince(loss.atMs) !== true);
+    const others = running.filter((worker) => !this.losses.some(({ record }) => isSameProcess(record, worker.record)));
+    return this.losses.length + others.length;
+  }
+
+  /** Counts the silent workers whose process is not registered. */
+  countUnregistered(): number {
+    return this.losses.filter((loss) => this.registered(loss) === undefined).length;
+  }
+
+  /** Counts the silent workers that were restarted, have left, or have been unregistered for {@link ABSENCE_MS_MAX}. */
+  countEnded(): number {
+    const { workers, clock } = this.env;
+    const nowMs = clock.nowMs();
+    let count = 0;
+    for (const loss of this.losses) {
+      const { id, state } = loss.record;
+      if (this.registered(loss) !== undefined) loss.registeredMs = nowMs;
+      else if (workers.get(id) !== undefined || state === 'draining') count += 1;
+      else if (nowMs - loss.registeredMs >= ABSENCE_MS_MAX) count += 1;
+    }
+    return count;
+  }
+
+  private registered({ record }: Loss): RemoteWorker | undefined {
+    const worker = this.env.workers.get(record.id);
+    return worker !== undefined && isSameProcess(worker.record, record) ? worker : undefined;
+  }
+}
+
+/** Whether a call that may have taken down `lostCount` workers of a pool may be sent to one more. */
+export function mayRiskAnother(lostCount: number, poolSize: number): boolean {
+  return lostCount < 2 || 2 * (lostCount + 1) <= poolSize;
+}
+
+/** How long a call waits for a worker whose lease has expired. The worker may only be cut off from the directors. */
+export const ABSENCE_MS_MAX = 60_000;
+
+interface Loss {
+  readonly record: WorkerRecord;
+  readonly atMs: number;
+  /** When the process was last seen in the registry. */
+  registeredMs: number;
+}
+
+function isSameProcess(a: WorkerRecord, b: WorkerRecord): boolean {
+  return a.id === b.id && a.instance === b.instance;
+}

@@ -1,0 +1,98 @@
+import { RpcError } from '../../../../base/index.js';
+import type { SlotGrant } from '../../../../rpc/index.js';
+import type { ClientReporter, QueueReport } from '../../../client-reporter.js';
+import type { RemoteWorker } from '../../../workers/remote-worker.js';
+import { MethodQueue, type MethodQueueDependencies } from './method-queue.js';
+import { SlotStream, type SlotStreamListener } from './slot-stream.js';
+import type { QueuedCall } from './subqueue.js';
+
+export interface CallQueueDependencies extends Omit<MethodQueueDependencies, 'streamTo'> {
+  /** The option `rpc.queuedCallsMax`. */
+  readonly callsMax: number;
+  readonly reporter: Pick<ClientReporter, 'reportQueues'>;
+}
+
+/** The calls of a client that wait for a slot or for a worker, by method. */
+export class CallQueue implements SlotStreamListener {
+  private readonly deps: CallQueueDependencies;
+  private readonly methods = new Map<string, MethodQueue>();
+  private readonly streams = new WeakMap<RemoteWorker, SlotStream>();
+  private lastSequence = 0;
+
+  constructor(deps: CallQueueDependencies) {
+    this.deps = deps;
+  }
+
+  nextSequence(): number {
+    this.lastSequence += 1;
+    return this.lastSequence;
+  }
+
+  hasWaiting(method: string): boolean {
+    return this.methods.size > 0 && (this.methods.get(method)?.size ?? 0) > 0;
+  }
+
+  /** False for a worker that is known to grant no slots. */
+  mayGrant(worker: RemoteWorker): boolean {
+    return this.streams.get(worker)?.isSupported ?? true;
+  }
+
+  /** @param isNew false for a requeued call, which is exempt from the queue limit */
+  add(queued: QueuedCall, isNew: boolean): void {
+    const { call } = queued;
+    const { callsMax, reporter } = this.deps;
+    const { name } = call.method;
+    const queue = this.queueOf(name);
+    if (isNew && queue.size >= callsMax) {
+      call.giveUp(RpcError.of('QUEUE_FULL', `${callsMax} calls of ${name} are already queued (rpc.queuedCallsMax)`));
+      return;
+    }
+    queue.add(queued);
+    reporter.reportQueues(this);
+  }
+
+  /** Must be called when the workers have changed, or one has become usable. */
+  wake(): void {
+    for (const queue of this.methods.values()) queue.wake();
+  }
+
+  /** Returns the methods with waiting calls or busy slots, and forgets the others. */
+  report(): QueueReport[] {
+    const reports: QueueReport[] = [];
+    for (const [method, queue] of this.methods) {
+      const { size: waiting, busySlots } = queue;
+      if (waiting + busySlots === 0) this.methods.delete(method);
+      else reports.push({ method, waiting, oldestWaitMs: queue.oldestWaitMs(), busySlots });
+    }
+    return reports;
+  }
+
+  onGrant(worker: RemoteWorker, grant: SlotGrant): void {
+    const { method, slots: unused } = grant;
+    const queue = this.methods.get(method);
+    if (queue !== undefined) queue.onGrant(worker, grant);
+    else this.streamTo(worker).request({ method, count: 0, priority: 'data', waitedMs: 0, isProbe: false, unused });
+  }
+
+  onReset(): void {
+    this.wake();
+  }
+
+  private queueOf(method: string): MethodQueue {
+    let queue = this.methods.get(method);
+    if (queue === undefined) {
+      queue = new MethodQueue(method, { ...this.deps, streamTo: (worker) => this.streamTo(worker) });
+      this.methods.set(method, queue);
+    }
+    return queue;
+  }
+
+  private streamTo(worker: RemoteWorker): SlotStream {
+    let stream = this.streams.get(worker);
+    if (stream === undefined) {
+      stream = new SlotStream(worker, this.deps.clock, this);
+      this.streams.set(worker, stream);
+    }
+    return stream;
+  }
+}

@@ -1,0 +1,324 @@
+import { type Clock, RpcError, type Timer } from '../../../../base/index.js';
+import { SLOTS_PER_MESSAGE_MAX, type SlotGrant, watchSignals } from '../../../../rpc/index.js';
+import type { Router, WorkerRoute } from '../../../balancing/router.js';
+import { USABILITY } from '../../../balancing/strategy.js';
+import type { RemoteWorker } from '../../../workers/remote-worker.js';
+import type { WaitingCalls } from '../../waiting-calls.js';
+import type { SlotStream } from './slot-stream.js';
+import { type QueuedCall, QueueEntry, type Slot, Subqueue } from './subqueue.js';
+
+export interface MethodQueueDependencies {
+  readonly router: Router<RemoteWorker>;
+  readonly waiting: WaitingCalls;
+  readonly clock: Clock;
+  readonly streamTo: (worker: RemoteWorker) => SlotStream;
+}
+
+/**
+ * The waiting calls of one method. A new call requests a slot only from the worker that the balancing strategy picks,
+ * so an idle pool is balanced as usual. For each worker that is at capacity, the queue asks two more; after a short
+ * delay, it asks all workers. The first worker to grant a slot gets the first call that it may serve. Calls that are
+ * eligible for the same workers share a {@link Subqueue}.
+ */
+export class MethodQueue {
+  /** The number of waiting calls. */
+  size = 0;
+  /** The number of attempts that run in a granted slot. */
+  busySlots = 0;
+  private readonly method: string;
+  private readonly deps: MethodQueueDependencies;
+  private readonly subqueues = new Map<string, Subqueue>();
+  /** Whether any waiting call needs a slot. If so, all calls wait for slots, so that none overtakes it. */
+  private needsSlots = false;
+  /** The workers whose request is sent in the next microtask, with the slots to return to each. */
+  private pendingRequests = new Map<RemoteWorker, number[]>();
+  /** Whether the head of a subqueue has changed since the last update to all workers. */
+  private hasAdvanced = false;
+  private timer: Timer | undefined;
+  private timerDueMs = 0;
+  /** Whether the timer last fired more than {@link STALE_MS} late. */
+  private wasBlocked = false;
+
+  constructor(method: string, deps: MethodQueueDependencies) {
+    this.method = method;
+    this.deps = deps;
+  }
+
+  oldestWaitMs(): number {
+    let sinceMs = Number.POSITIVE_INFINITY;
+    for (const subqueue of this.subqueues.values()) sinceMs = Math.min(sinceMs, subqueue.sinceMs());
+    return Math.max(0, this.deps.clock.nowMs() - sinceMs);
+  }
+
+  add(queued: QueuedCall): void {
+    const { call } = queued;
+    const entry = new QueueEntry(queued);
+    entry.stopWaiting = this.deps.waiting.watch(
+      call.deadlineMs,
+      watchSignals(call.options),
+      () => this.timeoutError(call),
+      (error) => {
+        this.dequeue(entry);
+        call.giveUp(error);
+      },
+    );
+    if (entry.stopWaiting === undefined) return;
+    this.size += 1;
+    this.needsSlots ||= queued.needsSlot;
+    const subqueue = this.subqueueFor(queued);
+    subqueue.add(entry);
+    if (!subqueue.isBacklog) {
+      const worker =
+        subqueue.pinned ?? this.deps.router.pick(this.route(call.options?.filter), call.options, subqueue.avoided);
+      if (worker !== undefined) this.requestFrom(subqueue, worker, (subqueue.requested.get(worker) ?? 0) + 1);
+    } else if (subqueue.first === entry) this.refreshRequests(subqueue);
+    this.timer ??= this.setTimer();
+  }
+
+  /** Must be called when the workers or their usability have changed. */
+  wake(): void {
+    if (this.size === 0) return;
+    const subqueues = [...this.subqueues.values()];
+    // For a retry or a call with a `hashKey`, the subqueue depends on the set of workers.
+    const isRegrouped = subqueues.some(({ key, avoided }) => key.startsWith(KEYED) || avoided.length > 0);
+    if (isRegrouped) this.regroup(subqueues);
+    for (const subqueue of this.subqueues.values()) this.requestFromAll(subqueue);
+    this.sendWithoutSlots();
+  }
+
+  onGrant(worker: RemoteWorker, { slots, isFull }: SlotGrant): void {
+    const unused = this.scheduleRequest(worker);
+    for (const id of slots) {
+      const entry = this.firstFor(worker);
+      if (entry?.subqueue === undefined || this.mayHaveExpiredFor(entry)) {
+        unused.push(id);
+        continue;
+      }
+      const { requested } = entry.subqueue;
+      if (requested.has(worker)) requested.set(worker, Math.max(0, (requested.get(worker) as number) - 1));
+      this.dequeue(entry);
+      entry.queued.send(worker, this.occupySlot(worker, id));
+    }
+    if (!isFull) return;
+    for (const subqueue of this.subqueues.values()) {
+      if (subqueue.isBacklog || !subqueue.requested.has(worker)) continue;
+      this.requestFrom(subqueue, worker, ALL);
+      const { options } = (subqueue.first as QueueEntry).call;
+      for (let more = 0; more < 2 && subqueue.pinned === undefined; more += 1) {
+        const other = this.deps.router.pick(this.route(options?.filter), options, [
+          ...subqueue.avoided,
+          ...subqueue.requested.keys(),
+        ]);
+        if (other !== undefined) this.requestFrom(subqueue, other, subqueue.size);
+      }
+    }
+  }
+
+  /**
+   * A grant may have expired while this process's event loop was blocked. Other calls are simply requeued after the
+   * rejection, but an input stream cannot be sent twice, so it requests a new slot.
+   */
+  private mayHaveExpiredFor({ call }: QueueEntry): boolean {
+    const { kind } = call.method.definition;
+    return (kind === 'clientStream' || kind === 'bidiStream') && (this.wasBlocked || this.isTimerLate());
+  }
+
+  private isTimerLate(): boolean {
+    return this.deps.clock.nowMs() - this.timerDueMs > STALE_MS;
+  }
+
+  private route(filter: string | undefined): WorkerRoute<RemoteWorker> {
+    return this.deps.router.route(this.method, filter);
+  }
+
+  private subqueueFor({ call: { options }, avoided: failedAt = NONE }: QueuedCall): Subqueue {
+    const filter = options?.filter;
+    const route = this.route(filter);
+    const isAlternative = (worker: RemoteWorker): boolean =>
+      worker.usability !== USABILITY.failed && !failedAt.includes(worker);
+    const avoided = failedAt.length > 0 && route.workers.some(isAlternative) ? failedAt : NONE;
+    const isKeyed = options?.hashKey !== undefined;
+    const pinned = isKeyed ? this.deps.router.pick(route, options, avoided) : undefined;
+    const eligible = isKeyed ? `${KEYED}${pinned?.record.id ?? ''}` : avoided.map(({ record }) => record.id).join();
+    const key = `${eligible} ${filter ?? ''}`;
+    let subqueue = this.subqueues.get(key);
+    if (subqueue === undefined) {
+      subqueue = new Subqueue(key, route.filter, pinned, isKeyed ? NONE : avoided);
+      this.subqueues.set(key, subqueue);
+    }
+    return subqueue;
+  }
+
+  private regroup(subqueues: readonly Subqueue[]): void {
+    const entries: QueueEntry[] = [];
+    for (const subqueue of subqueues) {
+      this.refreshRequests(subqueue);
+      for (let entry = subqueue.first; entry !== undefined; entry = subqueue.first) {
+        subqueue.remove(entry);
+        entries.push(entry);
+      }
+    }
+    this.subqueues.clear();
+    for (const entry of entries.sort((a, b) => (a.precedes(b) ? -1 : 1))) this.subqueueFor(entry.queued).add(entry);
+  }
+
+  private firstFor(worker: RemoteWorker): QueueEntry | undefined {
+    let best: QueueEntry | undefined;
+    for (const subqueue of this.subqueues.values()) {
+      const first = subqueue.first as QueueEntry;
+      if ((best === undefined || first.precedes(best)) && subqueue.accepts(worker)) best = first;
+    }
+    return best;
+  }
+
+  private dequeue(entry: QueueEntry): void {
+    const { subqueue } = entry;
+    if (subqueue === undefined) return;
+    entry.stopWaiting?.();
+    subqueue.remove(entry);
+    this.size -= 1;
+    this.hasAdvanced = true;
+    // Workers must stop serving this client at a priority for which it has no more calls.
+    if (subqueue.first?.priority !== entry.priority) this.refreshRequests(subqueue);
+    if (subqueue.size === 0) this.subqueues.delete(subqueue.key);
+    if (this.size > 0) return;
+    this.needsSlots = false;
+    this.wasBlocked = false;
+    this.timer?.cancel();
+    this.timer = undefined;
+  }
+
+  private occupySlot(worker: RemoteWorker, id: number): Slot {
+    this.busySlots += 1;
+    const release = (hasFailed: boolean): void => {
+      this.busySlots -= 1;
+      if (hasFailed) this.scheduleRequest(worker).push(id);
+    };
+    return { id, release };
+  }
+
+  // Requests
+
+  private requestFrom(subqueue: Subqueue, worker: RemoteWorker, count: number): void {
+    subqueue.requested.set(worker, count);
+    this.scheduleRequest(worker);
+  }
+
+  private requestFromAll(subqueue: Subqueue): void {
+    subqueue.isBacklog = true;
+    // Rebuild `requested`, or it would retain departed workers for as long as calls wait.
+    this.refreshRequests(subqueue);
+    subqueue.requested.clear();
+    for (const worker of this.route(undefined).workers)
+      if (subqueue.accepts(worker)) this.requestFrom(subqueue, worker, ALL);
+  }
+
+  private refreshRequests(subqueue: Subqueue): void {
+    for (const worker of subqueue.requested.keys()) this.scheduleRequest(worker);
+  }
+
+  /** Schedules a new request to a worker, and returns the list of slots to return with it. */
+  private scheduleRequest(worker: RemoteWorker): number[] {
+    if (this.pendingRequests.size === 0) void Promise.resolve().then(this.sendRequests);
+    let unused = this.pendingRequests.get(worker);
+    if (unused === undefined) {
+      unused = [];
+      this.pendingRequests.set(worker, unused);
+    }
+    return unused;
+  }
+
+  private readonly sendRequests = (): void => {
+    const { pendingRequests } = this;
+    this.pendingRequests = new Map();
+    if ([...pendingRequests.keys()].some((worker) => !this.grantsSlots(worker))) this.sendWithoutSlots();
+    for (const [worker, unused] of pendingRequests) this.sendRequest(worker, unused);
+  };
+
+  private sendRequest(worker: RemoteWorker, unused: number[]): void {
+    const first = this.grantsSlots(worker) ? this.firstFor(worker) : undefined;
+    let count = 0;
+    let isProbe = false;
+    for (const subqueue of this.subqueues.values()) {
+      const requested = first !== undefined && subqueue.accepts(worker) ? (subqueue.requested.get(worker) ?? 0) : 0;
+      count += Math.min(requested, subqueue.size);
+      isProbe ||= requested > 0 && requested !== ALL;
+    }
+    this.deps.streamTo(worker).request({
+      method: this.method,
+      count: Math.min(count, SLOTS_PER_MESSAGE_MAX),
+      priority: first?.priority ?? 'data',
+      waitedMs: first === undefined ? 0 : Math.max(0, this.deps.clock.nowMs() - first.call.startedAtMs),
+      isProbe,
+      unused,
+    });
+  }
+
+  private grantsSlots(worker: RemoteWorker): boolean {
+    return (this.needsSlots || this.route(undefined).isLimited) && this.deps.streamTo(worker).isSupported;
+  }
+
+  /** Sends calls to the workers that grant no slots, distributed by the balancing strategy. */
+  private sendWithoutSlots(): void {
+    for (const subqueue of [...this.subqueues.values()]) this.sendSubqueue(subqueue);
+  }
+
+  private sendSubqueue(subqueue: Subqueue): void {
+    const route = this.route(subqueue.first?.call.options?.filter);
+    const excluded = route.workers.filter(
+      (worker) => !subqueue.accepts(worker) || this.grantsSlots(worker) || worker.channel.state === 'unavailable',
+    );
+    // A call that fails immediately may come back to this subqueue.
+    for (let left = subqueue.size; left > 0 && subqueue.first !== undefined; left -= 1) {
+      const entry = subqueue.first;
+      const worker = this.deps.router.pick(route, entry.call.options, excluded);
+      if (worker === undefined) return;
+      this.dequeue(entry);
+      entry.queued.send(worker, undefined);
+    }
+  }
+
+  /** The interval grows with the pool, so that a client sends at most 1,000 updates per second. */
+  private setTimer(): Timer {
+    const intervalMs = Math.max(UPDATE_MS, this.route(undefined).workers.length);
+    this.timerDueMs = this.deps.clock.nowMs() + intervalMs;
+    return this.deps.clock.setTimer(intervalMs, () => this.onTimer(intervalMs));
+  }
+
+  /** Requests slots from all workers for calls that have waited an interval, and sends the age of the new head call. */
+  private onTimer(intervalMs: number): void {
+    const subqueues = [...this.subqueues.values()];
+    const nowMs = this.deps.clock.nowMs();
+    const isStranded = (subqueue: Subqueue): boolean =>
+      (subqueue.pinned !== undefined || subqueue.avoided.length > 0) &&
+      !this.route(undefined).workers.some((worker) => subqueue.accepts(worker));
+    this.wasBlocked = this.isTimerLate();
+    this.timer = this.setTimer();
+    if (subqueues.some(isStranded)) this.wake();
+    for (const subqueue of this.subqueues.values()) {
+      if (!subqueue.isBacklog && nowMs - subqueue.sinceMs() >= intervalMs) this.requestFromAll(subqueue);
+      else if (subqueue.isBacklog && this.hasAdvanced) this.refreshRequests(subqueue);
+    }
+    this.hasAdvanced = false;
+  }
+
+  private timeoutError({ options, startedAtMs }: QueuedCall['call']): RpcError {
+    const filter = options?.filter;
+    const { length } = this.route(filter).workers;
+    const matching = filter === undefined ? '' : ` and matches ${JSON.stringify(filter)}`;
+    const what =
+      length > 0 && (this.needsSlots || this.route(filter).isLimited)
+        ? `a free slot of ${this.method} (workers: ${length}, waiting calls: ${this.size})`
+        : `a worker that serves ${this.method}${matching}`;
+    const message = `the call timed out after ${Math.round(this.deps.clock.nowMs() - startedAtMs)} ms waiting for ${what}`;
+    return RpcError.of('DEADLINE', message, { maybeExecuted: false });
+  }
+}
+
+const ALL = Number.POSITIVE_INFINITY;
+const NONE: readonly RemoteWorker[] = [];
+/** Key prefix of a subqueue whose calls have a `hashKey`. Worker ids cannot contain it. */
+const KEYED = '#';
+const UPDATE_MS = 20;
+/** Shorter than the 2 s for which a worker reserves a slot. */
+const STALE_MS = 1_500;

@@ -1,0 +1,148 @@
+import { atCaller, type FlotillaError, RpcError } from '../../base/index.js';
+import type { ClientRequest, ClusterCallOptions, Messages } from '../../rpc/index.js';
+import type { RemoteWorker } from '../workers/remote-worker.js';
+import { recordFailure, recordSuccess } from './call.js';
+import type { CallEnvironment } from './environment.js';
+import type { Placement } from './placement.js';
+import { type AttemptHandler, CallRetries } from './retries.js';
+
+type StreamRequest = ClientRequest<ClusterCallOptions>;
+
+/** Calls a client stream. It may be retried as long as none of its inputs has been read. */
+export async function streamReply(
+  env: CallEnvironment,
+  placement: Placement,
+  request: StreamRequest,
+): Promise<unknown> {
+  const stream = new StreamAttempts(env, placement, request, env.classTimeoutsMs[request.options.priority ?? 'data']);
+  const inputs = new TrackedInputs(request.input as Messages);
+  for (;;) {
+    let worker: RemoteWorker;
+    try {
+      worker = await stream.nextWorker;
+    } catch (error) {
+      throw atCaller(error, streamReply);
+    }
+    try {
+      const value = await worker.channel.clientStream(request.method, inputs, stream.open(worker));
+      stream.succeeded(worker);
+      return value;
+    } catch (error) {
+      stream.failed(worker, RpcError.from(error), !inputs.wereRead);
+    }
+  }
+}
+
+/**
+ * Calls a server stream or a bidirectional stream. It may be retried as long as no reply has been delivered and no input
+ * has been read.
+ */
+export async function* streamReplies(
+  env: CallEnvironment,
+  placement: Placement,
+  request: StreamRequest,
+): AsyncGenerator<unknown, void, undefined> {
+  const { method, input } = request;
+  const stream = new StreamAttempts(env, placement, request, 0);
+  const inputs = method.definition.kind === 'bidiStream' ? new TrackedInputs(input as Messages) : undefined;
+  for (;;) {
+    let worker: RemoteWorker;
+    try {
+      worker = await stream.nextWorker;
+    } catch (error) {
+      throw atCaller(error, streamReplies);
+    }
+    let delivered = false;
+    try {
+      const options = stream.open(worker);
+      const replies =
+        inputs === undefined
+          ? worker.channel.serverStream(method, input, options)
+          : worker.channel.bidiStream(method, inputs, options);
+      for await (const message of replies) {
+        delivered = true;
+        yield message;
+      }
+      stream.succeeded(worker);
+      return;
+    } catch (error) {
+      stream.failed(worker, RpcError.from(error), !delivered && inputs?.wereRead !== true);
+    } finally {
+      stream.abandoned(worker);
+    }
+  }
+}
+
+/** The attempts of one stream. Exposes the decisions of `CallRetries` as promises, and counts each attempt at its worker. */
+class StreamAttempts implements AttemptHandler {
+  /** Resolves to the worker for the next attempt, or rejects when no attempt follows. */
+  nextWorker: Promise<RemoteWorker>;
+  attempt: (worker: RemoteWorker) => void = () => undefined;
+  giveUp: (error: RpcError | FlotillaError) => void = () => undefined;
+  private readonly retries: CallRetries;
+  private isOpen = false;
+
+  /** @param defaultTimeoutMs the timeout of a call that has none in its options; 0 for no timeout */
+  constructor(
+    env: CallEnvironment,
+    placement: Placement,
+    { method, options }: StreamRequest,
+    defaultTimeoutMs: number,
+  ) {
+    this.retries = new CallRetries(env, method, options, placement, env.clock.nowMs(), defaultTimeoutMs, this);
+    this.nextWorker = this.newDecision();
+    this.retries.begin();
+  }
+
+  /** Starts an attempt and returns its options. Only the first outcome that is reported for it is recorded. */
+  open(worker: RemoteWorker): ClusterCallOptions {
+    this.isOpen = true;
+    worker.countStart();
+    return this.retries.attemptOptions(worker);
+  }
+
+  succeeded(worker: RemoteWorker): void {
+    if (this.close(false)) recordSuccess(this.retries.env, worker);
+  }
+
+  failed(worker: RemoteWorker, error: RpcError, inputReusable: boolean): void {
+    if (this.close(true)) recordFailure(this.retries.env, worker, error, this.retries.placement);
+    this.nextWorker = this.newDecision();
+    this.retries.retry(error, worker, inputReusable);
+  }
+
+  /** The consumer has stopped reading before the end of the stream. */
+  abandoned(worker: RemoteWorker): void {
+    if (this.close(false)) worker.countEnd();
+  }
+
+  /** Returns whether the attempt was still open. */
+  private close(hasFailed: boolean): boolean {
+    const { isOpen } = this;
+    if (isOpen) this.retries.placement.release(hasFailed);
+    this.isOpen = false;
+    return isOpen;
+  }
+
+  private newDecision(): Promise<RemoteWorker> {
+    return new Promise((resolve, reject) => {
+      this.attempt = resolve;
+      this.giveUp = reject;
+    });
+  }
+}
+
+/** Forwards inputs and records whether iteration has started. They cannot be read twice. */
+class TrackedInputs implements AsyncIterable<unknown> {
+  wereRead = false;
+  private readonly inputs: Messages;
+
+  constructor(inputs: Messages) {
+    this.inputs = inputs;
+  }
+
+  async *[Symbol.asyncIterator](): AsyncGenerator<unknown, void, undefined> {
+    this.wereRead = true;
+    yield* this.inputs;
+  }
+}

@@ -1,0 +1,117 @@
+import type { DirectorCaller } from '../admin/index.js';
+import { Attempts, type RetryPolicy, RpcError } from '../base/index.js';
+import type { RegistryWatcher } from '../registry/index.js';
+import type { CallOptions, MethodRef, NodeChannel } from '../rpc/index.js';
+import type { CallEnvironment } from './calls/environment.js';
+import { causedNoLoad } from './calls/placement.js';
+
+/**
+ * Sends calls to the director from which the client currently receives the registry. A call that certainly did not
+ * reach a director is retried until its deadline, for example while the client fails over to another director, or when
+ * its director rejects the call. It fails with `NOT_CONNECTED` if no director could be reached in that time.
+ */
+export class CurrentDirector implements DirectorCaller {
+  private readonly watcher: RegistryWatcher;
+  private readonly env: Pick<CallEnvironment, 'clock' | 'waiting'>;
+
+  constructor(watcher: RegistryWatcher, env: Pick<CallEnvironment, 'clock' | 'waiting'>) {
+    this.watcher = watcher;
+    this.env = env;
+  }
+
+  unary(method: MethodRef, input: unknown, options?: CallOptions): Promise<unknown> {
+    return this.call(method, input, false, options);
+  }
+
+  repeatable(method: MethodRef, input: unknown, options?: CallOptions): Promise<unknown> {
+    return this.call(method, input, true, options);
+  }
+
+  /** The stream may be retried as long as no reply has been delivered. */
+  async *serverStream(method: MethodRef, input: unknown, options: CallOptions = {}): AsyncGenerator<unknown, void> {
+    const attempts = this.attemptsFor(options);
+    let delivered = false;
+    for (;;) {
+      try {
+        for await (const message of this.director().serverStream(method, input, this.withTimeLeft(attempts, options))) {
+          delivered = true;
+          yield message;
+        }
+        return;
+      } catch (error) {
+        if (delivered) throw RpcError.from(error);
+        await this.pauseAfter(RpcError.from(error), false, attempts, options);
+      }
+    }
+  }
+
+  private async call(
+    method: MethodRef,
+    input: unknown,
+    isIdempotent: boolean,
+    options: CallOptions = {},
+  ): Promise<unknown> {
+    const attempts = this.attemptsFor(options);
+    for (;;) {
+      try {
+        return await this.director().unary(method, input, this.withTimeLeft(attempts, options));
+      } catch (error) {
+        await this.pauseAfter(RpcError.from(error), isIdempotent, attempts, options);
+      }
+    }
+  }
+
+  private director(): NodeChannel {
+    const { watcher } = this;
+    if (watcher.closed.aborted) throw RpcError.of('CLOSED', 'the client was closed');
+    // A director that has not sent the registry yet may be dead, and a call to it would be slow to fail.
+    if (watcher.isConnected && watcher.director !== undefined) return watcher.director;
+    const cause = watcher.lastError;
+    const why = cause === undefined ? '' : `: ${cause.message}`;
+    throw RpcError.of('NOT_CONNECTED', `no director can be reached at the moment${why}`, { cause });
+  }
+
+  /**
+   * Resolves when the call may be sent again.
+   *
+   * @throws RpcError `error` when the call is not retried; `CANCELLED_BY_CALLER`, `CLOSED`
+   */
+  private async pauseAfter(
+    error: RpcError,
+    isIdempotent: boolean,
+    attempts: Attempts,
+    { signal }: CallOptions,
+  ): Promise<void> {
+    const { clock, waiting } = this.env;
+    const pauseMs = attempts.retryDelayMs(error, isIdempotent, clock.nowMs());
+    if (pauseMs === undefined) throw error;
+    await new Promise<void>((resolve, reject) => {
+      const wait = { pauseMs, deadlineMs: attempts.deadlineMs, signal };
+      waiting.wait(wait, (ended) => (ended === undefined ? resolve() : reject(ended)));
+    });
+  }
+
+  private attemptsFor({ timeoutMs = WAIT_MS }: CallOptions): Attempts {
+    return new Attempts(RETRY, timeoutMs === 0 ? Number.POSITIVE_INFINITY : this.env.clock.nowMs() + timeoutMs);
+  }
+
+  /**
+   * Returns the options with the time that is left until the deadline. A call without `timeoutMs` keeps the channel's
+   * default timeout; the deadline then only limits how long it waits for a director.
+   */
+  private withTimeLeft({ deadlineMs }: Attempts, options: CallOptions): CallOptions {
+    if (options.timeoutMs === undefined || options.timeoutMs === 0) return options;
+    return { ...options, timeoutMs: Math.max(1, deadlineMs - this.env.clock.nowMs()) };
+  }
+}
+
+/**
+ * Only a call that was not accepted or was lost is retried. The loss may be that of the director, or of the leader that
+ * it forwarded to. Any other error is the director's answer.
+ */
+const RETRY: RetryPolicy = {
+  backoff: { baseMs: 50, maxMs: 50 },
+  only: (error) => causedNoLoad(error) || error.reason === 'CONNECTION_LOST' || error.reason === 'PROPOSAL_UNKNOWN',
+};
+/** How long a call without `timeoutMs` waits for a director. */
+const WAIT_MS = 60_000;

@@ -1,0 +1,163 @@
+import { type Liveness, type WorkerRecord, workerWeight } from '../../registry/index.js';
+import type { NodeChannel } from '../../rpc/index.js';
+import { type Candidate, hash32, USABILITY, type Usability } from '../balancing/strategy.js';
+import { newOutlierRecord, type OutlierRecord } from './outlier-detection.js';
+
+/** An in-flight attempt of a unary call. */
+export interface UnaryAttempt {
+  /** The index of the attempt in its worker's list. Only `RemoteWorker` uses it. */
+  listIndex: number;
+  /** Called periodically while the worker is unresponsive. */
+  rescue(): void;
+}
+
+/**
+ * One running instance of a worker as this client sees it: its registry record, the channel to it, and the figures that
+ * balancing strategies read. The figures change with every call, so they are plain fields.
+ */
+export class RemoteWorker implements Candidate {
+  record: WorkerRecord;
+  readonly channel: NodeChannel;
+  readonly outlier: OutlierRecord = newOutlierRecord();
+  readonly hash: number;
+  zone: string | undefined;
+  outstanding = 0;
+  othersLoad = 0;
+  weight = 1;
+  capacity: number;
+  usability: Usability = USABILITY.failed;
+  /** The number of calls that were sent to the worker; every attempt counts. */
+  calls = 0;
+  /**
+   * The number of calls that the worker has answered, with a result or an error. It grows while the worker is alive.
+   */
+  answers = 0;
+  /** The worker has left or was replaced: it gets no new calls and finishes its in-flight ones. */
+  retired = false;
+  /** The worker has not answered this client's ping. */
+  suspected = false;
+  /** The verdict of the cluster's failure detector. */
+  liveness: Liveness = 'alive';
+  /** The methods that have a running handler while one of them blocks the worker's event loop; otherwise `undefined`. */
+  busyWith: readonly string[] | undefined = undefined;
+  /** When the worker appeared, for its slow start; `-Infinity` if it was there before this client connected. */
+  readonly knownSinceMs: number;
+  /** The in-flight unary calls, in no particular order. */
+  private readonly unaryCalls: UnaryAttempt[] = [];
+  private readonly onUsable: () => void;
+
+  /** @param onUsable called when `usability` has risen, so that calls that wait for a worker try again */
+  constructor(record: WorkerRecord, channel: NodeChannel, knownSinceMs: number, onUsable: () => void) {
+    this.record = record;
+    this.channel = channel;
+    this.knownSinceMs = knownSinceMs;
+    this.onUsable = onUsable;
+    this.hash = hash32(record.id);
+    this.zone = zoneOf(record);
+    this.capacity = workerWeight(record.tags);
+    channel.onState(() => this.refreshUsability());
+    this.refreshUsability();
+  }
+
+  get latencyMs(): number {
+    return this.channel.latencyEwmaMs;
+  }
+
+  /** Whether the worker does not answer this client's pings, or the cluster considers it failed. */
+  get isSilent(): boolean {
+    return this.suspected || this.liveness === 'failed';
+  }
+
+  get isDraining(): boolean {
+    return this.record.state === 'draining' || this.channel.peerDraining;
+  }
+
+  /** Whether the connection is established, and a packet has arrived on it after this clock time. */
+  hasRespondedSince(sinceMs: number): boolean {
+    return this.channel.hello !== undefined && this.channel.heardMs > sinceMs;
+  }
+
+  /** The same instance has re-registered with different tags, methods or state. */
+  update(record: WorkerRecord): void {
+    this.record = record;
+    this.zone = zoneOf(record);
+    this.capacity = workerWeight(record.tags);
+    this.refreshUsability();
+  }
+
+  /** Must be called when anything has changed that `usability` depends on. */
+  refreshUsability(): void {
+    const before = this.usability;
+    this.usability = this.currentUsability();
+    if (this.usability > before) this.onUsable();
+  }
+
+  /** Counts a call that is about to be sent. One of `countAnswer` and `countEnd` must follow when it ends. */
+  countStart(): void {
+    this.outstanding += 1;
+    this.calls += 1;
+  }
+
+  /** Counts the end of a call that the worker has answered, with a result or an error. */
+  countAnswer(): void {
+    this.outstanding -= 1;
+    this.answers += 1;
+    const others = this.channel.peerLoad - this.outstanding;
+    this.othersLoad = Math.max(others, 0);
+  }
+
+  /** Counts the end of a call without an answer: it was cancelled, timed out, was lost or could not be sent. */
+  countEnd(): void {
+    this.outstanding -= 1;
+  }
+
+  addCall(call: UnaryAttempt): void {
+    call.listIndex = this.unaryCalls.length;
+    this.unaryCalls.push(call);
+  }
+
+  removeCall(call: UnaryAttempt): void {
+    const last = this.unaryCalls.pop();
+    if (last === undefined || last === call) return;
+    this.unaryCalls[call.listIndex] = last;
+    last.listIndex = call.listIndex;
+  }
+
+  /** Sets whether the worker leaves this client's pings unanswered. Its calls are rescued when this becomes true. */
+  setSuspected(suspected: boolean): void {
+    if (this.suspected === suspected) return;
+    this.suspected = suspected;
+    this.refreshUsability();
+    this.rescueCalls();
+  }
+
+  /**
+   * Sets the verdict of the cluster's failure detector. Calls are rescued from a worker that has failed. When the
+   * cluster only suspects it, this client's own pings decide.
+   */
+  setLiveness(liveness: Liveness): void {
+    if (this.liveness === liveness) return;
+    this.liveness = liveness;
+    this.refreshUsability();
+    this.rescueCalls();
+  }
+
+  /** Lets the calls of an unresponsive worker look for another one. */
+  rescueCalls(): void {
+    if (!this.isSilent) return;
+    for (const call of [...this.unaryCalls]) call.rescue();
+  }
+
+  private currentUsability(): Usability {
+    const { state } = this.channel;
+    if (this.retired || this.isDraining || state === 'closed') return USABILITY.failed;
+    if (this.outlier.ejectedUntilMs !== 0 || this.liveness === 'failed') return USABILITY.failed;
+    // An idle channel counts as connected, because it connects with its first call and would never get one otherwise.
+    if (this.suspected || state === 'connecting' || state === 'unavailable') return USABILITY.suspected;
+    return USABILITY[this.liveness];
+  }
+}
+
+function zoneOf(record: WorkerRecord): string | undefined {
+  return Object.hasOwn(record.tags, 'zone') ? record.tags.zone : undefined;
+}

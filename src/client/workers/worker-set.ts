@@ -1,0 +1,287 @@
+import { type Clock, type Logger, type NodeId, sameAddress, type Timer } from '../../base/index.js';
+import type { WorkerChange, WorkerRecord, WorkerTable } from '../../registry/index.js';
+import { ClassLatency, type NodeChannel } from '../../rpc/index.js';
+import { USABILITY } from '../balancing/strategy.js';
+import { type ProbeCallback, pingWorker, WorkerHealth } from './health.js';
+import type { OutlierDetector } from './outlier-detection.js';
+import { RemoteWorker } from './remote-worker.js';
+
+export interface WorkerSetDependencies {
+  readonly table: WorkerTable;
+  readonly open: (record: WorkerRecord) => NodeChannel;
+  readonly outliers: OutlierDetector;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Up to this many workers, connections are opened eagerly; beyond that, on the first call. */
+  readonly warmMax: number;
+  /** The option `rpc.silenceMs`. */
+  readonly silenceMs: number;
+  /** Duration of a new worker's slow start. */
+  readonly slowStartMs: number;
+  /** Called when a worker was added or removed, or its registry record has changed. */
+  readonly onWorkersChanged: () => void;
+  /** Called when a worker is temporarily ejected after consecutive failures. */
+  readonly onEjected?: ((id: NodeId) => void) | undefined;
+  /** Called when a worker's usability has risen. */
+  readonly onUsable: () => void;
+}
+
+/**
+ * Keeps a channel to every worker in the registry's table. Workers are added and retired as the table changes. A timer
+ * raises the weight of new workers, readmits ejected ones and checks the health of all.
+ */
+export class WorkerSet {
+  private readonly deps: WorkerSetDependencies;
+  private readonly byId = new Map<NodeId, RemoteWorker>();
+  /** Workers that were removed from the table. Each stays here until its last call has ended. */
+  private readonly retired = new Set<RemoteWorker>();
+  /** The latencies that closed channels have measured. */
+  private readonly pastLatency = new ClassLatency();
+  private readonly health = new Map<RemoteWorker, WorkerHealth>();
+  private readonly stopListening: (() => void)[];
+  private timer: Timer | undefined;
+  private closed = false;
+  /** Whether workers that are added now get a slow start. */
+  private slowStarts = false;
+
+  constructor(deps: WorkerSetDependencies) {
+    this.deps = deps;
+    const { table } = deps;
+    this.stopListening = [
+      table.onChange((change) => {
+        this.applyChange(change);
+        this.readmitIfNoneUsable();
+      }),
+      table.onLiveness((id, liveness) => {
+        const worker = this.byId.get(id);
+        if (worker !== undefined) this.keepOpenIfBusy(worker);
+        worker?.setLiveness(liveness);
+        this.readmitIfNoneUsable();
+      }),
+    ];
+    for (const record of deps.table.list()) this.add(record);
+    this.setTimer();
+  }
+
+  /** Must be called when the first workers are known. Those that appear later are new and get a slow start. */
+  start(): void {
+    this.slowStarts = true;
+  }
+
+  get(id: NodeId | undefined): RemoteWorker | undefined {
+    return id === undefined ? undefined : this.byId.get(id);
+  }
+
+  list(): readonly RemoteWorker[] {
+    return [...this.byId.values()];
+  }
+
+  /** The number of in-flight calls, including those at workers that were removed. */
+  outstanding(): number {
+    let sum = 0;
+    for (const worker of this.byId.values()) sum += worker.outstanding;
+    for (const worker of this.retired) sum += worker.outstanding;
+    return sum;
+  }
+
+  /** The latencies of unary calls to all workers, including those that were removed. */
+  latency(): ClassLatency {
+    const sum = new ClassLatency();
+    sum.merge(this.pastLatency);
+    for (const worker of this.byId.values()) sum.merge(worker.channel.latency);
+    for (const worker of this.retired) sum.merge(worker.channel.latency);
+    return sum;
+  }
+
+  /** Counts a failure that is the worker's fault, and ejects the worker after too many in a row. */
+  countFailure(worker: RemoteWorker): void {
+    const { outliers, clock, logger } = this.deps;
+    if (worker.retired || !outliers.countFailure(worker.outlier, this.byId.size, clock.nowMs())) return;
+    worker.refreshUsability();
+    this.readmitIfNoneUsable();
+    if (worker.outlier.ejectedUntilMs === 0) return;
+    this.deps.onEjected?.(worker.record.id);
+    logger.warn(
+      { worker: worker.record.id, failures: worker.outlier.failures },
+      'worker temporarily ejected after consecutive failed calls',
+    );
+  }
+
+  /** Pings a worker, and reports within 500 ms whether it has responded. Concurrent probes share one ping. */
+  probe(worker: RemoteWorker, done?: ProbeCallback): void {
+    const health = this.health.get(worker);
+    if (health === undefined) done?.(false);
+    else health.probe(done);
+  }
+
+  async close(): Promise<void> {
+    this.closed = true;
+    for (const stop of this.stopListening) stop();
+    this.timer?.cancel();
+    const workers = [...this.byId.values(), ...this.retired];
+    this.byId.clear();
+    this.retired.clear();
+    for (const worker of workers) {
+      worker.retired = true;
+      this.pastLatency.merge(worker.channel.latency);
+    }
+    await Promise.all(workers.map((worker) => worker.channel.close()));
+  }
+
+  private applyChange(change: WorkerChange): void {
+    const { worker: record } = change;
+    if (change.type === 'added') this.add(record);
+    else if (change.type === 'removed') this.retire(record.id, change.cause === 'replaced');
+    else if (sameProcess(record, change.previous)) this.update(record);
+    else {
+      this.retire(record.id, !sameAddress(record.address, change.previous.address));
+      this.add(record);
+    }
+    this.deps.onWorkersChanged();
+  }
+
+  private update(record: WorkerRecord): void {
+    const worker = this.byId.get(record.id);
+    if (worker === undefined) return;
+    worker.update(record);
+    this.setWeight(worker, this.deps.clock.nowMs());
+  }
+
+  private add(record: WorkerRecord): void {
+    const { clock, open, onUsable, table, warmMax, silenceMs } = this.deps;
+    for (const worker of this.retired) if (isSuccessor(record, worker.record)) this.dropIfReplaced(worker, record);
+    const knownSinceMs = this.slowStarts ? clock.nowMs() : Number.NEGATIVE_INFINITY;
+    const worker = new RemoteWorker(record, open(record), knownSinceMs, onUsable);
+    worker.setLiveness(table.livenessOf(record.id));
+    this.byId.set(record.id, worker);
+    this.health.set(worker, new WorkerHealth(worker, clock.nowMs(), silenceMs));
+    this.setWeight(worker, clock.nowMs());
+    if (this.byId.size <= warmMax) worker.channel.connect();
+  }
+
+  /**
+   * Sends the worker no new calls, and closes its channel when the in-flight calls have ended.
+   *
+   * @param closeNow whether to close the channel immediately, because no reply can arrive; in-flight calls fail, and are
+   *   retried at other workers where allowed
+   */
+  private retire(id: NodeId, closeNow: boolean): void {
+    const worker = this.byId.get(id);
+    if (worker === undefined) return;
+    this.byId.delete(id);
+    worker.retired = true;
+    worker.refreshUsability();
+    this.deps.outliers.forget(worker.outlier);
+    if (closeNow || worker.outstanding === 0) this.drop(worker);
+    else this.retired.add(worker);
+  }
+
+  /**
+   * Another process has registered under the id of this worker, so calls waiting for the old process fail now.
+   * If the new process has the same address, some calls may have reached it before this client was notified. In that
+   * case it answers the ping, and they continue.
+   */
+  private dropIfReplaced(worker: RemoteWorker, successor: WorkerRecord): void {
+    if (!sameAddress(successor.address, worker.record.address) || worker.channel.state !== 'ready') {
+      this.drop(worker);
+      return;
+    }
+    const { heardMs } = worker.channel;
+    const onSilence = (): void => {
+      if (this.retired.has(worker) && worker.channel.heardMs === heardMs) this.drop(worker);
+    };
+    pingWorker(worker, { resolve: () => undefined, reject: onSilence });
+  }
+
+  private drop(worker: RemoteWorker): void {
+    this.retired.delete(worker);
+    this.health.delete(worker);
+    this.pastLatency.merge(worker.channel.latency);
+    void worker.channel.close();
+  }
+
+  private setTimer(): void {
+    this.timer = this.deps.clock.setTimer(CHECK_INTERVAL_MS, () => this.checkAll(), { unref: true });
+  }
+
+  private checkAll(): void {
+    if (this.closed) return;
+    const nowMs = this.deps.clock.nowMs();
+    this.deps.table.removeUnconfirmed(nowMs);
+    for (const worker of this.byId.values()) this.check(worker, nowMs);
+    for (const worker of this.retired) this.checkRetired(worker, nowMs);
+    this.readmitIfNoneUsable();
+    this.rescueCalls();
+    this.setTimer();
+  }
+
+  /** Retries the rescue of calls that found no other worker, or no retry budget, when theirs became unresponsive. */
+  private rescueCalls(): void {
+    for (const worker of [...this.byId.values(), ...this.retired]) worker.rescueCalls();
+  }
+
+  /** When all other workers have failed, left or are unreachable, an ejected one is better than none. */
+  private readmitIfNoneUsable(): void {
+    const { outliers, clock } = this.deps;
+    if (outliers.ejectedCount === 0) return;
+    const workers = this.list();
+    if (workers.some(({ usability }) => usability === USABILITY.alive)) return;
+    for (const worker of workers) {
+      outliers.readmit(worker.outlier, clock.nowMs());
+      worker.refreshUsability();
+    }
+  }
+
+  /** Keeps the connections of a busy worker open until it can respond. */
+  private keepOpenIfBusy(worker: RemoteWorker): void {
+    const { table, clock, silenceMs } = this.deps;
+    worker.busyWith = table.busyWith(worker.record);
+    if (worker.busyWith !== undefined) worker.channel.keepOpen?.(clock.nowMs() + silenceMs);
+  }
+
+  private check(worker: RemoteWorker, nowMs: number): void {
+    this.keepOpenIfBusy(worker);
+    this.setWeight(worker, nowMs);
+    if (this.deps.outliers.readmitWhenDue(worker.outlier, nowMs)) worker.refreshUsability();
+    if (this.health.get(worker)?.check(nowMs) !== 'failed') return;
+    const { logger, silenceMs } = this.deps;
+    const what = `nothing received from the worker for ${silenceMs} ms (rpc.silenceMs): its calls fail, reconnecting`;
+    logger.warn({ worker: worker.record.id }, what);
+    this.reconnect(worker);
+  }
+
+  private checkRetired(worker: RemoteWorker, nowMs: number): void {
+    this.keepOpenIfBusy(worker);
+    // The lease of a CPU-starved worker may expire while its replies still arrive.
+    const liveness = this.health.get(worker)?.check(nowMs);
+    if (worker.outstanding === 0 || liveness === 'failed') this.drop(worker);
+  }
+
+  /** Fails the in-flight calls of an unresponsive worker, and opens a new channel to it. */
+  private reconnect(worker: RemoteWorker): void {
+    const { record } = worker;
+    this.retire(record.id, true);
+    this.add(record);
+    this.deps.onWorkersChanged();
+  }
+
+  private setWeight(worker: RemoteWorker, nowMs: number): void {
+    const { slowStartMs } = this.deps;
+    const ageMs = nowMs - worker.knownSinceMs;
+    const share = ageMs >= slowStartMs ? 1 : Math.max(SHARE_MIN, ageMs / slowStartMs);
+    worker.weight = worker.capacity * share;
+  }
+}
+
+/** Whether `record` shows that the process behind `old` has ended, because another one has registered under its id. */
+function isSuccessor(record: WorkerRecord, old: WorkerRecord): boolean {
+  return record.id === old.id && record.instance !== old.instance;
+}
+
+function sameProcess(a: WorkerRecord, b: WorkerRecord): boolean {
+  return a.instance === b.instance && sameAddress(a.address, b.address);
+}
+
+const CHECK_INTERVAL_MS = 100;
+/** The share of its capacity that a worker gets at the beginning of its slow start. */
+const SHARE_MIN = 0.1;

@@ -1,0 +1,45 @@
+import type { MetadataUser } from '../../metadata/index.js';
+import type { EtcdContext } from '../context.js';
+import { etcdError } from '../errors.js';
+import { type GrpcCall, LargeResponse } from '../grpc/method.js';
+import { encodeMessage } from '../protobuf/encode.js';
+import type { Draft, Schema } from '../protobuf/schema.js';
+
+/** Rejects a read by a client that does not read its replies. @throws GrpcError */
+export function checkWaiting(call: GrpcCall<MetadataUser>): void {
+  if (call.waitingBytes > WAITING_BYTES_MAX) throw etcdError('tooManyRequests');
+}
+
+/** Rejects a large reply while the reply budget is exhausted. @throws GrpcError */
+export function checkReplyBudget(context: EtcdContext, user: MetadataUser, bytes: number): void {
+  // Only large replies matter, and the check visits all clients.
+  if (bytes > LARGE_BYTES && context.memoryOf(user).isFull()) throw etcdError('tooManyRequests');
+}
+
+/**
+ * Returns the reply to a read. The encoding of a large reply is scheduled, and since thousands may be queued, they count against
+ * the reply budget meanwhile.
+ *
+ * @param bytes the approximate size of the reply
+ * @throws GrpcError
+ */
+export async function replyOf<Response extends Schema>(
+  context: EtcdContext,
+  call: GrpcCall<MetadataUser>,
+  bytes: number,
+  response: Response,
+  reply: Draft<Response>,
+): Promise<Draft<Response> | LargeResponse> {
+  if (bytes <= LARGE_BYTES) return reply;
+  checkReplyBudget(context, call.user, bytes);
+  context.memoryOf(call.user).prepare(bytes);
+  try {
+    return new LargeResponse([await context.schedule(call, () => encodeMessage(response, reply))]);
+  } finally {
+    context.memoryOf(call.user).prepare(-bytes);
+  }
+}
+
+const LARGE_BYTES = 64 * 1024;
+/** Reads are rejected while a client has more unsent bytes than this. */
+const WAITING_BYTES_MAX = 64 * 1024 * 1024;

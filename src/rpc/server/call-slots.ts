@@ -1,0 +1,161 @@
+import { LIMITS, RpcError } from '../../base/index.js';
+import type { TrafficClass } from '../../transport/index.js';
+import type { ServerLimits } from './options.js';
+
+/**
+ * The pool from which a call takes its slot.
+ * - `users`: calls to application services and the metadata, which the options limit.
+ * - `cluster`: internal calls between nodes, such as registration renewals.
+ * - `following`: calls with which clients watch workers and rules, and operators query the cluster's state.
+ */
+export type CallKind = 'users' | 'cluster' | 'following';
+
+/**
+ * Counts in-flight calls and enforces the concurrency limits. Each certificate gets only a share of the slots. Internal
+ * calls have dedicated slots, so that the limits on application calls, however low, lock out neither workers nor
+ * clients.
+ */
+export class CallSlots {
+  /** Calls with a running handler, including internal ones. */
+  total = 0;
+  private ofCluster = 0;
+  private ofUsers = 0;
+  private readonly byClass: Record<TrafficClass, number> = { control: 0, data: 0, bulk: 0 };
+  private readonly usersByClass: Record<TrafficClass, number> = { control: 0, data: 0, bulk: 0 };
+  private readonly byPeer = new Map<string, PeerCalls>();
+  private readonly limits: ServerLimits;
+
+  constructor(limits: ServerLimits) {
+    this.limits = limits;
+  }
+
+  /** Calls of one class with a running handler. */
+  of(trafficClass: TrafficClass): number {
+    return this.byClass[trafficClass];
+  }
+
+  /** The counts of a certificate, which all of its connections share. Call {@link leave} when the connection ends. */
+  join(fingerprint: string): PeerCalls {
+    let peer = this.byPeer.get(fingerprint);
+    if (peer === undefined) {
+      peer = {
+        fingerprint,
+        connections: 0,
+        users: 0,
+        usersByClass: { control: 0, data: 0, bulk: 0 },
+        cluster: 0,
+        following: 0,
+        withoutMessage: 0,
+        compressedBytes: 0,
+      };
+      this.byPeer.set(fingerprint, peer);
+    }
+    peer.connections += 1;
+    return peer;
+  }
+
+  /** The counts of a certificate that has an in-flight call. */
+  peerOf(fingerprint: string): PeerCalls {
+    return this.byPeer.get(fingerprint) as PeerCalls;
+  }
+
+  leave(peer: PeerCalls): void {
+    peer.connections -= 1;
+    // Handlers may still be running. Their calls also count against the certificate's next connection.
+    if (isUnused(peer)) this.byPeer.delete(peer.fingerprint);
+  }
+
+  /** Returns the limit that blocks another call, or `undefined` if a slot is free. */
+  reached(peer: PeerCalls, kind: CallKind, trafficClass: TrafficClass): string | undefined {
+    const { concurrentCallsMax, callsPerPeerMax, classCallsMax } = this.limits;
+    if (kind === 'cluster') {
+      const isFull = this.ofCluster >= LIMITS.clusterCallsMax || peer.cluster >= LIMITS.clusterCallsMax / 4;
+      return isFull ? 'its limit of in-flight internal calls' : undefined;
+    }
+    if (kind === 'following') {
+      // A client needs two of these per connection. The number of connections is limited, which bounds the total.
+      const isFull = peer.following >= LIMITS.followingCallsMax + FOLLOWING_PER_CONNECTION * (peer.connections - 1);
+      return isFull ? 'its limit of calls that watch the cluster' : undefined;
+    }
+    if (this.ofUsers >= concurrentCallsMax) return 'its limit of in-flight calls';
+    if (peer.users >= callsPerPeerMax) return `its limit rpc.callsPerPeerMax (${callsPerPeerMax}) of in-flight calls`;
+    const classMax = classCallsMax[trafficClass];
+    if (classMax === undefined) return undefined;
+    if (this.usersByClass[trafficClass] >= classMax) return `its limit of in-flight ${trafficClass} calls`;
+    const share = this.shareOf(peer, trafficClass, classMax);
+    if (peer.usersByClass[trafficClass] < share) return undefined;
+    return `its limit (${share}) of in-flight ${trafficClass} calls for one certificate`;
+  }
+
+  /**
+   * How many slots of a class a certificate may take now: half of what the others leave, but at least one. The 25 %
+   * share that applies to all slots would be too small on a node with only 4 slots for large messages and one client.
+   */
+  private shareOf(peer: PeerCalls, trafficClass: TrafficClass, classMax: number): number {
+    const { concurrentCallsMax, callsPerPeerMax } = this.limits;
+    if (callsPerPeerMax >= concurrentCallsMax) return classMax;
+    const ofOthers = this.usersByClass[trafficClass] - peer.usersByClass[trafficClass];
+    return Math.max(1, Math.floor((classMax - ofOthers) / 2));
+  }
+
+  /** Counts a handler that starts (1) or ends (-1). */
+  countHandler(by: 1 | -1, trafficClass: TrafficClass): void {
+    this.total += by;
+    this.byClass[trafficClass] += by;
+  }
+
+  /** Counts a call that starts (1) or stops (-1) waiting for its first message. */
+  countWaiting(by: 1 | -1, peer: PeerCalls): void {
+    peer.withoutMessage += by;
+    if (by === -1 && isUnused(peer)) this.byPeer.delete(peer.fingerprint);
+  }
+
+  /** Counts a slot that is taken (1) or released (-1). */
+  count(by: 1 | -1, peer: PeerCalls, kind: CallKind, trafficClass: TrafficClass): void {
+    peer[kind] += by;
+    if (kind === 'users') {
+      this.ofUsers += by;
+      this.usersByClass[trafficClass] += by;
+      peer.usersByClass[trafficClass] += by;
+    } else if (kind === 'cluster') this.ofCluster += by;
+    if (by === -1 && isUnused(peer)) this.byPeer.delete(peer.fingerprint);
+  }
+}
+
+/** The resource usage of one certificate. */
+export interface PeerCalls {
+  readonly fingerprint: string;
+  connections: number;
+  /** In-flight calls to application services and the metadata. */
+  users: number;
+  /** The parts of `users` by traffic class. */
+  readonly usersByClass: Record<TrafficClass, number>;
+  /** In-flight internal calls between nodes. */
+  cluster: number;
+  /** In-flight calls with which clients watch the cluster. */
+  following: number;
+  /** Calls that were opened and whose first message has not arrived. They have no slot yet. */
+  withoutMessage: number;
+  /** Bytes of large replies that are being compressed in the background. */
+  compressedBytes: number;
+}
+
+const FOLLOWING_PER_CONNECTION = 4;
+
+function isUnused({ connections, users, cluster, following, withoutMessage }: PeerCalls): boolean {
+  return connections === 0 && users === 0 && cluster === 0 && following === 0 && withoutMessage === 0;
+}
+
+/**
+ * Creates the error of a call that finds no free slot. It has no stack trace, which the caller would not receive
+ * anyway. That makes rejecting calls 3 times as fast, when the server has the least time to spare.
+ */
+export function overloaded(message: string, retryAfterMs: number, details?: unknown): RpcError {
+  const { stackTraceLimit } = Error;
+  Error.stackTraceLimit = 0;
+  try {
+    return RpcError.of('OVERLOADED', message, { retryAfterMs, details });
+  } finally {
+    Error.stackTraceLimit = stackTraceLimit;
+  }
+}

@@ -1,0 +1,128 @@
+import http2, { type Http2Stream } from 'node:http2';
+import tls from 'node:tls';
+import { CLOSE_CODES, isIp, isWildcard, type PeerIdentity, type SocketAddress, unmapIpv4 } from '../../base/index.js';
+import { certificateRejected, closedLocally } from '../close-reasons.js';
+import type { CloseReason } from '../connection.js';
+import type { ConnectTarget } from '../endpoint.js';
+import type { TcpContext } from './context.js';
+import { ignoreError, TcpLink } from './link.js';
+import { whyUnauthorized } from './tls-context.js';
+import { ALPN, GREETING_PATH, type Greeting, greetingHeaders, readGreeting, sessionOptions } from './wire.js';
+
+/** The handshake of an outbound link: TCP, TLS, verification of the server, and the greetings. */
+export class OutboundHandshake {
+  readonly link: TcpLink;
+  readonly startedMs: number;
+  private readonly context: TcpContext;
+  private readonly target: ConnectTarget;
+  private readonly handler: HandshakeHandler;
+  private isAnswered = false;
+
+  /**
+   * @param to the address of `target`, or the IP address at which an earlier link reached it
+   * @param token identifies the connection that the link joins; `undefined` for its first link
+   * @throws if the address is malformed
+   */
+  constructor(
+    context: TcpContext,
+    target: ConnectTarget,
+    to: SocketAddress,
+    token: string | undefined,
+    handler: HandshakeHandler,
+  ) {
+    this.context = context;
+    this.target = target;
+    this.handler = handler;
+    this.startedMs = context.clock.nowMs();
+    const { socket, storedChain } = connect(context, target, to);
+    this.link = new TcpLink(context, socket, true, (reason) => this.onFailed(reason));
+    socket.once('connect', () => {
+      this.isAnswered = true;
+    });
+    socket.once('secureConnect', () => {
+      if (this.link.isEnded) return;
+      try {
+        this.greet(socket.isSessionReused() ? storedChain : chainOf(socket), token);
+      } catch (error) {
+        this.link.close(closedLocally('transport', CLOSE_CODES.INTERNAL, `internal error: ${String(error)}`, false));
+      }
+    });
+  }
+
+  /** Describes the likely reason why the handshake has not completed after `waitedMs`. */
+  whyNotOpen(waitedMs: number): string {
+    const late = `no connection within ${waitedMs} ms`;
+    if (this.isAnswered) return `${late}: the TCP port accepts connections, but the peer is paused or overloaded`;
+    return `no answer: ${late}; check the address, that the node is running, and that TCP is not blocked`;
+  }
+
+  private greet(chain: readonly Buffer[], token: string | undefined): void {
+    const { context, link, target } = this;
+    const { tls: credentials, options, address } = context;
+    if (link.socket.alpnProtocol !== ALPN) {
+      link.close(closedLocally('transport', 0, `the peer does not speak ${ALPN}`, false));
+      return;
+    }
+    const peer = credentials.verify(chain, target);
+    if (!('fingerprint' in peer)) {
+      link.close(peer);
+      return;
+    }
+    // Servers send two tickets. Store only the first, so that a flood of them cannot keep the store busy.
+    const { sessionOwner } = credentials;
+    link.socket.once('session', (ticket) => {
+      if (!link.isEnded && credentials.sessionOwner === sessionOwner) credentials.saveSession(target, ticket, chain);
+    });
+    const session = link.start((pipe) =>
+      http2.connect('https://flotilla', { ...sessionOptions(options), createConnection: () => pipe }),
+    );
+    const own = { ...options, token, port: address.port, intermediates: credentials.intermediates };
+    const notices = session.request({ ':method': 'POST', ':path': GREETING_PATH, ...greetingHeaders(own) });
+    notices.on('error', ignoreError).once('response', (headers) => {
+      const greeting = readGreeting(headers);
+      if (greeting?.token === undefined) link.closeForViolation('the peer’s response is not a greeting');
+      else if (!link.isEnded) this.handler.onGreeted(link, notices, peer, greeting);
+    });
+  }
+
+  private onFailed(closed: CloseReason): void {
+    const { authorizationError } = this.link.socket;
+    const reason: CloseReason = authorizationError
+      ? { ...certificateRejected(`this node refused: ${whyUnauthorized(authorizationError)}`, false), by: 'transport' }
+      : closed;
+    if (reason.reason === 'UNAUTHENTICATED') this.context.tls.forgetSession(this.target);
+    this.handler.onFailed(reason);
+  }
+}
+
+export interface HandshakeHandler {
+  onGreeted(link: TcpLink, notices: Http2Stream, peer: PeerIdentity, greeting: Greeting): void;
+  onFailed(reason: CloseReason): void;
+}
+
+/** Connects from the endpoint's address, as QUIC does, because peers compare it with the advertised address. */
+function connect(context: TcpContext, target: ConnectTarget, to: SocketAddress) {
+  const [from, host] = [unmapIpv4(context.address.host), unmapIpv4(to.host)];
+  const isBound = isIp(from) && !isWildcard(from);
+  const source = isBound ? { localAddress: from, family: from.includes(':') ? 6 : 4 } : {};
+  const { options, chain } = context.tls.optionsFor(target);
+  const all = { ...options, ...source, host, port: to.port };
+  try {
+    return { socket: tls.connect(all), storedChain: chain };
+  } catch (error) {
+    if (options.session === undefined) throw error;
+    // OpenSSL cannot read the stored session.
+    context.tls.forgetSession(target);
+    return { socket: tls.connect({ ...all, session: undefined }), storedChain: [] };
+  }
+}
+
+/** The server's certificate and its issuers, in DER. */
+function chainOf(socket: tls.TLSSocket): Buffer[] {
+  const chain = new Set<tls.DetailedPeerCertificate>();
+  // A root CA is its own issuer.
+  for (let next = socket.getPeerCertificate(true); next?.raw && !chain.has(next); next = next.issuerCertificate) {
+    chain.add(next);
+  }
+  return [...chain].map(({ raw }) => raw);
+}

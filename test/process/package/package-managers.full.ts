@@ -1,0 +1,88 @@
+import { join } from 'node:path';
+import { expectSeparateMsgpackr, expectWorking, INSTALL_TIMEOUT_MS, locked, NODE, read } from './installation.js';
+import { type Command, Project } from './project.js';
+import { makeSources, type Sources } from './sources.js';
+
+const TOOLS = ['pnpm@12.26.0', 'yarn@1.22.22', '@yarnpkg/cli-dist@4.18.1'];
+
+describe("the README's program, flotilla up and flotilla call work after an installation with", function () {
+  this.timeout(INSTALL_TIMEOUT_MS);
+  let sources: Sources;
+  let pnpm: Command;
+  let yarn1: Command;
+  let yarn4: Command;
+  let yarnProject: () => Project;
+
+  before(async () => {
+    sources = await makeSources();
+    const tools = new Project();
+    await tools.run('npm', 'install', ...TOOLS);
+    const file = (path: string): string => join(tools.folder, 'node_modules', path);
+    pnpm = [file('.bin/pnpm')];
+    yarn1 = [...NODE, file('yarn/bin/yarn.js')];
+    yarn4 = [...NODE, file('@yarnpkg/cli-dist/bin/yarn.js')];
+    // Yarn does not use the registry that npm is configured with.
+    const registry = (await tools.run('npm', 'config', 'get', 'registry')).trim();
+    const env = { npm_config_registry: registry, YARN_NPM_REGISTRY_SERVER: registry, YARN_ENABLE_TELEMETRY: 'false' };
+    const resolutions = await missingAddons(tools);
+    yarnProject = () => {
+      const project = new Project(env);
+      project.write('package.json', JSON.stringify({ name: 'application', private: true, resolutions }));
+      return project;
+    };
+  });
+
+  it('pnpm from the tarball', async () => {
+    const project = new Project();
+    await project.run(...pnpm, 'add', sources.tarball);
+    await expectWorking(project, NODE, [...pnpm, 'exec', 'flotilla']);
+  });
+
+  it('pnpm from git', async () => {
+    const project = new Project();
+    await project.run(...pnpm, 'add', `--allow-build=flotilla-rpc@${sources.gitUrl}`, sources.gitUrl);
+    await expectWorking(project, NODE, [...pnpm, 'exec', 'flotilla']);
+  });
+
+  for (const source of ['tarball', 'git'] as const) {
+    it(`Yarn 1 from ${source === 'git' ? 'git' : 'the tarball'}`, async () => {
+      const project = yarnProject();
+      // Yarn 1 would build a git dependency without package-lock.json, so the documented line lets npm build it.
+      const packed = async () =>
+        `flotilla-rpc@file:${(await project.run('npm', 'pack', '--silent', sources.gitUrl)).trim()}`;
+      await project.run(...yarn1, 'add', source === 'git' ? await packed() : sources.tarball, locked('msgpackr'));
+      await expectWorking(project, NODE, [...yarn1, '--silent', 'flotilla']);
+      await expectSeparateMsgpackr(project, NODE, 'msgpackr');
+    });
+
+    it(`Yarn 4 from ${source === 'git' ? 'git' : 'the tarball'}`, async () => {
+      const project = yarnProject();
+      const url = sources.servedGitUrl;
+      if (source === 'git')
+        await project.run(...yarn4, 'config', 'set', 'approvedGitRepositories', '--json', `["${url}"]`);
+      await project.run(
+        ...yarn4,
+        'add',
+        `flotilla-rpc@${source === 'git' ? url : sources.tarball}`,
+        locked('msgpackr'),
+      );
+      await expectWorking(project, [...yarn4, 'node'], [...yarn4, 'flotilla']);
+      await expectSeparateMsgpackr(project, [...yarn4, 'node'], 'msgpackr');
+    });
+  }
+});
+
+/**
+ * Yarn resolves the addons of all platforms, and fails if the registry lacks one. These are the documented `resolutions` for such a
+ * registry. They are empty for a complete one.
+ */
+async function missingAddons(project: Project): Promise<Record<string, string>> {
+  const { packages } = JSON.parse(read('package-lock.json'));
+  const resolutions: Record<string, string> = {};
+  for (const [name, version] of Object.entries(packages['node_modules/@matrixai/quic'].optionalDependencies)) {
+    const versions = await project.run('npm', 'view', name, 'versions', '--json');
+    if (!versions.includes(`"${version}"`))
+      resolutions[name] = `npm:@matrixai/quic-${process.platform}-${process.arch}@${version}`;
+  }
+  return resolutions;
+}

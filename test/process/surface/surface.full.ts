@@ -1,0 +1,56 @@
+import { spawnSync } from 'node:child_process';
+import { cpSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect } from 'chai';
+import { temporaryDirectory } from '../../support/certs.js';
+import { PROJECT_ROOT } from '../../unit/project/project-root.js';
+
+/** The end of a compiled file's name, a text in it, and its replacement. */
+const EDITS: readonly (readonly [file: string, from: string, to: string])[] = [
+  ['src/index.d.ts', 'type WorkerCounters,', ''],
+  ['worker/worker.d.ts', 'get registered(): boolean;', 'get isRegistered(): boolean;'],
+  ['.d.ts', 'readonly client: ContextClient;', ''],
+  ['.js', "'registry_watchers'", "'registry_followers'"],
+  ['.js', "case '/healthz':", ''],
+  ['.js', '--operators <', '--admins <'],
+  ['.js', 'FILTER_INVALID', 'FILTER_WRONG'],
+  ['.js', 'keepCount', 'keptCount'],
+];
+
+describe('the public API check, on a build with missing parts', () => {
+  let run: { readonly status: number | null; readonly stderr: string };
+  before(function () {
+    this.timeout(600_000);
+    const root = temporaryDirectory();
+    cpSync(join(PROJECT_ROOT, 'dist/src'), join(root, 'dist/src'), { recursive: true });
+    cpSync(join(PROJECT_ROOT, 'package.json'), join(root, 'package.json'));
+    symlinkSync(join(PROJECT_ROOT, 'node_modules'), join(root, 'node_modules'), 'junction');
+    const files = readdirSync(join(root, 'dist'), { recursive: true, encoding: 'utf8' });
+    for (const [end, from, to] of EDITS) {
+      const paths = files.filter((file) => file.endsWith(join(end))).map((file) => join(root, 'dist', file));
+      const edited = paths.filter((path) => readFileSync(path, 'utf8').includes(from));
+      expect(edited, `files with ${from}`).to.not.deep.equal([]);
+      for (const path of edited) writeFileSync(path, readFileSync(path, 'utf8').replaceAll(from, to));
+    }
+    const args = [join(PROJECT_ROOT, 'scripts/surface/main.mjs'), '--root', root];
+    run = spawnSync(process.execPath, args, { encoding: 'utf8' });
+  });
+
+  for (const finding of [
+    'breaks 0.1.0: export index.WorkerCounters is gone',
+    'breaks 0.1.0: member index.Worker.registered is gone',
+    'breaks 0.2.0: member index.CallContext.client is gone',
+    'breaks 0.1.0: metric director flotilla_registry_watchers is gone',
+    'breaks 0.1.0: route director /healthz is gone',
+    'breaks 0.1.0: flag flotilla director --operators is gone',
+    'breaks 0.1.0: reason FILTER_INVALID is gone',
+    'breaks 0.2.0: option backup.keepCount is gone',
+    'lacks member index.Worker.isRegistered',
+    'lacks metric director flotilla_registry_followers',
+  ]) {
+    it(`fails with "${finding}"`, () => {
+      expect(run.stderr).to.include(finding);
+      expect(run.status).to.equal(1);
+    });
+  }
+});

@@ -1,0 +1,48 @@
+import { expect } from 'chai';
+import { Metadata, type RangeResult, type Transaction } from '../../../src/metadata/index.js';
+import { expose, seedsUpTo } from '../mutant-seeds.js';
+import { simulateSchedule } from './simulate.js';
+
+const { txn, range } = Metadata.prototype;
+
+/** Bugs in the runner's dependencies, and the invariant that must detect each. */
+const MUTANTS = [
+  {
+    name: 'claims without a compare-and-swap',
+    breaks: /runs do not overlap|no attempt is claimed twice/,
+    txn(this: Metadata, transaction: Transaction) {
+      return txn.call(this, transaction.do?.length === 2 ? { ...transaction, if: [] } : transaction);
+    },
+  },
+  {
+    name: 'ignores the claims of others',
+    breaks: /runs do not overlap/,
+    async range(this: Metadata, ...values: Parameters<Metadata['range']>): Promise<RangeResult> {
+      const result = await range.apply(this, values);
+      return { ...result, items: result.items.filter(({ key }) => !key.endsWith('/claim')) };
+    },
+  },
+  {
+    name: 'writes without its fencing token',
+    breaks: /fenced writes are in order/,
+    txn(this: Metadata, transaction: Transaction) {
+      const isFenced = transaction.if?.some((condition) => 'createRevision' in condition);
+      return txn.call(this, isFenced ? { ...transaction, if: [] } : transaction);
+    },
+  },
+];
+
+describe('the invariants of schedules', () => {
+  afterEach(() => Object.assign(Metadata.prototype, { txn, range }));
+
+  const seeds = Number(process.env.SCHEDULE_SEEDS ?? 2);
+  for (let seed = 1; seed <= seeds; seed += 1) it(`hold for seed ${seed}`, () => simulateSchedule(seed));
+
+  for (const { name, breaks, ...methods } of MUTANTS) {
+    it(`fail for a job that ${name}`, async () => {
+      Object.assign(Metadata.prototype, methods);
+      const { error } = await expose(`schedules: ${name}`, seedsUpTo(20), simulateSchedule);
+      expect(error).to.match(breaks);
+    });
+  }
+});
