@@ -20,36 +20,8 @@ defaults:
     shell: bash
 
 jobs:
-  # Everything, as root on Debian 12, where no test may skip.
   linux-x64:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 90
-    container:
-      image: node:20.20.2-bookworm
-      # Tests mount small file systems and create network namespaces. The init process reaps the processes that they kill.
-      options: --privileged --init
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          # The upgrade tests build earlier releases from the history.
-          fetch-depth: 0
-          persist-credentials: false
-      - name: Give the checkout to root, because git rejects a repository of another user
-        run: chown -R root:root .
-      - uses: actions/setup-go@v6
-        with:
-          go-version: 1.26.8
-          cache: false
-      - uses: dtolnay/rust-toolchain@1.95.0
-        with:
-          components: clippy, rustfmt
-      - uses: mamba-org/setup-micromamba@v2
-      - uses: actions/cache@v4
-        with:
-          path: ~/.cache/flotilla
-          key: tools-${{ hashFiles('.ci/tool', 'test/process/etcd/go/recipes.go', 'test/compat/releases.ts', 'src/engine/Cargo.lock') }}
-      - run: npm install --global npm@11.19.1
-      - run: .ci/run
+    uses: ./.github/workflows/linux.yml
 
   # `portable` builds the project and runs the simulations and the unit tests of the protocols, all in memory.
   # A green job here does not show that a cluster works on the platform.

@@ -50,7 +50,7 @@ jobs:
           COPY --from=${{ matrix.node }} /usr/local /usr/local
           END
       - run: docker run --volume "$PWD:/src" --workdir /src --env FLOTILLA_ENGINE --env FLOTILLA_PROTOCOL build sh -c "$BUILD"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with:
           name: engine-${{ matrix.runner }}-${{ matrix.libc }}
           path: src/engine/build
@@ -71,15 +71,20 @@ jobs:
       - uses: dtolnay/rust-toolchain@1.95.0
       - name: Install the assembler for BoringSSL
         if: runner.os == 'Windows'
-        uses: ilammy/setup-nasm@v1
+        run: choco install nasm --no-progress && echo 'C:\Program Files\NASM' >>"$GITHUB_PATH"
       - run: sh -c "$BUILD"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with:
           name: engine-${{ matrix.runner }}
           path: src/engine/build
 
+  full:
+    uses: ./.github/workflows/linux.yml
+    with:
+      steps: full
+
   pack:
-    needs: [linux, others]
+    needs: [full, linux, others]
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v5
@@ -88,13 +93,16 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version: 22
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v7
         with:
           pattern: engine-*
           path: src/engine/build
           merge-multiple: true
       - run: npm ci && npm pack
-      - uses: actions/upload-artifact@v4
+      # The build leaves out a binary whose source differs from this checkout's.
+      - name: Check that the tarball has the addons of all 7 platforms
+        run: test "$(tar -tzf flotilla-rpc-*.tgz | grep -c '[.]node$')" -eq 7
+      - uses: actions/upload-artifact@v6
         with:
           name: package
           path: flotilla-rpc-*.tgz

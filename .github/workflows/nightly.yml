@@ -1,0 +1,16 @@
+# actionlint checks this file (`.ci/run scripts`), but it has not run on GitHub yet.
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  full:
+    uses: ./.github/workflows/linux.yml
+    with:
+      steps: full
