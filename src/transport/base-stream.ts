@@ -1,5 +1,5 @@
 import { LIMITS, SendBuffer } from '../base/index.js';
-import type { Stream, StreamHandler, TrafficClass } from './connection.js';
+import type { SendGate, Stream, StreamHandler, TrafficClass } from './connection.js';
 
 /**
  * The state machine of a stream, for all transports. Each direction ends once, with a FIN or an abort:
@@ -34,6 +34,7 @@ export abstract class BaseStream implements Stream {
   /** The memory that the handler has reserved for a partially received message. */
   private keptBytes = 0;
   private isAbandoned = false;
+  private gate: SendGate | undefined;
   private readonly memory: ReassemblyMemory;
 
   constructor(
@@ -62,6 +63,10 @@ export abstract class BaseStream implements Stream {
 
   setHandler(handler: StreamHandler): void {
     this.handler = handler;
+  }
+
+  setGate(gate: SendGate): void {
+    this.gate = gate;
   }
 
   flush(now = false): void {
@@ -117,10 +122,16 @@ export abstract class BaseStream implements Stream {
     this.onResume();
   }
 
+  /** Returns how many of `bytes` may be passed to the transport now. */
+  admit(bytes: number): number {
+    return this.gate === undefined || bytes === 0 ? bytes : this.gate.admit(this, bytes);
+  }
+
   /** Removes bytes that the transport has accepted from `out`. */
   consume(bytes: number): void {
     this.out.consume(bytes);
     this.flushedBytes -= bytes;
+    this.gate?.onSent(bytes);
   }
 
   /** Notifies the handler if it may write again. */

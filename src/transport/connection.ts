@@ -90,6 +90,11 @@ export interface Stream {
   setClass(trafficClass: TrafficClass): void;
   /** Replaces the handler, for example once the preamble has identified the stream's purpose. */
   setHandler(handler: StreamHandler): void;
+  /**
+   * From now on, bytes leave `out` only as the gate admits them. Without this method, transfers do not yield to delay.
+   * @internal
+   */
+  setGate?(gate: SendGate): void;
   /** Frames are encoded into this buffer and sent by `flush`. */
   readonly out: SendBuffer;
   /**
@@ -128,6 +133,14 @@ export interface Stream {
   /** Suspends `onData`. Unread bytes stay in the transport, whose flow control applies backpressure to the peer. */
   pause(): void;
   resume(): void;
+}
+
+/** A limit on sending that several streams share, in addition to flow control and congestion control. */
+export interface SendGate {
+  /** Returns how many of `bytes` the stream may send now. After returning 0, the gate flushes the stream when it opens. */
+  admit(stream: Stream, bytes: number): number;
+  /** The transport has accepted admitted bytes. */
+  onSent(bytes: number): void;
 }
 
 export interface ConnectionHandler {

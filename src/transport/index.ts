@@ -23,6 +23,7 @@ export {
 export { EndpointCounters } from './endpoint-counters.js';
 export type { SchedulerOptions } from './scheduling/class-scheduler.js';
 export { TrafficClassScheduler } from './scheduling/class-scheduler.js';
+export { TransferGate } from './scheduling/transfer-gate.js';
 export type { SessionStore } from './session-store.js';
 export { createFileSessionStore } from './tls/file-session-store.js';
 export { loadTlsMaterial, type TlsFiles, type TlsOptions, type TlsPem } from './tls/key-material.js';

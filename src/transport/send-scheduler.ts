@@ -75,7 +75,8 @@ export interface SendScheduler {
 
   /**
    * Reports that the transport accepted `bytes` (0 to `bytesMax`) from the stream, and that `bytesWaiting` remain.
-   * Accepting 0 blocks the stream, so that a loop over `pick` always terminates.
+   * Accepting 0 blocks the stream, so that a loop over `pick` always terminates. A stream that sent less than
+   * `bytesMax` joins the end of its queue, so that streams behind one `SendGate` are served round-robin.
    */
   sent(streamId: number, bytes: number, bytesWaiting: number): void;
 

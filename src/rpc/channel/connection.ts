@@ -23,6 +23,7 @@ import type {
   TrafficClass,
 } from '../../transport/index.js';
 import type { CallOptions, MethodRef } from '../caller.js';
+import { DelayProbes } from '../messages/delay-probes.js';
 import { appendMessage } from '../messages/payload.js';
 import { UnreadStreams } from '../messages/queue.js';
 import type { MessageWriter } from '../messages/writer.js';
@@ -56,6 +57,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
   readonly name: string;
   /** The streams whose replies are currently not being read. */
   readonly unread: UnreadStreams;
+  readonly probes: DelayProbes;
   /** Set by the owner right after `endpoint.connect`. */
   connection: Connection | undefined;
   /** Set when calls can be sent. */
@@ -88,6 +90,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     this.name = targetName(target);
     this.calls = new CallTable(options.allCalls);
     this.unread = new UnreadStreams(options.clock, options.unreadStreamsMax[socket], () => owner.onWornOut(this));
+    this.probes = new DelayProbes(options.clock);
     this.readMs = options.clock.nowMs();
     this.deadlines = new DeadlineTimer(options.clock, (nowMs) => this.expire(nowMs));
   }
@@ -240,6 +243,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
   onClosed(_connection: Connection, reason: CloseReason): void {
     this.state = 'closed';
     this.deadlines.stop();
+    this.probes.close();
     const hasHelloAck = this.ack !== undefined;
     this.calls.clear((call) => call.fail(lostCallError(reason, this.name, call.withdraw(), hasHelloAck)));
     this.owner.onClosed(this, reason);
@@ -263,6 +267,11 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
       case FRAME.GOING_AWAY:
         this.owner.onGoingAway(this);
         return true;
+      case FRAME.PING:
+        this.probes.onPing();
+        return true;
+      case FRAME.PONG:
+        return this.probes.onPong(bytes, start, end) || this.violation('a truncated pong');
       default:
         // A frame type of a later version. It does not concern a call, so it is skipped.
         return true;
@@ -325,6 +334,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     this.dialect = dialectOf(ack);
     for (const writer of this.awaitingHello.splice(0)) writer.onDrained();
     this.lanes?.onHello(ack);
+    if (this.lanes !== undefined) this.probes.onHello(ack.features, this.lanes.control);
     this.owner.onHello(this, ack);
     return true;
   }

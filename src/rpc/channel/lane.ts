@@ -7,6 +7,7 @@ import {
   type TrafficClass,
 } from '../../transport/index.js';
 import type { CallOptions, MethodRef } from '../caller.js';
+import type { DelayProbes } from '../messages/delay-probes.js';
 import {
   appendMessage,
   type Compression,
@@ -117,6 +118,7 @@ const BATCH_MIN = 16;
 
 /** The part of a connection that receives the frames of its lanes and reply streams. */
 export interface ClientLaneOwner extends FrameSink {
+  readonly probes: Pick<DelayProbes, 'onData'>;
   /** Called before each batch of frames. */
   onBatch(): void;
   onLaneFault(fault: FrameFault | 'reset' | 'ended'): void;
@@ -292,6 +294,7 @@ export class ReplyStream implements StreamHandler {
       rest = data.subarray(preambleRest);
     }
     this.sink.onBatch();
+    this.sink.probes.onData(this.stream, data.length);
     const fault = this.reader.push(rest, fin);
     if (fault !== undefined && fault !== 'later') this.sink.onLaneFault(fault);
   }

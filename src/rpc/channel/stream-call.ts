@@ -74,6 +74,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
     this.reader = new RpcFrameReader(stream, this, streamLengthMax(connection.options.messageBytesMax));
     this.replies = new MessageQueue(stream, () => this.abandon(CLOSE_CODES.CANCELLED), connection.unread);
     stream.setHandler(this);
+    connection.probes.govern(stream);
     this.id = connection.addCall(this);
     this.writer = new MessageWriter(
       'input',
@@ -159,6 +160,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
 
   onData(data: Buffer, fin: boolean): void {
     this.connection.onBatch();
+    this.connection.probes.onData(this.stream, data.length);
     const fault = this.reader.push(data, fin);
     if (fault === 'later') return;
     if (fault === 'overBudget') {

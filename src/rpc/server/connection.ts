@@ -7,6 +7,7 @@ import {
   type Stream,
   type StreamHandler,
 } from '../../transport/index.js';
+import { DelayProbes } from '../messages/delay-probes.js';
 import { appendMessage } from '../messages/payload.js';
 import {
   beginFrame,
@@ -35,6 +36,7 @@ import { UnaryCalls } from './unary-calls.js';
 export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
   readonly connection: Connection;
   readonly heartbeats: Heartbeats;
+  readonly probes: DelayProbes;
   private readonly server: ConnectionServer;
   private readonly onEnd: (connection: ServerConnection) => void;
   private readonly helloTimer: Timer;
@@ -51,6 +53,7 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
     this.connection = connection;
     this.onEnd = onClosed;
     this.heartbeats = new Heartbeats(server.clock, () => this.sendEmpty(FRAME.HEARTBEAT));
+    this.probes = new DelayProbes(server.clock);
     this.helloTimer = stallTolerantTimer(server.clock, server.limits.helloTimeoutMs, () =>
       connection.close(CLOSE_CODES.PROTOCOL_VIOLATION, 'timed out waiting for the hello'),
     );
@@ -82,6 +85,7 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
     this.closed = true;
     this.helloTimer.cancel();
     this.heartbeats.stop();
+    this.probes.close();
     this.calls?.close(this.server.stopper, reason);
     this.onEnd(this);
   }
@@ -102,6 +106,8 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
     if (type === FRAME.REQUEST) this.unary?.onRequest(lane, flags, callId, bytes, start, end);
     else if (type === FRAME.CANCEL) calls.cancel(callId, (flags & FLAG.LATE) !== 0);
     else if (type === FRAME.HELLO) this.violation('a second hello');
+    else if (type === FRAME.PING) this.probes.onPing();
+    else if (type === FRAME.PONG && !this.probes.onPong(bytes, start, end)) this.violation('a truncated pong');
     // Frames of unknown types are skipped, because later versions may send them.
     return !this.closed;
   }
@@ -127,7 +133,7 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
   /** Returns the handler for a stream with this preamble; `undefined` if the stream is not allowed. */
   private handlerFor(stream: Stream, kind: number, classNumber: number): StreamHandler | undefined {
     if (kind === STREAM_KIND.CALL)
-      return this.calls && new ServerStreamCall(this.calls, this.heartbeats, stream, classNumber);
+      return this.calls && new ServerStreamCall(this.calls, this.heartbeats, this.probes, stream, classNumber);
     const isControl = stream.id === CONTROL_STREAM_ID;
     if (kind !== (isControl ? STREAM_KIND.CONTROL_LANE : STREAM_KIND.DATA_LANE) || this.laneCount >= LANES_MAX)
       return undefined;
@@ -175,6 +181,7 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
     this.unary = new UnaryCalls(this.calls);
     this.helloTimer.cancel();
     this.answerHello(lane, version, hello);
+    this.probes.onHello(hello.features, { out: lane.out, written: (_mark, now) => lane.flush(now) });
     for (const stream of this.pausedStreams.splice(0)) stream.resume();
     return !this.closed;
   }

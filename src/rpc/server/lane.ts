@@ -6,6 +6,7 @@ import {
   type StreamHandler,
   type TrafficClass,
 } from '../../transport/index.js';
+import type { DelayProbes } from '../messages/delay-probes.js';
 import { appendMessage } from '../messages/payload.js';
 import { writeErrorBody } from '../wire/error-body.js';
 import {
@@ -109,6 +110,7 @@ export class ServerLane implements StreamHandler {
       const message = 'the reply needs a dedicated stream, and the caller allows no more streams';
       throw RpcError.of('STREAM_LIMIT', message, { maybeExecuted: true });
     }
+    this.owner.probes.govern(stream);
     try {
       writePreamble(stream.out, STREAM_KIND.REPLY, 2);
       writeReplyFrame(stream.out, callId, load, encoded, compressed, headers);
@@ -140,6 +142,7 @@ export class ServerLane implements StreamHandler {
 export interface ServerLaneOwner {
   readonly connection: Pick<Connection, 'openStream'>;
   readonly heartbeats: { hasSent: boolean };
+  readonly probes: Pick<DelayProbes, 'govern'>;
   /** Like `FrameSink.onFrame`, with the lane on which the frame has arrived. */
   onLaneFrame(lane: ServerLane, ...frame: Parameters<FrameSink['onFrame']>): boolean;
   onLaneFault(fault: FrameFault | 'ended' | 'reset'): void;

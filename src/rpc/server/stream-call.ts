@@ -6,6 +6,7 @@ import {
   TRAFFIC_CLASSES,
   type TrafficClass,
 } from '../../transport/index.js';
+import type { DelayProbes } from '../messages/delay-probes.js';
 import { compressionOf, messageBytes } from '../messages/payload.js';
 import { MessageQueue } from '../messages/queue.js';
 import { MessageWriter } from '../messages/writer.js';
@@ -36,6 +37,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   streamPermission: string | undefined;
   private readonly calls: ConnectionCalls;
   private readonly heartbeats: Heartbeats;
+  private readonly probes: DelayProbes;
   private readonly stream: Stream;
   private readonly trafficClass: TrafficClass;
   private readonly mayBecomeBulk: boolean;
@@ -52,14 +54,22 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   /** Whether the call counts among those that wait for their first message. */
   private isWaiting = false;
 
-  constructor(calls: ConnectionCalls, heartbeats: Heartbeats, stream: Stream, classNumber: number) {
+  constructor(
+    calls: ConnectionCalls,
+    heartbeats: Heartbeats,
+    probes: DelayProbes,
+    stream: Stream,
+    classNumber: number,
+  ) {
     this.calls = calls;
     this.heartbeats = heartbeats;
+    this.probes = probes;
     this.stream = stream;
     const { clock, limits } = calls.server;
     this.trafficClass = TRAFFIC_CLASSES[classNumber] ?? 'data';
     this.mayBecomeBulk = classNumber === UNDECIDED_CLASS;
     stream.setClass(this.trafficClass);
+    probes.govern(stream);
     this.reader = new RpcFrameReader(stream, this, LIMITS.laneFrameBytesMax);
     this.timer = clock.setTimer(
       limits.helloTimeoutMs,
@@ -72,6 +82,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
 
   onData(data: Buffer, fin: boolean): void {
     this.receivedBytes += data.length;
+    this.probes.onData(this.stream, data.length);
     const fault = this.reader.push(data, fin);
     if (fault === 'later') return;
     if (fault !== undefined) {

@@ -29,6 +29,10 @@ export const FRAME = {
   GOING_AWAY: 0x03,
   /** The server is alive and has nothing to send. Sent to clients with the feature `heartbeat`. */
   HEARTBEAT: 0x04,
+  /** Measures the queueing delay of a transfer. Either side sends it to a peer with the feature `delay`. */
+  PING: 0x05,
+  /** Answers the oldest PING: microseconds on the sender's clock, and the bytes that it has read outside lanes. */
+  PONG: 0x06,
   REQUEST: 0x10,
   REPLY: 0x11,
   ERROR: 0x12,

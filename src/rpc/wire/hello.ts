@@ -19,6 +19,9 @@ const COLLECTIONS_FEATURE = 'collections';
 /** A peer with this feature decodes all marks. */
 const EXACT_FEATURE = 'exact';
 
+/** A peer with this feature answers PING frames. */
+export const DELAY_FEATURE = 'delay';
+
 /** The optional features of the protocol that this code supports. */
 export const FEATURES: readonly string[] = [
   'deflate-raw',
@@ -26,6 +29,7 @@ export const FEATURES: readonly string[] = [
   HEARTBEAT_FEATURE,
   COLLECTIONS_FEATURE,
   EXACT_FEATURE,
+  DELAY_FEATURE,
 ];
 
 export interface Hello {

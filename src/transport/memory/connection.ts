@@ -124,7 +124,8 @@ export class MemoryConnection implements Connection, MemoryStreamCarrier {
     if (this.state === 'closed') return;
     const { counters } = this.endpoint;
     counters.datagramsSent += 1;
-    counters.bytesSent += sizeOf(frames);
+    const bytes = sizeOf(frames);
+    counters.bytesSent += bytes;
     this.path.send(() => {
       // A closed connection does not retransmit after a partition.
       const isLost = this.isLost || (this.state === 'closed' && this.endpoint.network.isCut(this.local, this.remote));
@@ -132,7 +133,7 @@ export class MemoryConnection implements Connection, MemoryStreamCarrier {
       if (this.other === undefined) this.unread.push(frames);
       else if (this.initiator && this.unreachableCauses.has('gone')) this.endpoint.network.reset(this);
       else this.other.receive(frames);
-    });
+    }, bytes);
   }
 
   /** Schedules a retransmission. Closing the connection or {@link onHelloRead} cancels it. */

@@ -92,7 +92,7 @@ export class MemoryNetwork {
    */
   openPath(from: SocketAddress, to: SocketAddress): MemoryPath {
     const { latencyMs, extraDelayMs = () => 0, resendDelayMs = () => 0 } = this.options;
-    const delayMs = () => latencyMs + extraDelayMs(from, to);
+    const delayMs = (bytes?: number): number => latencyMs + extraDelayMs(from, to, bytes);
     const path = new MemoryPath({ clock: this.clock, defer: this.defer, delayMs, resendDelayMs });
     const name = pathName(from, to);
     const others = this.paths.get(name) ?? new Set();
@@ -122,7 +122,7 @@ export class MemoryNetwork {
     };
     const copies = datagramDuplicateRate > 0 && random.float() < datagramDuplicateRate ? 2 : 1;
     for (let copy = 0; copy < copies; copy += 1) {
-      const delayMs = latencyMs + (extraDelayMs?.(from, to) ?? 0);
+      const delayMs = latencyMs + (extraDelayMs?.(from, to, bytes.length) ?? 0);
       if (delayMs > 0) this.clock.setTimer(delayMs, deliver);
       else this.defer(deliver);
     }

@@ -10,10 +10,10 @@ export interface MemoryNetworkOptions {
   /** The delay of each packet in milliseconds. With 0, it arrives in the next event-loop iteration. */
   readonly latencyMs: number;
   /**
-   * Returns an extra delay for one packet in milliseconds, for example to model a retransmission. The packets of a
-   * connection still arrive in order. Default: none.
+   * Returns an extra delay for one packet in milliseconds, for example to model a retransmission or a router's
+   * queue. The packets of a connection still arrive in order. Default: none.
    */
-  readonly extraDelayMs?: ((from: SocketAddress, to: SocketAddress) => number) | undefined;
+  readonly extraDelayMs?: ((from: SocketAddress, to: SocketAddress, bytes?: number) => number) | undefined;
   /**
    * Returns the delay in milliseconds from the end of a partition until the held packets are retransmitted. QUIC backs
    * off exponentially, so this can be as long as they were held. Default: 0.

@@ -5,7 +5,7 @@ export interface PathOptions {
   /** Calls a function in the next event-loop iteration. Used for packets without delay. */
   readonly defer: (run: () => void) => void;
   /** Returns the delay of the next packet. */
-  readonly delayMs: () => number;
+  readonly delayMs: (bytes?: number) => number;
   /** See `MemoryNetworkOptions.resendDelayMs`. */
   readonly resendDelayMs: (heldMs: number) => number;
 }
@@ -32,9 +32,9 @@ export class MemoryPath {
     return this.waiting.length === 0;
   }
 
-  send(deliver: () => void): void {
+  send(deliver: () => void, bytes = 0): void {
     const { clock, delayMs } = this.options;
-    const arrivalMs = clock.nowMs() + delayMs();
+    const arrivalMs = clock.nowMs() + delayMs(bytes);
     if (this.isResending) this.resendBy(arrivalMs);
     this.lastArrivalMs = Math.max(this.lastArrivalMs, arrivalMs);
     this.waiting.push({ atMs: this.lastArrivalMs, deliver });

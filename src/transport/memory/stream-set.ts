@@ -168,7 +168,7 @@ export class MemoryStreamSet {
   }
 
   private sendFrom(stream: MemoryStream, bytesMax: number): void {
-    const bytes = Math.min(bytesMax, stream.creditBytes);
+    const bytes = stream.admit(Math.min(bytesMax, stream.creditBytes));
     if (bytes > 0) {
       const data = Buffer.from(stream.out.view(bytes));
       stream.consume(bytes);
@@ -180,7 +180,7 @@ export class MemoryStreamSet {
       this.scheduler.sent(stream.id, bytes, stream.flushedBytes);
       if (fin) this.finish(stream);
     }
-    if (bytes < bytesMax) this.scheduler.blocked(stream.id);
+    if (bytes === 0 || (bytes < bytesMax && stream.creditBytes === 0)) this.scheduler.blocked(stream.id);
     stream.notifyIfDrained();
   }
 

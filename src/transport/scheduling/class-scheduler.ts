@@ -101,7 +101,7 @@ export class TrafficClassScheduler implements SendScheduler {
     stream.bytesWaiting = bytesWaiting;
     stream.quantumLeftBytes -= bytes;
     if (bytes === 0) this.blocked(streamId);
-    else if (stream.quantumLeftBytes < 1) stream.unlink();
+    else if (stream.quantumLeftBytes < 1 || bytes < this.picked.bytesMax) stream.unlink();
     this.updateMembership(stream);
   }
 

@@ -98,7 +98,8 @@ export class TcpStream extends BaseStream {
     else if (link.isEnded || !http2Stream.writable || (this.writingBytes > 0 && !isLast)) return;
     else if (link.isCongested && !isLast) host.sendWhenDrained(this);
     else {
-      const size = Math.min(this.flushedBytes, WRITE_BYTES_MAX);
+      const wanted = Math.min(this.flushedBytes, WRITE_BYTES_MAX);
+      const size = isLast ? wanted : this.admit(wanted);
       if (size > 0) {
         link.onStreamWrite();
         this.writingBytes += size;

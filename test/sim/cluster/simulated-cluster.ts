@@ -35,6 +35,7 @@ import {
   testIdentity,
 } from '../../../src/testing/index.js';
 import type { MemoryEndpoint } from '../../../src/transport/memory/endpoint.js';
+import type { MemoryNetworkOptions } from '../../../src/transport/memory/index.js';
 import { checkOptions as checkWorker } from '../../../src/worker/options.js';
 import { Worker } from '../../../src/worker/worker.js';
 
@@ -61,13 +62,13 @@ export class SimulatedCluster {
    * @param segmentBytes size of the log's segments. If set, the directors have disks. Otherwise they keep everything in
    * memory.
    */
-  constructor(seed: string, options: Options = {}, segmentBytes?: number) {
+  constructor(seed: string, options: Options = {}, segmentBytes?: number, network: Partial<MemoryNetworkOptions> = {}) {
     this.segmentBytes = segmentBytes;
     this.random = new Prng(seed);
     this.options = options;
     // Exponential backoff, as in QUIC.
     const resendDelayMs = (heldMs: number): number => heldMs;
-    this.network = createMemoryNetwork({ clock: this.clock, random: this.random, resendDelayMs });
+    this.network = createMemoryNetwork({ clock: this.clock, random: this.random, resendDelayMs, ...network });
   }
 
   /** The only director of a cluster. The cluster ends with it, and a later director bootstraps a new one. */

@@ -137,7 +137,12 @@ export class QuicStreamWriter {
   /** Returns how many bytes quiche has accepted, or -1 if the stream has ended. */
   private writeFrom(native: NativeConnection, stream: BaseStream, bytesMax: number): number {
     const { out } = stream;
-    const chunk = out.view(bytesMax);
+    const admitted = stream.admit(bytesMax);
+    if (admitted === 0) {
+      this.scheduler.blocked(stream.id);
+      return 0;
+    }
+    const chunk = out.view(admitted);
     const isLast = stream.ending && chunk.length === out.length;
     let accepted: number;
     try {

@@ -2871,7 +2871,7 @@ interface MemoryNetworkOptions {
     readonly datagramDuplicateRate?: number | undefined;
     readonly datagramLossRate: number;
     readonly earlyData: boolean;
-    readonly extraDelayMs?: ((from: SocketAddress, to: SocketAddress) => number) | undefined;
+    readonly extraDelayMs?: ((from: SocketAddress, to: SocketAddress, bytes?: number) => number) | undefined;
     readonly handshakeTimeoutMs: number;
     readonly idleTimeoutMs: number;
     readonly isTurnOver?: (() => boolean) | undefined;
@@ -2892,7 +2892,7 @@ class MemoryPath {
     hold(): void;
     get isEmpty(): boolean;
     release(): void;
-    send(deliver: () => void): void;
+    send(deliver: () => void, bytes?: number): void;
 }
 
 interface MemoryStreamCarrier {
@@ -4651,7 +4651,7 @@ interface PathContext extends BatchedSocket {
 interface PathOptions {
     readonly clock: Clock;
     readonly defer: (run: () => void) => void;
-    readonly delayMs: () => number;
+    readonly delayMs: (bytes?: number) => number;
     readonly resendDelayMs: (heldMs: number) => number;
 }
 

@@ -1,0 +1,79 @@
+import type { Clock, SendBuffer } from '../../base/index.js';
+import { type Stream, TransferGate } from '../../transport/index.js';
+import { beginFrame, endFrame, FRAME, writeEmptyFrame } from '../wire/frame.js';
+import { DELAY_FEATURE } from '../wire/hello.js';
+
+/** Carries the probes of a connection's {@link TransferGate} on the control lane, and answers those of the peer. */
+export class DelayProbes {
+  /** Bytes that have passed the peer's gate and were read here. */
+  private receivedBytes = 0;
+  private readonly gate: TransferGate;
+  private readonly clock: Clock;
+  private readonly originMs: number;
+  private lane: ProbeLane | undefined;
+
+  constructor(clock: Clock) {
+    this.clock = clock;
+    this.gate = new TransferGate(clock);
+    this.originMs = clock.nowMs();
+  }
+
+  /** Makes the stream of a call or reply yield to queueing delay, unless its class is `control`. */
+  govern(stream: Stream): void {
+    if (stream.trafficClass !== 'control') stream.setGate?.(this.gate);
+  }
+
+  /** Data was read from the stream of a call or reply. */
+  onData(stream: Stream, bytes: number): void {
+    if (stream.trafficClass !== 'control') this.receivedBytes += bytes;
+  }
+
+  onHello(features: readonly string[], lane: ProbeLane): void {
+    if (!features.includes(DELAY_FEATURE)) {
+      this.gate.disable();
+      return;
+    }
+    this.lane = lane;
+    this.gate.enable(() => {
+      const mark = lane.out.length;
+      writeEmptyFrame(lane.out, FRAME.PING, 0, 0);
+      lane.written(mark, true);
+    });
+  }
+
+  onPing(): void {
+    const { lane } = this;
+    if (lane === undefined) return;
+    const { out } = lane;
+    const mark = beginFrame(out, FRAME.PONG, 0, 0);
+    const at = out.reserve(2 * FIELD_BYTES);
+    out.bytes.writeUIntBE(Math.round(1_000 * (this.clock.nowMs() - this.originMs)) % FIELD_RANGE, at, FIELD_BYTES);
+    out.bytes.writeUIntBE(this.receivedBytes % FIELD_RANGE, at + FIELD_BYTES, FIELD_BYTES);
+    out.commit(2 * FIELD_BYTES);
+    endFrame(out, mark);
+    lane.written(mark, false);
+  }
+
+  /** Returns false if the body is truncated. */
+  onPong(bytes: Buffer, start: number, end: number): boolean {
+    if (end - start < 2 * FIELD_BYTES) return false;
+    this.gate.onAnswer(
+      bytes.readUIntBE(start, FIELD_BYTES) / 1_000,
+      bytes.readUIntBE(start + FIELD_BYTES, FIELD_BYTES),
+    );
+    return true;
+  }
+
+  close(): void {
+    this.gate.disable();
+  }
+}
+
+interface ProbeLane {
+  readonly out: SendBuffer;
+  /** Sends the frame that begins at `mark`. */
+  written(mark: number, now: boolean): void;
+}
+
+const FIELD_BYTES = 6;
+const FIELD_RANGE = 2 ** (8 * FIELD_BYTES);

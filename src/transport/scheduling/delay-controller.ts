@@ -1,0 +1,228 @@
+/**
+ * Sizes the send window of a connection's transfers so that they fill the path but not its queue, in the manner of
+ * LEDBAT++ (RFC 6817 and draft-irtf-iccrg-ledbat-plus-plus). Its input is the one-way delay of probes that travel
+ * behind the data:
+ *
+ * ```
+ *   one-way delay = base (distance and clock offset) + foreign queue + own queue
+ * ```
+ *
+ * A lost packet or a busy event loop can only add to a sample. So one low sample proves that the queue is short and
+ * grows the window, while shrinking it takes a round trip of high ones. Loss is left to the transport's congestion
+ * control, which still applies.
+ *
+ * Only a *pause* in sending shows which part of the delay is not ours. Pauses begin at multiples of the wall clock, so
+ * that all transfers on a path pause together and none mistakes another's queue for a foreign one.
+ */
+export class DelayController {
+  /** How many bytes may be in flight. */
+  windowBytes = WINDOW_BYTES_INITIAL;
+  private rttMsMin = Number.POSITIVE_INFINITY;
+  private smoothedRttMs = 0;
+  private baseMs = Number.POSITIVE_INFINITY;
+  /** The queueing delay that remains while this side pauses. */
+  private foreignMs = 0;
+  /** The window at the last decrease. Far above it, the path has changed and slow start resumes. */
+  private congestedBytes = 0;
+  private excess: Excess | undefined;
+  /** Decreases since the last sample within the target. */
+  private decreases = 0;
+  /** Whether the delay has limited the window since the last pause. */
+  private isDelayLimited = false;
+  private pause: Pause | undefined;
+  /** The queueing delays of the last pauses, newest first. */
+  private pausedQueuesMs: readonly number[] = [];
+  private queueMs = 0;
+  private lastWallMs = 0;
+
+  /** Whether transfers must wait, and only probes are sent. */
+  get isPaused(): boolean {
+    return this.pause !== undefined;
+  }
+
+  /** The pacing rate. A window that is sent in one burst would queue for a round trip. */
+  get bytesPerMs(): number {
+    return (PACING_GAIN * this.windowBytes) / Math.max(1, this.smoothedRttMs);
+  }
+
+  /** Begins a pause if one is due. Call it every few milliseconds while data waits. */
+  onTick(nowMs: number, wallMs: number): void {
+    const { lastWallMs } = this;
+    this.lastWallMs = wallMs;
+    if (this.pause !== undefined || !(this.isDelayLimited || this.foreignMs > 0)) return;
+    const periodMs = this.pausePeriodMs();
+    if (Math.floor(wallMs / periodMs) === Math.floor(lastWallMs / periodMs)) return;
+    const drainedMs = nowMs + Math.min(this.queueMs, this.allowedMs) + TARGET_MS;
+    this.pause = { startMs: nowMs, drainedMs, queueMs: Number.POSITIVE_INFINITY, lastArrival: undefined };
+    this.excess = undefined;
+  }
+
+  onSample(sample: DelaySample): void {
+    const oneWayMs = sample.arrivedMs - sample.sentMs;
+    this.rttMsMin = Math.min(this.rttMsMin, sample.rttMs);
+    // It rises slowly and falls quickly, so that a stall of either process does not slow the pacer.
+    const risenMs = Math.max(this.rttMsMin, (1 + RTT_RISE) * this.smoothedRttMs);
+    this.smoothedRttMs = Math.min(
+      risenMs,
+      this.smoothedRttMs === 0 ? risenMs : (3 * this.smoothedRttMs + sample.rttMs) / 4,
+    );
+    // The round trip bounds the queue, which cancels the drift between the two clocks.
+    this.queueMs = Math.max(0, Math.min(oneWayMs - this.baseMs, sample.rttMs - this.rttMsMin));
+    this.baseMs = oneWayMs - this.queueMs;
+    this.foreignMs = this.queueMs > this.targetMs / 2 ? Math.min(this.foreignMs, this.queueMs) : 0;
+    if (this.pause !== undefined) this.measure(this.pause, sample);
+    else if (this.queueMs <= this.allowedMs) this.grow(sample);
+    else this.shrink(sample);
+  }
+
+  private get targetMs(): number {
+    return Math.max(TARGET_MS, TARGET_RTT_SHARE * this.rttMsMin);
+  }
+
+  /** Flows share a link as they share its queue, so matching a foreign queue claims half of the link. */
+  private get allowedMs(): number {
+    const { foreignMs, targetMs } = this;
+    return foreignMs === 0 ? targetMs : foreignMs + Math.max(targetMs, foreignMs + this.rttMsMin / 2);
+  }
+
+  /** The window with which the sample would have had the allowed delay. */
+  private windowFor({ flightBytes, rttMs }: DelaySample): number {
+    return flightBytes * Math.min(2, 1 + (this.allowedMs - this.queueMs) / Math.max(1, rttMs)) + FAIRNESS_BYTES;
+  }
+
+  private grow(sample: DelaySample): void {
+    const isSlowStart = this.windowBytes > 2 * this.congestedBytes && this.queueMs - this.foreignMs < this.targetMs / 2;
+    const gain = this.smoothedRttMs > LONG_RTT_MS ? SLOW_START_GAIN.long : SLOW_START_GAIN.short;
+    this.windowBytes = Math.max(this.windowBytes, this.windowFor(sample), isSlowStart ? gain * sample.flightBytes : 0);
+    this.excess = undefined;
+    this.decreases = 0;
+  }
+
+  private shrink(sample: DelaySample): void {
+    const { arrivedMs } = sample;
+    this.excess ??= { firstMs: arrivedMs, lastMs: arrivedMs, reads: 1, queueMs: this.queueMs, windowBytes: 0 };
+    const { excess } = this;
+    // A busy receiver reads many probes in one go, and only the last of them has not waited for it.
+    const isNewRead = arrivedMs - excess.lastMs >= 1;
+    if (isNewRead && excess.reads >= EXCESS_READS && arrivedMs - excess.firstMs >= this.rttMsMin + excess.queueMs) {
+      const windowBytes = Math.min(this.windowBytes, excess.windowBytes);
+      this.windowBytes = Math.max(WINDOW_BYTES_MIN, this.windowBytes / 2, windowBytes);
+      this.congestedBytes = this.windowBytes;
+      this.decreases += 1;
+      this.isDelayLimited = true;
+      this.excess = undefined;
+      return;
+    }
+    if (isNewRead) {
+      excess.reads += 1;
+      excess.lastMs = arrivedMs;
+    }
+    excess.queueMs = Math.min(excess.queueMs, this.queueMs);
+    excess.windowBytes = Math.max(excess.windowBytes, this.windowFor(sample));
+  }
+
+  /** A power of two, so that the pauses of transfers with different periods coincide. */
+  private pausePeriodMs(): number {
+    const { pausedQueuesMs, targetMs } = this;
+    const isInDoubt =
+      pausedQueuesMs.length === 0 || Math.max(...pausedQueuesMs) > targetMs / 2 || this.decreases >= DECREASES_IN_DOUBT;
+    const shortMs = Math.max(PAUSE_PERIOD_MS, PAUSE_PERIOD_ROUND_TRIPS * (this.rttMsMin + 2 * this.allowedMs));
+    return 2 ** Math.ceil(Math.log2(shortMs)) * (isInDoubt ? 1 : SETTLED_PERIODS);
+  }
+
+  /**
+   * A pause ends when the queue is gone, or when our data has stopped arriving although it is not. The second test
+   * matters because a transport keeps sending from its own buffer after the pause has begun.
+   */
+  private measure(pause: Pause, sample: DelaySample): void {
+    if (sample.sentMs < pause.startMs) return;
+    pause.queueMs = Math.min(pause.queueMs, this.queueMs);
+    const last = pause.lastArrival ?? sample;
+    const hasArrived = sample.receivedBytes - last.receivedBytes > sample.sentBytes - last.sentBytes;
+    pause.lastArrival = hasArrived ? sample : last;
+    if (sample.sentMs < pause.drainedMs) return;
+    const isSilent =
+      sample.arrivedMs - pause.lastArrival.arrivedMs >= Math.max(SILENCE_MS, this.rttMsMin + pause.queueMs);
+    if (pause.queueMs <= this.targetMs / 2 || isSilent) this.endPause(pause.queueMs);
+  }
+
+  private endPause(queueMs: number): void {
+    const previousMs = Math.max(0, ...this.pausedQueuesMs);
+    const recentMs = [queueMs, ...this.pausedQueuesMs].slice(0, ROUTE_PAUSES);
+    this.pausedQueuesMs = recentMs;
+    this.pause = undefined;
+    this.isDelayLimited = false;
+    this.decreases = 0;
+    // A short queue may belong to a transfer whose clock differs from ours. It counts only when it is seen twice,
+    // because two such transfers would otherwise outbid each other.
+    const confirmedMs = queueMs > FOREIGN_AT_ONCE_MS ? queueMs : Math.min(queueMs, previousMs);
+    this.foreignMs = confirmedMs > this.targetMs / 2 ? confirmedMs : 0;
+    if (this.foreignMs === 0) return;
+    if (recentMs.length < ROUTE_PAUSES || Math.max(...recentMs) - Math.min(...recentMs) > ROUTE_SPREAD_MS) return;
+    // Queues vary, so a constant delay is a longer route.
+    this.baseMs += this.foreignMs;
+    this.rttMsMin += this.foreignMs;
+    this.foreignMs = 0;
+    this.pausedQueuesMs = [];
+  }
+}
+
+/** An answered probe. */
+export interface DelaySample {
+  /** When it was sent, on this node's clock. */
+  readonly sentMs: number;
+  /** When the peer read it, on the peer's clock. */
+  readonly arrivedMs: number;
+  readonly rttMs: number;
+  /** The bytes in flight when it was sent. */
+  readonly flightBytes: number;
+  /** All bytes that were sent before it, and all that the peer had read when it arrived. */
+  readonly sentBytes: number;
+  readonly receivedBytes: number;
+}
+
+/** Consecutive samples above the allowed delay. Times are on the peer's clock. */
+interface Excess {
+  readonly firstMs: number;
+  lastMs: number;
+  reads: number;
+  /** The lowest delay among them, and the largest window that one of them justifies. */
+  queueMs: number;
+  windowBytes: number;
+}
+
+interface Pause {
+  readonly startMs: number;
+  /** When the queues of all transfers that pause together should be gone. */
+  readonly drainedMs: number;
+  /** The lowest queueing delay so far. */
+  queueMs: number;
+  /** The last probe before which data from before the pause was still arriving. */
+  lastArrival: DelaySample | undefined;
+}
+
+/** The queueing delay that transfers may cause. Long paths get a share of their round trip, for their jitter. */
+const TARGET_MS = 6;
+const TARGET_RTT_SHARE = 0.1;
+/** The initial congestion window of QUIC (RFC 9002, section 7.2). */
+const WINDOW_BYTES_INITIAL = 14_720;
+const WINDOW_BYTES_MIN = 4 * 1024;
+/** An additive increase, with which the windows of transfers on one path converge. */
+const FAIRNESS_BYTES = 1_024;
+/** Doubling ends with a queue of up to one round trip, so it is used only where round trips are expensive. */
+const SLOW_START_GAIN = { short: 1.5, long: 2 };
+const LONG_RTT_MS = 50;
+const PACING_GAIN = 1.25;
+const RTT_RISE = 1 / 32;
+const EXCESS_READS = 3;
+/** When so many decreases have not shortened the queue, it is probably not ours. */
+const DECREASES_IN_DOUBT = 3;
+const PAUSE_PERIOD_MS = 512;
+const PAUSE_PERIOD_ROUND_TRIPS = 4;
+/** Pauses are this many times rarer while the queue is known to be ours. */
+const SETTLED_PERIODS = 8;
+/** Longer than the gap between two TLS records on a slow link. */
+const SILENCE_MS = 30;
+const FOREIGN_AT_ONCE_MS = 64;
+const ROUTE_PAUSES = 3;
+const ROUTE_SPREAD_MS = 1;

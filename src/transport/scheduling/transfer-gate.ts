@@ -1,0 +1,174 @@
+import type { Clock, Timer } from '../../base/index.js';
+import type { SendGate, Stream } from '../connection.js';
+import { DelayController, type DelaySample } from './delay-controller.js';
+
+/**
+ * Limits the streams of one connection to the window of a {@link DelayController}, and decides when to probe.
+ *
+ * A probe passes the same router queues as the data before it. So its answer both measures them and proves that this
+ * data has left the network, delivered or not. Neither a lost data packet nor an unread stream blocks the window.
+ */
+export class TransferGate implements SendGate {
+  private readonly controller = new DelayController();
+  private readonly clock: Clock;
+  /** `undefined` until the peer is known to answer probes. */
+  private sendProbe: (() => void) | undefined;
+  private isDisabled = false;
+  /** Unanswered probes, oldest first. */
+  private readonly probes: Pick<DelaySample, 'sentMs' | 'sentBytes' | 'flightBytes'>[] = [];
+  private waiting = new Set<Stream>();
+  /** All bytes so far, those before the last probe, and those before the last answered one. */
+  private sentBytes = 0;
+  private probedBytes = 0;
+  private clearedBytes = 0;
+  /** What the pacer allows now. */
+  private creditBytes = 0;
+  private creditedMs = Number.NEGATIVE_INFINITY;
+  private timer: Timer | undefined;
+  private timerMs = 0;
+  private isProbeDeferred = false;
+
+  constructor(clock: Clock) {
+    this.clock = clock;
+  }
+
+  /** The peer answers probes. Until then, only the initial window is sent. */
+  enable(sendProbe: () => void): void {
+    this.sendProbe = sendProbe;
+    if (this.waiting.size > 0) this.probe();
+    this.schedule();
+  }
+
+  /** Admits everything from now on, because the peer does not answer probes or the connection has ended. */
+  disable(): void {
+    this.isDisabled = true;
+    this.sendProbe = undefined;
+    this.timer?.cancel();
+    this.wake();
+  }
+
+  admit(stream: Stream, bytes: number): number {
+    if (this.isDisabled) return bytes;
+    // Small messages do not wait behind a transfer.
+    if (stream.out.length <= SMALL_BYTES && this.freeBytes + OVERDRAFT_BYTES >= bytes) return bytes;
+    if (this.waiting.size === 0 && this.creditBytes < bytes) this.addCredit(TICK_MS);
+    if (this.isOpen) return Math.floor(Math.min(bytes, this.freeBytes, this.creditBytes));
+    this.waiting.add(stream);
+    // On a short path, waiting for the next tick would take longer than the round trip.
+    if (4 * this.unprobedBytes >= this.controller.windowBytes) this.deferProbe();
+    this.schedule();
+    return 0;
+  }
+
+  onSent(bytes: number): void {
+    this.sentBytes += bytes;
+    this.creditBytes = Math.max(0, this.creditBytes - bytes);
+    if (this.timer === undefined) this.schedule();
+  }
+
+  /** The peer has answered the oldest probe; see {@link DelaySample}. An answer without a probe is ignored. */
+  onAnswer(arrivedMs: number, receivedBytes: number): void {
+    const probe = this.probes.shift();
+    if (probe === undefined) return;
+    this.clearedBytes = probe.sentBytes;
+    this.controller.onSample({ arrivedMs, receivedBytes, rttMs: this.clock.nowMs() - probe.sentMs, ...probe });
+    if (this.timerMs > TICK_MS) {
+      this.timer?.cancel();
+      this.timer = undefined;
+    }
+    this.schedule();
+    this.release();
+  }
+
+  private get freeBytes(): number {
+    return this.controller.windowBytes - (this.sentBytes - this.clearedBytes);
+  }
+
+  private get unprobedBytes(): number {
+    return this.sentBytes - this.probedBytes;
+  }
+
+  private get isOpen(): boolean {
+    return !this.controller.isPaused && Math.min(this.freeBytes, this.creditBytes) >= SEND_BYTES_MIN;
+  }
+
+  private get isActive(): boolean {
+    return this.waiting.size > 0 || this.unprobedBytes >= SMALL_BYTES || this.controller.isPaused;
+  }
+
+  /** Credits the time that has passed, up to a burst of `burstMs`. */
+  private addCredit(burstMs: number): void {
+    const nowMs = this.clock.nowMs();
+    const { bytesPerMs } = this.controller;
+    const burstBytes = Math.max(SMALL_BYTES, burstMs * bytesPerMs, this.creditBytes);
+    this.creditBytes = Math.min(burstBytes, this.creditBytes + (nowMs - this.creditedMs) * bytesPerMs);
+    this.creditedMs = nowMs;
+  }
+
+  private release(): void {
+    if (this.waiting.size === 0) return;
+    // Data that waited only for the pacer loses nothing when a busy event loop runs the timer late.
+    const wasPaced = this.creditBytes < SEND_BYTES_MIN && !this.controller.isPaused;
+    this.addCredit(wasPaced ? LATE_MS_MAX : TICK_MS);
+    this.creditBytes = Math.min(this.creditBytes, this.controller.windowBytes);
+    if (this.isOpen) this.wake();
+  }
+
+  private wake(): void {
+    const { waiting } = this;
+    this.waiting = new Set();
+    for (const stream of waiting) stream.flush();
+  }
+
+  /** Probes slow down while they are unanswered, so their number grows only logarithmically with the silence. */
+  private probeIntervalMs(nowMs: number): number {
+    return (nowMs - (this.probes[0]?.sentMs ?? nowMs)) / PROBES_PER_ROUND_TRIP;
+  }
+
+  private schedule(): void {
+    if (this.timer !== undefined || this.sendProbe === undefined || !this.isActive) return;
+    const awaitsAnswer = this.controller.isPaused || this.freeBytes < SEND_BYTES_MIN;
+    this.timerMs = Math.max(TICK_MS, awaitsAnswer ? this.probeIntervalMs(this.clock.nowMs()) : 0);
+    this.timer = this.clock.setTimer(this.timerMs, this.tick);
+  }
+
+  /** Probes continue while data waits. They reveal a lost one, and give a busy receiver a fresh one to read. */
+  private readonly tick = (): void => {
+    const nowMs = this.clock.nowMs();
+    this.timer = undefined;
+    for (const stream of this.waiting) if (stream.out.length === 0) this.waiting.delete(stream);
+    if (!this.isActive) return;
+    this.controller.onTick(nowMs, this.clock.wallMs());
+    const lastMs = this.probes.at(-1)?.sentMs;
+    if (lastMs === undefined || nowMs - lastMs >= Math.max(TICK_MS / 2, this.probeIntervalMs(lastMs))) this.probe();
+    this.schedule();
+    this.release();
+  };
+
+  /** The probe has priority, so it would overtake the data of this event-loop iteration. */
+  private deferProbe(): void {
+    if (this.isProbeDeferred) return;
+    this.isProbeDeferred = true;
+    this.clock.defer?.(() => {
+      this.isProbeDeferred = false;
+      if (this.unprobedBytes > 0) this.probe();
+    });
+  }
+
+  private probe(): void {
+    if (this.sendProbe === undefined) return;
+    const { sentBytes } = this;
+    this.probes.push({ sentMs: this.clock.nowMs(), sentBytes, flightBytes: sentBytes - this.clearedBytes });
+    this.probedBytes = sentBytes;
+    this.sendProbe();
+  }
+}
+
+const TICK_MS = 4;
+const LATE_MS_MAX = 100;
+const PROBES_PER_ROUND_TRIP = 8;
+/** Less would be sent in packets that are mostly headers. */
+const SEND_BYTES_MIN = 1_024;
+/** Streams with no more than `SMALL_BYTES` to send may exceed the window, together by `OVERDRAFT_BYTES`. */
+const SMALL_BYTES = 4 * 1024;
+const OVERDRAFT_BYTES = 16 * 1024;
