@@ -47,12 +47,15 @@ export interface Connection {
   /**
    * Opens a stream in state `early` or `open`. The peer sees the stream when its first byte arrives.
    *
+   * A stream cannot move to another socket. With `mayBecomeBulk`, a transport that has a socket per class uses the one
+   * for bulk from the start.
+   *
    * @returns `undefined` in any other state, or when the peer's stream limit is reached
    */
   openStream(
     trafficClass: TrafficClass,
     handler: StreamHandler,
-    options?: { readonly unidirectional?: boolean },
+    options?: { readonly unidirectional?: boolean; readonly mayBecomeBulk?: boolean },
   ): Stream | undefined;
   /** How many more streams of each kind this side may open now. Network transports only. */
   streamsLeft?(): StreamsLeft;

@@ -41,7 +41,7 @@ export class ClientLane implements StreamHandler {
   private readonly reader: RpcFrameReader;
   private readonly owner: ClientLaneOwner;
   /** All bytes that were ever written to the lane. */
-  private queuedBytes = 0;
+  private queuedBytes: number;
   /** The number of requests that wait for the end of this event-loop iteration. */
   private batched = 0;
 
@@ -49,6 +49,7 @@ export class ClientLane implements StreamHandler {
     this.stream = stream;
     this.owner = owner;
     this.out = stream.out;
+    this.queuedBytes = stream.out.length;
     this.trafficClass = stream.trafficClass;
     this.reader = new RpcFrameReader(stream, owner, LANE_LENGTH_MAX);
     stream.setHandler(this);
@@ -240,11 +241,12 @@ function openLane(
 ): ClientLane | undefined {
   const stream = connection.openStream(trafficClass, SILENT_STREAM_HANDLER);
   if (stream === undefined) return undefined;
-  const lane = new ClientLane(stream, owner);
   const isControl = trafficClass === 'control';
-  const mark = lane.out.length;
-  writePreamble(lane.out, isControl ? STREAM_KIND.CONTROL_LANE : STREAM_KIND.DATA_LANE, isControl ? 0 : 1);
-  lane.written(mark, false);
+  writePreamble(stream.out, isControl ? STREAM_KIND.CONTROL_LANE : STREAM_KIND.DATA_LANE, isControl ? 0 : 1);
+  const lane = new ClientLane(stream, owner);
+  // Over TCP, the first byte of a class costs a TLS handshake, and many connections only ever carry control calls. So
+  // there the preamble is sent with the lane's first frame.
+  if (connection.protocol !== 'tcp') stream.flush();
   return lane;
 }
 

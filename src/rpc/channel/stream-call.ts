@@ -62,7 +62,8 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
     defaultClass: TrafficClass,
   ) {
     const trafficClass = options?.priority ?? defaultClass;
-    const stream = connection.connection?.openStream(trafficClass, SILENT_STREAM_HANDLER);
+    const mayBecomeBulk = options?.priority === undefined;
+    const stream = connection.connection?.openStream(trafficClass, SILENT_STREAM_HANDLER, { mayBecomeBulk });
     const { lanes } = connection;
     if (stream === undefined || lanes === undefined) {
       throw RpcError.of('STREAM_LIMIT', `${connection.name} allows no more streams at the moment`);
@@ -83,14 +84,14 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
       connection,
       lanes.compressionOf(method, options),
       connection.options.clock,
-      options?.priority === undefined,
+      mayBecomeBulk,
     );
     if (this.id < 0) {
       stream.reset(CLOSE_CODES.CANCELLED);
       throw RpcError.of('CALLS_EXHAUSTED', `too many calls to ${connection.name} are in flight`);
     }
     try {
-      const isOpenEnded = options?.priority === undefined && trafficClass === 'data';
+      const isOpenEnded = mayBecomeBulk && trafficClass === 'data';
       writePreamble(
         stream.out,
         STREAM_KIND.CALL,

@@ -110,14 +110,13 @@ export class TcpConnection implements Connection, TcpLinkOwner, TcpStreamCarrier
   openStream(
     trafficClass: TrafficClass,
     handler: StreamHandler,
-    options?: { readonly unidirectional?: boolean },
+    options?: Parameters<Connection['openStream']>[2],
   ): Stream | undefined {
     if (this.state !== 'open') return undefined;
-    return this.streams.open(
-      trafficClass,
-      handler,
-      options?.unidirectional === true ? 'unidirectional' : 'bidirectional',
-    );
+    const kind = options?.unidirectional === true ? 'unidirectional' : 'bidirectional';
+    const stream = this.streams.open(options?.mayBecomeBulk === true ? 'bulk' : trafficClass, handler, kind);
+    stream?.setClass(trafficClass);
+    return stream;
   }
 
   close(code: number, reason: string): void {

@@ -139,8 +139,8 @@ export class TcpStreamSet implements TcpStreamHost {
   announce(stream: TcpStream): void {
     if (stream.isAnnounced || !this.isOpen || !this.byId.has(stream.id)) return;
     stream.isAnnounced = true;
-    if (this.carrier.initiator) this.sendRequest(stream, stream.trafficClass);
-    else this.carrier.linkFor('control')?.notify(NOTICE.OPEN, stream.id, TRAFFIC_CLASSES.indexOf(stream.trafficClass));
+    if (this.carrier.initiator) this.sendRequest(stream, stream.linkClass);
+    else this.carrier.linkFor('control')?.notify(NOTICE.OPEN, stream.id, TRAFFIC_CLASSES.indexOf(stream.linkClass));
   }
 
   announceLater(stream: TcpStream): void {

@@ -15,7 +15,8 @@ import { NOTICE } from './wire.js';
  * responded with a stop, so an END_STREAM that reaches a reader is always a FIN.
  */
 export class TcpStream extends BaseStream {
-  /** The link that carries the stream. A change of class does not move it. */
+  /** The class with which the stream was opened. It selects the link, and a change of class does not move the stream. */
+  readonly linkClass: TrafficClass;
   link: TcpLink | undefined;
   private readonly host: TcpStreamHost;
   private http2Stream: Http2Stream | undefined;
@@ -33,6 +34,7 @@ export class TcpStream extends BaseStream {
   constructor(host: TcpStreamHost, id: number, isOwn: boolean, trafficClass: TrafficClass, handler: StreamHandler) {
     super(id, isOwn, trafficClass, handler, host.buffers);
     this.host = host;
+    this.linkClass = trafficClass;
   }
 
   /** Whether there is more to deliver to the handler. */

@@ -1157,6 +1157,7 @@ interface Connection {
     readonly local: SocketAddress;
     openStream(trafficClass: TrafficClass, handler: StreamHandler, options?: {
         readonly unidirectional?: boolean;
+        readonly mayBecomeBulk?: boolean;
     }): Stream | undefined;
     readonly peer: PeerIdentity | undefined;
     readonly protocol?: 'quic' | 'tcp';

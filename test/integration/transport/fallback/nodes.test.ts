@@ -6,6 +6,7 @@ import { fallbacksOf, formatTransports } from '../../../../src/admin/index.js';
 import { freePorts } from '../../../../src/cli/supervise/free-ports.js';
 import {
   ClusterClient,
+  clientStream,
   connectDirectors,
   DevelopmentCa,
   Director,
@@ -20,10 +21,15 @@ import {
   unary,
   Worker,
 } from '../../../../src/index.js';
+import { RpcChannel } from '../../../../src/node/index.js';
+import { serviceClient } from '../../../../src/rpc/index.js';
+import { systemClock, systemRandom } from '../../../../src/system/index.js';
 import { failureOf } from '../../rpc/world.js';
 import { until } from '../quic/support.js';
+import { tcpEndpoint } from '../tcp/support.js';
 
 const Echo = defineService('echo', { echo: unary<string, string>() });
+const Upload = defineService('upload', { count: clientStream<string, number>() });
 const PATIENT = { timeoutMs: 120_000 };
 
 describe('nodes with the TCP fallback', () => {
@@ -81,6 +87,33 @@ describe('nodes with the TCP fallback', () => {
     expect(fallbacksOf(reports)).to.deep.equal([
       { what: 'TLS over TCP replaces QUIC on w1', todo: 'transport.protocol is "tcp"' },
     ]);
+  });
+
+  it('open each TCP link when it is first needed, and keep streams off the link of small calls', async () => {
+    const directors = formatAddress((await startDirector('tcp')).address);
+    const count = async (texts: AsyncIterable<string>): Promise<number> => {
+      let length = 0;
+      for await (const text of texts) length += text.length;
+      return length;
+    };
+    const services = [implement(Echo, { echo: (text) => text }), implement(Upload, { count })];
+    const own = { join: directors, listen: '127.0.0.1:0', services, registerTimeoutMs: 120_000 };
+    const worker = kept(await Worker.start({ ...(await common('worker', 'w1', 'tcp')), ...own }));
+    const endpoint = kept(await tcpEndpoint('client', 'c1', { tls: (await common('client', 'c1', 'tcp')).tls }));
+    const target = { address: worker.address, role: 'worker' } as const;
+    const parts = { clock: systemClock, random: systemRandom, logger };
+    const channel = kept(new RpcChannel({ endpoint, identity: endpoint.identity, target, ...parts }));
+    const [echo, upload] = [serviceClient(Echo, channel), serviceClient(Upload, channel)];
+    const links = (): number => endpoint.counters.handshakesFull + endpoint.counters.handshakesResumed;
+
+    await echo.echo('', { ...PATIENT, priority: 'control' });
+    await upload.count(['a'], { ...PATIENT, priority: 'bulk' });
+    expect(links()).to.equal(2);
+    expect(await upload.count(['a', 'bc'], PATIENT)).to.equal(3);
+    expect(links()).to.equal(2);
+    // Sequential calls use each lane in turn.
+    for (const text of 'abcdefghij') expect(await echo.echo(text, PATIENT)).to.equal(text);
+    expect(links()).to.equal(3);
   });
 
   it('warn and continue when their TCP port is in use, unless they have no QUIC', async () => {
