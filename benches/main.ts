@@ -59,8 +59,8 @@ async function runSuite(suite: Suite, options: BenchOptions): Promise<number> {
   if (options.profileDir !== undefined) process.stdout.write(`\n${await profileReport(options.profileDir)}\n`);
   if (options.jsonFile !== undefined) await writeFile(options.jsonFile, `${JSON.stringify(rows, null, 2)}\n`);
   if (options.plotFile !== undefined) {
-    const { drawPlot } = await import('./harness/plot.js');
-    await writeFile(options.plotFile, drawPlot(rows, suite.plotted));
+    const { drawPlot, drawTimelines } = await import('./harness/plot.js');
+    await writeFile(options.plotFile, timelines.length > 0 ? drawTimelines(timelines) : drawPlot(rows, suite.plotted));
   }
   if (options.smoke) return 0;
   const goals = suite.goals.map((goal) => (goal.system === 'flotilla' ? { ...goal, system: subject } : goal));

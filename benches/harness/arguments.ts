@@ -33,6 +33,8 @@ export interface BenchOptions {
   readonly ratePerSecond: number | undefined;
   /** Number of calls that the `memory` suite makes. */
   readonly calls: number;
+  /** Number of processes that compete for the CPU while the `snapshot` suite measures. */
+  readonly busyProcesses: number;
   /** Run one round with tiny sizes, to check that the benchmark works. The figures are meaningless. */
   readonly smoke: boolean;
   /** Exit with code 1 when a goal of the suite is missed. */
@@ -98,6 +100,7 @@ export function parseBenchArguments(
     ),
     ratePerSecond: values.rate === undefined ? undefined : numberFlag('rate', values.rate, 0, 1, 10_000_000),
     calls: integerFlag('calls', values.calls, smoke ? 5_000 : 10_000_000, 1_000, 10_000_000_000),
+    busyProcesses: integerFlag('busy', values.busy, 0, 0, 256),
     smoke,
     check: values.check === true,
   };
@@ -124,6 +127,7 @@ options
   --system NAME  run only this system (repeat it or separate names by commas)
   --rate N       start N calls per second, and measure latency from the scheduled start (open loop)
   --calls N      number of calls in the memory suite (default 10000000)
+  --busy N       run N CPU-bound processes during the measurements of the snapshot suite (default 0)
   --datagram N   largest datagram that Flotilla sends, in bytes: 1350 as between machines (default: see the header of a run)
   --long-packets auto|off|bulk|directors|all   transport.longPackets (default auto, which the rpc suite treats as off)
   --buffer N     transport.socketBufferBytes: 212992 is what Linux grants unless net.core.rmem_max was raised
@@ -158,6 +162,7 @@ function parse(argv: readonly string[]) {
         system: { type: 'string', multiple: true },
         rate: { type: 'string' },
         calls: { type: 'string' },
+        busy: { type: 'string' },
         smoke: { type: 'boolean' },
         check: { type: 'boolean' },
         help: { type: 'boolean', short: 'h' },

@@ -1,6 +1,7 @@
 import * as Plot from '@observablehq/plot';
 import { parseHTML } from 'linkedom';
 import type { Row } from './row.js';
+import type { Timeline } from './suite.js';
 
 /**
  * Draws the results as an SVG image: a chart for each metric, with a group of bars for each case and a bar for each system.
@@ -10,7 +11,7 @@ import type { Row } from './row.js';
  * @param metrics what to draw; a case that has none of them is drawn with its first metric
  */
 export function drawPlot(rows: readonly Row[], metrics?: readonly string[]): string {
-  const { document } = parseHTML('<html><body></body></html>') as unknown as { readonly document: object };
+  const document = newDocument();
   const shown = shownRows(rows, metrics ?? [...firstMetrics(rows), 'p99Ms']);
   const charts: string[] = [];
   let top = 0;
@@ -27,8 +28,72 @@ export function drawPlot(rows: readonly Row[], metrics?: readonly string[]): str
       top += Number(chart.getAttribute('height')) + GAP_PX;
     }
   }
-  const size = `width="${WIDTH_PX}" height="${top}" viewBox="0 0 ${WIDTH_PX} ${top}"`;
-  return `<svg xmlns="http://www.w3.org/2000/svg" ${size}><title>Results by system</title><rect width="100%" height="100%" fill="white"/>${charts.join('')}</svg>\n`;
+  return image('Results by system', charts, top);
+}
+
+/** Draws heartbeat latency over time as an SVG image: a chart for each title, with a line for each system. */
+export function drawTimelines(timelines: readonly Timeline[]): string {
+  const labels = [...new Set(timelines.map(({ label }) => label))];
+  const charts = groupBy(timelines, ({ title }) => title).map((group, index) => {
+    const chart = drawLines(group, labels);
+    chart.setAttribute('y', String(index * TIMELINE_PX));
+    return chart.outerHTML;
+  });
+  return image('Heartbeat latency during a snapshot transfer', charts, charts.length * TIMELINE_PX);
+}
+
+/** @param labels those of all charts, which have the same colour for a system */
+function drawLines(timelines: readonly Timeline[], labels: readonly string[]): Chart {
+  const marks = timelines.flatMap(({ label, points, endSeconds }, index) => {
+    const colour = LINE_COLOURS[labels.indexOf(label) % LINE_COLOURS.length] ?? 'black';
+    const legend = { frameAnchor: 'top-right', textAnchor: 'start', dx: 16, dy: 22 * index } as const;
+    return [
+      Plot.line(points, { stroke: colour, strokeWidth: 1.75 }),
+      Plot.dot([[endSeconds, 0]], { fill: colour, symbol: 'triangle', r: 5 }),
+      Plot.text([label], { ...legend, fill: colour, fontWeight: 'bold' }),
+    ];
+  });
+  const chart: unknown = Plot.plot({
+    document: newDocument() as never,
+    width: WIDTH_PX,
+    height: TIMELINE_PX,
+    marginTop: 56,
+    marginRight: 210,
+    marginBottom: 52,
+    marginLeft: 56,
+    x: {
+      label: 'Seconds (the transfer begins at the dashed line and ends at ▲)',
+      zero: true,
+      labelAnchor: 'center',
+      labelArrow: false,
+      labelOffset: 40,
+    },
+    y: { label: null, zero: true, nice: true, grid: true, ticks: 5 },
+    marks: [
+      Plot.text([`Heartbeat round trip (ms): ${timelines[0]?.title}`], {
+        frameAnchor: 'top-left',
+        dx: -40,
+        dy: -38,
+        fontSize: 15,
+        fontWeight: 'bold',
+      }),
+      Plot.ruleY([0]),
+      Plot.ruleX([timelines[0]?.beginSeconds], { strokeDasharray: '3 3' }),
+      ...marks,
+    ],
+  });
+  (chart as Chart).setAttribute('font-size', '13');
+  return chart as Chart;
+}
+
+/** The image has its own background and text colour, so it is readable on light and dark pages. */
+function image(title: string, charts: readonly string[], heightPx: number): string {
+  const size = `width="${WIDTH_PX}" height="${heightPx}" viewBox="0 0 ${WIDTH_PX} ${heightPx}"`;
+  return `<svg xmlns="http://www.w3.org/2000/svg" ${size} color="black"><title>${title}</title><rect width="100%" height="100%" fill="white"/>${charts.join('')}</svg>\n`;
+}
+
+function newDocument(): object {
+  return (parseHTML('<html><body></body></html>') as unknown as { readonly document: object }).document;
 }
 
 /** The rows to draw, in the order of `metrics`. */
@@ -105,7 +170,7 @@ function namesOf(rows: readonly Row[], field: 'case' | 'system' | 'unit'): strin
   return [...new Set(rows.map((row) => row[field]))];
 }
 
-function groupBy(rows: readonly Row[], keyOf: (row: Row) => string): Row[][] {
+function groupBy<T>(rows: readonly T[], keyOf: (row: T) => string): T[][] {
   return [...new Set(rows.map(keyOf))].map((key) => rows.filter((row) => keyOf(row) === key));
 }
 
@@ -117,3 +182,5 @@ const LABEL_GAP_PX = 20;
 const BAR_PX = 16;
 const GROUP_GAP_PX = 10;
 const GAP_PX = 12;
+const TIMELINE_PX = 320;
+const LINE_COLOURS = ['#0072b2', '#008a63', '#a8508a', '#d55e00', '#222222', '#9a7400', '#6a51c4', '#777777'];

@@ -21,6 +21,9 @@ export interface Timeline {
   /** Timelines with the same title share a chart. */
   readonly title: string;
   readonly label: string;
+  /** When the transfer begins and ends. */
+  readonly beginSeconds: number;
+  readonly endSeconds: number;
   readonly points: readonly (readonly [seconds: number, latencyMs: number])[];
 }
 

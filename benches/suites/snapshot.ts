@@ -6,12 +6,14 @@ import { CertificateFiles } from '../harness/certificates.js';
 import type { Progress } from '../harness/progress.js';
 import { type Figure, medianRows, type Row } from '../harness/row.js';
 import { type Suite, selected, type Timeline } from '../harness/suite.js';
+import { formatValue } from '../harness/table.js';
 import { runnableSystems } from '../systems/flotilla/engines.js';
 import { makeDataDirectory } from '../systems/raft/data-directory.js';
 import { SnapshotClusters, type Transfer, type TransferJob } from '../systems/snapshot/cluster.js';
+import { etcdStore } from '../systems/snapshot/etcd.js';
 import { flotillaStore } from '../systems/snapshot/flotilla.js';
 import { HOSTS, Link, type LinkPath } from '../systems/snapshot/link.js';
-import type { ProbeJob, Store } from '../systems/snapshot/types.js';
+import type { Probe, ProbeJob, Store } from '../systems/snapshot/types.js';
 
 interface SnapshotCase {
   readonly name: string;
@@ -42,15 +44,18 @@ const CASES: readonly SnapshotCase[] = (['read', 'write'] as const).flatMap((ope
 const LINK_SECONDS = 5;
 /** The rate that sets the size of the snapshot on an unlimited link. */
 const UNLIMITED_BITS_PER_SECOND = 100e6;
-const LIMIT_MS = 15_000;
+/** A slower transfer has less than 50 % of the link, which misses every goal. */
+const LIMIT_MS = 2 * LINK_SECONDS * 1_000;
 const WRITES_MS = 2_500;
 const PROBES = { intervalMs: 30, timeoutMs: 5_000 };
+const SAMPLE_MS = 5;
+const PLOTTED_IDLE_MS = 2_000;
 
 /** Measures heartbeats and writes while a member receives a snapshot over a slow link. */
 export const snapshotSuite: Suite = {
   cases: CASES.map(({ name }) => name),
-  systems: ['addon', 'matrixai', 'tcp', 'single-stream'],
-  onRequest: ['flotilla', 'tcp-cubic'],
+  systems: ['addon', 'matrixai', 'tcp', 'single-stream', 'etcd'],
+  onRequest: ['flotilla', 'tcp-cubic', 'etcd-cubic'],
   goals: ['addon', 'matrixai'].flatMap((system) =>
     CASES.flatMap(({ name, path }) => [
       ...['elections', 'notArrived', 'failedRuns'].map((metric) => ({ case: name, metric, system, atMost: 0 })),
@@ -58,11 +63,12 @@ export const snapshotSuite: Suite = {
       { case: name, metric: 'linkShare', system, atLeast: path.lossRate > 0 ? 60 : 80 },
     ]),
   ),
-  describe: ({ rounds, seconds }) =>
+  describe: ({ rounds, seconds, busyProcesses }) =>
     `${rounds} rounds with new processes, systems interleaved, median of rounds, but counts are totals; a case names the link's ` +
     `bit/s and router queue; 20 ms round trip; loss: 2 % in each direction; a snapshot of ${LINK_SECONDS} s of the link, abandoned after ` +
-    `${LIMIT_MS / 1_000} s; heartbeat: a linearizable read every ${PROBES.intervalMs} ms with one member down (idle: ${seconds} s before ` +
-    `the transfer); writes: the first ${WRITES_MS / 1_000} s of a transfer with all members up; TCP uses ${tcpAlgorithm()}`,
+    `${LIMIT_MS / 1_000} s; heartbeat: sequential linearizable reads with one member down (idle: ${seconds} s before ` +
+    `the transfer); writes: the first ${WRITES_MS / 1_000} s of a transfer with all members up; TCP uses ${tcpAlgorithm()}; ` +
+    `${busyProcesses} busy processes`,
   datagrams: ({ datagramBytes }) => `at most ${datagramBytes ?? LIMITS.datagramBytesWan} bytes; MTU 1500`,
   run: runSnapshot,
 };
@@ -89,63 +95,70 @@ async function runSnapshot(options: BenchOptions, progress: Progress, timelines:
     for (let round = 1; round <= options.rounds; round += 1) {
       for (const { system, store, transfers } of results) {
         const run = `${each.name} ${system} round ${round}/${options.rounds}`;
-        const report = (text: string): void => {
-          progress.clear();
-          process.stdout.write(`${run}: ${text}\n`);
-        };
         progress.show(run);
-        const job = jobOf(each, system, store, options);
-        try {
-          const transfer = await clusters.measure(job);
-          transfers.push(transfer);
-          if (each.operation === 'read' && !transfer.hasArrived) report(shortfallOf(transfer, job));
-        } catch (error) {
-          report(`failed: ${messageOf(error)}`);
-        }
+        const startMs = performance.now();
+        const outcome = await clusters.measure(jobOf(each, system, store, options)).then(
+          (transfer) => {
+            transfers.push(transfer);
+            return summaryOf(each, transfer, options);
+          },
+          (error: unknown) => `failed: ${messageOf(error)}`,
+        );
+        progress.clear();
+        process.stdout.write(`${run} (${Math.round((performance.now() - startMs) / 1_000)} s): ${outcome}\n`);
       }
     }
     for (const { system, transfers } of results) {
       rows.push(...rowsOf(each, system, transfers, options));
       const [first] = transfers;
-      // Its seconds of latency would flatten all other lines.
-      const isDrawn = system !== 'single-stream' || options.systems.includes(system);
+      // Its seconds of latency would flatten the differences between the other lines.
+      const isDrawn = system !== 'single-stream' || stores.size <= 2;
       if (first !== undefined && each.operation === 'read' && isDrawn) timelines.push(timelineOf(each, system, first));
     }
   }
+  process.stdout.write('\n');
   return rows;
 }
 
 async function storesOf(options: BenchOptions): Promise<Map<string, Store>> {
   const stores = new Map<string, Store>();
-  for (const system of await runnableSystems(snapshotSuite, options)) {
-    stores.set(system, flotillaStore(system.replace(/-cubic$/, '')));
+  const systems = await runnableSystems(snapshotSuite, options);
+  for (const system of systems.sort((a, b) => options.systems.indexOf(a) - options.systems.indexOf(b))) {
+    const name = system.replace(/-cubic$/, '');
+    try {
+      stores.set(system, name === 'etcd' ? await etcdStore() : flotillaStore(name));
+    } catch (error) {
+      process.stdout.write(`skipped: ${system}, because ${messageOf(error)}\n\n`);
+    }
   }
   return stores;
 }
 
 function jobOf({ path, operation }: SnapshotCase, system: string, store: Store, options: BenchOptions): TransferJob {
-  const bytesPerSecond = (path.bitsPerSecond || UNLIMITED_BITS_PER_SECOND) / 8;
   const isRead = operation === 'read';
   return {
     store,
     path,
     tcpAlgorithm: system.endsWith('-cubic') ? 'cubic' : undefined,
-    snapshotBytes: options.smoke ? 1_000_000 : bytesPerSecond * LINK_SECONDS,
+    snapshotBytes: snapshotBytesOf(path, options),
     probes: { operation, ...PROBES },
-    beforeMs: 1_000 * (warmupSeconds(options) + (isRead ? options.seconds : 0)),
+    // The probes are too few to warm up V8, so this only has to cover the first calls.
+    warmupMs: (options.warmupSeconds * 1_000) / 2,
+    idleMs: isRead ? options.seconds * 1_000 : 0,
+    busyProcesses: options.busyProcesses,
     limitMs: isRead ? LIMIT_MS : WRITES_MS,
-    afterMs: isRead ? 500 : 0,
+    afterMs: isRead && options.plotFile !== undefined ? 500 : 0,
   };
 }
 
-/** The probes are too few to warm up V8, so this only has to cover the first calls. */
-function warmupSeconds(options: BenchOptions): number {
-  return options.warmupSeconds / 2;
+function snapshotBytesOf({ bitsPerSecond }: LinkPath, { smoke }: BenchOptions): number {
+  return smoke ? 1_000_000 : ((bitsPerSecond || UNLIMITED_BITS_PER_SECOND) / 8) * LINK_SECONDS;
 }
 
-function shortfallOf({ movedBytes }: Transfer, { snapshotBytes, limitMs }: TransferJob): string {
-  const [moved, size] = [movedBytes, snapshotBytes].map((bytes) => (bytes / 1e6).toFixed(1));
-  return `the snapshot did not arrive within ${limitMs / 1_000} s; about ${moved} of ${size} MB crossed the link`;
+function summaryOf(each: SnapshotCase, transfer: Transfer, options: BenchOptions): string {
+  const figures = figuresOf(each, transfer, options).map(({ metric, value }) => `${metric} ${formatValue(value)}`);
+  const isAbandoned = each.operation === 'read' && !transfer.hasArrived;
+  return `${figures.join(', ')}, elections ${transfer.elections}${isAbandoned ? '; abandoned, so time and rate are estimates' : ''}`;
 }
 
 function rowsOf(each: SnapshotCase, system: string, transfers: readonly Transfer[], options: BenchOptions): Row[] {
@@ -156,27 +169,24 @@ function rowsOf(each: SnapshotCase, system: string, transfers: readonly Transfer
     ...(each.operation === 'read' && { notArrived: transfers.filter(({ hasArrived }) => !hasArrived).length }),
     ...(transfers.length < options.rounds && { failedRuns: options.rounds - transfers.length }),
   };
-  const figures = transfers.map((transfer) => figuresOf(each, transfer, options.seconds * 1_000));
+  const figures = transfers.map((transfer) => figuresOf(each, transfer, options));
   return [
     ...medianRows(where, figures),
     ...Object.entries(counts).map(([metric, value]) => ({ ...where, metric, value, unit: '' })),
   ];
 }
 
-function figuresOf({ path, operation }: SnapshotCase, transfer: Transfer, idleMs: number): Figure[] {
-  const { probes, receiverStartMs, beginMs, endMs, movedBytes } = transfer;
+function figuresOf({ path, operation }: SnapshotCase, transfer: Transfer, options: BenchOptions): Figure[] {
+  const { probes, receiverStartMs, beginMs, endMs, hasArrived, movedBytes } = transfer;
   const percentiles = (name: string, fromMs: number, toMs: number): Figure[] => {
-    const sorted = probes
-      .filter(({ startMs }) => startMs >= fromMs && startMs <= toMs)
-      .map(({ latencyMs }) => latencyMs)
-      .sort((a, b) => a - b);
+    const sorted = latenciesBetween(probes, fromMs, toMs).sort((a, b) => a - b);
     return [50, 99].flatMap((percent) => {
       const value = sorted[Math.ceil((sorted.length * percent) / 100) - 1];
       return value === undefined ? [] : [{ metric: `${name}P${percent}Ms`, value, unit: 'ms' }];
     });
   };
   if (operation === 'write') return percentiles('write', beginMs, endMs);
-  const idle = percentiles('idle', receiverStartMs - idleMs, receiverStartMs);
+  const idle = percentiles('idle', receiverStartMs - options.seconds * 1_000, receiverStartMs);
   const during = percentiles('heartbeat', beginMs, endMs);
   const [[, idleP99], [, duringP99]] = [idle, during];
   const seconds = (endMs - beginMs) / 1_000;
@@ -185,22 +195,46 @@ function figuresOf({ path, operation }: SnapshotCase, transfer: Transfer, idleMs
     ...idle,
     ...during,
     ...(idleP99 && duringP99 ? [{ metric: 'addedP99Ms', value: duringP99.value - idleP99.value, unit: 'ms' }] : []),
-    { metric: 'snapshotSeconds', value: seconds, unit: 's' },
+    {
+      metric: 'snapshotSeconds',
+      value: hasArrived ? seconds : Math.max(seconds, (8 * snapshotBytesOf(path, options)) / bitsPerSecond),
+      unit: 's',
+    },
     path.bitsPerSecond > 0
       ? { metric: 'linkShare', value: (100 * bitsPerSecond) / path.bitsPerSecond, unit: '%' }
       : { metric: 'snapshotMbits', value: bitsPerSecond / 1e6, unit: 'Mbit/s' },
   ];
 }
 
+/** Samples the current probe at regular times. Counting each probe once would underweight slow periods, which have fewer. */
+function latenciesBetween(probes: readonly Probe[], fromMs: number, toMs: number): number[] {
+  const latencies: number[] = [];
+  for (let atMs = fromMs; atMs <= toMs; atMs += SAMPLE_MS) {
+    const current = probes.findLast(({ startMs }) => startMs <= atMs);
+    if (current !== undefined) latencies.push(current.latencyMs);
+  }
+  return latencies;
+}
+
 function timelineOf({ path }: SnapshotCase, system: string, transfer: Transfer): Timeline {
   const { bitsPerSecond, queueMs, lossRate } = path;
   const link = bitsPerSecond > 0 ? `${bitsPerSecond / 1e6} Mbit/s, router queue of ${queueMs} ms` : 'Unlimited link';
-  const [originMs = 0] = transfer.probes.map(({ startMs }) => startMs);
+  const { probes, beginMs, endMs } = transfer;
+  const fromMs = beginMs - PLOTTED_IDLE_MS;
   return {
     title: `${link}, ${lossRate > 0 ? `${lossRate * 100} %` : 'no'} loss`,
-    label: `Flotilla (${system})`,
-    points: transfer.probes.map(({ startMs, latencyMs }) => [(startMs - originMs) / 1_000, latencyMs]),
+    label: labelOf(system),
+    beginSeconds: PLOTTED_IDLE_MS / 1_000,
+    endSeconds: (endMs - fromMs) / 1_000,
+    points: probes
+      .filter(({ startMs }) => startMs >= fromMs)
+      .map(({ startMs, latencyMs }) => [(startMs - fromMs) / 1_000, latencyMs]),
   };
+}
+
+function labelOf(system: string): string {
+  const tcp = `TCP ${(system.endsWith('-cubic') ? 'cubic' : tcpAlgorithm()).toUpperCase()}`;
+  return system.startsWith('etcd') ? `etcd (${tcp})` : `Flotilla (${system.startsWith('tcp') ? tcp : system})`;
 }
 
 function tcpAlgorithm(): string {

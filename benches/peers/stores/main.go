@@ -1,5 +1,6 @@
 // A client process of the suites raft and etcd, for the stores whose native client is written in Go. It answers the
 // same requests as benches/systems/raft/load-process.ts. The arguments are the kind of store and the process number.
+// With the kind etcd-member, it serves the snapshot suite instead.
 package main
 
 import (
@@ -38,7 +39,10 @@ type request struct {
 func main() {
 	dial := map[string]func(string, *tls.Config) (store, error){"etcd": dialEtcd, "jetstream": dialJetStream}[os.Args[1]]
 	number, _ := strconv.Atoi(os.Args[2])
-	process := &process{dialAddress: dial, number: number}
+	handle := (&process{dialAddress: dial, number: number}).handle
+	if os.Args[1] == "etcd-member" {
+		handle = new(memberClient).handle
+	}
 	parent := os.NewFile(3, "parent")
 	requests, replies := json.NewDecoder(parent), json.NewEncoder(parent)
 	for {
@@ -47,7 +51,7 @@ func main() {
 			return
 		}
 		reply := func(field string, value any) { replies.Encode(map[string]any{"id": next.ID, field: value}) }
-		if value, err := process.handle(next, func() { reply("event", "measuring") }); err != nil {
+		if value, err := handle(next, func() { reply("event", "measuring") }); err != nil {
 			reply("error", err.Error())
 		} else {
 			reply("value", value)

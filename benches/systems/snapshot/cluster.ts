@@ -3,6 +3,7 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
+import { Child } from '../../harness/child.js';
 import { DIRECT_PATH, HOSTS, Link, type LinkPath, type Side } from './link.js';
 import type { Member, MemberPlace, Probe, ProbeJob, Store } from './types.js';
 
@@ -24,8 +25,12 @@ export interface TransferJob {
    * receiver. Writes need that follower, because the receiver accepts no entries before it has the snapshot.
    */
   readonly probes: ProbeJob;
-  /** How long the probes run before the receiver starts. */
-  readonly beforeMs: number;
+  /** The minimum time for which the probes run while the receiver's process loads. */
+  readonly warmupMs: number;
+  /** How long the probes then run before the receiver starts. */
+  readonly idleMs: number;
+  /** The number of processes that compete for the CPU after the warm-up. */
+  readonly busyProcesses: number;
   /** The transfer is abandoned after this time. */
   readonly limitMs: number;
   /** How long the probes continue after a transfer that has arrived. */
@@ -71,7 +76,11 @@ export class SnapshotClusters {
       await within('the members did not start', Promise.all(pair.map((member) => member.start())));
       const side = await leaderOf(pair);
       const far = side === 0 ? 1 : 0;
-      return await transfer(job, pair[side], pair[far], await create(2, far), () => link.bulkBytesFrom(side));
+      await pair[side].beginProbes(job.probes);
+      const [receiver] = await Promise.all([create(2, far), sleep(job.warmupMs)]);
+      return await whileBusy(job.busyProcesses, () =>
+        transfer(job, pair[side], pair[far], receiver, () => link.bulkBytesFrom(side)),
+      );
     });
   }
 
@@ -125,9 +134,9 @@ async function transfer(
   receiver: Member,
   bulkBytes: () => Promise<number>,
 ): Promise<Transfer> {
-  await leader.beginProbes(job.probes);
-  await sleep(job.beforeMs);
-  const [{ term }, bytesBefore, receiverStartMs] = [await leader.state(), await bulkBytes(), Date.now()];
+  await sleep(job.idleMs);
+  const [{ term, isLeader }, bytesBefore, receiverStartMs] = [await leader.state(), await bulkBytes(), Date.now()];
+  if (!isLeader) throw new Error('the leader changed before the transfer');
   // A member may count as started only once it has the snapshot.
   let failure: unknown;
   receiver.start().catch((error: unknown) => {
@@ -149,6 +158,19 @@ async function transfer(
   const movedBytes = (hasArrived ? bytesBefore + state.sentSnapshotBytes : bytesAtEnd) - bytesAtBegin;
   const elections = Math.max(state.term - term, state.isLeader ? 0 : 1);
   return { probes, receiverStartMs, beginMs, endMs, hasArrived, movedBytes, elections };
+}
+
+async function whileBusy<T>(processes: number, work: () => Promise<T>): Promise<T> {
+  const children = Array.from(
+    { length: processes },
+    () => new Child('busy process', './busy-process.js', import.meta.url),
+  );
+  try {
+    await Promise.all(children.map((child) => child.request('spin')));
+    return await work();
+  } finally {
+    await Promise.all(children.map((child) => child.stop()));
+  }
 }
 
 async function leaderOf(pair: readonly [Member, Member]): Promise<0 | 1> {

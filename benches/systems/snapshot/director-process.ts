@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { checkOptions, directorDependencies, openStorage } from '../../../src/director/index.js';
 import { Director, type DirectorOptions, letHeapGrow } from '../../../src/index.js';
 import { openNode } from '../../../src/node/index.js';
@@ -24,8 +25,8 @@ export interface SnapshotDirectorStart {
 
 let director: Director | undefined;
 let dataDir = '';
-let timer: NodeJS.Timeout | undefined;
-const probes: Promise<Probe>[] = [];
+let isProbing = false;
+let probes: Promise<Probe[]> | undefined;
 
 letHeapGrow();
 
@@ -76,13 +77,24 @@ serveRequests({
     }
   },
   beginProbes: (job: ProbeJob) => {
-    timer = setInterval(() => probes.push(probe(job)), job.intervalMs);
+    isProbing = true;
+    probes = probeUntilStopped(job);
   },
   endProbes: () => {
-    clearInterval(timer);
-    return Promise.all(probes);
+    isProbing = false;
+    return probes;
   },
 });
+
+async function probeUntilStopped(job: ProbeJob): Promise<Probe[]> {
+  const made: Probe[] = [];
+  while (isProbing) {
+    const due = sleep(job.intervalMs);
+    made.push(await probe(job));
+    await due;
+  }
+  return made;
+}
 
 async function probe({ operation, timeoutMs }: ProbeJob): Promise<Probe> {
   const { metadata } = started();

@@ -1,3 +1,4 @@
+import { bundled } from '../../harness/bundle.js';
 import { Child } from '../../harness/child.js';
 import type { SnapshotDirectorStart } from './director-process.js';
 import { HOSTS } from './link.js';
@@ -9,7 +10,8 @@ export function flotillaStore(system: string): Store {
     format: 'flotilla',
     create: async ({ index, dataDir, launcher, tls, isPreparing }) => {
       const id = `m${index + 1}`;
-      const child = new Child(`director ${id}`, './director-process.js', import.meta.url, [], launcher);
+      entry ??= bundled(new URL('./director-process.js', import.meta.url));
+      const child = new Child(`director ${id}`, await entry, import.meta.url, [], launcher);
       const start: SnapshotDirectorStart = {
         // TCP fills a store fastest, and is always available.
         system: isPreparing ? 'tcp' : system,
@@ -35,5 +37,8 @@ export function flotillaStore(system: string): Store {
     },
   };
 }
+
+/** Every run starts three processes, and unbundled they would spend seconds loading modules. */
+let entry: Promise<string> | undefined;
 
 const PORT = 7_000;

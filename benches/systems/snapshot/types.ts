@@ -29,9 +29,12 @@ export interface Member {
   fill(job: { readonly count: number; readonly valueBytes: number }): Promise<void>;
   /** Takes a snapshot, so that after a restart the log no longer has what `fill` wrote. */
   compact(): Promise<void>;
-  /** On the leader: starts a call at each interval, whether or not earlier ones have ended. */
+  /**
+   * On the leader: makes sequential calls, at most one per interval. etcd confirms one batch of reads at a time, so
+   * overlapping reads would take up to two heartbeats.
+   */
   beginProbes(job: ProbeJob): Promise<void>;
-  /** Waits for the calls in flight, and returns all calls. */
+  /** Waits for the call in flight, and returns all calls. */
   endProbes(): Promise<Probe[]>;
   /** Kills the member, and resolves when it has exited. */
   kill(): Promise<void>;

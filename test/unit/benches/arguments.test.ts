@@ -23,6 +23,7 @@ describe('the benchmark command line', () => {
       systems: [],
       ratePerSecond: undefined,
       calls: 10_000_000,
+      busyProcesses: 0,
       smoke: false,
       check: false,
     });

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { drawPlot } from '../../../benches/harness/plot.js';
+import { drawPlot, drawTimelines } from '../../../benches/harness/plot.js';
 
 describe('benchmark plots', () => {
   const row = (system: string, metric: string, value: number) => ({
@@ -18,6 +18,17 @@ describe('benchmark plots', () => {
     for (const text of ['rps (calls/s)', 'p99Ms (ms)', '>1,230<', '>87<', '>flotilla<', '>echo<'])
       expect(svg).to.include(text);
     expect(svg).not.to.include('x (ms)');
+  });
+
+  it('draws timelines with the same title in one chart, whose latency axis starts at 0', () => {
+    const points = [
+      [1, 400],
+      [2, 500],
+    ] as const;
+    const line = (title: string, label: string) => ({ title, label, points, beginSeconds: 1, endSeconds: 2 });
+    const svg = drawTimelines([line('slow', 'Flotilla'), line('slow', 'etcd'), line('fast', 'etcd')]);
+    expect(svg.match(/(?<=\(ms\): )\w+/g)).to.deep.equal(['slow', 'fast']);
+    for (const text of ['>Flotilla<', '>etcd<', '>100<', '>500<']) expect(svg).to.include(text);
   });
 
   it('leaves out no case, even if it has other metrics or no positive value', () => {
