@@ -24,6 +24,8 @@ export class Interruption {
   private pauses = 0;
   /** Whether the next attempt needs a token that the retry budget did not have. */
   private needsToken = false;
+  /** Whether no attempt may follow. The call then waits only to find out whether it has taken down its workers. */
+  private isExhausted = false;
 
   constructor(call: InterruptedCall, error: RpcError) {
     this.call = call;
@@ -52,7 +54,8 @@ export class Interruption {
     this.sinceMs = env.clock.nowMs();
     this.servedMs = this.sinceMs;
     if (attempts.retry(error, true, error.maybeExecuted ? 'free' : 'uncounted') === 'no') {
-      this.giveUp(this.lost.countSilent());
+      this.isExhausted = true;
+      this.proceed();
       return;
     }
     this.needsToken = error.maybeExecuted;
@@ -97,11 +100,11 @@ export class Interruption {
     const { budget, clock, counters } = call.env;
     const silent = lost.countSilent();
     const ended = lost.countEnded();
-    if (!this.mayRiskAnother(ended)) {
+    const isSafe = this.mayRiskAnother(silent);
+    if (!this.mayRiskAnother(ended) || (isSafe && this.isExhausted)) {
       this.giveUp(ended);
       return;
     }
-    const isSafe = this.mayRiskAnother(silent);
     // The budget protects the workers that remain. If all are alive, the retry adds no load to any of them.
     if (isSafe && this.needsToken && budget.tokensMax > 0 && (silent === 0 || budget.withdraw())) {
       this.needsToken = false;

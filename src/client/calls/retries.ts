@@ -181,7 +181,7 @@ export class CallRetries implements PlacedCall {
 
   /** An extra attempt has failed. */
   extraFailed(error: RpcError, worker: RemoteWorker): void {
-    if (causedNoLoad(error) || lacksSlot(error)) this.attempts.countExtra(-1);
+    if (causedNoLoad(connectionLost(error, worker.record.id)) || lacksSlot(error)) this.attempts.countExtra(-1);
     this.failedWhileOthersRun(error, worker);
   }
 
@@ -229,8 +229,9 @@ export class CallRetries implements PlacedCall {
 
 export type ExtraKind = 'rescues' | 'hedges';
 
-/** Returns `CONNECTION_LOST` for a call whose channel was closed while the client is still open. */
+/** Returns a connection error for a call whose channel was closed while the client is still open. */
 function connectionLost(error: RpcError, workerId: string): RpcError {
   if (error.reason !== 'CLOSED') return error;
-  return RpcError.of('CONNECTION_LOST', `the connection to worker ${workerId} was closed`, { cause: error });
+  const reason = error.maybeExecuted ? 'CONNECTION_LOST' : 'NOT_CONNECTED';
+  return RpcError.of(reason, `the connection to worker ${workerId} was closed`, { cause: error });
 }

@@ -142,6 +142,17 @@ describe('idempotent calls during an interruption of the network, in virtual tim
     expect(client.stats().waiting).to.equal(0);
   });
 
+  it('remain retryable when the interruption uses up their attempts at workers that are alive', async () => {
+    const { cluster, client, calls, workers, runs, failure } = await start(2, { retry: { attemptsMax: 2 } });
+    const call = calls.read(1, { hedgeAfterMs: 5 });
+    await cluster.until(() => runs.get(1) === 2);
+    cluster.clock.setTimer(7_000, cluster.isolate(client, workers));
+    const error = await failure(call);
+    expect(error).to.include({ reason: 'CONNECTION_LOST', retryable: true, maybeExecuted: true });
+    expect(error.message).not.to.include('workers were lost');
+    expect(runs.get(1)).to.equal(2);
+  });
+
   it('fail a minute after their last worker has gone, if they have no deadline', async () => {
     const { cluster, calls, workers, failure } = await start(1);
     cluster.crash(workers[0]!);
@@ -172,6 +183,21 @@ describe('idempotent calls during an interruption of the network, in virtual tim
   });
 });
 
+describe('a call that waits for the connection to a worker that is then replaced, in virtual time', () => {
+  it('goes to the new process even if it is not idempotent, because it was never sent', async () => {
+    const { cluster, workers, runs, startWorker } = await start(1);
+    cluster.crash(workers[0]!);
+    const client = cluster.client('c2');
+    cluster.isolate(client, workers);
+    await cluster.until(() => client.workers().length === 1);
+    const call = client.service(Work).write(1);
+    await cluster.pass(100);
+    startWorker('w1');
+    expect(await cluster.run(call)).to.equal(1);
+    expect(runs.get(1)).to.equal(1);
+  });
+});
+
 describe('a poison call, in virtual time', () => {
   const MANY_ATTEMPTS = { retry: { attemptsMax: 10 } };
 
@@ -190,6 +216,12 @@ describe('a poison call, in virtual time', () => {
 
   it('is not retryable at its deadline either', async () => {
     const { calls, crashed, failure } = await start(3, MANY_ATTEMPTS);
+    expect(await failure(calls.poison())).to.include({ reason: 'CONNECTION_LOST', retryable: false });
+    expect(crashed).to.have.lengthOf(2);
+  });
+
+  it('is not retryable when it has no attempts left', async () => {
+    const { calls, crashed, failure } = await start(3, { retry: { attemptsMax: 2 } });
     expect(await failure(calls.poison())).to.include({ reason: 'CONNECTION_LOST', retryable: false });
     expect(crashed).to.have.lengthOf(2);
   });

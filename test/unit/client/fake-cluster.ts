@@ -153,7 +153,7 @@ export class FakeChannel implements NodeChannel {
     this.setState('closed');
     this.onIdle();
     for (const call of [...this.calls.splice(0), ...this.pings.splice(0)]) {
-      call.settle.reject(RpcError.of('CLOSED', 'closed'));
+      call.settle.reject(RpcError.of('CLOSED', 'closed', { maybeExecuted: true }));
     }
   }
 }
