@@ -242,6 +242,7 @@ export class GossipNode {
   }
 
   private receive(datagram: Datagram, from: SocketAddress): void {
+    this.calls.onDatagram(datagram);
     this.core.step(datagram, from, this.clock.nowMs());
     this.pump();
   }

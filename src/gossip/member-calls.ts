@@ -17,6 +17,7 @@ import { decodeDatagram, encodeDatagram } from './core/codec/datagram-codec.js';
 import { decodeExchangeReply, encodeExchangePush, encodeExchangeRequest } from './core/codec/exchange-codec.js';
 import type { FallbackProbe, OutgoingDatagram, PushPullExchange } from './core/effects.js';
 import type { GossipCore } from './core/gossip-core.js';
+import type { Datagram } from './core/messages.js';
 import { entriesUnknownTo, mergeEntries } from './merge-entries.js';
 import { type GossipSecrets, GossipService } from './service.js';
 
@@ -44,6 +45,9 @@ export class MemberCalls {
   private readonly options: MemberCallsOptions;
   /** The members whose latest call used TCP. */
   private readonly overTcp = new Set<NodeId>();
+  /** The members that have answered the latest ping with a datagram, even if too late for its probe. */
+  private readonly overUdp = new Set<NodeId>();
+  private hasUdpWorked = false;
   private running = 0;
   private isClosed = false;
 
@@ -70,15 +74,22 @@ export class MemberCalls {
     });
   }
 
+  /** An ack shows that datagrams arrive in both directions. */
+  onDatagram({ sender, messages }: Datagram): void {
+    if (!messages.some(({ type }) => type === 'ack')) return;
+    this.hasUdpWorked = true;
+    if (this.options.core.member(sender) !== undefined) this.overUdp.add(sender);
+  }
+
   /**
-   * Resends the pings and updates of a datagram as a probe, if its receiver is called over TCP and has not answered the
-   * last datagram. Without UDP, updates would otherwise use up their retransmissions on datagrams that never arrive.
+   * Resends the pings and updates of a datagram as a probe, if its receiver is called over TCP and datagrams do not
+   * reach it. Without UDP, updates would otherwise use up their retransmissions on datagrams that never arrive.
    */
   resendOverTcp({ to, receiver: peer, messages }: OutgoingDatagram): void {
-    if (!this.overTcp.has(peer) || this.running >= RUNNING_MAX / 2) return;
-    const { core, exchangeTimeoutMs: timeoutMs } = this.options;
-    const { meanMs, missed } = core.pathTo(peer);
-    if (meanMs !== undefined && missed === 0) return;
+    const isNeeded = this.overTcp.has(peer) && this.isUdpBlocked(peer);
+    if (messages.some(({ type }) => type === 'ping')) this.overUdp.delete(peer);
+    if (!isNeeded || this.running >= RUNNING_MAX / 2) return;
+    const timeoutMs = this.options.exchangeTimeoutMs;
     const useful = messages.filter((message) => message.type === 'ping' || 'incarnation' in message);
     if (useful.length > 0) this.probe({ to, peer, messages: useful, timeoutMs, accusedIncarnation: 0 });
   }
@@ -86,10 +97,19 @@ export class MemberCalls {
   /** The member has failed or left. */
   forget(id: NodeId): void {
     this.overTcp.delete(id);
+    this.overUdp.delete(id);
   }
 
   close(): void {
     this.isClosed = true;
+  }
+
+  /**
+   * A busy member misses probes too, and the handshake for a resend would make it busier, so a late ack counts. In a
+   * large cluster most members have not been probed yet. They count as reachable once any member was.
+   */
+  private isUdpBlocked(peer: NodeId): boolean {
+    return !this.hasUdpWorked || (this.options.core.pathTo(peer).missed > 0 && !this.overUdp.has(peer));
   }
 
   private admit(): boolean {
@@ -100,7 +120,7 @@ export class MemberCalls {
   }
 
   /**
-   * Runs `act` with a channel to a member. When only the address is known, it may be that of a director or a worker,
+   * Runs `act` with a channel to a member. When its role is not known, it may be a director or a worker,
    * whose certificates differ, so both roles are tried. Resolves with the error, if there is one.
    */
   private async run(
@@ -112,7 +132,8 @@ export class MemberCalls {
     this.running += 1;
     try {
       let failure: Error | undefined;
-      for (const each of role === undefined ? SEED_ROLES : [role]) {
+      const possibleRoles = peer === undefined ? SEED_ROLES : MEMBER_ROLES;
+      for (const each of role === undefined ? possibleRoles : [role]) {
         failure = await this.runAs({ address: to, role: each, id: peer }, action);
         if (failure === undefined || this.isClosed) return undefined;
         if (!didNotArrive(failure)) return failure;
@@ -124,8 +145,11 @@ export class MemberCalls {
   }
 
   private async runAs(target: ChannelTarget, action: (channel: Caller) => Promise<void>): Promise<Error | undefined> {
+    const { channels } = this.options;
+    // A worker registers with whichever director is at an address. That channel will do, as answers name their sender.
+    const anyId = { ...target, id: undefined };
     try {
-      await this.options.channels.use(target, action);
+      await channels.use(target.role === 'director' && channels.isConnected(anyId) ? anyId : target, action);
       return undefined;
     } catch (error) {
       return isError(error) ? error : new Error(String(error));
@@ -191,8 +215,9 @@ function didNotArrive(error: unknown): boolean {
 const EXCHANGE = methodRef(GossipService, 'exchange');
 const PUSH = methodRef(GossipService, 'push');
 const PROBE = methodRef(GossipService, 'probe');
-/** Roles that a member at a seed address can have. */
+/** The possible roles of a seed and of any other member. The likelier is first, because a wrong one costs handshakes. */
 const SEED_ROLES: readonly NodeRole[] = ['director', 'worker'];
+const MEMBER_ROLES: readonly NodeRole[] = ['worker', 'director'];
 /** Maximum number of concurrent calls. A node has only one probe in flight, so most of them are exchanges. */
 const RUNNING_MAX = 32;
 /** Enough to transfer the largest possible state: 16,384 members with the longest tags take 14 MiB. */
