@@ -58,7 +58,8 @@ describe('containers that share a data directory', function () {
 
   /** Kills the director itself: `unshare` ends only after it, so its files are closed by then. */
   async function kill({ child, ended }: Started): Promise<void> {
-    process.kill(Number(readFileSync(`/proc/${child.pid}/task/${child.pid}/children`, 'utf8')), 'SIGKILL');
+    const children = readFileSync(`/proc/${child.pid}/task/${child.pid}/children`, 'utf8');
+    process.kill(Number.parseInt(children, 10), 'SIGKILL');
     await ended;
   }
 

@@ -29,10 +29,13 @@ describe('flotilla up with a service', () => {
     return stdout;
   }
 
-  /** Process ids by worker. */
+  /** Process ids by worker. It waits for a worker that is restarting or has lost its lease. */
   async function pids(): Promise<Map<string, number>> {
-    const results = JSON.parse(await call(['probe.pid', '--all', '--json']));
-    return new Map(results.map(({ worker, value }: { worker: string; value: number }) => [worker, value]));
+    for (;;) {
+      const { code, stdout } = await sandbox.run(['call', 'probe.pid', '--all', '--json'], { env });
+      const results: { worker: string; value: number }[] = code === 0 ? JSON.parse(stdout) : [];
+      if (results.length === 3) return new Map(results.map(({ worker, value }) => [worker, value]));
+    }
   }
 
   it('serves what the module exports, instead of the built-in services', async () => {
@@ -64,7 +67,7 @@ describe('flotilla up with a service', () => {
     const before = await pids();
     const load = sandbox.start(['loadtest', '--duration', '4', '--concurrency', '32', '--json'], env);
     await load.sees(/^1\/4 s/m, 'stderr');
-    process.kill(before.get('w2') ?? 0, 'SIGKILL');
+    process.kill(before.get('w2')!, 'SIGKILL');
     await up.sees(/worker w2 exited \(SIGKILL\); restarting it in 0\.25 s/, 'stderr');
     const { code, stdout, stderr } = await load.ended;
     const report = JSON.parse(stdout);
@@ -84,13 +87,12 @@ describe('flotilla up with a service', () => {
     await up.sees(/the watchdog terminates the process/, 'stderr');
     await until(async () => {
       const now = await pids();
-      return now.size === 3 && [...now].filter(([id, pid]) => before.get(id) !== pid).length === 1;
+      return [...now].filter(([id, pid]) => before.get(id) !== pid).length === 1;
     });
   });
 
   it('drains everything on SIGTERM, exits with 0 and leaves nothing running', async () => {
     const before = [...(await pids()).values()];
-    expect(before).to.have.length(3);
     expect((await up.signal('SIGTERM')).code).to.equal(0);
     expect(before.filter(isRunning)).to.deep.equal([]);
   });
