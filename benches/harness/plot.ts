@@ -49,7 +49,7 @@ function drawLines(timelines: readonly Timeline[], labels: readonly string[]): C
     const legend = { frameAnchor: 'top-right', textAnchor: 'start', dx: 16, dy: 22 * index } as const;
     return [
       Plot.line(points, { stroke: colour, strokeWidth: 1.75 }),
-      Plot.dot([[endSeconds, 0]], { fill: colour, symbol: 'triangle', r: 5 }),
+      Plot.dot(endSeconds === undefined ? [] : [[endSeconds, 0]], { fill: colour, symbol: 'triangle', r: 5 }),
       Plot.text([label], { ...legend, fill: colour, fontWeight: 'bold' }),
     ];
   });

@@ -21,9 +21,9 @@ export interface Timeline {
   /** Timelines with the same title share a chart. */
   readonly title: string;
   readonly label: string;
-  /** When the transfer begins and ends. */
+  /** When the transfer begins and ends. An abandoned one has no end. */
   readonly beginSeconds: number;
-  readonly endSeconds: number;
+  readonly endSeconds: number | undefined;
   readonly points: readonly (readonly [seconds: number, latencyMs: number])[];
 }
 

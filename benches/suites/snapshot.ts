@@ -225,7 +225,7 @@ function timelineOf({ path }: SnapshotCase, system: string, transfer: Transfer):
     title: `${link}, ${lossRate > 0 ? `${lossRate * 100} %` : 'no'} loss`,
     label: labelOf(system),
     beginSeconds: PLOTTED_IDLE_MS / 1_000,
-    endSeconds: (endMs - fromMs) / 1_000,
+    endSeconds: transfer.hasArrived ? (endMs - fromMs) / 1_000 : undefined,
     points: probes
       .filter(({ startMs }) => startMs >= fromMs)
       .map(({ startMs, latencyMs }) => [(startMs - fromMs) / 1_000, latencyMs]),

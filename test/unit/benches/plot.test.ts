@@ -26,7 +26,11 @@ describe('benchmark plots', () => {
       [2, 500],
     ] as const;
     const line = (title: string, label: string) => ({ title, label, points, beginSeconds: 1, endSeconds: 2 });
-    const svg = drawTimelines([line('slow', 'Flotilla'), line('slow', 'etcd'), line('fast', 'etcd')]);
+    const svg = drawTimelines([
+      line('slow', 'Flotilla'),
+      line('slow', 'etcd'),
+      { ...line('fast', 'etcd'), endSeconds: undefined },
+    ]);
     expect(svg.match(/(?<=\(ms\): )\w+/g)).to.deep.equal(['slow', 'fast']);
     for (const text of ['>Flotilla<', '>etcd<', '>100<', '>500<']) expect(svg).to.include(text);
   });
