@@ -69,6 +69,9 @@ export class Registration {
   private ticketKeyId: string | undefined;
   private state: WorkerState = 'active';
   private registered = false;
+  /** The last `register` call, which may have created a record even if it has not succeeded. */
+  private registering: Promise<unknown> | undefined;
+  private closing: Promise<void> | undefined;
   /** When the search for a director that accepts the registration began; `Infinity` after a warning. */
   private searchMs = 0;
   /** The lease duration that a director last granted; `undefined` before the first registration. */
@@ -130,18 +133,27 @@ export class Registration {
   }
 
   /** Deregisters the worker. If the director cannot be reached, the lease expires. */
-  async close(): Promise<void> {
-    if (this.ended.signal.aborted) return;
-    const { id, instance } = this.deps.self();
-    if (this.registered) await this.notifyDirector(DEREGISTER, { id, instance });
-    this.abandon();
-    await this.running;
+  close(): Promise<void> {
+    this.closing ??= this.deregister();
+    return this.closing;
   }
 
   /** Stops renewing without notifying the director, as when the process dies. The lease then expires. */
   abandon(): void {
     this.ended.abort();
     this.registeredOnce.reject(RpcError.of('CLOSED', 'the worker was closed'));
+  }
+
+  private async deregister(): Promise<void> {
+    if (this.ended.signal.aborted) return;
+    const { id, instance } = this.deps.self();
+    if (this.registering !== undefined && (this.registered || this.channel?.state === 'ready')) {
+      // A deregistration that overtakes the registration would find nothing to remove.
+      await waitAtMost(this.deps.clock, DEREGISTER_TIMEOUT_MS, Promise.allSettled([this.registering]));
+      await this.notifyDirector(DEREGISTER, { id, instance });
+    }
+    this.abandon();
+    await this.running;
   }
 
   private async run(): Promise<void> {
@@ -154,7 +166,7 @@ export class Registration {
         address = await this.directors.find(attempt, this.ended.signal);
         await this.stayRegistered(address);
       } catch (thrown) {
-        if (this.ended.signal.aborted) break;
+        if (this.ended.signal.aborted || this.closing !== undefined) break;
         this.lastError = RpcError.from(thrown);
         this.counters.failures += 1;
         if (await this.findsDirectors(this.lastError)) continue;
@@ -253,8 +265,9 @@ export class Registration {
   private async register(channel: NodeChannel): Promise<number> {
     await this.deps.prepare?.(Math.min(CONTROL.timeoutMs, (this.leaseMs ?? Number.POSITIVE_INFINITY) / 3));
     const request = { ...this.deps.self(), ticketKeyId: this.ticketKeyId, lateMs: this.timerLagMs };
-    const reply = await this.call(channel, REGISTER, request, this.timeoutMs);
-    const leaseMs = this.applyReply(reply);
+    if (this.closing !== undefined) throw RpcError.of('CLOSED', 'the worker was closed');
+    this.registering = this.call(channel, REGISTER, request, this.timeoutMs);
+    const leaseMs = this.applyReply(await this.registering);
     this.counters.registrations += 1;
     this.registered = true;
     this.registeredOnce.resolve();
@@ -284,7 +297,7 @@ export class Registration {
         this.timerLagMs = Math.max(timerLagMs, overdueMs);
         return await this.renew(channel, retries - 1);
       }
-      if (reason !== 'LEASE_UNKNOWN') throw error;
+      if (reason !== 'LEASE_UNKNOWN' || this.closing !== undefined) throw error;
       logger.warn({ worker: id }, 'the director has dropped the registration: registering again');
       return await this.register(channel);
     }

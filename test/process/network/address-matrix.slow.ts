@@ -85,8 +85,6 @@ async function check(name: string, mustWork: boolean, nodes: readonly HostedNode
 /** Lets a worker and a client with default addresses use a director, from its host and from another one. */
 async function checkDirector(listen: Form, advertise: Form | undefined): Promise<void> {
   const [own, other] = hosts;
-  const port = newPort();
-  const director = await startDirector(own.address(listen, port), advertise && own.address(advertise, port));
   const known = advertise ?? (listen === 'name' ? 'ip4' : listen);
   // A director that listens only on loopback is for its own machine.
   const isLocal = LOCAL.includes(listen) && known === listen;
@@ -99,7 +97,9 @@ async function checkDirector(listen: Form, advertise: Form | undefined): Promise
           [other, own],
         ];
     for (const [workerHost, clientHost] of places as [Host, Host][]) {
-      if (director.warnings.length > 0 && !isLocal && !isPublic(listen, known)) break;
+      // Each cell has its own cluster, because a client also warns of the workers that other cells have left behind.
+      const port = newPort();
+      const director = await startDirector(own.address(listen, port), advertise && own.address(advertise, port));
       const address = own.address(form, port);
       const { worker, cell } = await startWorker(workerHost, { join: address });
       const client = clientHost.node();
@@ -113,9 +113,10 @@ async function checkDirector(listen: Form, advertise: Form | undefined): Promise
         await Promise.all([client.do('write'), client.do('call', cell)]);
       });
       await Promise.all([worker.do('close'), client.do('close')]);
+      await director.do('close');
+      if (director.warnings.length > 0 && !isLocal && !isPublic(listen, known)) return;
     }
   }
-  await director.do('close');
 }
 
 describe('addresses in network namespaces', () => {
