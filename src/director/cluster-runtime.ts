@@ -26,7 +26,7 @@ import {
   MetadataStore,
   RequestGuard,
 } from '../metadata/index.js';
-import { advertisedBulkPort, type NodeRuntime, NodeService } from '../node/index.js';
+import { advertisedBulkPort, type NodeRuntime, NodeService, TicketRenewal } from '../node/index.js';
 import { type ChunkDeflate, type GroupId, type GroupInbox, PeerNetwork } from '../raft/index.js';
 import {
   ClientReports,
@@ -48,6 +48,7 @@ import {
   type Implementation,
   type MethodRef,
   methodRef,
+  type OpenChannel,
 } from '../rpc/index.js';
 import { implementAccess } from './access/handlers.js';
 import { AccessRecords } from './access/records.js';
@@ -66,6 +67,7 @@ import { GroupTuning } from './groups/tuning.js';
 import { groupViewer } from './groups/views.js';
 import { startHousekeeping } from './housekeeping.js';
 import { type GossipKeySet, GossipKeys } from './keys/gossip-keys.js';
+import type { ResumptionState } from './keys/resumption-state.js';
 import { TicketKeys } from './keys/ticket-keys.js';
 import { MemberAdmission } from './members/admission.js';
 import { DirectorAddresses } from './members/director-addresses.js';
@@ -94,6 +96,9 @@ export interface ClusterRuntimeDependencies {
   /** Addresses of the cluster's directors, from the current options. */
   readonly join: readonly SocketAddress[];
   readonly storage: DirectorStorage;
+  readonly resumption: ResumptionState;
+  /** Creates a channel that shares no connection with `channels`. */
+  readonly openChannel: OpenChannel;
   /** Calls to other nodes. The owner of the pool closes it after this object. */
   readonly channels: ChannelPool;
   readonly raft: RaftSettings;
@@ -158,6 +163,7 @@ export class ClusterRuntime {
   readonly channels: ChannelPool;
   private readonly deps: ClusterRuntimeDependencies;
   readonly guard: RequestGuard;
+  private readonly tickets: TicketRenewal;
   private readonly busyWorkers: BusyWorkers;
   private readonly contact: LeaderContact;
   private readonly calls: DirectorCalls;
@@ -211,12 +217,10 @@ export class ClusterRuntime {
     const backend = new LocalBackend({ store: metadata, guard: this.guard, user, clock });
     this.userMetadata = new Metadata({ backend, clock, random, logger });
     this.contact = new LeaderContact({ group, clock, graceMs: GRACE_ELECTIONS * raft.electionTimeoutMs });
-    const onKey = ({ key }: { readonly key: Uint8Array }): void => {
-      runtime.endpoint.setTicketKey(key);
-      runtime.bulkEndpoint?.setTicketKey(key);
-    };
-    const { ticketRotationMs: rotationMs } = deps;
-    this.ticketKeys = new TicketKeys({ node, metadata, rotationMs, onKey, clock, random, logger });
+    const others = () =>
+      [...addresses.nodes()].flatMap((other) => (other === node ? [] : (addresses.get(other) ?? [])));
+    this.tickets = new TicketRenewal({ runtime, open: deps.openChannel, directors: others, spreadMs: 0 });
+    this.ticketKeys = this.makeTicketKeys();
     this.busyWorkers = this.makeBusyWorkers();
     this.gossip = this.makeGossip();
     const onKeys = (keys: GossipKeySet): void => this.gossip.useKeys(keys);
@@ -306,6 +310,7 @@ export class ClusterRuntime {
       logger.warn({ error: RpcError.from(error).message }, why);
     }
     this.access.use();
+    this.ticketKeys.onReplayed();
   }
 
   /** Publishes the URL at which this director serves etcd clients. */
@@ -370,7 +375,7 @@ export class ClusterRuntime {
     this.liveness.close();
     await this.userMetadata.close();
     this.ticketKeys.close();
-    for (const task of [this.backups, this.events, ...this.housekeeping]) task.close();
+    for (const task of [this.tickets, this.backups, this.events, ...this.housekeeping]) task.close();
     await this.joiningGroups.close();
     this.groupRecords.close();
     this.tuning.close();
@@ -418,6 +423,20 @@ export class ClusterRuntime {
   private allSupport(level: number): boolean {
     const { isNew, join, commandLevel = COMMAND_LEVEL } = this.deps;
     return this.directory.allSupport(level) ?? (isNew && join.length === 0 && commandLevel >= level);
+  }
+
+  private makeTicketKeys(): TicketKeys {
+    const { runtime, node, resumption, isNew, ticketRotationMs: rotationMs } = this.deps;
+    const { clock, random, logger } = runtime;
+    const { metadata, clusterId, tickets } = this;
+    const onKey = ({ key }: { readonly key: Uint8Array }, revision: number): void => {
+      // The directors of a new cluster have connected before they had keys.
+      if (isNew && resumption.ticketKey === undefined) tickets.renewAfter(0);
+      tickets.useKey(key);
+      resumption.saveTicketKey({ clusterId, revision, key });
+    };
+    const usedRevision = resumption.ticketKey?.revision;
+    return new TicketKeys({ node, metadata, rotationMs, usedRevision, onKey, clock, random, logger });
   }
 
   private makeBusyWorkers(): BusyWorkers {

@@ -10,11 +10,19 @@ import {
 } from '../config/index.js';
 import type { EtcdGatewayOptions, EtcdHost } from '../etcd/index.js';
 import { KvMachine, type MemoryBudget } from '../metadata/index.js';
-import { type AuditEntry, channelPool, checkAdvertisedAddress, type NodeRuntime, VERSION } from '../node/index.js';
+import {
+  type AuditEntry,
+  channelOpener,
+  channelPool,
+  checkAdvertisedAddress,
+  type NodeRuntime,
+  VERSION,
+} from '../node/index.js';
 import type { Implementation, ServerInterceptor, ServerLimits, ServerOptions } from '../rpc/index.js';
 import { heapBytesMax, systemCrc32, systemMemoryBytes } from '../system/index.js';
 import { parsePeers } from './bootstrap/peers.js';
 import type { ClusterRuntimeDependencies } from './cluster-runtime.js';
+import { ResumptionState } from './keys/resumption-state.js';
 import { type CheckedDirectorOptions, type DirectorOptions, ETCD_BUFFER_SHARE } from './options.js';
 import type { DirectorStorage } from './storage.js';
 
@@ -49,6 +57,7 @@ export async function directorDependencies(
   { given, settings, heartbeatMs, ticketRotationMs, join, userGroups, etcdTls }: CheckedDirectorOptions,
   runtime: NodeRuntime,
   storage: DirectorStorage,
+  resumption = new ResumptionState(),
 ): Promise<DirectorDependencies> {
   const { compression } = settings;
   const { interceptors = [] } = given;
@@ -58,6 +67,7 @@ export async function directorDependencies(
   return {
     runtime,
     storage,
+    resumption,
     peers,
     join,
     userGroups,
@@ -68,6 +78,7 @@ export async function directorDependencies(
     address,
     version: VERSION,
     channels: channelPool(runtime, { ...settings, reconnect: peerReconnect(settings.reconnect) }),
+    openChannel: channelOpener(runtime, settings),
     raft: settings.raft,
     reconnect: settings.reconnect,
     gossip: settings.gossip,

@@ -36,6 +36,7 @@ import { type DirectorDependencies, directorDependencies } from './dependencies.
 import { startEtcd } from './etcd.js';
 import { METADATA_GROUP } from './groups/director-groups.js';
 import { implementDirector } from './handlers.js';
+import { ResumptionState } from './keys/resumption-state.js';
 import { directorProblem, measureDirector, reporterOf } from './metrics.js';
 import { NodeRecordStore } from './node-record.js';
 import { openStorage } from './open-storage.js';
@@ -107,6 +108,8 @@ export class Director implements AsyncDisposable {
     this.access.denyAt([endpoint, bulkEndpoint]);
     // Nothing closes a director whose constructor throws, so anything that starts a timer comes last.
     this.reporter = reporterOf(this.status_);
+    const stored = deps.resumption.ticketKey;
+    if (stored !== undefined) for (const socket of [endpoint, bulkEndpoint]) socket?.setTicketKey(stored.key);
     endpoint.listen((connection) => this.server.accept(connection));
     bulkEndpoint?.listen((connection) => this.server.accept(connection));
   }
@@ -121,12 +124,14 @@ export class Director implements AsyncDisposable {
    */
   static async start(options: DirectorOptions): Promise<Director> {
     const checked = checkOptions(options);
-    const runtime = await openNode(checked.node);
+    const resumption = new ResumptionState();
+    const runtime = await openNode({ ...checked.node, sessions: resumption });
     let storage: DirectorStorage | undefined;
     let director: Director | undefined;
     try {
       storage = await openStorage(options.dataDir, runtime, checked.settings.raft.persistence);
-      director = new Director(await directorDependencies(checked, runtime, storage));
+      await resumption.open(storage, runtime);
+      director = new Director(await directorDependencies(checked, runtime, storage, resumption));
       const { deps, access, status_, reporter } = director;
       director.http = await openDirectorHttp(options, { director, deps, access, status: status_, reporter });
       await director.begin();
@@ -434,6 +439,7 @@ export class Director implements AsyncDisposable {
       logger.error({ waitedMs: CLOSE_TIMEOUT_MS }, 'the disk is not responding: closed without waiting for it');
     await Promise.all([this.deps.channels.close(), this.http?.close()]);
     await closeSockets(this.deps.runtime, 'the director is shutting down');
+    this.deps.resumption.close();
     const released = closed.finally(() => this.deps.storage.close());
     if (isLate) released.catch((error: unknown) => logger.error({ error }, 'the director did not close'));
     else await released;

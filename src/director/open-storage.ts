@@ -89,7 +89,7 @@ export interface DataDirectory {
 
 /**
  * Opens the storage of a director on a disk. The data directory contains `node.json`, `LOCK`, `initial.backup`,
- * `groups/N/log` and `groups/N/snapshots`. A `journal` of Flotilla 0.2.0 is replayed first.
+ * `resumption.json`, `groups/N/log` and `groups/N/snapshots`. A `journal` of Flotilla 0.2.0 is replayed first.
  *
  * @throws as {@link openStorage}
  */
@@ -109,8 +109,10 @@ export async function openDiskStorage(
       (hasJournalVersion || (await files.list()).includes(JOURNAL)) &&
       (await replayJournal({ files: await location.directory(JOURNAL), logOf, clock, logger }));
     if (hasJournalVersion) await record.write({ ...found, version: RECORD_VERSION });
+    const resumption = new JsonRecord(files, RESUMPTION);
     return {
       record,
+      resumption,
       group: async (id) => {
         const snapshots = await location.directory(`groups/${id}/snapshots`);
         const log = { files: await logOf(id), group: id, segmentBytes, wasJournalTruncated };
@@ -127,6 +129,7 @@ export async function openDiskStorage(
       diskSpace: () => spaceOf(files.path),
       close: async () => {
         await record.settled();
+        await resumption.settled();
         await lock.release();
       },
     };
@@ -153,6 +156,7 @@ async function* inParts(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
 
 const PART_BYTES = 2 ** 20;
 const RECORD = 'node.json';
+const RESUMPTION = 'resumption.json';
 const RECORD_VERSION = 1;
 /** Marks a directory whose journal may hold writes, so that Flotilla 0.1.0, which cannot replay them, rejects it. */
 const RECORD_VERSION_WITH_JOURNAL = 2;

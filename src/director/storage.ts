@@ -5,6 +5,8 @@ import type { DurableRecord } from '../storage/index.js';
 /** The storage for everything that must survive the director's process. */
 export interface DirectorStorage {
   readonly record: DurableRecord;
+  /** The file of `ResumptionState`. In-memory storage has none. */
+  readonly resumption?: DurableRecord;
   /** Returns the stores of one group without opening them. Every call returns the same location. */
   group(id: GroupId): Promise<GroupStores>;
   /** Returns the backup from which a new cluster is bootstrapped, or `undefined`. */

@@ -35,5 +35,6 @@ export {
   type TransportOptions,
 } from './standalone.js';
 export { decodeNodeStats, type NodeStats } from './stats.js';
+export { TicketRenewal } from './ticket-renewal.js';
 export { unclosedClients } from './unclosed-clients.js';
 export { VERSION } from './version.js';

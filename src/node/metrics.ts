@@ -78,9 +78,17 @@ function endpointMetrics(main: NodeEndpoint, bulk: NodeEndpoint | undefined): Me
   });
   return [
     ...ofMain.map((metric, at) => ({ ...metric, samples: [...metric.samples, ...(ofBulk[at]?.samples ?? [])] })),
+    resumedShare(endpoints),
     streamBytes('Sent', endpoints),
     streamBytes('Received', endpoints),
   ];
+}
+
+function resumedShare(endpoints: readonly NodeEndpoint[]): Metric {
+  const resumed = endpoints.reduce((sum, { counters }) => sum + counters.handshakesResumed, 0);
+  const all = endpoints.reduce((sum, { counters }) => sum + counters.handshakesFull, resumed);
+  const help = 'The fraction of handshakes since the start that resumed a TLS session.';
+  return single('gauge', 'handshakes_resumed_ratio', help, all === 0 ? 0 : resumed / all);
 }
 
 /** Bytes by traffic class. The streams of a class may use both sockets. */

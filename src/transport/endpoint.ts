@@ -114,4 +114,6 @@ export interface ConnectTarget {
   readonly id?: NodeId | undefined;
   /** Whether to offer 0-RTT data if a session for this peer is stored. Default true. */
   readonly earlyData?: boolean | undefined;
+  /** For a bulk port, which may change with each start: the peer's main port, under which the session is stored. @internal */
+  readonly mainPort?: number | undefined;
 }

@@ -27,5 +27,6 @@ export { TransferGate } from './scheduling/transfer-gate.js';
 export type { SessionStore } from './session-store.js';
 export { createFileSessionStore } from './tls/file-session-store.js';
 export { loadTlsMaterial, type TlsFiles, type TlsOptions, type TlsPem } from './tls/key-material.js';
-export { createMemorySessionStore } from './tls/memory-session-store.js';
+export { createMemorySessionStore, SESSION_AGE_MS_MAX } from './tls/memory-session-store.js';
 export { readCertificate as readPeerCertificate } from './tls/peer-certificate.js';
+export { isSessionWith } from './tls/session-cache.js';

@@ -8,6 +8,7 @@ import {
   advertisedBulkPort,
   BusyReporter,
   certificateProblem,
+  channelOpener,
   channelPool,
   checkAdvertisedAddress,
   closeSockets,
@@ -19,6 +20,7 @@ import {
   openNode,
   serveHttp,
   serverMetrics,
+  TicketRenewal,
   VERSION,
 } from '../node/index.js';
 import { countersOf, type HttpEndpoint, type Metric, single } from '../observability/index.js';
@@ -78,6 +80,7 @@ export class Worker implements AsyncDisposable {
   private readonly reporter: NodeReporter;
   private readonly busy: BusyReporter;
   private readonly registration: Registration;
+  private readonly tickets: TicketRenewal;
   private readonly gossip: WorkerGossip | undefined;
   /** Who may call the worker. Calls are rejected with `STARTING` until a director has sent the rules. */
   private readonly access: AccessControl;
@@ -141,6 +144,7 @@ export class Worker implements AsyncDisposable {
     });
     this.gossip = gossips ? this.newGossip(options) : undefined;
     this.registration = this.newRegistration(options);
+    this.tickets = this.newTicketRenewal(options);
     this.access.denyAt([endpoint, bulkEndpoint]);
     this.accessFollower = new AccessFollower({
       control: this.access,
@@ -374,6 +378,7 @@ export class Worker implements AsyncDisposable {
     await this.nodeClient.close();
     this.audit.close();
     this.busy.close();
+    this.tickets.close();
     this.reporter.close();
     await this.channels.close();
     await closeSockets(this.runtime, 'the worker is shutting down');
@@ -415,8 +420,19 @@ export class Worker implements AsyncDisposable {
     });
   }
 
+  private newTicketRenewal({ settings }: CheckedWorkerOptions): TicketRenewal {
+    const { runtime } = this;
+    const directors = () => [this.registration.directors.current ?? []].flat();
+    return new TicketRenewal({
+      runtime,
+      open: channelOpener(runtime, settings),
+      directors,
+      spreadMs: TICKET_SPREAD_MS,
+    });
+  }
+
   private newRegistration({ settings, directors }: CheckedWorkerOptions): Registration {
-    const { clock, random, logger, endpoint, bulkEndpoint, resolve } = this.runtime;
+    const { clock, random, logger, resolve } = this.runtime;
     return new Registration({
       directors,
       channels: this.channels,
@@ -431,8 +447,7 @@ export class Worker implements AsyncDisposable {
       prepare: (timeoutMs) => this.accessFollower.known(timeoutMs),
       onTicketKey: (key) => {
         this.busy.useKey(key);
-        endpoint.setTicketKey(key);
-        bulkEndpoint?.setTicketKey(key);
+        this.tickets.useKey(key);
       },
       clock,
       random,
@@ -458,6 +473,8 @@ function methodsOf({ service }: Implementation): WorkerMethod[] {
   }));
 }
 
+/** All workers learn of a key rotation within one lease, and each then costs a director a full handshake. */
+const TICKET_SPREAD_MS = 120_000;
 const LINGER_MS = 1_000;
 const LEAVE_TIMEOUT_MS = 1_500;
 /** Time to find a director by gossip, when `join` contains only workers. */

@@ -10,7 +10,8 @@ export const CAPTURES = fileURLToPath(new URL('../../../test/compat/captures', i
 
 export function packDirectory(dir: string): Buffer {
   const names = (readdirSync(dir, { recursive: true }) as string[]).sort();
-  const files = names.filter((name) => statSync(join(dir, name)).isFile() && name !== 'LOCK');
+  // `resumption.json` holds keys. `formats` has a sample without any.
+  const files = names.filter((name) => statSync(join(dir, name)).isFile() && !/^(LOCK$|resumption\.json)/.test(name));
   const content = files.map((name) => [name, readFileSync(join(dir, name)).toString('base64')]);
   return brotliCompressSync(JSON.stringify(Object.fromEntries(content)));
 }

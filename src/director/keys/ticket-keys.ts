@@ -29,8 +29,10 @@ export interface TicketKeysDependencies {
   readonly logger: Logger;
   /** How often the master key is replaced. 0 keeps the first one forever. */
   readonly rotationMs: number;
+  /** The revision of the key that the director already uses. Older ones are skipped while the log is replayed. */
+  readonly usedRevision?: number | undefined;
   /** Called with each new key of this director, including the first. It must not throw. */
-  readonly onKey: (key: TicketKey) => void;
+  readonly onKey: (key: TicketKey, revision: number) => void;
 }
 
 /**
@@ -54,11 +56,13 @@ export class TicketKeys implements WorkerTicketKeys {
   private timer: Timer | undefined;
   /** The last two master keys that this process has seen, the current one first. */
   private recent: readonly MasterKey[] = [];
+  private revisionMin: number;
   private isCreating = false;
   private isClosed = false;
 
   constructor(deps: TicketKeysDependencies) {
     this.deps = deps;
+    this.revisionMin = deps.usedRevision ?? 0;
     const { group } = deps.metadata;
     this.watched = new WatchedRecords(deps.metadata, TICKET_KEYS_PREFIX, decodeKey, () => this.changed());
     this.stopListening = group.onLeadership(() => this.follow());
@@ -92,6 +96,12 @@ export class TicketKeys implements WorkerTicketKeys {
     await this.put(time, []);
   }
 
+  /** From now on the metadata decides, even if a repair has taken it back before `usedRevision`. */
+  onReplayed(): void {
+    this.revisionMin = 0;
+    this.useOwn();
+  }
+
   close(): void {
     this.isClosed = true;
     this.timer?.cancel();
@@ -113,7 +123,8 @@ export class TicketKeys implements WorkerTicketKeys {
     const { master, recent } = this;
     if (master !== undefined && master.id !== recent[0]?.id) this.recent = [master, ...recent.slice(0, 1)];
     const own = this.derive('director', this.deps.node);
-    if (own !== undefined) this.deps.onKey(own);
+    const revision = master?.revision ?? 0;
+    if (own !== undefined && revision >= this.revisionMin) this.deps.onKey(own, revision);
   }
 
   private follow(): void {

@@ -1,5 +1,5 @@
 import { CLOSE_CODES, type Clock, IdleTimer, type Timer, unmapIpv4 } from '../../base/index.js';
-import type { CloseReason, StreamEndpoint } from '../../transport/index.js';
+import type { CloseReason, ConnectTarget, StreamEndpoint } from '../../transport/index.js';
 import { backoffMs } from '../retry.js';
 import type { HelloAck } from '../wire/hello.js';
 import { ClientConnection, type ConnectionOwner } from './connection.js';
@@ -162,7 +162,7 @@ export class ConnectionManager implements ConnectionOwner {
     if (this.bulk === undefined) {
       // Behind a port mapping, the same port of the same host may belong to another node.
       const address = { host: (main.remote ?? target.address).host, port: bulkPort };
-      this.bulk = this.open(bulkEndpoint, { ...target, id, address });
+      this.bulk = this.open(bulkEndpoint, { ...target, id, address, mainPort: target.address.port });
       this.awaitBulk(this.bulk, Math.max(BULK_WAIT_MS_MIN, 2 * (main.connection?.rttMs() ?? 0)));
     }
     if (this.bulk.state === 'open') return this.bulk;
@@ -300,7 +300,7 @@ export class ConnectionManager implements ConnectionOwner {
     this.dialing = this.open(this.options.endpoint, this.options.target);
   }
 
-  private open(endpoint: StreamEndpoint, target: ChannelOptions['target']): ClientConnection {
+  private open(endpoint: StreamEndpoint, target: ChannelOptions['target'] & ConnectTarget): ClientConnection {
     const connection = new ClientConnection(
       this,
       this.options,

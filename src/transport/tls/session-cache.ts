@@ -39,9 +39,15 @@ export class SessionCache {
   }
 }
 
-/** The session store key for a peer. */
-export function sessionKey(role: NodeRole, address: SocketAddress): string {
-  return `${role}@${formatAddress(address)}`;
+/** The session store key for a peer. A bulk session is separate, because it includes that socket's flow control limits. */
+export function sessionKey(role: NodeRole, address: SocketAddress, mainPort?: number): string {
+  if (mainPort === undefined) return `${role}@${formatAddress(address)}`;
+  return `bulk ${role}@${formatAddress({ host: address.host, port: mainPort })}`;
+}
+
+/** Whether a session store key belongs to a peer with this role. */
+export function isSessionWith(role: NodeRole, key: string): boolean {
+  return key.includes(`${role}@`);
 }
 
 function ownerOf(owner: string): Buffer {

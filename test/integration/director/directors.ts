@@ -68,7 +68,8 @@ export class Directors {
     await Promise.all([...this.running.values()].map((director) => director.close()));
   }
 
-  private async tls(role: NodeRole, id: string) {
+  /** Issues a new certificate. */
+  async tls(role: NodeRole, id: string) {
     const ca = await this.ca;
     const { certPem, keyPem } = await ca.issue({ role, id });
     return { ca: ca.certPem, cert: certPem, key: keyPem };

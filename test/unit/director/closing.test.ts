@@ -4,9 +4,10 @@ import { FlotillaError, nodeId, Prng, silentLogger } from '../../../src/base/ind
 import { NodeClient } from '../../../src/client/index.js';
 import { parseOptions, replyCompression, serverLimits } from '../../../src/config/index.js';
 import { Director } from '../../../src/director/director.js';
+import { ResumptionState } from '../../../src/director/keys/resumption-state.js';
 import type { DirectorStorage, GroupStores, UserGroup } from '../../../src/director/storage.js';
 import { KvMachine } from '../../../src/metadata/index.js';
-import { channelPool } from '../../../src/node/index.js';
+import { channelOpener, channelPool } from '../../../src/node/index.js';
 import type { GroupId, LogBatch, RaftGroup } from '../../../src/raft/index.js';
 import { MemoryLogStore, MemorySnapshotStore } from '../../../src/storage/index.js';
 import { createMemoryNetwork, SimulatedClock, testIdentity } from '../../../src/testing/index.js';
@@ -83,6 +84,8 @@ class World {
       join: [],
       node: nodeId('d1'),
       channels: channelPool(runtime, settings),
+      openChannel: channelOpener(runtime, settings),
+      resumption: new ResumptionState(),
       machine: new KvMachine(crc32),
       leaseMs: lease.ttlMs,
       queuedCallsMax: 100_000,

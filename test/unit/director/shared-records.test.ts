@@ -60,6 +60,25 @@ describe('session ticket keys in the metadata', () => {
     expect(again.keys, 'a restarted director opens its own tickets').to.deep.equal(first.keys);
   });
 
+  it('do not replace a newer stored key while the log is replayed, but afterwards', async () => {
+    const { clock, first } = start();
+    await clock.advance(10);
+    const keys: string[] = [];
+    const restarted = new TicketKeys({
+      node: nodeId('d1'),
+      metadata: first.member.store,
+      clock,
+      random: new Prng('restarted'),
+      logger: silentLogger,
+      rotationMs: 0,
+      usedRevision: 1_000,
+      onKey: ({ key }) => void keys.push(Buffer.from(key).toString('hex')),
+    });
+    expect(keys).to.deep.equal([]);
+    restarted.onReplayed();
+    expect(keys).to.deep.equal(first.keys);
+  });
+
   it('differ for each node, whichever director issues them', async () => {
     const { clock, first, second } = start();
     await clock.advance(10);

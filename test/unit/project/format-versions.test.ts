@@ -20,6 +20,7 @@ describe('the storage page', () => {
       ['backup', constant('src/director/backup/backup.ts', 'FORMAT')],
       ['`node.json`', constant('src/director/open-storage.ts', 'RECORD_VERSION')],
       ['`node.json`', constant('src/director/open-storage.ts', 'RECORD_VERSION_WITH_JOURNAL')],
+      ['`resumption.json`', constant('src/director/keys/resumption-state.ts', 'VERSION')],
       ['command level', '1'],
       ['command level', '2 to 4'],
       ['command level', String(COMMAND_LEVEL)],

@@ -597,7 +597,7 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
     const { native, handler, endpoint } = this;
     this.phase = 'closed';
     if (reason.reason === 'UNAUTHENTICATED') this.handshake.forgetSession();
-    else if (native !== undefined && this.confirmed) this.guarded(() => this.handshake.saveSession(native));
+    else if (native !== undefined && this.confirmed) this.guarded(() => this.handshake.saveFirstSession(native));
     this.streams.close();
     this.buffers.close();
     if (this.wasOpen) endpoint.counters.connectionsClosed += 1;

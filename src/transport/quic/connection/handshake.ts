@@ -27,7 +27,7 @@ export class QuicHandshake {
   constructor(context: HandshakeContext, target: ConnectTarget | undefined) {
     this.context = context;
     this.target = target;
-    this.sessionKey = target === undefined ? undefined : sessionKey(target.role, target.address);
+    this.sessionKey = target === undefined ? undefined : sessionKey(target.role, target.address, target.mainPort);
   }
 
   /** Offers the stored session, if there is one. Must be called before the first datagram is sent. */
@@ -71,14 +71,12 @@ export class QuicHandshake {
     else counters.connectionsOpened += 1;
   }
 
-  /** Stores the session once the server's first ticket has arrived. Later calls do nothing. */
+  /**
+   * Stores the session once the server's first ticket has arrived. Later calls do nothing, so that an old connection
+   * does not replace the ticket of a newer one.
+   */
   saveFirstSession(native: NativeConnection): void {
-    if (!this.isSessionSaved) this.saveSession(native);
-  }
-
-  /** Stores the latest session. Called on close, because the server may have sent a newer ticket. */
-  saveSession(native: NativeConnection): void {
-    if (this.sessionKey === undefined) return;
+    if (this.isSessionSaved || this.sessionKey === undefined) return;
     const session = native.session();
     if (session === null) return;
     this.isSessionSaved = true;

@@ -1,0 +1,30 @@
+import { expect } from 'chai';
+import { formatAddress } from '../../../src/base/index.js';
+import { SimulatedCluster } from './simulated-cluster.js';
+
+describe('connections to a director after a partition', () => {
+  for (const isRotated of [false, true]) {
+    it(`are resumed by directors and workers, ${isRotated ? 'also after a key rotation' : 'in a new cluster'}`, async () => {
+      const cluster = new SimulatedCluster('partition');
+      const [director, ...others] = await cluster.directors(3);
+      const { address } = director!;
+      await cluster.clock.advance(2_000);
+      const worker = cluster.worker('w1');
+      await cluster.until(() => worker.registered);
+      if (isRotated) {
+        const operator = cluster.directorClient('operator');
+        await cluster.run(operator.admin(formatAddress(address)).rotateTicketKeys());
+        await cluster.run(operator.close());
+        await cluster.clock.advance(130_000);
+      }
+      const { counters } = cluster.endpoint(director!);
+      const before = { ...counters };
+      for (const node of [worker, ...others]) cluster.network.cut(address, node.address);
+      for (const node of others) cluster.network.cut(worker.address, node.address);
+      await cluster.clock.advance(40_000);
+      for (const node of [worker, ...others]) cluster.network.heal(address, node.address);
+      await cluster.until(() => worker.registered && counters.handshakesResumed >= before.handshakesResumed + 3);
+      expect(counters.handshakesFull).to.equal(before.handshakesFull);
+    });
+  }
+});
