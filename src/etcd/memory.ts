@@ -8,6 +8,7 @@ import { Quota } from '../base/index.js';
 export class ClientMemory {
   private readonly unread: UnreadReplies;
   private readonly received: Quota;
+  private readonly streams: Quota;
   private readonly prepared = new Quota(Number.POSITIVE_INFINITY);
   private readonly waitingBytesMax: number;
 
@@ -15,6 +16,7 @@ export class ClientMemory {
   constructor(unread: UnreadReplies, bytesMax = Number.POSITIVE_INFINITY) {
     this.unread = unread;
     this.received = new Quota(Math.min(RECEIVED_BYTES_MAX, bytesMax / 2));
+    this.streams = new Quota(Math.min(STREAMS_MAX, Math.max(STREAMS_MIN, bytesMax / STREAM_BYTES)));
     this.waitingBytesMax = Math.min(WAITING_BYTES_MAX, bytesMax / 2);
   }
 
@@ -27,6 +29,8 @@ export class ClientMemory {
     return {
       take: (bytes) => this.received.take(user, bytes),
       give: (bytes) => this.received.give(user, bytes),
+      openStream: () => this.streams.take(user),
+      closeStream: () => this.streams.give(user),
       prepare: (bytes) => void (bytes > 0 ? this.prepared.take(user, bytes) : this.prepared.give(user, -bytes)),
       isFull: () => this.excessBytes > 0 && !this.mayUseReserve(user),
     };
@@ -55,6 +59,9 @@ export interface UserMemory {
   take(bytes: number): boolean;
   /** Releases memory that {@link take} has reserved. */
   give(bytes: number): void;
+  /** Counts an HTTP/2 stream, which takes memory even while it is idle. Returns false if the user has its share. */
+  openStream(): boolean;
+  readonly closeStream: () => void;
   /** Counts bytes of a large reply that is not complete yet. A negative number releases them. */
   prepare(bytes: number): void;
   /** Whether sending should pause until clients have read their pending replies. */
@@ -100,6 +107,10 @@ export class StalledClients {
   }
 }
 
+/** One stream is allowed for this much of the budget, within the two limits. */
+const STREAM_BYTES = 4 * 1024;
+const STREAMS_MIN = 16_384;
+const STREAMS_MAX = 200_000;
 const RECEIVED_BYTES_MAX = 128 * 1024 * 1024;
 const WAITING_BYTES_MAX = 256 * 1024 * 1024;
 /** In addition to the reply memory, for users that hold little while it is full. */

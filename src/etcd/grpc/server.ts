@@ -2,6 +2,7 @@ import { MalformedBytes } from '../../base/index.js';
 import type { AcceptStream } from '../http2/connection.js';
 import { encodeHeaders } from '../http2/header-encoder.js';
 import type { Http2StreamReader, ServerStream } from '../http2/stream.js';
+import type { UserMemory } from '../memory.js';
 import {
   errorTrailers,
   MESSAGE_HEAD_BYTES,
@@ -28,7 +29,7 @@ import { StreamCall } from './stream-call.js';
 export interface GrpcServerOptions<User> {
   /** Maximum size of a request. */
   readonly messageBytesMax: number;
-  readonly memoryOf: (user: User) => RequestLimits['memory'];
+  readonly memoryOf: (user: User) => UserMemory;
   readonly methods: GrpcMethods<User>;
   /** Calls `end` when this director loses its leader, for streams that require one. Returns a function that unregisters it. */
   readonly onLeaderLost: (end: (error: GrpcError) => void) => () => void;
@@ -68,16 +69,18 @@ export class GrpcServer<User> {
     return (stream, headers) => {
       const path = headers.get(':path') ?? '';
       const needsLeader = headers.get('hasleader') === 'true';
+      const user = callerOf?.(connection, headers) ?? connection;
+      const memory = memoryOf(user);
       // Cancelling a call does not stop the work that it has started.
-      if (running.count >= RUNNING_MAX) {
-        return rejectStream(stream, this.failure(TOO_MANY, { user: connection, path, needsLeader }));
+      if (running.count >= RUNNING_MAX || !memory.openStream()) {
+        return rejectStream(stream, this.failure(TOO_MANY, { user, path, needsLeader }));
       }
+      stream.onClosed = memory.closeStream;
       if (!(headers.get('content-type') ?? '').startsWith('application/grpc')) {
         return acceptHttp?.(connection, stream, headers, running) ?? rejectStream(stream, unknown(path));
       }
       let method = Object.hasOwn(methods, path) ? methods[path] : undefined;
       if (method === undefined) return rejectStream(stream, unknown(path));
-      const user = callerOf?.(connection, headers) ?? connection;
       try {
         const admitted = admit?.(user, path, headers);
         if (admitted !== undefined) method = after(admitted, method);
@@ -85,7 +88,7 @@ export class GrpcServer<User> {
         return rejectStream(stream, this.failure(thrown, { user, path, needsLeader }));
       }
       const timeoutMs = Math.min(parseTimeout(headers.get('grpc-timeout')) ?? TIMEOUT_MS, TIMEOUT_MS);
-      const limits = { messageBytesMax, memory: memoryOf(user) };
+      const limits = { messageBytesMax, memory };
       const context = { user, path, needsLeader, timeoutMs, running, limits };
       if (method.kind === 'unary') return new UnaryCall(this, method, stream, context);
       return this.startStream(method, stream, context);

@@ -40,6 +40,8 @@ export interface Http2StreamHost {
  */
 export class ServerStream {
   reader: Http2StreamReader = NULL_READER;
+  /** Called once, however the stream ends. */
+  onClosed: (() => void) | undefined = undefined;
   waitingBytes = 0;
   hasClientEnded = false;
   private readonly connection: Http2StreamHost;
@@ -206,6 +208,8 @@ export class ServerStream {
     this.connection.queuedBytes -= this.waitingBytes;
     this.waitingBytes = 0;
     this.onDrained?.();
+    this.onClosed?.();
+    this.onClosed = undefined;
     this.connection.forget(this.id);
   }
 }

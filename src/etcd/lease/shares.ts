@@ -1,6 +1,6 @@
-import { type Clock, FixedQueue, Quota, RpcError } from '../../base/index.js';
+import { type Clock, FixedQueue, Quota } from '../../base/index.js';
 import type { MetadataStore } from '../../metadata/index.js';
-import { etcdErrorOf } from '../errors.js';
+import { GrpcError, STATUS } from '../grpc/status.js';
 
 type Leases = Pick<MetadataStore['machine'], 'isBelowLeaseQuota' | 'leaseExpiryMs'>;
 
@@ -25,7 +25,7 @@ export class LeaseShares {
     this.forgetSomeEnded();
     const wanted = this.held.of(user) / HELD_PER_FREE + this.pending.of(user) * (1 + 1 / HELD_PER_FREE);
     if (!this.leases.isBelowLeaseQuota(undefined, wanted)) {
-      throw etcdErrorOf(RpcError.of('KV_FULL', 'this user has reached its share of the leases'));
+      throw SHARE_REACHED;
     }
     this.pending.take(user);
     try {
@@ -56,6 +56,11 @@ interface GrantedLease {
   readonly appliedMs: number;
 }
 
+/** etcd has no such error, and its "database space exceeded" would send an operator to the disk. */
+const SHARE_REACHED = new GrpcError(
+  STATUS.resourceExhausted,
+  'flotilla: this user has reached its share of the leases; revoke some, or attach several keys to one lease',
+);
 const HELD_PER_FREE = 4;
 const VISITS_PER_GRANT = 8;
 const APPLY_MS = 1_000;

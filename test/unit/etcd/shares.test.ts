@@ -70,7 +70,7 @@ describe('etcd: what users share', () => {
         for (let lease = await grant(user); lease !== 0; lease = await grant(user)) leases.push(lease);
         return leases;
       };
-      return { clock, ended, grant, grantAll };
+      return { clock, ended, grant, grantAll, shares };
     }
 
     it('are left for others, also when one user asks for all of them concurrently', async () => {
@@ -79,6 +79,13 @@ describe('etcd: what users share', () => {
       expect(leases.filter((lease) => lease !== 0)).to.have.length(80);
       expect(await grantAll('greedy')).to.have.length(0);
       expect(await grantAll('other')).to.have.length(16);
+    });
+
+    it('are named as the cause when a user has its share', async () => {
+      const { shares, grantAll } = director();
+      await grantAll('greedy');
+      const { status, message } = await shares.grant('greedy', async () => 1).catch((error) => error);
+      expect(`${status} ${message}`).to.match(/^8 .*its share of the leases/);
     });
 
     it('no longer count when they have ended', async () => {

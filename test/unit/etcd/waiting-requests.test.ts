@@ -47,3 +47,29 @@ describe('etcd: requests that wait for a leader', () => {
     expect(waiting).to.have.length(2);
   });
 });
+
+describe('etcd: idle streams', () => {
+  it('are limited over all connections of a user, and leave some for others', async () => {
+    const memory = new ClientMemory({ bytes: () => 0, byUser: () => [] }, 1);
+    const server = new GrpcServer({
+      methods: { '/put': unary(PutRequest, PutResponse, async () => ({})) },
+      messageBytesMax: 1_000,
+      memoryOf: (user: string) => memory.of(user),
+      onLeaderLost: () => () => undefined,
+      onDenied: () => undefined,
+      errorOf: () => new GrpcError(STATUS.unknown, 'unknown'),
+    });
+    const connect = (user: string) => new RawClient(server.callsOf(user));
+    const headers = REQUEST.map(([name, value]) => [name, name === ':path' ? '/put' : value] as const);
+    const opens = async (client: RawClient): Promise<boolean> => {
+      const answers = await client.send(headersFrame(1, [...headers, ['content-type', 'application/grpc']]));
+      return answers.every(({ type }) => type !== FRAME.headers);
+    };
+    const share = memory.of('greedy');
+    for (let held = 1; held < 8_192; held += 1) share.openStream();
+    const last = connect('greedy');
+    expect([await opens(last), await opens(connect('greedy'))]).to.deep.equal([true, false]);
+    await last.send(frameOf(FRAME.reset, 0, 1, uint32(8)));
+    expect([await opens(connect('greedy')), await opens(connect('other'))]).to.deep.equal([true, true]);
+  });
+});
