@@ -1,5 +1,5 @@
 import { inspect } from 'node:util';
-import { escapeLines, escapeText, isError, type Logger } from '../base/index.js';
+import { escapeLines, escapeText, isError, type Logger, Quota } from '../base/index.js';
 
 /** The lowest level that is logged. */
 export type LogLevel = (typeof LOG_LEVELS)[number];
@@ -18,7 +18,8 @@ export interface StandardLoggerOptions {
 /**
  * The default logger of nodes and clients. It writes readable lines to standard error, for example `11:42:03.120 error
  * flotilla worker w1: handler failed (method=greet.hello)`, with an error's stack below its line. Beyond 100 lines per
- * second it drops lines and reports how many, so that a handler that always fails does not fill the disk.
+ * second with the same message, or 200 in total, it drops lines and reports how many, so that a handler that always fails
+ * neither fills the disk nor hides other lines. Lines with a `caller` field count by caller instead of by message.
  */
 export function standardLogger(options: StandardLoggerOptions = {}): Logger {
   const { who = () => '', write = toStandardError } = options;
@@ -26,7 +27,7 @@ export function standardLogger(options: StandardLoggerOptions = {}): Logger {
   const limited = new LimitedWriter(write);
   const at = (level: LogLevel): Logger['warn'] => {
     if (LOG_LEVELS.indexOf(level) < lowest) return () => undefined;
-    return (fields, message) => limited.write(() => logLine(level, who(), fields, message));
+    return (fields, message) => limited.write(sourceOf(fields, message), () => logLine(level, who(), fields, message));
   };
   return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') };
 }
@@ -48,10 +49,15 @@ function logLine(level: LogLevel, who: string, fields: object, message: string):
   return `${time} ${level.padEnd(5)} ${escapeText(`${node}: ${message}${details}`)}\n${errors.join('')}`;
 }
 
-/** Writes at most `LINES_PER_SECOND_MAX` entries in a second. */
+function sourceOf(fields: object, message: string): string {
+  const { caller } = fields as { readonly caller?: unknown };
+  return typeof caller === 'string' ? caller : message;
+}
+
+/** Writes at most `LINES_PER_SECOND_MAX` entries in a second. A source gets half of what the others leave. */
 class LimitedWriter {
   private readonly out: (text: string) => void;
-  private written = 0;
+  private written = new Quota(LINES_PER_SECOND_MAX);
   private dropped = 0;
   private timer: NodeJS.Timeout | undefined;
 
@@ -59,16 +65,15 @@ class LimitedWriter {
     this.out = out;
   }
 
-  write(text: () => string): void {
+  write(source: string, text: () => string): void {
     this.timer ??= setTimeout(() => this.nextSecond(), 1_000).unref();
-    this.written += 1;
-    if (this.written > LINES_PER_SECOND_MAX) this.dropped += 1;
-    else this.out(text());
+    if (this.written.take(source)) this.out(text());
+    else this.dropped += 1;
   }
 
   private nextSecond(): void {
     if (this.dropped > 0) this.out(`flotilla: ${this.dropped} more log lines were dropped in the last second\n`);
-    this.written = 0;
+    this.written = new Quota(LINES_PER_SECOND_MAX);
     this.dropped = 0;
     this.timer = undefined;
   }
@@ -101,4 +106,4 @@ const LEVEL_ALIASES: ReadonlyMap<string, LogLevel> = new Map([
   ['none', 'silent'],
 ]);
 const ONE_LINE = { breakLength: Number.POSITIVE_INFINITY, depth: 3 };
-const LINES_PER_SECOND_MAX = 100;
+const LINES_PER_SECOND_MAX = 200;

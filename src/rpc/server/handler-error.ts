@@ -1,4 +1,11 @@
-import { CONSENSUS_REASONS, type Logger, REASONS, RpcError, type RpcReason } from '../../base/index.js';
+import {
+  CONSENSUS_REASONS,
+  type Logger,
+  type PeerIdentity,
+  REASONS,
+  RpcError,
+  type RpcReason,
+} from '../../base/index.js';
 import { INTERNAL_PREFIX } from '../service.js';
 
 /** Returns the error for the caller when the output or the headers of a handler cannot be sent. */
@@ -14,9 +21,14 @@ export function outputError(thrown: unknown): RpcError {
  * this node and this call. For any other error the caller learns only that the handler failed, and the log contains the
  * details.
  */
-export function handlerError(thrown: unknown, method: string, logger: Logger): RpcError {
+export function handlerError(
+  thrown: unknown,
+  method: string,
+  logger: Logger,
+  peer?: Pick<PeerIdentity, 'role' | 'id'>,
+): RpcError {
   if (!(thrown instanceof RpcError)) {
-    logger.error({ method, err: thrown }, 'handler failed');
+    logger.error({ method, caller: peer && `${peer.role}:${peer.id}`, err: thrown }, 'handler failed');
     return RpcError.of('HANDLER_FAILED', `the handler of ${method} failed`);
   }
   if (Object.hasOwn(thrown, REJECTION)) return thrown;

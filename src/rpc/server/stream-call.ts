@@ -289,7 +289,8 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
         this.measure(call, kind);
         this.finish();
         // A handler usually reacts to a cancellation by throwing, which is not a failure.
-        if (!this.answered) this.answerError(handlerError(error, call.method, this.calls.server.logger));
+        if (!this.answered)
+          this.answerError(handlerError(error, call.method, this.calls.server.logger, this.calls.peer));
       },
     );
   }

@@ -160,7 +160,7 @@ export class UnaryCalls {
   private fail(lane: ServerLane, call: ServerCall, thrown: unknown): void {
     this.calls.finish(call);
     if (call.done || this.calls.closed) return;
-    this.answerError(lane, call, handlerError(thrown, call.method, this.calls.server.logger));
+    this.answerError(lane, call, handlerError(thrown, call.method, this.calls.server.logger, this.calls.peer));
   }
 
   private answerError(lane: ServerLane, call: ServerCall, error: RpcError): void {

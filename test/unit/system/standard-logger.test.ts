@@ -63,6 +63,18 @@ describe('the standard logger', () => {
     }
   });
 
+  it('keeps the lines of other callers and other messages during a flood', () => {
+    const { log, written } = logger('warn');
+    for (let line = 0; line < 1_000; line += 1) {
+      log.error({ caller: 'client:noisy' }, 'handler failed');
+      log.warn({ line }, 'rejected');
+    }
+    log.error({ caller: 'client:other' }, 'handler failed');
+    log.warn({}, 'lease lost');
+    expect(written.slice(-2).join('')).to.include('client:other').and.include('lease lost');
+    expect(written.length).to.be.at.most(200);
+  });
+
   it('drops all but 100 entries per second', () => {
     const { log, written } = logger('warn');
     for (let i = 0; i < 1_000; i += 1) log.warn({}, 'again');
