@@ -35,7 +35,18 @@ export interface ServedMethod {
 }
 
 /** The slots of a pool: those of running handlers, and those that are reserved for a client. */
-export class MethodSlots {
+export interface MethodSlots {
+  readonly limit: number;
+  taken: number;
+  /** @internal */
+  readonly isFull: boolean;
+  /** @internal */
+  heldBy(fingerprint: string): number;
+  /** Counts a slot that is taken (1) or released (-1). @internal */
+  count(by: 1 | -1, fingerprint: string): void;
+}
+
+class CountedSlots implements MethodSlots {
   readonly limit: number;
   taken = 0;
   private readonly byCertificate = new Map<string, number>();
@@ -44,17 +55,14 @@ export class MethodSlots {
     this.limit = limit;
   }
 
-  /** @internal */
   get isFull(): boolean {
     return this.taken >= this.limit;
   }
 
-  /** @internal */
   heldBy(fingerprint: string): number {
     return this.byCertificate.get(fingerprint) ?? 0;
   }
 
-  /** Counts a slot that is taken (1) or released (-1). @internal */
   count(by: 1 | -1, fingerprint: string): void {
     const held = this.heldBy(fingerprint) + by;
     this.taken += by;
@@ -119,7 +127,7 @@ function slotsOf(
   groups: Map<string, MethodSlots>,
 ): MethodSlots | undefined {
   if (concurrency === undefined) return undefined;
-  const slots = (slotGroup === undefined ? undefined : groups.get(slotGroup)) ?? new MethodSlots(concurrency);
+  const slots = (slotGroup === undefined ? undefined : groups.get(slotGroup)) ?? new CountedSlots(concurrency);
   if (slotGroup !== undefined) groups.set(slotGroup, slots);
   return slots;
 }

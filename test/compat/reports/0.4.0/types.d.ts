@@ -3110,8 +3110,7 @@ interface MethodRef {
 
 type Methods = Readonly<Record<string, AnyMethod>>;
 
-class MethodSlots {
-    constructor(limit: number);
+interface MethodSlots {
     readonly limit: number;
     taken: number;
 }
