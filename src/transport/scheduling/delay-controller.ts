@@ -1,3 +1,5 @@
+import { PacingRate } from './pacing-rate.js';
+
 /**
  * Sizes the send window of a connection's transfers so that they fill the path but not its queue, in the manner of
  * LEDBAT++ (RFC 6817 and draft-irtf-iccrg-ledbat-plus-plus). Its input is the one-way delay of probes that travel
@@ -17,8 +19,8 @@
 export class DelayController {
   /** How many bytes may be in flight. */
   windowBytes = WINDOW_BYTES_INITIAL;
+  private readonly pacing = new PacingRate();
   private rttMsMin = Number.POSITIVE_INFINITY;
-  private smoothedRttMs = 0;
   private baseMs = Number.POSITIVE_INFINITY;
   /** The queueing delay that remains while this side pauses. */
   private foreignMs = 0;
@@ -40,9 +42,8 @@ export class DelayController {
     return this.pause !== undefined;
   }
 
-  /** The pacing rate. A window that is sent in one burst would queue for a round trip. */
   get bytesPerMs(): number {
-    return (PACING_GAIN * this.windowBytes) / Math.max(1, this.smoothedRttMs);
+    return this.pacing.bytesPerMs(this.windowBytes);
   }
 
   /** Begins a pause if one is due. Call it every few milliseconds while data waits. */
@@ -60,16 +61,13 @@ export class DelayController {
   onSample(sample: DelaySample): void {
     const oneWayMs = sample.arrivedMs - sample.sentMs;
     this.rttMsMin = Math.min(this.rttMsMin, sample.rttMs);
-    // It rises slowly and falls quickly, so that a stall of either process does not slow the pacer.
-    const risenMs = Math.max(this.rttMsMin, (1 + RTT_RISE) * this.smoothedRttMs);
-    this.smoothedRttMs = Math.min(
-      risenMs,
-      this.smoothedRttMs === 0 ? risenMs : (3 * this.smoothedRttMs + sample.rttMs) / 4,
-    );
+    this.pacing.onRtt(sample.rttMs);
     // The round trip bounds the queue, which cancels the drift between the two clocks.
     this.queueMs = Math.max(0, Math.min(oneWayMs - this.baseMs, sample.rttMs - this.rttMsMin));
     this.baseMs = oneWayMs - this.queueMs;
     this.foreignMs = this.queueMs > this.targetMs / 2 ? Math.min(this.foreignMs, this.queueMs) : 0;
+    if (this.foreignMs > 0) this.pacing.forgetLink();
+    else this.pacing.onDelivery(sample, !this.isPaused && this.queueMs > this.targetMs / 2);
     if (this.pause !== undefined) this.measure(this.pause, sample);
     else if (this.queueMs <= this.allowedMs) this.grow(sample);
     else this.shrink(sample);
@@ -92,7 +90,7 @@ export class DelayController {
 
   private grow(sample: DelaySample): void {
     const isSlowStart = this.windowBytes > 2 * this.congestedBytes && this.queueMs - this.foreignMs < this.targetMs / 2;
-    const gain = this.smoothedRttMs > LONG_RTT_MS ? SLOW_START_GAIN.long : SLOW_START_GAIN.short;
+    const gain = this.pacing.smoothedRttMs > LONG_RTT_MS ? SLOW_START_GAIN.long : SLOW_START_GAIN.short;
     this.windowBytes = Math.max(this.windowBytes, this.windowFor(sample), isSlowStart ? gain * sample.flightBytes : 0);
     this.excess = undefined;
     this.decreases = 0;
@@ -212,8 +210,6 @@ const FAIRNESS_BYTES = 1_024;
 /** Doubling ends with a queue of up to one round trip, so it is used only where round trips are expensive. */
 const SLOW_START_GAIN = { short: 1.5, long: 2 };
 const LONG_RTT_MS = 50;
-const PACING_GAIN = 1.25;
-const RTT_RISE = 1 / 32;
 const EXCESS_READS = 3;
 /** When so many decreases have not shortened the queue, it is probably not ours. */
 const DECREASES_IN_DOUBT = 3;

@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { Prng } from '../../../src/base/index.js';
 import { TransferWorld } from './transfer-world.js';
 
 /** The promise: transfers fill the link, but not its queue. */
@@ -122,6 +123,17 @@ describe('transfers through a bottleneck, in virtual time', () => {
       expect(share).to.be.above(0.6);
     });
   }
+
+  it('send no bursts after the receiver has stalled, as in a garbage collection', async () => {
+    const world = new TransferWorld(50);
+    const random = new Prng('stalls');
+    for (let atMs = 100; atMs < 5_000; atMs += 30 + 100 * random.float()) {
+      world.clock.setTimer(atMs, () => world.server.pause());
+      world.clock.setTimer(atMs + 25 * random.float(), () => world.server.resume());
+    }
+    world.upload();
+    expectFullAndShort(await world.measure(5_000));
+  });
 
   it('continue after the receiver was paused', async () => {
     const world = new TransferWorld();
