@@ -26,6 +26,8 @@ export class DelayController {
   private foreignMs = 0;
   /** The window at the last decrease. Far above it, the path has changed and slow start resumes. */
   private congestedBytes = 0;
+  /** When that was. Earlier probes say nothing about the present window. */
+  private decreasedMs = Number.NEGATIVE_INFINITY;
   private excess: Excess | undefined;
   /** Decreases since the last sample within the target. */
   private decreases = 0;
@@ -46,11 +48,11 @@ export class DelayController {
     return this.pacing.bytesPerMs(this.windowBytes);
   }
 
-  /** Begins a pause if one is due. Call it every few milliseconds while data waits. */
-  onTick(nowMs: number, wallMs: number): void {
+  /** Begins a pause if one is due. Call it every few milliseconds. Only data that `isWaiting` has a reason to pause. */
+  onTick(nowMs: number, wallMs: number, isWaiting: boolean): void {
     const { lastWallMs } = this;
     this.lastWallMs = wallMs;
-    if (this.pause !== undefined || !(this.isDelayLimited || this.foreignMs > 0)) return;
+    if (!isWaiting || this.pause !== undefined || !(this.isDelayLimited || this.foreignMs > 0)) return;
     const periodMs = this.pausePeriodMs();
     if (Math.floor(wallMs / periodMs) === Math.floor(lastWallMs / periodMs)) return;
     const drainedMs = nowMs + Math.min(this.queueMs, this.allowedMs) + TARGET_MS;
@@ -65,10 +67,10 @@ export class DelayController {
     // The round trip bounds the queue, which cancels the drift between the two clocks.
     this.queueMs = Math.max(0, Math.min(oneWayMs - this.baseMs, sample.rttMs - this.rttMsMin));
     this.baseMs = oneWayMs - this.queueMs;
-    this.foreignMs = this.queueMs > this.targetMs / 2 ? Math.min(this.foreignMs, this.queueMs) : 0;
     if (this.foreignMs > 0) this.pacing.forgetLink();
     else this.pacing.onDelivery(sample, !this.isPaused && this.queueMs > this.targetMs / 2);
     if (this.pause !== undefined) this.measure(this.pause, sample);
+    else if (sample.sentMs < this.decreasedMs) return;
     else if (this.queueMs <= this.allowedMs) this.grow(sample);
     else this.shrink(sample);
   }
@@ -106,6 +108,7 @@ export class DelayController {
       const windowBytes = Math.min(this.windowBytes, excess.windowBytes);
       this.windowBytes = Math.max(WINDOW_BYTES_MIN, this.windowBytes / 2, windowBytes);
       this.congestedBytes = this.windowBytes;
+      this.decreasedMs = sample.sentMs + sample.rttMs;
       this.decreases += 1;
       this.isDelayLimited = true;
       this.excess = undefined;
@@ -136,7 +139,8 @@ export class DelayController {
     if (sample.sentMs < pause.startMs) return;
     pause.queueMs = Math.min(pause.queueMs, this.queueMs);
     const last = pause.lastArrival ?? sample;
-    const hasArrived = sample.receivedBytes - last.receivedBytes > sample.sentBytes - last.sentBytes;
+    const smallBytes = Math.min(SILENCE_BYTES, sample.sentBytes - last.sentBytes);
+    const hasArrived = sample.receivedBytes - last.receivedBytes > smallBytes;
     pause.lastArrival = hasArrived ? sample : last;
     if (sample.sentMs < pause.drainedMs) return;
     const isSilent =
@@ -151,17 +155,22 @@ export class DelayController {
     this.pause = undefined;
     this.isDelayLimited = false;
     this.decreases = 0;
-    // A short queue may belong to a transfer whose clock differs from ours. It counts only when it is seen twice,
-    // because two such transfers would otherwise outbid each other.
+    const isConstant =
+      recentMs.length === ROUTE_PAUSES && Math.max(...recentMs) - Math.min(...recentMs) <= ROUTE_SPREAD_MS;
+    if (isConstant && queueMs > this.targetMs / 2) {
+      // Queues vary, so a constant delay is a longer route.
+      this.baseMs += queueMs;
+      this.rttMsMin += queueMs;
+      this.foreignMs = 0;
+      this.pausedQueuesMs = [];
+      return;
+    }
+    // A short queue may belong to transfers whose clocks differ from ours, and those would outbid each other. So it has
+    // to be seen twice, and to be longer than theirs unless it starves us.
     const confirmedMs = queueMs > FOREIGN_AT_ONCE_MS ? queueMs : Math.min(queueMs, previousMs);
-    this.foreignMs = confirmedMs > this.targetMs / 2 ? confirmedMs : 0;
-    if (this.foreignMs === 0) return;
-    if (recentMs.length < ROUTE_PAUSES || Math.max(...recentMs) - Math.min(...recentMs) > ROUTE_SPREAD_MS) return;
-    // Queues vary, so a constant delay is a longer route.
-    this.baseMs += this.foreignMs;
-    this.rttMsMin += this.foreignMs;
-    this.foreignMs = 0;
-    this.pausedQueuesMs = [];
+    const isStarved = this.foreignMs > 0 || this.windowBytes <= WINDOW_BYTES_MIN + FAIRNESS_BYTES;
+    const ignoredMs = Math.max(this.targetMs / 2, isStarved ? TARGET_MS : FOREIGN_MS_MIN);
+    this.foreignMs = confirmedMs > ignoredMs ? confirmedMs : 0;
   }
 }
 
@@ -210,7 +219,7 @@ const FAIRNESS_BYTES = 1_024;
 /** Doubling ends with a queue of up to one round trip, so it is used only where round trips are expensive. */
 const SLOW_START_GAIN = { short: 1.5, long: 2 };
 const LONG_RTT_MS = 50;
-const EXCESS_READS = 3;
+const EXCESS_READS = 6;
 /** When so many decreases have not shortened the queue, it is probably not ours. */
 const DECREASES_IN_DOUBT = 3;
 const PAUSE_PERIOD_MS = 512;
@@ -219,6 +228,9 @@ const PAUSE_PERIOD_ROUND_TRIPS = 4;
 const SETTLED_PERIODS = 8;
 /** Longer than the gap between two TLS records on a slow link. */
 const SILENCE_MS = 30;
+/** Small messages that are sent during a pause do not break the silence, up to this size. */
+const SILENCE_BYTES = 2_048;
+const FOREIGN_MS_MIN = 15;
 const FOREIGN_AT_ONCE_MS = 64;
 const ROUTE_PAUSES = 3;
 const ROUTE_SPREAD_MS = 1;

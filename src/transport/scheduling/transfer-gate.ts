@@ -21,6 +21,8 @@ export class TransferGate implements SendGate {
   private sentBytes = 0;
   private probedBytes = 0;
   private clearedBytes = 0;
+  /** The bytes before the present pause. */
+  private unpausedBytes = 0;
   /** What the pacer allows now. */
   private creditBytes = 0;
   private creditedMs = Number.NEGATIVE_INFINITY;
@@ -49,9 +51,12 @@ export class TransferGate implements SendGate {
 
   admit(stream: Stream, bytes: number): number {
     if (this.isDisabled) return bytes;
-    // Small messages do not wait behind a transfer.
-    if (stream.out.length <= SMALL_BYTES && this.freeBytes + OVERDRAFT_BYTES >= bytes) return bytes;
     if (this.waiting.size === 0 && this.creditBytes < bytes) this.addCredit(TICK_MS);
+    // Small messages do not wait behind a transfer.
+    const leftBytes = this.controller.isPaused
+      ? this.unpausedBytes - this.sentBytes
+      : Math.min(this.freeBytes, this.creditBytes);
+    if (stream.out.length <= SMALL_BYTES && leftBytes + OVERDRAFT_BYTES >= bytes) return bytes;
     if (this.isOpen) return Math.floor(Math.min(bytes, this.freeBytes, this.creditBytes));
     this.waiting.add(stream);
     // On a short path, waiting for the next tick would take longer than the round trip.
@@ -62,7 +67,7 @@ export class TransferGate implements SendGate {
 
   onSent(bytes: number): void {
     this.sentBytes += bytes;
-    this.creditBytes = Math.max(0, this.creditBytes - bytes);
+    this.creditBytes -= bytes;
     if (this.timer === undefined) this.schedule();
   }
 
@@ -138,7 +143,8 @@ export class TransferGate implements SendGate {
     this.timer = undefined;
     for (const stream of this.waiting) if (stream.out.length === 0) this.waiting.delete(stream);
     if (!this.isActive) return;
-    this.controller.onTick(nowMs, this.clock.wallMs());
+    if (!this.controller.isPaused) this.unpausedBytes = this.sentBytes;
+    this.controller.onTick(nowMs, this.clock.wallMs(), this.waiting.size > 0);
     const lastMs = this.probes.at(-1)?.sentMs;
     if (lastMs === undefined || nowMs - lastMs >= Math.max(TICK_MS / 2, this.probeIntervalMs(lastMs))) this.probe();
     this.schedule();
@@ -169,6 +175,6 @@ const LATE_MS_MAX = 100;
 const PROBES_PER_ROUND_TRIP = 8;
 /** Less would be sent in packets that are mostly headers. */
 const SEND_BYTES_MIN = 1_024;
-/** Streams with no more than `SMALL_BYTES` to send may exceed the window, together by `OVERDRAFT_BYTES`. */
+/** Streams with no more than `SMALL_BYTES` to send may exceed any limit, together by `OVERDRAFT_BYTES`. */
 const SMALL_BYTES = 4 * 1024;
-const OVERDRAFT_BYTES = 16 * 1024;
+const OVERDRAFT_BYTES = 8 * 1024;

@@ -81,10 +81,16 @@ export class TransferWorld {
     return client.serverStream(methodRef(Files, 'download'), null, ENDLESS) as AsyncIterable<Uint8Array>;
   }
 
-  /** Makes unary calls with large replies. */
-  async read(client = this.client()): Promise<void> {
+  /** Makes one streaming call of 3 KB after another. */
+  async smallStreams(client: RpcChannel): Promise<void> {
+    const chunk = Buffer.alloc(3_000, this.delivered.push(0) - 1);
+    for (;;) await client.clientStream(methodRef(Files, 'upload'), [chunk], ENDLESS);
+  }
+
+  /** Makes one unary call after another. */
+  async read(client = this.client(), replyBytes = 400_000): Promise<void> {
     const transfer = this.delivered.push(0) - 1;
-    for (;;) this.count(transfer, (await client.unary(methodRef(Files, 'read'), 400_000)) as Uint8Array);
+    for (;;) this.count(transfer, (await client.unary(methodRef(Files, 'read'), replyBytes)) as Uint8Array);
   }
 
   /** Lets time pass. Returns the 99th percentile of the link's queue, and the fractions of it that the transfers got. */

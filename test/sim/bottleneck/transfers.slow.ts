@@ -68,9 +68,9 @@ describe('transfers through a bottleneck, in virtual time', () => {
     expectFullAndShort(await world.measure(1_000, world.down));
   });
 
-  for (const [clocks, skewMs, queueMsMax] of [
-    ['synchronized', 0, 30],
-    ['skewed', 170, 100],
+  for (const [clocks, skewMs] of [
+    ['synchronized', 0],
+    ['skewed', 170],
   ] as const) {
     it(`do not take the queue of earlier ones for the base delay, with ${clocks} clocks`, async () => {
       const world = new TransferWorld();
@@ -80,7 +80,7 @@ describe('transfers through a bottleneck, in virtual time', () => {
       }
       await world.clock.advance(4_000);
       const result = await world.measure(6_000);
-      expectFullAndShort(result, queueMsMax);
+      expectFullAndShort(result);
       expect(Math.min(...result.shares)).to.be.above(0.08);
     });
   }
@@ -133,6 +133,35 @@ describe('transfers through a bottleneck, in virtual time', () => {
     }
     world.upload();
     expectFullAndShort(await world.measure(5_000));
+  });
+
+  it('keep their queue short when the answers to their probes wait in another', async () => {
+    const world = new TransferWorld();
+    world.upload();
+    await world.clock.advance(1_000);
+    world.down.startForeignFlow(20, 500);
+    const { queueMs, share } = await world.measure(20_000);
+    expect(queueMs).to.be.below(100);
+    expect(share).to.be.above(0.4);
+  });
+
+  it('do not take the queue of their own small streams for a foreign one', async () => {
+    const world = new TransferWorld();
+    const client = world.client();
+    world.upload(client);
+    for (let count = 0; count < 40; count += 1) void world.smallStreams(client);
+    await world.clock.advance(3_000);
+    expectFullAndShort(await world.measure(5_000));
+  });
+
+  it('compete with unary calls that fill the queue', async () => {
+    const world = new TransferWorld();
+    void world.download();
+    await world.clock.advance(1_000);
+    const greedy = world.client();
+    for (let count = 0; count < 8; count += 1) void world.read(greedy, 50_000);
+    await world.clock.advance(5_000);
+    expect((await world.measure(20_000, world.down)).shares[0]).to.be.above(0.2);
   });
 
   it('continue after the receiver was paused', async () => {

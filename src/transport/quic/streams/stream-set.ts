@@ -147,7 +147,7 @@ export class QuicStreamSet {
     // While congestion control delays earlier notices, more of them would not help.
     if (native.dgramSendQueueLen() === 0) {
       this.aborts.retransmit(native, carrier.heardMs);
-      if (writer.unsentBytes > 0 && this.guard.check(writer.sentBytes)) {
+      if (writer.unsentBytes > 0 && !writer.isGated && this.guard.check(writer.sentBytes)) {
         if (supportsNotices(native)) this.notices.add(NOTICE.BLOCKED);
         else writer.isProbeDue = true;
       }

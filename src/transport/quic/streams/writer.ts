@@ -15,6 +15,8 @@ export class QuicStreamWriter {
   sentBytes = 0;
   /** Whether the next `fill` may take a byte from the reserve for probes; see `StallGuard`. */
   isProbeDue = false;
+  /** Whether a `SendGate` held bytes back in the last `fill`, although quiche had capacity. That is not a stall. */
+  isGated = false;
   private readonly streams: WriterStreams;
   private readonly context: WriterContext;
   private readonly buffers: BufferAccount;
@@ -97,6 +99,7 @@ export class QuicStreamWriter {
     if (this.unsentBytes === 0) return false;
     const { scheduler, streams } = this;
     if (this.isProbeDue) this.probe(native);
+    this.isGated = false;
     scheduler.beginTurn();
     let capacity = Math.max(0, this.capacity(native) - PROBE_RESERVE_BYTES);
     const { unsentBytes } = this;
@@ -139,6 +142,7 @@ export class QuicStreamWriter {
     const { out } = stream;
     const admitted = stream.admit(bytesMax);
     if (admitted === 0) {
+      this.isGated = true;
       this.scheduler.blocked(stream.id);
       return 0;
     }
