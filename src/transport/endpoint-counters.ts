@@ -50,6 +50,8 @@ export class EndpointCounters {
   connectionsClosed = 0;
   /** Connections that were closed because no bytes could be sent, although the peer was reading. */
   connectionsStalled = 0;
+  /** How often a stream had to wait in order to keep the queue of its path short. */
+  transferWaits = 0;
   handshakesFull = 0;
   handshakesResumed = 0;
   handshakesEarlyData = 0;
@@ -62,6 +64,7 @@ export type OptionalCounter =
   | `${'fragments' | 'resets'}${'Sent' | 'Received'}`
   | 'packetsLost'
   | 'connectionsStalled'
+  | 'transferWaits'
   | 'datagramsCut'
   | 'datagramsJoined'
   | 'droppedOverBudget'

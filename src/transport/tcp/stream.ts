@@ -102,6 +102,7 @@ export class TcpStream extends BaseStream {
     else {
       const wanted = Math.min(this.flushedBytes, WRITE_BYTES_MAX);
       const size = isLast ? wanted : this.admit(wanted);
+      if (size === 0 && wanted > 0) host.counters.transferWaits += 1;
       if (size > 0) {
         link.onStreamWrite();
         this.writingBytes += size;

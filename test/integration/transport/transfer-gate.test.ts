@@ -35,6 +35,7 @@ for (const [name, create, close] of [
       write(openRecorded(connection, 'control')!.stream, 'heartbeat');
       await until('control has arrived', () => far.streams.some(({ text }) => text === 'heartbeat'));
       expect(total(sent())).to.be.at.most(14_720);
+      expect(client.counters.transferWaits).to.be.above(0);
 
       let sentWhenAllBegan: number[] | undefined;
       gate.enable(() => {

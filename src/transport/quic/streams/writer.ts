@@ -143,6 +143,7 @@ export class QuicStreamWriter {
     const admitted = stream.admit(bytesMax);
     if (admitted === 0) {
       this.isGated = true;
+      this.context.counters.transferWaits += 1;
       this.scheduler.blocked(stream.id);
       return 0;
     }

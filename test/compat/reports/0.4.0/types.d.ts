@@ -1553,6 +1553,7 @@ class EndpointCounters {
     resetsReceived: number;
     resetsSent: number;
     retriesSent: number;
+    transferWaits: number;
     versionNegotiationsSent: number;
 }
 
@@ -3342,7 +3343,7 @@ type Operator = '=' | '!=' | '<' | '>';
 
 const OPTION_DOCS: readonly OptionDoc[];
 
-type OptionalCounter = `${TrafficClass}Bytes${'Sent' | 'Received'}` | `${'fragments' | 'resets'}${'Sent' | 'Received'}` | 'packetsLost' | 'connectionsStalled' | 'datagramsCut' | 'datagramsJoined' | 'droppedOverBudget' | 'droppedUnreadable';
+type OptionalCounter = `${TrafficClass}Bytes${'Sent' | 'Received'}` | `${'fragments' | 'resets'}${'Sent' | 'Received'}` | 'packetsLost' | 'connectionsStalled' | 'transferWaits' | 'datagramsCut' | 'datagramsJoined' | 'droppedOverBudget' | 'droppedUnreadable';
 
 interface OptionDoc {
     readonly allowed: string;
