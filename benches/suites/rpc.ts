@@ -238,10 +238,7 @@ function caseOf(name: string): RpcCase {
 }
 
 function takesPart(system: string, name: string): boolean {
-  const { topology, peers } = caseOf(name);
-  // Without UDP, gossip needs a TLS connection between each pair of workers, which is too much for one process.
-  if (system === 'tcp' && topology.servers > 1) return false;
-  return isFlotilla(system) || peers.includes(system);
+  return isFlotilla(system) || caseOf(name).peers.includes(system);
 }
 
 function skip(what: string, reason: string): void {
