@@ -261,9 +261,10 @@ export class TcpConnection implements Connection, TcpLinkOwner, TcpStreamCarrier
       });
     try {
       const expected = { ...target, id: target.id ?? this.peer?.id };
+      const purpose = { token: this.token, isBulk: trafficClass === 'bulk' };
       this.dials.set(
         trafficClass,
-        new OutboundHandshake(host, expected, this.remote, this.token, { onGreeted, onFailed }),
+        new OutboundHandshake(host, expected, this.remote, purpose, { onGreeted, onFailed }),
       );
     } catch (error) {
       onFailed(closedLocally('transport', CLOSE_CODES.INTERNAL, messageOf(error), false));

@@ -104,6 +104,7 @@ export class TcpEndpoint
       const token = greeting.token ?? Buffer.from(this.random.bytes(TOKEN_BYTES)).toString('hex');
       notices.respond({ ':status': 200, ...greetingHeaders({ ...options, token, port: 0, intermediates: [] }) });
       if (joined !== undefined) {
+        if (greeting.isBulk === true) link.readAsBulk();
         joined.add(link, notices, peer, greeting);
         return;
       }

@@ -27,6 +27,7 @@ export class TcpLink {
   peer: PeerIdentity | undefined;
   rttMs = 0;
   isEnded = false;
+  isBulk = false;
   /** Stream writes that the session has not sent yet. */
   pendingWrites = 0;
   /** When stream data was last sent or received. */
@@ -98,6 +99,12 @@ export class TcpLink {
     // The connection window starts at 65,535 bytes, regardless of the settings.
     session.setLocalWindowSize(Math.max(65_535, this.context.options.connectionWindowBytes));
     return session;
+  }
+
+  /** Makes the link yield the event loop to the other classes. Call it after `start`. */
+  readAsBulk(): void {
+    this.isBulk = true;
+    this.pipe?.readAsBulk();
   }
 
   /** The greetings have been exchanged on `notices`, which stays open. */

@@ -20,14 +20,14 @@ export class OutboundHandshake {
 
   /**
    * @param to the address of `target`, or the IP address at which an earlier link reached it
-   * @param token identifies the connection that the link joins; `undefined` for its first link
+   * @param purpose its `token` identifies the connection that the link joins, and is `undefined` for its first link
    * @throws if the address is malformed
    */
   constructor(
     context: TcpContext,
     target: ConnectTarget,
     to: SocketAddress,
-    token: string | undefined,
+    purpose: LinkPurpose,
     handler: HandshakeHandler,
   ) {
     this.context = context;
@@ -42,7 +42,7 @@ export class OutboundHandshake {
     socket.once('secureConnect', () => {
       if (this.link.isEnded) return;
       try {
-        this.greet(socket.isSessionReused() ? storedChain : chainOf(socket), token);
+        this.greet(socket.isSessionReused() ? storedChain : chainOf(socket), purpose);
       } catch (error) {
         this.link.close(closedLocally('transport', CLOSE_CODES.INTERNAL, `internal error: ${String(error)}`, false));
       }
@@ -56,7 +56,7 @@ export class OutboundHandshake {
     return `no answer: ${late}; check the address, that the node is running, and that TCP is not blocked`;
   }
 
-  private greet(chain: readonly Buffer[], token: string | undefined): void {
+  private greet(chain: readonly Buffer[], purpose: LinkPurpose): void {
     const { context, link, target } = this;
     const { tls: credentials, options, address } = context;
     if (link.socket.alpnProtocol !== ALPN) {
@@ -76,7 +76,8 @@ export class OutboundHandshake {
     const session = link.start((pipe) =>
       http2.connect('https://flotilla', { ...sessionOptions(options), createConnection: () => pipe }),
     );
-    const own = { ...options, token, port: address.port, intermediates: credentials.intermediates };
+    if (purpose.isBulk === true) link.readAsBulk();
+    const own = { ...options, ...purpose, port: address.port, intermediates: credentials.intermediates };
     const notices = session.request({ ':method': 'POST', ':path': GREETING_PATH, ...greetingHeaders(own) });
     notices.on('error', ignoreError).once('response', (headers) => {
       const greeting = readGreeting(headers);
@@ -94,6 +95,8 @@ export class OutboundHandshake {
     this.handler.onFailed(reason);
   }
 }
+
+type LinkPurpose = Pick<Greeting, 'token' | 'isBulk'>;
 
 export interface HandshakeHandler {
   onGreeted(link: TcpLink, notices: Http2Stream, peer: PeerIdentity, greeting: Greeting): void;

@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
+import { type LoopBudget, loopBudget } from '../../base/index.js';
 import type { TcpContext } from './context.js';
 
 /**
@@ -21,6 +22,8 @@ export class SocketPipe extends Duplex {
   private readonly socket: Socket;
   private readonly context: TcpContext;
   private readonly onBacklog: (changeBytes: number) => void;
+  private budget: LoopBudget;
+  private work: 'peerConnections' | 'transfer' = 'peerConnections';
   private spentMs = 0;
   private isYielding = false;
   private discardsWrites = false;
@@ -29,6 +32,7 @@ export class SocketPipe extends Duplex {
     super({ readableHighWaterMark: READ_AHEAD_BYTES });
     this.socket = socket;
     this.context = context;
+    this.budget = context.budget;
     this.onBacklog = onBacklog;
     this.heardMs = context.clock.nowMs();
     this.sentMs = this.heardMs;
@@ -40,6 +44,15 @@ export class SocketPipe extends Duplex {
     return this.destroyed || (this.readableLength === 0 && !this.isPaused() && this.socket.readableLength === 0);
   }
 
+  /**
+   * Reads in short slices, and only in every second iteration. A session sends in the iteration after the one in which
+   * its streams were flushed, so a reply on another link would otherwise wait for two slices.
+   */
+  readAsBulk(): void {
+    this.budget = loopBudget(this.context.clock, 'bulk');
+    this.work = 'transfer';
+  }
+
   discardWrites(): void {
     this.discardsWrites = true;
   }
@@ -49,15 +62,21 @@ export class SocketPipe extends Duplex {
   }
 
   override _writev(chunks: { chunk: Buffer }[], done: () => void): void {
-    if (this.socket.writable && !this.discardsWrites) {
-      // A single buffer yields full TLS records and one system call.
-      const bytes =
-        chunks.length === 1 ? (chunks[0]?.chunk as Buffer) : Buffer.concat(chunks.map(({ chunk }) => chunk));
-      const heldBytes = bytes.length + WRITE_BYTES;
+    const { socket } = this;
+    if (socket.writable && !this.discardsWrites) {
+      let parts = chunks.map(({ chunk }) => chunk);
+      const size = parts.reduce((sum, { length }) => sum + length, 0);
+      // The socket joins corked writes without creating garbage, which pays off only for large parts.
+      if (parts.length > 1 && size < parts.length * LARGE_PART_BYTES) parts = [Buffer.concat(parts, size)];
+      const heldBytes = size + parts.length * WRITE_BYTES;
       this.writeCount += 1;
       this.sentMs = this.context.clock.nowMs();
-      this.context.counters.bytesSent += bytes.length;
-      this.socket.write(bytes, () => this.addBacklog(-heldBytes));
+      this.context.counters.bytesSent += size;
+      const last = parts.pop() as Buffer;
+      socket.cork();
+      for (const part of parts) socket.write(part);
+      socket.write(last, () => this.addBacklog(-heldBytes));
+      socket.uncork();
       this.addBacklog(heldBytes);
     }
     done();
@@ -75,21 +94,26 @@ export class SocketPipe extends Duplex {
   }
 
   private readonly onData = (chunk: Buffer): void => {
-    const { clock, budget, counters } = this.context;
+    const { clock, counters } = this.context;
     this.heardMs = clock.nowMs();
     counters.bytesReceived += chunk.length;
     const acceptsMore = this.push(chunk);
     this.spentMs += clock.nowMs() - this.heardMs;
-    if (!this.isYielding && this.spentMs >= budget.sliceMs('peerConnections')) {
+    if (!this.isYielding && this.spentMs >= this.budget.sliceMs(this.work)) {
       this.isYielding = true;
-      setImmediate(this.endYield);
+      setImmediate(this.endSlice);
     }
     if (!this.destroyed && (!acceptsMore || this.isYielding)) this.socket.pause();
   };
 
-  private readonly endYield = (): void => {
-    this.context.budget.spend('peerConnections', this.spentMs);
+  private readonly endSlice = (): void => {
+    this.budget.spend(this.work, this.spentMs);
     this.spentMs = 0;
+    if (this.work === 'transfer') setImmediate(this.endYield);
+    else this.endYield();
+  };
+
+  private readonly endYield = (): void => {
     this.isYielding = false;
     if (this.readableLength < this.readableHighWaterMark) this.socket.resume();
   };
@@ -97,5 +121,6 @@ export class SocketPipe extends Duplex {
 
 /** The approximate memory overhead of a pending write. A peer can cause many small ones. */
 const WRITE_BYTES = 256;
+const LARGE_PART_BYTES = 4 * 1024;
 /** How much is read from the socket while the session waits for a write to complete. */
 const READ_AHEAD_BYTES = 64 * 1024;

@@ -1,5 +1,5 @@
 import type { ClientHttp2Session, IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
-import { LIMITS } from '../../base/index.js';
+import { LIMITS, loopBudget } from '../../base/index.js';
 import { firstStreamIds, isOwnStream, type StreamKind, streamKind } from '../base-stream.js';
 import type { BufferAccount, BufferOwner } from '../buffer-budget.js';
 import { overloaded, UNSENT_LIMIT_MESSAGE } from '../close-reasons.js';
@@ -24,7 +24,9 @@ export class TcpStreamSet implements TcpStreamHost {
   readonly counters: EndpointCounters;
   /** How many streams this side may open now. */
   readonly left = { bidirectional: 0, unidirectional: 0 };
-  readonly slice: ReadSlice;
+  private readonly slice: ReadSlice;
+  /** Separate, so that a transfer cannot use up the reading time of small calls. */
+  private readonly bulkSlice: ReadSlice;
   private isOpen = true;
   /** Stream bytes that the kernel has not accepted yet. */
   unsentBytes = 0;
@@ -50,6 +52,7 @@ export class TcpStreamSet implements TcpStreamHost {
     this.buffers = context.buffers.open(carrier);
     this.nextId = firstStreamIds(carrier.initiator);
     this.slice = new ReadSlice(context.clock, context.budget);
+    this.bulkSlice = new ReadSlice(context.clock, loopBudget(context.clock, 'bulk'));
   }
 
   /** Whether any stream has undelivered data. */
@@ -162,16 +165,20 @@ export class TcpStreamSet implements TcpStreamHost {
     this.schedule();
   }
 
+  sliceOf({ link }: TcpStream): ReadSlice {
+    return link?.isBulk === true ? this.bulkSlice : this.slice;
+  }
+
   readNow(stream: TcpStream): void {
-    const { slice } = this;
+    const slice = this.sliceOf(stream);
     slice.begin();
     try {
       stream.read();
     } catch (error) {
       this.carrier.failWith(error);
     }
+    slice.check();
     slice.end();
-    slice.isOver ||= slice.spentMs >= this.context.budget.sliceMs('streamReads');
     this.schedule();
   }
 
@@ -225,10 +232,11 @@ export class TcpStreamSet implements TcpStreamHost {
   /** Runs deferred reads, and sends everything written in this event-loop iteration. */
   private readonly runDeferred = (): void => {
     this.slice.reset();
+    this.bulkSlice.reset();
     try {
       // A stream with more data is re-added at the end, so that streams are read round-robin.
       for (const stream of this.toRead) {
-        if (this.slice.isOver) break;
+        if (this.sliceOf(stream).isOver) continue;
         this.toRead.delete(stream);
         this.readNow(stream);
       }
@@ -245,7 +253,8 @@ export class TcpStreamSet implements TcpStreamHost {
       this.carrier.failWith(error);
     }
     this.isScheduled = false;
-    if (this.toRead.size > 0 || this.toAnnounce.size > 0 || this.slice.spentMs > 0) this.schedule();
+    const hasRead = this.slice.spentMs > 0 || this.bulkSlice.spentMs > 0;
+    if (this.toRead.size > 0 || this.toAnnounce.size > 0 || hasRead) this.schedule();
   };
 
   private grantCredit(kind: StreamKind, id: number): void {

@@ -1,4 +1,5 @@
 import type { Http2Stream } from 'node:http2';
+import { BlockPool } from '../../base/index.js';
 import { BaseStream, isUnidirectional } from '../base-stream.js';
 import type { BufferAccount } from '../buffer-budget.js';
 import type { StreamHandler, TrafficClass } from '../connection.js';
@@ -43,7 +44,7 @@ export class TcpStream extends BaseStream {
   }
 
   isTurnOver(): boolean {
-    return this.host.slice.check();
+    return this.host.sliceOf(this).check();
   }
 
   override discardUnread(): void {
@@ -107,8 +108,7 @@ export class TcpStream extends BaseStream {
         link.onStreamWrite();
         this.writingBytes += size;
         countSent(host.counters, this.trafficClass, size);
-        // Copy, because the session keeps the bytes and `out` reuses its block.
-        http2Stream.write(Buffer.from(out.view(size)), this.onWritten);
+        this.writeCopy(http2Stream, out.view(size));
         this.consume(size);
       }
       if (this.ending && this.flushedBytes === 0) {
@@ -122,7 +122,8 @@ export class TcpStream extends BaseStream {
   /** Delivers queued data to the handler, until the connection's time slice for this event-loop iteration ends. */
   read(): void {
     const { queue, host } = this;
-    while (this.isReadable && !host.slice.isOver) {
+    const slice = host.sliceOf(this);
+    while (this.isReadable && !slice.isOver) {
       const data = queue.shift() ?? NOTHING;
       if (data !== NOTHING) this.countBuffered(-data.length - CHUNK_BYTES);
       const fin = this.hasFinArrived && queue.length === 0;
@@ -132,7 +133,7 @@ export class TcpStream extends BaseStream {
       const rest = this.held.data;
       this.held = undefined;
       queue.unshift(rest);
-      host.slice.isOver = true;
+      slice.isOver = true;
       this.countBuffered(rest.length + CHUNK_BYTES);
     }
     if (this.isReadable) host.readLater(this);
@@ -166,6 +167,20 @@ export class TcpStream extends BaseStream {
       // A peer sends nothing on a stream that it does not know, so a stop can wait.
       if (type === NOTICE.RESET) this.host.announceLater(this);
     }
+  }
+
+  /** The session keeps the bytes until it has sent them, but `out` reuses its block. */
+  private writeCopy(http2Stream: Http2Stream, bytes: Buffer): void {
+    if (2 * bytes.length < WRITE_BYTES_MAX) {
+      http2Stream.write(Buffer.from(bytes), this.onWritten);
+      return;
+    }
+    const block = blocks.acquire();
+    http2Stream.write(block.subarray(0, bytes.copy(block)), () => {
+      // A destroyed stream may complete a write that the session still refers to.
+      if (!http2Stream.destroyed) blocks.release(block);
+      this.onWritten();
+    });
   }
 
   private readonly onWritten = (): void => {
@@ -225,9 +240,9 @@ export class TcpStream extends BaseStream {
 
 /** What streams need from their connection. */
 export interface TcpStreamHost {
-  readonly slice: ReadSlice;
   readonly buffers: BufferAccount;
   readonly counters: EndpointCounters;
+  sliceOf(stream: TcpStream): ReadSlice;
   /** May close connections, including this one. */
   countUnsent(changeBytes: number): void;
   /** Arranges for the stream to be attached to a link. */
@@ -243,6 +258,8 @@ export interface TcpStreamHost {
 }
 
 const WRITE_BYTES_MAX = 256 * 1024;
+/** A new buffer for each write of a transfer would cause frequent full garbage collections. */
+const blocks = new BlockPool(WRITE_BYTES_MAX, 4);
 /** The approximate memory overhead of a received chunk. A peer can send one byte per chunk. */
 const CHUNK_BYTES = 256;
 const NOTHING = Buffer.alloc(0);

@@ -15,6 +15,8 @@ export interface Greeting {
   readonly idleTimeoutMs: number;
   /** The intermediates of a client's certificate, in DER. A resumed handshake does not carry them. */
   readonly intermediates: readonly Buffer[];
+  /** Whether the client opens the link for bulk streams. Release 0.3.0 neither sends nor reads this. */
+  readonly isBulk?: boolean;
 }
 
 export const GREETING_PATH = '/link';
@@ -25,6 +27,7 @@ export function greetingHeaders({
   streamsMax,
   idleTimeoutMs,
   intermediates,
+  isBulk,
 }: Greeting): OutgoingHttpHeaders {
   return {
     'flotilla-token': token ?? '',
@@ -32,6 +35,7 @@ export function greetingHeaders({
     'flotilla-streams': streamsMax,
     'flotilla-idle': Math.ceil(idleTimeoutMs),
     'flotilla-chain': intermediates.map((der) => der.toString('base64')).join(','),
+    ...(isBulk === true ? { 'flotilla-bulk': 1 } : {}),
   };
 }
 
@@ -42,7 +46,8 @@ export function readGreeting(headers: IncomingHttpHeaders): Greeting | undefined
   if (port === undefined || port > 65_535 || streamsMax === undefined || !idleTimeoutMs) return undefined;
   const chain = text('chain').split(',', INTERMEDIATES_MAX).filter(Boolean);
   const intermediates = chain.map((base64) => Buffer.from(base64, 'base64'));
-  return { token: text('token') || undefined, port, streamsMax, idleTimeoutMs, intermediates };
+  const isBulk = text('bulk') === '1';
+  return { token: text('token') || undefined, port, streamsMax, idleTimeoutMs, intermediates, isBulk };
 }
 
 /** Reads the stream id in the path of a request. */

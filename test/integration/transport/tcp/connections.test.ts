@@ -31,6 +31,64 @@ describe('a connection over TCP', () => {
     expect(streams.map(({ size }) => size)).to.deep.equal([1, 1, MiB + 1]);
   });
 
+  it('reads a transfer in short slices on both sides, with a free event-loop iteration after each', async () => {
+    // Each reading of this clock uses up a transfer's slice.
+    let readings = 0;
+    const clock = { ...systemClock, nowMs: () => systemClock.nowMs() + 0.5 * readings++ };
+    const server = await tcpEndpoint('worker', 'w1', { clock });
+    const accepted = listen(server);
+    const client = await tcpEndpoint('client', 'c1', { clock });
+    const connection = await connect(client, server).open();
+    const near = openStream(connection, 'bulk');
+    write(near, 'x');
+    await until('the stream', () => accepted[0]?.streams[0]?.size === 1);
+    const far = accepted[0]!.streams[0]!;
+    for (const [from, to] of [
+      [near, far],
+      [far, near],
+    ] as const) {
+      const { counters } = to === far ? server : client;
+      write(from, Buffer.alloc(MiB));
+      const readBytes: number[] = [];
+      while (to.size < MiB) {
+        const before = counters.bytesReceived;
+        await new Promise(setImmediate);
+        readBytes.push(counters.bytesReceived - before);
+      }
+      expect(readBytes.filter((bytes, at) => bytes > 1_024 && (readBytes[at + 1] ?? 0) > 1_024)).to.deep.equal([]);
+    }
+  });
+
+  it('delivers other classes in the iteration in which a transfer has used up its time', async () => {
+    const clock = skippingClock();
+    const server = await tcpEndpoint('worker', 'w1');
+    listenEcho(server);
+    const client = await tcpEndpoint('client', 'c1', { clock });
+    const connection = await connect(client, server).open();
+    const streams = [openStream(connection, 'bulk'), openStream(connection, 'data')];
+    for (const each of streams) {
+      each.stream?.pause();
+      each.react = () => {
+        clock.skippedMs += 10;
+      };
+      write(each, 'x');
+    }
+    await until('both echoes', () => client.counters.bulkBytesReceived + client.counters.dataBytesReceived === 2);
+    for (const { stream } of streams) stream?.resume();
+    await new Promise(setImmediate);
+    expect(streams.map(({ size }) => size)).to.deep.equal([1, 1]);
+  });
+
+  it('keeps concurrent transfers intact, although they share write buffers', async () => {
+    const transport = { streamWindowBytes: 100_000 };
+    const server = await tcpEndpoint('worker', 'w1', { transport });
+    listenEcho(server);
+    const connection = await connect(await tcpEndpoint('client', 'c1', { transport }), server).open();
+    const texts = [...'abcdef'].map((letter) => letter.repeat(MiB));
+    const echoes = await Promise.all(texts.map((text) => echo(connection, text)));
+    expect(echoes.every((text, at) => text === texts[at])).to.equal(true);
+  });
+
   it('carries a class on its first TCP connection when a load balancer routes the next one to another node', async () => {
     const tls = await pemFor('worker', 'w1');
     const [server, other] = [await tcpEndpoint('worker', 'w1', { tls }), await tcpEndpoint('worker', 'w1', { tls })];
