@@ -262,7 +262,7 @@ export class GossipNode {
       this.calls.resendOverTcp(datagram);
     }
     for (const exchange of exchanges) this.calls.exchange(exchange);
-    for (const fallback of fallbacks) this.calls.probe(fallback);
+    for (const fallback of fallbacks) this.calls.fallBack(fallback);
     for (const event of events) this.publish(event);
     if (leaveDone) {
       this.hasLeft = true;

@@ -48,6 +48,8 @@ export class MemberCalls {
   /** The members that have answered the latest ping with a datagram, even if too late for its probe. */
   private readonly overUdp = new Set<NodeId>();
   private hasUdpWorked = false;
+  /** The member that the latest fallback probe was for, and when its ack arrived as a datagram after all. */
+  private overdue: { readonly peer: NodeId; ackedMs: number } | undefined;
   private running = 0;
   private isClosed = false;
 
@@ -66,7 +68,21 @@ export class MemberCalls {
     });
   }
 
-  probe(fallback: FallbackProbe): void {
+  /**
+   * Probes a member whose ack is overdue. Over TCP it does not if the previous overdue ack was only late: CPU starvation
+   * is then likelier than loss, and a TLS handshake for each probe would keep the members starved.
+   */
+  fallBack(fallback: FallbackProbe): void {
+    if (this.overTcp.size > 0 && fallback.messages[0]?.type === 'ping') {
+      const { overdue } = this;
+      const { clock, exchangeTimeoutMs } = this.options;
+      this.overdue = { peer: fallback.peer, ackedMs: Number.NEGATIVE_INFINITY };
+      if (overdue !== undefined && clock.nowMs() - overdue.ackedMs < exchangeTimeoutMs) return;
+    }
+    this.probe(fallback);
+  }
+
+  private probe(fallback: FallbackProbe): void {
     if (!this.admit()) return;
     this.counters.probes += 1;
     void this.run(fallback.to, fallback.peer, (channel) => this.ask(channel, fallback)).then((error) => {
@@ -78,6 +94,7 @@ export class MemberCalls {
   onDatagram({ sender, messages }: Datagram): void {
     if (!messages.some(({ type }) => type === 'ack')) return;
     this.hasUdpWorked = true;
+    if (this.overdue?.peer === sender) this.overdue.ackedMs = this.options.clock.nowMs();
     if (this.options.core.member(sender) !== undefined) this.overUdp.add(sender);
   }
 

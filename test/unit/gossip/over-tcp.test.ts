@@ -52,6 +52,24 @@ describe('gossip over TCP, with UDP open', () => {
     expect(probeCalls()).to.equal(before);
   });
 
+  it('stops probing over TCP while acks are late, and resumes when one is lost', async () => {
+    const { clock, hosts } = await startCluster(2);
+    const [busy, { node }] = [hosts[0]!, hosts[1]!];
+    const before = node.counters.lanes.probes;
+    for (let round = 0; round < 5; round += 1) {
+      busy.pause();
+      const { probes } = node.counters.core;
+      await clock.runUntil(() => node.counters.core.probes > probes, 30_000);
+      await clock.advance(node.options.probeTimeoutMs + 10);
+      busy.resume();
+      await clock.advance(10);
+    }
+    expect(node.counters.lanes.probes - before).to.equal(1);
+    busy.pause();
+    await clock.advance(3 * node.options.probeIntervalMs);
+    expect(node.counters.lanes.probes - before).to.be.above(1);
+  });
+
   it('resends nothing to a member whose acks were only late', async () => {
     const { clock, hosts, probeCalls } = await startCluster(4);
     const [busy, other] = [hosts[0]!, hosts[1]!];
