@@ -34,7 +34,6 @@ pub struct Settings {
     pub congestion_control: String,
     pub idle_timeout_ms: f64,
     pub packet_bytes: f64,
-    pub discovers_size: bool,
     pub connection_window_bytes: f64,
     pub stream_window_bytes: f64,
     pub streams_max: f64,
@@ -131,7 +130,6 @@ fn set_limits(quic: &mut quiche::Config, settings: &Settings) -> Result<()> {
     quic.set_max_idle_timeout(integer("idleTimeoutMs", settings.idle_timeout_ms.ceil())?);
     quic.set_max_recv_udp_payload_size(UDP_PAYLOAD_BYTES_MAX.into());
     quic.set_max_send_udp_payload_size(packet_bytes.into());
-    quic.discover_pmtu(settings.discovers_size);
     quic.set_initial_max_data(connection_window);
     quic.set_max_connection_window(connection_window);
     quic.set_initial_max_stream_data_bidi_local(stream_window);

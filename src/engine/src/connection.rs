@@ -224,7 +224,6 @@ queries! {
     is_closed -> bool = |quic| quic.is_closed();
     is_timed_out -> bool = |quic| quic.is_timed_out();
     is_dgram_send_queue_full -> bool = |quic| quic.is_dgram_send_queue_full();
-    discovered_bytes -> f64 = |quic| quic.pmtu().unwrap_or(0) as f64;
     max_send_udp_payload_size -> f64 = |quic| quic.max_send_udp_payload_size() as f64;
     peer_streams_left_bidi -> f64 = |quic| quic.peer_streams_left_bidi() as f64;
     peer_streams_left_uni -> f64 = |quic| quic.peer_streams_left_uni() as f64;

@@ -13,4 +13,4 @@ pub mod table;
 
 /// The version of the interface, which the loader checks. Raise it with every change to a call.
 #[napi_derive::napi]
-pub const INTERFACE: u32 = 2;
+pub const INTERFACE: u32 = 3;

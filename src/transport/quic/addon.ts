@@ -51,26 +51,23 @@ const ENGINE: Engine = {
 
 function configure(settings: NativeSettings): NativeConfig {
   const config = new addon.Config(settings);
-  const probedBytesMax = settings.discoversSize ? settings.packetBytes : 0;
   return {
     setTicketKey: (key) => config.setTicketKey(key),
-    connect: (serverName, id) => new AddonConnection(config.connect(serverName, id), probedBytesMax),
-    accept: (id, originalId, token) => new AddonConnection(config.accept(id, originalId, token), probedBytesMax),
+    connect: (serverName, id) => new AddonConnection(config.connect(serverName, id)),
+    accept: (id, originalId, token) => new AddonConnection(config.accept(id, originalId, token)),
   };
 }
 
 class AddonConnection implements NativeConnection {
   readonly batches = true;
-  readonly probedBytesMax: number;
   isPaced = false;
   wasFin = false;
   mayHaveStops = false;
   private hasDgrams = false;
   private readonly handle: number;
 
-  constructor(handle: number, probedBytesMax: number) {
+  constructor(handle: number) {
     this.handle = handle;
-    this.probedBytesMax = probedBytesMax;
     unfreed.register(this, handle);
   }
 
@@ -202,10 +199,6 @@ class AddonConnection implements NativeConnection {
     return addon.maxSendUdpPayloadSize(this.handle);
   }
 
-  discoveredBytes(): number {
-    return addon.discoveredBytes(this.handle);
-  }
-
   localError(): NativeConnectionError | null {
     return addon.localError(this.handle);
   }
@@ -259,7 +252,7 @@ export type Addon = {
   ) => ReturnType<NativeConnection[Name]>;
 } & OwnExports;
 
-type Fields = 'batches' | 'probedBytesMax' | 'isPaced' | 'wasFin' | 'mayHaveStops';
+type Fields = 'batches' | 'isPaced' | 'wasFin' | 'mayHaveStops';
 
 interface OwnExports {
   readonly INTERFACE: number;
@@ -282,4 +275,4 @@ let addon: Addon;
 /** Frees connections that their owner failed to free. */
 const unfreed = new FinalizationRegistry<number>((handle) => addon.free(handle));
 /** Must match `src/engine/src/lib.rs`. */
-const INTERFACE = 2;
+const INTERFACE = 3;

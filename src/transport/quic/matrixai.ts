@@ -77,7 +77,6 @@ function configure(quiche: Quiche, settings: NativeSettings): NativeConfig {
 
 class MatrixaiConnection implements NativeConnection {
   readonly batches = false;
-  readonly probedBytesMax = 0;
   readonly isPaced = false;
   readonly mayHaveStops = true;
   wasFin = false;
@@ -210,10 +209,6 @@ class MatrixaiConnection implements NativeConnection {
 
   maxSendUdpPayloadSize(): number {
     return this.quic.maxSendUdpPayloadSize();
-  }
-
-  discoveredBytes(): number {
-    return 0;
   }
 
   localError(): NativeConnectionError | null {

@@ -29,8 +29,6 @@ export interface NativeSettings {
   readonly congestionControl: 'cubic' | 'reno' | 'bbr';
   readonly idleTimeoutMs: number;
   readonly packetBytes: number;
-  /** Whether connections probe the path for sizes up to `packetBytes`, if the engine can. */
-  readonly discoversSize: boolean;
   readonly connectionWindowBytes: number;
   readonly streamWindowBytes: number;
   readonly streamsMax: number;
@@ -52,8 +50,6 @@ export interface NativeConfig {
 export interface NativeConnection {
   /** Whether one call of `recv` or `send` can handle several datagrams. */
   readonly batches: boolean;
-  /** The size up to which the engine probes the path, or 0 if it does not. */
-  readonly probedBytesMax: number;
   /** Whether the last `send` returned 0 because of the pacer. `timeout` includes the end of that wait. */
   readonly isPaced: boolean;
   /** Whether the last `streamRecv` reached the end of its stream. */
@@ -112,8 +108,6 @@ export interface NativeConnection {
   peerCertChain(): Uint8Array[];
   destinationId(): Uint8Array;
   maxSendUdpPayloadSize(): number;
-  /** The result of the engine's probes, or 0 until there is one. */
-  discoveredBytes(): number;
   localError(): NativeConnectionError | null;
   peerError(): NativeConnectionError | null;
   stats(): NativeStats;

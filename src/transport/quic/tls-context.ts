@@ -109,7 +109,6 @@ export class TlsContext extends EndpointCredentials {
         congestionControl: options.congestionControl,
         idleTimeoutMs: options.idleTimeoutMs,
         packetBytes,
-        discoversSize: packetBytes > LIMITS.initialDatagramBytesMin && packetBytes <= PROBE_BYTES_MAX,
         connectionWindowBytes: options.connectionWindowBytes,
         streamWindowBytes: options.streamWindowBytes,
         streamsMax: options.streamsMax,
@@ -143,7 +142,5 @@ const SIGNATURE_ALGORITHMS = [
   'rsa_pss_rsae_sha512',
 ].join(':');
 const DATAGRAM_QUEUE_LENGTH = 64;
-/** Jumbo frames. Larger packets need no probing: the loopback MTU is known, and long packets are fragmented. */
-const PROBE_BYTES_MAX = 9_000;
 /** The MTU of 65,536 minus the IPv6 (40) and UDP (8) headers. */
 const IPV6_LOOPBACK_BYTES = 65_488;

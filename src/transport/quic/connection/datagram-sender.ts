@@ -166,7 +166,7 @@ export class DatagramSender {
   }
 
   private initialPathSize(native: NativeConnection): PathSize {
-    let bytesMax = Math.min(native.probedBytesMax || native.maxSendUdpPayloadSize(), this.pathBytes);
+    let bytesMax = Math.min(native.maxSendUdpPayloadSize(), this.pathBytes);
     if (this.pathBytes !== Number.POSITIVE_INFINITY && supportsFragments(native.destinationId())) {
       bytesMax = Math.min(bytesMax, FRAGMENT_BYTES_MAX);
       const packets = new LongPackets(() => native.stats().lost, this.context.clock.nowMs());
@@ -176,7 +176,6 @@ export class DatagramSender {
     return new PathSize(bytesMax, {
       losses: () => native.stats(),
       rttMs: () => native.pathStats()?.rtt ?? 0,
-      discoveredBytes: native.probedBytesMax > 0 ? () => native.discoveredBytes() : undefined,
     });
   }
 

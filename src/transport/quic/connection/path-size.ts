@@ -11,17 +11,12 @@ import type { DatagramSize } from '../../connection.js';
  * follows: 3 probes of each common size, from the maximum down, until some arrive. It is rerun at intervals that grow
  * to 10 minutes.
  *
- * If the engine has its own path MTU discovery, that runs first. It starts at 1,200 bytes and sends padded probes, so a
- * path with a small MTU loses no data. It neither detects black holes nor searches again, so this class then takes
- * over, with the discovered size as its maximum.
+ * The discovery of quiche 0.30 is not used: it neither detects a black hole nor searches again.
  */
 export class PathSize implements DatagramSize {
   readonly bytesMax: number;
   bytes: number;
   private readonly feedback: PathFeedback;
-  /** The largest size that the engine sends. */
-  private ceilingBytes: number;
-  private isDiscovering: boolean;
   /**
    * The current observation: the losses before it, its start time, and the bytes sent in packets above the base size.
    */
@@ -43,20 +38,17 @@ export class PathSize implements DatagramSize {
 
   constructor(bytesMax: number, feedback: PathFeedback) {
     this.bytesMax = bytesMax;
-    this.ceilingBytes = bytesMax;
-    this.isDiscovering = feedback.discoveredBytes !== undefined;
-    this.bytes = this.isDiscovering ? BASE_BYTES : bytesMax;
+    this.bytes = bytesMax;
     this.feedback = feedback;
   }
 
   get isSettled(): boolean {
-    return !this.isSearching && !this.isDiscovering;
+    return !this.isSearching;
   }
 
   /** The maximum size of the next packet. It is above `bytes` for a probe. */
   get nextBytes(): number {
     if (this.basePacketsLeft > 0) return BASE_BYTES;
-    if (this.isDiscovering) return this.bytesMax;
     const { sizeProbe } = this;
     return sizeProbe !== undefined && sizeProbe.sizes.length < PROBES ? sizeProbe.bytes : this.bytes;
   }
@@ -82,7 +74,7 @@ export class PathSize implements DatagramSize {
 
   /** A quiche timer has fired. The next packets may be loss probes, which must get through. */
   onTimeout(nowMs: number): void {
-    if (this.largeBytes === 0 && this.sizeProbe === undefined && !this.isDiscovering) return;
+    if (this.largeBytes === 0 && this.sizeProbe === undefined) return;
     this.useBaseSize(TIMEOUT_PACKETS);
     this.timeoutMs = Math.min(this.timeoutMs, nowMs);
   }
@@ -94,7 +86,7 @@ export class PathSize implements DatagramSize {
 
   /** The path is unknown, so only the base size is safe until a search has found a larger one. */
   restart(nowMs: number): void {
-    if (this.ceilingBytes === BASE_BYTES || this.isDiscovering) return;
+    if (this.bytesMax === BASE_BYTES) return;
     this.bytes = BASE_BYTES;
     this.sizeProbe = undefined;
     this.blackHoleCount = 0;
@@ -106,25 +98,10 @@ export class PathSize implements DatagramSize {
 
   /** Call it before each burst. @param lastReceivedMs when the last datagram from the peer arrived */
   update(nowMs: number, lastReceivedMs: number): void {
-    if (this.isDiscovering) this.awaitDiscovery(nowMs, lastReceivedMs);
     if (lastReceivedMs > this.stepMs) this.step(nowMs);
     const isDue =
       lastReceivedMs > this.timeoutMs || (this.hasSentSinceCheck && lastReceivedMs > this.checkedMs + CHECK_MS);
     if (isDue) this.checkForBlackHole(nowMs);
-  }
-
-  private awaitDiscovery(nowMs: number, lastReceivedMs: number): void {
-    if (lastReceivedMs > this.timeoutMs) {
-      // An idle connection has no other packets that would use these up before the next probe.
-      this.basePacketsLeft = 0;
-      this.timeoutMs = NEVER;
-    }
-    const bytes = this.feedback.discoveredBytes?.() ?? 0;
-    if (bytes === 0) return;
-    this.isDiscovering = false;
-    this.bytes = bytes;
-    this.ceilingBytes = bytes;
-    this.observe(this.feedback.losses(), nowMs);
   }
 
   private checkForBlackHole(nowMs: number): void {
@@ -151,7 +128,7 @@ export class PathSize implements DatagramSize {
   /** Ends the current trial, and starts the next one or a pause. */
   private step(nowMs: number): void {
     const { sizeProbe } = this;
-    let next = this.ceilingBytes;
+    let next = this.bytesMax;
     if (sizeProbe?.before !== undefined) {
       const losses = this.feedback.losses();
       const size = Math.min(...sizeProbe.sizes);
@@ -164,7 +141,7 @@ export class PathSize implements DatagramSize {
     this.isSearching = next > this.bytes;
     this.sizeProbe = this.isSearching ? { bytes: next, sizes: [] } : undefined;
     this.stepMs = NEVER;
-    if (this.bytes === this.ceilingBytes) this.pauseMs = PAUSE_MS_MIN;
+    if (this.bytes === this.bytesMax) this.pauseMs = PAUSE_MS_MIN;
     else if (!this.isSearching) {
       this.stepMs = nowMs + this.pauseMs;
       this.pauseMs = Math.min(4 * this.pauseMs, PAUSE_MS_MAX);
@@ -181,8 +158,6 @@ export class PathSize implements DatagramSize {
 export interface PathFeedback {
   losses(): Losses;
   rttMs(): number;
-  /** Present if the engine probes the path. Returns the discovered size, or 0 until it is known. */
-  readonly discoveredBytes?: (() => number) | undefined;
 }
 
 /** The packets that a connection has lost so far, and their bytes. */

@@ -14,7 +14,6 @@ import {
   READABLE_UNKNOWN,
 } from '../../../../src/transport/quic/native.js';
 import { skip } from '../../../support/skip.js';
-import { RawProxy } from './raw-peer.js';
 import { closeEndpoints, connect, echo, endpoint, listenEcho, pemFor, until } from './support.js';
 
 const run = promisify(execFile);
@@ -30,7 +29,6 @@ const SETTINGS: NativeSettings = {
   congestionControl: 'cubic',
   idleTimeoutMs: 180_000,
   packetBytes: 1_350,
-  discoversSize: true,
   connectionWindowBytes: 100_000,
   streamWindowBytes: 100_000,
   streamsMax: 10,
@@ -243,23 +241,6 @@ describe('a connection on the addon', () => {
     connection.close(0, '');
     await until('both sides to be freed', () => addon.connectionCount() <= before);
     expect(() => native.isClosed()).to.throw('was freed');
-  });
-
-  it('discovers the exact MTU of a path without sending data', async () => {
-    const transport = { ...ADDON, datagramBytesMax: 1_452 };
-    const server = await endpoint('worker', 'w1', { transport });
-    const accepted = listenEcho(server);
-    const proxy = await RawProxy.open(server.address);
-    try {
-      proxy.toServer = (datagram) => (datagram.length > 1_301 ? [] : [datagram]);
-      const client = await endpoint('client', 'c1', { transport });
-      const near = await connect(client, server, { address: proxy.address }).open();
-      const sizes = () => [near.datagramSize, accepted[0]?.connection?.datagramSize];
-      await until('the end of both searches', () => sizes().every((size) => size?.isSettled));
-      expect(sizes().map((size) => size?.bytes)).to.deep.equal([1_301, 1_452]);
-    } finally {
-      proxy.close();
-    }
   });
 
   it('is paced with BBR on a high-latency path, and continues after each pause', async () => {

@@ -210,6 +210,20 @@ describe('A path that silently drops large datagrams', () => {
     await echoUntilSize(connection, 1_350);
   });
 
+  it('is tracked when it grows beyond the size that it had at first', async () => {
+    const { connection, limit } = await narrowPath(1_252);
+    await echoUntilSize(connection, 1_252);
+    limit.bytes = 1_472;
+    await echoUntilSize(connection, 1_350);
+  });
+
+  it('is tracked when it shrinks during a search', async () => {
+    const { connection, limit } = await narrowPath(1_400, { datagramBytesMax: 1_452 });
+    while (connection.datagramSize?.isSettled !== false) await echoBytes(connection, 8_000);
+    limit.bytes = 1_232;
+    await echoUntilSize(connection, 1_232);
+  });
+
   describe('with long packets', () => {
     before(skipWithoutSegmentation);
 

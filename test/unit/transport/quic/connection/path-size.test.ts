@@ -4,11 +4,11 @@ import { PathSize } from '../../../../../src/transport/quic/connection/path-size
 
 describe('PathSize', () => {
   /** A sender that fills ten packets every 40 ms. Its timer fires if none arrives, and it learns of losses when a later one does. */
-  function setUp(bytesMax: number, limit: number, discoveredBytes?: () => number) {
+  function setUp(bytesMax: number, limit: number) {
     const random = new Prng(1);
     const path = { limit, lossRate: 0, messageBytes: Number.POSITIVE_INFINITY, nowMs: 0, smallest: bytesMax };
     const losses = { lost: 0, lostBytes: 0 };
-    const size = new PathSize(bytesMax, { losses: () => ({ ...losses }), rttMs: () => 1, discoveredBytes });
+    const size = new PathSize(bytesMax, { losses: () => ({ ...losses }), rttMs: () => 1 });
     let heardMs = 0;
     const unknown: number[] = [];
     const send = (packets: number): boolean => {
@@ -38,25 +38,6 @@ describe('PathSize', () => {
     };
     return { size, path, losses, run };
   }
-
-  it('leaves the first search to an engine that probes, and then follows the path up to what that has found', () => {
-    let discovered = 0;
-    const { size, path, run } = setUp(1_452, 1_400, () => discovered);
-    expect([size.bytes, size.nextBytes, size.isSettled]).to.deep.equal([1_200, 1_452, false]);
-    size.onTimeout(0);
-    expect(size.nextBytes).to.equal(1_200);
-    size.update(2, 1);
-    expect(size.nextBytes).to.equal(1_452);
-    discovered = 1_400;
-    run(1_000);
-    expect([size.bytes, size.isSettled]).to.deep.equal([1_400, true]);
-    path.limit = 1_252;
-    run(10_000);
-    expect(size.bytes).to.equal(1_252);
-    path.limit = 9_000;
-    run(60_000);
-    expect([size.bytes, size.isSettled]).to.deep.equal([1_400, true]);
-  });
 
   it('keeps the maximum on a path that loses 10 % of all packets', () => {
     const { path, run } = setUp(1_350, 1_472);
