@@ -77,7 +77,10 @@ for (const [first, second] of [
   describe(`QUIC between ${first} and ${second}`, () => {
     before(function () {
       const commit = RELEASES[first] ?? RELEASES[second];
-      if (commit !== undefined && !hasCommit(commit)) skip(this, `the git history lacks commit ${commit}`);
+      if (commit === undefined) return;
+      if (!hasCommit(commit)) skip(this, `the git history lacks commit ${commit}`);
+      // With a cold cache this installs and compiles the release, which blocks the event loop for up to a minute.
+      buildOf(commit);
     });
 
     afterEach(async () => {
