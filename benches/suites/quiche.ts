@@ -81,6 +81,7 @@ class Pair {
     const configOf = async (own: TlsMaterial) =>
       (await TlsContext.load(engine, transport, own, systemClock, silentLogger, randomBytes(48))).configFor(
         datagramBytesMax,
+        'cubic',
       );
     const name = serverNameOf('worker');
     const client = (await configOf(tls.client)).connect(name, randomBytes(20));

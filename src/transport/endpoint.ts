@@ -116,4 +116,6 @@ export interface ConnectTarget {
   readonly earlyData?: boolean | undefined;
   /** For a bulk port, which may change with each start: the peer's main port, under which the session is stored. @internal */
   readonly mainPort?: number | undefined;
+  /** The RTT, if another connection has measured it. It guides congestion control. @internal */
+  readonly rttMs?: number | undefined;
 }

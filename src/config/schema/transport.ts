@@ -24,10 +24,10 @@ export const transportSchema = v.strictObject({
     }),
   ),
   congestionControl: v.optional(
-    choice(['cubic', 'reno', 'bbr'], {
-      what: 'Congestion control algorithm. Use `bbr` on high-latency paths with random packet loss. It is BBRv2 with the addon and BBRv1 with `@matrixai/quic`.',
+    choice(['auto', 'cubic', 'reno', 'bbr'], {
+      what: 'Congestion control algorithm. `auto` is `bbr` for snapshots on paths with an RTT of 10 ms or more, and otherwise `cubic`. `bbr` tolerates random packet loss; it is BBRv2 with the addon and BBRv1 with `@matrixai/quic`.',
     }),
-    'cubic',
+    'auto',
   ),
   idleTimeoutMs: v.optional(
     duration(

@@ -58,6 +58,8 @@ impl Config {
         quic.set_application_protos(&[settings.alpn.as_bytes()]).map_err(failed)?;
         quic.set_curves_list(CURVES).map_err(failed)?;
         quic.set_cc_algorithm_name(&settings.congestion_control).map_err(failed)?;
+        // quiche cannot write an acknowledgement without the pending data, so waiting for its pacer would delay both.
+        quic.enable_pacing(false);
         if settings.early_data {
             quic.enable_early_data();
         }

@@ -10,9 +10,6 @@ use crate::arguments::{DONE, Writable, failed, integer, invalid, require_bytes, 
 use crate::config::{LOCAL, PEER};
 use crate::table::{with, with_entry};
 
-/// The result of `send` while the pacer holds the next packet back.
-const PACED: f64 = -1.0;
-const PACING_LEAD_MIN: Duration = Duration::from_millis(5);
 const BATCH_TIME_MAX: Duration = Duration::from_micros(200);
 
 /// Decrypts datagrams of `segment_bytes` in place, of which the last may be shorter.
@@ -33,7 +30,7 @@ pub fn recv(handle: f64, datagrams: Writable, segment_bytes: f64) -> Result<f64>
     })?
 }
 
-/// Writes datagrams of `segment_bytes`, and stops after a shorter one. Returns their total size, 0 if there is nothing to send, or `PACED`.
+/// Writes datagrams of `segment_bytes`, and stops after a shorter one. Returns their total size, or 0 if there is nothing to send.
 #[napi(catch_unwind)]
 pub fn send(handle: f64, out: Writable, segment_bytes: f64) -> Result<f64> {
     let segments = segments(out, segment_bytes)?;
@@ -41,17 +38,13 @@ pub fn send(handle: f64, out: Writable, segment_bytes: f64) -> Result<f64> {
         entry.has_started = true;
         let mut bytes = 0;
         for segment in segments {
-            entry.paced_until = paced_until(&entry.quic);
-            if entry.paced_until.is_some() {
-                break;
-            }
             let size = unless_done(entry.quic.send(segment))?.map_or(0, |(size, _)| size);
             bytes += size;
             if size < segment.len() {
                 break;
             }
         }
-        Ok(if bytes == 0 && entry.paced_until.is_some() { PACED } else { bytes as f64 })
+        Ok(bytes as f64)
     })?
 }
 
@@ -68,26 +61,10 @@ fn segments(buffer: &mut [u8], segment_bytes: f64) -> Result<impl Iterator<Item 
     Ok(first.into_iter().chain(chunks.take_while(move |_| start.is_some_and(|start| start.elapsed() < BATCH_TIME_MAX))))
 }
 
-/// Only BBR has a pacer. A handshake and a close never wait for it.
-///
-/// The pacer does not make up for a late packet, and a busy event loop is often late, so BBR would mistake that for a slow path.
-/// Packets may therefore lead their schedule by half a round trip. The rate stays that of the pacer.
-fn paced_until(quic: &quiche::Connection) -> Option<Instant> {
-    let is_open = quic.is_established() && quic.local_error().is_none() && !quic.is_draining() && !quic.is_closed();
-    if quic.gcongestion_enabled() != Some(true) || !is_open {
-        return None;
-    }
-    let now = Instant::now();
-    let release = quic.get_next_release_time()?.time(now + PACING_LEAD_MIN)?;
-    let lead = PACING_LEAD_MIN.max(quic.path_stats().next()?.min_rtt? / 2);
-    release.checked_sub(lead).filter(|&due| due > now)
-}
-
-/// The whole milliseconds until the next timer of quiche or of the pacer, or `DONE` without a timer.
+/// The whole milliseconds until the next timer of quiche, or `DONE` without a timer.
 #[napi(catch_unwind)]
 pub fn timeout(handle: f64) -> Result<f64> {
-    let due = with_entry(handle, |entry| entry.quic.timeout_instant().into_iter().chain(entry.paced_until).min())?;
-    Ok(due.map_or(DONE, |due| due.saturating_duration_since(Instant::now()).as_millis() as f64))
+    Ok(with(handle, |quic| quic.timeout())?.map_or(DONE, |left| left.as_millis() as f64))
 }
 
 /// Returns whether a timer of quiche was due.

@@ -5,7 +5,6 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::time::Instant;
 
 use napi::Result;
 use napi_derive::napi;
@@ -16,8 +15,6 @@ pub struct Entry {
     pub quic: quiche::Connection,
     /// Whether the handshake may have begun.
     pub has_started: bool,
-    /// When the pacer releases the next packet, if it has held back the last one.
-    pub paced_until: Option<Instant>,
 }
 
 #[derive(Default)]
@@ -33,7 +30,7 @@ thread_local! {
 pub fn insert(quic: quiche::Connection) -> f64 {
     TABLE.with_borrow_mut(|table| {
         table.last_handle += 1;
-        table.entries.insert(table.last_handle, Box::new(Entry { quic, has_started: false, paced_until: None }));
+        table.entries.insert(table.last_handle, Box::new(Entry { quic, has_started: false }));
         table.last_handle as f64
     })
 }

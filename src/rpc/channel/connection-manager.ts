@@ -162,8 +162,9 @@ export class ConnectionManager implements ConnectionOwner {
     if (this.bulk === undefined) {
       // Behind a port mapping, the same port of the same host may belong to another node.
       const address = { host: (main.remote ?? target.address).host, port: bulkPort };
-      this.bulk = this.open(bulkEndpoint, { ...target, id, address, mainPort: target.address.port });
-      this.awaitBulk(this.bulk, Math.max(BULK_WAIT_MS_MIN, 2 * (main.connection?.rttMs() ?? 0)));
+      const rttMs = main.connection?.rttMs() ?? 0;
+      this.bulk = this.open(bulkEndpoint, { ...target, id, address, rttMs, mainPort: target.address.port });
+      this.awaitBulk(this.bulk, Math.max(BULK_WAIT_MS_MIN, 2 * rttMs));
     }
     if (this.bulk.state === 'open') return this.bulk;
     return this.bulk === this.overdueBulk ? main : undefined;

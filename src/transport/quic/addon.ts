@@ -44,7 +44,6 @@ let loaded: LoadedAddon | undefined;
 
 const ENGINE: Engine = {
   name: 'addon',
-  backdatesPackets: false,
   configure,
   retry: (scid, dcid, newId, token, out) => addon.retry(scid, dcid, newId, token).copy(out),
 };
@@ -60,7 +59,7 @@ function configure(settings: NativeSettings): NativeConfig {
 
 class AddonConnection implements NativeConnection {
   readonly batches = true;
-  isPaced = false;
+  readonly backdatesPackets = false;
   wasFin = false;
   mayHaveStops = false;
   private hasDgrams = false;
@@ -79,9 +78,7 @@ class AddonConnection implements NativeConnection {
   }
 
   send(out: Buffer, segmentBytes: number = out.length): number {
-    const size = addon.send(this.handle, out, segmentBytes);
-    this.isPaced = size < 0;
-    return Math.max(0, size);
+    return addon.send(this.handle, out, segmentBytes);
   }
 
   onTimeout(): boolean {
@@ -252,7 +249,7 @@ export type Addon = {
   ) => ReturnType<NativeConnection[Name]>;
 } & OwnExports;
 
-type Fields = 'batches' | 'isPaced' | 'wasFin' | 'mayHaveStops';
+type Fields = 'batches' | 'backdatesPackets' | 'wasFin' | 'mayHaveStops';
 
 interface OwnExports {
   readonly INTERFACE: number;

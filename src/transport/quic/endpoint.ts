@@ -28,7 +28,7 @@ import { TlsEndpoint, type TlsEndpointOptions } from '../tls/tls-endpoint.js';
 import { DelayedAcks } from './connection/ack-delay.js';
 import { QuicConnection, type QuicConnectionHost } from './connection/connection.js';
 import { loadEngine } from './engines.js';
-import type { Engine, EngineName, NativeConfig } from './native.js';
+import type { CongestionControl, Engine, EngineName, NativeConfig } from './native.js';
 import type { TransportOptions } from './options.js';
 import { PeerCosts } from './peer-costs.js';
 import { RunQueue } from './run-queue.js';
@@ -97,6 +97,7 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
   readonly scheduler: SendSchedulerFactory;
   /** @deprecated Internal. @hidden */
   readonly peerCosts: PeerCosts;
+  private readonly isBulk: boolean;
   /** @deprecated Internal. @hidden */
   readonly certificates = new PeerCertificates();
   /** @deprecated Internal. @hidden */
@@ -124,7 +125,8 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
   constructor(given: QuicEndpointOptions, engine: Engine, tls: TlsContext, socket: DatagramSocket) {
     super(given, tls, given.transport.certificateCheckMs);
     this.engine = engine.name;
-    this.backdatesPackets = engine.backdatesPackets;
+    this.backdatesPackets = engine.name === 'matrixai';
+    this.isBulk = given.trafficClass === 'bulk';
     this.socket = socket;
     this.address = socket.address;
     this.options = given.transport;
@@ -349,13 +351,14 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
     return connection;
   }
 
-  private async dial(connection: QuicConnection, { address, role }: ConnectTarget): Promise<void> {
+  private async dial(connection: QuicConnection, target: ConnectTarget): Promise<void> {
+    const { address, role } = target;
     try {
       const host = this.socket.literal(address.host) ?? (await this.socket.resolve(address.host));
       if (connection.state === 'closed') return;
       const remote = { host, port: address.port };
       const ownId = this.newId(host, role);
-      const { config, fragmentBytes } = this.configFor(host, supportsFragments(ownId));
+      const { config, fragmentBytes } = this.configFor(host, supportsFragments(ownId), target);
       connection.start(config.connect(serverNameOf(role), ownId), remote, true, fragmentBytes);
       this.route(connection, [ownId]);
       this.pingConnectionsTo(remote);
@@ -393,10 +396,27 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
     return hasSmallMtu && role === 'director' && this.identity.role === 'director';
   }
 
-  private configFor(host: string, hasLongPackets: boolean): { config: NativeConfig; fragmentBytes?: number } {
+  private configFor(
+    host: string,
+    hasLongPackets: boolean,
+    target?: ConnectTarget,
+  ): { config: NativeConfig; fragmentBytes?: number } {
     const datagramBytes = datagramBytesFor(host, this.options.datagramBytesMax);
-    if (!hasLongPackets) return { config: this.tls.configFor(datagramBytes) };
-    return { config: this.tls.configFor(PACKET_BYTES_MAX), fragmentBytes: datagramBytes };
+    const algorithm = this.congestionControlFor(target);
+    if (!hasLongPackets) return { config: this.tls.configFor(datagramBytes, algorithm) };
+    return { config: this.tls.configFor(PACKET_BYTES_MAX, algorithm), fragmentBytes: datagramBytes };
+  }
+
+  /**
+   * CUBIC takes every loss for congestion, so random loss would nearly stop a snapshot on a long path. BBR sizes its
+   * window for the minimum RTT, so a busy event loop throttles it on a short one. Only directors can tell the two apart:
+   * the RTT that other nodes measure may be that of a busy handler.
+   */
+  private congestionControlFor(target: ConnectTarget | undefined): CongestionControl {
+    const { congestionControl } = this.options;
+    if (congestionControl !== 'auto') return congestionControl;
+    const carriesSnapshots = this.isBulk && this.identity.role === 'director' && target?.role === 'director';
+    return carriesSnapshots && (target.rttMs ?? 0) >= BBR_RTT_MS_MIN ? 'bbr' : 'cubic';
   }
 
   private route(connection: QuicConnection, connectionIds: readonly Buffer[]): void {
@@ -469,6 +489,7 @@ function longPacketsOf(given: QuicEndpointOptions, engine: EngineName): QuicEndp
 const SHORT_HEADER_BYTES_MIN = 21;
 /** Maximum size of a chunk passed to a stream's handler. A chunk full of small calls takes a few milliseconds. */
 const RECEIVE_BUFFER_BYTES = 64 * 1024;
+const BBR_RTT_MS_MIN = 10;
 const BURST_BYTES_MIN = 64 * 1024;
 const BURST_BYTES_MAX = 1024 * 1024;
 /** How long `close` waits for the kernel to accept the last datagrams. */

@@ -20,7 +20,6 @@ export async function loadMatrixai(): Promise<Engine> {
   const quiche = await loadMatrixaiBindings();
   return {
     name: 'matrixai',
-    backdatesPackets: true,
     configure: (settings) => configure(quiche, settings),
     retry: (scid, dcid, newId, token, out) => quiche.retry(scid, dcid, newId, token, QUIC_VERSION, out),
   };
@@ -64,25 +63,34 @@ function configure(quiche: Quiche, settings: NativeSettings): NativeConfig {
   config.setDisableActiveMigration(true);
   config.enableDgram(true, settings.datagramQueueLength, settings.datagramQueueLength);
   config.setCcAlgorithm(CONGESTION_CONTROL[settings.congestionControl]);
+  // The binding hides the pacer's schedule, so packets leave early. quiche would still measure their RTT from the
+  // scheduled time, and BBR would shrink its window to match.
+  const hasPacer = settings.congestionControl !== 'bbr';
+  config.enablePacing(hasPacer);
   if (settings.earlyData) config.enableEarlyData();
   return {
     setTicketKey: (key) => config.setTicketKey(key),
-    connect: (name, id) => new MatrixaiConnection(quiche.Connection.connect(name, id, PATH.to, PATH.from, config)),
+    connect: (name, id) =>
+      new MatrixaiConnection(quiche.Connection.connect(name, id, PATH.to, PATH.from, config), hasPacer),
     accept: (id, originalId, resetToken) => {
       config.setStatelessResetToken(resetToken === undefined ? null : BigInt(`0x${resetToken.toString('hex')}`));
-      return new MatrixaiConnection(quiche.Connection.accept(id, originalId ?? null, PATH.to, PATH.from, config));
+      return new MatrixaiConnection(
+        quiche.Connection.accept(id, originalId ?? null, PATH.to, PATH.from, config),
+        hasPacer,
+      );
     },
   };
 }
 
 class MatrixaiConnection implements NativeConnection {
   readonly batches = false;
-  readonly isPaced = false;
+  readonly backdatesPackets: boolean;
   readonly mayHaveStops = true;
   wasFin = false;
   private readonly quic: Connection;
 
-  constructor(quic: Connection) {
+  constructor(quic: Connection, hasPacer: boolean) {
+    this.backdatesPackets = hasPacer;
     this.quic = quic;
   }
 

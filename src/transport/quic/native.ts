@@ -6,8 +6,6 @@ import { isError } from '../../base/index.js';
  */
 export interface Engine {
   readonly name: EngineName;
-  /** Whether the pacer backdates packets; see `PacerPadding`. */
-  readonly backdatesPackets: boolean;
   /** @throws Error if BoringSSL cannot use the certificates or the key */
   configure(settings: NativeSettings): NativeConfig;
   /** Writes the Retry packet that answers an Initial packet with the ids `scid` and `dcid`, and returns its size. */
@@ -15,6 +13,8 @@ export interface Engine {
 }
 
 export type EngineName = 'addon' | 'matrixai';
+
+export type CongestionControl = 'cubic' | 'reno' | 'bbr';
 
 export interface NativeSettings {
   /** As PEM. No other CA is trusted. */
@@ -26,7 +26,7 @@ export interface NativeSettings {
   readonly signatureAlgorithms: string;
   readonly alpn: string;
   readonly earlyData: boolean;
-  readonly congestionControl: 'cubic' | 'reno' | 'bbr';
+  readonly congestionControl: CongestionControl;
   readonly idleTimeoutMs: number;
   readonly packetBytes: number;
   readonly connectionWindowBytes: number;
@@ -50,8 +50,8 @@ export interface NativeConfig {
 export interface NativeConnection {
   /** Whether one call of `recv` or `send` can handle several datagrams. */
   readonly batches: boolean;
-  /** Whether the last `send` returned 0 because of the pacer. `timeout` includes the end of that wait. */
-  readonly isPaced: boolean;
+  /** Whether the pacer backdates packets; see `PacerPadding`. */
+  readonly backdatesPackets: boolean;
   /** Whether the last `streamRecv` reached the end of its stream. */
   readonly wasFin: boolean;
   /** False if the engine knows that the peer has not stopped any stream so far. */

@@ -1,7 +1,7 @@
 import { type Clock, FlotillaError, isLoopback, LIMITS, type Logger, messageOf } from '../../base/index.js';
 import { EndpointCredentials } from '../tls/credentials.js';
 import { loadTlsMaterial, type TlsMaterial, type TlsOptions } from '../tls/key-material.js';
-import type { Engine, NativeConfig } from './native.js';
+import type { CongestionControl, Engine, NativeConfig } from './native.js';
 import type { TransportOptions } from './options.js';
 import { verifyByHandshake } from './self-handshake.js';
 
@@ -9,8 +9,8 @@ import { verifyByHandshake } from './self-handshake.js';
 export class TlsContext extends EndpointCredentials {
   private readonly engine: Engine;
   private readonly options: TransportOptions;
-  /** One per packet size, shared by client and server connections. A connection keeps the one it started with. */
-  private configs = new Map<number, NativeConfig>();
+  /** One per packet size and algorithm, for clients and servers alike. A connection keeps the one it started with. */
+  private configs = new Map<string, NativeConfig>();
   /** Whether the current material has passed a self-test handshake as both client and server. */
   private isVerified = false;
 
@@ -49,11 +49,12 @@ export class TlsContext extends EndpointCredentials {
   }
 
   /** Returns the configuration for new connections whose packets have at most `packetBytes`. */
-  configFor(packetBytes: number): NativeConfig {
-    let config = this.configs.get(packetBytes);
+  configFor(packetBytes: number, algorithm: CongestionControl): NativeConfig {
+    const key = configKey(packetBytes, algorithm);
+    let config = this.configs.get(key);
     if (config === undefined) {
-      config = this.build(this.material, packetBytes);
-      this.configs.set(packetBytes, config);
+      config = this.build(this.material, packetBytes, algorithm);
+      this.configs.set(key, config);
     }
     return config;
   }
@@ -65,17 +66,17 @@ export class TlsContext extends EndpointCredentials {
   /** Tests the material with a handshake, then uses it for new connections. @throws FlotillaError `CERT_INVALID` */
   protected async adopt(material: TlsMaterial): Promise<void> {
     const packetBytes = datagramBytesFor('127.0.0.1', this.options.datagramBytesMax);
-    const config = this.build(material, packetBytes);
+    const config = this.build(material, packetBytes, 'cubic');
     await this.selfTest(material, config, packetBytes);
     // The ticket key may have changed in the meantime.
     config.setTicketKey(this.effectiveTicketKey(material));
-    this.configs = new Map([[packetBytes, config]]);
+    this.configs = new Map([[configKey(packetBytes, 'cubic'), config]]);
     this.use(material);
   }
 
   /** Warns if the certificate works only with some peers or in one direction. @throws FlotillaError `CERT_INVALID` */
   private async selfTest(material: TlsMaterial, config: NativeConfig, packetBytes: number): Promise<void> {
-    const withoutVerification = (): NativeConfig => this.build(material, packetBytes, false);
+    const withoutVerification = (): NativeConfig => this.build(material, packetBytes, 'cubic', false);
     let cause = material.trustProblem ?? material.usage.asServer ?? material.usage.asClient;
     if (cause === undefined && material.identity.role === 'client') {
       // Skip this when a client starts: it is about to do a real handshake, and may be a short-lived command.
@@ -94,7 +95,12 @@ export class TlsContext extends EndpointCredentials {
     if (cause !== undefined) this.logger.warn({ cause }, 'peers may reject the certificate of this node');
   }
 
-  private build(material: TlsMaterial, packetBytes: number, verifiesPeer = true): NativeConfig {
+  private build(
+    material: TlsMaterial,
+    packetBytes: number,
+    algorithm: CongestionControl,
+    verifiesPeer = true,
+  ): NativeConfig {
     const { ca, cert, key, names } = material;
     const { options } = this;
     try {
@@ -106,7 +112,7 @@ export class TlsContext extends EndpointCredentials {
         signatureAlgorithms: SIGNATURE_ALGORITHMS,
         alpn: ALPN,
         earlyData: options.earlyData,
-        congestionControl: options.congestionControl,
+        congestionControl: algorithm,
         idleTimeoutMs: options.idleTimeoutMs,
         packetBytes,
         connectionWindowBytes: options.connectionWindowBytes,
@@ -128,6 +134,10 @@ export function datagramBytesFor(host: string, option: 'auto' | number): number 
   if (option !== 'auto') return option;
   if (!isLoopback(host)) return LIMITS.datagramBytesWan;
   return host === '::1' ? IPV6_LOOPBACK_BYTES : LIMITS.datagramBytesLoopback;
+}
+
+function configKey(packetBytes: number, algorithm: CongestionControl): string {
+  return `${algorithm}/${packetBytes}`;
 }
 
 const ALPN = 'flotilla/1';

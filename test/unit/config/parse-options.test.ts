@@ -58,7 +58,7 @@ describe('parseOptions', () => {
       ],
       [
         { transport: { congestionControl: 'vegas' } },
-        'option transport.congestionControl is "vegas"; allowed: cubic, reno, bbr',
+        'option transport.congestionControl is "vegas"; allowed: auto, cubic, reno, bbr',
       ],
       [{ transport: { earlyData: 1 } }, 'option transport.earlyData is 1; allowed: true, false'],
       [

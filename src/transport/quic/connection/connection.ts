@@ -70,7 +70,7 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
   private readonly sender: DatagramSender;
   private readonly timer: ConnectionTimer;
   private readonly maintenance: ConnectionMaintenance;
-  private readonly padding: PacerPadding | undefined;
+  private padding: PacerPadding | undefined;
   private quiche: NativeConnection | undefined;
   private handler: ConnectionHandler;
   private phase: ConnectionState = 'connecting';
@@ -101,7 +101,6 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
     this.handshake = new QuicHandshake(endpoint, target);
     this.streams = new QuicStreamSet(this, endpoint);
     this.sender = new DatagramSender(this, endpoint);
-    this.padding = endpoint.backdatesPackets ? new PacerPadding() : undefined;
     this.timer = new ConnectionTimer(endpoint.clock, this.onTimer);
     this.maintenance = new ConnectionMaintenance(endpoint.options, endpoint.counters, endpoint.clock, () => {
       if (this.usable) endpoint.schedule(this);
@@ -226,6 +225,7 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
     fragmentBytes: number | undefined,
   ): void {
     this.quiche = native;
+    if (native.backdatesPackets) this.padding = new PacerPadding();
     this.path.start(remote);
     if (!isValidated) this.sender.limitToReceived();
     if (fragmentBytes !== undefined) {
@@ -631,7 +631,6 @@ const POSTPONED_MS = 100;
 /** What a connection needs from its endpoint: shared resources and callbacks. */
 export interface QuicConnectionHost extends QuicStreamContext, SenderContext, HandshakeContext, PathContext {
   readonly address: SocketAddress;
-  readonly backdatesPackets: boolean;
   readonly logger: Logger;
   readonly buffers: BufferBudget;
   readonly inbox: Pick<DatagramInbox<QuicConnection>, 'unauthenticated' | 'queueOf'>;

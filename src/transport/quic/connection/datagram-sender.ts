@@ -13,11 +13,9 @@ import type { PathValidation } from './path-validation.js';
 
 /** `more`: the connection needs another poll. `blocked`: the socket's send buffer is full. */
 export type SendOutcome = 'done' | 'more' | 'blocked';
-/** `paced`: the connection's timer resumes sending. */
-type BurstOutcome = SendOutcome | 'paced';
 
 /**
- * Sends stream data from the scheduler through quiche to the socket. Besides the engine's pacer, three limits apply:
+ * Sends stream data from the scheduler through quiche to the socket. Besides quiche's windows, three limits apply:
  *
  * - A peer whose address is not validated is sent at most 3 times the bytes received from it.
  * - At most one burst is sent per event-loop iteration, so that the receiver's socket buffer does not overflow.
@@ -28,7 +26,7 @@ export class DatagramSender {
   private readonly context: SenderContext;
   /** Bytes that may still be sent before the peer's address is validated (RFC 9000, section 8.1). */
   private unvalidatedBytesLeft = Number.POSITIVE_INFINITY;
-  /** Whether quiche has bytes queued because of the burst limit or the pacer. */
+  /** Whether quiche has bytes queued because of the burst limit. */
   private hasBacklog = false;
   sentBytes = 0;
   /** The approximate space that this poll's datagrams take in the receiver's socket buffer. */
@@ -92,12 +90,10 @@ export class DatagramSender {
   /** Sends what the limits allow now. */
   send(native: NativeConnection): SendOutcome {
     const outcome = this.sendBurst(native);
-    this.hasBacklog ||= outcome === 'paced';
-    if (!this.source.path.via.batch.flush()) return 'blocked';
-    return outcome === 'paced' ? 'done' : outcome;
+    return this.source.path.via.batch.flush() ? outcome : 'blocked';
   }
 
-  private sendBurst(native: NativeConnection): BurstOutcome {
+  private sendBurst(native: NativeConnection): SendOutcome {
     const { source } = this;
     const startMs = this.context.clock.nowMs();
     if (source.confirmed) this.updatePathSize(native, startMs);
@@ -180,7 +176,7 @@ export class DatagramSender {
   }
 
   /** Sends a packet in one datagram. Returns `done` if there was none. */
-  private sendShort(native: NativeConnection, nowMs: number): BurstOutcome {
+  private sendShort(native: NativeConnection, nowMs: number): SendOutcome {
     const { size: pathSize } = this;
     const { remote, via } = this.source.path;
     const wanted = pathSize !== undefined && this.isHandshakeSent ? pathSize.nextBytes : LIMITS.initialDatagramBytesMin;
@@ -194,7 +190,7 @@ export class DatagramSender {
     const run = bytesMax === segmentBytes ? this.runBuffer(native, segmentBytes) : undefined;
     if (run !== undefined) return this.sendRun(native, run, segmentBytes, nowMs);
     const size = this.source.writePacket(native, fits ? slot : slot.subarray(0, bytesMax));
-    if (size === 0) return native.isPaced ? 'paced' : 'done';
+    if (size === 0) return 'done';
     this.isHandshakeSent ||= pathSize !== undefined && ((slot[0] as number) & LONG_HEADER) === 0;
     pathSize?.onPacket(size, nowMs);
     this.count(size, 1);
@@ -210,20 +206,20 @@ export class DatagramSender {
   }
 
   /** Like {@link sendShort}, for as many packets as fit in `buffer`. */
-  private sendRun(native: NativeConnection, buffer: Buffer, segmentBytes: number, nowMs: number): BurstOutcome {
+  private sendRun(native: NativeConnection, buffer: Buffer, segmentBytes: number, nowMs: number): SendOutcome {
     const bytes = this.source.writePacket(native, buffer, segmentBytes);
-    if (bytes === 0) return native.isPaced ? 'paced' : 'done';
+    if (bytes === 0) return 'done';
     for (let left = bytes; left > 0; left -= segmentBytes) this.size?.onPacket(Math.min(left, segmentBytes), nowMs);
     this.count(bytes, Math.ceil(bytes / segmentBytes));
     return this.source.path.via.batch.add(bytes) ? 'more' : 'blocked';
   }
 
   /** Sends a packet in as many datagrams as it needs. Returns `done` if there was none. */
-  private sendLong(native: NativeConnection): BurstOutcome {
+  private sendLong(native: NativeConnection): SendOutcome {
     const { remote, via } = this.source.path;
     const { packets, fragmenter } = this.long as NonNullable<DatagramSender['long']>;
     const size = this.source.writePacket(native, fragmenter.packet);
-    if (size === 0) return native.isPaced ? 'paced' : 'done';
+    if (size === 0) return 'done';
     const datagrams = fragmenter.datagramsOf(size);
     if (datagrams > 1) {
       packets.onSent();

@@ -1145,6 +1145,8 @@ interface ConflictEvent {
     readonly type: 'conflict';
 }
 
+type CongestionControl = 'cubic' | 'reno' | 'bbr';
+
 function connectDirectors(options: DirectoryOptions): Promise<DirectorClient>;
 
 interface Connection {
@@ -1603,7 +1605,6 @@ class EndpointTimers {
 }
 
 interface Engine {
-    readonly backdatesPackets: boolean;
     configure(settings: NativeSettings): NativeConfig;
     readonly name: EngineName;
     retry(scid: Uint8Array, dcid: Uint8Array, newId: Uint8Array, token: Uint8Array, out: Buffer): number;
@@ -3139,6 +3140,7 @@ interface NativeConfig {
 }
 
 interface NativeConnection {
+    readonly backdatesPackets: boolean;
     readonly batches: boolean;
     close(code: number, reason: Buffer): void;
     destinationId(): Uint8Array;
@@ -3147,14 +3149,12 @@ interface NativeConnection {
     dgramRecv(): Buffer | null;
     dgramSend(data: Buffer): void;
     dgramSendQueueLen(): number;
-    discoveredBytes(): number;
     free(): void;
     isClosed(): boolean;
     isDgramSendQueueFull(): boolean;
     isDraining(): boolean;
     isEstablished(): boolean;
     isInEarlyData(): boolean;
-    readonly isPaced: boolean;
     isReadable(): boolean;
     isResumed(): boolean;
     isTimedOut(): boolean;
@@ -3167,7 +3167,6 @@ interface NativeConnection {
     peerError(): NativeConnectionError | null;
     peerStreamsLeftBidi(): number;
     peerStreamsLeftUni(): number;
-    readonly probedBytesMax: number;
     readable(): number[];
     recv(datagrams: Buffer, segmentBytes?: number): number;
     send(out: Buffer, segmentBytes?: number): number;
@@ -3204,10 +3203,9 @@ interface NativeSettings {
     readonly alpn: string;
     readonly ca: string;
     readonly cert: string;
-    readonly congestionControl: 'cubic' | 'reno' | 'bbr';
+    readonly congestionControl: CongestionControl;
     readonly connectionWindowBytes: number;
     readonly datagramQueueLength: number;
-    readonly discoversSize: boolean;
     readonly earlyData: boolean;
     readonly idleTimeoutMs: number;
     readonly key: string;
@@ -3380,14 +3378,14 @@ const optionsSchema: v.StrictObjectSchema<{
             kind: "choice";
             allowed: string;
         }>]>, undefined>;
-        readonly congestionControl: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"bbr" | "cubic" | "reno", v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<"bbr" | "cubic" | "reno", {
+        readonly congestionControl: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"auto" | "bbr" | "cubic" | "reno", v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<"auto" | "bbr" | "cubic" | "reno", {
             what: string;
             larger?: string;
             smaller?: string;
             defaultText?: string;
             kind: "choice";
             allowed: string;
-        }>]>, "cubic">;
+        }>]>, "auto">;
         readonly idleTimeoutMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
             what: string;
             larger?: string;
@@ -4881,7 +4879,6 @@ class QuicConnection implements Connection, QuicStreamCarrier, PacketSource {
 interface QuicConnectionHost extends QuicStreamContext, SenderContext, HandshakeContext, PathContext {
     accept(connection: QuicConnection): ConnectionHandler | undefined;
     readonly address: SocketAddress;
-    readonly backdatesPackets: boolean;
     readonly buffers: BufferBudget;
     ended(connection: QuicConnection): void;
     forget(connection: QuicConnection): void;
@@ -6570,7 +6567,7 @@ interface Timer {
 
 class TlsContext extends EndpointCredentials {
     protected adopt(material: TlsMaterial): Promise<void>;
-    configFor(packetBytes: number): NativeConfig;
+    configFor(packetBytes: number, algorithm: CongestionControl): NativeConfig;
     static load(engine: Engine, options: TransportOptions, source: TlsOptions, clock: Clock, logger: Logger, ticketKey: Uint8Array): Promise<TlsContext>;
     get privateKey(): string;
     protected sealTicketsWith(key: Uint8Array): void;
@@ -6736,7 +6733,7 @@ interface TransportLacks {
 interface TransportOptions {
     readonly certificateCheckMs: number;
     readonly collectAfterBytes: number;
-    readonly congestionControl: 'cubic' | 'reno' | 'bbr';
+    readonly congestionControl: 'auto' | 'cubic' | 'reno' | 'bbr';
     readonly connectionAgeMsMax: number;
     readonly connectionsMax: number;
     readonly connectionWindowBytes: number;

@@ -1,10 +1,10 @@
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { createRequire } from 'node:module';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { expect } from 'chai';
 import { serverNameOf } from '../../../../src/base/index.js';
-import { UdpProxy } from '../../../../src/testing/index.js';
 import { type Addon, loadAddon } from '../../../../src/transport/quic/addon.js';
 import type { QuicConnection } from '../../../../src/transport/quic/connection/connection.js';
 import {
@@ -243,27 +243,19 @@ describe('a connection on the addon', () => {
     expect(() => native.isClosed()).to.throw('was freed');
   });
 
-  it('is paced with BBR on a high-latency path, and continues after each pause', async () => {
-    const transport = { ...ADDON, datagramBytesMax: 1_350, congestionControl: 'bbr' } as const;
-    const server = await endpoint('worker', 'w1', { transport });
-    listenEcho(server);
-    const proxy = await UdpProxy.start({ target: server.address, path: { delayMs: 50 } });
-    try {
-      const client = await endpoint('client', 'c1', { transport });
-      const connection = await connect(client, server, { address: proxy.address }).open();
-      const native = (connection as QuicConnection).native as NativeConnection;
-      const send = native.send.bind(native);
-      let pauses = 0;
-      native.send = (out, segmentBytes) => {
-        const size = send(out, segmentBytes);
-        if (native.isPaced) pauses += 1;
-        return size;
-      };
-      const text = randomBytes(200_000).toString('hex');
-      do expect((await echo(connection, text)) === text, 'the echo is intact').to.equal(true);
-      while (pauses === 0);
-    } finally {
-      await proxy.close();
+  it('acknowledges immediately while BBR has more to send than the path carries', async () => {
+    const config = new addon.Config({ ...SETTINGS, congestionControl: 'bbr' });
+    const [client, server] = [config.connect(serverNameOf('worker'), randomBytes(20)), config.accept(randomBytes(20))];
+    for (let round = 0; round < 3; round += 1) {
+      pass(client, server);
+      // The round trip of the path, over which a pacer would spread the window.
+      await sleep(100);
+      pass(server, client);
     }
+    addon.streamSend(client, 0, Buffer.alloc(100_000), false);
+    while (addon.send(client, Buffer.alloc(1_350), 1_350) > 0);
+    addon.sendAckEliciting(server);
+    pass(server, client);
+    expect(addon.send(client, Buffer.alloc(1_350), 1_350)).to.be.above(0);
   });
 });
