@@ -60,6 +60,12 @@ impl Config {
         quic.set_cc_algorithm_name(&settings.congestion_control).map_err(failed)?;
         // quiche cannot write an acknowledgement without the pending data, so waiting for its pacer would delay both.
         quic.enable_pacing(false);
+        // By default, BBR takes 1.5 % loss for a full queue, and lowers its window in each round trip with a loss.
+        quic.set_custom_bbr_params(quiche::BbrParams {
+            loss_threshold: Some(0.1),
+            bw_lo_reduction_strategy: Some(quiche::BbrBwLoReductionStrategy::InflightReduction),
+            ..Default::default()
+        });
         if settings.early_data {
             quic.enable_early_data();
         }
