@@ -477,12 +477,15 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
   }
 }
 
-/** Long packets save expensive calls into `@matrixai/quic`. The addon does not need them. */
+/**
+ * Long packets save expensive calls into `@matrixai/quic`; the addon does not need them. They are kept from connections
+ * with heartbeats, which recover from loss too slowly with them.
+ */
 function longPacketsOf(given: QuicEndpointOptions, engine: EngineName): QuicEndpoint['longPackets'] {
   const { longPackets } = given.transport;
   if (longPackets !== 'auto') return longPackets;
   if (engine === 'addon') return 'off';
-  return given.trafficClass === 'bulk' ? 'all' : 'directors';
+  return given.trafficClass === 'bulk' ? 'all' : 'bulk';
 }
 
 /** One byte of flags and the connection id. quiche checks the rest. */

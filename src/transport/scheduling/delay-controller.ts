@@ -209,7 +209,7 @@ interface Pause {
 }
 
 /** The queueing delay that transfers may cause. Long paths get a share of their round trip, for their jitter. */
-const TARGET_MS = 6;
+const TARGET_MS = 5;
 const TARGET_RTT_SHARE = 0.1;
 /** The initial congestion window of QUIC (RFC 9002, section 7.2). */
 const WINDOW_BYTES_INITIAL = 14_720;

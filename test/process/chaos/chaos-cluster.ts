@@ -143,5 +143,5 @@ const DIRECTOR: Options = {
   raft: { persistence: { segmentBytes: 2 ** 20 }, snapshot: { logEntries: 2_000, keepEntries: 500 } },
 };
 
-/** Network-sized datagrams, with which directors and transfers use long packets on `@matrixai/quic`. */
+/** Network-sized datagrams, with which transfers use long packets on `@matrixai/quic`. */
 const TRANSPORT = { datagramBytesMax: 1_350 };

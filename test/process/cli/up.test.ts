@@ -46,10 +46,10 @@ describe('flotilla up', () => {
     expect(status).to.include({ id: 'd1', address: env.FLOTILLA_CONNECT });
     expect(status.workers).to.deep.equal({ active: 3, draining: 0 });
     const hasLongPackets = status.segmentation === 'on' && status.transport.engine === 'matrixai';
-    expect(status.longPackets.connections).to.equal(hasLongPackets ? 'directors' : 'off');
+    expect(status.longPackets.connections).to.equal(hasLongPackets ? 'bulk' : 'off');
     const { stdout } = await sandbox.run(['status'], { env });
     expect(stdout).to.match(/^workers +3 active, 0 draining$/m);
-    const longPackets = hasLongPackets ? 'on for bulk and director connections' : 'off \\((they need|.*with the addon)';
+    const longPackets = hasLongPackets ? 'on for bulk connections' : 'off \\((they need|.*with the addon)';
     expect(stdout).to.match(new RegExp(`^datagrams .*\nlong packets +${longPackets}`, 'm'));
   });
 

@@ -17,7 +17,7 @@ describe('the choice of a QUIC engine', () => {
 
   it('is the addon if it was built, which has no long packets by default', async () => {
     const { engine, longPackets } = await endpoint('client', 'c1', { transport: { engine: 'auto' } });
-    const expected = findAddons().files.length === 0 ? ['matrixai', 'directors'] : ['addon', 'off'];
+    const expected = findAddons().files.length === 0 ? ['matrixai', 'bulk'] : ['addon', 'off'];
     expect([engine, longPackets]).to.deep.equal(expected);
   });
 
