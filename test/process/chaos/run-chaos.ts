@@ -222,9 +222,12 @@ class ChaosRun {
   }
 
   /** No worker was registered, all attempts may have run, or two processes have ended while they ran the call. */
-  private mayFailEarly({ hadWorkers, timeoutMs }: EndedCall, { reason, attempts = [] }: RpcError): boolean {
-    if (reason === 'NO_WORKER' || reason === 'DRAINING')
-      return hadWorkers === false || this.endedWorkers(timeoutMs) > 0;
+  private mayFailEarly({ activeWorkers, timeoutMs }: EndedCall, { reason, attempts = [] }: RpcError): boolean {
+    if (reason === 'NO_WORKER' || reason === 'DRAINING') {
+      // Without a leader, the record of a worker that has drained stays active for any length of time.
+      const hadWorkers = this.cluster?.workers.some(({ id, isReady }) => isReady && activeWorkers?.includes(id));
+      return !hadWorkers || this.endedWorkers(timeoutMs) > 0;
+    }
     const executed = attempts.filter(({ maybeExecuted }) => maybeExecuted).length;
     return executed >= ATTEMPTS_MAX || (executed >= 2 && this.endedWorkers(timeoutMs) >= 2);
   }

@@ -16,7 +16,8 @@ export interface EndedCall {
   readonly error?: RpcError;
   /** The time that a failed call had left, and whether its client knew a worker that was not draining. */
   readonly leftMs?: number;
-  readonly hadWorkers?: boolean;
+  /** The workers that the client's registry listed as active when the call failed. */
+  readonly activeWorkers?: readonly string[];
 }
 
 /** Calls of several clients to the workers. */
@@ -58,7 +59,7 @@ export class CallUse {
         mayBeRepeated: method !== 'write' && numbers.length === 0,
         error: this.failures.add(thrown),
         leftMs: endMs - performance.now(),
-        hadWorkers: client.workers().some(({ state }) => state === 'active'),
+        activeWorkers: client.workers().flatMap(({ id: worker, state }) => (state === 'active' ? [worker] : [])),
       };
       this.ended.push(failed);
       this.onFailed(failed);
