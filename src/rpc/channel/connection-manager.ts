@@ -164,7 +164,8 @@ export class ConnectionManager implements ConnectionOwner {
       const address = { host: (main.remote ?? target.address).host, port: bulkPort };
       const rttMs = main.connection?.rttMs() ?? 0;
       this.bulk = this.open(bulkEndpoint, { ...target, id, address, rttMs, mainPort: target.address.port });
-      this.awaitBulk(this.bulk, Math.max(BULK_WAIT_MS_MIN, 2 * rttMs));
+      const isBetweenDirectors = this.options.identity.role === 'director' && target.role === 'director';
+      this.awaitBulk(this.bulk, Math.max(isBetweenDirectors ? SNAPSHOT_WAIT_MS_MIN : BULK_WAIT_MS_MIN, 2 * rttMs));
     }
     if (this.bulk.state === 'open') return this.bulk;
     return this.bulk === this.overdueBulk ? main : undefined;
@@ -464,6 +465,11 @@ const HANDSHAKE_MS = 1_000;
  * it.
  */
 const BULK_WAIT_MS_MIN = 50;
+/**
+ * A snapshot stays on the connection on which it begins, and the main one would share its congestion window with
+ * heartbeats. So directors also wait for the retransmission of a lost first flight (RFC 9002, section 6.2.2).
+ */
+const SNAPSHOT_WAIT_MS_MIN = 1_500;
 const BULK_WAIT_STEPS = 5;
 const BULK_PORT_WARNING =
   'the bulk port of a peer is unreachable, so bulk transfers use its main port: open the port, or set bulkPort and advertiseBulkPort on that peer';
