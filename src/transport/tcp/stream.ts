@@ -47,6 +47,12 @@ export class TcpStream extends BaseStream {
     return this.host.sliceOf(this).check();
   }
 
+  override admit(bytes: number): number {
+    const admitted = super.admit(bytes);
+    if (admitted === 0 && bytes > 0) this.host.counters.transferWaits += 1;
+    return admitted;
+  }
+
   override discardUnread(): void {
     super.discardUnread();
     this.queue.length = 0;
@@ -103,7 +109,6 @@ export class TcpStream extends BaseStream {
     else {
       const wanted = Math.min(this.flushedBytes, WRITE_BYTES_MAX);
       const size = isLast ? wanted : this.admit(wanted);
-      if (size === 0 && wanted > 0) host.counters.transferWaits += 1;
       if (size > 0) {
         link.onStreamWrite();
         this.writingBytes += size;
