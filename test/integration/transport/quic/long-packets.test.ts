@@ -63,10 +63,15 @@ describe('Long packets', () => {
     });
   }
 
-  it('are the default only between two directors whose path has small datagrams, unless they use the addon', async () => {
-    const hasLong = async (from: NodeRole, to: NodeRole, datagramBytesMax: 1_350 | 'auto') => {
-      const client = await endpoint(from, 'a', { transport: { datagramBytesMax } });
-      const server = await endpoint(to, 'b', { transport: { datagramBytesMax } });
+  it('are off on main connections, and with "directors" on between directors whose path has small datagrams', async () => {
+    const hasLong = async (
+      from: NodeRole,
+      to: NodeRole,
+      datagramBytesMax: 1_350 | 'auto',
+      longPackets: 'auto' | 'directors' = 'directors',
+    ) => {
+      const client = await endpoint(from, 'a', { transport: { datagramBytesMax, longPackets } });
+      const server = await endpoint(to, 'b', { transport: { datagramBytesMax, longPackets } });
       listen(server, (stream) => {
         stream.react = (own, chunk) => write(own, chunk);
       });
@@ -75,8 +80,8 @@ describe('Long packets', () => {
       await until('everything to come back', () => stream.size === 200_000);
       return client.counters.fragmentsSent + server.counters.fragmentsSent > 0;
     };
-    const { engine } = await endpoint('director', 'c');
-    expect(await hasLong('director', 'director', 1_350)).to.equal(engine === 'matrixai');
+    expect(await hasLong('director', 'director', 1_350, 'auto')).to.equal(false);
+    expect(await hasLong('director', 'director', 1_350)).to.equal(true);
     expect(await hasLong('director', 'director', 'auto')).to.equal(false);
     expect(await hasLong('client', 'director', 1_350)).to.equal(false);
     expect(await hasLong('director', 'worker', 1_350)).to.equal(false);
