@@ -6,6 +6,9 @@
 
 // Services: what workers serve and clients call.
 export {
+  type BatchContext,
+  type BatchSettings,
+  batched,
   bidiStream,
   type CallContext,
   type CallPeer,
@@ -32,7 +35,15 @@ export {
 // The roles, and a whole cluster in one process.
 export { Cluster, type LocalClusterOptions } from './local-cluster.js';
 export { Director, type DirectorOptions, type Peers, type UserGroup } from './director/index.js';
-export { inThreads, type ThreadOptions, Worker, type WorkerCounters, type WorkerOptions } from './worker/index.js';
+export {
+  inProcesses,
+  inThreads,
+  type ProcessOptions,
+  type ThreadOptions,
+  Worker,
+  type WorkerCounters,
+  type WorkerOptions,
+} from './worker/index.js';
 export {
   ClusterClient,
   type ClusterClientOptions,

@@ -1,7 +1,7 @@
 import { deferred, FlotillaError, formatAddress, type Logger, type NodeRole } from './base/index.js';
 import { DevelopmentCa } from './certs/index.js';
 import { ClusterClient, type ClusterClientOptions } from './client/index.js';
-import { type Options, type OwnOptions, optionGroups } from './config/index.js';
+import { checkOptionTypes, type Options, type OwnOptions, optionGroups } from './config/index.js';
 import { Director, type DirectorOptions, type UserGroup } from './director/index.js';
 import type { Implementation } from './rpc/index.js';
 import { grantToWorkers, requiredPermissions, Worker, type WorkerOptions } from './worker/index.js';
@@ -60,6 +60,13 @@ export class Cluster implements AsyncDisposable {
 
   /** Starts directors `d1`, `d2`, ... and workers `w1`, `w2`, ... Resolves when all workers are registered. */
   static async local(options: LocalClusterOptions): Promise<Cluster> {
+    const byIndex = ['a function of the index of a node', (value: unknown) => typeof value === 'function'] as const;
+    checkOptionTypes(options, ['services'], {
+      directors: ['a number', (value) => typeof value === 'number'],
+      workers: ['a number from 0', (value) => Number(value) >= 0],
+      tags: byIndex,
+      groups: byIndex,
+    });
     const count = options.directors ?? 1;
     if (!Number.isInteger(count) || count < 1 || count > DIRECTORS_MAX) {
       throw new FlotillaError('OPTION_INVALID', `option directors is ${count}; allowed: 1..${DIRECTORS_MAX}`);
@@ -105,6 +112,7 @@ export class Cluster implements AsyncDisposable {
 
   /** Starts one more worker. Its id is `w` and the next number, unless `options` has one. */
   async addWorker(options: Partial<WorkerOptions> = {}): Promise<Worker> {
+    checkOptionTypes(options, []);
     const index = this.workersMade;
     this.workersMade += 1;
     await this.grant(requiredPermissions(options.services ?? this.options.services));
@@ -169,7 +177,14 @@ export class Cluster implements AsyncDisposable {
       };
       const groups = this.options.groups?.(index);
       const operators = this.options.operators ?? ['*'];
-      return await Director.start({ ...node, listen: '127.0.0.1:0', peers: withOthers, groups, operators });
+      return await Director.start({
+        ...node,
+        listen: '127.0.0.1:0',
+        peers: withOthers,
+        groups,
+        operators,
+        workersMayCall: true,
+      });
     });
     for (const start of starting) start.catch((error: unknown) => known.reject(error));
     const outcomes = await Promise.allSettled(starting);

@@ -16,14 +16,8 @@ export function join(key: string, name: string) {
       return sent;
     },
     /** Shows each message once and in order. When the room moves to another worker, it continues after the last one. */
-    follow(show: (message: Message) => void): Promise<void> {
-      let after = 0;
-      return retrying(async () => {
-        for await (const message of room.follow(after)) {
-          after = message.seq;
-          show(message);
-        }
-      });
+    async follow(show: (message: Message) => void): Promise<void> {
+      for await (const message of room.follow(0)) show(message);
     },
   };
 }

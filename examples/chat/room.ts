@@ -19,7 +19,7 @@ export const Room = defineActor('room', {
   /** Returns the message's sequence number. Posting an `id` again adds nothing, so a post can be retried. */
   post: unary<v.InferOutput<typeof Post>, number>({ input: Post, idempotent: true }),
   /** Sends the messages after a sequence number, and then each new one. */
-  follow: serverStream<number, Message>({ input: v.number(), idempotent: true }),
+  follow: serverStream<number, Message>({ input: v.number(), idempotent: true, resume: (_, last) => last.seq }),
   /** Deletes the messages before a time. */
   prune: unary<Date, void>({ idempotent: true }),
 });

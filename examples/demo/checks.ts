@@ -102,6 +102,12 @@ export function checkFailover(
   return undefined;
 }
 
+/** Checks that the restarted workers ran all jobs. A job's result is the process id of its worker. */
+export function checkJobs(results: readonly number[], workerPids: readonly number[]): string | undefined {
+  const foreign = results.filter((pid) => !workerPids.includes(pid)).length;
+  return foreign === 0 ? undefined : `${foreign} of ${results.length} jobs did not run on a restarted worker`;
+}
+
 /** Checks that every node ended with exit code 0. */
 export function checkExits(exits: ReadonlyMap<string, string>): string | undefined {
   const wrong = [...exits].filter(([, exit]) => exit !== 'code 0').map(([id, exit]) => `${id} with ${exit}`);

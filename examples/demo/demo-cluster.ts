@@ -111,6 +111,17 @@ export class DemoCluster {
     return worker;
   }
 
+  /** Kills all nodes with SIGKILL. */
+  async killAll(): Promise<void> {
+    await Promise.all(this.nodes.map((node) => node.end('SIGKILL')));
+  }
+
+  /** Restarts all nodes after {@link killAll}. */
+  async restartAll(): Promise<void> {
+    await Promise.all(this.directors.map(({ id }) => this.restartDirector(id)));
+    await Promise.all(this.workerIds.map((id) => this.restart(id)));
+  }
+
   /** Converts counts by process id to counts by worker id. */
   byWorker(byPid: ReadonlyMap<number, number>): Map<string, number> {
     return new Map(this.workers.map(({ id, pid }) => [id, byPid.get(pid) ?? 0]));

@@ -1,7 +1,7 @@
 /**
  * Entry point of `npm run demo -- [FILE...]`. It starts a cluster of processes, counts the terms of text files on it,
- * puts it under load, and kills a worker and the leader. The last line is `demo: ok` with exit code 0, or `demo:
- * failed: WHY` with exit code 1. Invalid arguments give exit code 2.
+ * puts it under load, and kills a worker, the leader and the whole cluster. The last line is `demo: ok` with exit code 0,
+ * or `demo: failed: WHY` with exit code 1. Invalid arguments give exit code 2.
  */
 import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
@@ -15,7 +15,7 @@ import { defaultTexts, readTexts, UsageError } from './texts.js';
 import { waitingFor } from './until.js';
 
 /**
- * After this long without progress, the demo prints what it is waiting for. A whole run takes about 30 seconds on 2
+ * After this long without progress, the demo prints what it is waiting for. A whole run takes about 50 seconds on 2
  * idle cores.
  */
 const NOTICE_MS = 10_000;

@@ -3,6 +3,7 @@ import { initCertificates } from 'flotilla-rpc/certs';
 import { checkExits } from './checks.js';
 import { countTerms } from './count-terms.js';
 import { DemoCluster, removeDemoData } from './demo-cluster.js';
+import { killCluster } from './kill-cluster.js';
 import { killLeader } from './kill-director.js';
 import { killWorker } from './kill-worker.js';
 import { killAll } from './node-process.js';
@@ -80,6 +81,9 @@ async function useCluster(cluster: DemoCluster, options: DemoOptions, screen: Sc
 
   screen.step('The leader is killed under load');
   await killLeader(cluster, screen);
+
+  screen.step('The whole cluster is killed while jobs wait');
+  await killCluster(cluster, screen);
 
   screen.step('End');
   const exits = await cluster.stop();

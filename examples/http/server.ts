@@ -8,7 +8,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { setTimeout as wait } from 'node:timers/promises';
 import { Cluster, implement } from 'flotilla-rpc';
-import { createGateway, toNodeListener, userOf } from 'flotilla-rpc/http';
+import { createGateway, SERVER_OPTIONS, toNodeListener, userOf } from 'flotilla-rpc/http';
 import { Clock } from './service.js';
 
 const port = Number(process.argv[2] ?? 8080);
@@ -28,7 +28,7 @@ const gateway = createGateway(client, {
   services: [Clock],
   authenticate: (request) => usersByToken.get(request.headers.get('authorization') ?? ''),
 });
-const server = createServer(toNodeListener(gateway)).listen(port, '127.0.0.1');
+const server = createServer(SERVER_OPTIONS, toNodeListener(gateway)).listen(port, '127.0.0.1');
 // ANCHOR_END: gateway
 
 await once(server, 'listening');

@@ -56,15 +56,15 @@ function uint32(value: number): Buffer {
 }
 
 /** Colour gradients with rings that get finer towards the edges. */
-export function testImage(side: number): Image {
-  const pixels = new Uint8Array(3 * side * side);
-  for (let y = 0; y < side; y++) {
+export function testImage(side: number, height = side): Image {
+  const pixels = new Uint8Array(3 * side * height);
+  for (let y = 0; y < height; y++) {
     for (let x = 0; x < side; x++) {
       const rings = Math.cos(((x - side / 2) ** 2 + (y - side / 2) ** 2) / side);
       pixels.set([(255 * x) / side, (255 * y) / side, 128 + 127 * rings], 3 * (y * side + x));
     }
   }
-  return { width: side, height: side, pixels };
+  return { width: side, height, pixels };
 }
 
 const LOBES = 3;

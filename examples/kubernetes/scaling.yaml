@@ -16,6 +16,7 @@ spec:
       metadata:
         serverAddress: http://prometheus:9090
         # Every director exports the totals of the cluster, hence `max`. An unused method has no series.
+        # For only the workers with one tag, use flotilla_tag_queue_* with a label such as tag="model=big".
         query: max(flotilla_queue_waiting_calls{method="thumbs.resize"} + flotilla_queue_busy_slots{method="thumbs.resize"}) or vector(0)
         # Calls per worker: the method's `concurrency`.
         threshold: "4"

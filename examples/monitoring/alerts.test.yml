@@ -98,3 +98,28 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, instance: a }
             exp_annotations: { summary: "durable writes at a take 130.3ms" }
+  - interval: 1m
+    input_series:
+      - { series: 'flotilla_jobs_ended_total{method="mail.send",state="interrupted"}', values: "_x6 1x30 2x5" }
+      - { series: 'flotilla_jobs_ended_total{method="text.count",state="cancelled"}', values: "0+1x30" }
+      - { series: flotilla_jobs_bytes, values: "50x5 70x30" }
+      - { series: flotilla_jobs_quota_bytes, values: "100x35" }
+    alert_rule_test:
+      - { eval_time: 5m, alertname: FlotillaJobsFail }
+      - { eval_time: 5m, alertname: FlotillaJobsFull }
+      - eval_time: 10m
+        alertname: FlotillaJobsFail
+        exp_alerts:
+          - exp_labels: { severity: warning, method: mail.send }
+            exp_annotations: { summary: "jobs of mail.send have failed or were interrupted" }
+      - { eval_time: 30m, alertname: FlotillaJobsFail }
+      - eval_time: 40m
+        alertname: FlotillaJobsFail
+        exp_alerts:
+          - exp_labels: { severity: warning, method: mail.send }
+            exp_annotations: { summary: "jobs of mail.send have failed or were interrupted" }
+      - eval_time: 10m
+        alertname: FlotillaJobsFull
+        exp_alerts:
+          - exp_labels: { severity: warning }
+            exp_annotations: { summary: "jobs have used 70% of their quota" }

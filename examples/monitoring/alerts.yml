@@ -85,6 +85,19 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations: { summary: "calls of {{ $labels.method }} take {{ $value | humanizeDuration }} (p99)" }
+      # The counters of a new method or leader may be above 0 at their first scrape.
+      - alert: FlotillaJobsFail
+        expr: >
+          sum by (method) (increase(flotilla_jobs_ended_total{state=~"failed|interrupted"}[15m]) > 0
+          or (flotilla_jobs_ended_total{state=~"failed|interrupted"} > 0 unless flotilla_jobs_ended_total offset 15m))
+        labels: { severity: warning }
+        annotations: { summary: "jobs of {{ $labels.method }} have failed or were interrupted" }
+      # The submits of a single identity are rejected at 75 %.
+      - alert: FlotillaJobsFull
+        expr: max(flotilla_jobs_bytes / flotilla_jobs_quota_bytes) > 0.6
+        for: 1m
+        labels: { severity: warning }
+        annotations: { summary: "jobs have used {{ $value | humanizePercentage }} of their quota" }
       - alert: FlotillaEventLoopDelay
         expr: flotilla_event_loop_delay_seconds{percentile="99"} > 0.2
         for: 5m

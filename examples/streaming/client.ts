@@ -1,4 +1,4 @@
-import { type ClusterClient, type Headers, RpcError } from 'flotilla-rpc';
+import type { ClusterClient } from 'flotilla-rpc';
 import { Archive, type Page } from './service.js';
 
 // ANCHOR: client
@@ -24,25 +24,3 @@ export async function compressed(client: ClusterClient, chunks: Iterable<Uint8Ar
   return Buffer.concat(parts);
 }
 // ANCHOR_END: client
-
-// ANCHOR: resume
-/** Yields all pages starting at `from`. If the worker fails, another one resumes at the next page. */
-export async function* pagesFrom(
-  client: ClusterClient,
-  from: number,
-  onHeaders: (headers: Headers) => void,
-): AsyncGenerator<Page> {
-  let next = from;
-  for (;;) {
-    try {
-      for await (const page of client.service(Archive).pages({ from: next }, { onHeaders, waitForReady: true })) {
-        yield page;
-        next = page.number + 1;
-      }
-      return;
-    } catch (error) {
-      if (!RpcError.from(error).retryable) throw error;
-    }
-  }
-}
-// ANCHOR_END: resume

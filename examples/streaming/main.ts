@@ -6,8 +6,8 @@
 import { createHash } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
 import { gunzipSync } from 'node:zlib';
-import { Cluster, RpcError } from 'flotilla-rpc';
-import { compressed, firstPages, pagesFrom, sha256 } from './client.js';
+import { Cluster, type Headers, RpcError } from 'flotilla-rpc';
+import { compressed, firstPages, sha256 } from './client.js';
 import { archive, textOf } from './handlers.js';
 import { Archive } from './service.js';
 
@@ -53,7 +53,8 @@ try {
 print('\nresuming on another worker');
 const servedBy: string[] = [];
 let expected = 1;
-for await (const page of pagesFrom(client, 1, (headers) => servedBy.push(headers['served-by'] ?? ''))) {
+const onHeaders = (headers: Headers): number => servedBy.push(headers['served-by'] ?? '');
+for await (const page of client.service(Archive).pages({ from: 1 }, { onHeaders })) {
   if (page.number !== expected || page.text !== textOf(expected)) throw new Error(`page ${expected} is missing`);
   if (page.number === 10) await cluster.workers.find((worker) => worker.id === servedBy[0])?.close();
   if (servedBy.length === 2) break;

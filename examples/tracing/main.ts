@@ -29,7 +29,6 @@ await using cluster = await Cluster.local({ workers: 0, services: [prices, cart]
 await cluster.addWorker({ interceptors: [tracing()] });
 const client = await cluster.client({ interceptors: [tracing()] });
 // ANCHOR_END: tracing
-await client.admin.setAccess('worker:*', ['call:prices.*']);
 
 // The package @opentelemetry/instrumentation-http creates such spans automatically.
 const server = createServer(async (request, response) => {

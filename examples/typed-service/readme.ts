@@ -1,20 +1,15 @@
 import { Cluster, defineService, implement, unary } from 'flotilla-rpc';
+import { jobs } from 'flotilla-rpc/jobs';
 
-// A service defines the types of its messages. Clients and handlers use these types.
-const Text = defineService('text', {
-  count: unary<{ text: string }, { counts: Map<string, number>; total: number }>({ idempotent: true }),
-});
+const Text = defineService('text', { count: unary<string, number>({ idempotent: true }) });
+const text = implement(Text, { count: (line) => line.split(' ').length });
 
-const text = implement(Text, {
-  count: ({ text }) => {
-    const words = text.split(' ');
-    const counts = new Map<string, number>();
-    for (const word of words) counts.set(word, (counts.get(word) ?? 0) + 1);
-    return { counts, total: words.length };
-  },
-});
-
-await using cluster = await Cluster.local({ workers: 3, services: [text] });
+await using cluster = await Cluster.local({ workers: 3, services: [text] }); // in one process, in memory
 const client = await cluster.client();
-const reply = await client.service(Text).count({ text: 'a b a' }, { timeoutMs: 500 });
-console.log(reply); // { counts: Map(2) { 'a' => 2, 'b' => 1 }, total: 3 }
+
+// A call. If its worker dies, another one answers.
+console.log(await client.service(Text).count('a b a', { timeoutMs: 5_000 })); // 3
+
+// The same method as a job. The directors store it first, so it outlives its caller and its worker.
+const job = await jobs(client).service(Text).count('a b c d');
+console.log(await job.result()); // 4

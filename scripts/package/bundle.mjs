@@ -5,7 +5,7 @@ import { rollup } from 'rollup';
 import { ENTRIES } from './entries.mjs';
 
 /**
- * Writes the modules of the npm package to `lib`: the entry points, the command and the handler thread, with their common parts in
+ * Writes the modules of the npm package to `lib`: the entry points, the command and the handler runner, with their common parts in
  * files that they share. A package of single modules would have more files than most whole applications, and the command
  * would start in twice the time.
  *
@@ -18,7 +18,7 @@ export async function bundle(root, dependencies) {
   const entries = {
     ...forNode,
     flotilla: 'src/cli/main',
-    'handler-thread': 'src/worker/threads/handler-thread',
+    'handler-main': 'src/worker/threads/handler-main',
   };
   const input = Object.fromEntries(Object.entries(entries).map(([name, path]) => [name, compiled(path)]));
   const options = {
@@ -34,6 +34,9 @@ export async function bundle(root, dependencies) {
   // The watchdog thread shares no file with the library, which would fill its small heap.
   const watchdog = await rollup({ ...options, input: compiled('src/system/watchdog-thread') });
   const { output: watchdogOutput } = await watchdog.write({ dir, format: 'es', sourcemap: true });
+  // Nor does the reaper, which is one more process for each worker.
+  const reaper = await rollup({ ...options, input: compiled('src/worker/threads/reaper-main') });
+  const { output: reaperOutput } = await reaper.write({ dir, format: 'es', sourcemap: true });
   // The module for browsers is one file without imports, because the shared files import Node.js.
   const page = await rollup({ ...options, input: { browser: compiled(browser) }, external: [] });
   const { output: pageOutput } = await page.write({ dir, format: 'es', sourcemap: true });
@@ -43,11 +46,20 @@ export async function bundle(root, dependencies) {
   const core = Object.values(forNode)
     .filter((path) => path === ENTRIES.index || path.startsWith('src/entries/'))
     .map(compiled);
+  const inCore = reachable(graph, core);
+  const nodeCommands = NODE_COMMANDS.map((name) => compiled(`src/cli/commands/${name}`));
+  const clientCommands = [...graph.keys()].filter(
+    (id) => /src.cli.(run\.js|commands|kv)/.test(id) && !nodeCommands.includes(id),
+  );
+  const ofCli = (ids) => new Set([...ids].filter((id) => id.startsWith(join(root, 'dist/src/cli'))));
   // A module goes into the first of these chunks that needs it.
   const chunks = Object.entries({
     version: reachable(graph, [compiled('src/node/version')]),
     'client-core': reachable(graph, [compiled(ENTRIES.client)]),
-    core: reachable(graph, core),
+    'admin-core': new Set([...reachable(graph, clientCommands)].filter((id) => inCore.has(id))),
+    core: inCore,
+    commands: ofCli(reachable(graph, clientCommands)),
+    'node-commands': ofCli(reachable(graph, nodeCommands)),
   });
   const { output } = await modules.write({
     dir,
@@ -59,8 +71,11 @@ export async function bundle(root, dependencies) {
     onlyExplicitManualChunks: true,
     manualChunks: (id) => (core.includes(id) ? null : chunks.find(([, ids]) => ids.has(id))?.[0]),
   });
-  return [...output, ...pageOutput, ...watchdogOutput].filter(({ type }) => type === 'chunk');
+  return [...output, ...pageOutput, ...watchdogOutput, ...reaperOutput].filter(({ type }) => type === 'chunk');
 }
+
+/** The commands that need the code of directors or workers. The others start without loading it. */
+const NODE_COMMANDS = ['backup', 'director', 'recover', 'up', 'wal', 'worker'];
 
 /** The static imports of each module that remain after tree shaking. */
 async function importGraph(modules) {

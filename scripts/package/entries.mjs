@@ -9,6 +9,7 @@ export const ENTRIES = {
   client: 'src/entries/client',
   config: 'src/entries/config',
   http: 'src/http/index',
+  jobs: 'src/jobs/index',
   schedule: 'src/schedule/index',
   system: 'src/entries/system',
   testing: 'src/testing/index',

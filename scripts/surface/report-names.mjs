@@ -24,10 +24,7 @@ export async function reportNames(entries, folder, expected) {
   const names = [
     ...flotilla.OPTION_DOCS.flatMap(optionNames),
     ...Object.keys(flotilla.REASONS).map((reason) => `reason ${reason}`),
-    ...commandNames(
-      createProgram(() => undefined),
-      'flotilla',
-    ),
+    ...commandNames(await createProgram(() => undefined), 'flotilla'),
   ];
   for (const [name, path] of Object.entries(entries)) {
     names.push(...Object.keys(await load(`${path}.js`)).map((value) => `value ${name}.${value}`));

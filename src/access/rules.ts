@@ -1,5 +1,6 @@
 import { LIMITS, type NodeRole, parseRangePermission, RpcError } from '../base/index.js';
 import { coverKeys } from './key-ranges.js';
+import { withEncodedNames } from './lock-names.js';
 
 /** The permissions of a set of certificates. */
 export interface AccessRule {
@@ -52,8 +53,9 @@ export class AccessRules {
 
   may(holder: Holder, permission: string): boolean {
     if (holder.role === 'director') return true;
-    const rights = this.ruleFor(holder)?.rights;
-    if (rights === undefined) return false;
+    const rule = this.ruleFor(holder);
+    if (rule === undefined) return false;
+    const rights = withEncodedNames(rule.rights);
     // Compared as a string, a range could be covered by a custom permission such as `read-*`.
     const isRange = parseRangePermission(permission) !== undefined;
     return (!isRange && rights.some((granted) => covers(granted, permission))) || coverKeys(rights, permission);
@@ -69,11 +71,12 @@ export function isEtcdWho(who: string): boolean {
  * The rules of a new cluster: clients use keys and services, workers only serve, and the operators do everything.
  *
  * @param operators ids of clients
+ * @param workersMayCall allows nested calls, in a cluster for development
  */
-export function installedRules(operators: readonly string[] = [OPERATOR]): AccessRule[] {
+export function installedRules(operators: readonly string[] = [OPERATOR], workersMayCall = false): AccessRule[] {
   return [
     { who: 'client:*', rights: CLIENT_PERMISSIONS },
-    { who: 'worker:*', rights: [] },
+    { who: 'worker:*', rights: workersMayCall ? ['call:*'] : [] },
     ...operators.map((id) => ({ who: `client:${id}`, rights: ['*'] })),
   ];
 }

@@ -1,8 +1,13 @@
-import { deferred, displacedBy, FlotillaError, isPermanentRejection, RpcError } from '../base/index.js';
-import { CHAIN_HEADER, type ChainedContext } from '../client/index.js';
+import { deferred, FlotillaError, isPermanentRejection, RpcError } from '../base/index.js';
+import type { ChainedContext } from '../client/index.js';
 import { asRejection, isThenable } from '../rpc/index.js';
 import type { WorkerHost } from '../worker/index.js';
-import type { Actor, ActorHandler, ActorSettings } from './api.js';
+import { ActorHandle } from './actor-handle.js';
+import { ActorState, type NextState } from './actor-state.js';
+import type { ActorMethod, ActorSettings } from './api.js';
+import { Checkpoint, isObject } from './checkpoint.js';
+import { abortReasonOf, chainOf, type MailboxCall, type Mailboxes } from './mailboxes.js';
+import type { ShardNeed } from './owners.js';
 import { type ActorStore, decodeState, encodeState } from './store.js';
 
 /** What the activations of one actor type on one worker share. */
@@ -11,8 +16,12 @@ export interface ActivationHost {
   readonly worker: WorkerHost;
   /** The activations that wait for their state or for a handler, and since when. */
   readonly busy: Map<Activation, number>;
+  readonly mailboxes: Mailboxes;
+  readonly deadlocks: { arm(): void };
   /** The number of calls so far. */
   turns: number;
+  /** When a backlog last yielded to the event loop. */
+  yieldedAtMs: number;
   /** The number of sweeps for idle actors so far. */
   readonly sweeps: number;
 }
@@ -23,6 +32,9 @@ export interface ActivationShard {
   readonly token: number;
   readonly store: ActorStore;
   readonly isHeld: boolean;
+  readonly isOpen: boolean;
+  require(need: ShardNeed): boolean;
+  countStream(by: 1 | -1): void;
   forget(actor: Activation): void;
   countBusy(by: 1 | -1): void;
   taint(): void;
@@ -34,22 +46,15 @@ export interface StateSubscriber {
   end(error: RpcError): void;
 }
 
-interface MailboxCall {
-  readonly handler: ActorHandler;
-  readonly input: unknown;
-  readonly context: ChainedContext;
-  readonly answer: ReturnType<typeof deferred<unknown>>;
-}
-
 /**
  * One actor in memory, from the load of its state to its deactivation. An idle one has no timer, promise or mailbox.
  */
-export class Activation implements Actor<unknown> {
+export class Activation {
   readonly key: string;
   readonly shard: ActivationShard;
   /** The fingerprint of the certificate whose call activated it. */
   readonly activatedBy: string;
-  state: unknown = undefined;
+  readonly memory = new ActorState();
   /** Exists until the state is loaded. */
   loading: MailboxCall['answer'] | undefined = undefined;
   subscribers: Set<StateSubscriber> | undefined = undefined;
@@ -57,11 +62,14 @@ export class Activation implements Actor<unknown> {
   usedAt = 0;
   /** Why the actor was deactivated. */
   endedBecause: string | undefined = undefined;
+  /** What handlers get. It is replaced when a call fails. */
+  handle: ActorHandle = new ActorHandle(this);
   private isBusy = false;
   /** The number of the running call; 0 without one. */
   private turn = 0;
   private running: MailboxCall['answer'] | undefined = undefined;
-  private mailbox: MailboxCall[] | undefined = undefined;
+  /** Whether the last save of the running call has not succeeded. */
+  private isUnsaved = false;
   private saving: Promise<void> | undefined = undefined;
 
   constructor(shard: ActivationShard, key: string, activatedBy: string) {
@@ -97,7 +105,7 @@ export class Activation implements Actor<unknown> {
     this.readState().then(
       (state) => {
         if (this.endedBecause !== undefined) return;
-        this.state = state;
+        this.memory.value = state;
         this.loading = undefined;
         loading.resolve(undefined);
         this.runNext();
@@ -107,11 +115,12 @@ export class Activation implements Actor<unknown> {
   }
 
   /** Runs a call immediately, or queues it. A synchronous handler that does not save allocates no promise. */
-  call(handler: ActorHandler, input: unknown, context: ChainedContext): unknown {
-    if (this.isBusy) return this.enqueue({ handler, input, context, answer: deferred() });
-    const output = this.begin(handler, input, context);
+  call(method: ActorMethod, input: unknown, context: ChainedContext): unknown {
+    if (this.isBusy) return this.enqueue({ method, input, context, answer: deferred() });
+    const output = this.begin(method, input, context);
     if (this.saving === undefined && !isThenable(output)) {
       this.endTurn(context);
+      this.memory.end(false);
       return output;
     }
     const answer = deferred<unknown>();
@@ -120,18 +129,20 @@ export class Activation implements Actor<unknown> {
   }
 
   save(state: unknown): Promise<void> {
-    return this.beginSave(() => [state, encodeState(state)]);
+    return this.beginSave(() => this.memory.prepare(state, encodeState(state, this.shard.host.settings.version)));
   }
 
   clear(): Promise<void> {
-    return this.beginSave(() => [this.shard.host.settings.state(this.key), undefined]);
+    return this.beginSave(() => ({ value: this.shard.host.settings.state(this.key), stored: undefined }));
   }
 
   /** Fails the calls that have not started. By default their clients retry them. */
   rejectWaiting(why: string, error?: RpcError): void {
-    const { mailbox = [] } = this;
-    this.mailbox = undefined;
-    for (const { answer } of mailbox) answer.reject(error ?? this.moved(why));
+    this.shard.host.mailboxes.reject(this, ({ method }) => {
+      if (!method.isOfStream) return error ?? this.moved(why);
+      // No client can retry the update of a stream, so it runs if it still can.
+      return this.endedBecause === undefined ? undefined : this.lost();
+    });
   }
 
   /** Ends the calls and streams. A handler that keeps running can neither save nor reply. */
@@ -161,35 +172,32 @@ export class Activation implements Actor<unknown> {
     return asRejection(RpcError.of('ACTOR_MOVED', `${this.title} is not active: ${why}`));
   }
 
-  private get title(): string {
+  get title(): string {
     return `actor ${this.shard.host.settings.name} ${JSON.stringify(this.key)}`;
   }
 
   private enqueue(call: MailboxCall): Promise<unknown> {
-    const { mailboxMax } = this.shard.host.settings;
-    if (call.context.headers[CHAIN_HEADER]?.split(',').includes(this.turnId) === true) {
+    const { mailboxes, deadlocks } = this.shard.host;
+    const chain = chainOf(call);
+    if (chain.length > 0 && chain.includes(this.turnId)) {
       throw RpcError.of('ACTOR_CYCLE', `${this.title} waits for the call that calls its ${call.context.method}`);
     }
-    this.mailbox ??= [];
-    if (this.mailbox.length >= mailboxMax) {
-      const message = `${mailboxMax} calls are queued for ${this.title} (mailboxMax), which is waiting for ${this.activity}`;
-      const error = asRejection(RpcError.of('OVERLOADED', message));
-      const at = displacedBy(call.context.peer.fingerprint, this.mailbox, ({ context }) => context.peer.fingerprint);
-      if (at < 0) throw error;
-      this.mailbox.splice(at, 1)[0]?.answer.reject(error);
-    }
-    this.mailbox.push(call);
+    if (chain.length > 0) deadlocks.arm();
+    mailboxes.add(this, call);
     return call.answer.promise;
   }
 
-  private begin(handler: ActorHandler, input: unknown, context: ChainedContext): unknown {
+  private begin({ handler, isReadOnly }: ActorMethod, input: unknown, context: ChainedContext): unknown {
     const { host } = this.shard;
     host.turns += 1;
     this.turn = host.turns;
     this.usedAt = host.sweeps;
+    this.isUnsaved = false;
+    if (!isReadOnly) this.memory.begin();
     context.holder = this;
     try {
-      return handler(this, input, context);
+      const output = handler(this.handle, input, context);
+      return isThenable(output) ? output : replyOf(output);
     } catch (error) {
       return Promise.reject(error);
     }
@@ -208,6 +216,7 @@ export class Activation implements Actor<unknown> {
     let outcome: unknown;
     try {
       outcome = await output;
+      if (isThenable(output)) outcome = replyOf(outcome);
     } catch (error) {
       [hasFailed, outcome] = [true, error];
     }
@@ -219,22 +228,37 @@ export class Activation implements Actor<unknown> {
       [hasFailed, outcome] = [true, error];
     }
     if (!this.confirmOwnership()) [hasFailed, outcome] = [true, this.lost()];
+    if (hasFailed) this.handle = new ActorHandle(this);
+    this.memory.end(hasFailed || this.isUnsaved);
     this.running = undefined;
     if (hasFailed) answer.reject(afterHandler(outcome));
     else answer.resolve(outcome);
-    // The reply is encoded first, because the next call may change the objects in it.
-    if (this.mailbox !== undefined) await undefined;
+    if (this.shard.host.mailboxes.callsOf(this).length > 0) await this.yieldIfDue();
     this.runNext();
   }
 
+  /** Queued calls run in microtasks, so a long backlog would block the event loop. */
+  private yieldIfDue(): Promise<void> | undefined {
+    const { host } = this.shard;
+    const { clock } = host.worker;
+    if (clock.defer === undefined || clock.nowMs() < host.yieldedAtMs + SLICE_MS) return undefined;
+    return new Promise((resolve) =>
+      clock.defer?.(() => {
+        host.yieldedAtMs = clock.nowMs();
+        resolve();
+      }),
+    );
+  }
+
   private runNext(): void {
-    for (let call = this.mailbox?.shift(); call !== undefined; call = this.mailbox?.shift()) {
-      const { handler, input, context, answer } = call;
-      if (context.signal.aborted) answer.reject(context.signal.reason);
-      else if (!this.confirmOwnership()) answer.reject(this.moved('its worker could not renew its lease'));
-      else return void this.finish(answer, this.begin(handler, input, context), context);
+    const { mailboxes } = this.shard.host;
+    while (mailboxes.callsOf(this).length > 0 && this.confirmOwnership()) {
+      const call = mailboxes.take(this) as MailboxCall;
+      const { method, input, context, answer } = call;
+      const reason = abortReasonOf(call);
+      if (reason === undefined) return void this.finish(answer, this.begin(method, input, context), context);
+      answer.reject(reason);
     }
-    this.mailbox = undefined;
     this.setIdle();
   }
 
@@ -256,7 +280,31 @@ export class Activation implements Actor<unknown> {
   private async readState(): Promise<unknown> {
     const { store, token, host } = this.shard;
     const stored = await store.load(this.key, token);
-    return stored === undefined || stored === null ? host.settings.state(this.key) : decodeState(stored);
+    if (stored === undefined || stored === null) return host.settings.state(this.key);
+    const { version, state } = decodeState(stored);
+    return version === host.settings.version ? state : await this.migrate(state, version);
+  }
+
+  private async migrate(state: unknown, storedVersion: number): Promise<unknown> {
+    const { settings, worker } = this.shard.host;
+    const { version, migrate } = settings;
+    const versions = `its state has version ${storedVersion}, and worker ${worker.id} has version ${version}`;
+    const failure = (why: string): RpcError =>
+      new RpcError('FAILED_PRECONDITION', `${this.title}: ${versions}; ${why}`, {
+        details: { storedVersion, version },
+      });
+    if (storedVersion > version) {
+      if (this.shard.require({ version: storedVersion })) throw RpcError.of('ACTOR_MOVED', versions);
+      throw failure('start a worker with the newer code');
+    }
+    try {
+      const migrated = await migrate?.(state, storedVersion, this.key);
+      if (migrated === undefined && state !== undefined) throw new TypeError('migrate returned no state');
+      return decodeState(encodeState(migrated)).state;
+    } catch (err) {
+      worker.logger.error({ actor: this.title, storedVersion, err }, 'the state of an actor could not be migrated');
+      throw failure('migrate failed, see the log of the worker');
+    }
   }
 
   private loadError(error: unknown): RpcError {
@@ -273,8 +321,7 @@ export class Activation implements Actor<unknown> {
     return asRejection(new RpcError(isFinal ? 'FAILED_PRECONDITION' : 'UNAVAILABLE', message, options));
   }
 
-  /** @param prepare returns the next state and its stored form */
-  private beginSave(prepare: () => readonly [unknown, Uint8Array | undefined]): Promise<void> {
+  private beginSave(prepare: () => NextState): Promise<void> {
     if (this.endedBecause === undefined && (this.turn === 0 || this.saving !== undefined)) {
       const rule = this.turn === 0 ? 'can save only while it runs a call' : 'must await each save before the next';
       return Promise.reject(new RpcError('FAILED_PRECONDITION', `${this.title} ${rule}`));
@@ -288,12 +335,14 @@ export class Activation implements Actor<unknown> {
     return saving;
   }
 
-  private async write(prepare: () => readonly [unknown, Uint8Array | undefined]): Promise<void> {
+  private async write(prepare: () => NextState): Promise<void> {
     const { store, token, host } = this.shard;
     if (this.endedBecause !== undefined) throw this.lost();
-    const [state, stored] = prepare();
+    this.isUnsaved = true;
+    const next = prepare();
     try {
-      if (!(await store.save(this.key, stored, token))) this.shard.drop('the store has rejected its fencing token');
+      if (!(await store.save(this.key, next.stored, token)))
+        this.shard.drop('the store has rejected its fencing token');
     } catch (err) {
       if (err instanceof RpcError && !err.maybeExecuted) throw err;
       host.worker.logger.warn({ actor: this.title, err }, 'the outcome of a save is unknown');
@@ -301,12 +350,20 @@ export class Activation implements Actor<unknown> {
       this.shard.taint();
     }
     if (this.endedBecause !== undefined) throw this.lost();
-    this.state = state;
+    this.isUnsaved = false;
+    this.memory.onSaved(next);
     for (const subscriber of this.subscribers ?? []) subscriber.notify();
   }
+}
+
+/** A copy, because the next call may change the state while an interceptor or an output schema still holds the reply. */
+function replyOf(output: unknown): unknown {
+  return isObject(output) ? new Checkpoint(output).copy() : output;
 }
 
 /** The error of a save or nested call may report that nothing was executed, but the handler may have saved earlier. */
 function afterHandler(error: unknown): unknown {
   return error instanceof RpcError && error.reason !== 'APPLICATION' ? error.asMaybeExecuted() : error;
 }
+
+const SLICE_MS = 5;

@@ -8,12 +8,15 @@ import {
   type Timer,
 } from '../base/index.js';
 import { CHAIN_HEADER } from '../client/index.js';
-import { asRejection, type CallContext, type Service, type UntypedHandler } from '../rpc/index.js';
+import { asRejection, type CallContext, type Implementation, type Service, type UntypedHandler } from '../rpc/index.js';
 import { type Attachment, grantCommand, type WorkerHost } from '../worker/index.js';
 import type { Activation } from './activation.js';
 import { ActiveActors } from './active-actors.js';
 import type { ActorHandler, ActorSettings } from './api.js';
+import { DeadlockDetector } from './deadlocks.js';
 import { type KeyedInput, shardOfKey } from './definition/index.js';
+import { Mailboxes } from './mailboxes.js';
+import { meets } from './owners.js';
 import type { ShardHost } from './shard.js';
 import { ShardMembership } from './shard-membership.js';
 import { subscribe } from './subscription.js';
@@ -25,7 +28,11 @@ export class ActorHost implements Attachment, ShardHost {
   readonly worker: WorkerHost;
   readonly settings: ActorSettings;
   readonly busy = new Map<Activation, number>();
+  readonly mailboxes: Mailboxes;
+  readonly deadlocks: DeadlockDetector;
+  readonly internalService: Implementation;
   turns = 0;
+  yieldedAtMs = 0;
   sweeps = 0;
   readonly active = new ActiveActors();
   private membership: ShardMembership | undefined;
@@ -41,12 +48,20 @@ export class ActorHost implements Attachment, ShardHost {
   constructor(worker: WorkerHost, settings: ActorSettings, service: Service, handlers: Record<string, ActorHandler>) {
     this.worker = worker;
     this.settings = settings;
+    this.mailboxes = new Mailboxes(settings.mailboxMax);
+    this.deadlocks = new DeadlockDetector(worker, settings.name, this.mailboxes);
+    this.internalService = this.deadlocks.service;
     for (const [name, handler] of Object.entries(handlers)) {
+      const method = { handler, isReadOnly: settings.readOnly.includes(name), isOfStream: false };
+      const holdsShard = service.methods[name]?.resume === undefined;
       this.handlers[name] =
         service.methods[name]?.kind === 'unary'
-          ? (message, context) => this.find(message, context).call(handler, (message as KeyedInput).input, context)
-          : (message, context) =>
-              subscribe(this.find(message, context), handler, (message as KeyedInput).input, context);
+          ? (message, context) =>
+              this.find(message, context, false).call(method, (message as KeyedInput).input, context)
+          : (message, context) => {
+              const actor = this.find(message, context, holdsShard);
+              return subscribe(actor, handler, (message as KeyedInput).input, context, holdsShard);
+            };
     }
   }
 
@@ -60,10 +75,13 @@ export class ActorHost implements Attachment, ShardHost {
     return this.settled.promise;
   }
 
-  async drain(): Promise<void> {
+  /** Does not wait for lingering shards: the server waits for their streams, and admits their calls meanwhile. */
+  async drain(timeoutMs: number): Promise<void> {
+    const { membership } = this;
     this.stopping.abort();
-    this.membership?.leave();
-    if (this.membership !== undefined) await this.released;
+    if (membership === undefined) return;
+    membership.leave(timeoutMs - Math.min(timeoutMs / 20, HANDOVER_MS));
+    await Promise.race([this.released, membership.handedOver.promise]);
   }
 
   async close(): Promise<void> {
@@ -78,14 +96,18 @@ export class ActorHost implements Attachment, ShardHost {
   }
 
   /** Returns the actor of a call, and activates it if needed. @throws RpcError `ACTOR_MOVED`, `INPUT_INVALID`, `OVERLOADED` */
-  private find(message: unknown, context: CallContext): Activation {
+  private find(message: unknown, context: CallContext, holdsShard: boolean): Activation {
     const key = (message as Partial<KeyedInput> | undefined)?.key;
     if (typeof key !== 'string') throw badKey(context);
     const number = shardOfKey(key);
     const shard = this.membership?.shards[number];
-    if (shard === undefined || !shard.isHeld) throw this.redirection(number);
+    if (shard === undefined || !shard.isHeld) throw this.redirection(number, context);
     if (!shard.isOpen && (context.headers[CHAIN_HEADER] === undefined || !shard.acceptsNested(key))) {
-      throw this.redirection(number);
+      throw this.redirection(number, context);
+    }
+    // New streams would hold the shard for ever. Those that this worker opens may be what the running ones wait for.
+    if (holdsShard && shard.isLingering && !(context.peer.role === 'worker' && context.peer.id === this.worker.id)) {
+      throw this.redirection(number, context);
     }
     const active = shard.actors.get(key);
     if (active !== undefined) return active;
@@ -99,12 +121,24 @@ export class ActorHost implements Attachment, ShardHost {
     return shard.activate(key, fingerprint);
   }
 
-  private redirection(shard: number): RpcError {
+  private redirection(shard: number, context: CallContext): RpcError {
     const { membership, problem, settings } = this;
     if (problem?.rejection !== undefined && membership?.hasJoined !== true)
       return asRejection(problem.rejection.copy());
+    const own = membership?.shards[shard];
+    if (own?.isLingering === true) {
+      const details = { waitMs: Math.max(0, own.lingersUntilMs - this.worker.clock.nowMs()) };
+      const message = `shard ${shard} of ${settings.name} moves when its streams on worker ${this.worker.id} have ended`;
+      return asRejection(RpcError.of('ACTOR_MOVED', message, { details }));
+    }
     const isCurrent = membership?.lease.isHeld === true;
-    const owner = isCurrent ? membership.ownerOf(shard) : undefined;
+    const member = isCurrent ? membership.owners.memberOf(shard) : undefined;
+    const need = { method: context.method.slice(settings.name.length + 1) };
+    if (member !== undefined && !meets(member, need) && membership?.require(shard, need) === true) {
+      const message = `shard ${shard} of ${settings.name} is moving from worker ${member.worker}, which lacks ${context.method}`;
+      return asRejection(RpcError.of('ACTOR_MOVED', message));
+    }
+    const owner = isCurrent ? membership.owners.claims.get(shard)?.worker : undefined;
     const worker = owner === this.worker.id ? undefined : owner;
     let why = worker === undefined ? 'is changing its owner' : `belongs to worker ${worker}`;
     if (!isCurrent)
@@ -155,11 +189,14 @@ export class ActorHost implements Attachment, ShardHost {
     const { name, permissions } = this.settings;
     let message = messageOf(error);
     let rejection: RpcError | undefined;
-    if (error instanceof RpcError && error.reason === 'FORBIDDEN') {
+    const isDenied = error instanceof RpcError && error.reason === 'FORBIDDEN';
+    if (isDenied) {
       message = `worker ${this.worker.id} lacks the permissions for the actors of ${name}; run \`${grantCommand(permissions)}\``;
     }
     if (error instanceof FlotillaError || (error instanceof RpcError && isPermanentRejection(error))) {
-      rejection = new RpcError('FAILED_PRECONDITION', message, { maybeExecuted: false });
+      // The reason tells a gateway that the message is for operators, and not for its users.
+      const denial = isDenied ? { reason: error.reason, details: error.details } : {};
+      rejection = new RpcError('FAILED_PRECONDITION', message, { maybeExecuted: false, ...denial });
       this.settled.resolve();
     }
     if (message !== this.problem?.message) {
@@ -206,3 +243,5 @@ const TICK_MS_MAX = 1_000;
 const RETRY_MS = 100;
 const REJECTED_RETRY_MS = 1_000;
 const REVOKE_MS = 1_000;
+/** The end of a drain is reserved for releasing the last shards, so that no call is on its way when the worker closes. */
+const HANDOVER_MS = 500;

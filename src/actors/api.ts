@@ -6,13 +6,16 @@ import type { ActorStore } from './store.js';
 /** An actor, as the handlers of its unary methods see it. */
 export interface Actor<State> {
   readonly key: string;
-  /** The state that was last saved, or the initial one. Changes in place stay in memory, and are lost with the activation. */
+  /**
+   * The state that was last saved, or the initial one. Unsaved changes in place are undone if the handler throws or its
+   * last save is rejected. Otherwise they stay in memory, and are lost with the activation.
+   */
   readonly state: State;
   /** Higher than that of every earlier owner of the key. Pass it to other systems that the actor writes to. */
   readonly fencingToken: number;
   /**
-   * Stores `state`, which may be any value that a message can hold, and then makes it the actor's state. The call is answered
-   * only after that.
+   * Stores `state`, which may be any value that a message can hold, and then makes it the actor's state, in the form that a
+   * reload would give. The call is answered only after that.
    *
    * @throws RpcError `ACTOR_LOST` when the actor has another owner or the outcome is unknown; the actor is deactivated. After any
    * other error, such as `KV_TOO_LARGE` or `KV_FULL`, nothing has changed.
@@ -26,7 +29,7 @@ export interface Actor<State> {
   clear(): Promise<void>;
 }
 
-/** An actor, as the handlers of its server streams see it. They run alongside its calls, so they cannot save. */
+/** The read-only part of a {@link StreamingActor}. */
 export interface ActorView<State> {
   readonly key: string;
   readonly state: State;
@@ -34,9 +37,20 @@ export interface ActorView<State> {
   changes(): AsyncIterable<State>;
 }
 
+/** An actor, as the handlers of its server streams see it. They run alongside its calls. */
+export interface StreamingActor<State> extends ActorView<State> {
+  /**
+   * Runs `change` between the actor's calls, saves the state that it returns, and resolves to that. If `change` returns
+   * nothing, its changes in place are saved.
+   *
+   * @throws what `change` throws, and then nothing has changed; RpcError as {@link Actor.save}
+   */
+  update(change: (state: State) => State | undefined | Promise<State | undefined>): Promise<State>;
+}
+
 export type ActorHandlers<M extends ActorMethods, State> = {
   readonly [Name in keyof M]: (
-    actor: M[Name]['kind'] extends 'unary' ? Actor<State> : ActorView<State>,
+    actor: M[Name]['kind'] extends 'unary' ? Actor<State> : StreamingActor<State>,
     input: InputOf<M[Name]>,
     context: CallContext,
   ) => ReturnType<Handler<M[Name]>>;
@@ -46,16 +60,31 @@ export interface ActorOptions<M extends ActorMethods, State> {
   /** Returns the state of an actor that has saved none. */
   readonly state: (key: string) => State;
   readonly handlers: ActorHandlers<M, NoInfer<State>>;
+  /**
+   * The version of the state's shape, which is stored with it. A worker never loads or overwrites state of a higher
+   * version. Above 1, it requires `migrate`. Default 1.
+   */
+  readonly version?: number | undefined;
+  /** Converts state of a lower version when it is loaded. The next save stores the result. */
+  migrate?(stored: unknown, fromVersion: number, key: string): NoInfer<State> | Promise<NoInfer<State>>;
+  /**
+   * Unary methods that never change the state in place. They skip the checkpoint that undoes a failed call, which takes
+   * time in proportion to the size of the state. Default: none.
+   */
+  readonly readOnly?: readonly NoInfer<keyof M & string>[] | undefined;
   /** Where the state is saved. Default: the metadata store, one value per actor. */
   readonly store?: ActorStore | undefined;
   /**
    * How long the actors of a dead worker are unavailable, 500 ms to 10 minutes. With a lower value, shorter pauses of a
-   * worker or of the directors deactivate its actors. Default 5 s.
+   * worker or of the directors deactivate its actors. Default 5 s; 5 minutes with the `development` preset.
    */
   readonly leaseMs?: Duration | undefined;
   /** An actor without calls and streams is deactivated after this time, or up to 50 % later. Default 60 s. */
   readonly idleMs?: Duration | undefined;
-  /** An actor whose handler or load takes longer is deactivated, so that its next calls can run. Default 20 s. */
+  /**
+   * An actor whose handler or load takes longer is deactivated, so that its next calls can run. Default 20 s; 5 minutes
+   * with the `development` preset.
+   */
   readonly handlerTimeoutMs?: Duration | undefined;
   /** Maximum number of calls that wait for one actor. More fail with `OVERLOADED`. Default 1,000. */
   readonly mailboxMax?: number | undefined;
@@ -74,11 +103,24 @@ export interface ActorSettings {
   readonly permissions: readonly string[];
   readonly state: (key: string) => unknown;
   readonly store: ActorStore | undefined;
+  readonly version: number;
+  readonly migrate: ActorOptions<ActorMethods, unknown>['migrate'];
+  readonly methods: readonly string[];
+  readonly readOnly: readonly string[];
+  /** Whether `leaseMs` is long only to allow for a debugger. */
+  readonly isEvictable: boolean;
   readonly leaseMs: number;
   readonly idleMs: number;
   readonly handlerTimeoutMs: number;
   readonly mailboxMax: number;
   readonly actorsMax: number;
+}
+
+/** What runs in one turn of an actor: a unary method, or the `update` of a stream. */
+export interface ActorMethod {
+  readonly handler: ActorHandler;
+  readonly isReadOnly: boolean;
+  readonly isOfStream: boolean;
 }
 
 /** A handler without its types. */

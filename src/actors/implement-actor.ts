@@ -4,6 +4,7 @@ import type { AttachedImplementation } from '../worker/index.js';
 import { ActorHost } from './actor-host.js';
 import type { ActorOptions, ActorSettings } from './api.js';
 import type { ActorMethods, ActorType } from './definition/index.js';
+import { ACTORS_PREFIX } from './store.js';
 
 /**
  * Combines an actor type with its state and handlers. Put the result into the `services` of workers, which share the actors.
@@ -32,7 +33,8 @@ export function implementActor<M extends ActorMethods, State>(
       'the first argument of implementActor must be the result of defineActor',
     );
   }
-  const settings = settingsOf(type.name, options as ActorOptions<ActorMethods, unknown>);
+  const given = { ...options } as ActorOptions<ActorMethods, unknown>;
+  const settings = settingsOf(type as Service, given);
   const { service, handlers } = implement(type as Service, options.handlers as never);
   const unattachedHandler = (): never => {
     throw new FlotillaError('SERVICE_INVALID', `${type.name} is an actor type, which only a Worker can serve`);
@@ -41,37 +43,57 @@ export function implementActor<M extends ActorMethods, State>(
     service,
     handlers: Object.fromEntries(Object.keys(handlers).map((name) => [name, unattachedHandler])),
     rights: settings.permissions,
-    attach: (worker) => new ActorHost(worker, settings, service, handlers as never),
+    attach: (worker) =>
+      new ActorHost(worker, settingsOf(service, given, worker.toleratedPauseMs), service, handlers as never),
   };
 }
 
-function settingsOf(name: string, options: ActorOptions<ActorMethods, unknown>): ActorSettings {
+function settingsOf(
+  { name, methods }: Service,
+  options: ActorOptions<ActorMethods, unknown>,
+  toleratedPauseMs = 0,
+): ActorSettings {
   const invalid = (message: string) => new FlotillaError('OPTION_INVALID', `actor type ${name}: ${message}`);
   if (typeof options?.state !== 'function' || !isRecord(options.handlers as unknown)) {
     throw invalid('the options need state, a function that returns the initial state, and handlers');
   }
-  rejectUnknownOptions(options, ['state', 'handlers', 'store', ...Object.keys(NUMBERS)], `actor type ${name}`);
-  const { state, store } = options;
+  rejectUnknownOptions(options, OPTION_NAMES, `actor type ${name}`);
+  const { state, store, version = 1, migrate, readOnly = [] } = options;
+  if (!Number.isInteger(version) || version < 1 || version > VERSION_MAX) {
+    throw invalid(`option version is ${String(version)}; allowed: integers in 1..${VERSION_MAX}`);
+  }
+  if (typeof migrate !== 'function' && (version > 1 || migrate !== undefined)) {
+    throw invalid(`option migrate must be a function that converts earlier states to version ${version}`);
+  }
+  if (!Array.isArray(readOnly) || readOnly.some((method) => methods[method]?.kind !== 'unary')) {
+    throw invalid(`option readOnly is ${JSON.stringify(readOnly)}; allowed: a list of its unary methods`);
+  }
   if (store !== undefined && (typeof store?.load !== 'function' || typeof store.save !== 'function')) {
     throw invalid('option store needs the methods load and save');
   }
-  const number = (option: keyof typeof NUMBERS): number => {
+  const breakpointMs = toleratedPauseMs >= BREAKPOINT_MS_MIN ? toleratedPauseMs : undefined;
+  const number = (option: keyof typeof NUMBERS, preset?: number): number => {
     const [usual, min, max] = NUMBERS[option];
-    const given = options[option] ?? usual;
+    const given = options[option] ?? preset ?? usual;
     const value = option.endsWith('Ms') ? parseDuration(given) : parseNumber(given);
     if (value >= min && value <= max) return Math.ceil(value);
     throw invalid(`option ${option} is ${String(given)}; allowed: ${min}..${max}`);
   };
-  const prefix = `flotilla/actors/${name}/`;
+  const prefix = `${ACTORS_PREFIX}${name}/`;
   return {
     name,
     prefix,
     permissions: [...['read', 'write', 'watch'].map((verb) => `${verb}:${prefix}*`), `call:${name}.*`],
     state,
     store,
-    leaseMs: number('leaseMs'),
+    version,
+    migrate,
+    methods: Object.keys(methods),
+    readOnly,
+    isEvictable: breakpointMs !== undefined && options.leaseMs === undefined,
+    leaseMs: number('leaseMs', breakpointMs),
     idleMs: number('idleMs'),
-    handlerTimeoutMs: number('handlerTimeoutMs'),
+    handlerTimeoutMs: number('handlerTimeoutMs', breakpointMs),
     mailboxMax: number('mailboxMax'),
     actorsMax: number('actorsMax'),
   };
@@ -85,3 +107,7 @@ const NUMBERS = {
   mailboxMax: [1_000, 1, 1_000_000],
   actorsMax: [1_000_000, 1, 1_000_000_000],
 } as const;
+const OPTION_NAMES = ['state', 'handlers', 'store', 'version', 'migrate', 'readOnly', ...Object.keys(NUMBERS)];
+const VERSION_MAX = 0xffff_ffff;
+/** A worker that may pause this long is configured for a debugger, as by the `development` preset. */
+const BREAKPOINT_MS_MIN = 300_000;

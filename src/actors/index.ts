@@ -1,4 +1,4 @@
-export type { Actor, ActorHandlers, ActorOptions, ActorView } from './api.js';
+export type { Actor, ActorHandlers, ActorOptions, ActorView, StreamingActor } from './api.js';
 export {
   type ActorCaller,
   type ActorMethods,
@@ -8,4 +8,12 @@ export {
   type KeyedInput,
 } from './definition/index.js';
 export { implementActor } from './implement-actor.js';
+export {
+  type ActorOwner,
+  type ActorStatus,
+  type ActorTypeStatus,
+  inspectActor,
+  inspectActorType,
+  listActorTypes,
+} from './inspect.js';
 export type { ActorStore } from './store.js';

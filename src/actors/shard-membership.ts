@@ -1,14 +1,11 @@
-import { deferred, isPermanentRejection, linkSignals, pause, RpcError, unsupportedFormat } from '../base/index.js';
+import { deferred, isPermanentRejection, linkSignals, pause, RpcError } from '../base/index.js';
 import type { Metadata, MetadataEntry, MetadataLease, RangeResult, Transaction } from '../metadata/index.js';
+import { askWaiters } from './deadlocks.js';
 import { SHARDS } from './definition/index.js';
+import { meets, OWNERS_FORMAT, type OwnerRecord, Owners, type ShardGroup, type ShardNeed } from './owners.js';
 import { Shard, type ShardHost } from './shard.js';
 import { planFor } from './shares.js';
-import { type ActorStore, claimKey, FORMAT, metadataStore } from './store.js';
-
-interface ShardClaim {
-  readonly worker: string;
-  readonly lease: number;
-}
+import { type ActorStore, claimKey, metadataStore } from './store.js';
 
 /**
  * A worker's membership in an actor type for the lifetime of one lease. It watches the members and the shard claims,
@@ -20,16 +17,24 @@ export class ShardMembership {
   readonly shards: (Shard | undefined)[] = Array.from({ length: SHARDS });
   readonly lease: MetadataLease;
   readonly store: ActorStore;
+  readonly owners = new Owners();
+  /** Resolves after {@link leave}, when only lingering shards are left. */
+  readonly handedOver = deferred<void>();
   private readonly host: ShardHost;
   private readonly metadata: Metadata;
-  private readonly claims: (ShardClaim | undefined)[] = Array.from({ length: SHARDS });
-  /** The revision at which each member joined, by its lease. */
-  private readonly members = new Map<number, number>();
+  /** The needs that have yet to be written, by shard. */
+  private readonly unwritten = new Map<number, ShardNeed>();
+  /** When the claim on each shard last changed. */
+  private readonly claimedAtMs: number[] = [];
+  /** The keys of workers that did not respond. One that was only paused writes new keys, and keeps those. */
+  private readonly evicted = new WeakSet<OwnerRecord>();
   private readonly ended = new AbortController();
   private changed = deferred<void>();
   private seenRevision = 0;
   private writtenRevision = 0;
-  private isLeaving = false;
+  /** When the streams of a draining worker are cut. */
+  private leavesAtMs: number | undefined;
+  private hasSurplus = false;
 
   /**
    * @param owners the keys under `owners/`
@@ -51,6 +56,7 @@ export class ShardMembership {
    */
   async run(onSettled: () => void): Promise<void> {
     try {
+      void this.evictDeadWorkers();
       await Promise.race([this.watchOwners(), this.balance(onSettled)]);
     } finally {
       this.end();
@@ -58,17 +64,36 @@ export class ShardMembership {
   }
 
   get hasJoined(): boolean {
-    return this.members.has(this.lease.id);
+    return this.owners.members.has(this.lease.id);
   }
 
-  ownerOf(shard: number): string | undefined {
-    return this.claims[shard]?.worker;
-  }
-
-  /** Hands all shards over. */
-  leave(): void {
-    this.isLeaving = true;
+  /** Asks that a shard move to a member that meets `need`. Returns false if there is none. */
+  require(shard: number, need: ShardNeed): boolean {
+    const { members, needs } = this.owners;
+    const isMet = (each: ShardNeed): boolean => [...members.values()].some((member) => meets(member, each));
+    if (!isMet(need)) return false;
+    const present = needs.get(shard);
+    if (present !== undefined && isMet(present)) {
+      // After a method was renamed, old and new callers need different owners. Each gets the shard for a while.
+      const owner = this.owners.memberOf(shard);
+      const ownedMs = this.host.worker.clock.nowMs() - (this.claimedAtMs[shard] ?? 0);
+      if (owner === undefined || !meets(owner, present) || ownedMs < OWNED_MS_MIN) return true;
+    }
+    this.unwritten.set(shard, need);
     this.wake();
+    return true;
+  }
+
+  /** Hands all shards over. Streams that cannot resume get `graceMs`. */
+  leave(graceMs: number): void {
+    this.leavesAtMs = this.host.worker.clock.nowMs() + graceMs;
+    // Replaces the deadlines of shards that already linger.
+    for (const shard of this.shards) shard?.stay();
+    this.wake();
+  }
+
+  onMovable(): void {
+    if (this.hasSurplus) this.wake();
   }
 
   /** Stops answering immediately. Only after this may the lease be revoked. */
@@ -81,6 +106,28 @@ export class ShardMembership {
 
   wake(): void {
     this.changed.resolve();
+  }
+
+  private get isLeaving(): boolean {
+    return this.leavesAtMs !== undefined;
+  }
+
+  /** A lease that allows for a debugger would block the actors for minutes after each restart of a worker. */
+  private async evictDeadWorkers(): Promise<void> {
+    const { worker, settings } = this.host;
+    const records = [...this.owners.members.values(), ...this.owners.claims.values()];
+    const instances = new Set(records.flatMap(({ isEvictable, instance }) => (isEvictable && instance) || []));
+    const ask = (instance: string) => askWaiters(worker, instance, settings.name, [], PROBE_MS);
+    const probe = async (instance: string): Promise<void> => {
+      try {
+        // A worker that has just started may not be in the registry yet.
+        await ask(instance).catch(() => pause(worker.clock, PROBE_MS, this.ended.signal).then(() => ask(instance)));
+      } catch {
+        for (const record of records) if (record.instance === instance) this.evicted.add(record);
+        this.wake();
+      }
+    };
+    await Promise.all([...instances].map(probe));
   }
 
   private async watchOwners(): Promise<void> {
@@ -96,19 +143,12 @@ export class ShardMembership {
   }
 
   private apply(key: string, entry: MetadataEntry | undefined): void {
-    const [, kind, digits] = /\/owners\/(members|shards)\/(\d+)$/.exec(key) ?? [];
-    const number = Number(digits);
-    const { format = 0, worker = '' } = entry?.json<{ format?: number; worker?: string }>() ?? { format: FORMAT };
-    if (format !== FORMAT) throw unsupportedFormat(`the key ${key}`, format, FORMAT);
-    if (kind === 'members') {
-      if (entry === undefined) this.members.delete(number);
-      else this.members.set(number, entry.createRevision);
-    } else if (number < SHARDS) {
-      this.claims[number] = entry && { worker, lease: entry.lease };
-      this.shards[number]?.drop('its shard has lost its claim');
-      const isOwn = entry?.lease === this.lease.id;
-      this.shards[number] = isOwn ? new Shard(this.host, this, number, entry.modRevision) : undefined;
-    }
+    const number = this.owners.apply(key, entry);
+    if (number === undefined) return;
+    this.claimedAtMs[number] = this.host.worker.clock.nowMs();
+    this.shards[number]?.drop('its shard has lost its claim');
+    const isOwn = entry?.lease === this.lease.id;
+    this.shards[number] = isOwn ? new Shard(this.host, this, number, entry.modRevision) : undefined;
   }
 
   private async balance(onSettled: () => void): Promise<void> {
@@ -117,6 +157,7 @@ export class ShardMembership {
       this.changed = deferred();
       const transaction = this.seenRevision < this.writtenRevision ? undefined : this.nextStep(onSettled);
       if (this.isLeaving && this.shards.every((shard) => shard === undefined || shard.isReleased)) return;
+      if (this.isLeaving && this.shards.every((shard) => shard?.isLingering !== false)) this.handedOver.resolve();
       try {
         const result = transaction && (await this.metadata.txn(transaction, WRITE));
         if (result?.succeeded === true) this.writtenRevision = result.revision;
@@ -133,30 +174,81 @@ export class ShardMembership {
   private nextStep(onSettled: () => void): Transaction | undefined {
     const { settings, worker } = this.host;
     const { id: lease } = this.lease;
-    const members = [...this.members].sort(([, a], [, b]) => a - b).map(([member]) => member);
-    const owners = this.claims.map((claim) => claim?.lease);
-    const { share, claims, isSettled } = planFor(lease, members, owners);
-    if (isSettled) onSettled();
-    const own = this.shards.filter((shard) => shard !== undefined);
-    for (const shard of own.filter(({ isOpen }) => isOpen).slice(this.isLeaving ? 0 : share)) shard.close();
+    this.hasSurplus = false;
+    const plans = this.owners.groups().map((group) => this.divide(group));
+    if (this.hasJoined && plans.every(({ isSettled }) => isSettled)) onSettled();
 
-    const value = { json: { format: FORMAT, worker: worker.id } };
+    const { version, methods, isEvictable } = settings;
+    const writer = { format: OWNERS_FORMAT, worker: worker.id };
+    const json = { ...writer, instance: worker.instance, version, ...(isEvictable && { isEvictable }) };
     const member = `${settings.prefix}owners/members/${lease}`;
     if (this.hasJoined === this.isLeaving) {
-      const operation = this.isLeaving ? { delete: member } : { put: member, value, lease };
+      const operation = this.isLeaving
+        ? { delete: member }
+        : { put: member, value: { json: { ...json, methods } }, lease };
       return { if: [{ key: member, exists: this.isLeaving }], do: [operation] };
     }
+    const stale = this.staleRecords().slice(0, BATCH_MAX);
+    if (stale.length > 0) {
+      return {
+        if: stale.map(({ key, createRevision }) => ({ key, createRevision })),
+        do: stale.map(({ key }) => ({ delete: key })),
+      };
+    }
     const keyOf = (shard: number): string => claimKey(settings.prefix, shard);
-    const over = own.filter(({ isReleased }) => isReleased).slice(0, BATCH_MAX);
+    const over = this.shards.filter((shard): shard is Shard => shard?.isReleased === true).slice(0, BATCH_MAX);
     if (over.length > 0) {
       return {
         if: over.map(({ number, token }) => ({ key: keyOf(number), modRevision: token })),
         do: over.map(({ number }) => ({ delete: keyOf(number) })),
       };
     }
-    const keys = claims.slice(0, BATCH_MAX).map(keyOf);
-    if (keys.length === 0) return undefined;
-    return { if: keys.map((key) => ({ key, exists: false })), do: keys.map((put) => ({ put, value, lease })) };
+    const keys = plans
+      .flatMap(({ claims }) => claims)
+      .slice(0, BATCH_MAX)
+      .map(keyOf);
+    if (keys.length > 0) {
+      const value = { json };
+      return { if: keys.map((key) => ({ key, exists: false })), do: keys.map((put) => ({ put, value, lease })) };
+    }
+    // If this write fails, the calls that wait for it ask again.
+    const needs = [...this.unwritten].slice(0, BATCH_MAX).map(([shard, need]) => {
+      this.unwritten.delete(shard);
+      return { put: `${settings.prefix}owners/needs/${shard}`, value: { json: { ...writer, ...need } }, lease };
+    });
+    return needs.length === 0 ? undefined : { do: needs };
+  }
+
+  /** Gives up this worker's surplus in a group, and returns the shards that it should claim there. */
+  private divide({ members, shards }: ShardGroup): { readonly claims: number[]; readonly isSettled: boolean } {
+    const { settings, worker } = this.host;
+    const own = shards.flatMap((number) => this.shards[number] ?? []).filter(({ isOpen }) => isOpen);
+    if (this.isLeaving || !members.includes(this.lease.id)) {
+      const { leavesAtMs } = this;
+      const graceMs = leavesAtMs === undefined ? settings.handlerTimeoutMs : leavesAtMs - worker.clock.nowMs();
+      for (const shard of own) shard.leave(Math.max(0, graceMs));
+      return { claims: [], isSettled: true };
+    }
+    const owners = shards.map((shard) => this.owners.claims.get(shard)?.lease);
+    const { share, claims, isSettled } = planFor(this.lease.id, members, owners);
+    for (const shard of own) shard.stay();
+    // Balance is no reason to cut a stream. Idle shards move first, because a running call delays its whole shard.
+    const movable = own.filter(({ streamCount }) => streamCount === 0).sort((a, b) => b.busyCount - a.busyCount);
+    const kept = share - (own.length - movable.length);
+    for (const shard of movable.slice(Math.max(0, kept))) shard.close();
+    if (kept < 0) this.hasSurplus = true;
+    return { claims: claims.map((index) => shards[index] as number), isSettled };
+  }
+
+  /**
+   * The keys of evicted workers, and of this worker's earlier leases. Leases do not age while the directors are down, so
+   * after an outage those keys would block their shards for another `leaseMs`.
+   */
+  private staleRecords(): OwnerRecord[] {
+    const { instance } = this.host.worker;
+    return [...this.owners.members.values(), ...this.owners.claims.values()].filter(
+      (record) => record.lease !== this.lease.id && (record.instance === instance || this.evicted.has(record)),
+    );
   }
 }
 
@@ -165,3 +257,6 @@ const WRITE = { priority: 'high' } as const;
 /** Maximum number of shards per transaction, which is limited to 128 operations. */
 const BATCH_MAX = 64;
 const RETRY_MS = 100;
+/** Long enough for the calls that wait for a shard to find its owner. */
+const OWNED_MS_MIN = 1_000;
+const PROBE_MS = 1_000;

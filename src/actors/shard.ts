@@ -1,5 +1,7 @@
+import type { Timer } from '../base/index.js';
 import { Activation, type ActivationHost, type ActivationShard } from './activation.js';
 import type { ActiveActors } from './active-actors.js';
+import type { ShardNeed } from './owners.js';
 import type { ActorStore } from './store.js';
 
 export interface ShardHost extends ActivationHost {
@@ -11,12 +13,16 @@ export interface ShardHost extends ActivationHost {
 export interface ShardHolder {
   readonly lease: { readonly isHeld: boolean };
   readonly store: ActorStore;
+  require(shard: number, need: ShardNeed): boolean;
+  /** Called when the last stream that held a shard has ended. */
+  onMovable(): void;
   /** Called when the claim of a shard can be released. */
   wake(): void;
 }
 
 /**
- * The active actors of one claim on a shard. The shard is open, then closing until its running calls end, then over.
+ * The active actors of one claim on a shard. The shard is open, then closing until its running calls end, then released.
+ * Streams that cannot resume hold it: if it has to move, it lingers, which means that it stays open for all but new such streams.
  */
 export class Shard implements ActivationShard {
   readonly host: ShardHost;
@@ -26,8 +32,15 @@ export class Shard implements ActivationShard {
   readonly actors = new Map<string, Activation>();
   isOpen = true;
   isReleased = false;
+  busyCount = 0;
+  /** The number of streams that hold the shard. */
+  streamCount = 0;
+  /** When the streams of a lingering shard are cut. */
+  lingersUntilMs = 0;
   private readonly holder: ShardHolder;
-  private busyCount = 0;
+  /** The timers that close a lingering shard and end its streams. */
+  private lingering: readonly Timer[] | undefined;
+  private waitsForStreams = true;
   private closedAtMs = 0;
   /** Whether a save with this token may still arrive at the store. */
   private isTainted = false;
@@ -46,6 +59,15 @@ export class Shard implements ActivationShard {
   /** Whether no other worker can own the shard now. It reads the clock, so it is correct even after a process pause. */
   get isHeld(): boolean {
     return !this.isReleased && this.holder.lease.isHeld;
+  }
+
+  get isLingering(): boolean {
+    return this.lingering !== undefined;
+  }
+
+  /** Asks for an owner that meets `need`. Returns false if no worker does. */
+  require(need: ShardNeed): boolean {
+    return this.holder.require(this.number, need);
   }
 
   /**
@@ -72,7 +94,38 @@ export class Shard implements ActivationShard {
 
   countBusy(by: 1 | -1): void {
     this.busyCount += by;
-    if (!this.isOpen && this.busyCount === 0) this.drop('it has moved to another worker');
+    this.releaseIfUnused();
+  }
+
+  countStream(by: 1 | -1): void {
+    this.streamCount += by;
+    if (by === 1 && !this.isOpen) {
+      // A closing shard has accepted the stream as a nested call.
+      this.lingering ??= [
+        this.host.worker.clock.setTimer(this.host.settings.handlerTimeoutMs, () => this.endStreams()),
+      ];
+    }
+    if (this.streamCount > 0) return;
+    if (this.isLingering || !this.isOpen) this.close();
+    else this.holder.onMovable();
+  }
+
+  /** Closes the shard when its streams have ended, and ends them after `graceMs`. */
+  leave(graceMs: number): void {
+    if (this.streamCount === 0) this.close();
+    if (!this.isOpen || this.isLingering) return;
+    const { clock } = this.host.worker;
+    this.lingersUntilMs = clock.nowMs() + graceMs;
+    // The last calls need time to finish too.
+    const openMs = graceMs - Math.min(graceMs / 10, LAST_CALLS_MS_MAX);
+    this.lingering = Number.isFinite(graceMs)
+      ? [clock.setTimer(openMs, () => this.close()), clock.setTimer(graceMs, () => this.endStreams())]
+      : [];
+  }
+
+  /** Reverses {@link leave}, unless the shard has closed. */
+  stay(): void {
+    if (this.isOpen) this.stopLingering();
   }
 
   /**
@@ -81,16 +134,18 @@ export class Shard implements ActivationShard {
    */
   taint(): void {
     this.isTainted = true;
+    this.waitsForStreams = false;
     this.close();
   }
 
   /** Sends the waiting calls to the next owner, and lets the running ones end. */
   close(): void {
-    if (!this.isOpen) return;
-    this.isOpen = false;
-    this.closedAtMs = this.host.worker.clock.nowMs();
-    if (this.busyCount === 0) this.drop('it has moved to another worker');
-    else for (const actor of this.actors.values()) actor.rejectWaiting('it is moving to another worker');
+    if (this.isOpen) {
+      this.isOpen = false;
+      this.closedAtMs = this.host.worker.clock.nowMs();
+      for (const actor of this.actors.values()) actor.rejectWaiting('it is moving to another worker');
+    }
+    this.releaseIfUnused();
   }
 
   /** Deactivates all actors, even busy ones. */
@@ -99,9 +154,30 @@ export class Shard implements ActivationShard {
     this.isOpen = false;
     this.isReleased = true;
     for (const actor of this.actors.values()) actor.deactivate(why);
+    this.stopLingering();
     this.holder.wake();
+  }
+
+  private releaseIfUnused(): void {
+    if (this.isOpen || this.busyCount > 0 || (this.waitsForStreams && this.streamCount > 0)) return;
+    this.drop('it has moved to another worker');
+  }
+
+  private endStreams(): void {
+    const { worker, settings } = this.host;
+    const fields = { type: settings.name, shard: this.number, streams: this.streamCount };
+    if (this.streamCount > 0)
+      worker.logger.warn(fields, 'streams without resume are cut, because their actors must move');
+    this.waitsForStreams = false;
+    this.close();
+  }
+
+  private stopLingering(): void {
+    for (const timer of this.lingering ?? []) timer.cancel();
+    this.lingering = undefined;
   }
 }
 
 /** Longer than a client's maximum backoff. */
 const NESTED_INTERVAL_MS = 250;
+const LAST_CALLS_MS_MAX = 5_000;

@@ -1,6 +1,6 @@
 import { messageOf, RpcError, unsupportedFormat } from '../base/index.js';
 import type { Metadata } from '../metadata/index.js';
-import { decodeMessage, encodeMessage, joinedMessage } from '../rpc/index.js';
+import { DIALECT, decodeMessage, encodeMessage, joinedMessage } from '../rpc/index.js';
 import { shardOfKey } from './definition/index.js';
 
 /**
@@ -37,20 +37,33 @@ export function claimKey(prefix: string, shard: number): string {
   return `${prefix}owners/shards/${shard}`;
 }
 
-/** One byte with the format, then the state as a message. @throws RpcError `OUTPUT_INVALID` for a value that no message can hold */
-export function encodeState(state: unknown): Uint8Array {
+/**
+ * A byte with the format, in format 2 the version as a uint32, and then the state as a message. Version 1 is written in
+ * format 1, so that 0.3.0 can read it, unless it has typed arrays.
+ *
+ * @throws RpcError `OUTPUT_INVALID` for a value that no message can hold
+ */
+export function encodeState(state: unknown, version = 1): Uint8Array {
   try {
-    return Buffer.concat([Uint8Array.of(FORMAT), joinedMessage(encodeMessage(state, 'state'))]);
+    const message = encodeMessage(state, 'state');
+    const isVersioned = version !== 1 || message.needs > DIALECT.EXACT;
+    const head = isVersioned ? Buffer.of(VERSIONED, 0, 0, 0, 0) : Buffer.of(UNVERSIONED);
+    if (isVersioned) head.writeUInt32BE(version, 1);
+    return Buffer.concat([head, joinedMessage(message)]);
   } catch (cause) {
     throw RpcError.of('OUTPUT_INVALID', `the state cannot be saved: ${messageOf(cause)}`, { cause });
   }
 }
 
 /** @throws FlotillaError `FORMAT_UNSUPPORTED`; RpcError `MESSAGE_UNDECODABLE` */
-export function decodeState(stored: Uint8Array): unknown {
-  if (stored[0] !== FORMAT) throw unsupportedFormat('the state', stored[0] ?? 0, FORMAT);
-  return decodeMessage(Buffer.from(stored.buffer, stored.byteOffset, stored.length), 1, stored.length);
+export function decodeState(stored: Uint8Array): { readonly version: number; readonly state: unknown } {
+  const bytes = Buffer.from(stored.buffer, stored.byteOffset, stored.length);
+  if (bytes[0] === UNVERSIONED) return { version: 1, state: decodeMessage(bytes, 1, bytes.length) };
+  if (bytes[0] !== VERSIONED) throw unsupportedFormat('the state', bytes[0] ?? 0, VERSIONED);
+  const state = decodeMessage(bytes, 5, bytes.length);
+  return { version: bytes.readUInt32BE(1), state };
 }
 
-/** The format version of states, claims and members. */
-export const FORMAT = 1;
+export const ACTORS_PREFIX = 'flotilla/actors/';
+const UNVERSIONED = 1;
+const VERSIONED = 2;

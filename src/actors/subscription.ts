@@ -1,24 +1,39 @@
 import { deferred, offAbort, onAbort, RpcError } from '../base/index.js';
+import { CHAIN_HEADER } from '../client/index.js';
 import type { CallContext } from '../rpc/index.js';
 import type { Activation, StateSubscriber } from './activation.js';
-import type { ActorHandler, ActorView } from './api.js';
+import type { ActorHandler, StreamingActor } from './api.js';
 
-/** Runs a server stream of an actor. It ends with the activation, whatever its handler waits for. */
+/**
+ * Runs a server stream of an actor. It ends with the activation, whatever its handler waits for.
+ *
+ * @param holdsShard whether the shard waits for the stream before it moves
+ */
 export async function* subscribe(
   actor: Activation,
   handler: ActorHandler,
   input: unknown,
   context: CallContext,
+  holdsShard: boolean,
 ): AsyncGenerator<unknown, void, undefined> {
   await actor.loading?.promise;
   if (!actor.confirmOwnership()) throw actor.moved(String(actor.endedBecause));
-  const subscription = new Subscription(actor);
+  // The shard has closed during the load.
+  if (!actor.shard.isOpen && context.headers[CHAIN_HEADER] === undefined)
+    throw actor.moved('it is moving to another worker');
+  const subscription = new Subscription(actor, context, holdsShard);
   const cancel = (): void => subscription.end(RpcError.from(context.signal.reason));
   const messages = (async function* (): AsyncGenerator<unknown, void, undefined> {
-    yield* handler(subscription, input, context) as AsyncIterable<unknown>;
+    try {
+      yield* handler(subscription, input, context) as AsyncIterable<unknown>;
+    } catch (error) {
+      actor.memory.endLoan(subscription, !context.signal.aborted);
+      throw error;
+    }
   })();
   actor.subscribers ??= new Set();
   actor.subscribers.add(subscription);
+  if (holdsShard) actor.shard.countStream(1);
   onAbort(context.signal, cancel);
   try {
     while (!context.signal.aborted) {
@@ -30,21 +45,37 @@ export async function* subscribe(
   } finally {
     offAbort(context.signal, cancel);
     subscription.end(RpcError.of('CANCELLED_BY_CALLER', 'the stream has ended'));
+    actor.memory.endLoan(subscription, false);
     actor.subscribers?.delete(subscription);
     if (actor.subscribers?.size === 0) actor.subscribers = undefined;
     actor.usedAt = actor.shard.host.sweeps;
-    messages.return().catch(() => undefined);
+    const returned = messages.return().catch(() => undefined);
+    if (holdsShard) void releaseShard(actor, returned);
   }
 }
 
-class Subscription implements ActorView<unknown>, StateSubscriber {
+/** Waits first for the `finally` block of a cancelled handler, which may save, but not for a handler that hangs. */
+async function releaseShard({ shard }: Activation, returned: Promise<unknown>): Promise<void> {
+  const late = deferred<void>();
+  const timer = shard.host.worker.clock.setTimer(RETURN_MS, () => late.resolve(), { unref: true });
+  await Promise.race([returned, late.promise]);
+  timer.cancel();
+  shard.countStream(-1);
+}
+
+class Subscription implements StreamingActor<unknown>, StateSubscriber {
   private readonly actor: Activation;
+  private readonly context: CallContext;
+  private readonly holdsShard: boolean;
+  private hasReadState = false;
   private changed = deferred<void>();
   private error: RpcError | undefined;
   private interrupt: ((error: RpcError) => void) | undefined;
 
-  constructor(actor: Activation) {
+  constructor(actor: Activation, context: CallContext, holdsShard: boolean) {
     this.actor = actor;
+    this.context = context;
+    this.holdsShard = holdsShard;
   }
 
   get key(): string {
@@ -52,13 +83,32 @@ class Subscription implements ActorView<unknown>, StateSubscriber {
   }
 
   get state(): unknown {
-    return this.actor.state;
+    const isFirstRead = !this.hasReadState;
+    this.hasReadState = true;
+    return this.actor.memory.lend(this, isFirstRead);
+  }
+
+  async update(change: (state: unknown) => unknown): Promise<unknown> {
+    const { actor } = this;
+    if (typeof change !== 'function') throw new TypeError('update takes a function from the state to the next state');
+    if (!actor.confirmOwnership()) throw actor.lost();
+    // Streams that can resume must not keep a closing shard busy.
+    if (!actor.shard.isOpen && !this.holdsShard) {
+      this.end(RpcError.of('ACTOR_LOST', `${actor.title} is moving to another worker`));
+      throw this.error;
+    }
+    const handler = async (): Promise<unknown> => {
+      const next = await change(actor.memory.read());
+      await actor.save(next === undefined ? actor.memory.read() : next);
+      return actor.memory.read();
+    };
+    return await actor.call({ handler, isReadOnly: false, isOfStream: true }, undefined, this.context);
   }
 
   async *changes(): AsyncGenerator<unknown, void, undefined> {
     while (this.error === undefined) {
       const { promise } = this.changed;
-      yield this.actor.state;
+      yield this.actor.memory.committed();
       await promise;
     }
     throw this.error;
@@ -84,3 +134,5 @@ class Subscription implements ActorView<unknown>, StateSubscriber {
     this.changed.resolve();
   }
 }
+
+const RETURN_MS = 5_000;

@@ -51,6 +51,8 @@ export interface ClusterStatus {
   readonly missing?: readonly { readonly method: string; readonly calls: number }[] | undefined;
   /** The methods that have slots or waiting calls, for the whole cluster. Missing when there are none. */
   readonly queues?: readonly QueueStatus[] | undefined;
+  /** The same for each worker tag that the filter of a waiting or running call requires. */
+  readonly tagQueues?: readonly QueueStatus[] | undefined;
   /** Workers that this director's clients have temporarily ejected after consecutive failed calls. */
   readonly ejections?:
     | readonly { readonly worker: string; readonly client: string; readonly atMs: number }[]
@@ -70,6 +72,8 @@ export interface ClusterStatus {
 /** The queue of a method, summed over all clients. The figures of clients are up to 2 s old. */
 export interface QueueStatus {
   readonly method: string;
+  /** In `tagQueues`: the tag, as `name=value`. */
+  readonly tag?: string;
   /** The number of calls waiting for a slot or a worker, and how long the oldest has waited. */
   readonly waiting: number;
   readonly oldestWaitMs: number;

@@ -32,7 +32,7 @@ export { ByteReader, MalformedBytes } from './bytes/byte-reader.js';
 export { ByteWriter, copyBytes, uintBytes } from './bytes/byte-writer.js';
 export { CRC_FRAME_BYTES, type Crc32, combineCrc32 } from './bytes/crc32.js';
 export { SendBuffer } from './bytes/send-buffer.js';
-export { deferred, type Settle } from './deferred.js';
+export { type Deferred, deferred, type Settle } from './deferred.js';
 export { CLOSE_CODES } from './errors/close-codes.js';
 export { CONSENSUS_REASONS } from './errors/consensus-reasons.js';
 export { REASONS, type Reason, RPC_REASONS, type RpcReason, type SetupReason } from './errors/error-table.js';
@@ -93,6 +93,8 @@ export {
   type RetryPolicy,
   retryTransient,
 } from './retry-policy.js';
+export { Rotation } from './rotation.js';
+export { Tally } from './tally.js';
 export type { Clock, LoopDelay, LoopMeter, Timer } from './time/clock.js';
 export { type Deadline, DeadlineHeap } from './time/deadline-heap.js';
 export { DeadlineTimer } from './time/deadline-timer.js';

@@ -23,6 +23,10 @@ export const LIMITS = {
   methodNameBytesMax: 255,
   /** Size of the encoded headers of a call. */
   headersBytesMax: 16 * KiB,
+  /** Length of a fairness key. */
+  fairnessKeyCharsMax: 256,
+  /** Calls in one batch of a `batched` method. */
+  batchCallsMax: 1_024,
   /** Nesting depth of a message. */
   messageDepthMax: 64,
   /** Values in a message. This bounds the memory needed to decode it. */
@@ -38,6 +42,8 @@ export const LIMITS = {
   clusterCallsMax: 8_192,
   /** Concurrent subscriptions to cluster state per certificate, plus 4 for each additional connection. */
   followingCallsMax: 64,
+  /** Calls in all mailboxes of one actor type per worker. Each counts at least 2 KiB. */
+  actorMailboxesBytesMax: 32 * MiB,
   /** Time without progress on an incoming message after which its call is rejected. */
   messageStallMsMax: 10_000,
   /** Bytes that must arrive within `messageStallMsMax`. */
@@ -156,6 +162,22 @@ export const LIMITS = {
   kvWatchRequestsBytesMax: 16 * KiB,
   /** Size of a snapshot chunk, unless a single record is larger. */
   kvSnapshotChunkBytes: 256 * KiB,
+  /** Size of a job's encoded input, and of each of its replies. */
+  jobMessageBytesMax: 512 * KiB,
+  /** Length of a job's id. */
+  jobIdCharsMax: 256,
+  /** Length at which a job's error message is truncated. */
+  jobErrorCharsMax: 1_000,
+  /** Size above which the `details` of a job's error are dropped. */
+  jobDetailsBytesMax: 8 * KiB,
+  /** Jobs per request. */
+  jobsPerRequestMax: 1_000,
+  /** Running jobs per worker. */
+  jobsPerWorkerMax: 2_000,
+  /** Methods that have jobs. One identity adds at most as many as remain free. */
+  jobMethodsMax: 512,
+  /** Different filters among the unfinished jobs of a method. */
+  jobFiltersMax: 64,
   /** Raft groups per director with separate metrics. The rest are aggregated. */
   measuredGroupsMax: 32,
   /** Size of a write-ahead log record with several entries. A larger entry gets a separate record. */

@@ -1,33 +1,14 @@
 import { Command } from 'commander';
 import { VERSION } from '../node/index.js';
-import { addAccess } from './commands/access.js';
-import { addBackup, addRestore } from './commands/backup.js';
-import { addCall } from './commands/call.js';
-import { addCertificates } from './commands/certs.js';
-import { addDirector } from './commands/director.js';
-import { addDoctor } from './commands/doctor.js';
-import { addEngine } from './commands/engine.js';
-import { addGateway } from './commands/gateway.js';
-import { addKeys } from './commands/keys.js';
-import { addKeyValue } from './commands/kv.js';
-import { addLoadtest } from './commands/loadtest.js';
-import { addMember } from './commands/member.js';
-import { addMembers } from './commands/members.js';
-import { addRecover } from './commands/recover.js';
-import { addSchedules } from './commands/schedules.js';
-import { addStatus } from './commands/status.js';
-import { addTop } from './commands/top.js';
-import { addTune } from './commands/tune.js';
-import { addUp } from './commands/up.js';
-import { addWal } from './commands/wal.js';
-import { addWorker } from './commands/worker.js';
 import type { Finish } from './failure.js';
 
 /**
  * Creates the command-line parser. It starts the given command and passes its promise to `finish`. Usage errors throw a
  * `CommanderError`.
+ *
+ * @param only if this names a command, the code of the others is not loaded
  */
-export function createProgram(finish: Finish): Command {
+export async function createProgram(finish: Finish, only?: string): Promise<Command> {
   const program = new Command('flotilla')
     .description('Clusters of directors and workers that talk RPC over QUIC.')
     .version(VERSION, '--version', 'print the version')
@@ -37,30 +18,39 @@ export function createProgram(finish: Finish): Command {
   // Errors are thrown, so that `run` can print them on one line. Commands inherit this only if they are added
   // afterwards.
   program.exitOverride().configureOutput({ outputError: () => undefined });
-  addCertificates(program, finish);
-  addUp(program, finish);
-  addDirector(program, finish);
-  addWorker(program, finish);
-  addGateway(program, finish);
-  addCall(program, finish);
-  addStatus(program, finish);
-  addDoctor(program, finish);
-  addMembers(program, finish);
-  addSchedules(program, finish);
-  addTop(program, finish);
-  addMember(program, finish);
-  addKeyValue(program, finish);
-  addLoadtest(program, finish);
-  addBackup(program, finish);
-  addRestore(program, finish);
-  addRecover(program, finish);
-  addKeys(program, finish);
-  addAccess(program, finish);
-  addTune(program, finish);
-  addWal(program, finish);
-  addEngine(program, finish);
+  const named = Object.entries(COMMANDS).filter(([name]) => name === only);
+  const loaders = named.length > 0 ? named : Object.entries(COMMANDS);
+  for (const add of await Promise.all(loaders.map(([, load]) => load()))) add(program, finish);
   return program;
 }
+
+/** In the order of the help. */
+const COMMANDS: Readonly<Record<string, () => Promise<(program: Command, finish: Finish) => void>>> = {
+  certs: async () => (await import('./commands/certs.js')).addCertificates,
+  up: async () => (await import('./commands/up.js')).addUp,
+  director: async () => (await import('./commands/director.js')).addDirector,
+  worker: async () => (await import('./commands/worker.js')).addWorker,
+  gateway: async () => (await import('./commands/gateway.js')).addGateway,
+  call: async () => (await import('./commands/call.js')).addCall,
+  status: async () => (await import('./commands/status.js')).addStatus,
+  doctor: async () => (await import('./commands/doctor.js')).addDoctor,
+  members: async () => (await import('./commands/members.js')).addMembers,
+  actors: async () => (await import('./commands/actors.js')).addActors,
+  schedules: async () => (await import('./commands/schedules.js')).addSchedules,
+  jobs: async () => (await import('./commands/jobs.js')).addJobs,
+  top: async () => (await import('./commands/top.js')).addTop,
+  member: async () => (await import('./commands/member.js')).addMember,
+  kv: async () => (await import('./commands/kv.js')).addKeyValue,
+  loadtest: async () => (await import('./commands/loadtest.js')).addLoadtest,
+  backup: async () => (await import('./commands/backup.js')).addBackup,
+  restore: async () => (await import('./commands/backup.js')).addRestore,
+  recover: async () => (await import('./commands/recover.js')).addRecover,
+  keys: async () => (await import('./commands/keys.js')).addKeys,
+  access: async () => (await import('./commands/access.js')).addAccess,
+  tune: async () => (await import('./commands/tune.js')).addTune,
+  wal: async () => (await import('./commands/wal.js')).addWal,
+  engine: async () => (await import('./commands/engine.js')).addEngine,
+};
 
 const AFTER_HELP = `
 Run \`flotilla COMMAND --help\` for the flags of a command and their defaults.

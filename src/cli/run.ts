@@ -26,9 +26,9 @@ function onUnexpected(error: unknown): void {
  */
 export async function run(args: readonly string[]): Promise<number> {
   let exitCode = EXIT_OK;
-  const program = createProgram(async (work) => {
+  const program = await createProgram(async (work) => {
     exitCode = await work;
-  });
+  }, args[0]);
   warnOfNearMisses(program, process.env, printError);
   try {
     await program.parseAsync(args, { from: 'user' });

@@ -1,13 +1,15 @@
-import type { Clock, Timer } from '../base/index.js';
+import { type Clock, LIMITS, type Timer } from '../base/index.js';
 import { RegistryService, type RegistryWatcher } from '../registry/index.js';
 import { methodRef } from '../rpc/index.js';
 
 /** The calls of one method in a client's queue. */
 export interface QueueReport {
   readonly method: string;
-  readonly waiting: number;
-  readonly oldestWaitMs: number;
-  readonly busySlots: number;
+  /** Set for the part of them whose filter requires this tag: `name=value`. */
+  readonly tag: string | undefined;
+  waiting: number;
+  oldestWaitMs: number;
+  busySlots: number;
 }
 
 /**
@@ -83,7 +85,10 @@ export class ClientReporter {
   private async sendQueues(queues: readonly QueueReport[], timeoutMs: number): Promise<void> {
     if (queues.length === 0 && !this.hasReportedQueues) return;
     this.hasReportedQueues = queues.length > 0;
-    await this.deliver({ missing: [], ejected: [], queues: queues.slice(0, QUEUES_MAX) }, timeoutMs);
+    const totals = queues.filter(({ tag }) => tag === undefined).slice(0, QUEUES_MAX);
+    // No worker has a longer tag, and the director would reject the whole report.
+    const tagQueues = queues.filter(({ tag }) => tag && tag.length <= LIMITS.workerTagsBytesMax).slice(0, QUEUES_MAX);
+    await this.deliver({ missing: [], ejected: [], queues: totals, tagQueues }, timeoutMs);
   }
 
   private async deliver(report: unknown, timeoutMs: number): Promise<void> {

@@ -1,5 +1,6 @@
 import { ClusterAdmin, type ClusterMember, ClusterService, type ClusterStatus } from '../admin/index.js';
 import { pause, RpcError } from '../base/index.js';
+import { requireFactory } from '../config/index.js';
 import type { Metadata } from '../metadata/index.js';
 import type { Metric } from '../observability/index.js';
 import type { WorkerRecord } from '../registry/index.js';
@@ -30,6 +31,7 @@ import { broadcast, type WorkerResult } from './calls/broadcast.js';
 import { ClusterCall } from './calls/call.js';
 import { CalledMethods } from './calls/called-methods.js';
 import type { CallEnvironment } from './calls/environment.js';
+import { resumableStream } from './calls/resumable-stream.js';
 import { streamReplies, streamReply } from './calls/stream.js';
 import { openParts } from './connect.js';
 import { CurrentDirector } from './current-director.js';
@@ -67,6 +69,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   private readonly services = new WeakMap<Service, unknown>();
 
   private constructor(deps: ClusterClientDependencies) {
+    requireFactory(deps?.env, 'ClusterClient.connect');
     this.deps = deps;
     this.env = deps.env;
     this.methods = new CalledMethods(deps.env);
@@ -199,6 +202,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   }
 
   unary(method: MethodRef, input: unknown, options?: ClusterCallOptions): Promise<unknown> {
+    if (method.definition.isServedByDirectors === true) return this.callDirectors(method, input, options ?? {});
     const called = this.methods.get(method);
     const { placement } = called;
     const isIntercepted = this.deps.interceptors.length > 0;
@@ -220,14 +224,15 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
 
   serverStream(method: MethodRef, input: unknown, options?: ClusterCallOptions): AsyncIterable<unknown> {
     const { placement } = this.methods.get(method);
-    if (placement.prepare === undefined) {
-      return this.invoke({ method, input, options: options ?? {} }) as AsyncIterable<unknown>;
-    }
+    const { resume } = method.definition;
+    const open = (message: unknown, given: ClusterCallOptions) =>
+      this.invoke({ method, input: message, options: given }) as AsyncIterable<unknown>;
+    if (placement.prepare === undefined && resume === undefined) return open(input, options ?? {});
     try {
-      const checked = placement.prepare(CALL_OPTIONS.read(options), input);
-      const open = (message: unknown) =>
-        this.invoke({ method, input: message, options: checked }) as AsyncIterable<unknown>;
-      return placement.serverStream?.(input, checked, open) ?? open(input);
+      const own = CALL_OPTIONS.read(options);
+      const checked = placement.prepare?.(own, input) ?? own;
+      if (resume === undefined) return open(input, checked);
+      return resumableStream(this.env, resume, copyInput('serverStream', input), checked, open);
     } catch (error) {
       return failedStream(error);
     }
@@ -295,13 +300,30 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
     return this.deps.interceptors.length > 0 ? copyInput(kind, input) : captureInput(kind, input);
   }
 
+  /** The timeout of a call without options. @internal */
+  get timeoutMs(): number {
+    return this.env.classTimeoutsMs.data;
+  }
+
+  /** A method as workers advertise it; `undefined` if none serves it. @internal */
+  advertised(method: string): MethodRef | undefined {
+    return this.env.router.advertised(method);
+  }
+
   /** Starts a call of any kind. With interceptors, this is what the last of them calls. */
   private dispatch(request: ClientRequest<ClusterCallOptions>): Promise<unknown> | AsyncIterable<unknown> {
     const { method, input, options } = request;
-    const { kind } = method.definition;
+    const { kind, isServedByDirectors } = method.definition;
+    if (isServedByDirectors === true) return this.director.leader(method, input, options);
     const called = this.methods.get(method);
     if (kind === 'unary') return new ClusterCall(this.env, method, called, input, options).start();
     return (kind === 'clientStream' ? streamReply : streamReplies)(this.env, called.placement, request);
+  }
+
+  /** Interceptors see the submits of jobs, so that the headers that they add reach the handler. */
+  private callDirectors(method: MethodRef, input: unknown, options: ClusterCallOptions): Promise<unknown> {
+    if (!method.name.endsWith('.submit')) return this.director.leader(method, input, options);
+    return this.invoke({ method, input, options }) as Promise<unknown>;
   }
 
   private async queryDirector(method: MethodRef, options: ClusterCallOptions | undefined): Promise<unknown> {

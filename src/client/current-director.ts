@@ -1,5 +1,5 @@
 import type { DirectorCaller } from '../admin/index.js';
-import { Attempts, type RetryPolicy, RpcError } from '../base/index.js';
+import { Attempts, isTransient, KeyedSemaphore, type RetryPolicy, RpcError, waitAtMost } from '../base/index.js';
 import type { RegistryWatcher } from '../registry/index.js';
 import type { CallOptions, MethodRef, NodeChannel } from '../rpc/index.js';
 import type { CallEnvironment } from './calls/environment.js';
@@ -13,6 +13,8 @@ import { causedNoLoad } from './calls/placement.js';
 export class CurrentDirector implements DirectorCaller {
   private readonly watcher: RegistryWatcher;
   private readonly env: Pick<CallEnvironment, 'clock' | 'waiting'>;
+  private readonly slots = new KeyedSemaphore(LEADER_CALLS_MAX);
+  private leaderHeardMs = Number.NEGATIVE_INFINITY;
 
   constructor(watcher: RegistryWatcher, env: Pick<CallEnvironment, 'clock' | 'waiting'>) {
     this.watcher = watcher;
@@ -25,6 +27,55 @@ export class CurrentDirector implements DirectorCaller {
 
   repeatable(method: MethodRef, input: unknown, options?: CallOptions): Promise<unknown> {
     return this.call(method, input, true, options);
+  }
+
+  /**
+   * Makes a call that the director passes on to the leader. It is retried after any transient error, unless `idempotent` is
+   * false, and fails with `NO_LEADER` at its timeout. A burst waits here, so that it leaves the director's slots to other calls.
+   */
+  async leader(method: MethodRef, input: unknown, given: CallOptions): Promise<unknown> {
+    const { timeoutMs = LEADER_WAIT_MS, idempotent = true, context, signal } = given;
+    // Without `idempotent`, no call is sent as 0-RTT data.
+    const options = { ...given, timeoutMs, idempotent: false };
+    if (!this.slots.tryAcquire(method.name)) await this.waitForSlot(method.name, timeoutMs, signal);
+    const attempts = new Attempts(LEADER_RETRY, this.env.clock.nowMs() + timeoutMs);
+    try {
+      for (;;) {
+        try {
+          const reply = await this.director().unary(method, input, this.withTimeLeft(attempts, options));
+          this.leaderHeardMs = this.env.clock.nowMs();
+          return reply;
+        } catch (thrown) {
+          const error = RpcError.from(thrown);
+          attempts.failed(error);
+          const { maybeExecuted } = attempts;
+          const isOver = context?.signal.aborted === true || context?.remainingMs() === 0;
+          if (isOver || !idempotent || !isTransient(error, LEADER_RETRY.exceptions))
+            throw maybeExecuted ? error.asMaybeExecuted() : error;
+          await this.pauseAfter(error, true, attempts, options).catch((cause: unknown) => {
+            throw cause === error
+              ? RpcError.of('NO_LEADER', `no leader has answered: ${error.message}`, { maybeExecuted, cause })
+              : cause;
+          });
+        }
+      }
+    } finally {
+      this.slots.release(method.name);
+    }
+  }
+
+  /** Waits for as long as the leader answers the calls ahead. @throws RpcError `NO_LEADER`, `CANCELLED_BY_CALLER` */
+  private async waitForSlot(name: string, timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
+    const { clock } = this.env;
+    const acquired = this.slots.acquire(name);
+    do {
+      if (await waitAtMost(clock, timeoutMs, acquired, signal)) return;
+    } while (signal?.aborted !== true && clock.nowMs() - this.leaderHeardMs < timeoutMs);
+    void acquired.then(() => this.slots.release(name));
+    const reason = signal?.aborted ? 'CANCELLED_BY_CALLER' : 'NO_LEADER';
+    throw RpcError.of(reason, 'the call was still waiting for the leader to answer earlier ones', {
+      maybeExecuted: false,
+    });
   }
 
   /** The stream may be retried as long as no reply has been delivered. */
@@ -113,5 +164,8 @@ const RETRY: RetryPolicy = {
   backoff: { baseMs: 50, maxMs: 50 },
   only: (error) => causedNoLoad(error) || error.reason === 'CONNECTION_LOST' || error.reason === 'PROPOSAL_UNKNOWN',
 };
+const LEADER_RETRY: RetryPolicy = { backoff: { baseMs: 50, maxMs: 400 }, exceptions: { DEADLINE: true } };
+const LEADER_WAIT_MS = 20_000;
+const LEADER_CALLS_MAX = 256;
 /** How long a call without `timeoutMs` waits for a director. */
 const WAIT_MS = 60_000;

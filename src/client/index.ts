@@ -1,4 +1,4 @@
-export { type Filter, parseFilter, type Tags } from './balancing/filter.js';
+export { type Filter, parseFilter, requiredTags, type Tags } from './balancing/filter.js';
 export { type Candidate, eligible, type PickContext, type Strategy, type Usability } from './balancing/strategy.js';
 export type { WorkerResult } from './calls/broadcast.js';
 export { ClusterClient } from './cluster-client.js';

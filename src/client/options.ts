@@ -2,6 +2,7 @@ import type { Logger, SocketAddress } from '../base/index.js';
 import {
   type ClientGroups,
   type ClientSettings,
+  checkOptionTypes,
   definedOnly,
   numberOption,
   type Options,
@@ -74,6 +75,7 @@ export interface CheckedClientOptions {
 
 /** @throws FlotillaError `OPTION_INVALID`, `ADDRESS_INVALID` */
 export function checkOptions(options: ClusterClientOptions): CheckedClientOptions {
+  checkOptionTypes(options, REQUIRED);
   const directors = parseDirectors(options.directors, 'directors');
   const strategy = typeof options.strategy === 'object' ? options.strategy : undefined;
   const settings = parseClientOptions(groupsOf(options));
@@ -95,7 +97,9 @@ export function checkOptions(options: ClusterClientOptions): CheckedClientOption
  *
  * @throws FlotillaError `OPTION_INVALID`
  */
-export function clientNumbers({ connectTimeoutMs, slowStartMs, warmConnections }: ClusterClientOptions) {
+export function clientNumbers(options: ClusterClientOptions) {
+  checkOptionTypes(options, REQUIRED);
+  const { connectTimeoutMs, slowStartMs, warmConnections } = options;
   const warm = typeof warmConnections === 'boolean' ? undefined : warmConnections;
   return {
     connectTimeoutMs: numberOption('connectTimeoutMs', connectTimeoutMs),
@@ -117,6 +121,7 @@ function groupsOf(options: ClusterClientOptions): Options {
   };
 }
 
+const REQUIRED = ['directors', 'tls'];
 const OWN_OPTIONS: OwnOptions<ClusterClientOptions> = {
   directors: true,
   tls: true,

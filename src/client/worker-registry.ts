@@ -11,7 +11,7 @@ import { type RoutedWorker, Router } from './balancing/router.js';
 import { hash32, type Strategy, USABILITY, type Usability } from './balancing/strategy.js';
 
 export interface SelectOptions {
-  /** The key for the strategy `consistentHash`. */
+  /** Selects the worker by consistent hashing, under every built-in strategy. */
   readonly hashKey?: string | undefined;
 }
 

@@ -1,6 +1,6 @@
 import { LIMITS } from '../base/index.js';
 import { definedOnly } from './role-options.js';
-import type { CompressionSettings } from './schema/calls.js';
+import { CONCURRENT_CALLS_DEFAULT, type CompressionSettings } from './schema/calls.js';
 import type { Settings } from './schema/options.js';
 import type { TransportSettings } from './schema/transport.js';
 
@@ -121,9 +121,17 @@ export function serverLimits(settings: Pick<Settings, 'network' | 'rpc'>) {
     }),
     classStreamsMax: definedOnly({ control: control.streamsMax, data: data.streamsMax, bulk: bulk.streamsMax }),
     callsPerPeerMax: settings.rpc.callsPerPeerMax ?? Math.max(64, Math.floor(concurrentCallsMax / 4)),
+    serverStreamsMax: serverStreamsMaxOf(settings),
     retryAfterMs: 100,
     helloTimeoutMs: 5_000,
   };
+}
+
+/** Returns `undefined` if server streams count as calls: a lowered concurrency limit is meant for all work of the node. */
+export function serverStreamsMaxOf({ rpc }: Pick<Settings, 'rpc'>): number | undefined {
+  const { concurrentCallsMax, callsPerPeerMax = concurrentCallsMax / 4 } = rpc;
+  const isLowered = Math.min(concurrentCallsMax, 4 * callsPerPeerMax) < CONCURRENT_CALLS_DEFAULT;
+  return rpc.serverStreamsMax ?? (isLowered ? undefined : Math.max(24_000, concurrentCallsMax, 2 * callsPerPeerMax));
 }
 
 /** How replies to users' calls are compressed. */

@@ -12,6 +12,7 @@ export {
 } from './endpoint-settings.js';
 export { mergeOptions } from './merge-options.js';
 export { OPTION_DOCS, type OptionDoc, type OptionRole } from './option-docs.js';
+export { checkOptionTypes, checkServices, requireFactory } from './option-types.js';
 export {
   type ClientSettings,
   type DirectorSettings,

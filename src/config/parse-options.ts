@@ -1,9 +1,9 @@
 import { checkContradictions } from './check-combinations.js';
 import { checkOptions } from './check-options.js';
-import { endpointSettings } from './endpoint-settings.js';
+import { endpointSettings, serverStreamsMaxOf } from './endpoint-settings.js';
 import { resolveCompression } from './schema/calls.js';
 import { resolveGossip } from './schema/gossip.js';
-import type { ParsedOptions, Settings } from './schema/options.js';
+import type { Options, ParsedOptions, Settings } from './schema/options.js';
 import { resolveTransport, type TransportSettings } from './schema/transport.js';
 
 export type ClientSettings = Pick<
@@ -52,7 +52,11 @@ export function parseClientOptions(input?: unknown): ClientSettings {
 /** Checks all options and returns the groups that a worker uses. Throws as {@link parseOptions}. */
 export function parseWorkerOptions(input?: unknown): WorkerSettings {
   const { lease, gossip } = parseOptions(input);
-  return { ...parseClientOptions(input), lease, gossip };
+  const settings = { ...parseClientOptions(input), lease, gossip };
+  if ((input as Options | undefined)?.transport?.streamsMax !== undefined) return settings;
+  // All subscribers of a gateway share one connection, and must leave streams for its large calls.
+  const streamsMax = settings.transport.streamsMax + Math.floor((serverStreamsMaxOf(settings) ?? 0) / 2);
+  return { ...settings, transport: { ...settings.transport, streamsMax } };
 }
 
 /** Checks all options and returns all groups, since a director uses them all. Throws as {@link parseOptions}. */

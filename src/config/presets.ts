@@ -32,7 +32,7 @@ export const PRESETS: Readonly<Record<PresetName, Options>> = {
   lan: {
     network: {
       control: { windowBytes: '2MiB', streamsMax: 500 },
-      data: { windowBytes: '6MiB', streamsMax: 500 },
+      data: { windowBytes: '6MiB' },
       bulk: { windowBytes: '32MiB', concurrentCallsMax: 16 },
     },
   },
@@ -40,7 +40,7 @@ export const PRESETS: Readonly<Record<PresetName, Options>> = {
     transport: { idleTimeoutMs: '1m', keepAliveMs: '15s' },
     network: {
       control: { windowBytes: '2MiB', streamsMax: 500 },
-      data: { windowBytes: '12MiB', streamsMax: 500 },
+      data: { windowBytes: '12MiB' },
       bulk: { windowBytes: '64MiB', concurrentCallsMax: 8 },
     },
     reconnect: { baseMs: 100, maxMs: '10s' },
@@ -61,7 +61,7 @@ export const PRESETS: Readonly<Record<PresetName, Options>> = {
     },
     network: {
       control: { windowBytes: '4MiB', streamsMax: 500 },
-      data: { windowBytes: '60MiB', streamsMax: 500 },
+      data: { windowBytes: '60MiB' },
       bulk: { windowBytes: '128MiB', timeoutMs: '5m', concurrentCallsMax: 4 },
     },
     rpc: { timeoutMs: '1m', silenceMs: '15s' },

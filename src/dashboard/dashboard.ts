@@ -8,6 +8,7 @@ import { changeKey, type KeyReader, listKeys, readKey } from './key-requests.js'
 import { NodeAnswers } from './node-answers.js';
 import type { MetadataAccess } from './snapshot.js';
 import type { DashboardSource } from './source.js';
+import { readStoredWork, type WorkReader } from './stored-work.js';
 
 /**
  * The dashboard on a director's HTTP endpoint: static files, a stream of cluster updates, and key requests. It polls
@@ -33,7 +34,7 @@ export class Dashboard implements HttpPages {
   }
 
   has(path: string): boolean {
-    return path === LIVE || path === KEYS || path === KEY || isAsset(path);
+    return path === LIVE || path === KEYS || path === KEY || path === WORK || isAsset(path);
   }
 
   isPublic(path: string): boolean {
@@ -125,8 +126,12 @@ export class Dashboard implements HttpPages {
       throw RpcError.of('NO_LEADER', 'the director is still bootstrapping or joining its cluster');
     const query = new URL(url, 'http://director').searchParams;
     const reader = this.readerOf(request);
-    if (path === KEYS) {
-      sendJson(response, 200, await listKeys(metadata, reader, query));
+    if (path !== KEY) {
+      sendJson(
+        response,
+        200,
+        await (path === KEYS ? listKeys(metadata, reader, query) : readStoredWork(metadata, reader)),
+      );
       return;
     }
     const key = query.get('key') ?? '';
@@ -161,13 +166,14 @@ export class Dashboard implements HttpPages {
     const access = this.metadataAccess;
     return {
       isAccepted: () => certificate === undefined || this.source.accepts(certificate),
+      jobs: async () => (access === 'none' ? [] : await this.source.jobs(certificate)),
       mayRead: (key) => access !== 'none' && has('read', key),
       mayWrite: (key) => access === 'write' && has('write', key),
     };
   }
 }
 
-interface Reader extends KeyReader {
+interface Reader extends WorkReader {
   /** Whether the reader's certificate is still valid. Readers without one have presented a token, or are local. */
   isAccepted(): boolean;
 }
@@ -252,6 +258,7 @@ const STATUS_OF: Readonly<Record<string, number>> = {
 const LIVE = '/dashboard/live';
 const KEYS = '/dashboard/keys';
 const KEY = '/dashboard/key';
+const WORK = '/dashboard/work';
 const ROUND_MS = 2_000;
 const PAUSE_MS_MIN = 500;
 const HISTORY_MS = 15_000;

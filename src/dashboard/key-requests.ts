@@ -12,7 +12,8 @@ export interface KeyReader {
 
 /**
  * Reads a page of keys that begin with `prefix`, after the key `after`. The director reads its local replica, so this
- * also works without a leader. Keys that the reader may not see are omitted.
+ * also works without a leader. Keys that the reader may not see are omitted, and without a prefix also those under
+ * `flotilla/`, which would bury the application's keys.
  *
  * @throws RpcError `FORBIDDEN` when the reader may see no keys at all
  */
@@ -23,15 +24,17 @@ export async function listKeys(metadata: Metadata, reader: KeyReader, query: URL
   // The range ends after the last possible key with this prefix.
   const to = prefix === '' ? undefined : `${prefix}\u{10FFFF}`;
   let from = after === null ? prefix || FIRST_KEY : `${after}\u0000`;
+  const isHidden = (key: string): boolean => prefix === '' && key.startsWith('flotilla/');
+  const keys: MetadataEntry[] = [];
   for (let page = 1; ; page += 1) {
     const options = { consistency: 'eventual', limit: PAGE_KEYS, timeoutMs: TIMEOUT_MS } as const;
     const { items, more, revision } = await metadata.range({ from, to }, options);
-    const keys = items.filter(({ key }) => !isReserved(key) && reader.mayRead(key));
+    keys.push(...items.filter(({ key }) => !isReserved(key) && !isHidden(key) && reader.mayRead(key)));
     const last = items.at(-1);
-    if (keys.length > 0 || !more || last === undefined || page === PAGES_MAX) {
+    if (!more || last === undefined || (keys.length > 0 && !isHidden(last.key)) || page === PAGES_MAX) {
       return { revision, more: more && keys.length > 0, keys: keys.map((entry) => keyView(entry, PREVIEW_BYTES)) };
     }
-    from = `${last.key}\u0000`;
+    from = isHidden(last.key) ? 'flotilla0' : `${last.key}\u0000`;
   }
 }
 

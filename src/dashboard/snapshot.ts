@@ -167,6 +167,35 @@ export interface KeysPage {
   readonly more: boolean;
 }
 
+/** What the key-value store says about jobs, actors and schedules. */
+export interface StoredWork {
+  readonly jobs: readonly {
+    readonly method: string;
+    readonly paused: boolean;
+    readonly counts: Readonly<Record<string, number>>;
+    readonly failures: readonly {
+      readonly id: string;
+      readonly state: string;
+      readonly atMs: number;
+      readonly error?: { readonly message: string; readonly cause?: string | undefined } | undefined;
+    }[];
+  }[];
+  readonly actors: readonly {
+    readonly name: string;
+    readonly storedActors: number;
+    readonly unownedShards: number;
+    readonly owners: readonly { readonly version: number }[];
+  }[];
+  readonly schedules: readonly {
+    readonly name: string;
+    readonly timetable: string;
+    readonly nextAtMs?: number | undefined;
+    readonly paused?: boolean | undefined;
+    readonly lastRun?: { readonly startedAtMs: number; readonly outcome: string } | undefined;
+    readonly lastError?: { readonly scheduledAtMs: number; readonly message: string } | undefined;
+  }[];
+}
+
 export interface KeyView {
   readonly key: string;
   /** The value as text, or in base64 if it is not UTF-8. Truncated at 64 KiB. */

@@ -48,6 +48,7 @@ export function statusOf(deps: ClusterHandlersDependencies): ClusterStatus {
   const backups = cluster?.backups.status;
   const transport = endpoint.transportStatus?.();
   const queues = cluster?.reports.queues.ofCluster(workers) ?? [];
+  const tagQueues = cluster?.reports.tagQueues.ofTags(workers) ?? [];
   return {
     id: identity.id,
     version,
@@ -68,6 +69,7 @@ export function statusOf(deps: ClusterHandlersDependencies): ClusterStatus {
     ...(waitingGroups.length === 0 ? {} : { waitingGroups }),
     ...failuresObservedBy(cluster),
     ...(queues.length === 0 ? {} : { queues }),
+    ...(tagQueues.length === 0 ? {} : { tagQueues }),
     ...(disk === undefined ? {} : { disk }),
     ...metadataOf(cluster),
     ...(backups === undefined ? {} : { backups }),

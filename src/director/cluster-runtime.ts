@@ -66,6 +66,7 @@ import { GroupRecords } from './groups/records.js';
 import { GroupTuning } from './groups/tuning.js';
 import { groupViewer } from './groups/views.js';
 import { startHousekeeping } from './housekeeping.js';
+import { DirectorJobs } from './jobs.js';
 import { type GossipKeySet, GossipKeys } from './keys/gossip-keys.js';
 import type { ResumptionState } from './keys/resumption-state.js';
 import { TicketKeys } from './keys/ticket-keys.js';
@@ -116,10 +117,13 @@ export interface ClusterRuntimeDependencies {
   readonly access: AccessControl;
   /** Ids of the clients that administer the cluster unless a rule overrides them. `undefined` for `operator`. */
   readonly operators: readonly string[] | undefined;
+  readonly workersMayCall?: boolean | undefined;
   readonly userGroups: readonly UserGroup[];
   readonly leaseMs: number;
   /** The option `rpc.queuedCallsMax`. */
   readonly queuedCallsMax: number;
+  /** The option `metadata.jobBytesMax`. */
+  readonly jobBytesMax: number;
   /** How often a watch sends a heartbeat when nothing changes. */
   readonly heartbeatMs: number;
   readonly ticketRotationMs: number;
@@ -160,6 +164,7 @@ export class ClusterRuntime {
   readonly clusterId: string;
   readonly backups: ScheduledBackups;
   readonly events: EventLog;
+  readonly jobs: DirectorJobs;
   readonly channels: ChannelPool;
   private readonly deps: ClusterRuntimeDependencies;
   readonly guard: RequestGuard;
@@ -177,7 +182,7 @@ export class ClusterRuntime {
     deps: ClusterRuntimeDependencies,
     parts: Pick<ClusterRuntime, 'addresses' | 'network' | 'groups' | 'tuning'>,
   ) {
-    const { runtime, node, machine, cluster, raft, channels, storage, operators, dataDir } = deps;
+    const { runtime, node, machine, cluster, raft, channels, dataDir } = deps;
     const { clock, random, logger } = runtime;
     const { addresses, groups, tuning } = parts;
     const { id: clusterId } = cluster;
@@ -210,7 +215,7 @@ export class ClusterRuntime {
     this.lostWorkers = new LostWorkers(this.registry, clock);
     const directory = new DirectorDirectory({ metadata, reconnect: deps.reconnect, clock, random, logger });
     this.directory = directory;
-    this.access = new AccessRecords({ metadata, directory, storage, control: deps.access, operators, clock, logger });
+    this.access = new AccessRecords({ ...deps, metadata, directory, control: deps.access, clock, logger });
     const allSupport = (level: number): boolean => this.allSupport(level);
     this.guard = new RequestGuard({ machine, random, allSupport, limits: this.access.limits });
     const user = new CallingPeer(runtime.identity, ALLOW_ALL);
@@ -240,6 +245,7 @@ export class ClusterRuntime {
     const { backups: settings } = deps;
     this.backups = new ScheduledBackups({ node, clusterId, settings, dataDir, backup, metadata, clock, logger });
     this.events = new EventLog({ cluster: this, clock, logger });
+    this.jobs = this.makeJobs();
     this.housekeeping = startHousekeeping(this, deps);
     this.liveness.followRegistry(this.registry);
     this.directory.onChange(() => {
@@ -369,6 +375,7 @@ export class ClusterRuntime {
   }
 
   async close(): Promise<void> {
+    this.jobs.close();
     this.gossip.close();
     this.gossipKeys.close();
     this.busyWorkers.close();
@@ -437,6 +444,18 @@ export class ClusterRuntime {
     };
     const usedRevision = resumption.ticketKey?.revision;
     return new TicketKeys({ node, metadata, rotationMs, usedRevision, onKey, clock, random, logger });
+  }
+
+  private makeJobs(): DirectorJobs {
+    const { metadata, guard, registry, liveness, channels, calls, directory, reports } = this;
+    const {
+      runtime: { clock, random, logger },
+      node,
+      access,
+      jobBytesMax: bytesMax,
+    } = this.deps;
+    const parts = { metadata, guard, registry, liveness, channels, calls, directory, clock, random, logger };
+    return new DirectorJobs({ ...parts, node, access, bytesMax, reportQueues: (rows) => reports.setJobs(rows) });
   }
 
   private makeBusyWorkers(): BusyWorkers {

@@ -86,8 +86,10 @@ export async function directorDependencies(
     dataDir: given.dataDir,
     machine: new KvMachine(systemCrc32, memoryBudget(settings.metadata, systemMemoryBytes(), heapBytesMax())),
     leaseMs: settings.lease.ttlMs,
+    jobBytesMax: jobBytesMax(settings.metadata),
     queuedCallsMax: settings.rpc.queuedCallsMax,
     operators: given.operators,
+    workersMayCall: given.workersMayCall,
     audit: given.audit,
     etcd:
       given.etcd === undefined
@@ -150,5 +152,13 @@ function memoryBudget({ memoryBytesMax }: MetadataSettings, memoryBytes: number,
   return { bytesMax, heapBytesMax: heapBytes * HEAP_SHARE };
 }
 
+/** Jobs take about twice their accounted size in memory, most of it on the leader's heap. */
+function jobBytesMax(settings: MetadataSettings): number {
+  if (settings.jobBytesMax !== 'auto') return settings.jobBytesMax;
+  const budget = memoryBudget(settings, systemMemoryBytes(), heapBytesMax());
+  return Math.floor(Math.min(JOB_BYTES_AUTO_MAX, budget.bytesMax / 4, budget.heapBytesMax / 4));
+}
+
+const JOB_BYTES_AUTO_MAX = 480 * 2 ** 20;
 const AUTO_SHARE = 0.5;
 const HEAP_SHARE = 0.6;

@@ -12,8 +12,10 @@ import {
   waitAtMost,
 } from '../base/index.js';
 import { type DrainOptions, drainTimeoutMs } from '../client/index.js';
+import { requireFactory } from '../config/index.js';
 import type { EtcdGateway } from '../etcd/index.js';
 import { type GossipNode, GossipService } from '../gossip/index.js';
+import { JobService } from '../jobs/protocol/index.js';
 import { type Metadata, MetadataService } from '../metadata/index.js';
 import {
   AuditLog,
@@ -82,6 +84,7 @@ export class Director implements AsyncDisposable {
   private failure: FlotillaError | undefined;
 
   private constructor(deps: DirectorDependencies) {
+    requireFactory(deps?.runtime, 'Director.start');
     this.deps = deps;
     this.failed = this.ended.promise;
     const { runtime } = deps;
@@ -251,7 +254,7 @@ export class Director implements AsyncDisposable {
 
   /** Returns the director's metrics; `formatMetrics` renders them as text. */
   metrics(): readonly Metric[] {
-    return measureDirector(this.status_);
+    return [...measureDirector(this.status_), ...(this.cluster?.jobs.metrics() ?? [])];
   }
 
   /** Why the director is not ready, as reported by `/readyz`; `undefined` if it is ready. */
@@ -352,7 +355,7 @@ export class Director implements AsyncDisposable {
     if (threaded !== undefined) {
       throw new FlotillaError(
         'SERVICE_INVALID',
-        `service ${threaded.service.name} runs in threads, which only a Worker has`,
+        `service ${threaded.service.name} runs in threads or processes, which only a Worker has`,
       );
     }
     const { clock, logger } = this.deps.runtime;
@@ -369,6 +372,7 @@ export class Director implements AsyncDisposable {
     return [
       lateImplementation(RegistryService, () => this.implementations?.registry),
       lateImplementation(MetadataService, () => this.implementations?.metadata),
+      lateImplementation(JobService, () => this.implementations && this.cluster?.jobs.service),
       lateImplementation(RaftService, () => this.raftService),
       lateImplementation(GossipService, () => this.cluster?.gossip.node?.service, 'the node does not gossip yet'),
       implementCluster(this.status_),

@@ -47,16 +47,20 @@ export function directorMetrics(status: ClusterStatus): Metric[] {
       'Clients that watch the worker registry at this director.',
       status.registry.watchers,
     ),
-    ...queueMetrics(status.queues ?? []),
+    ...queueMetrics('queue', status.queues ?? []),
+    ...queueMetrics('tag_queue', status.tagQueues ?? []),
     ...groupMetrics(status.groups, status.waitingGroups ?? []),
   ];
 }
 
-function queueMetrics(queues: readonly QueueStatus[]): Metric[] {
+function queueMetrics(prefix: string, queues: readonly QueueStatus[]): Metric[] {
   if (queues.length === 0) return [];
   const of = (name: string, help: string, read: (queue: QueueStatus) => number): Metric => {
-    const samples = queues.map((queue) => ({ labels: { method: queue.method }, value: read(queue) }));
-    return { name: `queue_${name}`, type: 'gauge', help, samples };
+    const samples = queues.map((queue) => {
+      const { method, tag } = queue;
+      return { labels: tag === undefined ? { method } : { method, tag }, value: read(queue) };
+    });
+    return { name: `${prefix}_${name}`, type: 'gauge', help, samples };
   };
   return [
     of('waiting_calls', 'Calls waiting for a slot or a worker, across all clients.', ({ waiting }) => waiting),
@@ -185,6 +189,11 @@ function sumOfCounters(groups: readonly GroupStatus[]): Record<string, number> {
   return Object.fromEntries(Object.keys(groups[0]?.counters ?? {}).map((name) => [name, sumOf(name)]));
 }
 
+function livenessOf({ liveness }: ClusterRuntime): Metric {
+  const samples = Object.entries(liveness.counts()).map(([state, value]) => ({ labels: { state }, value }));
+  return { name: 'workers_liveness', type: 'gauge', help: 'Registered workers by liveness.', samples };
+}
+
 function metadataMetrics(metadata: MetadataStatus | undefined): Metric[] {
   if (metadata === undefined) return [];
   const { keys, bytes, memoryBytes, fullness } = metadata;
@@ -229,7 +238,7 @@ export function measureDirector(deps: ClusterHandlersDependencies): Metric[] {
     ...metadataMetrics(status.metadata),
     ...backupMetrics(status.backups, runtime.clock.wallMs()),
     ...workMetrics(groups),
-    ...(cluster === undefined ? [] : countersOf(cluster.network.counters, 'raft_network_')),
+    ...(cluster === undefined ? [] : [livenessOf(cluster), ...countersOf(cluster.network.counters, 'raft_network_')]),
     ...gossipMetrics(cluster?.gossip.node),
     ...(disk === undefined
       ? []

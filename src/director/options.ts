@@ -1,5 +1,7 @@
 import { FlotillaError, type Logger, OPTION, OptionReader, parseAddress, type SocketAddress } from '../base/index.js';
 import {
+  checkOptionTypes,
+  checkServices,
   type DirectorSettings,
   numberOption,
   type Options,
@@ -77,6 +79,8 @@ export interface DirectorOptions extends Options {
    * `client.admin.setAccess` takes precedence. Default: `operator`.
    */
   readonly operators?: readonly string[] | undefined;
+  /** For development clusters: the default rule for workers is `call:*`. @internal */
+  readonly workersMayCall?: boolean | undefined;
   /**
    * Heartbeat interval for clients with open watches, in milliseconds. Default 1,000. All watches on a connection share
    * the heartbeats. Clients abandon a director that sends nothing for 2.5 times as long.
@@ -110,6 +114,8 @@ export interface CheckedDirectorOptions {
 
 /** @throws FlotillaError `OPTION_INVALID`, `ADDRESS_INVALID` */
 export function checkOptions(given: DirectorOptions): CheckedDirectorOptions {
+  checkOptionTypes(given, ['listen', 'tls']);
+  checkServices(given.services ?? []);
   const settings = parseDirectorOptions(optionGroups(given, OWN));
   const heartbeatMs = numberOption('heartbeatMs', given.heartbeatMs);
   const ticketRotationMs = numberOption('ticketRotationMs', given.ticketRotationMs);
@@ -173,6 +179,7 @@ const OWN: OwnOptions<DirectorOptions> = {
   groups: true,
   interceptors: true,
   operators: true,
+  workersMayCall: true,
   heartbeatMs: true,
   ticketRotationMs: true,
   http: true,

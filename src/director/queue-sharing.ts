@@ -20,10 +20,11 @@ export function startQueueSharing(
   let timer: Timer | undefined;
   const share = (): void => {
     const queues = reports.queues.ofOwnClients();
+    const tagQueues = reports.tagQueues.ofOwnClients();
     timer = queues.length === 0 ? undefined : clock.setTimer(INTERVAL_MS, share, { unref: true });
     for (const { id, address } of directory.list()) {
       if (id === node) continue;
-      const report = { missing: [], ejected: [], queues };
+      const report = { missing: [], ejected: [], queues, tagQueues };
       // The next report replaces one that is lost.
       channels.ask({ address, role: 'director', id }, REPORT, report, OPTIONS).catch(() => undefined);
     }

@@ -9,4 +9,4 @@ export {
   parseMessage,
   stringifyMessage,
 } from '../http/browser/index.js';
-export { bidiStream, clientStream, defineService, serverStream, unary } from '../rpc/service.js';
+export { batched, bidiStream, clientStream, defineService, serverStream, unary } from '../rpc/service.js';

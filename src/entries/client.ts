@@ -5,6 +5,7 @@
 export { FlotillaError, RpcError } from '../base/index.js';
 export { ClusterClient, type ClusterClientOptions } from '../client/index.js';
 export {
+  batched,
   bidiStream,
   type ClusterCallOptions,
   clientStream,

@@ -1,4 +1,4 @@
-import { REASONS, type RpcCode, RpcError, type RpcReason, rowOf } from '../base/index.js';
+import { isRecord, REASONS, type RpcCode, RpcError, type RpcReason, rowOf } from '../base/index.js';
 import type { ErrorJson } from './browser/gateway-error.js';
 import { toJsonForm } from './browser/json-form.js';
 
@@ -21,13 +21,22 @@ export class Rejection extends RpcError {
  * Returns what an HTTP client may learn about a failure. The messages of the cluster name its nodes, addresses and certificates,
  * and those of other errors may contain anything, so both are replaced.
  *
+ * @param method the method that the gateway has called
  * @returns `thrown` itself if nothing is withheld
  */
-export function publicError(thrown: unknown): RpcError {
+export function publicError(thrown: unknown, method: string | undefined): RpcError {
   if (thrown instanceof Rejection) return thrown;
   if (!(thrown instanceof RpcError) || isWrapped(thrown)) return new RpcError('INTERNAL', 'the gateway failed');
   if (PUBLIC_REASONS.has(thrown.reason)) return thrown;
-  const { reason, maybeExecuted } = thrown;
+  const { reason, maybeExecuted, details } = thrown;
+  const permission = reason === 'FORBIDDEN' && isRecord(details) ? details.right : undefined;
+  // A worker may call the same method, as one actor calls another. The message begins with the role that was denied.
+  if (permission === `call:${method}` && thrown.message.startsWith('client '))
+    return thrown.copy({ details: undefined }, 'the gateway may not call this method');
+  // With 401 or 403, a page would sign its user out for the operator's mistake.
+  if (permission !== undefined || reason === 'UNAUTHENTICATED') {
+    return RpcError.of('HANDLER_FAILED', 'a node of the cluster was denied access; see the log of the gateway');
+  }
   if (reason !== 'CLOSED') return thrown.copy({ details: undefined }, rowOf(reason).meaning);
   return new RpcError('UNAVAILABLE', 'the gateway is shutting down', { reason, retryable: true, maybeExecuted });
 }
@@ -41,10 +50,15 @@ export function errorJson(error: RpcError): ErrorJson {
   };
 }
 
+export function statusOf(error: RpcError): number {
+  return (error instanceof Rejection ? error.status : undefined) ?? STATUS[error.code];
+}
+
 export function errorResponse(error: RpcError, headers: Headers): Response {
-  const status = (error instanceof Rejection ? error.status : undefined) ?? STATUS[error.code];
+  const status = statusOf(error);
   if (error.retryAfterMs !== undefined) headers.set('retry-after', String(Math.ceil(error.retryAfterMs / 1_000)));
-  if (status === 405) headers.set('allow', 'POST');
+  if (status === 405 && !headers.has('allow')) headers.set('allow', 'POST');
+  headers.set('cache-control', 'no-store');
   headers.set('content-type', 'application/json');
   return new Response(JSON.stringify(errorJson(error)), { status, headers });
 }

@@ -1,65 +1,110 @@
-import { type Logger, RpcError, type Timer } from '../base/index.js';
-import type { ClusterCallOptions } from '../rpc/index.js';
+import { createHash } from 'node:crypto';
+import { LIMITS, RpcError, stallTolerantTimer, type Timer } from '../base/index.js';
+import {
+  type ClusterCallOptions,
+  type Headers as ReplyHeaders,
+  replyHeaderEntries,
+  USER_HEADER,
+} from '../rpc/index.js';
 import { systemClock } from '../system/index.js';
+import { chunksOf } from './browser/envelope.js';
 import { publicError, Rejection } from './errors.js';
+import { headerValue } from './header-value.js';
+import type { GatewaySettings } from './options.js';
 
-/** The lifetime of one request: it ends with its response, at its deadline, or when the HTTP client disconnects. */
+/**
+ * The lifetime of one request: it ends with its response, at its deadline, when it stalls, or when the HTTP client
+ * disconnects.
+ */
 export class HttpExchange {
   /** The headers of the response. */
   readonly headers: Headers = new Headers({ 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' });
-  /** The handler's headers that the HTTP client may receive. */
-  readonly replyHeaders = new Map<string, string>();
-  private readonly request: Request;
-  private readonly logger: Logger;
+  /** All headers that the worker has sent in the latest attempt. */
+  received: ReplyHeaders = {};
+  /** `service.method`, once it is known. */
+  method: string | undefined;
+  readonly request: Request;
+  readonly settings: GatewaySettings;
   private readonly controller = new AbortController();
   /** Aborted when the call is cancelled. */
   readonly signal: AbortSignal = this.controller.signal;
-  private timer: Timer | undefined;
+  private deadlineTimer: Timer | undefined;
+  private stallTimer: Timer | undefined;
   private deadlineMs: number | undefined;
+  /** Set for an upload without a deadline: how long the worker may take to read on, or to reply. */
+  private workerTimeoutMs: number | undefined;
+  private isReleased = false;
   /** Why the gateway has aborted the call. */
   private cause: RpcError | undefined;
 
-  constructor(request: Request, logger: Logger) {
+  constructor(request: Request, settings: GatewaySettings) {
     this.request = request;
-    this.logger = logger;
+    this.settings = settings;
     request.signal.addEventListener('abort', this.end);
     if (request.signal.aborted) this.end();
   }
 
-  /**
-   * Runs the steps that precede the call, within the request's deadline. Without a deadline, only these steps get a
-   * default timeout.
-   */
+  /** Starts the request's deadline, and runs the steps that precede the call. */
   async prepare<T>(steps: () => Promise<T>): Promise<T> {
     const header = this.request.headers.get('connect-timeout-ms');
-    if (header !== null && !/^\d{1,10}$/.test(header)) {
-      throw new Rejection('INPUT_INVALID', 'connect-timeout-ms must be a number of at most 10 digits');
-    }
-    const timeoutMs = Number(header ?? PREPARE_TIMEOUT_MS);
-    const expire = (): void => this.abort(new Rejection('DEADLINE', `the call did not finish within ${timeoutMs} ms`));
-    if (header !== null) this.deadlineMs = systemClock.nowMs() + timeoutMs;
-    if (timeoutMs === 0) expire();
+    if (header !== null) this.startDeadline(header);
     const { signal } = this;
     signal.throwIfAborted();
-    this.timer = systemClock.setTimer(timeoutMs, expire, { unref: true });
+    this.expect('authentication', this.settings.stallTimeoutMs);
     const result = await new Promise<T>((resolve, reject) => {
       signal.addEventListener('abort', reject);
       steps().then(resolve, reject);
     });
-    if (header === null) this.timer.cancel();
+    this.stallTimer?.cancel();
     return result;
   }
 
-  /** @param allowed the names of the handler's headers that are passed on */
-  callOptions(headers: Record<string, string>, allowed: readonly string[]): ClusterCallOptions {
+  /** The request's body. It may take any time as long as it makes progress. */
+  async *body(): AsyncGenerator<Uint8Array> {
+    const { stallTimeoutMs } = this.settings;
+    this.expect('more of the request body', stallTimeoutMs);
+    for await (const chunk of chunksOf(this.request.body)) {
+      this.expect('the worker to read the upload', this.workerTimeoutMs);
+      yield chunk;
+      this.expect('more of the request body', stallTimeoutMs);
+    }
+    this.expect('the reply to the upload', this.workerTimeoutMs);
+  }
+
+  callOptions(headers: Record<string, string>): ClusterCallOptions {
     const { deadlineMs } = this;
     const timeoutMs = deadlineMs === undefined ? undefined : Math.max(0, deadlineMs - systemClock.nowMs()) + GRACE_MS;
-    const onHeaders: ClusterCallOptions['onHeaders'] = (received) => {
-      for (const [name, value] of Object.entries(received)) {
-        if (allowed.includes(name) && HEADER_VALUE.test(value)) this.replyHeaders.set(name, value);
-      }
+    const onHeaders = (received: ReplyHeaders): void => {
+      this.received = received;
     };
-    return { signal: this.signal, timeoutMs, headers, onHeaders };
+    const user = headers[USER_HEADER];
+    const fairnessKey = validKey(this.settings.fairnessKey?.(this.request, user) ?? user);
+    return { signal: this.signal, timeoutMs, fairnessKey, headers, onHeaders, onCarrier: () => onHeaders({}) };
+  }
+
+  /** Like {@link callOptions}, but the default timeout applies to each wait for the worker instead of the whole call. */
+  uploadOptions(headers: Record<string, string>, defaultTimeoutMs: number): ClusterCallOptions {
+    const options = this.callOptions(headers);
+    if (options.timeoutMs !== undefined) return options;
+    this.workerTimeoutMs = defaultTimeoutMs;
+    this.expect('a worker', defaultTimeoutMs);
+    return Object.assign(options, { timeoutMs: 0 });
+  }
+
+  /** The handler's headers that the HTTP client may receive. */
+  replyHeaders(): [name: string, value: string][] {
+    return replyHeaderEntries(this.received)
+      .filter(([name]) => this.settings.responseHeaders.includes(name))
+      .map(([name, value]) => [name, headerValue(name, value)]);
+  }
+
+  /** Adds the handler's headers to those of the response, and returns them. Call it once. */
+  finalHeaders(): Headers {
+    for (const [name, value] of this.replyHeaders()) {
+      if (name === 'set-cookie' || name === 'vary') this.headers.append(name, value);
+      else this.headers.set(name, value);
+    }
+    return this.headers;
   }
 
   /** Cancels the call, unless it has ended. */
@@ -74,28 +119,56 @@ export class HttpExchange {
 
   /** Call this when the call has ended. */
   release(): void {
-    this.timer?.cancel();
+    this.isReleased = true;
+    this.deadlineTimer?.cancel();
+    this.stallTimer?.cancel();
     this.request.signal.removeEventListener('abort', this.end);
   }
 
   /** Returns the error for the HTTP client, and logs what it withholds. */
   failure(thrown: unknown): RpcError {
     const original = this.cause ?? thrown;
-    const error = publicError(original);
+    const error = publicError(original, this.method);
     if (error !== original && error.reason !== 'CLOSED') {
+      const { logger } = this.settings;
       const fields = { path: new URL(this.request.url).pathname, reason: error.reason, err: original };
-      if (original instanceof RpcError && error.retryable) this.logger.debug(fields, 'a gateway call failed');
-      else this.logger.warn(fields, 'a gateway call failed');
+      if (original instanceof RpcError && error.retryable) logger.debug(fields, 'a gateway call failed');
+      else logger.warn(fields, 'a gateway call failed');
     }
     return error;
   }
+
+  private startDeadline(header: string): void {
+    if (!/^\d{1,10}$/.test(header)) {
+      throw new Rejection('INPUT_INVALID', 'connect-timeout-ms must be a number of at most 10 digits');
+    }
+    const timeoutMs = Number(header);
+    const expire = (): void => this.abort(new Rejection('DEADLINE', `the call did not finish within ${timeoutMs} ms`));
+    this.deadlineMs = systemClock.nowMs() + timeoutMs;
+    if (timeoutMs === 0) expire();
+    if (!this.isReleased) this.deadlineTimer = systemClock.setTimer(timeoutMs, expire, { unref: true });
+  }
+
+  /** Ends the previous wait and starts the next one. */
+  private expect(what: string, timeoutMs: number | undefined): void {
+    this.stallTimer?.cancel();
+    if (!timeoutMs || this.isReleased) return;
+    this.stallTimer = stallTolerantTimer(systemClock, timeoutMs, () =>
+      this.abort(new Rejection('DEADLINE', `the gateway waited ${timeoutMs} ms for ${what}`)),
+    );
+  }
+}
+
+/** Any user must be able to call, so a name that is not a valid fairness key is hashed. */
+function validKey(key: string | undefined): string | undefined {
+  if (!key) return undefined;
+  const isInvalid = key.length > LIMITS.fairnessKeyCharsMax || /^\ufeff|\p{Surrogate}/u.test(key);
+  return isInvalid ? createHash('sha256').update(key, 'utf16le').digest('base64url') : key;
 }
 
 const DISCONNECTED = new Rejection('CANCELLED_BY_CALLER', 'the HTTP client has disconnected');
-const PREPARE_TIMEOUT_MS = 30_000;
 /**
  * The gateway cancels a call at its deadline, and the call's own timeout is this much longer. A timeout counts against the
  * worker, so an HTTP client could otherwise have healthy workers ejected by sending short deadlines.
  */
 const GRACE_MS = 100;
-const HEADER_VALUE = /^[\t\x20-\x7e\x80-\xff]*$/;

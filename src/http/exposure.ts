@@ -1,6 +1,7 @@
 import { FlotillaError, isRecord } from '../base/index.js';
 import type { ClusterClient } from '../client/index.js';
 import { INTERNAL_PREFIX, type MethodRef, methodRef, type Service } from '../rpc/index.js';
+import { systemClock } from '../system/index.js';
 import { Rejection } from './errors.js';
 
 /**
@@ -14,6 +15,9 @@ export class Exposure {
   private readonly client: ClusterClient;
   private readonly methods = new Map<string, MethodRef>();
   private readonly names = new Set<string>();
+  /** The methods listed by name as they were last advertised, so that calls can wait while there are no workers. */
+  private readonly lastSeen = new Map<string, MethodRef>();
+  private readonly missingSinceMs = new Map<string, number>();
 
   /** @throws FlotillaError `OPTION_INVALID` */
   constructor(client: ClusterClient, entries: readonly Exposed[]) {
@@ -27,18 +31,49 @@ export class Exposure {
   /** @throws RpcError `METHOD_UNKNOWN`, whether or not workers serve a method that is not listed; `NO_WORKER` */
   find(service: string, method: string): MethodRef {
     const name = `${service}.${method}`;
-    const defined = this.methods.get(name);
-    if (defined !== undefined) return defined;
-    if (this.names.has(name) || this.names.has(`${service}.*`)) {
-      let isServed = false;
-      for (const { methods } of this.client.workers()) {
-        const found = methods.find((each) => each.name === name);
-        if (found !== undefined) return { name, definition: { kind: found.kind, idempotent: found.idempotent } };
-        isServed ||= methods.some((each) => each.name.startsWith(`${service}.`));
+    const isNamed = this.names.has(name) || this.names.has(`${service}.*`);
+    const found = this.methods.get(name) ?? (isNamed ? this.advertised(service, name) : undefined);
+    if (found === undefined) throw new Rejection('METHOD_UNKNOWN', `the gateway exposes no method ${name}`, 404);
+    return found;
+  }
+
+  /** Whether the gateway has the definition of a method, and not only its name. */
+  isDefined(name: string): boolean {
+    return this.methods.has(name);
+  }
+
+  /** Whether the list covers a method, even if no worker serves it. */
+  has(name: string): boolean {
+    return this.methods.has(name) || this.names.has(name) || this.names.has(name.replace(/\w+$/, '*'));
+  }
+
+  kindOf(name: string): MethodRef['definition']['kind'] | undefined {
+    return (this.methods.get(name) ?? this.client.advertised(name))?.definition.kind;
+  }
+
+  private advertised(service: string, name: string): MethodRef | undefined {
+    let isServed = false;
+    for (const { methods } of this.client.workers()) {
+      const found = methods.find((each) => each.name === name);
+      if (found !== undefined) {
+        this.missingSinceMs.delete(name);
+        this.lastSeen.set(name, { name, definition: { kind: found.kind, idempotent: found.idempotent } });
+        return this.lastSeen.get(name);
       }
-      if (!isServed) throw new Rejection('NO_WORKER', `no worker serves ${service}`);
+      isServed ||= methods.some((each) => each.name.startsWith(`${service}.`));
     }
-    throw new Rejection('METHOD_UNKNOWN', `the gateway exposes no method ${name}`, 404);
+    if (isServed && this.mayReturn(name)) throw new Rejection('NO_WORKER', `no worker serves ${name}`);
+    if (isServed) return undefined;
+    if (!this.lastSeen.has(name)) throw new Rejection('NO_WORKER', `no worker serves ${service}`);
+    return this.lastSeen.get(name);
+  }
+
+  /** During a deploy, the only worker with a new method may be restarting. */
+  private mayReturn(name: string): boolean {
+    if (!this.lastSeen.has(name)) return false;
+    const sinceMs = this.missingSinceMs.get(name) ?? systemClock.nowMs();
+    this.missingSinceMs.set(name, sinceMs);
+    return systemClock.nowMs() - sinceMs < RESTART_MS_MAX;
   }
 
   private addName(name: string): void {
@@ -56,6 +91,8 @@ export class Exposure {
     }
   }
 }
+
+const RESTART_MS_MAX = 60_000;
 
 function checkPublic(name: string): string {
   if (name.startsWith(INTERNAL_PREFIX)) throw invalid(`has ${name}, which is internal and cannot be exposed`);

@@ -1,13 +1,19 @@
+import { RpcError } from '../base/index.js';
 import type { ClusterClient } from '../client/index.js';
-import type { CallContext, MethodRef } from '../rpc/index.js';
+import { type CallContext, type MethodRef, RESUME_HEADER, USER_HEADER } from '../rpc/index.js';
+import { ENVELOPES_TYPE } from './browser/envelope.js';
 import { stringifyMessage } from './browser/json-form.js';
-import { errorResponse, Rejection } from './errors.js';
+import { errorResponse, Rejection, statusOf } from './errors.js';
+import { END_ID, EventIds, lastEventId } from './event-id.js';
 import { HttpExchange } from './exchange.js';
 import { Exposure } from './exposure.js';
+import { Envelopes, EVENTS_TYPE, Events, interruptedEvent } from './framing.js';
+import { JobRoutes } from './job-routes.js';
 import { type GatewayOptions, type GatewaySettings, readSettings } from './options.js';
 import { admitOrigin } from './origin.js';
-import { ENVELOPES, EVENTS, endedResponse, streamResponse } from './reply-stream.js';
-import { type Format, formatOf, readInput, readInputs } from './request-body.js';
+import { endedResponse, streamResponse } from './reply-stream.js';
+import { acceptsEvents, type Format, formatOf, mediaTypeOf, readInput, readInputs } from './request-body.js';
+import { wholeResponse } from './response-body.js';
 
 export type FetchHandler = (request: Request) => Promise<Response>;
 
@@ -20,34 +26,35 @@ export type FetchHandler = (request: Request) => Promise<Response>;
 export function createGateway(client: ClusterClient, options: GatewayOptions): FetchHandler {
   const settings = readSettings(options);
   const exposure = new Exposure(client, settings.services);
+  const jobs = new JobRoutes(client, exposure, settings.jobs);
   return async (request) => {
     if (typeof request?.headers?.get !== 'function') {
       throw new TypeError('the gateway takes a Fetch Request; for node:http or Express, use toNodeListener(gateway)');
     }
-    const exchange = new HttpExchange(request, settings.logger);
-    let format: Format | undefined;
+    const exchange = new HttpExchange(request, settings);
     try {
       const url = new URL(request.url);
       admitOrigin(request, url, settings, exchange.headers);
-      if (request.method === 'OPTIONS') {
-        exchange.release();
-        return new Response(null, { status: 204, headers: exchange.headers });
-      }
+      if (request.method === 'OPTIONS') return noContent(exchange);
+      const job = jobs.serve(exchange, url, (name) => callHeaders(request, name, settings));
+      if (job !== undefined) return await job;
       const method = exposure.find(...namesOf(url, settings.prefix));
-      format = formatOf(request, method.definition);
-      return await respond({ client, request, method, format, exchange, settings });
+      exchange.method = method.name;
+      const call = { client, method, format: formatOf(request, method.definition), exchange };
+      if (method.definition.kind !== 'serverStream') return await respond(call);
+      return await respondWithStream(call, exposure.isDefined(method.name));
     } catch (thrown) {
       const error = exchange.failure(thrown);
       exchange.end();
-      // Connect's streaming clients read an error only from the end of a stream.
-      return format === 'connect' ? endedResponse(exchange, [], error) : errorResponse(error, exchange.headers);
+      return failedResponse(exchange, error);
     }
   };
 }
 
 /**
- * Returns the user that a gateway's `authenticate` returned for this call. HTTP clients cannot set it. Any node that
- * may call the method directly can, so grant that permission only to nodes that you trust.
+ * Returns the user that a gateway's `authenticate` returned for this call, or for the call whose `context.client` made it.
+ * HTTP clients cannot set it. Any node that may call the method directly can, so grant that permission
+ * only to nodes that you trust.
  */
 export function userOf({ headers }: Pick<CallContext, 'headers'>): string | undefined {
   return headers[USER_HEADER];
@@ -61,30 +68,86 @@ function namesOf({ pathname }: URL, prefix: string): [service: string, method: s
 
 interface GatewayCall {
   readonly client: ClusterClient;
-  readonly request: Request;
   readonly method: MethodRef;
   readonly format: Format;
   readonly exchange: HttpExchange;
-  readonly settings: GatewaySettings;
 }
 
-async function respond({ client, request, method, format, exchange, settings }: GatewayCall): Promise<Response> {
-  const { kind } = method.definition;
-  const { headers, input } = await exchange.prepare(async () => {
-    const headers = await callHeaders(request, method.name, settings);
-    if (kind !== 'clientStream') return { headers, input: await readInput(request, format, settings) };
-    return { headers, input: abortOnError(readInputs(request, format, settings), exchange) };
-  });
-  const result = client[kind](method, input as never, exchange.callOptions(headers, settings.responseHeaders));
-  if (kind === 'serverStream') {
-    return streamResponse(exchange, format === 'connect' ? ENVELOPES : EVENTS, result as AsyncIterable<unknown>);
-  }
-  const reply = await result;
+/** Serves a unary call or a client stream. */
+async function respond({ client, method, format, exchange }: GatewayCall): Promise<Response> {
+  const isUpload = method.definition.kind === 'clientStream';
+  const { headers, input } = await exchange.prepare(async () => ({
+    headers: await callHeaders(exchange.request, method.name, exchange.settings),
+    input: isUpload ? undefined : await readInput(exchange, format),
+  }));
+  const reply = isUpload
+    ? await client.clientStream(method, uploadOf(exchange, format), exchange.uploadOptions(headers, client.timeoutMs))
+    : await client.unary(method, input, exchange.callOptions(headers));
   exchange.release();
   if (format === 'connect') return endedResponse(exchange, [reply]);
-  for (const [name, value] of exchange.replyHeaders) exchange.headers.set(name, value);
-  exchange.headers.set('content-type', 'application/json');
-  return new Response(stringifyMessage(reply), { headers: exchange.headers });
+  return wholeResponse(exchange, 'application/json', Buffer.from(stringifyMessage(reply)));
+}
+
+/** @param isDefined false if the method is exposed by name, so that only the worker knows its `resume` */
+async function respondWithStream(call: GatewayCall, isDefined: boolean): Promise<Response> {
+  const { client, method, format, exchange } = call;
+  const { request, settings } = exchange;
+  const needsPositions = !isDefined && format === 'query';
+  const hasIds = needsPositions || (format === 'query' && method.definition.resume !== undefined);
+  if (format !== 'query' && request.headers.get('last-event-id')) {
+    throw new Rejection('INPUT_INVALID', 'last-event-id resumes only a GET: send the input as ?message=');
+  }
+  const id = hasIds ? lastEventId(request) : undefined;
+  // This status stops an `EventSource`.
+  if (id === END_ID) return noContent(exchange);
+  const resumed = (first: unknown): unknown => (id === undefined ? first : new EventIds(first).inputOf(id));
+  const { headers, input } = await exchange.prepare(async () => {
+    const authenticate = () => callHeaders(request, method.name, settings);
+    if (id === undefined) return { headers: await authenticate(), input: await readInput(exchange, format) };
+    const first = await readInput(exchange, format);
+    return { headers: await withMessage(request, resumed(first), authenticate), input: first };
+  });
+  const framing = format === 'connect' ? new Envelopes(exchange) : new Events(exchange, method, input);
+  const isResumed = framing.reconnects && (hasIds || format === 'connect');
+  if (isResumed) headers[RESUME_HEADER] = needsPositions ? method.name : '';
+  // Without workers, a subscription waits in the queue, where an autoscaler sees it. At capacity it fails instead.
+  const waitForReady = framing.reconnects && client.advertised(method.name) === undefined;
+  const options = Object.assign(exchange.callOptions(headers), { waitForReady, pausesHandler: true });
+  return streamResponse(exchange, framing, client.serverStream(method, resumed(input), options));
+}
+
+/**
+ * An event id can replace any part of the input, so `authenticate` must see the message that the handler will get. It also needs
+ * the framework's own request object, which may carry a session.
+ */
+async function withMessage<T>(request: Request, message: unknown, authenticate: () => Promise<T>): Promise<T> {
+  const changed = new URL(request.url);
+  changed.searchParams.set('message', stringifyMessage(message));
+  Object.defineProperty(request, 'url', { value: changed.href, configurable: true });
+  return await authenticate().finally(() => Reflect.deleteProperty(request, 'url'));
+}
+
+function failedResponse(exchange: HttpExchange, error: RpcError): Response {
+  const { request } = exchange;
+  const status = statusOf(error);
+  const mayRecover = [429, 500, 503, 504].includes(status);
+  // The headers of a handler that has crashed were meant for its reply.
+  if (error.reason !== 'APPLICATION') exchange.received = {};
+  // Connect's streaming clients read an error only from the end of a stream, unless the request is not a stream at all.
+  if (mediaTypeOf(request) === ENVELOPES_TYPE && status !== 405 && status !== 415) {
+    const isRetried = mayRecover && new Envelopes(exchange).reconnects;
+    return endedResponse(exchange, [], isRetried ? error.copy({ retryable: true }) : error);
+  }
+  // An `EventSource` never reconnects after a status other than 200.
+  if (request.method === 'GET' && acceptsEvents(request) && mayRecover) {
+    return wholeResponse(exchange, EVENTS_TYPE, interruptedEvent(error));
+  }
+  return errorResponse(error, exchange.finalHeaders());
+}
+
+function noContent(exchange: HttpExchange): Response {
+  exchange.release();
+  return new Response(null, { status: 204, headers: exchange.headers });
 }
 
 /** Authenticates the request, and returns the headers for the handler. */
@@ -99,7 +162,13 @@ async function callHeaders(
     if (value !== null) headers[name] = value;
   }
   if (settings.authenticate === undefined) return headers;
-  const user = await settings.authenticate(request, method);
+  let user: unknown;
+  try {
+    user = await settings.authenticate(request, method);
+  } catch (thrown) {
+    // Here this reason concerns the user, not a certificate.
+    if (!(thrown instanceof RpcError && thrown.reason === 'UNAUTHENTICATED')) throw thrown;
+  }
   if (!user) throw new Rejection('UNAUTHENTICATED', 'the request has no valid credentials');
   if (typeof user !== 'string') throw new TypeError(`authenticate must return a string, not a ${typeof user}`);
   headers[USER_HEADER] = user;
@@ -107,9 +176,9 @@ async function callHeaders(
 }
 
 /** A truncated body cancels the call, so that the handler does not mistake partial input for complete input. */
-async function* abortOnError(inputs: AsyncIterable<unknown>, exchange: HttpExchange): AsyncGenerator<unknown> {
+async function* uploadOf(exchange: HttpExchange, format: Format): AsyncGenerator<unknown> {
   try {
-    yield* inputs;
+    yield* readInputs(exchange, format);
   } catch (thrown) {
     const { reason, message, status } = thrown as Rejection;
     exchange.abort(new Rejection(reason, message, status, true));
@@ -118,4 +187,3 @@ async function* abortOnError(inputs: AsyncIterable<unknown>, exchange: HttpExcha
 }
 
 const PATH = /^\/([\w.]+)\/(\w+)$/;
-const USER_HEADER = 'flotilla-user';

@@ -1,16 +1,31 @@
-import { type Logger, OPTION, OptionReader, type OptionRule, parseSize, SIZE_FORMS, type Size } from '../base/index.js';
+import {
+  DURATION_FORMS,
+  type Duration,
+  type Logger,
+  OPTION,
+  OptionReader,
+  type OptionRule,
+  parseDuration,
+  parseSize,
+  SIZE_FORMS,
+  type Size,
+} from '../base/index.js';
 import { standardLogger } from '../system/index.js';
 import type { Exposed } from './exposure.js';
 
 export interface GatewayOptions {
   /** What HTTP clients may call. Nothing else is exposed. */
   readonly services: readonly Exposed[];
+  /** The exposed methods, as `service.method`, that `Prefer: respond-async` submits as durable jobs. Default: none. */
+  readonly jobs?: readonly string[] | undefined;
   /**
    * Runs before the body is read, and returns the user, which handlers get from `userOf(context)`. Without a user the
    * call fails with `UNAUTHENTICATED`; throw an `RpcError` for another code. `method` is `service.method`. Default: all
    * calls are admitted, and have no user.
    */
   readonly authenticate?: ((request: Request, method: string) => User | Promise<User>) | undefined;
+  /** Returns the key by which queued calls are served round-robin, such as the user's tenant. Default: the user. */
+  readonly fairnessKey?: ((request: Request, user: string | undefined) => string | null | undefined) | undefined;
   /** The path before `/SERVICE/METHOD`, such as `/rpc`, unless the framework removes it. Default: none. */
   readonly prefix?: string | undefined;
   /** Host names that the gateway serves besides `localhost` and IP addresses; `*` allows all. Prevents DNS rebinding. */
@@ -25,6 +40,15 @@ export interface GatewayOptions {
   readonly messageBytesMax?: Size | undefined;
   /** Maximum size of the body that feeds a client stream. Default 64 MiB. */
   readonly uploadBytesMax?: Size | undefined;
+  /** The longest silence on a stream of events or of the browser client. Keep it below the proxy's timeout. Default 15 s. */
+  readonly keepAliveMs?: Duration | undefined;
+  /**
+   * How long `authenticate` may take, and an HTTP client may send or read nothing of a body. A reader gets it once per 512 KiB
+   * sent, at most 8 times, because socket buffers hide its progress. Default 60 s.
+   */
+  readonly stallTimeoutMs?: Duration | undefined;
+  /** Abort it at shutdown. Subscriptions then reconnect, to another gateway; other calls may finish. */
+  readonly drainSignal?: AbortSignal | undefined;
   /** Receives the errors whose messages are withheld from HTTP clients. Default: `standardLogger`. */
   readonly logger?: Logger | undefined;
 }
@@ -40,7 +64,9 @@ export function readSettings(given: GatewayOptions) {
   const options = READER.readStrictly(given);
   return {
     services: READER.argument('services', options.services),
+    jobs: options.jobs ?? [],
     authenticate: options.authenticate,
+    fairnessKey: options.fairnessKey,
     prefix: options.prefix ?? '',
     hosts: options.hosts ?? [],
     origins: options.origins ?? [],
@@ -48,6 +74,9 @@ export function readSettings(given: GatewayOptions) {
     responseHeaders: options.responseHeaders ?? [],
     messageBytesMax: Number(options.messageBytesMax ?? 2 ** 20),
     uploadBytesMax: Number(options.uploadBytesMax ?? 64 * 2 ** 20),
+    keepAliveMs: Number(options.keepAliveMs ?? 15_000),
+    stallTimeoutMs: Number(options.stallTimeoutMs ?? 60_000),
+    drainSignal: options.drainSignal,
     logger: options.logger ?? standardLogger(),
   };
 }
@@ -65,6 +94,10 @@ const SIZE: OptionRule = {
   expected: SIZE_FORMS,
   parse: (value) => (parseSize(value) > 0 ? parseSize(value) : undefined),
 };
+const DURATION: OptionRule = {
+  expected: `above 0 and at most 24 hours (${DURATION_FORMS})`,
+  parse: (value) => (parseDuration(value) > 0 && parseDuration(value) <= 86_400_000 ? parseDuration(value) : undefined),
+};
 const HEADER_NAMES = listOf('header names that do not begin with flotilla- or connect-', (name) =>
   /^(?!flotilla-|connect-)[a-z\d][\w-]*$/.test(name),
 );
@@ -74,7 +107,15 @@ const RULES = {
     expected: 'a list with at least one service',
     parse: (value) => (Array.isArray(value) && value.length > 0 ? value : undefined),
   },
+  jobs: {
+    expected: 'a list of full method names, such as videos.transcode',
+    parse: (value) =>
+      Array.isArray(value) && value.every((name) => typeof name === 'string' && /^\w+(?:\.\w+)+$/.test(name))
+        ? value
+        : undefined,
+  },
   authenticate: OPTION.callback,
+  fairnessKey: OPTION.callback,
   prefix: {
     expected: 'a path such as /rpc',
     parse: (value) => (typeof value === 'string' ? /^((?:\/[\w.~-]+)*)\/?$/.exec(value)?.[1] : undefined),
@@ -87,6 +128,9 @@ const RULES = {
   responseHeaders: HEADER_NAMES,
   messageBytesMax: SIZE,
   uploadBytesMax: SIZE,
+  keepAliveMs: DURATION,
+  stallTimeoutMs: DURATION,
+  drainSignal: OPTION.signal,
   logger: {
     expected: 'a logger',
     parse: (value) => (typeof (value as Logger).warn === 'function' ? value : undefined),

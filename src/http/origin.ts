@@ -25,9 +25,11 @@ export function admitOrigin(
     const isListed = origins.includes(origin);
     response.set('access-control-allow-origin', isListed ? origin : '*');
     if (isListed) response.set('access-control-allow-credentials', 'true');
-    response.set('access-control-expose-headers', ['retry-after', ...responseHeaders].join(', '));
+    const ofJobs = settings.jobs.length > 0 ? ['location', 'preference-applied'] : [];
+    response.set('access-control-expose-headers', ['retry-after', ...ofJobs, ...responseHeaders].join(', '));
     if (method !== 'OPTIONS') return;
     response.set('access-control-allow-headers', headers.get('access-control-request-headers') ?? '');
+    if (settings.jobs.length > 0) response.set('access-control-allow-methods', 'DELETE');
     response.set('access-control-max-age', '600');
   } else if (!isSameOrigin(headers.get('sec-fetch-site'), origin, host)) {
     throw new Rejection(

@@ -1,9 +1,9 @@
 import { messageOf, RpcError } from '../base/index.js';
 import type { MethodDefinition } from '../rpc/index.js';
-import { chunksOf, readEnvelopes } from './browser/envelope.js';
-import { parseMessage } from './browser/json-form.js';
+import { ENVELOPES_TYPE, readEnvelopes } from './browser/envelope.js';
 import { Rejection } from './errors.js';
-import type { GatewaySettings } from './options.js';
+import type { HttpExchange } from './exchange.js';
+import { decodeText, parseRequestJson } from './request-json.js';
 
 /** How a request carries its messages. A server stream responds to `json` and `query` with server-sent events. */
 export type Format = 'json' | 'query' | 'connect' | 'lines' | 'bytes';
@@ -14,75 +14,98 @@ export type Format = 'json' | 'query' | 'connect' | 'lines' | 'bytes';
  *
  * @throws RpcError `KIND_MISMATCH`, `MESSAGE_UNDECODABLE`, `METHOD_UNKNOWN`
  */
-export function formatOf({ method, headers }: Request, { kind, idempotent }: MethodDefinition): Format {
+export function formatOf(request: Request, { kind, idempotent }: MethodDefinition): Format {
+  const { method, headers } = request;
   if (kind === 'bidiStream') throw new Rejection('METHOD_UNKNOWN', 'the gateway serves no bidirectional streams');
-  const isEvents = kind === 'serverStream' && /\btext\/event-stream\b/i.test(headers.get('accept') ?? '');
+  const isEvents = kind === 'serverStream' && acceptsEvents(request);
   if (method === 'GET' && isEvents && idempotent === true) return 'query';
   if (method !== 'POST') {
     const message = 'use POST; GET needs an idempotent server stream and the header accept: text/event-stream';
     throw new Rejection('KIND_MISMATCH', message, 405);
   }
-  for (const name of ['content-encoding', 'connect-content-encoding']) {
-    if ((headers.get(name) ?? 'identity') === 'identity') continue;
-    throw new Rejection('METHOD_UNKNOWN', `${name} must be identity: the gateway accepts no compressed requests`);
+  // Otherwise `authenticate` or a proxy could check one message while the handler gets another.
+  if (kind === 'serverStream' && new URL(request.url).searchParams.has('message')) {
+    throw new Rejection('INPUT_INVALID', 'a POST has its message in the body, not in the query');
   }
-  const type = (headers.get('content-type') ?? '').toLowerCase().replace(/\s*;\s*charset="?utf-?8"?$/, '');
+  checkEncoding(headers);
+  const type = mediaTypeOf(request);
   if (type === 'application/json' && (kind === 'unary' || isEvents)) return 'json';
-  if (type === 'application/connect+json' && kind !== 'unary') return 'connect';
-  if (type === 'application/x-ndjson' && kind === 'clientStream') return 'lines';
+  if (type === ENVELOPES_TYPE && kind !== 'unary') return 'connect';
+  if (LINES_TYPE.test(type) && kind === 'clientStream') return 'lines';
   if (type === 'application/octet-stream' && kind === 'clientStream') return 'bytes';
   throw new Rejection('KIND_MISMATCH', `the content-type of a ${kind} method is ${CONTENT_TYPES[kind]}`, 415);
 }
 
+export function acceptsEvents({ headers }: Request): boolean {
+  return /\btext\/event-stream\b/i.test(headers.get('accept') ?? '');
+}
+
+/** The content type without its parameters. */
+export function mediaTypeOf({ headers }: Request): string {
+  // A browser takes the last of several types when it decides about a preflight, so a list must match nothing.
+  return (headers.get('content-type') ?? '')
+    .replace(/;[^,]*/g, '')
+    .trim()
+    .toLowerCase();
+}
+
+function checkEncoding(headers: Headers): void {
+  for (const name of ['content-encoding', 'connect-content-encoding']) {
+    if ((headers.get(name) ?? 'identity') === 'identity') continue;
+    throw new Rejection('METHOD_UNKNOWN', `${name} must be identity: the gateway accepts no compressed requests`);
+  }
+  if (/;\s*charset=(?!"?(?:utf-?8|us-ascii|binary)\b)/i.test(headers.get('content-type') ?? '')) {
+    throw new Rejection('KIND_MISMATCH', 'the charset of the content-type must be utf-8', 415);
+  }
+}
+
 /** Reads the input of a unary call or a server stream. A missing one is `{}`, as for `flotilla call`. */
-export async function readInput(
-  request: Request,
-  format: Format,
-  { messageBytesMax }: GatewaySettings,
-): Promise<unknown> {
+export async function readInput(exchange: HttpExchange, format: Format): Promise<unknown> {
+  const { messageBytesMax } = exchange.settings;
   try {
-    if (format === 'query') {
-      const text = new URL(request.url).searchParams.get('message') || '{}';
-      checkSize(Buffer.byteLength(text), messageBytesMax, 'message');
-      return parseMessage(text);
-    }
+    if (format === 'query') return queryInput(new URL(exchange.request.url), messageBytesMax);
     if (format === 'json') {
       const chunks: Uint8Array[] = [];
-      for await (const chunk of readUpToLimit(request, messageBytesMax, 'message')) chunks.push(chunk);
-      return parseMessage(UTF8.decode(Buffer.concat(chunks)) || '{}');
+      for await (const chunk of readUpToLimit(exchange, messageBytesMax, 'message')) chunks.push(chunk);
+      return parseRequestJson(decodeText(Buffer.concat(chunks)) || '{}');
     }
     const messages: unknown[] = [];
-    for await (const message of decodeEnvelopes(chunksOf(request.body), messageBytesMax)) {
+    for await (const message of decodeEnvelopes(exchange.body(), messageBytesMax)) {
       if (messages.push(message) > 1) break;
     }
-    if (messages.length !== 1) throw new TypeError('a server stream takes exactly one message');
+    // Connect and gRPC report a wrong number of messages as unimplemented.
+    if (messages.length !== 1) throw new Rejection('METHOD_UNKNOWN', 'a server stream takes exactly one message');
     return messages[0];
   } catch (error) {
-    throw undecodable(error);
+    throw undecodable(error, 'the request');
   }
 }
 
 /** The inputs of a client stream. The body is read only as fast as the worker consumes them. */
-export async function* readInputs(
-  request: Request,
-  format: Format,
-  settings: GatewaySettings,
-): AsyncGenerator<unknown> {
-  const { messageBytesMax, uploadBytesMax } = settings;
-  const chunks = readUpToLimit(request, uploadBytesMax, 'upload');
+export async function* readInputs(exchange: HttpExchange, format: Format): AsyncGenerator<unknown> {
+  const { messageBytesMax, uploadBytesMax } = exchange.settings;
+  const chunks = readUpToLimit(exchange, uploadBytesMax, 'upload');
   try {
     if (format === 'connect') yield* decodeEnvelopes(chunks, messageBytesMax);
     else if (format === 'lines') yield* lines(chunks, messageBytesMax);
     else yield* splitChunks(chunks);
   } catch (error) {
-    throw undecodable(error);
+    throw undecodable(error, 'the request');
   }
 }
 
-async function* readUpToLimit(request: Request, bytesMax: number, what: Limited): AsyncGenerator<Uint8Array> {
-  checkSize(Number(request.headers.get('content-length')), bytesMax, what);
+function queryInput({ search, searchParams }: URL, bytesMax: number): unknown {
+  const text = searchParams.get('message') || '{}';
+  checkSize(Buffer.byteLength(text), bytesMax, 'message');
+  // `URLSearchParams` replaces invalid bytes.
+  if (text.includes('\ufffd') && !/%ef%bf%bd/i.test(search)) throw new TypeError('the query is not valid UTF-8');
+  return parseRequestJson(text);
+}
+
+async function* readUpToLimit(exchange: HttpExchange, bytesMax: number, what: Limited): AsyncGenerator<Uint8Array> {
+  checkSize(Number(exchange.request.headers.get('content-length')), bytesMax, what);
   let bytes = 0;
-  for await (const chunk of chunksOf(request.body)) {
+  for await (const chunk of exchange.body()) {
     bytes += chunk.length;
     checkSize(bytes, bytesMax, what);
     yield chunk;
@@ -90,31 +113,46 @@ async function* readUpToLimit(request: Request, bytesMax: number, what: Limited)
 }
 
 async function* decodeEnvelopes(chunks: AsyncIterable<Uint8Array>, bytesMax: number): AsyncGenerator<unknown> {
-  for await (const { flags, text } of readEnvelopes(chunks, (bytes) => checkSize(bytes, bytesMax, 'message'))) {
-    if (flags !== 0) throw new TypeError(`an envelope has the flags ${flags} instead of 0`);
-    yield parseMessage(text);
+  let number = 1;
+  try {
+    for await (const { flags, text } of readEnvelopes(chunks, (bytes) => checkSize(bytes, bytesMax, 'message'))) {
+      if (flags !== 0) throw new TypeError(`its envelope has the flags ${flags} instead of 0`);
+      yield parseRequestJson(text);
+      number += 1;
+    }
+  } catch (error) {
+    throw undecodable(error, `message ${number}`);
   }
 }
 
 async function* lines(chunks: AsyncIterable<Uint8Array>, bytesMax: number): AsyncGenerator<unknown> {
   let parts: Uint8Array[] = [];
   let bytes = 0;
+  let number = 1;
   const takeLine = (): unknown[] => {
-    const text = UTF8.decode(Buffer.concat(parts)).trim();
-    parts = [];
-    bytes = 0;
-    return text === '' ? [] : [parseMessage(text)];
+    try {
+      const text = decodeText(Buffer.concat(parts)).trim();
+      parts = [];
+      bytes = 0;
+      return text === '' ? [] : [parseRequestJson(text)];
+    } catch (error) {
+      throw undecodable(error, `line ${number}`);
+    }
+  };
+  const append = (part: Uint8Array): void => {
+    bytes += part.length;
+    checkSize(bytes, bytesMax, 'message', `line ${number}`);
+    parts.push(part);
   };
   for await (const chunk of chunks) {
-    for (let start = 0; start < chunk.length; ) {
-      const newline = chunk.indexOf(0x0a, start);
-      const end = newline < 0 ? chunk.length : newline;
-      bytes += end - start;
-      checkSize(bytes, bytesMax, 'message');
-      if (end > start) parts.push(chunk.subarray(start, end));
+    let start = 0;
+    for (let end = chunk.indexOf(0x0a); end >= 0; end = chunk.indexOf(0x0a, start)) {
+      if (end > start) append(chunk.subarray(start, end));
+      if (bytes > 0) yield* takeLine();
       start = end + 1;
-      if (newline >= 0 && bytes > 0) yield* takeLine();
+      number += 1;
     }
+    if (start < chunk.length) append(chunk.subarray(start));
   }
   yield* takeLine();
 }
@@ -128,18 +166,18 @@ async function* splitChunks(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<U
 
 type Limited = 'message' | 'upload';
 
-function checkSize(bytes: number, bytesMax: number, what: Limited): void {
+function checkSize(bytes: number, bytesMax: number, what: Limited, subject = `the ${what}`): void {
   if (bytes > bytesMax) {
-    throw new Rejection('MESSAGE_TOO_LARGE', `the ${what} exceeds the gateway's ${what}BytesMax of ${bytesMax}`, 413);
+    throw new Rejection('MESSAGE_TOO_LARGE', `${subject} exceeds the gateway's ${what}BytesMax of ${bytesMax}`, 413);
   }
 }
 
-function undecodable(error: unknown): RpcError {
+function undecodable(error: unknown, subject: string): RpcError {
   if (error instanceof RpcError) return error;
-  return new Rejection('MESSAGE_UNDECODABLE', `the request cannot be read: ${messageOf(error)}`);
+  return new Rejection('MESSAGE_UNDECODABLE', `${subject} cannot be read: ${messageOf(error)}`);
 }
 
-const UTF8 = new TextDecoder('utf-8', { fatal: true });
+const LINES_TYPE = /^application\/(?:x-)?(?:ndjson|jsonl|jsonlines)$/;
 const PIECE_BYTES = 64 * 1024;
 const CONTENT_TYPES = {
   unary: 'application/json',

@@ -24,6 +24,7 @@ export type {
   TxnOperation,
   TxnOperationResult,
 } from './client/transaction.js';
+export { txnCommandOf } from './client/transaction.js';
 export { type MetadataEvent, type MetadataEventBatch, MetadataWatch, type WatchKeysOptions } from './client/watch.js';
 export { levelPut } from './machine/cluster-level.js';
 export { ClusterTime } from './machine/cluster-time.js';
@@ -53,6 +54,7 @@ export {
   contains,
   isLongerThanKeys,
   isSingleKey,
+  JOB_KEYS,
   type KeyRange,
   type KeyValue,
   overlap,

@@ -1,5 +1,5 @@
 import type { LoopMeter } from '../base/index.js';
-import { countersOf, durations, type Metric, type Sample, single } from '../observability/index.js';
+import { countersOf, durations, type Metric, type Sample, single, sizes } from '../observability/index.js';
 import type { MethodLatency, RpcServer } from '../rpc/index.js';
 import type { NodeEndpoint, TrafficClass } from '../transport/index.js';
 import type { NodeRuntime } from './runtime.js';
@@ -27,10 +27,12 @@ export function commonMetrics(runtime: NodeRuntime, role: string): Metric[] {
 /** The metrics of the calls that a server handles. */
 export function serverMetrics(server: RpcServer): Metric[] {
   const inFlight = CLASSES.map((name): Sample => ({ labels: { class: name }, value: server.inFlightOf(name) }));
+  const batches = server.methods.batchSizes().map(({ method, sizes: latency }) => ({ labels: { method }, latency }));
   return [
     { name: 'calls_in_flight', type: 'gauge', help: 'Calls whose handler has not finished.', samples: inFlight },
     single('gauge', 'connections', 'Open client connections.', server.connectionCount),
     callDurations('server_call_duration_seconds', 'Duration of served calls.', server.methods.latencies()),
+    ...(batches.length === 0 ? [] : [sizes('server_batch_calls', 'Calls per batch of a batched method.', batches)]),
     ...countersOf(server.counters),
   ];
 }

@@ -13,6 +13,8 @@ export interface NodeView extends MeasuredNode {
   status(): unknown;
   /** A short reason why the node cannot serve; `undefined` while it can. */
   notReady(): string | undefined;
+  /** A short reason why the node needs a restart. @internal */
+  notLive?(): string | undefined;
 }
 
 /** Pages that a node adds to its endpoint. */
@@ -160,7 +162,7 @@ async function answerTo(options: AnswerContext, request: IncomingMessage): Promi
   if (rejection !== undefined) return { status: rejection.status, type: TEXT, body: `${rejection.why}\n` };
   switch (path) {
     case '/livez':
-      return health(undefined);
+      return health(node.notLive?.());
     case '/readyz':
     case '/healthz':
       return health(node.notReady());

@@ -11,7 +11,8 @@ export function toPlain(value: unknown): unknown {
   if (typeof value !== 'object' || value === null || isDate(value)) return value;
   if (value instanceof Uint8Array)
     return Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString('base64');
-  if (Array.isArray(value)) return value.map(toPlain);
+  // Arrays, typed arrays, sets, and maps as their entries.
+  if (Symbol.iterator in value) return Array.from(value as Iterable<unknown>, toPlain);
   // `Object.fromEntries` defines properties instead of assigning them, so a key "__proto__" is copied like any other.
   return Object.fromEntries(Object.entries(value).map(([key, entry]) => [key, toPlain(entry)]));
 }

@@ -69,6 +69,17 @@ export const renewRequestSchema = v.object({
 export const setStateRequestSchema = v.object({ ...keyEntries, state: stateSchema });
 export const workerKeySchema = v.object(keyEntries);
 
+const queueSchema = v.object({
+  method: v.pipe(v.string(), v.minLength(1), v.maxLength(255)),
+  waiting: countSchema,
+  oldestWaitMs: durationSchema,
+  busySlots: countSchema,
+});
+const tagQueueSchema = v.object({
+  ...queueSchema.entries,
+  tag: v.pipe(v.string(), v.maxLength(LIMITS.workerTagsBytesMax)),
+});
+
 /** The failures that a client has seen since its last report. */
 const reportEntries = {
   /** Methods that no worker serves, with the number of calls. */
@@ -80,20 +91,9 @@ const reportEntries = {
   /** Workers that get no calls from this client for a while. */
   ejected: v.pipe(v.array(nodeIdSchema), v.maxLength(64), v.readonly()),
   /** The sender's calls that wait for a slot or have one, now. A director sends the sums of its clients to the other directors. */
-  queues: v.optional(
-    v.pipe(
-      v.array(
-        v.object({
-          method: v.pipe(v.string(), v.minLength(1), v.maxLength(255)),
-          waiting: countSchema,
-          oldestWaitMs: durationSchema,
-          busySlots: countSchema,
-        }),
-      ),
-      v.maxLength(256),
-      v.readonly(),
-    ),
-  ),
+  queues: v.optional(v.pipe(v.array(queueSchema), v.maxLength(256), v.readonly())),
+  /** The same for the calls whose filter requires a tag. */
+  tagQueues: v.optional(v.pipe(v.array(tagQueueSchema), v.maxLength(256), v.readonly())),
 };
 export const clientReportSchema = v.config(v.object(reportEntries), { abortEarly: true });
 

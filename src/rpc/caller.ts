@@ -9,6 +9,7 @@ import {
   type MethodDefinition,
   type Methods,
   methodName,
+  methodNames,
   type Service,
 } from './service.js';
 
@@ -39,7 +40,7 @@ export interface CallOptions {
   readonly compress?: boolean | number | undefined;
   /** The context of the handler that makes this call. The call ends at its deadline, and is cancelled when it ends. */
   readonly context?: CallContext | undefined;
-  /** Called with the headers of the reply. */
+  /** Called with the headers of the reply, and with those of each attempt whose handler has failed. */
   readonly onHeaders?: ((headers: Headers) => void) | undefined;
   /**
    * Called with the connection that carries the call, for each attempt. The channel may use another one for its next calls.
@@ -47,6 +48,13 @@ export interface CallOptions {
    * @internal
    */
   readonly onCarrier?: ((carrier: Carrier) => void) | undefined;
+  /**
+   * For a stream whose reader may stall: pauses the handler instead of leaving its replies unread. Those would fill the QUIC
+   * connection's window and block its other streams. Each pause costs a round trip.
+   *
+   * @internal
+   */
+  readonly pausesHandler?: boolean | undefined;
 }
 
 /** The connection of a call. */
@@ -74,8 +82,13 @@ export interface ClusterCallOptions extends CallOptions {
    * more load.
    */
   readonly hedgeAfterMs?: number | undefined;
-  /** The key of the `consistentHash` strategy. */
+  /** Selects the worker by consistent hashing, under every built-in strategy. */
   readonly hashKey?: string | undefined;
+  /**
+   * The tenant or user for whom the call is made, at most 256 characters. Within a priority, queued calls are served
+   * round-robin by key. Default: the key of `context`. The empty string means no key.
+   */
+  readonly fairnessKey?: string | undefined;
 }
 
 /** What a {@link Caller} needs to know about a method. */
@@ -181,7 +194,7 @@ export function serviceClient<M extends Methods, Options extends CallOptions>(
   caller: Caller<Options>,
 ): ServiceClient<M, Options> {
   const client: Record<string, unknown> = {};
-  for (const name of Object.keys(service.methods)) client[name] = clientMethod(methodRef(service, name), caller);
+  for (const name of methodNames(service, 'service')) client[name] = clientMethod(methodRef(service, name), caller);
   return client as ServiceClient<M, Options>;
 }
 

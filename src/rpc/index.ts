@@ -32,6 +32,8 @@ export type { ChannelCounters, ChannelState } from './channel/connection-manager
 export type { ChannelOptions, RetryOptions } from './channel/options.js';
 export { CompleteRpcChannel as RpcChannel } from './channel/rpc-channel.js';
 export { checkReply } from './check-reply.js';
+export { fairnessKeyOf, NO_KEY } from './fairness-key.js';
+export { RESUME_HEADER, replyHeaderEntries, USER_HEADER } from './headers.js';
 export {
   type ClientInterceptor,
   type ClientInvoke,
@@ -44,12 +46,17 @@ export { ClassLatency, type ClassLatencySummary, MethodCalls, type MethodLatency
 export { BackgroundCompressor, type CompressionPolicy } from './messages/payload.js';
 export { isThenable, PendingAnswer } from './pending-answer.js';
 export { type BackoffOptions, backoffMs, RetryBudget } from './retry.js';
+export { ServerCall } from './server/connection-calls.js';
 export { asRejection } from './server/handler-error.js';
+export { type LocalCall, LocalCalls } from './server/local-calls.js';
 export type { ServerCounters, ServerLimits, ServerOptions } from './server/options.js';
 // The public subclass has the plain name. The package's bundle would number one of two classes with the same name.
 export { CompleteRpcServer as RpcServer } from './server/rpc-server.js';
 export {
   type AnyMethod,
+  type BatchContext,
+  type BatchSettings,
+  batched,
   bidiStream,
   type CallContext,
   clientStream,
@@ -61,6 +68,7 @@ export {
   INTERNAL_PREFIX,
   type InputOf,
   implement,
+  isLimited,
   type MethodDefinition,
   type MethodKind,
   type MethodOptions,
@@ -72,10 +80,12 @@ export {
   type UntypedHandler,
   unary,
 } from './service.js';
-export { isOwnerLost, isRedirect, redirectTarget, redirectTimeout } from './sharding.js';
+export { isMailboxFull, isRedirect, redirectTarget, redirectTimeout, redirectWaitMs } from './sharding.js';
 export { CallCarrier, silenceLimitMs, watchAnswer } from './silence.js';
 export {
   isSlotGrant,
+  KEYS_PER_REQUEST_MAX,
+  type KeyRequest,
   SLOT_HEADER,
   SLOTS_PER_MESSAGE_MAX,
   type SlotGrant,
@@ -84,6 +94,7 @@ export {
   SlotService,
 } from './slot-service.js';
 export { LANE_PAYLOAD_MAX } from './wire/frame.js';
+export { DIALECT } from './wire/marks.js';
 export {
   beginCapture,
   captureMessage,

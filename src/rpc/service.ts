@@ -3,7 +3,9 @@ import type { StandardSchemaV1 } from '@standard-schema/spec';
 import { FlotillaError } from '../base/errors/flotilla-error.js';
 import type { SocketAddress } from '../base/index.js';
 import { LIMITS } from '../base/limits.js';
+import { isError } from '../base/realms.js';
 import type { CallPeer } from './access-policy.js';
+import { isThenable } from './pending-answer.js';
 
 /** The kind of a method: how many messages the client and the server send. */
 export type MethodKind = 'unary' | 'serverStream' | 'clientStream' | 'bidiStream';
@@ -24,6 +26,12 @@ export interface MethodOptions<In, Out, RawIn = unknown, RawOut = unknown> {
    * the worker's definition applies. Default: no limit for the method.
    */
   readonly concurrency?: number;
+  /**
+   * Maximum number of concurrent calls with the same `fairnessKey`, a positive integer. Further calls wait. Each client
+   * enforces it across all workers, and each worker across all clients. The value in the worker's definition applies.
+   * Default: no limit.
+   */
+  readonly concurrencyPerKey?: number;
   /**
    * Whether the messages of a streaming method are compressed according to the settings of both sides. With false, only
    * a call that requests it is compressed. Use that for messages that are compressed already, or that must not be
@@ -48,8 +56,12 @@ export interface MethodDefinition<
   RawOut = unknown,
 > extends MethodOptions<In, Out, RawIn, RawOut> {
   readonly kind: Kind;
+  /** Set by {@link batched}. */
+  readonly batch?: BatchSettings;
   /** Set for Flotilla's own methods that carry application data. Their calls count against the application limits. */
   readonly forUsers?: boolean;
+  /** Set if a `ClusterClient` sends the calls to its director instead of a worker. @internal */
+  readonly isServedByDirectors?: boolean;
   /** Methods of a worker with the same group share their slots. @internal */
   readonly slotGroup?: string;
   /**
@@ -59,10 +71,20 @@ export interface MethodDefinition<
    * @internal
    */
   readonly shardOf?: (input: unknown) => number;
-  /** Returns the input with which a sharded stream continues after `last` at the next owner. @internal */
+  /** Set if a draining server admits its calls, because no other server could answer them. @internal */
+  readonly isServedWhileDraining?: boolean;
+  /** The option of {@link serverStream}, without its types. @internal */
   readonly resume?: (input: unknown, last: unknown) => unknown;
   /** The types of the messages. This field never has a value. */
   readonly types?: { readonly input: In; readonly output: Out };
+}
+
+/** How the calls of a {@link batched} method are grouped. */
+export interface BatchSettings {
+  /** Maximum number of calls in a batch, 1 to 1,024. */
+  readonly sizeMax: number;
+  /** How long a batch that is not full waits for more calls although it could start, in milliseconds. Default 0. */
+  readonly waitMs: number;
 }
 
 /** A method with any messages. */
@@ -82,11 +104,32 @@ export function unary<In, Out, RawIn = unknown, RawOut = unknown>(
   return { ...options, kind: 'unary' };
 }
 
+/**
+ * Defines a unary method whose handler gets the inputs of several calls as an array. It returns an array with an output or
+ * an `Error` for each. Callers make single calls.
+ *
+ * `concurrency` counts batches, and defaults to 1, or to one per thread or process. Calls that arrive while that many are
+ * running form the next batch.
+ */
+export function batched<In, Out, RawIn = unknown, RawOut = unknown>(
+  options: MethodOptions<In, Out, RawIn, RawOut> & Pick<BatchSettings, 'sizeMax'> & Partial<BatchSettings>,
+): MethodDefinition<'unary', In, Out, RawIn, RawOut> & { readonly batch: BatchSettings } {
+  const { sizeMax, waitMs = 0, ...others } = { ...options };
+  return { ...others, kind: 'unary', batch: { sizeMax, waitMs } };
+}
+
 /** Defines a method with one request and a stream of replies. */
 export function serverStream<In, Out, RawIn = unknown, RawOut = unknown>(
-  options: MethodOptions<In, Out, RawIn, RawOut> = {},
+  options: MethodOptions<In, Out, RawIn, RawOut> & {
+    /**
+     * Returns the input that continues the stream after its message `last`. Clients then reopen the stream after any transient
+     * error. It runs for each message and must not modify its arguments; `input` may be one of its earlier results. Default: an
+     * interrupted stream fails.
+     */
+    readonly resume?: (input: Accepted<RawIn, In>, last: Out) => Accepted<RawIn, In>;
+  } = {},
 ): MethodDefinition<'serverStream', In, Out, RawIn, RawOut> {
-  return { ...options, kind: 'serverStream' };
+  return { ...(options as MethodOptions<In, Out, RawIn, RawOut>), kind: 'serverStream' };
 }
 
 /** Defines a method with a stream of requests and one reply. */
@@ -115,7 +158,7 @@ export function bidiStream<In, Out, RawIn = unknown, RawOut = unknown>(
  * On the wire a method is called `service.method`.
  *
  * @throws FlotillaError `SERVICE_INVALID` when a name is not an identifier (dots are allowed in the service's name), or
- * a `concurrency` is not a positive integer
+ * a limit of a method is out of range
  */
 export function defineService<const M extends Methods>(name: string, methods: M): Service<M> {
   if (!SERVICE_NAME.test(name)) {
@@ -124,6 +167,9 @@ export function defineService<const M extends Methods>(name: string, methods: M)
       `service name ${JSON.stringify(name)} is not made of identifiers and dots`,
     );
   }
+  if (typeof methods !== 'object' || methods === null) {
+    throw new FlotillaError('SERVICE_INVALID', `service ${name} needs its methods, such as { run: unary() }`);
+  }
   for (const method of Object.keys(methods)) {
     if (!METHOD_NAME.test(method) || methodName(name, method).length > LIMITS.methodNameBytesMax) {
       throw new FlotillaError(
@@ -131,15 +177,53 @@ export function defineService<const M extends Methods>(name: string, methods: M)
         `method name ${JSON.stringify(method)} of service ${name} is not an identifier`,
       );
     }
-    const concurrency = methods[method]?.concurrency;
-    if (concurrency !== undefined && !(Number.isSafeInteger(concurrency) && concurrency > 0)) {
-      throw new FlotillaError(
-        'SERVICE_INVALID',
-        `concurrency of ${methodName(name, method)} must be a positive integer, not ${String(concurrency)}`,
-      );
+    checkDefinition(methodName(name, method), methods[method]);
+    const resume = methods[method]?.resume;
+    if (resume !== undefined && (typeof resume !== 'function' || methods[method]?.kind !== 'serverStream')) {
+      throw new FlotillaError('SERVICE_INVALID', `resume of ${name}.${method} needs a function and a server stream`);
     }
+    checkLimits(methodName(name, method), methods[method] ?? {});
   }
+  // For `flotilla access needs`.
+  (Reflect.get(globalThis, Symbol.for('flotilla-rpc.defined')) as Set<string> | undefined)?.add(name);
   return { name, methods };
+}
+
+function checkLimits(method: string, { kind, concurrency, concurrencyPerKey, batch }: Partial<AnyMethod>): void {
+  const invalid = (option: string, expected: string, value: unknown) =>
+    new FlotillaError('SERVICE_INVALID', `${option} of ${method} must be ${expected}, not ${String(value)}`);
+  const isCount = (value: number): boolean => Number.isSafeInteger(value) && value > 0;
+  for (const [option, value] of Object.entries({ concurrency, concurrencyPerKey })) {
+    if (value !== undefined && !isCount(value)) throw invalid(option, 'a positive integer', value);
+  }
+  if (batch === undefined) return;
+  const { sizeMax, waitMs } = { ...batch };
+  if (kind !== 'unary' || waitMs === undefined)
+    throw invalid('batching', 'declared with batched({ sizeMax })', 'as an option');
+  if (!isCount(sizeMax) || sizeMax > LIMITS.batchCallsMax)
+    throw invalid('sizeMax', `an integer from 1 to ${LIMITS.batchCallsMax}`, sizeMax);
+  if (!(Number.isFinite(waitMs) && waitMs >= 0)) throw invalid('waitMs', 'a number from 0', waitMs);
+}
+
+/** Whether the calls of a method wait for slots. */
+export function isLimited({ concurrency, concurrencyPerKey, batch }: AnyMethod): boolean {
+  return (concurrency ?? concurrencyPerKey ?? batch) !== undefined;
+}
+
+function checkDefinition(method: string, definition: AnyMethod | undefined): void {
+  if (typeof definition?.kind !== 'string') {
+    throw new FlotillaError('SERVICE_INVALID', `${method} must be the result of unary(), serverStream() or the like`);
+  }
+  for (const side of ['input', 'output'] as const) {
+    if (definition[side] === undefined || definition[side]?.['~standard'] !== undefined) continue;
+    throw new FlotillaError('SERVICE_INVALID', `${side} of ${method} is not a Standard Schema, such as one of zod`);
+  }
+}
+
+/** @throws FlotillaError `SERVICE_INVALID` when `caller` was given something other than a service */
+export function methodNames(service: Service, caller: string): string[] {
+  if (service?.methods !== undefined) return Object.keys(service.methods);
+  throw new FlotillaError('SERVICE_INVALID', `${caller} needs the result of defineService`);
 }
 
 /** The full name of a method, as it is sent to the server. */
@@ -182,13 +266,17 @@ export interface CallContext {
   readonly peer: CallPeer;
   readonly remote: SocketAddress;
   /**
-   * `tcp` if the call arrived by TLS over TCP, where the port in `remote` is only what the caller claims. Missing in
-   * threads.
+   * `tcp` if the call arrived by TLS over TCP, where the port in `remote` is only what the caller claims.
    */
   readonly protocol?: 'quic' | 'tcp' | undefined;
   /** The headers that the caller sent. */
   readonly headers: Headers;
-  /** Adds a header to the reply. Call it before the first message of the reply. */
+  /** The `fairnessKey` that the caller claims. Calls of other methods that are made with this context inherit it. */
+  readonly fairnessKey?: string | undefined;
+  /**
+   * Sets a header of the reply or error. Call it before the first message of the reply. Each `set-cookie` is kept; other names
+   * keep their last value.
+   */
   setHeader(name: string, value: string): void;
   /** The remaining time in milliseconds, at least 0; `undefined` when the call has no deadline. */
   remainingMs(): number | undefined;
@@ -215,10 +303,27 @@ export interface CallContext {
   heartbeat(intervalMs: number): boolean;
 }
 
+/**
+ * What the handler of a {@link batched} method knows about its batch. `deadline` is the latest of its calls, and `signal` is
+ * aborted when all of them have been.
+ */
+export interface BatchContext extends Pick<CallContext, 'method' | 'deadline' | 'remainingMs' | 'signal' | 'client'> {
+  /** The context of each call, in the order of the inputs. */
+  readonly calls: readonly CallContext[];
+}
+
+/** For each input of a batch: its output, or the error with which only that call fails. */
+type BatchResults<Out> = readonly (Out | Error | PromiseLike<Out | Error>)[];
+
 /** The function that handles the calls of a method. */
 export type Handler<D> =
   D extends MethodDefinition<'unary', infer In, infer Out, unknown, infer RawOut>
-    ? (input: In, context: CallContext) => Accepted<RawOut, Out> | PromiseLike<Accepted<RawOut, Out>>
+    ? D extends { readonly batch: BatchSettings }
+      ? (
+          inputs: In[],
+          context: BatchContext,
+        ) => BatchResults<Accepted<RawOut, Out>> | PromiseLike<BatchResults<Accepted<RawOut, Out>>>
+      : (input: In, context: CallContext) => Accepted<RawOut, Out> | PromiseLike<Accepted<RawOut, Out>>
     : D extends MethodDefinition<'serverStream', infer In, infer Out, unknown, infer RawOut>
       ? (input: In, context: CallContext) => AsyncIterable<Accepted<RawOut, Out>> | Iterable<Accepted<RawOut, Out>>
       : D extends MethodDefinition<'clientStream', infer In, infer Out, unknown, infer RawOut>
@@ -244,14 +349,15 @@ export interface Implementation {
  * @throws FlotillaError `SERVICE_INVALID` when a method has no handler or a handler has no method
  */
 export function implement<M extends Methods>(service: Service<M>, handlers: Handlers<M>): Implementation {
-  const given = handlers as Readonly<Record<string, UntypedHandler | undefined>>;
+  const given = (handlers ?? {}) as Readonly<Record<string, UntypedHandler | undefined>>;
   const bound: Record<string, UntypedHandler> = {};
-  for (const name of Object.keys(service.methods)) {
+  for (const name of methodNames(service, 'implement')) {
     const handler = given[name];
     if (typeof handler !== 'function') {
       throw new FlotillaError('SERVICE_INVALID', `service ${service.name} has no handler for ${name}`);
     }
-    bound[name] = handler.bind(handlers);
+    const own = handler.bind(handlers);
+    bound[name] = service.methods[name]?.batch === undefined ? own : withSettledResults(own);
   }
   for (const name of Object.keys(given)) {
     if (!Object.hasOwn(service.methods, name)) {
@@ -259,6 +365,16 @@ export function implement<M extends Methods>(service: Service<M>, handlers: Hand
     }
   }
   return { service, handlers: bound };
+}
+
+/** Awaits the promises among the results of a batch in the handler's own thread, which they cannot leave. */
+function withSettledResults(handler: UntypedHandler): UntypedHandler {
+  const asError = (thrown: unknown): Error => (isError(thrown) ? thrown : new Error(String(thrown)));
+  return async (inputs, context) => {
+    const results = await handler(inputs, context);
+    if (!Array.isArray(results) || !results.some(isThenable)) return results;
+    return await Promise.all(results.map((result) => Promise.resolve(result).catch(asError)));
+  };
 }
 
 /** The prefix of the framework's own services. Workers do not advertise them. */

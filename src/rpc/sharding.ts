@@ -9,18 +9,23 @@ export function isRedirect({ reason }: RpcError): boolean {
   return reason === 'ACTOR_MOVED';
 }
 
+/** Whether a call was rejected because its actor is busy, which says nothing about the load of the worker. */
+export function isMailboxFull({ reason, details }: RpcError): boolean {
+  return reason === 'OVERLOADED' && isRecord(details) && details.limit === 'mailbox';
+}
+
 /** The owner that a redirect names, if any. */
 export function redirectTarget({ details }: RpcError): NodeId | undefined {
   return isRecord(details) && typeof details.worker === 'string' ? (details.worker as NodeId) : undefined;
 }
 
-/** The error of a call that was still being redirected at its deadline. */
-export function redirectTimeout(last: RpcError): RpcError {
-  const message = `the call timed out waiting for the owner of its actor: ${last.message}`;
-  return RpcError.of('DEADLINE', message, { maybeExecuted: false });
+/** How long the shard may take to move, if the redirect states it. */
+export function redirectWaitMs({ details }: RpcError): number | undefined {
+  return isRecord(details) && typeof details.waitMs === 'number' && details.waitMs > 0 ? details.waitMs : undefined;
 }
 
-/** Whether a stream has ended because its shard has moved or its owner was lost. */
-export function isOwnerLost({ reason, retryable }: RpcError): boolean {
-  return retryable && (reason === 'ACTOR_LOST' || reason === 'CONNECTION_LOST');
+/** The error of a call that was still being redirected at the end of its search. It is `retryable` if the call has time left. */
+export function redirectTimeout(last: RpcError, retryable: boolean): RpcError {
+  const message = `the call timed out waiting for the owner of its actor: ${last.message}`;
+  return RpcError.of('DEADLINE', message, { maybeExecuted: false, retryable });
 }

@@ -1,9 +1,13 @@
 import * as v from 'valibot';
+import { LIMITS } from '../base/index.js';
 import { TRAFFIC_CLASSES } from '../transport/index.js';
 import { bidiStream, defineService } from './service.js';
 
 /** Maximum number of slots that one message requests or grants. */
 export const SLOTS_PER_MESSAGE_MAX = 1_024;
+
+/** Maximum number of fairness keys in one request. */
+export const KEYS_PER_REQUEST_MAX = 256;
 
 /** The header in which a call names the slot that was granted for it. Handlers do not see it. */
 export const SLOT_HEADER = 'flotilla-slot';
@@ -11,14 +15,23 @@ export const SLOT_HEADER = 'flotilla-slot';
 const methodSchema = v.pipe(v.string(), v.maxLength(255));
 const countSchema = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 const idsSchema = v.array(countSchema);
+const keySchema = v.pipe(v.string(), v.maxLength(LIMITS.fairnessKeyCharsMax));
 
-const requestSchema = v.object({
-  method: methodSchema,
+const waitingEntries = {
   /** The number of waiting calls that this worker may serve; 0 withdraws the request. */
   count: v.pipe(countSchema, v.maxValue(SLOTS_PER_MESSAGE_MAX)),
   /** The priority of the first of them, and how long it has waited. */
   priority: v.picklist(TRAFFIC_CLASSES),
   waitedMs: v.pipe(v.number(), v.finite(), v.minValue(0)),
+};
+
+const keyRequestSchema = v.object({ key: keySchema, ...waitingEntries });
+
+const requestSchema = v.object({
+  method: methodSchema,
+  ...waitingEntries,
+  /** The same by fairness key, for the keys that are next. Missing if no call has a key. Workers before 0.4.0 ignore it. */
+  keys: v.optional(v.pipe(v.array(v.unknown()), v.maxLength(KEYS_PER_REQUEST_MAX), v.array(keyRequestSchema))),
   /** Whether the worker should answer with `isFull` if it cannot grant all of them immediately. */
   isProbe: v.boolean(),
   /** Granted slots that the client returns. */
@@ -30,10 +43,14 @@ const grantSchema = v.object({
   /** The ids of the slots that are reserved for the client. */
   slots: v.pipe(idsSchema, v.maxLength(SLOTS_PER_MESSAGE_MAX)),
   isFull: v.boolean(),
+  /** The fairness key for which each slot is reserved, if the request had keys. */
+  keys: v.optional(v.array(keySchema)),
+  concurrencyPerKey: v.optional(v.pipe(countSchema, v.minValue(1))),
 });
 
 /** A client's demand for slots of a method. It replaces the previous one. */
 export type SlotRequest = v.InferOutput<typeof requestSchema>;
+export type KeyRequest = v.InferOutput<typeof keyRequestSchema>;
 export type SlotGrant = v.InferOutput<typeof grantSchema>;
 
 /**

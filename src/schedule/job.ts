@@ -1,5 +1,6 @@
 import { type Duration, FlotillaError, messageOf, OPTION, OptionReader, oneOf, parseDuration } from '../base/index.js';
 import type { ClusterClient } from '../client/index.js';
+import { ambiguityOf } from './cron-dialects.js';
 import type { OccurrencePolicy } from './plan.js';
 import { cronTimetable, intervalTimetable, type Timetable } from './timetable.js';
 
@@ -23,7 +24,10 @@ export interface ScheduleOptions {
    * and `retry` starts it up to three times. A job that throws has failed, and is not retried.
    */
   readonly interrupted?: 'skip' | 'retry' | undefined;
-  /** Aborts the signal of a run after this time. Default: no limit. */
+  /**
+   * Aborts the signal of a run after this time. A run that has not ended 5 s later fails and loses its claim, so that the next
+   * one can start. Default: no limit.
+   */
   readonly timeoutMs?: Duration | undefined;
   /** How long a claim outlives its worker, from 1 s. A job must not block the event loop for more than half of it. Default 10 s. */
   readonly leaseMs?: Duration | undefined;
@@ -51,6 +55,8 @@ export interface Job extends OccurrencePolicy {
   readonly timeoutMs: number;
   readonly leaseMs: number;
   readonly handler: JobHandler;
+  /** What each worker logs about the options when it starts. */
+  readonly warning: string | undefined;
 }
 
 /** @throws FlotillaError `OPTION_INVALID` */
@@ -68,6 +74,7 @@ export function checkJob(name: string, options: ScheduleOptions, handler: JobHan
       missed,
       interrupted,
       timetable: timetableOf(read),
+      warning: ambiguityOf(read.cron ?? ''),
       graceMs: within('graceMs', graceMs, 200, Number.POSITIVE_INFINITY),
       timeoutMs: within('timeoutMs', read.timeoutMs ?? Number.POSITIVE_INFINITY, 1, Number.POSITIVE_INFINITY),
       leaseMs: within('leaseMs', leaseMs, 1_000, 7 * DAY_MS),

@@ -1,48 +1,73 @@
 import { Backoff, isTransient, linkSignals, messageOf, pause, RpcError } from '../base/index.js';
 import type { ClusterClient } from '../client/index.js';
-import type { Metadata, MetadataLease } from '../metadata/index.js';
+import type { MetadataLease } from '../metadata/index.js';
+import type { Metric } from '../observability/index.js';
 import { type Attachment, grantCommand, type WorkerHost } from '../worker/index.js';
+import { execute } from './execute.js';
 import type { Job } from './job.js';
-import { planNext } from './plan.js';
-import { type JobState, keysOf, type RunStatus, SCHEDULE_FORMAT, SCHEDULE_PERMISSIONS, stateOf } from './state.js';
+import { type JobSnapshot, JobStore } from './job-store.js';
+import {
+  isSameRun,
+  planNext,
+  type Skipped,
+  skippedByInterruption,
+  type Transition,
+  withReturned,
+  withTimetable,
+} from './plan.js';
+import { type Attempt, type JobState, PROBE_MS, type RunStatus, SCHEDULE_PERMISSIONS } from './state.js';
 
-/** The keys of a job at one revision. */
-interface JobSnapshot {
-  readonly state: JobState | undefined;
-  readonly modRevision: number;
-  readonly isClaimed: boolean;
-  readonly revision: number;
-}
-
-/** How a run ended. */
-interface RunResult {
-  readonly run: RunStatus;
-  readonly error: string | undefined;
+/** What one step of the runner works with. */
+interface Step {
+  readonly client: ClusterClient;
+  readonly store: JobStore;
+  readonly snapshot: JobSnapshot;
 }
 
 /**
- * Runs a job on one worker. It sleeps until an occurrence is due, and competes for it with a compare-and-swap on the
- * job's state, so a job puts no load on the directors between runs.
+ * Runs a job on one worker. It watches the job's state until an occurrence is due, and competes for it with a
+ * compare-and-swap, so a job causes no requests between runs.
  */
 export class JobRunner implements Attachment {
   private readonly job: Job;
   private readonly host: WorkerHost;
-  private readonly keys: ReturnType<typeof keysOf>;
   /** Ends the competition for occurrences. */
   private readonly stopping = new AbortController();
   /** Ends the current run. */
   private readonly aborting = new AbortController();
-  private hasAnnounced = false;
+  private readonly runs = { succeeded: 0, failed: 0, interrupted: 0 };
+  private readonly skipped = { missed: 0, interrupted: 0 };
+  private isStarting = true;
   private loop: Promise<void> = Promise.resolve();
 
   constructor(job: Job, host: WorkerHost) {
     this.job = job;
     this.host = host;
-    this.keys = keysOf(job.name);
   }
 
   start(): void {
+    const { name, warning } = this.job;
+    if (warning !== undefined) this.host.logger.warn({ job: name }, warning);
     this.loop = this.runLoop();
+  }
+
+  metrics(): readonly Metric[] {
+    const counter = (name: string, help: string, label: string, counts: Record<string, number>): Metric => {
+      const samples = Object.entries(counts).map(([key, value]) => ({
+        labels: { schedule: this.job.name, [label]: key },
+        value,
+      }));
+      return { name, type: 'counter', help, samples };
+    };
+    return [
+      counter('schedule_runs_total', 'Runs of scheduled jobs that have ended.', 'outcome', this.runs),
+      counter(
+        'schedule_skipped_total',
+        'Occurrences that a job skipped, by the option that applied.',
+        'reason',
+        this.skipped,
+      ),
+    ];
   }
 
   /** Lets a run finish, and aborts it in time to record that. */
@@ -74,99 +99,140 @@ export class JobRunner implements Attachment {
   }
 
   private async step(client: ClusterClient): Promise<void> {
-    const { metadata } = client;
-    const { clock, random } = this.host;
-    const { timetable } = this.job;
-    const snapshot = await this.read(metadata, this.stopping.signal);
+    const { job, host } = this;
+    const store = new JobStore(client.metadata, job.name);
+    const snapshot = await store.read(this.stopping.signal);
+    const step = { client, store, snapshot };
     const { state } = snapshot;
-    const nowMs = Math.floor(clock.wallMs());
-    // A new timetable counts from now. Only a starting worker announces its own, so two versions do not overwrite each other endlessly.
-    if (state === undefined || (!this.hasAnnounced && state.timetable !== timetable.text)) {
-      if (await this.replace(metadata, snapshot, this.settled(state, nowMs))) this.hasAnnounced = true;
+    const nowMs = Math.floor(host.clock.wallMs());
+    const isCurrent = state?.timetable === job.timetable.text;
+    // A worker that starts with the timetable that was last replaced may be an old one that restarts during a deploy.
+    const isNewer = state?.replaced === job.timetable.text ? state.isFallback === true : this.isStarting;
+    if (state === undefined || (!isCurrent && isNewer)) {
+      return await this.announce(step, nowMs);
+    }
+    this.isStarting = false;
+    if (snapshot.isClaimed) return await this.wait(step, 'claim', Number.POSITIVE_INFINITY);
+    if (!isCurrent) return await this.standBy(step, state, nowMs);
+    if (state.probedAtMs !== undefined) {
+      await store.replace(snapshot, { ...state, probedAtMs: undefined });
       return;
     }
-    this.hasAnnounced = true;
-    if (snapshot.isClaimed) {
-      await this.claimEnded(metadata, snapshot.revision);
-      await pause(clock, random.float() * STAGGER_MS, this.stopping.signal);
-      return;
-    }
-    const plan = planNext(state, this.job, nowMs);
-    if (plan.type === 'run') await this.claim(client, snapshot, plan);
-    else if (plan.type === 'skip') await this.replace(metadata, snapshot, this.settled(state, plan.untilMs));
-    else await this.sleepUntil(plan.untilMs + random.float() * STAGGER_MS);
+    const plan = planNext(state, job, nowMs);
+    if (typeof plan === 'number') await this.wait(step, 'state', plan);
+    else if (plan.run === undefined) await this.commit(step, plan);
+    else await this.claim(step, state, plan, plan.run);
   }
 
-  private async claim(
-    client: ClusterClient,
-    snapshot: JobSnapshot,
-    due: Pick<RunStatus, 'scheduledAtMs' | 'attempt'>,
-  ): Promise<void> {
-    const { metadata } = client;
-    const { keys, host } = this;
-    const { scheduledAtMs, attempt } = due;
-    const lease = await metadata.lease(this.job.leaseMs);
+  private async wait({ store, snapshot }: Step, key: 'state' | 'claim', untilMs: number): Promise<void> {
+    const { signal } = this.stopping;
+    await store.changed(key, snapshot.revision, untilMs, signal);
+    await pause(this.host.clock, this.host.random.int(STAGGER_MS), signal);
+  }
+
+  private async announce({ store, snapshot }: Step, fromMs: number, isFallback?: true): Promise<void> {
+    const { name, timetable } = this.job;
+    const { state } = snapshot;
+    if ((await store.replace(snapshot, { ...withTimetable(state, timetable, fromMs), isFallback })) === undefined)
+      return;
+    this.isStarting = false;
+    if (state === undefined) return;
+    this.host.logger.info({ job: name, from: state.timetable, to: timetable.text }, 'a job has a new timetable');
+  }
+
+  /**
+   * Only workers with the stored timetable run a job. The others probe whether one of those is left, and otherwise
+   * store their own: a deploy that is rolled back need not start any worker.
+   */
+  private async standBy(step: Step, state: JobState, nowMs: number): Promise<void> {
+    const { store, snapshot } = step;
+    if (await store.changed('state', snapshot.revision, nowMs + PROBE_MS, this.stopping.signal)) return;
+    if (state.probedAtMs === undefined) await store.replace(snapshot, { ...state, probedAtMs: nowMs });
+    else await this.announce(step, Math.max(state.probedAtMs, nowMs - 2 * PROBE_MS), true);
+  }
+
+  /** Reports the skipped occurrences unless the transition certainly failed, so that none goes unreported. */
+  private async commit(
+    { store, snapshot }: Step,
+    plan: Transition,
+    lease?: MetadataLease,
+  ): Promise<number | undefined> {
+    try {
+      const revision = await store.replace(snapshot, plan.state, lease && { value: this.host.id, lease });
+      if (revision !== undefined) this.report(plan.skipped);
+      return revision;
+    } catch (thrown) {
+      if (RpcError.from(thrown).maybeExecuted) this.report(plan.skipped);
+      throw thrown;
+    }
+  }
+
+  private async claim(step: Step, before: JobState, plan: Transition, due: Attempt): Promise<void> {
+    const { host, job } = this;
+    const lease = await step.client.metadata.lease(job.leaseMs);
+    const run: RunStatus = {
+      ...due,
+      worker: host.id,
+      startedAtMs: Math.floor(host.clock.wallMs()),
+      outcome: 'running',
+    };
+    // If the claim is not stored yet, it may still be on its way. Rewriting the state makes it fail.
+    const giveBack = (): Promise<unknown> =>
+      this.persist(step, (state) => withReturned(state, before, run, job) ?? state);
     try {
       if (this.stopping.signal.aborted) return;
-      const startedAtMs = Math.floor(host.clock.wallMs());
-      const run: RunStatus = { scheduledAtMs, attempt, worker: host.id, startedAtMs, outcome: 'running' };
-      const { succeeded, revision } = await metadata.txn({
-        if: [{ key: keys.state, modRevision: snapshot.modRevision }],
-        do: [
-          { put: keys.state, value: { json: { ...this.settled(snapshot.state, scheduledAtMs), lastRun: run } } },
-          { put: keys.claim, value: host.id, lease },
-        ],
+      const claimed = { ...plan, state: { ...plan.state, lastRun: run } };
+      const token = await this.commit(step, claimed, lease).catch(async (thrown: unknown) => {
+        if (RpcError.from(thrown).maybeExecuted) await giveBack();
+        throw thrown;
       });
-      if (succeeded && lease.isHeld) await this.record(metadata, await this.execute(client, run, lease, revision));
+      if (token === undefined) return;
+      if (lease.isHeld && !this.stopping.signal.aborted) await this.run(step, run, lease, token);
+      else await giveBack();
     } finally {
       // A lease that cannot be revoked expires.
       await lease.revoke().catch(() => undefined);
     }
   }
 
-  private async execute(
-    client: ClusterClient,
-    run: RunStatus,
-    lease: MetadataLease,
-    token: number,
-  ): Promise<RunResult> {
-    const { clock, logger } = this.host;
-    const { name, handler, timeoutMs } = this.job;
-    const timeout = new AbortController();
-    const expire = (): void => timeout.abort(RpcError.of('DEADLINE', `the run took more than ${timeoutMs} ms`));
-    const timer = Number.isFinite(timeoutMs) ? clock.setTimer(timeoutMs, expire, { unref: true }) : undefined;
-    const { signal, unlink } = linkSignals(lease.lost, this.aborting.signal, timeout.signal);
-    const ended = (outcome: RunStatus['outcome']): RunStatus => ({
-      ...run,
-      outcome,
-      endedAtMs: Math.floor(clock.wallMs()),
+  private async run(step: Step, run: RunStatus, lease: MetadataLease, fencingToken: number): Promise<void> {
+    const { host, job } = this;
+    const { client, store } = step;
+    const { scheduledAtMs, attempt } = run;
+    const { signal, unlink } = linkSignals(lease.lost, this.aborting.signal);
+    const context = {
+      scheduledAt: new Date(scheduledAtMs),
+      attempt,
+      signal,
+      fencingToken,
+      key: store.keys.claim,
+      client,
+    };
+    const { outcome, error } = await execute(job, host, context, () => signal.aborted || !lease.isHeld);
+    unlink();
+    this.runs[outcome] += 1;
+    const lastRun = { ...run, outcome, endedAtMs: Math.floor(host.clock.wallMs()) };
+    // Another worker that has found the claim gone has reported the occurrence already.
+    let isReported = false;
+    await this.persist(step, (state) => {
+      isReported = isSameRun(state.lastLost, run);
+      if (!isSameRun(state.lastRun, run)) return undefined;
+      return {
+        ...state,
+        lastRun,
+        lastError: error === undefined ? state.lastError : { scheduledAtMs, message: error },
+      };
     });
-    try {
-      signal.throwIfAborted();
-      const scheduledAt = new Date(run.scheduledAtMs);
-      await handler({ scheduledAt, attempt: run.attempt, signal, fencingToken: token, key: this.keys.claim, client });
-      return { run: ended('succeeded'), error: undefined };
-    } catch (err) {
-      const outcome = lease.isHeld && !this.aborting.signal.aborted ? 'failed' : 'interrupted';
-      logger.error({ err, job: name, outcome }, 'a scheduled job did not succeed');
-      const error = messageOf(signal.aborted ? signal.reason : err).slice(0, ERROR_CHARS_MAX);
-      return { run: ended(outcome), error };
-    } finally {
-      timer?.cancel();
-      unlink();
-    }
+    if (outcome === 'interrupted' && !isReported) this.report(skippedByInterruption(run, job));
   }
 
-  /** Retries until the worker shuts down, because a run without a recorded end counts as interrupted. */
-  private async record(metadata: Metadata, { run, error }: RunResult): Promise<void> {
+  /** Retries until the worker shuts down, because a claim that ends without this change counts as interrupted. */
+  private async persist({ store }: Step, change: (state: JobState) => JobState | undefined): Promise<void> {
     const backoff = new Backoff(this.host, BACKOFF);
     for (;;) {
       try {
-        const snapshot = await this.read(metadata);
-        const { state } = snapshot;
-        if (state?.lastRun?.scheduledAtMs !== run.scheduledAtMs || state.lastRun.attempt !== run.attempt) return;
-        const lastError = error === undefined ? state.lastError : { scheduledAtMs: run.scheduledAtMs, message: error };
-        if (await this.replace(metadata, snapshot, { ...state, lastRun: run, lastError })) return;
+        await store.update(({ state }) => state && change(state));
+        return;
       } catch (thrown) {
         if (this.aborting.signal.aborted || !isTransient(RpcError.from(thrown), { DEADLINE: true })) throw thrown;
         await backoff.wait(this.aborting.signal);
@@ -174,40 +240,18 @@ export class JobRunner implements Attachment {
     }
   }
 
-  private async read(metadata: Metadata, signal?: AbortSignal): Promise<JobSnapshot> {
-    const { keys } = this;
-    const { items, revision } = await metadata.range({ prefix: keys.prefix }, { consistency: 'linearizable', signal });
-    const entry = items.find(({ key }) => key === keys.state);
-    const isClaimed = items.some(({ key }) => key === keys.claim);
-    return { state: entry && stateOf(entry, isClaimed), modRevision: entry?.modRevision ?? 0, isClaimed, revision };
-  }
-
-  private async replace(metadata: Metadata, { modRevision }: JobSnapshot, state: JobState): Promise<boolean> {
-    const key = this.keys.state;
-    return (await metadata.txn({ if: [{ key, modRevision }], do: [{ put: key, value: { json: state } }] })).succeeded;
-  }
-
-  private settled(state: JobState | undefined, untilMs: number): JobState {
-    const { timetable } = this.job;
-    const settledUntilMs = Math.max(untilMs, state?.settledUntilMs ?? 0);
-    const nextAtMs = timetable.next(settledUntilMs);
-    return { ...state, format: SCHEDULE_FORMAT, timetable: timetable.text, settledUntilMs, nextAtMs };
-  }
-
-  private async claimEnded(metadata: Metadata, revision: number): Promise<void> {
-    const options = { fromRevision: revision + 1, signal: this.stopping.signal };
-    for await (const _ of metadata.watch(this.keys.claim, options)) return;
-  }
-
-  /**
-   * Checks the wall clock once a minute, because timers do not follow it when it is set or the machine is suspended.
-   */
-  private async sleepUntil(wallMs: number): Promise<void> {
-    const { clock } = this.host;
-    const { signal } = this.stopping;
-    while (!signal.aborted && clock.wallMs() < wallMs) {
-      await pause(clock, Math.min(Math.ceil(wallMs - clock.wallMs()), 60_000), signal);
-    }
+  private report(skipped: Skipped | undefined): void {
+    if (skipped === undefined) return;
+    const { reason, count, firstMs } = skipped;
+    this.skipped[reason] += count;
+    const fields = {
+      job: this.job.name,
+      reason,
+      policy: this.job[reason],
+      count,
+      first: new Date(firstMs).toISOString(),
+    };
+    this.host.logger.warn(fields, 'a scheduled job skipped occurrences');
   }
 
   private warn(thrown: unknown): void {
@@ -221,4 +265,3 @@ export class JobRunner implements Attachment {
 const STAGGER_MS = 50;
 const BACKOFF = { baseMs: 100, maxMs: 2_000 };
 const FAILURES_PER_WARNING = 40;
-const ERROR_CHARS_MAX = 1_000;

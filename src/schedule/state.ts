@@ -5,9 +5,12 @@
  */
 import { isRecord, RpcError, unsupportedFormat } from '../base/index.js';
 import type { Metadata, MetadataEntry } from '../metadata/index.js';
+import type { EarlierTimetable } from './timetable.js';
 
 const SCHEDULE_PREFIX = 'flotilla/schedules/';
-export const SCHEDULE_FORMAT = 1;
+export const SCHEDULE_FORMAT = 2;
+/** How long workers have to answer a probe; see {@link JobState.probedAtMs}. */
+export const PROBE_MS = 10_000;
 export const SCHEDULE_PERMISSIONS: readonly string[] = ['read', 'write', 'watch'].map(
   (verb) => `${verb}:${SCHEDULE_PREFIX}*`,
 );
@@ -26,6 +29,8 @@ export interface RunStatus {
   readonly outcome: 'running' | 'succeeded' | 'failed' | 'interrupted';
 }
 
+export type Attempt = Pick<RunStatus, 'scheduledAtMs' | 'attempt'>;
+
 export interface ScheduleStatus {
   readonly name: string;
   /** The interval, or the cron expression with its time zone. */
@@ -35,12 +40,27 @@ export interface ScheduleStatus {
   readonly lastRun?: RunStatus | undefined;
   /** The last run that failed or was interrupted. Later successes do not clear it. */
   readonly lastError?: { readonly scheduledAtMs: number; readonly message: string } | undefined;
+  /** True between `pauseSchedule` and `resumeSchedule`. */
+  readonly paused?: boolean | undefined;
+  /** When `runSchedule` requested a run that has not started yet. */
+  readonly requestedAtMs?: number | undefined;
 }
 
 export interface JobState extends Omit<ScheduleStatus, 'name'> {
-  readonly format: typeof SCHEDULE_FORMAT;
   /** Occurrences up to this time are claimed or skipped. It never decreases. */
   readonly settledUntilMs: number;
+  /** Replaced timetables, oldest first, while one of them has occurrences left. */
+  readonly earlier?: readonly EarlierTimetable[] | undefined;
+  /** Attempts that were claimed, but whose handler never started. */
+  readonly returned?: readonly Attempt[] | undefined;
+  /** The last run whose claim expired. It tells a worker that was cut off that its claim had been stored. */
+  readonly lastLost?: RunStatus | undefined;
+  /** The timetable before the current one. */
+  readonly replaced?: string | undefined;
+  /** Set if it was replaced only because none of its workers answered a probe. It returns when one of them does. */
+  readonly isFallback?: boolean | undefined;
+  /** Asks whether a running worker has the stored timetable. Such a worker answers by deleting this field. */
+  readonly probedAtMs?: number | undefined;
 }
 
 export function keysOf(name: string): { readonly prefix: string; readonly state: string; readonly claim: string } {
@@ -49,19 +69,33 @@ export function keysOf(name: string): { readonly prefix: string; readonly state:
 }
 
 /** @throws FlotillaError `FORMAT_UNSUPPORTED`; RpcError `KV_INVALID` if something else has written the key */
-export function stateOf(entry: MetadataEntry, isClaimed: boolean): JobState {
+export function decodeState(entry: MetadataEntry): JobState {
   const value = parseEntry(entry);
-  if (isRecord(value) && typeof value.format === 'number' && value.format !== SCHEDULE_FORMAT) {
+  if (isRecord(value) && typeof value.format === 'number' && value.format > SCHEDULE_FORMAT) {
     throw unsupportedFormat(entry.key, value.format, SCHEDULE_FORMAT);
   }
   if (!isRecord(value) || !Number.isFinite(value.settledUntilMs) || typeof value.timetable !== 'string') {
     throw RpcError.of('KV_INVALID', `${entry.key} does not hold the state of a schedule: delete the key`);
   }
-  const state = value as unknown as JobState;
+  return value as unknown as JobState;
+}
+
+/**
+ * Format 2 has the fields that a worker must not ignore. A state without them has format 1, so that workers of 0.3.0
+ * run the job during an upgrade and after a rollback.
+ */
+export function encodeState(state: JobState): object {
+  const isPlain = (state.paused ?? state.requestedAtMs ?? state.returned ?? state.earlier) === undefined;
+  return { ...state, format: isPlain ? 1 : SCHEDULE_FORMAT };
+}
+
+/** The state of a job without a claim: a run that has not ended was interrupted. */
+export function lostClaim(state: JobState): JobState {
   const { lastRun } = state;
-  if (isClaimed || lastRun?.outcome !== 'running') return state;
+  if (lastRun?.outcome !== 'running') return state;
   const lastError = { scheduledAtMs: lastRun.scheduledAtMs, message: `worker ${lastRun.worker} lost its claim` };
-  return { ...state, lastRun: { ...lastRun, outcome: 'interrupted' }, lastError };
+  const lastLost = { ...lastRun, outcome: 'interrupted' } as const;
+  return { ...state, lastRun: lastLost, lastLost, lastError };
 }
 
 /** Returns the last and next run of every stored job, sorted by name. Includes jobs that no worker defines any more. */
@@ -73,8 +107,10 @@ export async function listSchedules(metadata: Metadata): Promise<ScheduleStatus[
     const keys = keysOf(name);
     if (entry.key === keys.state) {
       // The claim of a job sorts directly before its state.
-      const { timetable, nextAtMs, lastRun, lastError } = stateOf(entry, previousKey === keys.claim);
-      list.push({ name, timetable, nextAtMs, lastRun, lastError });
+      const state = previousKey === keys.claim ? decodeState(entry) : lostClaim(decodeState(entry));
+      const { timetable, nextAtMs, lastRun, lastError, paused, requestedAtMs } = state;
+      const controls = { ...(paused && { paused }), ...(requestedAtMs && { requestedAtMs }) };
+      list.push({ name, timetable, nextAtMs, lastRun, lastError, ...controls });
     }
     previousKey = entry.key;
   }

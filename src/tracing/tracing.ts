@@ -1,15 +1,16 @@
 import { createRequire } from 'node:module';
 import type { Attributes, Context, Span, SpanKind } from '@opentelemetry/api';
 import { FlotillaError, isError, type RpcCode, RpcError } from '../base/index.js';
-import type {
-  CallContext,
-  Carrier,
-  ClientInterceptor,
-  ClientInvoke,
-  ClientRequest,
-  ClusterCallOptions,
-  MethodRef,
-  UntypedHandler,
+import {
+  type CallContext,
+  type Carrier,
+  type ClientInterceptor,
+  type ClientInvoke,
+  type ClientRequest,
+  type ClusterCallOptions,
+  isRedirect,
+  type MethodRef,
+  type UntypedHandler,
 } from '../rpc/index.js';
 
 /** An interceptor for clients and for servers. */
@@ -98,7 +99,7 @@ function traceServer(api: OpenTelemetry, next: UntypedHandler, method: MethodRef
       'flotilla.peer': call.peer.id,
       'network.transport': call.protocol,
     };
-    const span = new CallSpan(api, parent, method, api.SpanKind.SERVER, attributes, (code) => SERVER_FAULTS.has(code));
+    const span = new CallSpan(api, parent, method, api.SpanKind.SERVER, attributes, isServerFault);
     call.values.set(HANDLER_CONTEXT, span.context);
     return span;
   };
@@ -127,6 +128,10 @@ function handlerContext({ values }: CallContext): Context | undefined {
 /** A registered symbol, because the interceptors of the server and of the client may come from different copies of the package. */
 const HANDLER_CONTEXT = Symbol.for('flotilla-rpc.handlerContext');
 
+function isServerFault(error: RpcError): boolean {
+  return SERVER_FAULTS.has(error.code) && !isRedirect(error);
+}
+
 /** Codes that mean a failure of the server. The others are mistakes or decisions of the caller, as in the conventions for gRPC. */
 const SERVER_FAULTS: ReadonlySet<RpcCode> = new Set<RpcCode>([
   'UNKNOWN',
@@ -146,16 +151,16 @@ class CallSpan {
   readonly context: Context;
   readonly span: Span;
   private readonly api: OpenTelemetry;
-  private readonly isFault: (code: RpcCode) => boolean;
+  private readonly isFault: (error: RpcError) => boolean;
 
-  /** @param isFault whether a code means that this side has failed */
+  /** @param isFault whether an error means that this side has failed */
   constructor(
     api: OpenTelemetry,
     parent: Context,
     { name }: MethodRef,
     kind: SpanKind,
     attributes: Attributes,
-    isFault: (code: RpcCode) => boolean,
+    isFault: (error: RpcError) => boolean,
   ) {
     const method = name.replace(/\.(?=[^.]*$)/, '/');
     const own = { 'rpc.system.name': 'flotilla', 'rpc.method': method };
@@ -184,10 +189,11 @@ class CallSpan {
   fail(thrown: unknown): void {
     const { span } = this;
     const isOwn = !(thrown instanceof RpcError);
-    const { code, reason, message } = isOwn ? RpcError.of('HANDLER_FAILED', String(thrown)) : thrown;
+    const error = isOwn ? RpcError.of('HANDLER_FAILED', String(thrown)) : thrown;
+    const { code, reason, message } = error;
     if (isOwn) span.recordException(isError(thrown) ? thrown : String(thrown));
     span.setAttribute('flotilla.reason', reason);
-    if (this.isFault(code)) {
+    if (this.isFault(error)) {
       span.setAttribute('error.type', code);
       span.setStatus({ code: this.api.SpanStatusCode.ERROR, message });
     }

@@ -1,6 +1,7 @@
 import type { Clock, Logger, NodeId, Random } from '../base/index.js';
 import type { ClusterClient } from '../client/index.js';
-import type { Implementation } from '../rpc/index.js';
+import type { Metric } from '../observability/index.js';
+import type { Implementation, MethodRef } from '../rpc/index.js';
 
 /** An implementation that has state or background work on each worker that serves it, such as an actor type. */
 export interface AttachedImplementation extends Implementation {
@@ -24,14 +25,22 @@ export interface WorkerHost {
    * @throws RpcError `CONNECT_FAILED` when no director answers within 10 s
    */
   client(): Promise<ClusterClient>;
+  /** How long the worker may pause before directors or clients treat it as failed. @internal */
+  readonly toleratedPauseMs?: number;
+  /** Calls the `internalService` of a registered worker. @internal */
+  askWorker?(instance: string, method: MethodRef, input: unknown, timeoutMs: number): Promise<unknown>;
 }
 
 /** The part of an {@link AttachedImplementation} that runs on one worker. */
 export interface Attachment {
   /** Replace the handlers of the implementation on this worker. */
   readonly handlers?: Implementation['handlers'];
+  /** Served to the attachments of other workers, and not registered. @internal */
+  readonly internalService?: Implementation;
   /** Whether the worker accepts calls until {@link drain} has resolved, for at most half of its drain timeout. Default false. */
   readonly servesWhileDraining?: boolean;
+  /** Added to the metrics of the worker. */
+  metrics?(): readonly Metric[];
   /** Called when the worker begins to register. */
   start(): void;
   /** `Worker.start` waits for it after the first registration, for at most 2 s. It must not reject. */

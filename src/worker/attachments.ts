@@ -1,4 +1,5 @@
 import { pause } from '../base/index.js';
+import type { Metric } from '../observability/index.js';
 import type { Implementation } from '../rpc/index.js';
 import { type Attachment, isAttached, type WorkerHost } from './attachment.js';
 
@@ -13,16 +14,21 @@ export class Attachments {
 
   constructor(services: readonly Implementation[], host: WorkerHost) {
     this.host = host;
-    this.services = services.map((implementation) => {
+    this.services = services.flatMap((implementation) => {
       if (!isAttached(implementation)) return implementation;
       const attachment = implementation.attach(host);
       this.all.push(attachment);
-      return { service: implementation.service, handlers: attachment.handlers ?? implementation.handlers };
+      const served = { service: implementation.service, handlers: attachment.handlers ?? implementation.handlers };
+      return attachment.internalService === undefined ? served : [served, attachment.internalService];
     });
   }
 
   get isEmpty(): boolean {
     return this.all.length === 0;
+  }
+
+  metrics(): Metric[] {
+    return this.all.flatMap((attachment) => attachment.metrics?.() ?? []);
   }
 
   start(): void {

@@ -8,11 +8,17 @@ export {
   type WorkerHost,
 } from './attachment.js';
 export type { WorkerOptions } from './options.js';
+export { Probes } from './probes.js';
+export { HandlerPools } from './threads/handler-pools.js';
+export { importModule } from './threads/import-module.js';
 export {
   exportedImplementations,
+  inProcesses,
   inThreads,
   isThreaded,
+  type ProcessOptions,
   THREADS_MAX,
   type ThreadOptions,
 } from './threads/in-threads.js';
+export { killTree } from './threads/process-tree.js';
 export { Worker, type WorkerCounters } from './worker.js';

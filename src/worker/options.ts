@@ -2,6 +2,8 @@ import { isIPv6 } from 'node:net';
 import { FlotillaError, LIMITS, type Logger, parseAddress, type SocketAddress } from '../base/index.js';
 import { type DrainOptions, drainTimeoutMs } from '../client/index.js';
 import {
+  checkOptionTypes,
+  checkServices,
   numberOption,
   type OwnOptions,
   optionGroups,
@@ -45,7 +47,7 @@ export interface WorkerOptions extends WorkerGroups {
    * worker with twice the `weight` (0.01 to 1,000, default 1) gets twice as many calls.
    */
   readonly tags?: Readonly<Record<string, string>> | undefined;
-  /** Implementations returned by `implement` or `inThreads`. */
+  /** Implementations returned by `implement`, `inThreads` or `inProcesses`. */
   readonly services: readonly Implementation[];
   readonly interceptors?: readonly ServerInterceptor[] | undefined;
   /**
@@ -89,6 +91,7 @@ export interface CheckedWorkerOptions {
  * @throws FlotillaError `OPTION_INVALID`, `ADDRESS_INVALID`, `SERVICE_INVALID`
  */
 export function checkOptions(given: WorkerOptions): CheckedWorkerOptions {
+  checkOptionTypes(given, ['join', 'tls', 'services']);
   checkServices(given.services);
   const methods = given.services.reduce((sum, { service }) => sum + Object.keys(service.methods).length, 0);
   if (methods > LIMITS.workerMethodsMax) {
@@ -132,14 +135,6 @@ export function advertisedAddress(advertise: string | undefined, bound: SocketAd
   const host = advertise.trim().replace(/^\[(.*)\]$/, '$1');
   if (isIPv6(host) || (host !== '' && !host.includes(':'))) return { host, port: bound.port };
   return parseAddress(advertise);
-}
-
-/** Catches mistakes of JavaScript callers, such as passing a service definition instead of its implementation. */
-function checkServices(services: unknown): void {
-  const isImplementation = (item: unknown): boolean =>
-    typeof item === 'object' && item !== null && 'service' in item && 'handlers' in item;
-  if (Array.isArray(services) && services.every(isImplementation)) return;
-  throw new FlotillaError('SERVICE_INVALID', 'services must be a list of results of implement(Service, handlers)');
 }
 
 const OWN_OPTIONS: OwnOptions<WorkerOptions> = {

@@ -1,7 +1,7 @@
 import { AccessControl, AccessFollower } from '../access/index.js';
 import { formatAddress, type NodeId, pause, RpcError, type SocketAddress } from '../base/index.js';
 import { type ClusterClient, type DrainOptions, drainTimeoutMs, NodeClient } from '../client/index.js';
-import { replyCompression, serverLimits } from '../config/index.js';
+import { replyCompression, requireFactory, serverLimits } from '../config/index.js';
 import { type GossipNode, GossipService, gossipMetrics, pathsOf } from '../gossip/index.js';
 import {
   AuditLog,
@@ -18,7 +18,6 @@ import {
   type NodeRuntime,
   type NodeStats,
   openNode,
-  serveHttp,
   serverMetrics,
   TicketRenewal,
   VERSION,
@@ -35,6 +34,8 @@ import {
   type ChannelPool,
   type Implementation,
   INTERNAL_PREFIX,
+  isLimited,
+  LocalCalls,
   lateImplementation,
   methodName,
   RpcServer,
@@ -42,11 +43,14 @@ import {
 } from '../rpc/index.js';
 import { type StartHandlerWatch, watchHandlers } from '../system/index.js';
 import type { EndpointCounters } from '../transport/index.js';
+import type { WorkerHost } from './attachment.js';
 import { Attachments } from './attachments.js';
 import { drainOnSignal } from './drain-on-signal.js';
 import { WorkerGossip } from './gossip.js';
+import { WorkerJobs } from './jobs.js';
 import { advertisedAddress, type CheckedWorkerOptions, checkOptions, type WorkerOptions } from './options.js';
-import { ThreadPools } from './threads/thread-pools.js';
+import { Probes } from './probes.js';
+import { HandlerPools } from './threads/handler-pools.js';
 
 export interface WorkerCounters {
   /** Number of calls whose handler has not finished. */
@@ -88,13 +92,15 @@ export class Worker implements AsyncDisposable {
   private readonly accessFollower: AccessFollower;
   private readonly nodeClient: NodeClient;
   private readonly attachments: Attachments;
+  private readonly jobs: WorkerJobs;
   private http: HttpEndpoint | undefined;
-  private threads: ThreadPools | undefined;
+  private pools: HandlerPools | undefined;
   private ignoreSignals: (() => void) | undefined;
   private closing: Promise<void> | undefined;
 
   /** @throws FlotillaError `ADDRESS_INVALID` for `advertise`, `SERVICE_INVALID` when two services define the same method */
-  private constructor(options: CheckedWorkerOptions, runtime: NodeRuntime, { gossips = true, watch }: Assembly) {
+  private constructor(options: CheckedWorkerOptions, runtime: NodeRuntime, { gossips = true, watch }: Assembly = {}) {
+    requireFactory(runtime, 'Worker.start');
     const { given, settings } = options;
     const { services, tags = {}, interceptors = [] } = given;
     const { clock, random, logger, identity, endpoint, bulkEndpoint } = runtime;
@@ -106,7 +112,7 @@ export class Worker implements AsyncDisposable {
       address: advertisedAddress(given.advertise, endpoint.address),
       bulkPort: advertisedBulkPort(runtime),
       tags,
-      methods: services.flatMap(methodsOf),
+      methods: services.flatMap((service) => methodsOf(service, settings.rpc.concurrentCallsMax)),
       version: VERSION,
     };
     void checkAdvertisedAddress(runtime, this.self.address);
@@ -117,12 +123,15 @@ export class Worker implements AsyncDisposable {
     const directors = () => this.registration.directors.list();
     this.nodeClient = new NodeClient({ runtime, settings, interceptors, directors });
     this.busy = new BusyReporter({ runtime, self: this.self, busyMsMax: settings.lease.busyMsMax, directors, watch });
-    const host = { id: identity.id, instance: this.instance, clock, random, logger, client: () => this.client() };
+    const host = this.newHost(options);
     this.attachments = new Attachments(services, host);
+    const isDenied = (fingerprint: string): boolean => this.isDenied(fingerprint);
+    this.jobs = new WorkerJobs(() => ({ ...host, isDenied, calls: new LocalCalls(this.server, this.self.address) }));
     this.server = new RpcServer({
       identity,
       services: [
         ...this.attachments.services,
+        this.jobs.service,
         implementNodeService({
           reporter: { report: () => this.reporter.report(), activity: () => this.reporter.activity() },
           directors: () => this.knownDirectors(),
@@ -174,16 +183,26 @@ export class Worker implements AsyncDisposable {
    *   `CERT_INVALID`, `SERVICE_INVALID`
    */
   static async start(options: WorkerOptions): Promise<Worker> {
+    return await Worker.startWith(options, new Probes());
+  }
+
+  /** Like {@link start}, with an HTTP endpoint that may be open already. @internal */
+  static async startWith(options: WorkerOptions, probes: Probes): Promise<Worker> {
     const checked = checkOptions(options);
     const runtime = await openNode(checked.node);
     let worker: Worker | undefined;
-    const threads = new ThreadPools(runtime);
+    const pools = new HandlerPools(runtime);
     try {
-      const services = await threads.start(options.services);
+      probes.loading = () => pools.loading();
+      probes.notLive = () => pools.stuck();
+      await probes.open(options.http, options.tls, runtime.logger);
+      const services = await pools.start(options.services);
       worker = new Worker({ ...checked, given: { ...options, services } }, runtime, { watch: watchHandlers });
       worker.busy.start();
-      worker.threads = threads;
-      worker.http = await serveHttp(options.http, worker, options.tls, runtime.logger);
+      worker.pools = pools;
+      pools.lendSlot = worker.server.lendSlot.bind(worker.server);
+      worker.http = probes.endpoint;
+      probes.worker = worker;
       if (checked.registerTimeoutMs > 0) {
         await worker.firstRegistration(checked.registerTimeoutMs);
         await worker.attachments.ready();
@@ -192,7 +211,7 @@ export class Worker implements AsyncDisposable {
       return worker;
     } catch (error) {
       await (worker === undefined ? closeSockets(runtime, 'the worker did not start') : worker.close());
-      await threads.close();
+      await Promise.all([pools.close(), probes.endpoint?.close()]);
       throw error;
     }
   }
@@ -273,6 +292,7 @@ export class Worker implements AsyncDisposable {
       ...serverMetrics(this.server),
       ...countersOf(this.registration.counters, 'registration_'),
       ...gossipMetrics(this.gossip?.node),
+      ...this.attachments.metrics(),
     ];
   }
 
@@ -280,7 +300,7 @@ export class Worker implements AsyncDisposable {
   notReady(): string | undefined {
     if (this.server.draining) return 'draining';
     if (!this.registered) return 'the worker is not registered with a director';
-    return certificateProblem(this.runtime);
+    return this.pools?.stuck() ?? certificateProblem(this.runtime);
   }
 
   /** What `/status` shows. */
@@ -314,17 +334,20 @@ export class Worker implements AsyncDisposable {
     const timeoutMs = drainTimeoutMs(options);
     const endMs = clock.nowMs() + timeoutMs;
     const { attachments } = this;
+    const reporting = this.jobs.drain(timeoutMs);
     if (!attachments.isEmpty) await attachments.beginDrain(timeoutMs);
     const leftMs = attachments.isEmpty ? timeoutMs : Math.max(0, endMs - clock.nowMs());
     await this.registration.drain();
     const leaving = this.gossip?.leave();
     const hasAnswered = await this.server.drain({ timeoutMs: leftMs });
     const idle = (attachments.isEmpty || (await attachments.drained(endMs - clock.nowMs()))) && hasAnswered;
+    await reporting;
+    this.jobs.close();
     await this.registration.close();
     if (!idle) {
       // The remaining handlers are cancelled before others can get their locks.
       this.server.close();
-      await this.threads?.close();
+      await this.pools?.close();
     }
     await attachments.close();
     await this.nodeClient.drain();
@@ -373,7 +396,8 @@ export class Worker implements AsyncDisposable {
     this.gossip?.close();
     await Promise.all([this.registration.close(), this.accessFollower.close()]);
     this.server.close();
-    await this.threads?.close();
+    this.jobs.close();
+    await this.pools?.close();
     await this.attachments.close();
     await this.nodeClient.close();
     this.audit.close();
@@ -404,6 +428,25 @@ export class Worker implements AsyncDisposable {
   /** The director addresses learned from directors and gossip, but not those obtained by querying other workers. */
   private knownDirectors(): readonly string[] {
     return [...this.registration.directors.named().map(formatAddress), ...(this.gossip?.knownDirectors() ?? [])];
+  }
+
+  private newHost({ settings }: CheckedWorkerOptions): WorkerHost {
+    const { clock, random, logger } = this.runtime;
+    return {
+      id: this.id,
+      instance: this.instance,
+      clock,
+      random,
+      logger,
+      client: () => this.client(),
+      toleratedPauseMs: Math.min(settings.lease.ttlMs, settings.rpc.silenceMs),
+      askWorker: async (instance, method, input, timeoutMs) => {
+        const peer = (await this.client()).workers().find((record) => record.instance === instance);
+        if (peer === undefined) throw RpcError.of('NO_WORKER', 'the worker is not registered');
+        const target = { address: peer.address, role: 'worker', id: peer.id } as const;
+        return await this.channels.ask(target, method, input, { timeoutMs });
+      },
+    };
   }
 
   private newGossip({ settings, directors }: CheckedWorkerOptions): WorkerGossip {
@@ -463,14 +506,14 @@ interface Assembly {
 }
 
 /** Returns the methods of a service for the registration. Services of the framework itself are not registered. */
-function methodsOf({ service }: Implementation): WorkerMethod[] {
+function methodsOf({ service }: Implementation, callsMax: number): WorkerMethod[] {
   if (service.name.startsWith(INTERNAL_PREFIX)) return [];
-  return Object.entries(service.methods).map(([name, { kind, idempotent, concurrency }]) => ({
-    name: methodName(service.name, name),
-    kind,
-    idempotent: idempotent ?? false,
-    ...(concurrency === undefined ? {} : { concurrency }),
-  }));
+  return Object.entries(service.methods).map(([name, definition]) => {
+    const { kind, idempotent, batch, concurrency = batch === undefined ? callsMax : 1 } = definition;
+    const method = { name: methodName(service.name, name), kind, idempotent: idempotent ?? false };
+    // Clients and gauges count calls, not batches.
+    return isLimited(definition) ? { ...method, concurrency: concurrency * (batch?.sizeMax ?? 1) } : method;
+  });
 }
 
 /** All workers learn of a key rotation within one lease, and each then costs a director a full handshake. */

@@ -30,8 +30,24 @@ export class Namespaces {
   }
 
   add(host: number): void {
+    this.addSpace(`${this.prefix}-${host}`);
+    this.connect(host);
+  }
+
+  /** Makes the network namespace of this process a host. The process must have been started in a new one. */
+  join(host: number): void {
+    ip(`netns attach ${this.prefix}-${host} ${process.pid}`);
+    this.spaces.push(`${this.prefix}-${host}`);
+    this.connect(host);
+  }
+
+  /** A disconnected host's packets are dropped without notice. */
+  setConnected(host: number, isConnected: boolean): void {
+    ip(`-n ${this.prefix} link set port${host} ${isConnected ? 'master bridge' : 'nomaster'}`);
+  }
+
+  private connect(host: number): void {
     const space = `${this.prefix}-${host}`;
-    this.addSpace(space);
     ip(`-n ${this.prefix} link add port${host} type veth peer name eth0 netns ${space}`);
     ip(`-n ${this.prefix} link set port${host} master bridge up`);
     ip(`-n ${space} address add 10.88.0.${host}/24 dev eth0`);

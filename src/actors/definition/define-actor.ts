@@ -38,16 +38,17 @@ export function defineActor<const M extends ActorMethods>(
     return typeof key === 'string' ? shardOfKey(key) : 0;
   };
   const keyed = Object.entries(methods).map(([method, definition]): [string, MethodDefinition] => {
-    const { kind, concurrency, input } = definition;
+    const { kind, concurrency, concurrencyPerKey, batch, input } = definition;
     if (kind !== 'unary' && kind !== 'serverStream') {
       const what = kind === undefined ? 'not a method' : `a ${kind}`;
       throw invalid(`${name}.${method} is ${what}; define an actor's methods with unary() or serverStream()`);
     }
-    if (concurrency !== undefined)
+    if (batch !== undefined) throw invalid(`${name}.${method} is batched, but an actor runs one call at a time`);
+    if ((concurrency ?? concurrencyPerKey) !== undefined)
       throw invalid(`${name}.${method} sets concurrency, but an actor runs one call at a time`);
-    const resume = resumes[method];
+    const resume = resumes[method] ?? definition.resume;
     const wrapped = { ...(input && { input: keyedSchema(input) }), ...(resume && { resume: keyedResume(resume) }) };
-    return [method, { ...definition, shardOf, ...wrapped }];
+    return [method, { ...definition, shardOf, isServedWhileDraining: true, ...wrapped }];
   });
   const names = Object.keys(methods);
   const type: ActorType<M> = {

@@ -218,4 +218,48 @@ export const CONSENSUS_REASONS = {
     meaning: 'a majority of the directors are out of disk space; reads and deletes still work',
     remedy: 'free space on the directors named in the message, or delete keys',
   },
+  JOBS_FULL: {
+    code: 'RESOURCE_EXHAUSTED',
+    ...FINAL_REJECTION,
+    meaning: 'jobs have reached their quota',
+    remedy: 'wait, keep fewer ended jobs, or raise `metadata.jobBytesMax`',
+  },
+  JOB_UNKNOWN: {
+    code: 'NOT_FOUND',
+    ...FINAL_REJECTION,
+    meaning: 'the job was never submitted, or is no longer kept',
+    remedy: 'check its method and id',
+  },
+  JOB_CONDITION_FAILED: {
+    code: 'FAILED_PRECONDITION',
+    ...FINAL_REJECTION,
+    meaning: "a condition of the submit's transaction does not hold",
+    remedy: 'read the keys again',
+  },
+  JOB_INTERRUPTED: {
+    code: 'ABORTED',
+    ...FINAL_REJECTION,
+    maybeExecuted: true,
+    meaning: 'the job may have run in part, and is not started again automatically',
+    remedy: 'check its effects, then `flotilla jobs retry`',
+  },
+  JOB_CANCELLED: {
+    code: 'CANCELLED',
+    ...FINAL_REJECTION,
+    maybeExecuted: true,
+    meaning: 'the job was cancelled',
+    remedy: 'to run it, `flotilla jobs retry`',
+  },
+  SCHEDULE_UNKNOWN: {
+    code: 'NOT_FOUND',
+    ...FINAL_REJECTION,
+    meaning: 'no worker has scheduled a job of this name',
+    remedy: 'see `flotilla schedules`',
+  },
+  SCHEDULE_IN_USE: {
+    code: 'FAILED_PRECONDITION',
+    ...FINAL_REJECTION,
+    meaning: 'a running worker defines the job',
+    remedy: 'pause it, or deploy workers without it',
+  },
 } as const satisfies Record<string, ReasonRow>;

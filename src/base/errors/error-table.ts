@@ -283,7 +283,7 @@ export const RPC_REASONS = {
     arrived: 'atHandler',
     againstPeer: false,
     passing: 'no',
-    meaning: 'an actor called itself, directly or indirectly, which would deadlock',
+    meaning: 'an actor called itself, or actors wait for each other',
     remedy: 'pass the data with the call instead of calling back',
   },
   ...CONSENSUS_REASONS,

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { type AccessRules, checkSpelling, ETCD_USERS, type KeyLimitUse } from '../../access/index.js';
 import { escapeText, type NodeRole, nodeId } from '../../base/index.js';
 import { readCertificate } from '../../certs/index.js';
@@ -54,9 +54,18 @@ export function addAccess(program: Command, finish: Finish): void {
     .argument('<RIGHT>', 'such as read:shop/prices or call:text.count')
     .description('Print whether WHO has a permission, and the rule that decides. The exit code is 1 if not.')
     .action((who: string, permission: string, flags: ConnectFlags) => finish(test(who, permission, flags)));
+  addConnect(access.command('needs'))
+    .argument('<FILE>', 'the module that you give to --service')
+    .description(
+      'Print the commands that grant the workers and callers of a module their permissions. Needs no cluster.',
+    )
+    .addOption(new Option('--to-parent', 'send the result over IPC').hideHelp())
+    .action((file: string, flags: ConnectFlags & { readonly toParent?: boolean }) =>
+      finish(flags.toParent ? sendNeeds(file) : needs(file, flags.json)),
+    );
   addConnect(access.command('limit'))
     .argument('[PREFIX]', 'the key prefix; without it, all limits are printed')
-    .description('Set a quota for the metadata keys that begin with PREFIX.')
+    .description('Set a quota for the keys that begin with PREFIX.')
     .option(
       '--bytes <SIZE>',
       'maximum total size of these keys and their values, such as 100MiB (default: no limit)',
@@ -139,6 +148,21 @@ async function test(who: string, permission: string, flags: ConnectFlags): Promi
   if (flags.json) printJson({ allowed, rule });
   else print(`${allowed ? 'yes' : 'no'}: ${why}`);
   return allowed ? EXIT_OK : EXIT_FAILED;
+}
+
+async function sendNeeds(file: string): Promise<number> {
+  const { sendRules } = await import('../serving/needed-rules.js');
+  await sendRules(file);
+  return EXIT_OK;
+}
+
+async function needs(file: string, json: boolean): Promise<number> {
+  const { askRules } = await import('../supervise/ask-rules.js');
+  const rules = await askRules(file);
+  const quoted = (word: string) => `'${escapeText(word).replaceAll("'", `'\\''`)}'`;
+  if (json) printJson(rules);
+  else for (const { who, rights } of rules) print(`flotilla access grant ${[who, ...rights].map(quoted).join(' ')}`);
+  return EXIT_OK;
 }
 
 async function limit(prefix: string | undefined, flags: LimitFlags): Promise<number> {

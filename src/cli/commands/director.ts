@@ -1,4 +1,4 @@
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { formatAddress } from '../../base/index.js';
 import { ensureNodeCertificate } from '../../certs/index.js';
 import { definedOnly, mergeOptions, type Options } from '../../config/index.js';
@@ -54,12 +54,13 @@ interface DirectorFlags extends NodeServingFlags, HttpFlags, AutoBackupFlags {
   readonly autoCompact: boolean;
   readonly httpMetadata: HttpMetadataFlag;
   readonly operators?: readonly string[];
+  readonly workersMayCall?: boolean;
 }
 
 export function addDirector(program: Command, finish: Finish): void {
   const command = program
     .command('director')
-    .description('Run one director. Directors hold the metadata and the registry of workers, and serve clients.')
+    .description('Run one director. Directors hold the key-value store and the registry of workers, and serve clients.')
     .requiredOption(
       '--id <ID>',
       'node id; its certificate is ID.crt in the --certs directory, issued by the ca.key there if it is missing',
@@ -95,8 +96,9 @@ export function addDirector(program: Command, finish: Finish): void {
     .addOption(httpMetadata())
     .option(
       '--no-auto-compact',
-      'keep the history of the metadata until a client compacts it, as Kubernetes does (default: the leader compacts it)',
+      'keep the history of the key-value store until a client compacts it, as Kubernetes does (default: the leader compacts it)',
     )
+    .addOption(new Option('--workers-may-call', 'allow nested calls by default; for `flotilla up`').hideHelp())
     .option(
       '--operators <ID,...>',
       'ids of the client certificates that administer the cluster, unless a `flotilla access` rule overrides this; give every director the same list (default: operator)',
@@ -145,7 +147,8 @@ function metadataOptions(flags: DirectorFlags): Options {
   };
 }
 
-const ETCD = 'serve the metadata to etcd v3 clients at this address; a port alone means 127.0.0.1 (default: off)';
+const ETCD =
+  'serve the key-value store to etcd v3 clients at this address; a port alone means 127.0.0.1 (default: off)';
 
 async function runDirector(flags: DirectorFlags): Promise<number> {
   checkMembership(flags);
@@ -171,6 +174,7 @@ async function runDirector(flags: DirectorFlags): Promise<number> {
     join,
     tls,
     operators,
+    workersMayCall: flags.workersMayCall,
     etcd,
     etcdHttpWrites,
     etcdTls: {
@@ -227,7 +231,7 @@ function addBackupFlags(command: Command): Command {
   return command
     .option(
       '--backup-folder <DIR>',
-      'write scheduled backups of the metadata to this directory, and verify each; give it to all directors (default: none)',
+      'write scheduled backups of the key-value store to this directory, and verify each; give it to all directors (default: none)',
     )
     .option(
       '--backup-command <COMMAND>',

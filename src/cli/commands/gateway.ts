@@ -3,10 +3,10 @@ import { createServer, type Server } from 'node:http';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Command } from 'commander';
-import { formatAddress, isLoopback, isRecord, messageOf, parseAddress } from '../../base/index.js';
+import { formatAddress, isLoopback, isRecord, messageOf, parseAddress, waitAtMost } from '../../base/index.js';
 import type { ClusterClient } from '../../client/index.js';
 import type { GatewayOptions } from '../../http/index.js';
-import { listenOn } from '../../system/index.js';
+import { listenOn, systemClock } from '../../system/index.js';
 import { withClient } from '../connect-client.js';
 import { CommandFailure, EXIT_OK, type Finish, UsageError } from '../failure.js';
 import { httpAddress } from '../input/flags.js';
@@ -19,6 +19,7 @@ import { StopRequest } from '../serving/stop-request.js';
 interface GatewayFlags extends ConnectFlags {
   readonly listen: string;
   readonly options?: string;
+  readonly jobs?: readonly string[];
   readonly hosts?: readonly string[];
   readonly origins?: readonly string[];
   readonly drainTimeout: number;
@@ -42,6 +43,7 @@ export function addGateway(program: Command, finish: Finish): void {
       '--options <FILE>',
       'ES module whose default export is the options of createGateway, or a function from the client to them (default: none)',
     )
+    .option('--jobs <METHOD,...>', 'exposed methods that Prefer: respond-async submits as jobs (default: none)', list)
     .option('--hosts <NAME,...>', 'host names to serve besides localhost and IP addresses (default: none)', list)
     .option('--origins <ORIGIN,...>', 'other origins whose pages may call (default: none)', list)
     .addOption(drainTimeoutFlag());
@@ -52,15 +54,25 @@ async function runGateway(names: readonly string[], flags: GatewayFlags): Promis
   if (names.length === 0 && flags.options === undefined) {
     throw new UsageError("name what to expose, such as text.count or 'text.*', or give --options FILE");
   }
-  const { createGateway, toNodeListener } = await import('../../http/index.js');
+  const { createGateway, SERVER_OPTIONS, toNodeListener } = await import('../../http/index.js');
   // Other commands default to the operator certificate, which has more permissions than a public server should hold.
   const id = flags.as ?? 'gateway';
   const logger = createLogger({ level: flags.logLevel, base: { role: 'gateway', id } });
   return await withClient({ ...flags, as: id }, { logger }, async (client) => {
     const given = await loadOptions(flags.options, client);
-    const { hosts = given.hosts, origins = given.origins } = flags;
+    const { hosts = given.hosts, origins = given.origins, jobs = given.jobs } = flags;
     const services = [...names, ...(given.services ?? [])];
-    const server = createServer(toNodeListener(createGateway(client, { logger, ...given, services, hosts, origins })));
+    const draining = new AbortController();
+    const drainSignal = draining.signal;
+    const listener = toNodeListener(
+      createGateway(client, { logger, drainSignal, ...given, services, hosts, origins, jobs }),
+    );
+    const server = createServer(SERVER_OPTIONS, (request, response) => {
+      // A load balancer must not send further requests on the connections that are still open.
+      response.once('close', () => drainSignal.aborted && request.socket.end());
+      if (!HEALTH_CHECK.test(`${request.method} ${request.url}`)) listener(request, response);
+      else response.writeHead(drainSignal.aborted ? 503 : 200, { connection: 'close' }).end();
+    });
     const address = await listenOn(server, parseAddress(flags.listen), `--listen ${flags.listen}`);
     if (!isLoopback(address.host) && given.authenticate === undefined) {
       logger.warn({}, 'anyone who can reach this address can call the listed methods; set authenticate in --options');
@@ -70,6 +82,7 @@ async function runGateway(names: readonly string[], flags: GatewayFlags): Promis
     if (flags.json) printJson(ready);
     else print(readyLine(ready));
     await stop.requested;
+    draining.abort();
     await drain(server, client, flags.drainTimeout);
     return EXIT_OK;
   });
@@ -91,12 +104,17 @@ async function loadOptions(file: string | undefined, client: ClusterClient): Pro
 
 async function drain(server: Server, client: ClusterClient, timeoutMs: number): Promise<void> {
   const closed = once(server, 'close');
+  const endMs = systemClock.nowMs() + timeoutMs;
   server.close();
-  await client.drain({ timeoutMs });
+  // A request that is still arriving has made no call yet, and a slow client reads its response after the call.
+  await waitAtMost(systemClock, timeoutMs, closed);
+  await client.drain({ timeoutMs: Math.max(0, endMs - systemClock.nowMs()) });
   const timer = setTimeout(() => server.closeAllConnections(), FLUSH_MS);
   await closed;
   clearTimeout(timer);
 }
 
+/** Cloud load balancers check `/` by default. */
+const HEALTH_CHECK = /^(?:GET|HEAD) \/(?:livez|readyz)?$/;
 /** Time allowed for sending the last responses after their calls have ended. */
 const FLUSH_MS = 1_000;

@@ -9,7 +9,7 @@ import type { ExportFlags } from '../kv/transfer-keys.js';
 export function addKeyValue(program: Command, finish: Finish): void {
   const kv = program
     .command('kv')
-    .description('Read, change and watch the keys of the metadata store.')
+    .description('Read, change and watch the keys of the key-value store.')
     .helpCommand(false);
   addGet(kv, finish);
   addPut(kv, finish);

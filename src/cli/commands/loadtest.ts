@@ -8,7 +8,7 @@ export function addLoadtest(program: Command, finish: Finish): void {
   const command = program
     .command('loadtest')
     .description(
-      'Call a unary method repeatedly and report throughput and latencies. The exit code is 1 if a call failed. The methods kv.put and kv.get write and read the metadata.',
+      'Call a unary method repeatedly and report throughput and latencies. The exit code is 1 if a call failed. The methods kv.put and kv.get write and read the key-value store.',
     )
     .argument('[METHOD]', 'SERVICE.METHOD', 'echo.echo')
     .option(

@@ -59,7 +59,11 @@ function subcommand(member: Command, name: string, description: string): Command
     .command(name)
     .description(description)
     .argument('<ID>', 'node id of the director', identifier)
-    .option('--group <N>', 'change only this group; 0 is the metadata (default: all groups)', wholeNumber(0, 65_535))
+    .option(
+      '--group <N>',
+      'change only this group; 0 is the key-value store (default: all groups)',
+      wholeNumber(0, 65_535),
+    )
     .addOption(timeoutFlag('the whole change', 60_000));
   return addConnect(command);
 }

@@ -7,6 +7,7 @@ import { grantCommand, grantToWorkers, requiredPermissions } from '../../worker/
 import { withAdmin } from '../connect-client.js';
 import { EXIT_FAILED, EXIT_OK, EXIT_USAGE, errorLine, type Finish, UsageError } from '../failure.js';
 import { address, ETCD_HTTP_WRITES, etcdAddress, httpAddress, wholeNumber } from '../input/flags.js';
+import { addServiceFlags, type ServiceFlags, serviceArgs } from '../input/service-flags.js';
 import {
   addServing,
   HTTP_TOKEN_HELP,
@@ -19,15 +20,17 @@ import { print, printError, serveWithoutReader } from '../output/print.js';
 import { loadServices } from '../serving/load-services.js';
 import { type Ready, readyLine } from '../serving/ready-line.js';
 import { parentRequest, StopRequest } from '../serving/stop-request.js';
+import { askRules } from '../supervise/ask-rules.js';
 import { ClusterData } from '../supervise/cluster-data.js';
 import { EndedEarly, LocalCluster, type ProcessSpec } from '../supervise/local-cluster.js';
+import { watchSources } from '../supervise/watch-sources.js';
 
-interface UpFlags extends ServingFlags {
+interface UpFlags extends ServingFlags, ServiceFlags {
   readonly directors: number;
   readonly workers: number;
   readonly listen: string;
   readonly data?: string;
-  readonly service?: string;
+  readonly watch?: boolean;
   readonly http: string;
   readonly httpToken?: string;
   readonly httpMetadata: string;
@@ -51,7 +54,11 @@ export function addUp(program: Command, finish: Finish): void {
       '--data <DIR>',
       'directory in which the directors keep their data between runs (default: a temporary directory, removed at the end)',
     )
-    .option('--service <FILE>', 'ES module that exports implementations (default: built-in echo.echo and text.count)')
+    .option(
+      '--watch',
+      'replace the workers, without failing a call, when a source file in the package of --service changes',
+      false,
+    )
     .option(
       '--http <HOST:PORT>',
       'serve the dashboard, /livez, /readyz, /metrics and /status of d1 at this address, and those of the other directors on the following ports; a port alone means 127.0.0.1, and port 0 picks free ports',
@@ -62,20 +69,21 @@ export function addUp(program: Command, finish: Finish): void {
     .addOption(httpMetadata())
     .option(
       '--etcd [HOST:PORT]',
-      `serve the metadata to etcd v3 clients: d1 at this address, the other directors on the following ports (default: off; without an address ${DEFAULT_ETCD})`,
+      `serve the key-value store to etcd v3 clients: d1 at this address, the other directors on the following ports (default: off; without an address ${DEFAULT_ETCD})`,
       etcdAddress,
     )
     .option('--etcd-http-writes', ETCD_HTTP_WRITES);
-  addServing(command, 'warn').action((flags: UpFlags) => finish(runUp(flags)));
+  addServing(addServiceFlags(command), 'warn').action((flags: UpFlags) => finish(runUp(flags)));
 }
 
 async function runUp(flags: UpFlags): Promise<number> {
   checkPorts(flags);
+  if (flags.watch && flags.service === undefined) throw new UsageError('--watch needs --service FILE');
   serveWithoutReader();
   // Mistakes in the options or the service file are reported here once, instead of by every process.
   optionsOf(flags);
   if (flags.httpToken !== undefined) readToken(flags.httpToken);
-  const permissions = requiredPermissions(await loadServices(flags.service));
+  const permissions = await currentPermissions(flags);
   await makeCertificates(flags);
   const { directors, listen, data: dir } = flags;
   const data = await ClusterData.open({ dir, directors, listen, isListenGiven: listen !== DEFAULT_LISTEN });
@@ -89,8 +97,12 @@ async function runUp(flags: UpFlags): Promise<number> {
 async function runCluster(flags: UpFlags, data: ClusterData, permissions: readonly string[]): Promise<number> {
   const cluster = new LocalCluster({
     directors: [...data.addresses.keys()].map((id, index) => directorSpec(flags, data, id, index)),
-    prepare: (ready) => grant(flags, ready, permissions),
-    workers: (ready) => Array.from({ length: flags.workers }, (_, index) => workerSpec(flags, ready, index + 1)),
+    prepare: async (ready, isReload) => grant(flags, ready, isReload ? await currentPermissions(flags) : permissions),
+    workers: (ready, isReload) =>
+      // Old and new workers overlap, so the new ones get a random suffix.
+      Array.from({ length: flags.workers }, (_, index) =>
+        workerSpec(flags, ready, `w${index + 1}`, isReload ? '-*' : ''),
+      ),
     stopTimeoutMs: flags.drainTimeout + STOP_GRACE_MS,
   });
   const onForce = (): void => {
@@ -98,6 +110,7 @@ async function runCluster(flags: UpFlags, data: ClusterData, permissions: readon
     data.remove();
   };
   const stop = new StopRequest({ parent: parentRequest(flags), onForce });
+  const unwatch = flags.watch ? watchSources(flags.service as string, () => cluster.reload()) : undefined;
   try {
     const starting = cluster.start();
     const first = await Promise.race([starting, stop.requested]);
@@ -113,7 +126,16 @@ async function runCluster(flags: UpFlags, data: ClusterData, permissions: readon
     if (!(error instanceof EndedEarly)) throw error;
     printError(errorLine(error));
     return error.exitCode === EXIT_USAGE ? EXIT_USAGE : EXIT_FAILED;
+  } finally {
+    unwatch?.();
   }
+}
+
+/** Loads the module in a child process, so that none of its code, memory or programs remain in this one. */
+async function currentPermissions(flags: UpFlags): Promise<readonly string[]> {
+  if (flags.service === undefined) return requiredPermissions(await loadServices(flags));
+  const rules = await askRules(flags.service);
+  return rules.flatMap(({ rights }) => rights).filter((right) => !right.startsWith('call:'));
 }
 
 /** @throws UsageError when the directors would need ports above 65535 */
@@ -165,6 +187,7 @@ function directorSpec(flags: UpFlags, data: ClusterData, id: string, index: numb
       ...['--listen', listen],
       ...['--data', data.of(id)],
       ...['--peers', peers.join(',')],
+      '--workers-may-call',
       ...['--http', last?.http ?? offsetPort(flags.http, index), '--http-metadata', flags.httpMetadata],
       ...(flags.httpToken === undefined ? [] : ['--http-token', flags.httpToken]),
       ...(flags.etcd === undefined ? [] : ['--etcd', etcdAt(etcdOf(flags.etcd), index, last?.etcd)]),
@@ -174,19 +197,19 @@ function directorSpec(flags: UpFlags, data: ClusterData, id: string, index: numb
   };
 }
 
-function workerSpec(flags: UpFlags, directors: readonly Ready[], number: number): ProcessSpec {
+function workerSpec(flags: UpFlags, directors: readonly Ready[], id: string, suffix: string): ProcessSpec {
   const { host } = parseAddress(flags.listen);
   const anyPort = formatAddress({ host, port: 0 });
   return {
-    name: `worker w${number}`,
+    name: `worker ${id}`,
     args: (last) => [
       'worker',
-      ...['--id', `w${number}`],
+      ...['--id', last?.id ?? id + suffix],
       // A restarted worker keeps its address, so that clients find it immediately. If the port is taken, that start
       // fails and the next one picks a free port.
       ...['--listen', last?.address ?? anyPort],
       ...['--join', directors.map((director) => localAddressOf(director.address)).join(',')],
-      ...(flags.service === undefined ? [] : ['--service', flags.service]),
+      ...serviceArgs(flags),
       ...servingArgs(flags),
     ],
   };

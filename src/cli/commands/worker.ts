@@ -1,18 +1,12 @@
 import { randomBytes } from 'node:crypto';
+import { basename } from 'node:path';
 import type { Command } from 'commander';
 import { parseAddress } from '../../base/index.js';
 import { ensureNodeCertificate, workerCertificateId } from '../../certs/index.js';
-import { THREADS_MAX, Worker } from '../../worker/index.js';
+import { Probes, Worker } from '../../worker/index.js';
 import { EXIT_OK, type Finish } from '../failure.js';
-import {
-  address,
-  addressList,
-  httpAddress,
-  reachableAddress,
-  tagList,
-  wholeNumber,
-  workerIdentifier,
-} from '../input/flags.js';
+import { address, addressList, httpAddress, reachableAddress, workerIdentifier } from '../input/flags.js';
+import { addServiceFlags, type ServiceFlags } from '../input/service-flags.js';
 import {
   addServingNode,
   HTTP_HELP,
@@ -27,14 +21,11 @@ import { auditFile, createLogger } from '../serving/logging.js';
 import { serveNode } from '../serving/serve-node.js';
 import { parentRequest } from '../serving/stop-request.js';
 
-interface WorkerFlags extends NodeServingFlags, HttpFlags {
+interface WorkerFlags extends NodeServingFlags, HttpFlags, ServiceFlags {
   readonly listen: string;
   readonly join: readonly string[];
   readonly advertise?: string;
   readonly id?: string;
-  readonly tags?: Readonly<Record<string, string>>;
-  readonly service?: string;
-  readonly threads?: number | 'auto';
 }
 
 export function addWorker(program: Command, finish: Finish): void {
@@ -57,16 +48,9 @@ export function addWorker(program: Command, finish: Finish): void {
       'node id; workers that share the certificate thumbs.crt have ids such as thumbs-1, or thumbs-* for a random suffix (default: derived from the address, or random with port 0)',
       workerIdentifier,
     )
-    .option('--tags <K=V,...>', 'tags for filters, added to role=worker (default: role=worker alone)', tagList)
     .option('--http <HOST:PORT>', HTTP_HELP, httpAddress)
-    .option('--http-token <FILE>', HTTP_TOKEN_HELP)
-    .option('--service <FILE>', 'ES module that exports implementations (default: built-in echo.echo and text.count)')
-    .option(
-      '--threads <N>',
-      'run the handlers of --service in N worker threads; auto follows the CPU limit (default: in the main thread)',
-      (text) => (text === 'auto' ? text : wholeNumber(1, THREADS_MAX)(text)),
-    );
-  addServingNode(command).action((flags: WorkerFlags) => finish(runWorker(flags)));
+    .option('--http-token <FILE>', HTTP_TOKEN_HELP);
+  addServingNode(addServiceFlags(command)).action((flags: WorkerFlags) => finish(runWorker(flags)));
 }
 
 async function runWorker(flags: WorkerFlags): Promise<number> {
@@ -78,16 +62,19 @@ async function runWorker(flags: WorkerFlags): Promise<number> {
   const http = httpOption(flags);
   // Loading a service can take arbitrarily long. Signals still have their default effect here, but the parent uses IPC.
   const parent = parentRequest(flags);
-  const services = await Promise.race([
-    loadServices(flags.service, flags.threads),
-    ...(parent === undefined ? [] : [parent]),
-  ]);
+  const certificate = () =>
+    ensureNodeCertificate({ dir: certs, role: 'worker', id: workerCertificateId(certs, chosen) });
+  const probes = new Probes();
+  probes.loading = () => flags.service && `loading ${basename(flags.service)}`;
+  if (http !== undefined) await probes.open(http, await certificate(), logger);
+  const services = await Promise.race([loadServices(flags), ...(parent === undefined ? [] : [parent])]);
   if (typeof services === 'string') return EXIT_OK;
-  const tls = await ensureNodeCertificate({ dir: certs, role: 'worker', id: workerCertificateId(certs, chosen) });
+  const tls = await certificate();
   const tags = { role: 'worker', ...flags.tags };
   const audit = flags.audit === undefined ? undefined : auditFile(flags.audit, logger);
   const own = { id, listen, bulkPort, advertiseBulkPort, advertise, join, tls, tags, services, logger, audit, http };
-  return await serveNode({ role: 'worker', flags, logger, parent, start: () => Worker.start({ ...options, ...own }) });
+  const start = () => Worker.startWith({ ...options, ...own }, probes);
+  return await serveNode({ role: 'worker', flags, logger, parent, start });
 }
 
 /**

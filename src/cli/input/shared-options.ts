@@ -172,7 +172,8 @@ export type HttpMetadataFlag = 'none' | 'read' | 'write';
 
 /** The flag that sets the dashboard's access to metadata keys. */
 export function httpMetadata(): Option {
-  const what = 'what the dashboard may do with metadata keys; the permissions of a client certificate limit it further';
+  const what =
+    'what the dashboard may do with the key-value store; the permissions of a client certificate limit it further';
   return new Option('--http-metadata <ACCESS>', what).choices(['none', 'read', 'write']).default('read');
 }
 

@@ -37,6 +37,11 @@ export function orDash<T>(value: T | undefined, format: (value: T) => string): s
   return value === undefined ? '-' : format(value);
 }
 
+/** `2026-01-02T03:04:05Z`. */
+export function formatTime(wallMs: number | undefined): string {
+  return wallMs === undefined ? '-' : new Date(wallMs).toISOString().replace(/\.\d+Z$/, 'Z');
+}
+
 /** `1,234`, in every locale. */
 export function formatCount(count: number): string {
   return count.toLocaleString('en');

@@ -2,23 +2,32 @@ import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { messageOf } from '../../base/index.js';
 import { type Implementation, implement } from '../../rpc/index.js';
-import { exportedImplementations, inThreads, isAttached, isThreaded } from '../../worker/index.js';
+import {
+  exportedImplementations,
+  importModule,
+  inProcesses,
+  inThreads,
+  isAttached,
+  isThreaded,
+} from '../../worker/index.js';
 import { CommandFailure, UsageError } from '../failure.js';
+import type { ServiceFlags } from '../input/service-flags.js';
 import { BUILTIN_SERVICES } from './builtin-services.js';
 
 /**
- * Loads the implementations that an ES module exports under any name, alone or in arrays. Without a file, returns the
- * built-in services.
+ * Loads the implementations that a module exports under any name, alone or in arrays. Without a file, returns the
+ * built-in services. `threads` and `processes` run all handlers in a pool, whatever the module declares.
  *
- * @param threads runs all handlers in threads, and overrides the count that the module passes to `inThreads`
  * @throws CommandFailure when the module cannot be loaded or exports no implementation
  */
-export async function loadServices(
-  file: string | undefined,
-  threads?: number | 'auto',
-): Promise<readonly Implementation[]> {
+export async function loadServices({
+  service: file,
+  threads,
+  processes,
+}: ServiceFlags): Promise<readonly Implementation[]> {
+  const size = processes ?? threads;
   if (file === undefined) {
-    if (threads !== undefined) throw new UsageError('--threads needs --service FILE');
+    if (size !== undefined) throw new UsageError(`--${processes ? 'processes' : 'threads'} needs --service FILE`);
     return BUILTIN_SERVICES;
   }
   const url = pathToFileURL(resolve(file));
@@ -28,28 +37,40 @@ export async function loadServices(
       `--service ${file} exports no implementation; export what implement(Service, handlers) returns, or a list of them`,
     );
   }
-  const count = threads === 'auto' ? undefined : threads;
+  const count = size === 'auto' ? undefined : size;
+  const inPool = ({ service }: Implementation, module: URL | string, graceMs?: number) =>
+    processes === undefined
+      ? inThreads(service, module, { threads: count, graceMs })
+      : inProcesses(service, module, { processes: count, graceMs });
   const declared = new Set(found.filter(isThreaded).map(({ service }) => service.name));
   return found.flatMap((item) => {
     // Its state belongs to the worker, so it stays in the main thread.
     if (isAttached(item)) return item;
     if (isThreaded(item)) {
       const { module, graceMs } = item.inThreads;
-      return threads === undefined ? item : inThreads(item.service, module, { threads: count, graceMs });
+      return size === undefined ? item : inPool(item, module, graceMs);
     }
     // A module that uses `inThreads` for its own handlers exports both the threaded and the plain implementation.
     if (declared.has(item.service.name)) return [];
     // The module may use another copy of this package, or export plain objects with `service` and `handlers`. This
     // copy's `implement` validates them.
     const checked = implement(item.service, item.handlers as never);
-    return threads === undefined ? checked : inThreads(item.service, url, { threads: count });
+    return size === undefined ? checked : inPool(item, url);
   });
 }
 
 async function load(file: string, url: URL): Promise<Readonly<Record<string, unknown>>> {
   try {
-    return (await import(url.href)) as Record<string, unknown>;
+    return await importModule(url.href);
   } catch (error) {
-    throw new CommandFailure(`--service ${file} cannot be loaded: ${messageOf(error)}`);
+    throw new CommandFailure(`--service ${file} cannot be loaded: ${messageOf(error)}${locationOf(error)}`);
   }
+}
+
+/** Where the application's own code has thrown, if the stack shows it. */
+function locationOf(error: unknown): string {
+  const frames = String(Object(error).stack).matchAll(/^ +at (?:.* \()?((?:file:|\/|\w:\\).*:\d+):\d+\)?$/gm);
+  const own = new URL('../..', import.meta.url).href;
+  const place = [...frames].find(([, at = '']) => !at.includes('node_modules') && !at.startsWith(own))?.[1];
+  return place === undefined ? '' : ` (at ${place})`;
 }

@@ -1,6 +1,8 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
+import { deferred, messageOf } from '../../base/index.js';
+import { killTree } from '../../worker/index.js';
 import { CommandFailure } from '../failure.js';
 import { print, printError } from '../output/print.js';
 import { parseReadyLine, type Ready, readyLine } from '../serving/ready-line.js';
@@ -9,10 +11,10 @@ import { SHUTDOWN } from '../serving/stop-request.js';
 export interface LocalClusterSpec {
   /** At least one director. All start concurrently, because bootstrapping directors wait for each other. */
   readonly directors: readonly ProcessSpec[];
-  /** Awaited between the start of the directors and that of the workers. */
-  readonly prepare?: (directors: readonly Ready[]) => Promise<void>;
+  /** Awaited before each set of workers starts. */
+  readonly prepare?: (directors: readonly Ready[], isReload: boolean) => Promise<void>;
   /** Called once the directors are ready, with their ready lines. */
-  readonly workers: (directors: readonly Ready[]) => readonly ProcessSpec[];
+  readonly workers: (directors: readonly Ready[], isReload: boolean) => readonly ProcessSpec[];
   /** Time for each process to exit before it is killed, in milliseconds. */
   readonly stopTimeoutMs: number;
 }
@@ -21,7 +23,12 @@ export interface LocalClusterSpec {
 export class LocalCluster {
   private readonly spec: LocalClusterSpec;
   private directors: ManagedProcess[] = [];
-  private workers: ManagedProcess[] = [];
+  /** Includes those that are starting or draining during a reload. */
+  private readonly workers = new Set<ManagedProcess>();
+  private serving: readonly ManagedProcess[] = [];
+  private readonly started = deferred<readonly Ready[]>();
+  /** The number of the latest reload. Earlier ones that are still starting give way to it. */
+  private generation = 0;
   private isStopping = false;
 
   constructor(spec: LocalClusterSpec) {
@@ -36,24 +43,59 @@ export class LocalCluster {
   async start(): Promise<readonly Ready[]> {
     this.directors = this.spec.directors.map((director) => new ManagedProcess(director));
     const ready = await Promise.all(this.directors.map((director) => director.start()));
-    if (!this.isStopping) await this.spec.prepare?.(ready);
+    if (!this.isStopping) await this.spec.prepare?.(ready, false);
     if (this.isStopping) throw new CommandFailure('stopped while starting');
-    this.workers = this.spec.workers(ready).map((worker) => new ManagedProcess(worker));
-    await Promise.all(this.workers.map((worker) => worker.start()));
+    this.serving = await this.startWorkers(ready, false);
+    this.started.resolve(ready);
     return ready;
+  }
+
+  /** Starts new workers, and drains the old ones when all are ready. If the new ones fail, the old ones keep serving. */
+  async reload(): Promise<void> {
+    const generation = ++this.generation;
+    const isLatest = (): boolean => generation === this.generation && !this.isStopping;
+    const ready = await this.started.promise;
+    if (!isLatest()) return;
+    this.drainOthers();
+    printError('flotilla: a source file has changed; starting new workers');
+    try {
+      await this.spec.prepare?.(ready, true);
+      const workers = isLatest() ? await this.startWorkers(ready, true) : [];
+      if (!isLatest()) return;
+      this.serving = workers;
+      printError('flotilla: the new workers are serving');
+    } catch (error) {
+      if (!isLatest()) return;
+      printError(`flotilla: ${messageOf(error)}; the previous workers keep serving`);
+    }
+    this.drainOthers();
   }
 
   /** Drains the workers and then the directors, so that leaving workers can still inform a director. */
   async stop(): Promise<void> {
     this.isStopping = true;
     const { stopTimeoutMs } = this.spec;
-    await Promise.all(this.workers.map((worker) => worker.stop(stopTimeoutMs)));
+    await Promise.all([...this.workers].map((worker) => worker.stop(stopTimeoutMs)));
     await Promise.all(this.directors.map((director) => director.stop(stopTimeoutMs)));
   }
 
   kill(): void {
     this.isStopping = true;
     for (const process of [...this.workers, ...this.directors]) process.kill();
+  }
+
+  private async startWorkers(directors: readonly Ready[], isReload: boolean): Promise<ManagedProcess[]> {
+    const workers = this.spec.workers(directors, isReload).map((worker) => new ManagedProcess(worker));
+    for (const worker of workers) this.workers.add(worker);
+    await Promise.all(workers.map((worker) => worker.start()));
+    return workers;
+  }
+
+  private drainOthers(): void {
+    for (const worker of this.workers) {
+      if (!this.serving.includes(worker))
+        void worker.stop(this.spec.stopTimeoutMs).then(() => this.workers.delete(worker));
+    }
   }
 }
 
@@ -141,6 +183,8 @@ class ManagedProcess {
         else this.restartAfter(ending, ready ? performance.now() - startedMs : 0);
       };
       child.once('error', (error) => onEnd(error.message, null));
+      // Programs that a service has started would pile up with each reload, and keep its output open.
+      child.once('exit', () => killTree(child.pid as number));
       // `close` comes after all output has been read; `exit` may come earlier.
       child.once('close', (code, signal) => onEnd(signal ?? `exit code ${code}`, code));
     });

@@ -32,7 +32,15 @@ export function parseFilter(text: string): Filter {
   return (tags) => terms.every((term) => term(tags));
 }
 
+/** Returns the tags, as `name=value`, that every worker matching a valid filter has. */
+export function requiredTags(text: string): string[] {
+  const parser = new FilterParser(text);
+  parser.terms();
+  return [...parser.required];
+}
+
 class FilterParser {
+  readonly required = new Set<string>();
   private readonly text: string;
   private at = 0;
 
@@ -64,6 +72,7 @@ class FilterParser {
     if (this.accept('=')) {
       this.accept('=');
       const value = this.value();
+      this.required.add(`${key}=${value}`);
       return (tags) => tagOf(tags, key) === value;
     }
     if (this.at === this.text.length || this.text[this.at] === ',') return (tags) => Object.hasOwn(tags, key);
@@ -78,6 +87,7 @@ class FilterParser {
       this.fail(start, '"=", "!=", "in", "not in" or ","');
     }
     const values = this.values();
+    if (!negated && values.size === 1) this.required.add(`${key}=${[...values][0]}`);
     return negated
       ? (tags) => !Object.hasOwn(tags, key) || !values.has(tags[key] ?? '')
       : (tags) => Object.hasOwn(tags, key) && values.has(tags[key] ?? '');

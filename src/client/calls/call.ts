@@ -89,9 +89,8 @@ export class ClusterCall implements Settle, UnaryAttempt, AttemptHandler {
     const worker = this.worker as RemoteWorker;
     this.mainRuns = false;
     worker.removeCall(this);
-    const placement = this.lazyRetries?.placement;
-    placement?.release(true);
-    recordFailure(this.env, worker, error, placement);
+    this.lazyRetries?.placement.release(true);
+    recordFailure(this.env, worker, error, this.retries().placement);
     if (this.settled) return;
     if (this.extras.length === 0 || isFinal(error)) {
       this.retries().retry(error, worker, true);
@@ -283,7 +282,7 @@ export function recordSuccess(env: CallEnvironment, worker: RemoteWorker): void 
 
 /**
  * Records that a call on `worker` has failed. Errors that are the worker's fault count towards its ejection. A call that
- * was in the queue may have spent its time there, so its timeout is not held against the worker.
+ * was in the queue or a mailbox may have spent its time there, so its timeout is not held against the worker.
  */
 export function recordFailure(
   env: CallEnvironment,
@@ -294,8 +293,9 @@ export function recordFailure(
   const answered = isAnswer(error);
   if (answered) worker.countAnswer();
   else worker.countEnd();
-  const timedOutAfterQueueing = error.reason === 'DEADLINE' && placement?.isGranted === true;
-  if (REASONS[error.reason].againstPeer && !timedOutAfterQueueing) env.workers.countFailure(worker);
-  else if (answered) worker.outlier.failures = 0;
+  const timedOutAfterQueueing = error.reason === 'DEADLINE' && (placement?.isGranted || placement?.waitsAtWorker);
+  if (REASONS[error.reason].againstPeer && !timedOutAfterQueueing) {
+    if (placement?.isFailureCounted(worker) !== true) env.workers.countFailure(worker);
+  } else if (answered) worker.outlier.failures = 0;
   if (error.reason === 'DRAINING') worker.refreshUsability();
 }

@@ -1,4 +1,4 @@
-import type { AnyMethod, MethodCalls, MethodRef } from '../../rpc/index.js';
+import { type AnyMethod, isLimited, type MethodCalls, type MethodRef } from '../../rpc/index.js';
 import type { CallEnvironment } from './environment.js';
 import type { Placement } from './placement.js';
 import { balanced } from './placements/balanced.js';
@@ -37,7 +37,8 @@ export class CalledMethods {
 }
 
 /** Chooses how a client places the calls of a method. */
-function placementOf(env: CallEnvironment, { shardOf, resume, concurrency }: AnyMethod): Placement {
-  if (shardOf !== undefined) return sharded(env, shardOf, resume);
-  return concurrency === undefined ? balanced(env) : QUEUED;
+function placementOf(env: CallEnvironment, definition: AnyMethod): Placement {
+  const { shardOf } = definition;
+  if (shardOf !== undefined) return sharded(env, shardOf);
+  return isLimited(definition) ? QUEUED : balanced(env);
 }

@@ -11,8 +11,6 @@ import type { CallEnvironment } from './environment.js';
 export interface Placement {
   /** Adds to a call's options what the placement derives from the input, before that is encoded. May modify them. */
   prepare?(options: ClusterCallOptions | undefined, input: unknown): ClusterCallOptions;
-  /** Wraps `open`, which starts a server stream. Requires `prepare`. */
-  serverStream?(input: unknown, options: ClusterCallOptions, open: OpenStream): AsyncIterable<unknown>;
   /**
    * Picks the worker for the first attempt of a unary call, without allocating. If it returns `undefined`, the call
    * continues with {@link place}.
@@ -24,14 +22,14 @@ export interface Placement {
   place(call: PlacedCall): CallPlacement;
 }
 
-export type OpenStream = (input: unknown) => AsyncIterable<unknown>;
-
 /** Finds the workers for the attempts of one call. */
 export abstract class CallPlacement {
   /** Whether the current attempt was sent with a slot that the call waited for. */
   isGranted = false;
   /** Whether retries count in the client's `retries` and `retriesDenied`. */
   readonly countsRetries: boolean = true;
+  /** Whether the call may spend its time in a queue at a healthy worker. */
+  readonly waitsAtWorker: boolean = false;
   readonly call: PlacedCall;
 
   constructor(call: PlacedCall) {
@@ -71,6 +69,11 @@ export abstract class CallPlacement {
   /** Whether a hedge or rescue may go to another worker. */
   allowsExtraAttempt(): boolean {
     return true;
+  }
+
+  /** Whether another call has already counted this attempt's failure against the worker. */
+  isFailureCounted(_worker: RemoteWorker): boolean {
+    return false;
   }
 
   /** Returns the headers for an attempt at a worker. */

@@ -1,5 +1,5 @@
 import { atCaller, type FlotillaError, RpcError } from '../../base/index.js';
-import type { ClientRequest, ClusterCallOptions, Messages } from '../../rpc/index.js';
+import { type ClientRequest, type ClusterCallOptions, type Messages, RESUME_HEADER } from '../../rpc/index.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
 import { recordFailure, recordSuccess } from './call.js';
 import type { CallEnvironment } from './environment.js';
@@ -53,6 +53,7 @@ export async function* streamReplies(
       throw atCaller(error, streamReplies);
     }
     let delivered = false;
+    const openedMs = env.clock.nowMs();
     try {
       const options = stream.open(worker);
       const replies =
@@ -66,12 +67,20 @@ export async function* streamReplies(
       stream.succeeded(worker);
       return;
     } catch (error) {
+      const isResumed = request.options.headers?.[RESUME_HEADER] !== undefined;
+      delivered ||= isResumed && env.clock.nowMs() - openedMs > ESTABLISHED_MS;
       stream.failed(worker, RpcError.from(error), !delivered && inputs?.wereRead !== true);
     } finally {
       stream.abandoned(worker);
     }
   }
 }
+
+/**
+ * After this time, a quiet stream is reopened by its caller instead of being retried. Otherwise the guard against poison calls
+ * would blame it for every worker that it outlives.
+ */
+const ESTABLISHED_MS = 30_000;
 
 /** The attempts of one stream. Exposes the decisions of `CallRetries` as promises, and counts each attempt at its worker. */
 class StreamAttempts implements AttemptHandler {

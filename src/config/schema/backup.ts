@@ -8,7 +8,7 @@ const YEAR_MS = 366 * 24 * 60 * MINUTE_MS;
 export const backupSchema = v.strictObject({
   folder: v.optional(
     text(4_096, {
-      what: 'Directory for scheduled metadata backups, created if missing. Each backup is verified, and leaves 5 % of the disk free, or 1 GiB. Set it on all directors: one makes each backup, and another takes over if that fails.',
+      what: 'Directory for scheduled backups, created if missing. Each backup is verified, and leaves 5 % of the disk free, or 1 GiB. Set it on all directors: one makes each backup, and another takes over if that fails.',
       defaultText: 'none',
     }),
     '',

@@ -6,6 +6,8 @@ import { choice, duration, integer, ratio, size, sizeOr, word } from './field.js
 const KiB = 2 ** 10;
 const MINUTE_MS = 60_000;
 
+export const CONCURRENT_CALLS_DEFAULT = 8_192;
+
 export const rpcSchema = v.strictObject({
   timeoutMs: v.optional(
     duration({ min: 1, max: 24 * 60 * MINUTE_MS }, { what: 'Default timeout of a call, including retries.' }),
@@ -25,10 +27,10 @@ export const rpcSchema = v.strictObject({
     integer(
       { min: 1, max: LIMITS.outstandingCallsMax },
       {
-        what: 'Concurrency limit for service and metadata calls. Further calls are rejected with `OVERLOADED`, and the client tries another worker.',
+        what: 'Concurrency limit for service and key-value calls. Further calls are rejected with `OVERLOADED`, and the client tries another worker.',
       },
     ),
-    8_192,
+    CONCURRENT_CALLS_DEFAULT,
   ),
   callsPerPeerMax: v.optional(
     integer(
@@ -36,6 +38,15 @@ export const rpcSchema = v.strictObject({
       {
         what: 'Concurrency limit per certificate. Raise it if one busy client, or many that share a certificate, make most calls.',
         defaultText: '2048, or 25 % of `concurrentCallsMax` (at least 64)',
+      },
+    ),
+  ),
+  serverStreamsMax: v.optional(
+    integer(
+      { min: 2, max: 100_000 },
+      {
+        what: 'Limit for open server streams, such as subscriptions, which then do not count as calls. One certificate gets 50 %. Further streams are rejected with `OVERLOADED`.',
+        defaultText: '24000, but streams count as calls if either limit above is lowered',
       },
     ),
   ),
@@ -125,7 +136,7 @@ export const leaseSchema = v.strictObject({
     duration(
       { min: 200, max: 10 * MINUTE_MS },
       {
-        what: 'Time after which directors remove a worker that has not renewed its registration.',
+        what: 'Time after which directors remove a worker that has not renewed its registration. On a worker, if it and `rpc.silenceMs` are at least 5 minutes, actors tolerate such pauses too.',
         smaller: 'a short stall removes a healthy worker',
       },
     ),
@@ -220,7 +231,7 @@ export const compressionSchema = v.strictObject({
   responses: kindOfMessage('off', 'Unary replies of your services.'),
   streams: kindOfMessage('off', 'Stream messages of your services.'),
   registry: kindOfMessage('auto', 'Worker registry updates and other director replies.'),
-  metadata: kindOfMessage('auto', 'Replies to metadata reads and watches.'),
+  metadata: kindOfMessage('auto', 'Replies to key-value reads and watches.'),
   replication: kindOfMessage(
     'off',
     'Replicated log entries, and writes forwarded to the leader. Useful between regions.',

@@ -38,6 +38,16 @@ const etcdSchema = v.strictObject({
 });
 
 export const metadataSchema = v.strictObject({
+  jobBytesMax: v.optional(
+    sizeOr(
+      ['auto'],
+      { min: MiB, max: 640 * MiB },
+      {
+        what: 'Quota of durable jobs, with their inputs and results. `auto` is 480 MiB, but at most 25 % of `memoryBytesMax` and 15 % of the heap limit.',
+      },
+    ),
+    'auto',
+  ),
   memoryBytesMax: v.optional(
     sizeOr(
       ['auto'],

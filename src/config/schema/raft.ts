@@ -83,7 +83,7 @@ const batchSchema = v.strictObject({
 const readSchema = v.strictObject({
   defaultConsistency: v.optional(
     choice(['linearizable', 'lease', 'eventual'], {
-      what: 'Default consistency of metadata reads. `lease` relies on `raft.clockDriftMax`; `eventual` reads may be stale.',
+      what: 'Default consistency of key-value reads. `lease` relies on `raft.clockDriftMax`; `eventual` reads may be stale.',
     }),
     'linearizable',
   ),
@@ -147,7 +147,7 @@ const snapshotSchema = v.strictObject({
 const historySchema = v.strictObject({
   autoCompact: v.optional(
     flag({
-      what: 'Compact the metadata history by the other options of this group. With `false`, history stays until a client such as Kubernetes compacts it, or the store is 95 % full. Use the same value on all directors.',
+      what: 'Compact the key-value history by the other options of this group. With `false`, history stays until a client such as Kubernetes compacts it, or the store is 95 % full. Use the same value on all directors.',
     }),
     true,
   ),
@@ -277,7 +277,7 @@ export const raftSchema = v.strictObject({
     duration(
       { min: 10, max: 10 * MINUTE_MS },
       {
-        what: 'Default timeout of a command or read in a Raft group, including the wait for a leader. Metadata calls set their own, by default 10 s.',
+        what: 'Default timeout of a command or read in a Raft group, including the wait for a leader. Key-value calls set their own, by default 10 s.',
       },
     ),
     10_000,

@@ -79,7 +79,7 @@ export const transportSchema = v.strictObject({
     integer(
       { min: 8, max: 100_000 },
       {
-        what: 'Maximum number of open streams per connection, counted separately for bidirectional and unidirectional ones. Further streaming calls fail with `STREAM_LIMIT`.',
+        what: 'Maximum number of open streams per connection, counted separately for bidirectional and unidirectional ones. Further streaming calls fail with `STREAM_LIMIT`. Workers add 50 % of `rpc.serverStreamsMax` to the default.',
       },
     ),
     1_024,
@@ -96,7 +96,7 @@ export const transportSchema = v.strictObject({
   ),
   segmentation: v.optional(
     flag({
-      what: 'Use UDP GSO and GRO, which save CPU time on transfers. Has no effect without Linux and the optional `koffi` addon.',
+      what: 'Use UDP GSO and GRO, which save CPU time on transfers. Needs Linux x64 or arm64, and the optional dependency `@koromix/koffi-linux-*`.',
     }),
     true,
   ),

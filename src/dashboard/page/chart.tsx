@@ -70,7 +70,7 @@ function optionsOf(parent: HTMLElement, series: readonly Series[]): uPlot.Option
     width: parent.clientWidth,
     height: HEIGHT,
     cursor: { y: false, points: { size: 5 } },
-    legend: { live: true },
+    legend: { live: true, markers: { dash: (_chart, at) => borderStyleOf(series[at - 1]?.dash) } },
     axes: [
       {
         ...axis,
@@ -96,6 +96,11 @@ function optionsOf(parent: HTMLElement, series: readonly Series[]): uPlot.Option
       })),
     ],
   };
+}
+
+function borderStyleOf(dash: Series['dash']): string {
+  if (dash === undefined) return 'solid';
+  return dash[0] === 1 ? 'dotted' : 'dashed';
 }
 
 /** The last hour as a sparkline. It has no axes: the current value is shown next to it. */

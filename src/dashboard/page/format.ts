@@ -32,6 +32,14 @@ export function clockTime(atMs: number): string {
   return new Date(atMs).toLocaleTimeString('en-GB');
 }
 
+/** Omits the date if it is today. */
+export function dateTime(atMs: number | undefined): string {
+  if (atMs === undefined) return '–';
+  const dayOf = (date: Date): string => date.toLocaleDateString('en-GB', { dateStyle: 'medium' });
+  const day = dayOf(new Date(atMs));
+  return day === dayOf(new Date()) ? clockTime(atMs) : `${day} ${clockTime(atMs)}`;
+}
+
 export function plural(number: number, word: string): string {
   return `${count(number)} ${word}${number === 1 ? '' : 's'}`;
 }

@@ -31,12 +31,13 @@ export function Keys({ access }: { readonly access: MetadataAccess }) {
   const keys = page?.keys ?? [];
   const isNew = open !== undefined && !keys.some(({ key }) => key === open);
   return (
-    <Panel id="keys" title="Metadata" note={access === 'read' ? 'read-only' : 'can be changed'}>
+    <Panel id="keys" title="Key-value store" note={access === 'read' ? 'read-only' : 'can be changed'}>
       <form class="filter" onSubmit={(event) => event.preventDefault()}>
         <label for="prefix">Keys that begin with</label>
         <input
           id="prefix"
           value={prefix}
+          placeholder="flotilla/ shows internal keys"
           autocomplete="off"
           spellcheck={false}
           onInput={(event) => setPrefix(event.currentTarget.value)}

@@ -8,6 +8,7 @@ import { Keys } from './keys.js';
 import { follow, type LiveState, session } from './live.js';
 import { Methods } from './methods.js';
 import { Queues } from './queues.js';
+import { StoredWorkPanels } from './stored-work.js';
 import { Traffic } from './traffic.js';
 import { VerdictLine } from './verdict.js';
 import { Workers } from './workers.js';
@@ -48,12 +49,13 @@ function Page() {
             <ClusterMap snapshot={snapshot} />
             <Groups groups={snapshot.groups} />
             <Events events={snapshot.events} />
+            <Traffic history={history} />
           </div>
           <div class="column">
             <Workers nodes={snapshot.nodes} nodesLeftOut={snapshot.nodesLeftOut} history={history} />
             <Queues queues={snapshot.queues} />
+            {snapshot.metadata !== 'none' && <StoredWorkPanels />}
             <Methods methods={snapshot.methods} />
-            <Traffic history={history} />
             <Keys access={snapshot.metadata} />
           </div>
         </main>

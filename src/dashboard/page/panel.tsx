@@ -20,6 +20,31 @@ export function Panel(props: {
   );
 }
 
+export function Table({
+  columns,
+  children,
+}: {
+  readonly columns: readonly string[];
+  readonly children: ComponentChildren;
+}) {
+  return (
+    <div class="table">
+      <table>
+        <thead>
+          <tr>
+            {columns.map((column) => (
+              <th scope="col" key={column}>
+                {column}
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>{children}</tbody>
+      </table>
+    </div>
+  );
+}
+
 /** Shows a state with a symbol and a word, because not everyone can distinguish colours. */
 export function Mark({
   level,

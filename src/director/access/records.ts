@@ -36,6 +36,7 @@ export interface AccessRecordsDependencies {
   readonly control: AccessControl;
   /** Ids of the clients that administer the cluster unless a rule overrides them. `undefined` for the default. */
   readonly operators: readonly string[] | undefined;
+  readonly workersMayCall?: boolean | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -63,7 +64,7 @@ export class AccessRecords {
     this.limits = new KeyLimits(metadata, clock);
     this.deps = deps;
     this.control = control;
-    this.installed = installedRules(operators);
+    this.installed = installedRules(operators, deps.workersMayCall);
     this.rules = new WatchedRecords(metadata, RULES_PREFIX, decodeRule, () => this.apply());
     this.denied = new WatchedRecords(metadata, DENIED_PREFIX, decodeDenied, () => this.apply());
     this.etcd = new WatchedRecords(metadata, ETCD_ACCOUNT_KEYS.from, decodeAccount, () => {

@@ -4,6 +4,7 @@ import { type Clock, FlotillaError, unsupportedFormat } from '../../base/index.j
 import {
   type Checksum,
   checkLatest,
+  JOB_KEYS,
   KvMachine,
   LIMIT_KEYS,
   type MetadataStore,
@@ -198,8 +199,8 @@ function corrupt(what: string): FlotillaError {
 }
 
 const IMPORTED_KEYS = { from: `${RESERVED_PREFIX}imported/`, to: `${RESERVED_PREFIX}imported0` };
-/** The reserved keys that a new cluster gets: the rules, the deny list, etcd's accounts, key limits and imported lease IDs. */
-const KEPT = [ACCESS_KEYS.rules, ACCESS_KEYS.denied, ACCESS_KEYS.etcd, LIMIT_KEYS, IMPORTED_KEYS];
+/** The reserved keys that a new cluster gets: the rules, the deny list, etcd's accounts, key limits, imported lease IDs and jobs. */
+const KEPT = [ACCESS_KEYS.rules, ACCESS_KEYS.denied, ACCESS_KEYS.etcd, LIMIT_KEYS, IMPORTED_KEYS, JOB_KEYS];
 const MAGIC = 'flotilla-backup ';
 const FORMAT = 1;
 const HEADER_BYTES_MAX = 4_096;

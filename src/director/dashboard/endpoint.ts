@@ -2,6 +2,7 @@ import type { AccessControl } from '../../access/index.js';
 import type { ClusterStatus } from '../../admin/index.js';
 import { nodeId } from '../../base/index.js';
 import { Dashboard, type DashboardSource, type MetadataAccess } from '../../dashboard/index.js';
+import type { JobQueueStatus } from '../../jobs/protocol/index.js';
 import { type HttpOption, type NodeReporter, type NodeRuntime, serveHttp } from '../../node/index.js';
 import type { HttpEndpoint } from '../../observability/index.js';
 import { CallingPeer, type ChannelPool } from '../../rpc/index.js';
@@ -48,6 +49,18 @@ export async function openDirectorHttp(
     members: () => membersOf(status),
     activity: () => reporter.activity(),
     metadata: () => status.cluster()?.userMetadata,
+    jobs: async (certificate) => {
+      const jobs = status.cluster()?.jobs;
+      const facts = certificate === undefined ? { identity } : readPeerCertificate(certificate);
+      // A request would start the broker.
+      if (!jobs?.areUsed || typeof facts === 'string') return [];
+      return (await jobs.request({
+        operation: 'queues',
+        input: {},
+        peer: facts.identity,
+        headers: {},
+      })) as JobQueueStatus[];
+    },
     holderOf: (certificate) => {
       const facts = readPeerCertificate(certificate);
       return typeof facts === 'string' ? undefined : new CallingPeer(facts.identity, access);

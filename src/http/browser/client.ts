@@ -1,7 +1,7 @@
 import type { RpcCode, RpcReason } from '../../base/index.js';
-import type { Methods, Service, ServiceClient } from '../../rpc/index.js';
-import { chunksOf, END_STREAM, encodeEnvelope, readEnvelopes } from './envelope.js';
-import { type ErrorJson, errorFromJson, GatewayError } from './gateway-error.js';
+import type { AnyMethod, Methods, Service, ServiceClient } from '../../rpc/index.js';
+import { chunksOf, END_STREAM, ENVELOPES_TYPE, encodeEnvelope, KEEP_ALIVE, readEnvelopes } from './envelope.js';
+import { type ErrorJson, errorFromJson, GatewayError, isTransient } from './gateway-error.js';
 import { parseMessage, stringifyMessage } from './json-form.js';
 
 export interface BrowserCallOptions {
@@ -11,6 +11,8 @@ export interface BrowserCallOptions {
   readonly timeoutMs?: number | undefined;
   /** HTTP headers, such as `authorization`. */
   readonly headers?: Readonly<Record<string, string>> | undefined;
+  /** Called before a stream with `resume` reconnects. Throw to end the stream instead. */
+  readonly onInterrupted?: ((error: GatewayError) => void) | undefined;
 }
 
 /** The options that calls share. Those of a call take precedence. */
@@ -28,8 +30,8 @@ export interface BrowserClient {
 }
 
 /**
- * Returns a client that calls through a gateway. Calls fail with a `GatewayError`, and are not retried. The messages of a client
- * stream are collected and sent together, because few browsers can stream a request.
+ * Returns a client that calls through a gateway. Calls fail with a `GatewayError`, and only streams with `resume` are retried.
+ * The messages of a client stream are collected and sent together, because few browsers can stream a request.
  */
 export function createClient(options: BrowserClientOptions = {}): BrowserClient {
   return { service: (service) => serviceClient(service, options) };
@@ -39,10 +41,11 @@ function serviceClient<M extends Methods>(
   service: Service<M>,
   shared: BrowserClientOptions,
 ): ServiceClient<M, BrowserCallOptions> {
-  const methods = Object.entries(service.methods).map(([name, { kind }]) => {
+  const methods = Object.entries(service.methods).map(([name, method]) => {
+    const { kind, resume } = method;
     const start = (input: unknown, options?: BrowserCallOptions): AsyncIterable<unknown> => {
       const headers = { ...shared.headers, ...options?.headers };
-      return call(`${service.name}/${name}`, kind, input, { ...shared, ...options, headers });
+      return (resume ? subscribe : call)(`${service.name}/${name}`, method, input, { ...shared, ...options, headers });
     };
     const single = async (input: unknown, options?: BrowserCallOptions): Promise<unknown> => {
       let reply: unknown;
@@ -54,12 +57,62 @@ function serviceClient<M extends Methods>(
   return Object.fromEntries(methods);
 }
 
+/** Calls a stream with `resume`, and again after each transient error. */
+async function* subscribe(
+  path: string,
+  method: AnyMethod,
+  first: unknown,
+  options: BrowserClientOptions,
+): AsyncGenerator<unknown, void, undefined> {
+  const endMs = performance.now() + (options.timeoutMs ?? Number.POSITIVE_INFINITY);
+  let input = first;
+  let hasStarted = false;
+  for (let failures = 0; ; failures++) {
+    const openedMs = performance.now();
+    try {
+      for await (const message of call(path, method, input, { ...options, timeoutMs: Math.ceil(endMs - openedMs) })) {
+        input = method.resume?.(first, message);
+        hasStarted = true;
+        failures = 0;
+        yield message;
+      }
+      return;
+    } catch (error) {
+      const nowMs = performance.now();
+      if (!mayReconnect(error, hasStarted) || nowMs >= endMs) throw error;
+      hasStarted = true;
+      options.onInterrupted?.(error);
+      if (nowMs - openedMs > BACKOFF_MS_MAX) failures = 0;
+      const backoffMs = (Math.min(BACKOFF_MS_MAX, 250 * 2 ** failures) * (1 + Math.random())) / 2;
+      await pause(Math.min(endMs - nowMs, Math.max(backoffMs, error.retryAfterMs ?? 0)), options.signal);
+    }
+  }
+}
+
+/** A new subscriber is told that there is no capacity. One that was interrupted waits for it. */
+function mayReconnect(error: unknown, hasStarted: boolean): error is GatewayError {
+  return error instanceof GatewayError && isTransient(error) && (hasStarted || error.code !== 'RESOURCE_EXHAUSTED');
+}
+
+function pause(delayMs: number, signal: AbortSignal | undefined): Promise<void> {
+  return new Promise((resolve) => {
+    const finish = (): void => {
+      clearTimeout(timer);
+      signal?.removeEventListener('abort', finish);
+      resolve();
+    };
+    const timer = setTimeout(finish, signal?.aborted ? 0 : delayMs);
+    signal?.addEventListener('abort', finish);
+  });
+}
+
 async function* call(
   path: string,
-  kind: string,
+  method: AnyMethod,
   input: unknown,
   { url = '', signal, timeoutMs, headers, fetch = globalThis.fetch }: BrowserClientOptions,
 ): AsyncGenerator<unknown, void, undefined> {
+  const { kind } = method;
   const controller = new AbortController();
   const abort = (): void => controller.abort();
   const hasTimeout = timeoutMs !== undefined && timeoutMs < DELAY_MS_MAX;
@@ -67,19 +120,21 @@ async function* call(
   let isSent = false;
   signal?.addEventListener('abort', abort);
   try {
-    const all = headersOf(kind, headers, hasTimeout ? timeoutMs : undefined);
+    const all = headersOf(method, headers, hasTimeout ? timeoutMs : undefined);
     const body = await bodyOf(kind, input, controller.signal);
     signal?.throwIfAborted();
     isSent = true;
     const init = { method: 'POST', headers: all, body, signal: controller.signal };
-    const response = await fetch(`${url.replace(/\/$/, '')}/${path}`, init);
+    const responding = fetch(`${url.replace(/\/$/, '')}/${path}`, init);
+    const silenceMs = method.resume && RESPONSE_MS_MAX;
+    const response = await unlessSilent(responding, silenceMs, controller);
     if (!response.ok) throw await failureOf(response);
     if (kind === 'unary') yield parseMessage(await response.text());
-    else yield* repliesOf(response, controller.signal);
+    else yield* repliesOf(response, silenceMs, controller);
   } catch (cause) {
     if (cause instanceof GatewayError) throw cause;
     if (signal?.aborted) throw localError(CANCELLED, `${path} was cancelled`, isSent, cause);
-    if (controller.signal.aborted)
+    if (controller.signal.aborted && controller.signal.reason !== SILENCE)
       throw localError(TIMED_OUT, `${path} did not finish within ${timeoutMs} ms`, isSent, cause);
     throw localError(isSent ? LOST : INVALID, `${path}: ${cause}`, isSent, cause);
   } finally {
@@ -88,9 +143,15 @@ async function* call(
   }
 }
 
-function headersOf(kind: string, given: BrowserCallOptions['headers'], timeoutMs: number | undefined): Headers {
+function headersOf(
+  { kind, resume }: AnyMethod,
+  given: BrowserCallOptions['headers'],
+  timeoutMs: number | undefined,
+): Headers {
   const headers = new Headers(given);
-  headers.set('content-type', kind === 'unary' ? 'application/json' : 'application/connect+json');
+  headers.set('content-type', kind === 'unary' ? 'application/json' : ENVELOPES_TYPE);
+  if (kind === 'serverStream')
+    headers.set('accept', `${ENVELOPES_TYPE}; keep-alive=true; resume=${resume !== undefined}`);
   if (timeoutMs !== undefined) headers.set('connect-timeout-ms', String(Math.max(0, Math.ceil(timeoutMs))));
   return headers;
 }
@@ -112,26 +173,46 @@ async function bodyOf(kind: string, input: unknown, signal: AbortSignal): Promis
   return new Blob(parts);
 }
 
-async function* repliesOf(response: Response, signal: AbortSignal): AsyncGenerator<unknown, void, undefined> {
-  for await (const { flags, text } of readEnvelopes(chunksOf(response.body))) {
-    signal.throwIfAborted();
+/** @param firstSilenceMs how long the response may be silent before its first keep-alive */
+async function* repliesOf(
+  response: Response,
+  firstSilenceMs: number | undefined,
+  controller: AbortController,
+): AsyncGenerator<unknown, void, undefined> {
+  let silenceMs = firstSilenceMs;
+  const chunks = chunksOf(response.body, (read) => unlessSilent(read, silenceMs, controller));
+  for await (const { flags, text } of readEnvelopes(chunks)) {
+    controller.signal.throwIfAborted();
     if (flags === END_STREAM) {
       const { error } = JSON.parse(text) as { readonly error?: ErrorJson };
       if (error === undefined) return;
       throw errorFromJson(error);
     }
-    yield parseMessage(text);
+    if (flags === KEEP_ALIVE) silenceMs = 3 * Number(text);
+    else yield parseMessage(text);
   }
   throw new TypeError('the stream was truncated');
+}
+
+/** A connection can die without an error, as when a phone changes networks. */
+function unlessSilent<T>(work: Promise<T>, timeoutMs: number | undefined, controller: AbortController): Promise<T> {
+  if (timeoutMs === undefined) return work;
+  // After the page was paused, data may be waiting, so it gets time to read that.
+  let timer = setTimeout(() => {
+    timer = setTimeout(() => controller.abort(SILENCE), 100);
+  }, timeoutMs);
+  return work.finally(() => clearTimeout(timer));
 }
 
 async function failureOf(response: Response): Promise<GatewayError> {
   const json = (await response.json().catch(() => undefined)) as ErrorJson | null | undefined;
   if (json?.flotilla !== undefined) return errorFromJson(json);
   // A proxy or a framework has answered.
-  const code = CODES[response.status] ?? 'UNKNOWN';
-  const fields = { reason: 'APPLICATION', retryable: code === 'UNAVAILABLE', maybeExecuted: true } as const;
-  return new GatewayError(code, `HTTP ${response.status}`, fields);
+  const { status } = response;
+  const code = CODES[status] ?? 'UNKNOWN';
+  // While the gateway is down, Vite's proxy responds with 500, and Cloudflare with 520 and above.
+  const retryable = code === 'UNAVAILABLE' || status === 500 || status >= 520;
+  return new GatewayError(code, `HTTP ${status}`, { reason: 'APPLICATION', retryable, maybeExecuted: true });
 }
 
 function localError(
@@ -143,6 +224,10 @@ function localError(
   return new GatewayError(code, message, { reason, retryable: code === 'UNAVAILABLE', maybeExecuted }, { cause });
 }
 
+const SILENCE = new Error('the gateway is silent');
+const BACKOFF_MS_MAX = 5_000;
+/** The gateway responds to a subscription as soon as it has authenticated it. */
+const RESPONSE_MS_MAX = 60_000;
 const CANCELLED = ['CANCELLED', 'CANCELLED_BY_CALLER'] as const;
 const TIMED_OUT = ['DEADLINE_EXCEEDED', 'DEADLINE'] as const;
 const LOST = ['UNAVAILABLE', 'CONNECTION_LOST'] as const;

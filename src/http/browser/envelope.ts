@@ -7,6 +7,9 @@ export interface ConnectEnvelope {
 
 /** The flag of the last envelope of a response, which has the error and the trailers. */
 export const END_STREAM = 0x02;
+/** The flag of an envelope that only keeps the response open. It holds the maximum time until the next one, in milliseconds. */
+export const KEEP_ALIVE = 0x80;
+export const ENVELOPES_TYPE = 'application/connect+json';
 
 export function encodeEnvelope(flags: number, text: string): Uint8Array<ArrayBuffer> {
   const payload = new TextEncoder().encode(text);
@@ -51,12 +54,15 @@ export async function* readEnvelopes(
   if (headBytes > 0) throw new TypeError('the body ends within an envelope');
 }
 
-/** Iterates over a body, which Safari's streams cannot do. Leaving the loop cancels the body. */
-export async function* chunksOf(body: ReadableStream<Uint8Array> | null): AsyncGenerator<Uint8Array, void, undefined> {
+/** Iterates over a body, which Safari's streams cannot do. Leaving the loop cancels the body. `watch` wraps each read. */
+export async function* chunksOf(
+  body: ReadableStream<Uint8Array> | null,
+  watch = <T>(read: Promise<T>): Promise<T> => read,
+): AsyncGenerator<Uint8Array, void, undefined> {
   if (body === null) return;
   const reader = body.getReader();
   try {
-    for (let next = await reader.read(); !next.done; next = await reader.read()) yield next.value;
+    for (let next = await watch(reader.read()); !next.done; next = await watch(reader.read())) yield next.value;
   } finally {
     reader.cancel().catch(() => undefined);
   }

@@ -43,3 +43,10 @@ export function errorFromJson({ code, message, flotilla }: ErrorJson): GatewayEr
   const rpcCode = code === 'canceled' ? 'CANCELLED' : (code.toUpperCase() as RpcCode);
   return new GatewayError(rpcCode, message, { ...fields, details: fromJsonForm(fields.details) });
 }
+
+/** Whether a subscription reconnects after an error. The search for an actor's owner times out even without a deadline. */
+export function isTransient({ code, reason, retryable, maybeExecuted }: ErrorFields & { code: RpcCode }): boolean {
+  // The cluster marks a stream that seems to crash its workers as not retryable.
+  if (reason === 'CONNECTION_LOST') return retryable;
+  return retryable || code === 'UNAVAILABLE' || (reason === 'DEADLINE' && !maybeExecuted);
+}

@@ -24,6 +24,10 @@ export function toJsonForm(value: unknown, depth = 0): unknown {
   // Unlike `instanceof`, this recognises the objects of other realms.
   const type = Object.prototype.toString.call(value).slice('[object '.length, -1);
   if (type === 'Uint8Array') return { $bytes: toBase64(value as Uint8Array) };
+  if (ArrayBuffer.isView(value) && TYPED_ARRAY.test(`$${type}`)) {
+    const { buffer, byteOffset, byteLength } = value;
+    return { [`$${type}`]: toBase64(new Uint8Array(buffer, byteOffset, byteLength)) };
+  }
   if (type === 'Date') return { $date: (value as Date).toISOString() };
   checkDepth(depth);
   const convert = (item: unknown): unknown => toJsonForm(item, depth + 1);
@@ -38,34 +42,74 @@ export function toJsonForm(value: unknown, depth = 0): unknown {
   return tagOf(entries) === undefined ? object : { $object: object };
 }
 
-export function fromJsonForm(json: unknown, depth = 0): unknown {
-  if (typeof json !== 'object' || json === null) return json;
-  const convert = (item: unknown): unknown => {
-    checkDepth(depth);
-    return fromJsonForm(item, depth + 1);
+/** The keys and indexes that lead to a value. */
+export type Path = (string | number)[];
+
+/** @throws TypeError that names the path of an invalid value */
+export function fromJsonForm(json: unknown): unknown {
+  const path: Path = [];
+  const convert: Convert = (item, key) => {
+    checkDepth(path.length);
+    path.push(key);
+    const value = fromJsonValue(item, convert);
+    path.pop();
+    return value;
   };
+  try {
+    return fromJsonValue(json, convert);
+  } catch (error) {
+    throw invalidAt(path, (error as Error).message);
+  }
+}
+
+/** Writes a path as the errors of schemas do. */
+export function invalidAt(path: Path, why: string): TypeError {
+  return new TypeError(path.length === 0 ? why : `${path.join('.').slice(0, 200)}: ${why}`);
+}
+
+type Convert = (item: unknown, key: string | number) => unknown;
+type Entries = readonly (readonly [string, unknown])[];
+
+function fromJsonValue(json: unknown, convert: Convert): unknown {
+  if (typeof json !== 'object' || json === null) return json;
   if (Array.isArray(json)) return json.map(convert);
   const entries = Object.entries(json);
   const tag = tagOf(entries);
   if (tag === undefined) return convertFields(entries, convert);
   const content: unknown = entries[0]?.[1];
   if (tag === '$undefined' && content === true) return undefined;
+  if (tag === '$date') return dateOf(content);
   const value = typeof content === 'string' ? fromText(tag, content) : fromCollection(tag, content, convert);
   if (value === undefined) throw new TypeError(`the value of ${tag} is invalid`);
   return value;
 }
 
-type Convert = (item: unknown) => unknown;
-type Entries = readonly (readonly [string, unknown])[];
-
 function fromText(tag: string, text: string): unknown {
-  if (tag === '$bytes' && /^[A-Za-z\d+/]*={0,2}$/.test(text)) return fromBase64(text);
+  if (tag === '$bytes') return fromBase64(text);
+  if (TYPED_ARRAY.test(tag)) {
+    // Not every runtime has `Float16Array`.
+    const TypedArray: Float32ArrayConstructor | undefined = Reflect.get(globalThis, tag.slice(1));
+    return TypedArray && new TypedArray(fromBase64(text).buffer);
+  }
   // Parsing takes quadratic time, and messages hold 64 bits at most.
-  if (tag === '$bigint' && /^-?\d{1,20}$/.test(text)) return BigInt(text);
-  if (tag === '$number' && /^(?:NaN|-?Infinity|-0)$/.test(text)) return Number(text);
-  // Without an offset, the time would depend on the reader's time zone.
-  const isDate = tag === '$date' && /^[-+\d]+T[\d:.]+(?:Z|[-+]\d\d:\d\d)$/.test(text);
-  return isDate && !Number.isNaN(Date.parse(text)) ? new Date(text) : undefined;
+  if (tag === '$bigint' && /^-?\d{1,20}$/.test(text)) return bigintOf(text);
+  return tag === '$number' && /^(?:NaN|-?Infinity|-0)$/.test(text) ? Number(text) : undefined;
+}
+
+function bigintOf(text: string): bigint {
+  const value = BigInt(text);
+  if (value < -(2n ** 63n) || value >= 2n ** 64n) throw new TypeError('a $bigint has at most 64 bits');
+  return value;
+}
+
+/** `Date` would move 30 February into March, drop microseconds, and read a time without an offset in the local zone. */
+function dateOf(content: unknown): Date {
+  const [, day = '', time, hours = '+00', minutes = '00'] = (typeof content === 'string' && DATE.exec(content)) || [];
+  const date = new Date(`${day}T${time}${hours}:${minutes}`);
+  if (day !== '' && date.toJSON() !== null && new Date(`${day}T00:00Z`).toJSON()?.startsWith(day)) return date;
+  throw new TypeError(
+    '$date must be a time that exists, with an offset, in whole milliseconds, such as 2026-01-31T12:00:00.000Z',
+  );
 }
 
 function fromCollection(tag: string, content: unknown, convert: Convert): unknown {
@@ -73,8 +117,10 @@ function fromCollection(tag: string, content: unknown, convert: Convert): unknow
   if (!Array.isArray(content)) return tag === '$object' ? convertFields(Object.entries(content), convert) : undefined;
   if (tag === '$set') return new Set(checkKeys(content.map(convert)));
   if (tag !== '$map' || !content.every((entry) => Array.isArray(entry) && entry.length === 2)) return undefined;
-  const keys = checkKeys(content.map(([key]) => convert(key)));
-  return new Map(keys.map((key, index) => [key, convert(content[index][1])]));
+  const keys = checkKeys(content.map(([key], index) => convert(key, index)));
+  const map = new Map(keys.map((key, index) => [key, convert(content[index][1], index)]));
+  if (map.size < keys.length) throw new TypeError('a key of $map occurs twice');
+  return map;
 }
 
 /** The hash of a number has no secret seed, so a sender could choose keys that all collide. */
@@ -91,12 +137,13 @@ function checkDepth(depth: number): void {
 }
 
 function tagOf(entries: Entries): string | undefined {
-  return entries.length === 1 ? TAG.exec(entries[0]?.[0] ?? '')?.[0] : undefined;
+  const key = entries[0]?.[0] ?? '';
+  return entries.length === 1 && (TAG.test(key) || TYPED_ARRAY.test(key)) ? key : undefined;
 }
 
 /** `Object.fromEntries` defines properties instead of assigning them, so `__proto__` is a key like any other. */
 function convertFields(entries: Entries, convert: Convert): object {
-  return Object.fromEntries(entries.map(([key, item]) => [key, convert(item)]));
+  return Object.fromEntries(entries.map(([key, item]) => [key, convert(item, key)]));
 }
 
 function toBase64(bytes: Uint8Array): string {
@@ -107,7 +154,8 @@ function toBase64(bytes: Uint8Array): string {
   return btoa(text);
 }
 
-function fromBase64(base64: string): Uint8Array {
+function fromBase64(base64: string): Uint8Array<ArrayBuffer> {
+  if (!/^[A-Za-z\d+/]*={0,2}$/.test(base64)) throw new TypeError('the value is not base64');
   const text = atob(base64);
   const bytes = new Uint8Array(text.length);
   for (let at = 0; at < text.length; at++) bytes[at] = text.charCodeAt(at);
@@ -115,4 +163,6 @@ function fromBase64(base64: string): Uint8Array {
 }
 
 const TAG = /^\$(?:bytes|date|bigint|number|undefined|set|map|object)$/;
+const TYPED_ARRAY = /^\$(?:Int8|Uint8Clamped|(?:Int|Uint|Float)(?:16|32)|(?:Float|BigInt|BigUint)64)Array$/;
+const DATE = /^([-+]?\d+-\d\d-\d\d)[T ]([\d:]+(?:\.\d{1,3}0*)?)(?:Z|([-+]\d\d)(?::?(\d\d))?)$/i;
 const ARGUMENTS_MAX = 8_192;

@@ -88,6 +88,11 @@ export class Metadata implements MetadataApi, AsyncDisposable {
     this.host = { backend, clock, random, sessions: newSessions(), lowSessions: newSessions() };
   }
 
+  /** @internal */
+  get clock(): Clock {
+    return this.deps.clock;
+  }
+
   /**
    * Returns a view of the store for use in an RPC handler. Its operations inherit the deadline and cancellation of that
    * call. Leases, locks and leaderships last until they are released. The view does not need to be closed.

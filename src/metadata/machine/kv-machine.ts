@@ -16,7 +16,7 @@ import {
   type SessionStamp,
 } from '../protocol/command.js';
 import { decodeRequest } from '../protocol/command-codec.js';
-import { type KeyRange, singleKey, withoutReserved } from '../protocol/key-value.js';
+import { JOB_KEYS, type KeyRange, singleKey, withoutReserved } from '../protocol/key-value.js';
 import type { LeaseOwner } from '../protocol/lease-id.js';
 import { CommandRejection, rejectionOf, TooManyKeys, withRpcErrors } from '../protocol/rejection.js';
 import type { KvAnswer, RangeReply } from '../protocol/reply.js';
@@ -499,7 +499,12 @@ async function* chunksOf(...snapshot: Parameters<typeof encodeSnapshot>): AsyncG
 function mayUseReserve(request: Uint8Array): boolean {
   try {
     const { origin, command } = decodeRequest(request, LIMITS.kvLargeTxnStepsMax);
-    return origin === 'cluster' || !writesValues(command);
+    // Jobs are users' data, although the cluster writes them.
+    const isOfJobs =
+      command.type === 'txn' &&
+      command.compare[0]?.key === JOB_KEYS.leader &&
+      command.thenOps.some((op) => op.type === 'put' && op.key !== JOB_KEYS.leader);
+    return (origin === 'cluster' && !isOfJobs) || !writesValues(command);
   } catch {
     return false; // The state machine would reject it.
   }

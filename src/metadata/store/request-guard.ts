@@ -16,9 +16,11 @@ import {
   LARGE_LEVEL,
   levelOf,
   type RangeOp,
+  type TxnCommand,
   type TxnStep,
 } from '../protocol/command.js';
 import { decodeRequest, encodeRequest } from '../protocol/command-codec.js';
+import { ALL_KEYS, isSingleKey } from '../protocol/key-value.js';
 import { drawLeaseId, isOwnedLease, type LeaseOwner, leaseOwner, mayUseLease } from '../protocol/lease-id.js';
 import { CommandRejection } from '../protocol/rejection.js';
 import { asBuffer, countPuts, sessionOfPut } from '../protocol/request-bytes.js';
@@ -119,6 +121,27 @@ export class RequestGuard {
     const check = leaseKeysCheck(this.deps.machine, [command], user);
     const keys = this.checkCost(command, this.deps.machine.level >= LARGE_LEVEL);
     return { replyBytes: this.replyBytesOf(command, keys), check };
+  }
+
+  /**
+   * Checks a user's encoded transaction that becomes part of one of the cluster. The state machine does not keep that one away
+   * from reserved keys and leases, so it may only name single keys of users.
+   *
+   * @throws RpcError `KV_INVALID`, and as {@link admit}
+   */
+  admitEmbedded(request: Uint8Array, user: MetadataUser): TxnCommand {
+    const command = this.check(asBuffer(request), 0, request.length, user)?.command;
+    const isOfUsers = (key: string): boolean => key >= ALL_KEYS.from;
+    const isPlain = (op: TxnStep): boolean => {
+      if (op.type === 'put') return isOfUsers(op.key) && op.lease === 0 && !op.returnPrevious && op.keepsValue !== true;
+      return op.type === 'delete' && isOfUsers(op.range.from) && isSingleKey(op.range) && !op.returnPrevious;
+    };
+    const isValid = command?.type === 'txn' && command.elseOps.length === 0 && command.thenOps.every(isPlain);
+    if (isValid && command.compare.every(({ key, range }) => range === undefined && isOfUsers(key))) return command;
+    throw RpcError.of(
+      'KV_INVALID',
+      'this transaction can only compare, put and delete single keys, without leases or else',
+    );
   }
 
   /**

@@ -40,6 +40,13 @@ export class GroupCounters {
   /** Read barriers, and the confirmations by the leader that they shared. */
   reads = 0;
   readBatches = 0;
+  /**
+   * Why the confirmations were requested: none was in flight, the size threshold was reached, or a read had waited for
+   * the time threshold.
+   */
+  readBatchesAtOnce = 0;
+  readBatchesFull = 0;
+  readBatchesLate = 0;
   messagesIn = 0;
   messagesOut = 0;
   /** Messages that no correct member sends. */

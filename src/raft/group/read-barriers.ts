@@ -72,12 +72,16 @@ export class ReadBarriers {
   /** Requests the confirmations that are due. */
   ask(nowMs: number): void {
     if (this.waiting === 0 || nowMs < this.retryMs) return;
-    const { sizeThreshold, timeThresholdMs } = this.host.options.read;
+    const { options, counters } = this.host;
+    const { sizeThreshold, timeThresholdMs } = options.read;
     for (const queue of this.queues) {
       const size = queue.gathering.length;
       if (size === 0) continue;
-      const isDue = queue.inProgress === 0 || size >= sizeThreshold || nowMs >= queue.sinceMs + timeThresholdMs;
-      if (isDue) this.askFor(queue, nowMs);
+      if (queue.inProgress === 0) counters.readBatchesAtOnce += 1;
+      else if (size >= sizeThreshold) counters.readBatchesFull += 1;
+      else if (nowMs >= queue.sinceMs + timeThresholdMs) counters.readBatchesLate += 1;
+      else continue;
+      this.askFor(queue, nowMs);
     }
   }
 

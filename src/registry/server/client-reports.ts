@@ -32,6 +32,8 @@ export interface ClientReportsDependencies {
  */
 export class ClientReports {
   readonly queues: QueueReports;
+  /** Separate, so that many tags cannot displace the totals of a method. */
+  readonly tagQueues: QueueReports;
   private readonly deps: ClientReportsDependencies;
   /** By certificate and method. */
   private readonly missed = new FairTable<string, MissedRow>(MISSED_ROWS_MAX);
@@ -40,6 +42,7 @@ export class ClientReports {
   constructor(deps: ClientReportsDependencies) {
     this.deps = deps;
     this.queues = new QueueReports(deps.clock, deps.queuedCallsMax);
+    this.tagQueues = new QueueReports(deps.clock, deps.queuedCallsMax);
   }
 
   /** The last ejections, the newest at the end. */
@@ -60,19 +63,31 @@ export class ClientReports {
     return Array.from(sums, ([method, calls]) => ({ method, calls }));
   }
 
-  add({ missing, ejected, queues }: ClientReport, { peer, remote }: Pick<CallContext, 'peer' | 'remote'>): void {
+  add(
+    { missing, ejected, queues, tagQueues = [] }: ClientReport,
+    { peer, remote }: Pick<CallContext, 'peer' | 'remote'>,
+  ): void {
     const { clock, registry } = this.deps;
     const mayCall = (method: string): boolean => peer.may(`call:${method}`);
     if (queues !== undefined) {
-      const allowed = queues.filter(({ method }) => mayCall(method));
+      const isAllowed = ({ method }: { readonly method: string }): boolean => mayCall(method);
       // The address distinguishes the processes that share a certificate.
-      this.queues.set(peer, formatAddress(remote), allowed);
+      this.queues.set(peer, formatAddress(remote), queues.filter(isAllowed));
+      this.tagQueues.set(peer, formatAddress(remote), tagQueues.filter(isAllowed));
     }
     for (const row of missing) if (mayCall(row.method)) this.addMissed(peer, row);
     for (const worker of new Set(peer.may('call') ? ejected : [])) {
       if (registry.get(worker)?.methods.some(({ name }) => mayCall(name)) !== true) continue;
       this.ejected.set(peer.fingerprint, { worker, client: peer.id, atMs: clock.wallMs() }, undefined);
     }
+  }
+
+  /** Replaces the leader's durable jobs in the gauges. `tags` are those that a row's filter requires. */
+  setJobs(
+    rows: readonly (Parameters<QueueReports['setOwn']>[0][number] & { readonly tags: readonly string[] })[],
+  ): void {
+    this.tagQueues.setOwn(rows.flatMap((row) => row.tags.map((tag) => ({ ...row, tag }))));
+    this.queues.setOwn(rows);
   }
 
   private addMissed({ fingerprint: certificate }: CallPeer, { method, calls }: MissedMethod): void {

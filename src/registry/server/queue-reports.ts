@@ -1,8 +1,7 @@
 import { type Clock, LIMITS, Listeners, type PeerIdentity, Quota, roundRobin } from '../../base/index.js';
-import type { ClientReport } from '../messages.js';
 import type { WorkerRecord } from '../worker-record.js';
 
-type Queues = NonNullable<ClientReport['queues']>;
+type Queues = readonly Readonly<Sum>[];
 
 /**
  * The clients' queues as one director knows them: from the clients that watch it, and as sums from the other directors.
@@ -15,6 +14,7 @@ export class QueueReports {
   private readonly reports = new Map<string, Report>();
   private readonly rows = new Quota(ROWS_MAX);
   private readonly listeners = new Listeners();
+  private own: readonly Omit<Row, 'seenMs'>[] = [];
 
   /** @param waitingMax the number of waiting calls that count per process and method */
   constructor(clock: Pick<Clock, 'nowMs'>, waitingMax: number) {
@@ -35,6 +35,13 @@ export class QueueReports {
     if (!isOfDirector) this.listeners.emit();
   }
 
+  /** Replaces the queues of the director itself. They count like those of a client, but without limits. */
+  setOwn(queues: Queues): void {
+    if (queues.length + this.own.length === 0) return;
+    this.own = queues.map((queue) => ({ ...queue, certificate: '' }));
+    this.listeners.emit();
+  }
+
   /** Calls `listener` for each report of a client. Returns a function that removes it. */
   onClientReport(listener: () => void): () => void {
     return this.listeners.add(listener);
@@ -42,13 +49,12 @@ export class QueueReports {
 
   /** The sums of this director's clients. Every prefix of the list is a fair selection among their certificates. */
   ofOwnClients(): Queues {
-    return [...sumsOf(this.reported(false)).values()];
+    return [...sumsOf([...this.own, ...this.reported(false)]).values()];
   }
 
   /** The sums of the whole cluster, for each method that has slots or waiting calls, sorted by method. */
   ofCluster(workers: readonly WorkerRecord[]): (Sum & { readonly slots: number })[] {
-    const own = this.ofOwnClients().map((queue) => ({ ...queue, certificate: '' }));
-    const sums = sumsOf([...own, ...this.reported(true)]);
+    const sums = this.clusterSums();
     const slots = new Map<string, number>();
     const busyMax = new Map<string, number>();
     const pools: { readonly name: string; readonly certificate: string }[] = [];
@@ -67,14 +73,34 @@ export class QueueReports {
     });
   }
 
+  /** The sums of the whole cluster for each reported method and tag, with the slots of the workers that have the tag. */
+  ofTags(workers: readonly WorkerRecord[]): (Sum & { readonly slots: number })[] {
+    return Array.from(this.clusterSums().values(), (sum) => {
+      const [, name = '', value = ''] = /^(.*?)=(.*)$/s.exec(sum.tag ?? '') ?? [];
+      let slots = 0;
+      let busyMax = 0;
+      for (const { tags, methods, state } of workers) {
+        const method = tags[name] === value ? methods.find((each) => each.name === sum.method) : undefined;
+        if (method !== undefined) busyMax += method.concurrency ?? LIMITS.outstandingCallsMax;
+        if (state === 'active') slots += method?.concurrency ?? 0;
+      }
+      return { ...sum, busySlots: Math.min(sum.busySlots, busyMax), slots };
+    });
+  }
+
+  private clusterSums(): Map<string, Sum> {
+    const own = this.ofOwnClients().map((queue) => ({ ...queue, certificate: '' }));
+    return sumsOf([...own, ...this.reported(true)]);
+  }
+
   /** A queue is no older than this director has seen it wait. Another director has checked its own clients. */
   private rowsOf(queues: Queues, certificate: string, isOfDirector: boolean, before: readonly Row[]): Row[] {
     const nowMs = this.clock.nowMs();
-    const seen = new Map(before.filter(({ waiting }) => waiting > 0).map(({ method, seenMs }) => [method, seenMs]));
-    const byMethod = new Map(queues.map((queue) => [queue.method, queue]));
-    return Array.from(byMethod.values(), ({ method, waiting, oldestWaitMs, busySlots }) => {
-      const seenMs = seen.get(method) ?? nowMs;
-      const row = { method, waiting, oldestWaitMs, busySlots, certificate, seenMs };
+    const seen = new Map(before.filter(({ waiting }) => waiting > 0).map((row) => [idOf(row), row.seenMs]));
+    return Array.from(new Map(queues.map((queue) => [idOf(queue), queue])), ([id, queue]) => {
+      const { waiting, oldestWaitMs } = queue;
+      const seenMs = seen.get(id) ?? nowMs;
+      const row = { ...queue, certificate, seenMs };
       if (isOfDirector) return row;
       row.waiting = Math.min(waiting, this.waitingMax);
       row.oldestWaitMs = waiting === 0 ? 0 : Math.min(oldestWaitMs, nowMs - seenMs + VALID_MS);
@@ -102,13 +128,15 @@ export class QueueReports {
   }
 }
 
-/** Adds up the rows by method. Certificates add new methods round-robin, until there are {@link METHODS_MAX}. */
+/** Adds up the rows by method and tag. Certificates add new sums round-robin, until there are {@link METHODS_MAX}. */
 function sumsOf(rows: readonly Omit<Row, 'seenMs'>[]): Map<string, Sum> {
   const sums = new Map<string, Sum>();
-  for (const { method, waiting, oldestWaitMs, busySlots } of roundRobin(rows, ({ certificate }) => certificate)) {
-    if (!sums.has(method) && sums.size >= METHODS_MAX) continue;
-    const sum = sums.get(method) ?? emptySum(method);
-    sums.set(method, sum);
+  for (const row of roundRobin(rows, ({ certificate }) => certificate)) {
+    const { method, tag, waiting, oldestWaitMs, busySlots } = row;
+    const id = idOf(row);
+    if (!sums.has(id) && sums.size >= METHODS_MAX) continue;
+    const sum = sums.get(id) ?? (tag === undefined ? emptySum(method) : { tag, ...emptySum(method) });
+    sums.set(id, sum);
     sum.waiting = Math.min(sum.waiting + waiting, Number.MAX_SAFE_INTEGER);
     sum.busySlots = Math.min(sum.busySlots + busySlots, Number.MAX_SAFE_INTEGER);
     sum.oldestWaitMs = Math.max(sum.oldestWaitMs, oldestWaitMs);
@@ -131,9 +159,14 @@ interface Row extends Readonly<Sum> {
 
 interface Sum {
   readonly method: string;
+  readonly tag?: string;
   waiting: number;
   oldestWaitMs: number;
   busySlots: number;
+}
+
+function idOf({ method, tag }: Sum): string {
+  return tag === undefined ? method : JSON.stringify([method, tag]);
 }
 
 function emptySum(method: string): Sum {

@@ -45,6 +45,13 @@ export class WorkerLiveness {
     return this.busy.has(id);
   }
 
+  /** The number of registered workers in each state. A busy worker misses probes, so its gossip state is ignored. */
+  counts(): Record<'alive' | 'busy' | 'suspected' | 'failed', number> {
+    const counts = { alive: 0, busy: 0, suspected: 0, failed: 0 };
+    for (const id of this.registrations.keys()) counts[this.isBusy(id) ? 'busy' : this.of(id)] += 1;
+    return counts;
+  }
+
   /** @param methods those with a running handler, as indexes into the worker's record; `undefined` when it is not busy */
   setBusy(id: NodeId, methods: readonly number[] | undefined): void {
     if (this.busy.get(id)?.join() === methods?.join()) return;

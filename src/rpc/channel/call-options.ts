@@ -1,6 +1,16 @@
-import { OPTION, OptionReader, type OptionRule, oneOf, parseSize, SIZE_FORMS, typeOf } from '../../base/index.js';
+import {
+  LIMITS,
+  OPTION,
+  OptionReader,
+  type OptionRule,
+  oneOf,
+  parseSize,
+  SIZE_FORMS,
+  typeOf,
+} from '../../base/index.js';
 import { TRAFFIC_CLASSES } from '../../transport/index.js';
 import type { ClusterCallOptions } from '../caller.js';
+import { isPlain } from '../wire/sendable.js';
 
 /** Reads the options of a call. Its errors are `INPUT_INVALID`. */
 export const CALL_OPTIONS = new OptionReader('INPUT_INVALID', {
@@ -17,15 +27,26 @@ export const CALL_OPTIONS = new OptionReader('INPUT_INVALID', {
   context: { expected: 'the context of a handler', parse: (value) => (isObject(value) ? value : undefined) },
   onHeaders: OPTION.callback,
   onCarrier: OPTION.callback,
+  pausesHandler: OPTION.flag,
   filter: { expected: 'a string such as "zone=a"', parse: (value) => (typeof value === 'string' ? value : undefined) },
   hedgeAfterMs: OPTION.duration,
   hashKey: OPTION.key,
+  fairnessKey: {
+    expected: `a well-formed string of at most ${LIMITS.fairnessKeyCharsMax} characters`,
+    parse: parseFairnessKey,
+  },
 } satisfies Record<keyof ClusterCallOptions, OptionRule>);
 
 function parseCompress(value: unknown): unknown {
   if (typeof value === 'number') return Number.isNaN(value) ? undefined : value;
   const sizeBytes = parseSize(value);
   return Number.isNaN(sizeBytes) ? OPTION.flag.parse(value) : sizeBytes;
+}
+
+/** A header would change a string that is not plain. */
+function parseFairnessKey(value: unknown): string | undefined {
+  const key = OPTION.key.parse(value);
+  return key !== undefined && key.length <= LIMITS.fairnessKeyCharsMax && isPlain(key) ? key : undefined;
 }
 
 function isObject(value: unknown): value is object {

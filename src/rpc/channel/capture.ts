@@ -6,9 +6,8 @@ import { isDate, LIMITS, RpcError, typeOf } from '../../base/index.js';
 import type { CallOptions } from '../caller.js';
 import { type ClientInterceptor, type ClientInvoke, chainClient, hasStreamResult } from '../interceptor.js';
 import type { MethodKind } from '../service.js';
-import { setOwn } from '../wire/marks.js';
+import { isTypedArray, setOwn } from '../wire/marks.js';
 import { captureMessage } from '../wire/message.js';
-import { isBytes } from '../wire/sendable.js';
 import { CALL_OPTIONS } from './call-options.js';
 
 /**
@@ -77,7 +76,7 @@ function copyData(value: unknown, copies: Map<object, unknown>, depth: number): 
     return copy;
   };
   const copyOf = (item: unknown): unknown => copyData(item, copies, depth + 1);
-  if (isBytes(value)) return remember(Uint8Array.prototype.slice.call(value));
+  if (isTypedArray(value)) return remember(Uint8Array.prototype.slice.call(value));
   if (isDate(value)) return remember(structuredClone(value));
   const prototype: object | null = Object.getPrototypeOf(value);
   if (Array.isArray(value)) {

@@ -39,7 +39,7 @@ import {
   writeEmptyFrame,
 } from '../wire/frame.js';
 import type { FrameFault } from '../wire/frame-reader.js';
-import { dialectOf, FEATURES, type HelloAck, PROTOCOL_VERSIONS, parseHelloAck } from '../wire/hello.js';
+import { dialectOf, FEATURES, type HelloAck, PAUSE_FEATURE, PROTOCOL_VERSIONS, parseHelloAck } from '../wire/hello.js';
 import { DIALECT, type Dialect } from '../wire/marks.js';
 import { decodeMessage, type EncodedMessage, encodedBytes, encodeMessage } from '../wire/message.js';
 import { abortError, CallTable, ClientCall, type InFlightCall, watchSignals } from './call.js';
@@ -306,7 +306,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     if (end - start >= 2 && call instanceof ClientCall) {
       this.owner.onAnswer(bytes.readUInt16BE(start), this.readMs - call.startedMs, call.trafficClass);
     }
-    call.fail(readErrorBody(bytes, start, end));
+    call.fail(readErrorBody(bytes, start, end, call instanceof ClientCall ? call.onHeaders : undefined));
     if (this.calls.size === 0) this.owner.onIdle(this);
     return true;
   }
@@ -367,6 +367,13 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
       else this.withdrawn.add(call, id);
       if (this.calls.size === 0) this.owner.onIdle(this);
     });
+  }
+
+  /** Asks the server to stop or restart the replies of a stream. Returns false if it does not support that. */
+  setPaused(id: number, isPaused: boolean): boolean {
+    if (this.ack?.features.includes(PAUSE_FEATURE) !== true) return false;
+    this.sendEmpty(this.lanes?.control, isPaused ? FRAME.PAUSE : FRAME.CONTINUE, 0, id);
+    return true;
   }
 
   /** Notifies the peer that the call was cancelled. `hasTimedOut` means that the deadline of its parent call has passed. */

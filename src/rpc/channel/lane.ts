@@ -7,6 +7,7 @@ import {
   type TrafficClass,
 } from '../../transport/index.js';
 import type { CallOptions, MethodRef } from '../caller.js';
+import { headersWithKey } from '../fairness-key.js';
 import type { DelayProbes } from '../messages/delay-probes.js';
 import {
   appendMessage,
@@ -226,7 +227,7 @@ export class ClientLanes {
     timeoutMs: number,
   ): number {
     const number = this.methodNumbers.get(name);
-    const headers = options?.headers;
+    const headers = options === undefined ? undefined : headersWithKey(name, options);
     const flags = payloadFlags | (number === undefined ? FLAG.NAMED : 0) | (headers === undefined ? 0 : FLAG.HEADERS);
     const mark = beginFrame(out, type, flags, id);
     writeCallHead(out, timeoutMs, number ?? nameBytes(name), headers);

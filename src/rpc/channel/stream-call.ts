@@ -74,6 +74,9 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
     this.onHeaders = options?.onHeaders;
     this.reader = new RpcFrameReader(stream, this, streamLengthMax(connection.options.messageBytesMax));
     this.replies = new MessageQueue(stream, () => this.abandon(CLOSE_CODES.CANCELLED), connection.unread);
+    if (options?.pausesHandler === true) {
+      this.replies.setSenderPaused = (isPaused) => !this.ended && connection.setPaused(this.id, isPaused);
+    }
     stream.setHandler(this);
     connection.probes.govern(stream);
     this.id = connection.addCall(this);
@@ -206,7 +209,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
           return false;
         case FRAME.ERROR:
           this.answered = true;
-          this.end(readErrorBody(bytes, start, end));
+          this.end(readErrorBody(bytes, start, end, this.onHeaders));
           return false;
         case FRAME.HEADERS: {
           const target: { headers: Headers | undefined; payloadStart: number } = {

@@ -4,12 +4,18 @@ import type { Stream } from '../../transport/index.js';
 /** The stream is paused when more unread bytes or messages than this wait. QUIC's windows limit what the peer still sends. */
 const PAUSE_BYTES = 256 * 1024;
 const PAUSE_MESSAGES = 1_024;
+/** A sender that was asked to pause may exceed both by this factor, with the messages that are already on their way. */
+const IN_FLIGHT_FACTOR = 32;
+/** The unread bytes of all streams of a connection whose senders are paused. Flow control does not limit them. */
+const BACKLOG_BYTES_MAX = 256 * 2 ** 20;
 
 /**
  * The received messages of a stream, for a `for await` loop. While the loop is slower than the sender, the stream is paused,
  * and flow control slows the sender down. `onAbandoned` is called when the loop ends early.
  */
 export class MessageQueue implements AsyncIterableIterator<unknown> {
+  /** Tried before flow control. Returns whether the sender could be asked. */
+  setSenderPaused: ((isPaused: boolean) => boolean) | undefined;
   private readonly stream: Stream;
   private readonly onAbandoned: () => void;
   private readonly unread: UnreadStreams | undefined;
@@ -20,6 +26,7 @@ export class MessageQueue implements AsyncIterableIterator<unknown> {
   /** The size of the last message yielded. The consumer is assumed to hold it until it requests the next one. */
   private lastBytes = 0;
   private paused = false;
+  private isSenderPaused = false;
   private ended = false;
   private error: RpcError | undefined;
   private waiter: { resolve(result: IteratorResult<unknown>): void; reject(error: unknown): void } | undefined;
@@ -53,11 +60,20 @@ export class MessageQueue implements AsyncIterableIterator<unknown> {
     this.values.push(value);
     this.sizes.push(sizeBytes);
     this.waitingBytes += sizeBytes;
-    if (!this.paused && (this.waitingBytes > PAUSE_BYTES || this.values.length > PAUSE_MESSAGES)) {
+    if (this.paused || !this.exceeds(1)) return;
+    this.isSenderPaused ||= this.setSenderPaused?.(true) === true;
+    if (!this.isSenderPaused || this.exceeds(IN_FLIGHT_FACTOR)) {
       this.paused = true;
       this.stream.pause();
       this.unread?.paused(this);
     }
+    if (this.isSenderPaused) this.unread?.setBacklog(this, this.waitingBytes);
+  }
+
+  /** Cancels the stream and discards its unread messages. The reader gets `error`. */
+  evict(error: RpcError): void {
+    void this.return();
+    this.error = error;
   }
 
   /** Call it after the last message. Waiting messages are still delivered, and then the error if there is one. */
@@ -78,7 +94,12 @@ export class MessageQueue implements AsyncIterableIterator<unknown> {
       const value = this.values.shift();
       this.lastBytes = this.sizes.shift() ?? 0;
       this.waitingBytes -= this.lastBytes;
-      if (this.paused && this.waitingBytes <= PAUSE_BYTES / 4 && this.values.length <= PAUSE_MESSAGES / 4) {
+      if (this.isSenderPaused && !this.exceeds(1 / 4)) {
+        this.isSenderPaused = false;
+        this.setSenderPaused?.(false);
+        this.unread?.resumed(this);
+      }
+      if (this.paused && !this.exceeds(1 / 4)) {
         this.paused = false;
         this.stream.resume();
         this.unread?.resumed(this);
@@ -113,6 +134,10 @@ export class MessageQueue implements AsyncIterableIterator<unknown> {
     return this;
   }
 
+  private exceeds(factor: number): boolean {
+    return this.waitingBytes > factor * PAUSE_BYTES || this.values.length > factor * PAUSE_MESSAGES;
+  }
+
   private settleEnd(resolve: (result: IteratorResult<unknown>) => void, reject: (error: unknown) => void): void {
     const error = this.error;
     this.error = undefined;
@@ -131,6 +156,9 @@ export class UnreadStreams {
   private readonly onTooMany: () => void;
   /** The paused streams, and when each was paused. */
   private readonly sinceMs = new Map<object, number>();
+  /** The unread bytes of the streams whose senders are paused, longest pause first. */
+  private readonly backlogs = new Map<MessageQueue, number>();
+  private backlogBytes = 0;
   private timer: Timer | undefined;
 
   /** @param countMax the number of unread streams that use up half of the window */
@@ -146,8 +174,22 @@ export class UnreadStreams {
   }
 
   /** The stream is read again, or has ended. */
-  resumed(stream: object): void {
+  resumed(stream: MessageQueue): void {
     this.sinceMs.delete(stream);
+    this.backlogBytes -= this.backlogs.get(stream) ?? 0;
+    this.backlogs.delete(stream);
+  }
+
+  /** Beyond the connection's limit, ends the streams that have been paused for longest. */
+  setBacklog(stream: MessageQueue, bytes: number): void {
+    this.backlogBytes += bytes - (this.backlogs.get(stream) ?? 0);
+    this.backlogs.set(stream, bytes);
+    for (const oldest of this.backlogs.keys()) {
+      if (this.backlogBytes <= BACKLOG_BYTES_MAX) return;
+      this.resumed(oldest);
+      const message = `slow readers hold more than ${BACKLOG_BYTES_MAX} bytes of this connection's messages`;
+      oldest.evict(RpcError.of('OVERLOADED', message, { maybeExecuted: true }));
+    }
   }
 
   private plan(): void {

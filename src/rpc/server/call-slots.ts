@@ -5,10 +5,11 @@ import type { ServerLimits } from './options.js';
 /**
  * The pool from which a call takes its slot.
  * - `users`: calls to application services and the metadata, which the options limit.
+ * - `streams`: server streams of application services. Thousands may stay open and idle, and must not block calls.
  * - `cluster`: internal calls between nodes, such as registration renewals.
  * - `following`: calls with which clients watch workers and rules, and operators query the cluster's state.
  */
-export type CallKind = 'users' | 'cluster' | 'following';
+export type CallKind = 'users' | 'streams' | 'cluster' | 'following';
 
 /**
  * Counts in-flight calls and enforces the concurrency limits. Each certificate gets only a share of the slots. Internal
@@ -20,6 +21,7 @@ export class CallSlots {
   total = 0;
   private ofCluster = 0;
   private ofUsers = 0;
+  private ofStreams = 0;
   private readonly byClass: Record<TrafficClass, number> = { control: 0, data: 0, bulk: 0 };
   private readonly usersByClass: Record<TrafficClass, number> = { control: 0, data: 0, bulk: 0 };
   private readonly byPeer = new Map<string, PeerCalls>();
@@ -43,6 +45,7 @@ export class CallSlots {
         connections: 0,
         users: 0,
         usersByClass: { control: 0, data: 0, bulk: 0 },
+        streams: 0,
         cluster: 0,
         following: 0,
         withoutMessage: 0,
@@ -68,6 +71,7 @@ export class CallSlots {
   /** Returns the limit that blocks another call, or `undefined` if a slot is free. */
   reached(peer: PeerCalls, kind: CallKind, trafficClass: TrafficClass): string | undefined {
     const { concurrentCallsMax, callsPerPeerMax, classCallsMax } = this.limits;
+    if (kind === 'streams') return this.reachedByStreams(peer);
     if (kind === 'cluster') {
       const isFull = this.ofCluster >= LIMITS.clusterCallsMax || peer.cluster >= LIMITS.clusterCallsMax / 4;
       return isFull ? 'its limit of in-flight internal calls' : undefined;
@@ -85,6 +89,13 @@ export class CallSlots {
     const share = this.shareOf(peer, trafficClass, classMax);
     if (peer.usersByClass[trafficClass] < share) return undefined;
     return `its limit (${share}) of in-flight ${trafficClass} calls for one certificate`;
+  }
+
+  private reachedByStreams(peer: PeerCalls): string | undefined {
+    const { serverStreamsMax = 0 } = this.limits;
+    if (this.ofStreams >= serverStreamsMax) return `its limit rpc.serverStreamsMax (${serverStreamsMax})`;
+    const share = Math.floor(serverStreamsMax / 2);
+    return peer.streams < share ? undefined : `its limit (${share}, half of rpc.serverStreamsMax) for one certificate`;
   }
 
   /**
@@ -118,6 +129,7 @@ export class CallSlots {
       this.usersByClass[trafficClass] += by;
       peer.usersByClass[trafficClass] += by;
     } else if (kind === 'cluster') this.ofCluster += by;
+    else if (kind === 'streams') this.ofStreams += by;
     if (by === -1 && isUnused(peer)) this.byPeer.delete(peer.fingerprint);
   }
 }
@@ -130,6 +142,8 @@ export interface PeerCalls {
   users: number;
   /** The parts of `users` by traffic class. */
   readonly usersByClass: Record<TrafficClass, number>;
+  /** Open server streams that do not count in `users`. @internal */
+  streams: number;
   /** In-flight internal calls between nodes. */
   cluster: number;
   /** In-flight calls with which clients watch the cluster. */
@@ -142,8 +156,8 @@ export interface PeerCalls {
 
 const FOLLOWING_PER_CONNECTION = 4;
 
-function isUnused({ connections, users, cluster, following, withoutMessage }: PeerCalls): boolean {
-  return connections === 0 && users === 0 && cluster === 0 && following === 0 && withoutMessage === 0;
+function isUnused({ connections, users, streams, cluster, following, withoutMessage }: PeerCalls): boolean {
+  return connections === 0 && users === 0 && streams === 0 && cluster === 0 && following === 0 && withoutMessage === 0;
 }
 
 /**

@@ -52,7 +52,11 @@ export interface StoppableCall {
   readonly deadlineMs: number;
   /** The permission that the call needs to keep running. `undefined` for calls that may finish without it. */
   readonly streamPermission?: string | undefined;
+  /** Whether its caller continues it at another server when it is stopped. */
+  readonly isResumable?: boolean;
   stop(error: RpcError): void;
+  /** Stops or restarts the replies of a stream. */
+  setPaused?(isPaused: boolean): void;
 }
 
 interface StoppedCalls {

@@ -1,6 +1,7 @@
 import {
   CLOSE_CODES,
   DeadlineTimer,
+  LIMITS,
   type PeerIdentity,
   RpcError,
   type SocketAddress,
@@ -8,6 +9,8 @@ import {
 } from '../../base/index.js';
 import type { CloseReason, Connection, TrafficClass } from '../../transport/index.js';
 import { type AccessPolicy, CallingPeer, type CallPeer, forbidden } from '../access-policy.js';
+import { FAIRNESS_HEADER, NO_KEY } from '../fairness-key.js';
+import { setReplyHeader } from '../headers.js';
 import type { ClassLatency } from '../latency.js';
 import { type CompressionPolicy, messageBytes, readPayload } from '../messages/payload.js';
 import type { MessageReceiver } from '../messages/writer.js';
@@ -20,9 +23,10 @@ import { type CallKind, type CallSlots, overloaded, type PeerCalls } from './cal
 import type { CallStopper, StoppableCall } from './call-stopper.js';
 import { endedByCaller } from './handler-error.js';
 import type { Heartbeats } from './heartbeats.js';
-import type { MethodSlots, MethodTable, ServedMethod } from './method-table.js';
+import type { MethodCapacity } from './method-slots.js';
+import type { MethodTable, ServedMethod } from './method-table.js';
 import type { ServerCounters, ServerOptions } from './options.js';
-import { type SlotGrants, withoutSlot } from './slot-grants.js';
+import type { SlotGrants } from './slot-grants.js';
 
 /**
  * The calls of one connection whose hello was accepted. It decides which may start, counts the slots, streams and memory that they
@@ -98,7 +102,7 @@ export class ConnectionCalls implements MessageReceiver {
       const which = methodName === undefined ? 'with that number' : JSON.stringify(methodName);
       throw RpcError.of('METHOD_UNKNOWN', `${server.identity.id} serves no method ${which}`);
     }
-    if (server.draining) {
+    if (server.draining && served.definition.isServedWhileDraining !== true) {
       server.counters.refusedDraining++;
       throw RpcError.of('DRAINING', `${server.identity.id} is draining`);
     }
@@ -108,21 +112,20 @@ export class ConnectionCalls implements MessageReceiver {
       server.counters.refusedEarlyData++;
       throw RpcError.of('EARLY_DATA_REFUSED', `${served.name} is not idempotent and arrived in 0-RTT data`);
     }
+    const key = headers?.[FAIRNESS_HEADER] ?? NO_KEY;
+    if (key.length > LIMITS.fairnessKeyCharsMax) {
+      throw RpcError.of('INPUT_INVALID', `the fairness key has more than ${LIMITS.fairnessKeyCharsMax} characters`);
+    }
     const slotId = headers?.[SLOT_HEADER];
     const isGranted = slotId !== undefined && server.grants.redeem(slotId, served, this.peerCalls);
-    const { slots } = served;
-    if (slots?.isFull === true) {
-      server.counters.refusedOverload++;
-      const message = `${server.identity.id} has reached the concurrency limit (${slots.limit}) of ${served.name}`;
-      throw overloaded(message, server.limits.retryAfterMs, { concurrency: slots.limit });
-    }
+    const { capacity } = served;
+    if (capacity !== undefined) this.requireCapacity(served, capacity, key, isGranted);
     this.requireFreeSlot(served, trafficClass);
-    const ownHeaders = slotId === undefined ? headers : withoutSlot(headers as Headers);
+    const ownHeaders = slotId === undefined && key === NO_KEY ? headers : withoutQueueHeaders(headers as Headers);
     const call = new ServerCall(this, served, callId, trafficClass, timeoutMs, ownHeaders);
-    if (slots !== undefined) {
-      slots.count(1, this.peer.fingerprint);
-      call.methodSlots = slots;
-    }
+    if (key !== NO_KEY) call.fairnessKey = key;
+    capacity?.count(1, this.peer.fingerprint, key);
+    call.capacity = capacity;
     call.isGranted = isGranted;
     return call;
   }
@@ -134,7 +137,7 @@ export class ConnectionCalls implements MessageReceiver {
     const reached =
       connectionCallsMax !== undefined && served.isOfUsers && this.userCalls >= connectionCallsMax
         ? `its limit connectionCallsMax (${connectionCallsMax}) of in-flight calls on one connection`
-        : slots.reached(this.peerCalls, this.kindOf(served), trafficClass);
+        : slots.reached(this.peerCalls, this.kindOf(served, trafficClass), trafficClass);
     if (reached === undefined) return;
     counters.refusedOverload++;
     // The call may have come with a reserved slot, which it leaves free.
@@ -147,6 +150,14 @@ export class ConnectionCalls implements MessageReceiver {
     call.hasSlot = true;
     this.countSlot(1, call);
     this.startHandler(call);
+  }
+
+  /** See {@link ServerCall.setWaiting}. */
+  setWaiting(call: ServerCall, isWaiting: boolean): void {
+    // The counts of a closed connection's certificate may have been discarded.
+    if (!call.hasHandler || call.hasSlot !== isWaiting || this.hasEnded) return;
+    call.hasSlot = !isWaiting;
+    this.countSlot(isWaiting ? -1 : 1, call);
   }
 
   /** Counts the call's handler as running until {@link finish}. */
@@ -221,8 +232,8 @@ export class ConnectionCalls implements MessageReceiver {
     call.hasStream = false;
     call.hasSlot = false;
     call.hasHandler = false;
-    call.methodSlots?.count(-1, this.peer.fingerprint);
-    call.methodSlots = undefined;
+    call.capacity?.count(-1, this.peer.fingerprint, call.fairnessKey ?? NO_KEY);
+    call.capacity = undefined;
     this.server.grants.grantFree();
   }
 
@@ -267,6 +278,11 @@ export class ConnectionCalls implements MessageReceiver {
     this.watched.get(callId)?.stop(endedByCaller(hasTimedOut));
   }
 
+  /** Handles a PAUSE or CONTINUE frame. */
+  setPaused(callId: number, isPaused: boolean): void {
+    this.watched.get(callId)?.setPaused?.(isPaused);
+  }
+
   /** Ends the streams for which the peer has lost its permission. Unary calls may finish. */
   stopForbidden(stopper: CallStopper): void {
     for (const call of this.watched.values()) {
@@ -274,6 +290,13 @@ export class ConnectionCalls implements MessageReceiver {
       if (permission !== undefined && !this.peer.may(permission))
         stopper.stop([call], forbidden(this.peer, permission));
     }
+  }
+
+  /** Ends the streams that continue elsewhere. A subscription would otherwise use up the whole drain timeout. */
+  stopResumable(stopper: CallStopper): void {
+    const resumable = [...this.watched.values()].filter(({ isResumable }) => isResumable === true);
+    if (resumable.length > 0)
+      stopper.stop(resumable, RpcError.of('DRAINING', `${this.server.identity.id} is draining`));
   }
 
   /** Stops all calls, because the connection has ended. */
@@ -288,14 +311,30 @@ export class ConnectionCalls implements MessageReceiver {
 
   // Private
 
-  private countSlot(by: 1 | -1, { served, trafficClass }: ServerCall): void {
-    if (served.isOfUsers) this.userCalls += by;
-    this.server.slots.count(by, this.peerCalls, this.kindOf(served), trafficClass);
+  /** @throws RpcError `OVERLOADED` at a limit of the method; the rejection is counted */
+  private requireCapacity(served: ServedMethod, capacity: MethodCapacity, key: string, isGranted: boolean): void {
+    const { grants, counters, identity, limits } = this.server;
+    const hasSlot =
+      isGranted || capacity.isFreeFor(this.peer.role) || (capacity.canBuffer && !grants.isWanted(capacity.pool));
+    if (hasSlot && capacity.allowsKey(key)) return;
+    counters.refusedOverload++;
+    if (isGranted) grants.grantFree();
+    const concurrency = hasSlot ? served.definition.concurrencyPerKey : capacity.pool.limit;
+    const limit = `${hasSlot ? 'concurrencyPerKey' : 'concurrency'} limit (${concurrency})`;
+    throw overloaded(`${identity.id} has reached the ${limit} of ${served.name}`, limits.retryAfterMs, { concurrency });
   }
 
-  private kindOf(served: ServedMethod): CallKind {
-    if (served.isOfUsers) return 'users';
-    return this.hello.role === 'client' ? 'following' : 'cluster';
+  private countSlot(by: 1 | -1, { served, trafficClass }: ServerCall): void {
+    if (served.isOfUsers) this.userCalls += by;
+    this.server.slots.count(by, this.peerCalls, this.kindOf(served, trafficClass), trafficClass);
+  }
+
+  private kindOf({ isOfUsers, definition, right, slots }: ServedMethod, trafficClass: TrafficClass): CallKind {
+    if (!isOfUsers) return this.hello.role === 'client' ? 'following' : 'cluster';
+    if (right === undefined || definition.kind !== 'serverStream') return 'users';
+    const { serverStreamsMax, classCallsMax } = this.server.limits;
+    const isLimitedAsCall = slots !== undefined || classCallsMax[trafficClass] !== undefined;
+    return serverStreamsMax === undefined || isLimitedAsCall ? 'users' : 'streams';
   }
 
   private permissionError(method: string, permission: string): RpcError {
@@ -375,7 +414,8 @@ export class ServerCall implements CallContext {
   hasSlot = false;
   hasHandler = false;
   hasStream = false;
-  methodSlots: MethodSlots | undefined = undefined;
+  capacity: MethodCapacity | undefined = undefined;
+  fairnessKey: string | undefined = undefined;
   /** Whether a slot was reserved for the call before it was sent. */
   isGranted = false;
   /** Set for a call with a stream whose client accepts heartbeats. */
@@ -384,6 +424,7 @@ export class ServerCall implements CallContext {
   private controller: AbortController | undefined = undefined;
   private contextValues: Map<unknown, unknown> | undefined = undefined;
   private abortReason: RpcError | undefined = undefined;
+  private abortListener: (() => void) | undefined = undefined;
 
   constructor(
     calls: ConnectionCalls,
@@ -407,6 +448,11 @@ export class ServerCall implements CallContext {
 
   get method(): string {
     return this.served.name;
+  }
+
+  /** The headers that are sent with an error. Those of internal methods describe a reply. */
+  get errorHeaders(): Headers | undefined {
+    return this.served.right === undefined ? undefined : this.replyHeaders;
   }
 
   get remote(): SocketAddress {
@@ -450,12 +496,17 @@ export class ServerCall implements CallContext {
 
   setHeader(name: string, value: string): void {
     this.replyHeaders ??= {};
-    this.replyHeaders[name.toLowerCase()] = value;
+    setReplyHeader(this.replyHeaders, name.toLowerCase(), value);
   }
 
   heartbeat(intervalMs: number): boolean {
     if (!this.done) this.heartbeats?.startFor(this.callId, intervalMs);
     return this.heartbeats !== undefined;
+  }
+
+  /** Frees the call's slot while it waits in a queue that has its own limit, such as a mailbox, and takes it back afterwards. */
+  setWaiting(isWaiting: boolean): void {
+    this.calls.setWaiting(this, isWaiting);
   }
 
   /** Notifies the handler that the caller has stopped waiting. */
@@ -464,7 +515,37 @@ export class ServerCall implements CallContext {
     this.done = true;
     this.abortReason = reason;
     this.controller?.abort(reason);
+    this.abortListener?.();
   }
+
+  /**
+   * Calls `listener` when `context.signal` is aborted, if possible without creating that signal, which is expensive.
+   *
+   * @returns a function that removes the listener
+   * @throws the signal's reason if it is aborted already
+   * @internal
+   */
+  static onAbort(context: CallContext, listener: () => void): () => void {
+    // An interceptor may have derived a context with another signal.
+    const isOriginal = Object.getPrototypeOf(context) === ServerCall.prototype && !Object.hasOwn(context, 'signal');
+    const call = context as ServerCall;
+    if (isOriginal && !call.done && call.abortListener === undefined) {
+      call.abortListener = listener;
+      return () => {
+        call.abortListener = undefined;
+      };
+    }
+    context.signal.throwIfAborted();
+    context.signal.addEventListener('abort', listener);
+    return () => context.signal.removeEventListener('abort', listener);
+  }
+}
+
+/** Returns the headers that a handler sees; `undefined` if there are none. */
+function withoutQueueHeaders(headers: Headers): Headers | undefined {
+  if (Object.keys(headers).length === 1) return undefined;
+  const { [SLOT_HEADER]: _slot, [FAIRNESS_HEADER]: _key, ...others } = headers;
+  return others;
 }
 
 const NO_HEADERS: Headers = Object.freeze({});

@@ -105,6 +105,7 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
     if (calls === undefined) return this.onHello(lane, type, bytes, start, end);
     if (type === FRAME.REQUEST) this.unary?.onRequest(lane, flags, callId, bytes, start, end);
     else if (type === FRAME.CANCEL) calls.cancel(callId, (flags & FLAG.LATE) !== 0);
+    else if (type === FRAME.PAUSE || type === FRAME.CONTINUE) calls.setPaused(callId, type === FRAME.PAUSE);
     else if (type === FRAME.HELLO) this.violation('a second hello');
     else if (type === FRAME.PING) this.probes.onPing();
     else if (type === FRAME.PONG && !this.probes.onPong(bytes, start, end)) this.violation('a truncated pong');
@@ -121,6 +122,7 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
   /** Notifies the client that this node accepts no new calls. */
   sendGoingAway(): void {
     this.sendEmpty(FRAME.GOING_AWAY);
+    this.calls?.stopResumable(this.server.stopper);
   }
 
   /** Ends the streams for which the peer has lost its permission. */

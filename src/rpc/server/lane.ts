@@ -119,9 +119,16 @@ export class ServerLane implements StreamHandler {
     }
   }
 
-  error(callId: number, load: number, error: RpcError, dialect: Dialect, now: boolean): void {
+  error(
+    callId: number,
+    load: number,
+    error: RpcError,
+    dialect: Dialect,
+    now: boolean,
+    headers?: Readonly<Record<string, string>>,
+  ): void {
     const mark = beginFrame(this.out, FRAME.ERROR, 0, callId);
-    writeErrorBody(this.out, load, error, dialect);
+    writeErrorBody(this.out, load, error, dialect, headers);
     endFrame(this.out, mark);
     this.flush(now);
   }

@@ -1,9 +1,18 @@
-import { FlotillaError, isPromise, RpcError } from '../../base/index.js';
+import { FlotillaError, isPromise, type LatencyHistogram, RpcError } from '../../base/index.js';
 import { chainServer } from '../interceptor.js';
 import { HandlerTimer, MethodCalls, type MethodLatency } from '../latency.js';
 import type { CompressionPolicy } from '../messages/payload.js';
-import { type AnyMethod, type CallContext, INTERNAL_PREFIX, methodName, type UntypedHandler } from '../service.js';
+import {
+  type AnyMethod,
+  type CallContext,
+  INTERNAL_PREFIX,
+  isLimited,
+  methodName,
+  type UntypedHandler,
+} from '../service.js';
 import { SlotService } from '../slot-service.js';
+import { Batcher, type BatchHost } from './batcher.js';
+import { MethodCapacity, type MethodSlots, SlotPool } from './method-slots.js';
 import type { ServerOptions } from './options.js';
 
 /** A method that the server offers. */
@@ -23,6 +32,8 @@ export interface ServedMethod {
   readonly compression: CompressionPolicy;
   /** The slots of a method with `concurrency`. */
   readonly slots: MethodSlots | undefined;
+  /** Counts calls against `slots` and the method's other limits. @internal */
+  readonly capacity: MethodCapacity | undefined;
   /** Whether its calls count as in-flight. The slot exchange does not, because it must not delay a drain. */
   readonly isWork: boolean;
   /** Statistics of its calls. */
@@ -32,43 +43,6 @@ export interface ServedMethod {
   readonly running: { count(by: 1 | -1): void } | undefined;
   /** The handler. For application services it is wrapped in all interceptors. */
   readonly handler: UntypedHandler;
-}
-
-/** The slots of a pool: those of running handlers, and those that are reserved for a client. */
-export interface MethodSlots {
-  readonly limit: number;
-  taken: number;
-  /** @internal */
-  readonly isFull: boolean;
-  /** @internal */
-  heldBy(fingerprint: string): number;
-  /** Counts a slot that is taken (1) or released (-1). @internal */
-  count(by: 1 | -1, fingerprint: string): void;
-}
-
-class CountedSlots implements MethodSlots {
-  readonly limit: number;
-  taken = 0;
-  private readonly byCertificate = new Map<string, number>();
-
-  constructor(limit: number) {
-    this.limit = limit;
-  }
-
-  get isFull(): boolean {
-    return this.taken >= this.limit;
-  }
-
-  heldBy(fingerprint: string): number {
-    return this.byCertificate.get(fingerprint) ?? 0;
-  }
-
-  count(by: 1 | -1, fingerprint: string): void {
-    const held = this.heldBy(fingerprint) + by;
-    this.taken += by;
-    if (held === 0) this.byCertificate.delete(fingerprint);
-    else this.byCertificate.set(fingerprint, held);
-  }
 }
 
 export type MethodTableOptions = Pick<ServerOptions, 'services' | 'interceptors' | 'compression' | 'runningOf'>;
@@ -81,21 +55,24 @@ export class MethodTable {
   private readonly byName: ReadonlyMap<string, ServedMethod>;
 
   /** @throws FlotillaError `SERVICE_INVALID` when two services define the same method */
-  constructor({ services, interceptors = [], compression, runningOf }: MethodTableOptions) {
+  constructor({ services, interceptors = [], compression, runningOf }: MethodTableOptions, host: BatchHost) {
     const byName = new Map<string, ServedMethod>();
-    const slotGroups = new Map<string, MethodSlots>();
+    const slotGroups = new Map<string, SlotPool>();
     for (const { service, handlers } of services) {
       for (const [name, definition] of Object.entries(service.methods)) {
         const fullName = methodName(service.name, name);
         if (byName.has(fullName)) throw new FlotillaError('SERVICE_INVALID', `method ${fullName} is served twice`);
-        const handler = handlers[name] ?? missing(fullName);
+        const own = handlers[name] ?? missing(fullName);
+        const capacity = capacityOf(definition, slotGroups, own, host);
+        const handler = capacity instanceof Batcher ? capacity.add : own;
         const ref = { name: fullName, definition };
         const policy = typeof compression === 'function' ? compression(fullName) : compression;
         const isInternal = service.name.startsWith(INTERNAL_PREFIX);
         byName.set(fullName, {
           name: fullName,
           definition,
-          slots: slotsOf(definition, slotGroups),
+          slots: capacity?.pool,
+          capacity,
           isWork: service !== SlotService,
           calls: new MethodCalls(fullName),
           timer: new HandlerTimer(),
@@ -116,41 +93,64 @@ export class MethodTable {
     return this.byNumber.flatMap(({ calls }) => calls.latencies());
   }
 
+  /** @internal */
+  batchSizes(): { readonly method: string; readonly sizes: LatencyHistogram }[] {
+    return this.byNumber.flatMap(({ name, capacity }) =>
+      capacity instanceof Batcher ? [{ method: name, sizes: capacity.sizes }] : [],
+    );
+  }
+
   find(name: string | undefined, number: number): ServedMethod | undefined {
     return name === undefined ? this.byNumber[number] : this.byName.get(name);
   }
 }
 
 /** Methods with the same `slotGroup` share the slots of the first of them. */
-function slotsOf(
-  { concurrency, slotGroup }: AnyMethod & { readonly slotGroup?: string },
-  groups: Map<string, MethodSlots>,
-): MethodSlots | undefined {
-  if (concurrency === undefined) return undefined;
-  const slots = (slotGroup === undefined ? undefined : groups.get(slotGroup)) ?? new CountedSlots(concurrency);
+function capacityOf(
+  definition: AnyMethod,
+  groups: Map<string, SlotPool>,
+  handler: UntypedHandler,
+  host: BatchHost,
+): MethodCapacity | undefined {
+  if (!isLimited(definition)) return undefined;
+  const { batch, slotGroup, concurrency = batch === undefined ? Number.POSITIVE_INFINITY : 1 } = definition;
+  const slots = (slotGroup === undefined ? undefined : groups.get(slotGroup)) ?? new SlotPool(concurrency);
   if (slotGroup !== undefined) groups.set(slotGroup, slots);
-  return slots;
+  return batch === undefined
+    ? new MethodCapacity(slots, definition.concurrencyPerKey)
+    : new Batcher(slots, definition, handler, host);
 }
 
-/** Checks a value against a method's schema. @throws RpcError `INPUT_INVALID` or `OUTPUT_INVALID` with `details.issues` */
-export function validateMessage(schema: AnyMethod['input'], value: unknown, which: 'input' | 'output'): unknown {
+/**
+ * Checks a value against a method's schema.
+ *
+ * @param number the position of the message in a stream, from 1
+ * @throws RpcError `INPUT_INVALID` or `OUTPUT_INVALID` with `details.issues`
+ */
+export function validateMessage(
+  schema: AnyMethod['input'],
+  value: unknown,
+  which: 'input' | 'output',
+  number?: number,
+): unknown {
   if (schema === undefined) return value;
   const result = schema['~standard'].validate(value);
   return isPromise(result)
     ? result.then((settled) => unwrapSchemaResult(settled, which))
-    : unwrapSchemaResult(result, which);
+    : unwrapSchemaResult(result, which, number);
 }
 
-function unwrapSchemaResult(result: SchemaResult, which: 'input' | 'output'): unknown {
+function unwrapSchemaResult(result: SchemaResult, which: 'input' | 'output', number?: number): unknown {
   if (result.issues === undefined) return result.value;
   const issues = result.issues.slice(0, ISSUES_MAX).map(({ message, path }) => ({
     message,
     path: (path ?? []).map((part) => String(typeof part === 'object' ? part.key : part)).join('.'),
   }));
   const first = issues[0];
+  const problem = first === undefined ? '' : `${first.path === '' ? '' : `${first.path}: `}${first.message}`;
   throw RpcError.of(
     which === 'input' ? 'INPUT_INVALID' : 'OUTPUT_INVALID',
-    `the ${which} does not match its schema: ${first === undefined ? '' : `${first.path === '' ? '' : `${first.path}: `}${first.message}`}`,
+    `the ${which} does not match its schema: ${problem}${number === undefined ? '' : ` (in message ${number})`}`,
     { details: { issues } },
   );
 }

@@ -18,6 +18,11 @@ export interface ServerLimits {
   /** Maximum number of in-flight calls per certificate, so that one client cannot take all slots. */
   readonly callsPerPeerMax: number;
   /**
+   * Maximum number of open server streams of application services, of which one certificate gets half. Without it, they count
+   * as calls.
+   */
+  readonly serverStreamsMax?: number | undefined;
+  /**
    * Maximum number of in-flight application calls on one connection. Default: no limit.
    *
    * @deprecated Use `callsPerPeerMax`, which a client cannot evade by opening more connections.

@@ -91,11 +91,12 @@ export class CompleteRpcServer {
     });
     this.grants = new SlotGrants(options.clock, this.slots, (method) => this.methods.find(method, 0));
     const services = options.identity.role === 'worker' ? [...options.services, this.grants.service] : options.services;
-    this.methods = new MethodTable({ ...options, services });
+    this.clientFor = options.clientFor ?? noClient;
+    const host = { clock: this.clock, clientFor: this.clientFor, onFree: () => this.grants.grantFree() };
+    this.methods = new MethodTable({ ...options, services }, host);
     this.compression = typeof options.compression === 'function' ? undefined : options.compression;
     this.announcedMethods = namesThatFit(this.methods.names);
     this.bulkPort = options.bulkPort ?? (() => undefined);
-    this.clientFor = options.clientFor ?? noClient;
     this.compressor = options.compressor;
     this.requestMemory = options.requestMemory;
   }
@@ -118,6 +119,19 @@ export class CompleteRpcServer {
     const accepted = new ServerConnection(this, connection, (ended) => this.open.delete(ended));
     this.open.add(accepted);
     return accepted;
+  }
+
+  /**
+   * Adds a slot for nested calls of a method, while a handler that holds one of its slots waits for such a call. Call the
+   * returned function once, when that call has ended.
+   *
+   * @internal
+   */
+  lendSlot(method: string): () => void {
+    const capacity = this.methods.find(method, 0)?.capacity;
+    capacity?.lend(1);
+    this.grants.grantFree();
+    return () => capacity?.lend(-1);
   }
 
   /** Rejects new calls with `DRAINING` from now on, and notifies the clients. */

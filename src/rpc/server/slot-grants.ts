@@ -1,8 +1,8 @@
 import { type Clock, RpcError, type Timer } from '../../base/index.js';
-import type { TrafficClass } from '../../transport/index.js';
-import { type CallContext, type Headers, type Implementation, implement } from '../service.js';
+import { NO_KEY } from '../fairness-key.js';
+import { type CallContext, type Implementation, implement } from '../service.js';
 import {
-  SLOT_HEADER,
+  type KeyRequest,
   SLOTS_PER_MESSAGE_MAX,
   type SlotGrant,
   SlotOutbox,
@@ -10,6 +10,7 @@ import {
   SlotService,
 } from '../slot-service.js';
 import type { CallSlots, PeerCalls } from './call-slots.js';
+import type { SlotPool } from './method-slots.js';
 import type { ServedMethod } from './method-table.js';
 import { SlotDemands, type WaitingDemand } from './slot-demands.js';
 
@@ -23,7 +24,12 @@ export class SlotGrants {
   private readonly slots: CallSlots;
   private readonly find: (method: string) => ServedMethod | undefined;
   private readonly clients = new Set<SlotClient>();
-  private readonly demands = new SlotDemands<SlotDemand>();
+  private readonly demands = new SlotDemands<SlotDemand>({
+    allowsPeer: (peer, priority) => this.slots.reached(peer, 'users', priority) === undefined,
+    allows: ({ request, served: { name, capacity }, key }) =>
+      (capacity === undefined || (capacity.isFreeFor(request.client.context.peer.role) && capacity.allowsKey(key))) &&
+      request.client.outbox.get(name)?.slots.length !== SLOTS_PER_MESSAGE_MAX,
+  });
   /** By id, the oldest first. */
   private readonly reservations = new Map<number, Reservation>();
   private lastId = NO_SLOT;
@@ -52,15 +58,20 @@ export class SlotGrants {
   /** Must be called when a slot has become free. */
   grantFree(): void {
     while (!this.demands.isEmpty) {
-      const first = this.demands.next(this.mayTake);
+      const first = this.demands.next();
       if (first === undefined) return;
       this.reserve(first);
     }
   }
 
   /** Whether a certificate holds slots of a method that are due to another one. */
-  exceedsShare({ slots }: ServedMethod, { fingerprint }: PeerCalls): boolean {
-    return slots !== undefined && this.demands.exceedsShare(slots, fingerprint);
+  exceedsShare({ capacity }: ServedMethod, { fingerprint }: PeerCalls): boolean {
+    return capacity?.isFreeFor('client') === false && this.demands.exceedsShare(capacity.pool, fingerprint);
+  }
+
+  /** Whether a client waits for a slot of a pool. */
+  isWanted(pool: SlotPool): boolean {
+    return this.demands.isWanted(pool);
   }
 
   /** Ends the exchanges with all clients, whose calls then wait for other workers. */
@@ -71,7 +82,7 @@ export class SlotGrants {
 
   private async *exchange(requests: AsyncIterable<SlotRequest>, context: CallContext): AsyncGenerator<SlotGrant> {
     const peer = this.slots.peerOf(context.peer.fingerprint);
-    const client: SlotClient = { context, peer, outbox: new SlotOutbox(), demands: new Map() };
+    const client: SlotClient = { context, peer, outbox: new SlotOutbox(), requests: new Map() };
     this.clients.add(client);
     void this.read(requests, client);
     yield* client.outbox;
@@ -88,43 +99,83 @@ export class SlotGrants {
   }
 
   /** @throws RpcError `METHOD_UNKNOWN` */
-  private onRequest(client: SlotClient, { method, count, priority, waitedMs, isProbe, unused }: SlotRequest): void {
+  private onRequest(client: SlotClient, message: SlotRequest): void {
+    const { method, count, priority, waitedMs, keys, isProbe, unused } = message;
     const served = this.find(method);
     if (served?.right === undefined) throw RpcError.of('METHOD_UNKNOWN', `no slots for ${JSON.stringify(method)}`);
-    const { peer } = client;
-    const demand = client.demands.get(served) ?? { client, peer, served, count, priority, sinceMs: 0 };
-    client.demands.set(served, demand);
+    const request: OpenRequest = client.requests.get(served) ?? {
+      client,
+      served,
+      count,
+      hasKeys: false,
+      demands: [],
+      seenMs: undefined,
+    };
+    client.requests.set(served, request);
     for (const id of unused) {
       const reservation = this.reservations.get(id);
-      if (reservation?.demand === demand) this.reclaim(reservation);
+      if (reservation?.demand.request === request) this.reclaim(reservation);
     }
-    const nowMs = this.clock.nowMs();
-    demand.count = count;
-    demand.priority = priority;
-    demand.seenMs = count === 0 ? undefined : (demand.seenMs ?? nowMs);
-    demand.sinceMs = Math.max(nowMs - waitedMs, demand.seenMs ?? nowMs);
+    request.count = count;
+    request.hasKeys = keys !== undefined;
+    if (count === 0) request.seenMs = undefined;
     const isAllowed = client.context.peer.may(served.right);
-    if (count > 0 && isAllowed) this.demands.add(demand);
-    else this.demands.delete(demand);
+    if (count > 0 && isAllowed) this.replaceDemands(request, keys ?? [{ key: NO_KEY, count, priority, waitedMs }]);
+    else this.withdraw(request);
     // A client without the permission reserves nothing. It sends its calls, and they fail with the usual error.
-    if (count > 0 && !isAllowed) pendingGrant(demand).slots = new Array(count).fill(NO_SLOT);
+    if (count > 0 && !isAllowed) client.outbox.put({ method, slots: new Array(count).fill(NO_SLOT), isFull: false });
     this.grantFree();
-    if (isProbe && this.demands.has(demand)) pendingGrant(demand).isFull = true;
+    if (isProbe && request.count > 0) pendingGrant(request).isFull = true;
   }
 
-  private readonly mayTake = ({ client, served, priority }: SlotDemand): boolean => {
-    if (client.outbox.get(served.name)?.slots.length === SLOTS_PER_MESSAGE_MAX) return false;
-    return this.slots.reached(client.peer, 'users', priority) === undefined;
-  };
+  private replaceDemands(request: OpenRequest, keys: readonly KeyRequest[]): void {
+    const {
+      served,
+      client: { peer },
+      demands: before,
+    } = request;
+    const nowMs = this.clock.nowMs();
+    request.seenMs ??= nowMs;
+    request.demands = [];
+    for (const { key, count, priority, waitedMs } of keys) {
+      if (count === 0) continue;
+      const demand = {
+        request,
+        peer,
+        served,
+        key,
+        count,
+        priority,
+        sinceMs: Math.max(nowMs - waitedMs, request.seenMs),
+      };
+      request.demands.push(demand);
+      this.demands.add(demand);
+      if (this.demands.countOf(served, peer) - before.length >= DEMANDS_PER_PEER_MAX) break;
+    }
+    // Last, so that the certificate and the keys that still wait keep their positions.
+    for (const demand of before) this.demands.delete(demand);
+  }
+
+  private withdraw(request: OpenRequest): void {
+    request.count = 0;
+    for (const demand of request.demands) this.demands.delete(demand);
+    request.demands = [];
+  }
 
   private reserve(demand: SlotDemand): void {
+    const { request, served, key } = demand;
     this.lastId += 1;
-    const reservation = { id: this.lastId, demand, trafficClass: demand.priority, tick: this.ticks };
+    const reservation = { id: this.lastId, demand, tick: this.ticks };
     this.reservations.set(reservation.id, reservation);
     this.count(1, reservation);
-    demand.count -= 1;
-    if (demand.count === 0) this.demands.delete(demand);
-    pendingGrant(demand).slots.push(reservation.id);
+    if (--request.count === 0) this.withdraw(request);
+    else if (--demand.count === 0) this.demands.delete(demand);
+    const grant = pendingGrant(request);
+    const { concurrencyPerKey } = served.definition;
+    if (concurrencyPerKey !== undefined) grant.concurrencyPerKey = concurrencyPerKey;
+    if (request.hasKeys || concurrencyPerKey !== undefined) grant.keys ??= grant.slots.map(() => NO_KEY);
+    grant.keys?.push(key);
+    grant.slots.push(reservation.id);
     this.scheduleTick();
   }
 
@@ -140,12 +191,12 @@ export class SlotGrants {
   /** Releases a slot that its client has not used. That client had no call waiting, whatever age it claims later. */
   private reclaim(reservation: Reservation): void {
     this.release(reservation);
-    reservation.demand.seenMs = undefined;
+    reservation.demand.request.seenMs = undefined;
   }
 
-  private count(by: 1 | -1, { demand: { client, served }, trafficClass }: Reservation): void {
-    served.slots?.count(by, client.peer.fingerprint);
-    this.slots.count(by, client.peer, 'users', trafficClass);
+  private count(by: 1 | -1, { demand: { peer, served, key, priority } }: Reservation): void {
+    served.capacity?.count(by, peer.fingerprint, key);
+    this.slots.count(by, peer, 'users', priority);
   }
 
   /**
@@ -161,8 +212,8 @@ export class SlotGrants {
         break;
       }
       this.reclaim(reservation);
-      this.demands.delete(reservation.demand);
-      pendingGrant(reservation.demand).isFull = true;
+      this.withdraw(reservation.demand.request);
+      pendingGrant(reservation.demand.request).isFull = true;
     }
     this.grantFree();
   }
@@ -170,19 +221,12 @@ export class SlotGrants {
   private remove(client: SlotClient): void {
     if (!this.clients.delete(client)) return;
     client.outbox.close();
-    for (const demand of client.demands.values()) this.demands.delete(demand);
+    for (const request of client.requests.values()) this.withdraw(request);
     for (const reservation of this.reservations.values()) {
-      if (reservation.demand.client === client) this.release(reservation);
+      if (reservation.demand.request.client === client) this.release(reservation);
     }
     this.grantFree();
   }
-}
-
-/** Returns the headers of a call without its slot header; `undefined` if it has no others. */
-export function withoutSlot(headers: Headers): Headers | undefined {
-  if (Object.keys(headers).length === 1) return undefined;
-  const { [SLOT_HEADER]: _slot, ...others } = headers;
-  return others;
 }
 
 /** The other end of one exchange. */
@@ -190,34 +234,42 @@ interface SlotClient {
   readonly context: CallContext;
   readonly peer: PeerCalls;
   readonly outbox: SlotOutbox<SlotGrant>;
-  readonly demands: Map<ServedMethod, SlotDemand>;
+  readonly requests: Map<ServedMethod, OpenRequest>;
   /** Why the exchange has ended. */
   error?: RpcError;
 }
 
 /** What remains of a client's latest request for a method. */
-interface SlotDemand extends WaitingDemand {
+interface OpenRequest {
   readonly client: SlotClient;
+  readonly served: ServedMethod;
   count: number;
-  priority: TrafficClass;
-  sinceMs: number;
+  hasKeys: boolean;
+  demands: SlotDemand[];
   /** Since when this node has seen the client wait without a break. No call counts as older. */
-  seenMs?: number | undefined;
+  seenMs: number | undefined;
+}
+
+/** The part of a request for one fairness key. */
+interface SlotDemand extends WaitingDemand {
+  readonly request: OpenRequest;
+  count: number;
 }
 
 interface Reservation {
   readonly id: number;
   readonly demand: SlotDemand;
-  readonly trafficClass: TrafficClass;
   readonly tick: number;
 }
 
-function pendingGrant({ client: { outbox }, served: { name: method } }: SlotDemand): SlotGrant {
+function pendingGrant({ client: { outbox }, served: { name: method } }: OpenRequest): SlotGrant {
   return outbox.get(method) ?? outbox.put({ method, slots: [], isFull: false });
 }
 
 /** The id of no reservation. */
 const NO_SLOT = 0;
+/** Beyond this many demands of a certificate for a pool, only the first key of each request counts. */
+const DEMANDS_PER_PEER_MAX = 2_048;
 const TICK_MS = 250;
 /** How long a slot stays reserved. A call that arrives later still runs if a slot is free, and is rejected otherwise. */
 const RESERVATION_TICKS = 8;

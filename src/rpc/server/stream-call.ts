@@ -1,4 +1,13 @@
-import { CLOSE_CODES, isPromise, LIMITS, RpcError, stallTolerantTimer, type Timer } from '../../base/index.js';
+import {
+  CLOSE_CODES,
+  type Deferred,
+  deferred,
+  isPromise,
+  LIMITS,
+  RpcError,
+  stallTolerantTimer,
+  type Timer,
+} from '../../base/index.js';
 import {
   SILENT_STREAM_HANDLER,
   type Stream,
@@ -6,11 +15,13 @@ import {
   TRAFFIC_CLASSES,
   type TrafficClass,
 } from '../../transport/index.js';
+import { RESUME_HEADER } from '../headers.js';
 import type { DelayProbes } from '../messages/delay-probes.js';
-import { compressionOf, messageBytes } from '../messages/payload.js';
+import { compressionOf, messageBytes, readPayload } from '../messages/payload.js';
 import { MessageQueue } from '../messages/queue.js';
 import { MessageWriter } from '../messages/writer.js';
 import type { MethodKind } from '../service.js';
+import { isRedirect } from '../sharding.js';
 import { writeErrorBody } from '../wire/error-body.js';
 import { beginFrame, endFrame, FRAME, readCallHead, streamLengthMax, UNDECIDED_CLASS } from '../wire/frame.js';
 import { type FrameFault, type FrameSink, RpcFrameReader } from '../wire/frame-reader.js';
@@ -35,6 +46,7 @@ import { validateMessage } from './method-table.js';
 export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall {
   deadlineMs = Number.POSITIVE_INFINITY;
   streamPermission: string | undefined;
+  isResumable = false;
   private readonly calls: ConnectionCalls;
   private readonly heartbeats: Heartbeats;
   private readonly probes: DelayProbes;
@@ -47,7 +59,12 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   private writer: MessageWriter | undefined;
   /** Times out the wait for the head, and then for the message. */
   private timer: Timer | undefined;
+  /** Set if each reply is sent with the input that resumes after it. Holds the input as it was before validation. */
+  private positions: { input?: unknown } | undefined;
+  /** Set while the caller has paused the replies. */
+  private continued: Deferred<void> | undefined;
   private receivedBytes = 0;
+  private receivedMessages = 0;
   private started = false;
   private answered = false;
   private headersSent = false;
@@ -136,14 +153,20 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     }
     this.inputs?.finish(error);
     if (error.reason === 'DEADLINE') this.answerError(error);
-    else if (error.reason === 'FORBIDDEN') this.rejectInput(error);
+    else if (error.reason === 'FORBIDDEN' || error.reason === 'DRAINING') this.rejectInput(error);
     else {
       this.answered = true;
       this.stream.stop(CLOSE_CODES.CANCELLED);
       this.stream.reset(CLOSE_CODES.CANCELLED);
       this.reader.release();
       this.writer?.close();
+      this.setPaused(false);
     }
+  }
+
+  setPaused(isPaused: boolean): void {
+    if (!isPaused) this.continued?.resolve();
+    this.continued = isPaused ? (this.continued ?? deferred()) : undefined;
   }
 
   // Private
@@ -170,6 +193,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     this.isWaiting = true;
     server.slots.countWaiting(1, peerCalls);
     if (served.definition.kind !== 'unary') this.streamPermission = served.right;
+    this.readResumeHeader(call);
     if (this.calls.supports(HEARTBEAT_FEATURE)) call.heartbeats = this.heartbeats;
     this.deadlineMs = call.deadlineMs;
     this.reader.setLengthMax(streamLengthMax(server.limits.messageBytesMax));
@@ -196,11 +220,25 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     this.start(call, kind, this.inputs);
   }
 
+  private readResumeHeader(call: ServerCall): void {
+    const value = call.headers[RESUME_HEADER];
+    if (value === undefined) return;
+    // A handler may pass its headers on to other calls.
+    Reflect.deleteProperty(call.headers, RESUME_HEADER);
+    this.isResumable = call.served.definition.resume !== undefined;
+    if (!this.isResumable || value !== call.method) return;
+    this.positions = {};
+    call.setHeader(RESUME_HEADER, value);
+  }
+
   private onMessage(call: ServerCall, flags: number, bytes: Buffer, start: number, end: number): void {
     const { definition } = call.served;
     this.takeSlot(call);
     const message = this.calls.readMessage(call, flags, bytes, start, end);
-    const checked = validateMessage(definition.input, message, 'input');
+    if (this.positions !== undefined)
+      this.positions.input = readPayload(flags, bytes, start, end, this.calls.server.limits.messageBytesMax);
+    const number = this.inputs === undefined ? undefined : ++this.receivedMessages;
+    const checked = validateMessage(definition.input, message, 'input', number);
     if (this.inputs !== undefined) {
       // With an asynchronous schema, a message could overtake an earlier one.
       if (isPromise(checked))
@@ -316,9 +354,10 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
       const reply =
         definition.output === undefined ? message : await validateMessage(definition.output, message, 'output');
       if (this.answered) return;
-      this.send(call, writer, reply);
-      const pause = writer.pause();
-      if (pause !== undefined) await pause;
+      const { positions } = this;
+      this.send(call, writer, positions === undefined ? reply : [reply, definition.resume?.(positions.input, reply)]);
+      const pause = writer.pause() ?? this.continued?.promise;
+      if (pause !== undefined) await pause.then(() => this.continued?.promise);
       if (this.answered) return;
     }
     this.writeReplyHeaders(call);
@@ -367,14 +406,19 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     const { call } = this;
     if (call !== undefined) {
       this.calls.forget(call.callId, this);
-      if (!call.done) this.calls.server.countFailure(this.trafficClass);
-      call.served.calls.failed(this.trafficClass, error, this.calls.server.clock.nowMs() - call.startedMs);
+      // A stream that continues at another server has not failed.
+      const hasMoved =
+        isRedirect(error) || (error.reason === 'ACTOR_LOST' && call.served.definition.resume !== undefined);
+      if (!call.done && !hasMoved) this.calls.server.countFailure(this.trafficClass);
+      if (error.reason !== 'DRAINING' && !hasMoved)
+        call.served.calls.failed(this.trafficClass, error, this.calls.server.clock.nowMs() - call.startedMs);
       this.calls.reportForbidden(call.method, error);
       call.abort(error);
     }
     this.inputs?.finish(error);
     const mark = beginFrame(this.stream.out, FRAME.ERROR, 0, call?.callId ?? 0);
-    writeErrorBody(this.stream.out, this.calls.server.load, error, this.calls.dialect);
+    const headers = this.headersSent ? undefined : call?.errorHeaders;
+    writeErrorBody(this.stream.out, this.calls.server.load, error, this.calls.dialect, headers);
     endFrame(this.stream.out, mark);
     this.closeStream();
   }
@@ -386,6 +430,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     this.stream.setHandler(SILENT_STREAM_HANDLER);
     this.reader.release();
     this.writer?.close();
+    this.setPaused(false);
   }
 
   private faultError(fault: FrameFault): RpcError {
@@ -410,7 +455,9 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   }
 
   private reject(why: string): void {
-    this.rejectInput(RpcError.of('MESSAGE_UNDECODABLE', why));
+    // When thousands of subscriptions open together, their first bytes can be late through no fault of their own.
+    const retryable = this.call === undefined || this.isResumable;
+    this.rejectInput(RpcError.of('MESSAGE_UNDECODABLE', why, { retryable }));
   }
 
   /** Counts the call as ended. Its handler has finished, or has never started. */

@@ -1,6 +1,7 @@
 import { isPromise, RpcError, type Settle } from '../../base/index.js';
 import { type CompressionAlgorithm, compressMessage, tooLarge } from '../messages/payload.js';
 import { isThenable, PendingAnswer } from '../pending-answer.js';
+import { isRedirect } from '../sharding.js';
 import { readCallHead } from '../wire/frame.js';
 import { type EncodedMessage, encodedBytes, encodeMessage, joinedMessage } from '../wire/message.js';
 import type { StoppableCall } from './call-stopper.js';
@@ -165,10 +166,12 @@ export class UnaryCalls {
 
   private answerError(lane: ServerLane, call: ServerCall, error: RpcError): void {
     call.done = true;
-    this.calls.server.countFailure(lane.trafficClass);
-    call.served.calls.failed(lane.trafficClass, error, call.durationMs);
+    if (!isRedirect(error)) {
+      this.calls.server.countFailure(lane.trafficClass);
+      call.served.calls.failed(lane.trafficClass, error, call.durationMs);
+    }
     this.calls.reportForbidden(call.method, error);
-    lane.error(call.callId, this.calls.server.load, error, this.calls.dialect, this.calls.isIdle);
+    lane.error(call.callId, this.calls.server.load, error, this.calls.dialect, this.calls.isIdle, call.errorHeaders);
   }
 
   /** Ends a call that was cancelled or has timed out. It is answered immediately, and its handler is notified. */

@@ -1,6 +1,6 @@
 /**
  * The body of an ERROR frame: `| load u16 | code u8 | map |` with the gRPC number of the code (1-16) and a MessagePack
- * map `{ reason?, message?, details?, retryable?, maybeExecuted?, retryAfterMs? }`. The receiver trusts
+ * map `{ reason?, message?, details?, retryable?, maybeExecuted?, retryAfterMs?, headers? }`. The receiver trusts
  * none of it: an unknown code becomes UNKNOWN, and an unknown reason APPLICATION.
  */
 import {
@@ -12,12 +12,21 @@ import {
   type RpcReason,
   type SendBuffer,
 } from '../../base/index.js';
+import { isStringMap } from './frame.js';
 import { DIALECT, type Dialect } from './marks.js';
 import { decodeMessage, type EncodedMessage, encodeMessage } from './message.js';
 
+type Headers = Readonly<Record<string, string>>;
+
 /** @param dialect which MessagePack type marks the receiver can decode */
-export function writeErrorBody(out: SendBuffer, load: number, error: RpcError, dialect: Dialect = DIALECT.EXACT): void {
-  const encoded = encodeError(error, dialect);
+export function writeErrorBody(
+  out: SendBuffer,
+  load: number,
+  error: RpcError,
+  dialect: Dialect = DIALECT.TYPED_ARRAYS,
+  headers?: Headers,
+): void {
+  const encoded = encodeError(error, dialect, headers);
   const size = encoded.end - encoded.start;
   const at = out.reserve(3 + size);
   out.bytes.writeUInt16BE(load, at);
@@ -27,14 +36,20 @@ export function writeErrorBody(out: SendBuffer, load: number, error: RpcError, d
 }
 
 /** Reads an error. Never throws; for an invalid body it returns an error with the reason `PEER_VIOLATION`. */
-export function readErrorBody(bytes: Buffer, start: number, end: number): RpcError {
+export function readErrorBody(
+  bytes: Buffer,
+  start: number,
+  end: number,
+  onHeaders?: (headers: Headers) => void,
+): RpcError {
   // The bytes after `end` belong to another frame.
   const number = start + 2 < end ? bytes[start + 2] : undefined;
   const code = RPC_CODES[(number ?? 0) - 1] ?? 'UNKNOWN';
   try {
     const fields = decodeMessage(bytes, start + 3, end);
     if (!isRecord(fields)) throw RpcError.of('MESSAGE_UNDECODABLE', 'not a map');
-    const { reason, message, details, retryable, maybeExecuted, retryAfterMs } = fields;
+    const { reason, message, details, retryable, maybeExecuted, retryAfterMs, headers } = fields;
+    if (isStringMap(headers)) onHeaders?.(headers);
     return new RpcError(code, typeof message === 'string' ? message : '', {
       reason: typeof reason === 'string' && Object.hasOwn(RPC_REASONS, reason) ? (reason as RpcReason) : 'APPLICATION',
       ...(details === undefined ? {} : { details }),
@@ -53,7 +68,7 @@ export function readErrorBody(bytes: Buffer, start: number, end: number): RpcErr
  * Details that cannot be sent, or would make the frame too large for a lane, are replaced by `{ omitted }`, which gives
  * the reason.
  */
-function encodeError(error: RpcError, dialect: Dialect): EncodedMessage {
+function encodeError(error: RpcError, dialect: Dialect, headers: Headers | undefined): EncodedMessage {
   const { message, details } = error;
   const fields = {
     reason: error.reason,
@@ -62,6 +77,7 @@ function encodeError(error: RpcError, dialect: Dialect): EncodedMessage {
     retryable: error.retryable,
     maybeExecuted: error.maybeExecuted,
     ...(error.retryAfterMs === undefined ? {} : { retryAfterMs: error.retryAfterMs }),
+    ...(headers !== undefined && canSend(headers) ? { headers } : {}),
   };
   if (details === undefined) return encodeMessage(fields, 'error', dialect);
   let why: string;
@@ -74,4 +90,14 @@ function encodeError(error: RpcError, dialect: Dialect): EncodedMessage {
     why = RpcError.from(thrown).message.slice(0, LIMITS.errorMessageCharsMax);
   }
   return encodeMessage({ ...fields, details: { omitted: why } }, 'error', dialect);
+}
+
+/** Invalid headers may be the cause of the error. */
+function canSend(headers: Headers): boolean {
+  try {
+    const { start, end } = encodeMessage(headers, 'headers', DIALECT.PLAIN);
+    return isStringMap(headers) && end - start <= LIMITS.headersBytesMax;
+  } catch {
+    return false;
+  }
 }

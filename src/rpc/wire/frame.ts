@@ -38,6 +38,9 @@ export const FRAME = {
   ERROR: 0x12,
   CANCEL: 0x13,
   // 0x14 and 0x15 are reserved: version 0.2.0 uses them for the feature `fetch`.
+  /** Stop and restart the replies of a call stream. Sent on the control lane to servers with the feature `pause`. */
+  PAUSE: 0x16,
+  CONTINUE: 0x17,
   /** Head of a call stream: the same body as REQUEST without a payload. */
   OPEN: 0x20,
   /** One message on a call stream. */
@@ -286,7 +289,7 @@ export function readHeaders(
   target.payloadStart = next;
 }
 
-function isStringMap(value: unknown): value is Readonly<Record<string, string>> {
+export function isStringMap(value: unknown): value is Readonly<Record<string, string>> {
   if (!isRecord(value)) return false;
   for (const entry of Object.values(value)) if (typeof entry !== 'string') return false;
   return true;

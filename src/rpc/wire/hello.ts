@@ -16,11 +16,17 @@ export const HEARTBEAT_FEATURE = 'heartbeat';
 /** A peer with this feature decodes the marks of a `Set` and a `Map`. Use {@link dialectOf} to test for it. */
 const COLLECTIONS_FEATURE = 'collections';
 
-/** A peer with this feature decodes all marks. */
+/** A peer with this feature also decodes the marks of bigints, objects and strings. */
 const EXACT_FEATURE = 'exact';
+
+/** A peer with this feature decodes all marks. */
+const TYPED_ARRAYS_FEATURE = 'typed-arrays';
 
 /** A peer with this feature answers PING frames. */
 export const DELAY_FEATURE = 'delay';
+
+/** A server with this feature obeys PAUSE and CONTINUE frames. */
+export const PAUSE_FEATURE = 'pause';
 
 /** The optional features of the protocol that this code supports. */
 export const FEATURES: readonly string[] = [
@@ -30,6 +36,8 @@ export const FEATURES: readonly string[] = [
   COLLECTIONS_FEATURE,
   EXACT_FEATURE,
   DELAY_FEATURE,
+  TYPED_ARRAYS_FEATURE,
+  PAUSE_FEATURE,
 ];
 
 export interface Hello {
@@ -91,6 +99,7 @@ export function chooseVersion(offered: readonly number[]): number | undefined {
  * feature. It always advertises `heartbeat`, which version 0.1.0 does not have.
  */
 export function dialectOf({ features }: Pick<Hello, 'features'>): Dialect {
+  if (features.includes(TYPED_ARRAYS_FEATURE)) return DIALECT.TYPED_ARRAYS;
   if (features.includes(EXACT_FEATURE)) return DIALECT.EXACT;
   const readsCollections = features.includes(COLLECTIONS_FEATURE) || features.includes(HEARTBEAT_FEATURE);
   return readsCollections ? DIALECT.COLLECTIONS : DIALECT.PLAIN;

@@ -2,6 +2,7 @@
  * A mark is an extension of one zero byte that gives the type of the value after it (book: wire protocol, "Messages").
  * Marks carry what plain MessagePack, or the decoder of msgpackr, would change.
  */
+import { typeOf } from '../../base/index.js';
 import { addExtension } from './msgpackr.js';
 
 /** Which marks a peer decodes. Each dialect includes those before it. */
@@ -10,8 +11,10 @@ export const DIALECT = {
   PLAIN: 0,
   /** Those of a `Set` and a `Map`. */
   COLLECTIONS: 1,
-  /** All marks. */
+  /** Those of bigints, objects and strings. */
   EXACT: 2,
+  /** All marks. */
+  TYPED_ARRAYS: 3,
 } as const;
 
 export type Dialect = (typeof DIALECT)[keyof typeof DIALECT];
@@ -33,10 +36,32 @@ export const MARK = {
   STRING: 0x75,
 } as const;
 
-type Mark = (typeof MARK)[keyof typeof MARK];
+type ViewType = new (buffer: ArrayBuffer) => unknown;
+/** From Node.js 24. */
+declare const Float16Array: ViewType | undefined;
+
+/** A typed array is a bin of its little-endian elements. Its mark is {@link FIRST_TYPED_ARRAY_MARK} plus its index here. */
+const TYPED_ARRAYS = Object.entries<ViewType | undefined>({
+  Int8Array,
+  Uint8ClampedArray,
+  Int16Array,
+  Uint16Array,
+  Int32Array,
+  Uint32Array,
+  Float32Array,
+  Float64Array,
+  BigInt64Array,
+  BigUint64Array,
+  Float16Array: typeof Float16Array === 'undefined' ? undefined : Float16Array,
+});
+const FIRST_TYPED_ARRAY_MARK = 0x10;
+
+export function isTypedArrayMark(type: number): boolean {
+  return type >= FIRST_TYPED_ARRAY_MARK && type < FIRST_TYPED_ARRAY_MARK + TYPED_ARRAYS.length;
+}
 
 /** Returns a function that wraps a value so that msgpackr writes the mark before it. */
-function defineMark<Content>(type: Mark, read: (content: Content) => unknown): (content: Content) => object {
+function defineMark<Content>(type: number, read: (content: Content) => unknown): (content: Content) => object {
   class Marked {
     readonly content: Content;
 
@@ -67,6 +92,25 @@ export const markObject = defineMark<readonly unknown[]>(MARK.OBJECT, (keysAndVa
 export const markString = defineMark<readonly (string | number)[]>(MARK.STRING, (parts) =>
   parts.map((part) => (typeof part === 'string' ? part : String.fromCharCode(Number(part)))).join(''),
 );
+
+/** The marks of the typed arrays other than `Uint8Array`, by the name of their type. */
+export const typedArrayMarks: ReadonlyMap<string, (bytes: Uint8Array) => object> = new Map(
+  TYPED_ARRAYS.map(([name, Type], at) => [
+    name,
+    defineMark<Uint8Array>(FIRST_TYPED_ARRAY_MARK + at, (bytes) => viewOf(name, Type, bytes)),
+  ]),
+);
+
+/** The decoder has copied `bytes` to a buffer of exactly their size, so the view is aligned and exposes nothing else. */
+function viewOf(name: string, Type: ViewType | undefined, bytes: Uint8Array): unknown {
+  if (Type === undefined) throw new Error(`this version of Node.js has no ${name}`);
+  return new Type(bytes.buffer as ArrayBuffer);
+}
+
+/** Whether a value is a typed array or a `Buffer`, of this or another realm. */
+export function isTypedArray(value: unknown): value is ArrayBufferView {
+  return ArrayBuffer.isView(value) && typeOf(value) !== 'DataView';
+}
 
 /** Sets a property of the object itself. An assignment to `__proto__` would replace its prototype. */
 export function setOwn(object: Record<string, unknown>, key: string, value: unknown): void {

@@ -9,7 +9,7 @@
  * that the decoder builds slowly count several times, so that no message blocks the event loop for long.
  */
 import { LIMITS } from '../../base/index.js';
-import { MARK } from './marks.js';
+import { isTypedArrayMark, MARK } from './marks.js';
 
 export type MessageFault =
   | 'truncated'
@@ -118,7 +118,7 @@ export function checkMessage(bytes: Uint8Array, start: number, end: number): Mes
     } else if (shape >= EXTENSION) {
       if (shape === RESERVED) return 'reserved';
       next = token === 0xd4 ? markedArray(bytes, at) : IN_ARRAY;
-      if (next !== IN_ARRAY || (token === 0xd4 && marksBigint(bytes, at))) {
+      if (next !== IN_ARRAY || (token === 0xd4 && marksLeaf(bytes, at))) {
         // The value takes the place of its mark.
         remaining[depth] = left;
         at += 2;
@@ -189,8 +189,13 @@ function markedArray(bytes: Uint8Array, at: number): number {
   }
 }
 
-function marksBigint(bytes: Uint8Array, at: number): boolean {
-  return bytes[at] === MARK.BIGINT && bytes[at + 1] === 0 && bytes[at + 2] === 0xd3;
+/** Whether there is the mark of a bigint before an int 64, or that of a typed array before a bin. */
+function marksLeaf(bytes: Uint8Array, at: number): boolean {
+  if (bytes[at + 1] !== 0) return false;
+  const token = bytes[at + 2] ?? 0;
+  return bytes[at] === MARK.BIGINT
+    ? token === 0xd3
+    : isTypedArrayMark(bytes[at] as number) && token >= 0xc4 && token <= 0xc6;
 }
 
 /** Returns how many bytes follow the first one of an extension, or -1 if it is not allowed. */

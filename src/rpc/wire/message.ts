@@ -57,7 +57,7 @@ export class MessageEncoder {
    * @throws RpcError `INPUT_INVALID` with the path to a value that cannot be sent, such as a function;
    *   `MESSAGE_TOO_LARGE` when there are too many values
    */
-  encode(value: unknown, name = 'input', dialect: Dialect = DIALECT.EXACT): EncodedMessage {
+  encode(value: unknown, name = 'input', dialect: Dialect = DIALECT.TYPED_ARRAYS): EncodedMessage {
     if (value instanceof CapturedMessage) {
       return value.needs <= dialect ? value : this.encode(decodeCaptured(value), name, dialect);
     }

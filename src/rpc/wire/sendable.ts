@@ -4,7 +4,16 @@
  */
 
 import { isDate, isError, LIMITS, RpcError, typeOf } from '../../base/index.js';
-import { DIALECT, type Dialect, markBigint, markMap, markObject, markSet, markString } from './marks.js';
+import {
+  DIALECT,
+  type Dialect,
+  markBigint,
+  markMap,
+  markObject,
+  markSet,
+  markString,
+  typedArrayMarks,
+} from './marks.js';
 import { addExtension } from './msgpackr.js';
 
 /** Whether msgpackr writes a value so that every peer decodes it unchanged. It runs for each message, so it does not allocate. */
@@ -111,6 +120,7 @@ export class Translation {
     if (isDate(value)) return this.copyDate(value);
     const type = typeOf(value);
     if (type === 'Set') return this.copySet(value as ReadonlySet<unknown>);
+    if (ArrayBuffer.isView(value)) return this.copyView(value, type);
     const unsendable = unsendableKind(value, type);
     if (unsendable !== undefined) throw this.unsendable(unsendable);
     if ('toJSON' in value && typeof value.toJSON === 'function') {
@@ -122,6 +132,14 @@ export class Translation {
     // A `Blob` or `URLSearchParams`, for example, would arrive as an empty object.
     if (keys.length === 0 && type !== 'Object') throw this.unsendable(withArticle(type));
     return this.copyFields(value as Readonly<Record<string, unknown>>, keys);
+  }
+
+  private copyView({ buffer, byteOffset, byteLength }: ArrayBufferView, type: string): unknown {
+    const mark = typedArrayMarks.get(type);
+    if (mark === undefined) throw this.unsendable(withArticle(type));
+    if (!this.uses(DIALECT.TYPED_ARRAYS))
+      throw this.error(`is ${withArticle(type)}, which a node before 0.4.0 cannot decode`);
+    return mark(new Uint8Array(buffer, byteOffset, byteLength));
   }
 
   private copyDate(date: { getTime(): number }): unknown {
@@ -232,7 +250,7 @@ function unsendableKind(value: object, type: string): string | undefined {
   if (isError(value)) return 'an Error';
   if (type === 'Promise') return 'a promise';
   if (type === 'WeakMap' || type === 'WeakSet') return 'a weak collection';
-  if (type === 'RegExp' || type === 'ArrayBuffer' || ArrayBuffer.isView(value)) return withArticle(type);
+  if (type === 'RegExp' || type === 'ArrayBuffer') return withArticle(type);
   if (type === 'String' || type === 'Number' || type === 'Boolean') return `a boxed ${type}`;
   if (Symbol.asyncIterator in value || ('next' in value && Symbol.iterator in value)) return 'an iterator';
   return undefined;

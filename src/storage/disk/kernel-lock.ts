@@ -1,6 +1,6 @@
 /**
  * A file lock that the kernel holds, and releases when the process exits in any way. Node.js has no function for it:
- * macOS and Windows take it with a flag of `open`, and on Linux the optional package `koffi` calls `flock`.
+ * macOS and Windows take it with a flag of `open`, and on Linux `koffi` calls `flock`.
  */
 import { closeSync, constants, fstatSync, openSync, rmSync, statSync } from 'node:fs';
 import { constants as os } from 'node:os';

@@ -13,24 +13,33 @@ import type { Implementation, Service } from '../../rpc/index.js';
 
 export interface ThreadOptions {
   /**
-   * Number of threads, 1 to 1,024. Each runs one call at a time. Default: the number of cores that the process may use,
-   * which in a container is its CPU limit, rounded up.
+   * Number of threads, 1 to 1,024. Each runs one call at a time, except for nested calls. Default: the number of cores
+   * that the process may use, which in a container is its CPU limit, rounded up.
    */
   readonly threads?: number | undefined;
   /** Time for a handler to return after its call is cancelled, before its thread is replaced. Default 2 s. */
   readonly graceMs?: Duration | undefined;
 }
 
+export interface ProcessOptions {
+  /** Number of child processes, 1 to 1,024. They run calls as `ThreadOptions.threads` do, and have the same default. */
+  readonly processes?: number | undefined;
+  /** Time for a handler to return after its call is cancelled, before its process is killed. Default 2 s. */
+  readonly graceMs?: Duration | undefined;
+}
+
 /** Where and how the handlers of a service run. */
-export interface ThreadSettings {
+export interface PoolSettings {
   /** The URL of the module with the handlers. */
   readonly module: string;
+  readonly kind: 'thread' | 'process';
+  /** The size of a pool of either kind. Other copies of the package read this name. */
   readonly threads: number | undefined;
   readonly graceMs: number;
 }
 
 export interface ThreadedImplementation extends Implementation {
-  readonly inThreads: ThreadSettings;
+  readonly inThreads: PoolSettings;
 }
 
 /**
@@ -48,12 +57,38 @@ export interface ThreadedImplementation extends Implementation {
  * @throws FlotillaError `SERVICE_INVALID`, `OPTION_INVALID`
  */
 export function inThreads(service: Service, module: URL | string, options: ThreadOptions = {}): Implementation {
+  return inPool('thread', service, module, options);
+}
+
+/**
+ * Like {@link inThreads}, with child processes. Use it for native addons: a crash fails only one call, and a handler can
+ * be stopped in the middle of native code. Messages are always copied.
+ *
+ * @throws FlotillaError `SERVICE_INVALID`, `OPTION_INVALID`
+ */
+export function inProcesses(service: Service, module: URL | string, options: ProcessOptions = {}): Implementation {
+  return inPool('process', service, module, options);
+}
+
+function inPool(
+  kind: PoolSettings['kind'],
+  service: Service,
+  module: URL | string,
+  options: PoolOptions,
+): Implementation {
+  const names = NAMES[kind];
   if (!isService(service)) {
-    throw new FlotillaError('SERVICE_INVALID', 'the first argument of inThreads must be the result of defineService');
+    throw new FlotillaError(
+      'SERVICE_INVALID',
+      `the first argument of ${names.caller} must be the result of defineService`,
+    );
   }
-  const settings: ThreadSettings = { module: moduleUrl(module), ...checkedOptions(options) };
+  const settings: PoolSettings = { kind, module: moduleUrl(module, names), ...checkedOptions(options, names) };
   const unattachedHandler = (): never => {
-    throw new FlotillaError('SERVICE_INVALID', `service ${service.name} runs in threads, which only a Worker has`);
+    throw new FlotillaError(
+      'SERVICE_INVALID',
+      `service ${service.name} runs in ${names.size}, which only a Worker has`,
+    );
   };
   const handlers = Object.fromEntries(Object.keys(service.methods).map((name) => [name, unattachedHandler]));
   const implementation: ThreadedImplementation = { service, handlers, inThreads: settings };
@@ -78,30 +113,39 @@ function isService(value: unknown): value is Service {
   return isRecord(value) && typeof value.name === 'string' && isRecord(value.methods);
 }
 
-function moduleUrl(module: URL | string): string {
+function moduleUrl(module: URL | string, { caller }: Names): string {
   const text = String(module);
   if (text.startsWith('file:')) return text;
   if (isAbsolute(text)) return pathToFileURL(text).href;
   throw new FlotillaError(
     'SERVICE_INVALID',
-    `inThreads needs the file URL or absolute path of a module, not ${text}: write new URL('./handlers.js', import.meta.url)`,
+    `${caller} needs the file URL or absolute path of a module, not ${text}: write new URL('./handlers.js', import.meta.url)`,
   );
 }
 
-function checkedOptions(options: ThreadOptions): Omit<ThreadSettings, 'module'> {
+function checkedOptions(options: PoolOptions, { caller, size }: Names): Pick<PoolSettings, 'threads' | 'graceMs'> {
   const invalid = (message: string) => new FlotillaError('OPTION_INVALID', message);
   if (!isRecord(options as unknown))
-    throw invalid('the options of inThreads must be an object, such as { threads: 4 }');
-  rejectUnknownOptions(options, ['threads', 'graceMs'], 'inThreads');
-  const { threads: givenThreads, graceMs: givenGrace = GRACE_MS } = options;
+    throw invalid(`the options of ${caller} must be an object, such as { ${size}: 4 }`);
+  rejectUnknownOptions(options, [size, 'graceMs'], caller);
+  const { [size]: givenThreads, graceMs: givenGrace = GRACE_MS } = options;
   const threads = givenThreads === undefined ? undefined : parseNumber(givenThreads);
   const graceMs = parseDuration(givenGrace);
   if (threads !== undefined && !(Number.isInteger(threads) && threads >= 1 && threads <= THREADS_MAX)) {
-    throw invalid(`option threads is ${String(givenThreads)}; allowed: 1..${THREADS_MAX}`);
+    throw invalid(`option ${size} is ${String(givenThreads)}; allowed: 1..${THREADS_MAX}`);
   }
   if (!(graceMs >= 0)) throw invalid(`option graceMs is ${String(givenGrace)}; allowed: ${DURATION_FORMS}`);
   return { threads, graceMs };
 }
 
+type PoolOptions = ThreadOptions & ProcessOptions;
+type Names = (typeof NAMES)[keyof typeof NAMES];
+
+const NAMES = {
+  thread: { caller: 'inThreads', size: 'threads' },
+  process: { caller: 'inProcesses', size: 'processes' },
+} as const;
+/** The global in which a runner stores the URL of its module. */
+export const RUNNER_MODULE = Symbol.for('flotilla-rpc.runner');
 export const THREADS_MAX = 1_024;
 const GRACE_MS = 2_000;

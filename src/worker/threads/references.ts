@@ -12,6 +12,14 @@ export class ByReference {
   }
 }
 
+/** The key under which an object in a runner returns the proxy that is sent in its place. */
+export const PROXY = Symbol('proxy');
+
+/** Whether a value is copied, in a channel that has no proxies yet. */
+export function isPlainValue(value: object | symbol): boolean {
+  return !types.isProxy(value) && isData(value);
+}
+
 /** What is sent for a value that is not plain data. */
 export type Reference =
   | { readonly kind: 'error'; readonly error: PackedError }
@@ -69,7 +77,7 @@ export class References {
   /** `undefined` for plain data. @throws RpcError `INPUT_INVALID` for a value that cannot be passed */
   readonly describe = (value: object | symbol): Reference | undefined => {
     if (typeof value === 'symbol') return describeSymbol(value);
-    const id = this.proxies.get(value);
+    const id = this.proxies.get(types.isProxy(value) ? Reflect.get(value, PROXY) : value);
     if (id !== undefined) return { kind: 'own', id };
     if (value instanceof ByReference) return this.share(value.value);
     if (this.shared.has(value)) return this.share(value);
@@ -124,6 +132,7 @@ export class References {
   }
 
   abort(id: number, reason: unknown): void {
+    this.mirror(id);
     this.mirrors.get(id)?.abort(reason);
   }
 
@@ -142,7 +151,7 @@ export class References {
       const signal = isLeased(value) && value.isHeld ? this.exposedSignals.get(value.lost) : undefined;
       if (signal === undefined) continue;
       const reason = value instanceof MetadataLease ? 'KV_LEASE_UNKNOWN' : 'LOCK_LOST';
-      this.other.abort(signal.id, RpcError.of(reason, 'the call has ended, and in a thread its leases end with it'));
+      this.other.abort(signal.id, RpcError.of(reason, 'the call has ended, and in a pool its leases end with it'));
     }
   }
 
@@ -191,7 +200,8 @@ export class References {
     return { kind: 'signal', id: entry.id, reason: aborted ? packError(error) : undefined };
   }
 
-  private mirror(id: number, reason: PackedError | undefined): AbortSignal {
+  /** The local copy of a signal of the other end. */
+  mirror(id: number, reason?: PackedError): AbortSignal {
     let controller = this.mirrors.get(id);
     if (controller === undefined) {
       controller = new AbortController();
@@ -253,7 +263,10 @@ function membersOf(object: object): ProxyMember[] {
 function describeSymbol(symbol: symbol): Reference {
   const key = Symbol.keyFor(symbol);
   if (key !== undefined) return { kind: 'symbol', key };
-  throw RpcError.of('INPUT_INVALID', `${String(symbol)} cannot be passed between threads: use a string or Symbol.for`);
+  throw RpcError.of(
+    'INPUT_INVALID',
+    `${String(symbol)} cannot be passed to or from a pool: use a string or Symbol.for`,
+  );
 }
 
 function isLeased(value: unknown): value is MetadataLease | MetadataLock | MetadataLeadership {

@@ -19,23 +19,23 @@ export class Transferred {
   }
 }
 
-/** Plain data, in which empty objects are placeholders for all other values. Cloning preserves their identity. */
-export interface Packed<Special> {
-  readonly data: unknown;
-  readonly specials: ReadonlyMap<unknown, Special>;
-}
+/**
+ * Plain data, in which empty objects are placeholders for all other values. Cloning preserves their identity.
+ * A string is the result of {@link smallJson}.
+ */
+export type Packed<Special> = string | readonly [data: unknown, specials?: ReadonlyMap<unknown, Special>];
 
 /**
  * @param describe returns what is sent for a value that is not plain data; `undefined` for one that is
- * @param transfer receives the memory to be transferred
+ * @param transfer receives the memory to be transferred; `undefined` if the receiver is another process
  * @throws RpcError `OUTPUT_INVALID` for a cycle, or for a buffer that an earlier message has transferred
  */
 export function pack<Special>(
   root: unknown,
   describe: (value: object | symbol) => Special | undefined,
-  transfer: Set<ArrayBuffer>,
+  transfer: Set<ArrayBuffer> | undefined,
 ): Packed<Special> {
-  const specials = new Map<unknown, Special>();
+  let specials: Map<unknown, Special> | undefined;
   const walk = (value: unknown, isTransferred: boolean, depth: number): unknown => {
     if (value === null || !['object', 'function', 'symbol'].includes(typeof value)) return value;
     if (value instanceof Transferred) return walk(value.value, true, depth);
@@ -43,6 +43,7 @@ export function pack<Special>(
     const special = describe(value as object | symbol);
     if (special !== undefined) {
       const placeholder = {};
+      specials ??= new Map();
       specials.set(placeholder, special);
       return placeholder;
     }
@@ -55,18 +56,37 @@ export function pack<Special>(
     return mapItems(value as object, (item) => walk(item, isTransferred, depth + 1));
   };
   const data = walk(root, false, 0);
-  for (const buffer of transfer) transferred.add(buffer);
-  return { data, specials };
+  for (const buffer of transfer ?? []) transferred.add(buffer);
+  return specials === undefined ? [data] : [data, specials];
 }
 
-export function unpack<Special>({ data, specials }: Packed<Special>, restore: (special: Special) => unknown): unknown {
+export function unpack<Special>(packed: Packed<Special>, restore: (special: Special) => unknown): unknown {
+  if (typeof packed === 'string') return JSON.parse(packed);
+  const [data, specials] = packed;
   const walk = (value: unknown): unknown => {
     if (typeof value !== 'object' || value === null) return value;
     if (types.isUint8Array(value)) return asBuffer(value);
-    const special = specials.get(value);
+    const special = specials?.get(value);
     return special === undefined ? mapItems(value, walk) : restore(special);
   };
   return walk(data);
+}
+
+/** Returns a small value as JSON, which is much faster to send, if JSON reproduces it exactly. */
+export function smallJson(root: unknown): string | undefined {
+  let leftChars = JSON_CHARS_MAX;
+  const fits = (value: unknown): boolean => {
+    leftChars -= ITEM_CHARS + (typeof value === 'string' ? value.length : 0);
+    if (leftChars < 0) return false;
+    if (typeof value === 'number') return Number.isFinite(value) && !Object.is(value, -0);
+    if (typeof value === 'string' || typeof value === 'boolean' || value === null) return true;
+    if (typeof value !== 'object' || 'toJSON' in value) return false;
+    // Unlike `every`, this visits the holes of an array.
+    if (Array.isArray(value)) return value.findIndex((item) => !fits(item)) === -1;
+    return !types.isProxy(value) && isPlainObject(value) && Object.values(value).every(fits);
+  };
+  const value = root instanceof Transferred ? root.value : root;
+  return fits(value) ? JSON.stringify(value) : undefined;
 }
 
 /** Whether structured cloning reproduces the object, if it reproduces the items. */
@@ -90,23 +110,28 @@ function mapItems(value: object, map: (item: unknown) => unknown): object {
   return types.isSet(value) ? new Set(Array.from(value, (item) => map(item))) : value;
 }
 
-function packView(view: ArrayBufferView, isTransferred: boolean, transfer: Set<ArrayBuffer>): ArrayBufferView {
+function packView(
+  view: ArrayBufferView,
+  isTransferred: boolean,
+  transfer: Set<ArrayBuffer> | undefined,
+): ArrayBufferView {
   const { buffer } = view;
-  if (!types.isArrayBuffer(buffer)) return view;
-  if (transferred.has(buffer) && buffer.byteLength === 0) {
+  const isShared = !types.isArrayBuffer(buffer);
+  if (isShared && transfer !== undefined) return view;
+  if (!isShared && transferred.has(buffer) && buffer.byteLength === 0) {
     throw RpcError.of(
       'OUTPUT_INVALID',
       'a large buffer is empty because an earlier message has transferred it to another thread: send a copy, Buffer.from(buffer), of one that you keep',
     );
   }
-  if (view.byteLength === buffer.byteLength) {
-    if (isTransferred && view.byteLength >= TRANSFER_BYTES_MIN) transfer.add(buffer);
+  if (!isShared && view.byteLength === buffer.byteLength) {
+    if (isTransferred && view.byteLength >= TRANSFER_BYTES_MIN) transfer?.add(buffer);
     return view;
   }
   if (!types.isTypedArray(view)) return view;
   // The rest of the memory belongs to other views. The `slice` of a `Buffer` would not copy.
   const copy = types.isUint8Array(view) ? new Uint8Array(view) : view.slice();
-  transfer.add(copy.buffer);
+  transfer?.add(copy.buffer);
   return copy;
 }
 
@@ -162,5 +187,7 @@ const TRANSFER_BYTES_MIN = 1024 * 1024;
 /** A message is wrapped in an argument list or an iterator result. */
 const DEPTH_MAX = LIMITS.messageDepthMax + 4;
 const ERROR_CLASSES = [RpcError, FlotillaError, TypeError, RangeError, SyntaxError] as const;
+const JSON_CHARS_MAX = 2_048;
+const ITEM_CHARS = 32;
 const CAUSES_MAX = 4;
 const transferred = new WeakSet<ArrayBuffer>();

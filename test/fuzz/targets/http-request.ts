@@ -2,6 +2,7 @@ import { deepStrictEqual } from 'node:assert';
 import { silentLogger } from '../../../src/base/index.js';
 import { encodeEnvelope } from '../../../src/http/browser/envelope.js';
 import { parseMessage, stringifyMessage } from '../../../src/http/browser/index.js';
+import { HttpExchange } from '../../../src/http/exchange.js';
 import { readSettings } from '../../../src/http/options.js';
 import { readInputs } from '../../../src/http/request-body.js';
 import { decodedLater } from '../engine/decoded.js';
@@ -18,10 +19,12 @@ export function seeds(): Uint8Array[] {
 
 export async function fuzz(data: Buffer): Promise<void> {
   const request = new Request('http://localhost', { method: 'POST', body: new Uint8Array(data) });
+  const exchange = new HttpExchange(request, settings);
   await decodedLater(['MESSAGE_UNDECODABLE', 'MESSAGE_TOO_LARGE'], async () => {
-    for await (const message of readInputs(request, data[0] === 0 ? 'connect' : 'lines', settings)) {
+    for await (const message of readInputs(exchange, data[0] === 0 ? 'connect' : 'lines')) {
       const json = stringifyMessage(message);
       deepStrictEqual(stringifyMessage(parseMessage(json)), json);
     }
   });
+  exchange.end();
 }

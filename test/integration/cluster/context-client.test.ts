@@ -70,7 +70,16 @@ describe('the client of a handler', () => {
 
   after(() => cluster.close());
 
-  it('has the permissions of its worker, none by default, and explains how to grant them', async () => {
+  it('has the permissions of its worker, which may call in a local cluster, and explains how to grant them', async () => {
+    expect(await client.service(Cart).total(['rope', 'anchor'])).to.equal(10);
+    await client.admin.setAccess('worker:*', []);
+    await until(
+      async () =>
+        (await client
+          .service(Cart)
+          .total(['rope'])
+          .catch(() => 0)) === 0,
+    );
     const error = await errorOf(client.service(Cart).total(['rope']));
     expect(error.code).to.equal('PERMISSION_DENIED');
     expect(error.message).to.include("`flotilla access grant worker:w1 'call:prices.price'`");

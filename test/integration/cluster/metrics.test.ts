@@ -1,5 +1,7 @@
 import { expect } from 'chai';
 import { Cluster, defineService, formatMetrics, implement, RpcError, unary } from '../../../src/index.js';
+import { jobs } from '../../../src/jobs/index.js';
+import { schedule } from '../../../src/schedule/index.js';
 import { temporaryDirectory } from '../../support/certs.js';
 import { promtool } from '../../support/promtool.js';
 import { readProjectFile } from '../../unit/project/project-root.js';
@@ -29,7 +31,10 @@ describe('the metrics of a cluster', () => {
       return text.length;
     };
     const backup = { folder: temporaryDirectory() };
-    const services = [implement(Text, { count })];
+    const services = [
+      implement(Text, { count }),
+      schedule('report', { cron: '0 0 1 1 *', timeZone: 'UTC' }, () => undefined),
+    ];
     await using cluster = await Cluster.local({ directors: 1, workers: 1, services, backup });
     const [director] = cluster.directors;
     const [worker] = cluster.workers;
@@ -52,6 +57,11 @@ describe('the metrics of a cluster', () => {
     expect(raft).to.match(/^flotilla_raft_disk_write_duration_seconds_count{group="metadata"} [1-9]/m);
     expect(raft).to.match(/^flotilla_certificate_expiry_timestamp_seconds \d{10}/m);
     expect([director.notReady(), worker.notReady()]).to.deep.equal([undefined, undefined]);
+
+    await (await jobs(client).service(Text).count('')).result().catch(() => undefined);
+    expect(await formatMetrics(director)).to.include(
+      'flotilla_jobs_ended_total{method="text.count",state="failed"} 1\n',
+    );
 
     await until(() => director.status().backups?.last !== undefined);
     // Event-loop delay is sampled over an interval.

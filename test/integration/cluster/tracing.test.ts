@@ -34,6 +34,7 @@ const Shop = defineService('my.shop', {
   chat: bidiStream<number, number>(),
   refuse: unary<null, null>(),
   fail: unary<null, null>(),
+  redirect: unary<null, null>(),
   state: unary<null, string | undefined>(),
 });
 
@@ -67,6 +68,9 @@ const shop = implement(Shop, {
   },
   fail: () => {
     throw new TypeError('a mistake in the handler');
+  },
+  redirect: () => {
+    throw RpcError.of('ACTOR_MOVED', 'another worker owns the actor');
   },
   state: (_, { headers }) => headers.tracestate,
 });
@@ -209,6 +213,13 @@ describe('tracing()', () => {
     expect(server.attributes)
       .to.include({ [CODE]: 'NOT_FOUND' })
       .and.to.not.have.property('error.type');
+  });
+
+  it('does not mark a redirect as a failure of the server', async () => {
+    await errorOf(client.service(Shop).redirect(null));
+    const server = await spanOf(SpanKind.SERVER);
+    expect(server.attributes).to.include({ [CODE]: 'UNAVAILABLE', 'flotilla.reason': 'ACTOR_MOVED' });
+    expect(server.status.code).to.equal(SpanStatusCode.UNSET);
   });
 
   it('records the stack of a handler that throws, which its caller does not get', async () => {

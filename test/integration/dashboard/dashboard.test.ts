@@ -4,7 +4,15 @@ import type { IncomingMessage } from 'node:http';
 import { request } from 'node:https';
 import { expect } from 'chai';
 import type { ClusterHistory, ClusterSnapshot, KeysPage } from '../../../src/dashboard/snapshot.js';
-import { type AuditEntry, connectDirectors, Director, type DirectorOptions, silentLogger } from '../../../src/index.js';
+import {
+  type AuditEntry,
+  ClusterClient,
+  connectDirectors,
+  Director,
+  type DirectorOptions,
+  silentLogger,
+} from '../../../src/index.js';
+import { jobs } from '../../../src/jobs/index.js';
 import { testTls } from '../../support/certs.js';
 
 const TOKEN = 'a-secret-of-this-test';
@@ -50,6 +58,16 @@ describe('the dashboard over HTTP', () => {
     expect(reserved.status).to.equal(403);
     const rest = (await (await fetch(`${dashboardUrl}dashboard/keys?after=%00`)).json()) as KeysPage;
     expect(rest.keys.filter(({ key }) => key.startsWith('\u0000'))).to.deep.equal([]);
+  });
+
+  it('lists the keys under flotilla/ only on request', async () => {
+    const { dashboardUrl, metadata } = await start('127.0.0.1:0');
+    const internal = Array.from({ length: 256 }, (_, at) => `flotilla/actors/cart/state/${at}`);
+    await Promise.all(['app', ...internal].map((key) => metadata.put(key, '')));
+    const list = async (query: string) =>
+      ((await (await fetch(`${dashboardUrl}dashboard/keys${query}`)).json()) as KeysPage).keys;
+    expect((await list('')).map(({ key }) => key)).to.deep.equal(['app', 'shop/currency', 'users/ada']);
+    expect(await list('?prefix=flotilla/')).to.have.length(100);
   });
 
   it('changes keys only if the director allows it, and only for its own page', async () => {
@@ -98,7 +116,7 @@ describe('the dashboard over HTTP', () => {
     expect(page.status).to.equal(200);
     expect(page.headers.get('content-security-policy')).to.match(/^default-src 'none'; script-src 'self'; /);
     expect(await page.text()).to.not.match(/https?:\/\//);
-    for (const path of ['dashboard/live', 'dashboard/keys', 'dashboard/key?key=shop/currency']) {
+    for (const path of ['dashboard/live', 'dashboard/work', 'dashboard/keys', 'dashboard/key?key=shop/currency']) {
       expect((await fetch(dashboardUrl + path)).status).to.equal(401);
     }
     const headers = { authorization: `Bearer ${TOKEN}` };
@@ -118,7 +136,21 @@ describe('the dashboard over HTTP', () => {
     expect(await keys()).to.deep.equal(['shop/currency', 'users/ada']);
     const address = `127.0.0.1:${director.address.port}`;
     const directorClient = await connectDirectors({ directors: [address], tls: admin.files });
-    await directorClient.admin(address).setAccess('client:shop', ['read:shop/*']);
+    const work = () => getWith(client.files, `${director.dashboardUrl}dashboard/work`);
+    await director.metadata.put('flotilla/actors/cart/state/1', '');
+    expect(await work()).to.include('cart');
+    expect(
+      director.metrics().map(({ name }) => name),
+      'the broker has not started',
+    ).to.not.include('jobs');
+    await using submitter = await ClusterClient.connect({ directors: [address], tls: admin.files });
+    for (const method of ['shop.ship', 'payroll.pay']) await jobs(submitter).method(method)({});
+    expect(await work()).to.include('payroll.pay');
+    await directorClient.admin(address).setAccess('client:shop', ['read:shop/*', 'call:shop.ship']);
+    expect(await work())
+      .to.include('shop.ship')
+      .and.not.include('payroll.pay');
+    expect(await work()).to.not.include('cart');
     expect(await keys()).to.deep.equal(['shop/currency']);
     await directorClient.close();
   });

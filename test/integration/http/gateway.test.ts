@@ -62,6 +62,7 @@ describe('the HTTP gateway', () => {
       const web = createClient({ url }).service(Web);
       deepStrictEqual(await web.echo(message), message);
       deepStrictEqual(await web.collect([message, undefined]), { items: [message, undefined] });
+      deepStrictEqual(await web.echo(Float32Array.of(0.1, -0)), Float32Array.of(0.1, -0));
       expect(await web.echo(undefined)).to.equal(undefined);
       expect(await all(web.count({ to: 2 }))).to.deep.equal([{ n: 1 }, { n: 2 }]);
     });
@@ -190,6 +191,23 @@ describe('the HTTP gateway', () => {
       await cancelled();
     });
 
+    it('serves a subscriber while others on its connection to the worker read nothing', async () => {
+      const client = await site.cluster.client({ transport: { connectionWindowBytes: '256KiB' } });
+      const gateway = createGateway(client, { services: [Web], stallTimeoutMs: '1h' });
+      const init = { method: 'POST', headers: { ...EVENTS, 'content-type': 'application/json' } };
+      const [reading, ...stalled] = await Promise.all(
+        Array.from({ length: 8 }, () => gateway(new Request('http://localhost/test.web/flood', init))),
+      );
+      let bytes = 0;
+      for await (const chunk of reading!.body!) {
+        bytes += chunk.length;
+        if (bytes > 4_000_000) break;
+      }
+      expect(bytes).to.be.above(4_000_000);
+      for (const { body } of stalled) await body!.cancel();
+      await until(() => site.cluster.workers[0]!.stats().inFlight === 0);
+    });
+
     it('applies backpressure to an upload while the worker does not read', async () => {
       let sent = 0;
       const chunk = Buffer.alloc(65_536);
@@ -228,15 +246,162 @@ describe('the HTTP gateway', () => {
         post(`${base}/echo`, '{}', { 'content-encoding': 'gzip' }),
         post(`${base}/echo`, '{}', { 'content-type': 'application/proto' }),
         post(`${base}/count`),
-        post(`${base}/both`, '', { 'content-type': 'application/connect+json' }),
+        post(`${base}/both`),
       ]);
       expect(statuses.map(({ status }) => status)).to.deep.equal([400, 400, 501, 415, 415, 501]);
       for (const body of [[], [encodeEnvelope(1, '{}')], [encodeEnvelope(0, '{}'), encodeEnvelope(0, '{}')]]) {
         const response = await post(`${base}/count`, new Blob(body), { 'content-type': 'application/connect+json' });
-        expect(await response.text()).to.include('"code":"invalid_argument"');
+        expect(await response.text()).to.include(
+          `"code":"${body.length === 1 ? 'invalid_argument' : 'unimplemented'}"`,
+        );
       }
       expect(handled()).to.deep.equal([]);
     });
+  });
+
+  describe('as an HTTP server', () => {
+    it('sends every cookie, with replies and with errors, for small and large calls', async () => {
+      const login = `${await site.gateway({ responseHeaders: ['set-cookie'] })}/test.web/login`;
+      for (const input of [{}, { fails: true }, { fails: true, padding: 'x'.repeat(100_000) }]) {
+        const { status, headers } = await post(login, JSON.stringify(input));
+        expect([status, ...headers.getSetCookie()]).to.deep.equal([
+          input.fails ? 401 : 200,
+          'a=1; HttpOnly',
+          'b=2',
+          'c=3',
+        ]);
+      }
+    });
+
+    it('sends no headers of a handler that has crashed, and lets no error be cached', async () => {
+      const fail = `${await site.gateway({ responseHeaders: ['set-cookie', 'cache-control'] })}/test.web/fail`;
+      expect((await post(fail)).headers.has('set-cookie')).to.equal(false);
+      expect((await post(fail, '{"code":"NOT_FOUND"}')).headers.get('cache-control')).to.equal('no-store');
+    });
+
+    it('lets neither the query nor an event id contradict the body, and authenticates the original request', async () => {
+      const headers = { ...EVENTS, 'last-event-id': `0.0.${Buffer.from('2').toString('base64url')}` };
+      expect((await post(`${base}/steps?message=2`, '0', EVENTS)).status).to.equal(400);
+      expect(await (await post(`${base}/steps`, '0', headers)).text()).to.include('resumes only a GET');
+      const original = new Request('http://localhost/test.web/steps?message=0', { headers });
+      const authenticate = (given: Request) => (given === original ? 'ann' : undefined);
+      const response = await createGateway(site.client, { services: [Web], authenticate })(original);
+      expect(await response.text()).to.include('data: 3\n');
+    });
+
+    it('lets a subscription of the browser client outlast a failure of authenticate', async () => {
+      let count = 0;
+      const authenticate = async () => (++count === 2 ? Promise.reject(new Error('the database is down')) : 'ann');
+      const web = createClient({ url: await site.gateway({ authenticate }) }).service(Web);
+      expect(await all(web.steps(1))).to.deep.equal([2, 3]);
+    });
+
+    it('names the line, the path and the charset that it rejects', async () => {
+      const lines = await post(`${base}/collect`, '1\r\n\n{"id":9007199254740993}\n', LINES);
+      expect(await lines.text()).to.include('line 3 cannot be read: id: the number would change');
+      const latin = await post(`${base}/echo`, '{}', { 'content-type': 'application/json; charset=ISO-8859-1' });
+      expect(await latin.text()).to.include('must be utf-8');
+      const query = await fetch(`${base}/count?message="%E4"`, { headers: EVENTS });
+      expect(await query.text()).to.include('not valid UTF-8');
+    });
+
+    it('ends a Connect stream with its error even if no call was made', async () => {
+      const named = await site.gateway({ services: ['absent.*'] });
+      for (const [path, code] of Object.entries({ 'absent/a': 'unavailable', 'other/a': 'unimplemented' })) {
+        const response = await post(`${named}/${path}`, '', { 'content-type': 'application/connect+json' });
+        expect(response.status).to.equal(200);
+        expect(await response.text()).to.include(`{"error":{"code":"${code}"`);
+      }
+    });
+
+    it('keeps a quiet stream of events or of the browser client alive', async () => {
+      const count = `${await site.gateway({ keepAliveMs: 5 })}/test.web/count`;
+      const input = '{"to":0,"after":"hang"}';
+      const type = 'application/connect+json';
+      const envelopes = await post(count, encodeEnvelope(0, input), {
+        'content-type': type,
+        accept: `${type}; keep-alive=true`,
+      });
+      for (const [response, keepAlive] of [
+        [envelopes, '\x80\0\0\0\x015'],
+        [await post(count, input, EVENTS), ':\n\n'],
+      ] as const) {
+        let text = '';
+        for await (const chunk of response.body!) {
+          text += Buffer.from(chunk).toString('latin1');
+          if (text.length >= 3 * keepAlive.length) break;
+        }
+        expect(text).to.include(keepAlive.repeat(3));
+      }
+    });
+
+    it('reads a slow body for longer than its stall timeout, and gives an upload no deadline', async () => {
+      const gateway = createGateway(site.client, { services: [Web], stallTimeoutMs: 100 });
+      async function* slowly() {
+        // Timers fire in order, so a busy machine cannot make these late for the gateway.
+        for (const char of '"a slow line"') yield await wait(10, Buffer.from(char));
+      }
+      const init = { method: 'POST', headers: { 'content-type': 'application/json' }, duplex: 'half' } as const;
+      const response = await gateway(new Request('http://localhost/test.web/echo', { ...init, body: slowly() }));
+      expect(await response.json()).to.equal('a slow line');
+      await post(`${base}/collect`, '1', LINES);
+      expect(site.calls.at(-1)).to.include({ method: 'test.web.collect', deadline: undefined });
+    });
+
+    it('serves a slow reader and a quiet stream for longer than its stall timeout', async () => {
+      const gateway = createGateway(site.client, { services: [Web], stallTimeoutMs: 100, keepAliveMs: '1h' });
+      const call = (path: string, body: string, accept = '*/*') =>
+        gateway(
+          new Request(`http://localhost/test.web/${path}`, {
+            method: 'POST',
+            headers: { 'content-type': 'application/json', accept },
+            body,
+          }),
+        );
+      const quiet = (await call('count', '{"to":0,"after":"hang"}', EVENTS.accept)).body!.getReader();
+      await quiet.read();
+      const next = quiet.read().catch(String);
+      const large = JSON.stringify('x'.repeat(500_000));
+      let bytes = 0;
+      for await (const chunk of (await call('echo', large)).body!)
+        bytes += await wait(chunk.length / 2_000, chunk.length);
+      await quiet.cancel();
+      expect([bytes, await next]).to.deep.equal([large.length, { done: true, value: undefined }]);
+    });
+
+    it('ends a body that stalls, an upload whose worker stalls, and a stream whose reader stalls', async () => {
+      const impatient = `${await site.gateway({ stallTimeoutMs: 50 })}/test.web`;
+      const json = { 'content-type': 'application/json' };
+      for (const [path, headers] of Object.entries({ echo: json, collect: LINES })) {
+        const stalled = request(`${impatient}/${path}`, { method: 'POST', headers });
+        stalled.write('{');
+        const [response] = (await once(stalled, 'response')) as [IncomingMessage];
+        expect((await response.toArray()).join()).to.include('waited 50 ms for more of the request body');
+        stalled.destroy();
+      }
+      const hasty = await site.gateway(
+        { requestHeaders: ['x-stall'] },
+        await site.cluster.client({ rpc: { timeoutMs: 50 } }),
+      );
+      expect((await post(`${hasty}/test.web/size`, 'a', { ...BYTES, 'x-stall': '1' })).status).to.equal(504);
+      const reader = request(`${impatient}/flood`, { method: 'POST', headers: { ...EVENTS, ...json } });
+      const [response] = (await once(reader.end(), 'response')) as [IncomingMessage];
+      await until(() => site.calls.some(({ method, signal }) => method.endsWith('flood') && signal.aborted));
+      expect(await failure(response.toArray())).to.include({ code: 'ECONNRESET' });
+    });
+  });
+
+  it("passes the user on to nested calls, and does not blame the user for a worker's missing permission", async () => {
+    await site.client.admin.setAccess('worker:*', ['call:test.web.about']);
+    const web = createClient({ url: await site.gateway({ authenticate: () => 'ann' }) }).service(Web);
+    const isAllowed = (what: 'about' | 'denied') =>
+      web.nested(what).then(
+        () => true,
+        () => false,
+      );
+    await until(async () => (await isAllowed('about')) && !(await isAllowed('denied')));
+    expect(await web.nested('about')).to.include({ user: 'ann' });
+    expect(await failure(web.nested('denied'))).to.include({ code: 'INTERNAL', maybeExecuted: true });
   });
 
   it('names toNodeListener when it receives a request of node:http', async () => {
@@ -294,6 +459,15 @@ describe('the HTTP gateway', () => {
       expect(await open.about({})).to.not.have.property('user');
     });
 
+    it('uses the user as the fairness key, and a request cannot forge it', async () => {
+      const forged = { 'flotilla-fairness-key': 'other' };
+      await direct({}, forged);
+      await direct({ authenticate: () => 'ann' }, forged);
+      await direct({ authenticate: () => 'ann@acme', fairnessKey: (_, user) => user?.split('@')[1] }, forged);
+      await direct({ authenticate: () => 'a'.repeat(300) }, forged);
+      expect(site.calls.map(({ fairnessKey }) => fairnessKey).join()).to.match(/^,ann,acme,[\w-]{43}$/);
+    });
+
     it('forwards only the listed headers, in both directions', async () => {
       const options = { requestHeaders: ['X-Tenant'], responseHeaders: ['x-public'] };
       const response = await direct(options, { 'x-tenant': 'a', cookie: 'b=c' }, 'POST', 'about');
@@ -308,7 +482,13 @@ describe('the HTTP gateway', () => {
         expect(await statusOf({}, { origin }), origin).to.equal(403);
         expect(await statusOf({ origins: ['https://app.test'] }, { origin }, 'OPTIONS'), origin).to.equal(403);
       }
-      for (const type of ['text/plain', 'text/plain; application/json', 'application/x-www-form-urlencoded', '']) {
+      for (const type of [
+        'text/plain',
+        'text/plain; application/json',
+        'application/json; a, text/plain',
+        'application/x-www-form-urlencoded',
+        '',
+      ]) {
         expect(await statusOf({}, { 'content-type': type }), type).to.equal(415);
       }
       expect(await statusOf({}, { ...EVENTS, 'sec-fetch-site': 'same-site' }, 'GET', 'count')).to.equal(403);
@@ -362,11 +542,13 @@ describe('the HTTP gateway', () => {
     });
 
     it('reveals no names of the cluster when its certificate lacks a permission', async () => {
-      const forbidden = RpcError.of('FORBIDDEN', 'client gw7 has no right', { details: { right: 'call:x' } });
+      const forbidden = RpcError.of('FORBIDDEN', 'client gw7 has no right', {
+        details: { right: 'call:test.web.echo' },
+      });
       const client = await site.cluster.client({ interceptors: [() => () => Promise.reject(forbidden)] });
       const response = await post(`${await site.gateway({}, client)}/test.web/echo`);
       expect(response.status).to.equal(403);
-      expect(await response.text()).to.not.match(/gw7|call:x/);
+      expect(await response.text()).to.not.match(/gw7|call:/);
     });
   });
 });

@@ -1,3 +1,5 @@
+import { once } from 'node:events';
+import { connect, constants } from 'node:http2';
 import { create, createFileRegistry, fromJson, toJson } from '@bufbuild/protobuf';
 import type { GenService } from '@bufbuild/protobuf/codegenv2';
 import { FileDescriptorProtoSchema, file_google_protobuf_struct, ValueSchema } from '@bufbuild/protobuf/wkt';
@@ -149,6 +151,46 @@ describe('the HTTP gateway with other software', () => {
       await until(() => site.calls.every(({ signal }) => signal.aborted));
     });
   }
+
+  it('serves calls, uploads and streams in Fastify with HTTP/2, and cancels those that are reset', async () => {
+    const app = fastify({ http2: true });
+    const listener = toNodeListener(gateway('/rpc'));
+    app.all('/rpc/*', { onRequest: async (request, reply) => listener(request.raw, reply.hijack().raw) }, () => '');
+    const origin = await app.listen({ port: 0, host: '127.0.0.1' });
+    const session = connect(origin);
+    const open = (method: string, headers = {}, signal = new AbortController().signal) =>
+      session.request(
+        {
+          ':method': 'POST',
+          ':path': `/rpc/test.web/${method}`,
+          'content-type': 'application/json',
+          origin,
+          ...headers,
+        },
+        { signal },
+      );
+    try {
+      const large = JSON.stringify('x'.repeat(200_000));
+      expect((await open('echo').end(large).toArray()).join('')).to.equal(large);
+      const [foreign] = await once(open('echo', { ':authority': 'rebound.test' }).end().resume(), 'response');
+      expect(foreign[':status']).to.equal(421);
+      const { completed } = site;
+      const events = open('count', { accept: 'text/event-stream' }).end('{"to":1,"after":"hang"}');
+      const reset = new AbortController();
+      open('collect', { 'content-type': 'application/x-ndjson' }, reset.signal)
+        .on('error', () => undefined)
+        .write('1\n');
+      await once(events, 'data');
+      await until(() => site.calls.length === 3);
+      events.close(constants.NGHTTP2_CANCEL);
+      reset.abort();
+      await until(() => site.calls.slice(1).every(({ signal }) => signal.aborted));
+      expect(site.completed).to.equal(completed);
+    } finally {
+      session.destroy();
+      await app.close();
+    }
+  });
 
   it('names the cause when an Express body parser runs first', async () => {
     const url = await site.listen(express().use(express.json()).use(toNodeListener(gateway())));

@@ -21,8 +21,12 @@ export const Web = defineService('test.web', {
   echo: unary<unknown, unknown>(),
   about: unary<unknown, { user?: string | undefined; headers: object; remainingMs?: number | undefined }>(),
   fail: unary<{ code?: RpcCode }, never>(),
+  login: unary<{ fails?: boolean; padding?: string }, void>(),
+  nested: unary<'about' | 'denied', unknown>(),
   hang: unary<unknown, never>(),
   count: serverStream<{ to: number; after?: 'hang' | 'fail' }, { n: number }>({ idempotent: true }),
+  /** Sends one number, and is then interrupted, until it has sent 3. */
+  steps: serverStream<number, number>({ idempotent: true, resume: (_, last) => last }),
   flood: serverStream<unknown, string>(),
   collect: clientStream<unknown, { items: unknown[] }>(),
   size: clientStream<Uint8Array, number>(),
@@ -60,6 +64,11 @@ export class Site {
     return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   }
 
+  /** Breaks all HTTP connections. */
+  disconnect(): void {
+    for (const server of this.servers) server.closeAllConnections();
+  }
+
   async close(): Promise<void> {
     for (const server of this.servers) server.close().closeAllConnections();
     await this.cluster.close();
@@ -84,16 +93,28 @@ export class Site {
         headers: context.headers,
         remainingMs: context.remainingMs(),
       }),
-      fail: ({ code }) => {
+      fail: ({ code }, context) => {
+        context.setHeader('set-cookie', 'a=1');
+        context.setHeader('cache-control', 'public');
         if (code === undefined) throw new Error('the password is hunter2');
         throw new RpcError(code, 'as requested', { details: { id: 7n }, retryAfterMs: 1_500 });
       },
+      login({ fails }, context) {
+        for (const cookie of ['a=1; HttpOnly', 'b=2', 'c=3']) context.setHeader('Set-Cookie', cookie);
+        if (fails === true) throw new RpcError('UNAUTHENTICATED', 'the session has expired');
+      },
+      nested: (what, { client }) =>
+        what === 'about' ? client.service(Web).about({}) : client.service(Hidden).secret({}),
       hang: (_, context) => hang(seen(context)),
       async *count({ to, after }, context) {
         seen(context);
         for (let n = 1; n <= to; n++) yield { n };
         if (after === 'fail') throw new RpcError('ABORTED', 'as requested');
         if (after === 'hang') await hang(context);
+      },
+      *steps(after) {
+        yield after + 1;
+        if (after < 2) throw new RpcError('UNAVAILABLE', 'as requested');
       },
       *flood(_, context) {
         for (seen(context); ; site.flooded++) yield 'x'.repeat(65_536);

@@ -211,7 +211,7 @@ onBothTransports('a channel', (world) => {
 
   it('is rejected immediately by an overloaded server, with a retry delay', async () => {
     const { client, channel } = setUp(
-      { limits: { concurrentCallsMax: 2, retryAfterMs: 70 } },
+      { limits: { concurrentCallsMax: 2, serverStreamsMax: undefined, retryAfterMs: 70 } },
       { retry: { attemptsMax: 1 } },
     );
     const running = [client.wait(null), client.wait(null)];

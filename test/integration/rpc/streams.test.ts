@@ -253,6 +253,7 @@ onBothTransports('streaming calls', (world) => {
     expect(await world().run(client.checkedSum([1, 2]))).to.equal(3);
     const later = await errorOf(client.checkedSum([1, 'two' as unknown as number]));
     expect(later, 'its handler has begun').to.include({ reason: 'INPUT_INVALID', maybeExecuted: true });
+    expect(later.message).to.include('(in message 2)');
   });
 
   it('do nothing until the first message is requested', async () => {

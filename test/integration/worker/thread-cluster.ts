@@ -1,4 +1,6 @@
 import { once } from 'node:events';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { BroadcastChannel } from 'node:worker_threads';
 import {
   Cluster,
@@ -9,7 +11,8 @@ import {
   silentLogger,
   type WorkerOptions,
 } from '../../../src/index.js';
-import { inThreads, type ThreadOptions } from '../../../src/worker/index.js';
+import { inProcesses, inThreads, type ProcessOptions, type ThreadOptions } from '../../../src/worker/index.js';
+import { temporaryDirectory } from '../../support/certs.js';
 import { until } from '../cluster/support.js';
 import { EVENTS, Helper, Jobs } from './thread-handlers.js';
 
@@ -19,16 +22,17 @@ export const HANDLERS = new URL('./thread-handlers.js', import.meta.url);
 export class ThreadCluster {
   readonly cluster: Cluster;
   readonly client: ClusterClient;
-  /** What the handlers have reported. */
-  readonly events: string[] = [];
+  private readonly eventFile = join(temporaryDirectory(), 'events');
   /** The warnings and errors of the workers for `Jobs` that concern handlers. */
   readonly logged: { readonly message: string; readonly err?: Error }[] = [];
+  private readonly seen = new Set<number>();
   readonly channel = new BroadcastChannel(EVENTS);
 
   private constructor(cluster: Cluster, client: ClusterClient) {
     this.cluster = cluster;
     this.client = client;
-    this.channel.onmessage = (event) => this.events.push((event as { data: string }).data);
+    writeFileSync(this.eventFile, '');
+    process.env.POOL_TEST_EVENTS = this.eventFile;
   }
 
   static async start(): Promise<ThreadCluster> {
@@ -44,12 +48,21 @@ export class ThreadCluster {
     return new ThreadCluster(cluster, await cluster.client({ outlier: { consecutiveFailures: 0 } }));
   }
 
-  async addWorker(threads: ThreadOptions, options: Partial<WorkerOptions> = {}): Promise<void> {
+  async addWorker(pool: ThreadOptions & ProcessOptions, options: Partial<WorkerOptions> = {}): Promise<void> {
     const log = (fields: object, message: string): void => {
-      if (/handler|thread/.test(message)) this.logged.push({ ...fields, message });
+      if (/handler|thread|a process|idle process/.test(message)) this.logged.push({ ...fields, message });
     };
     const logger: Logger = { ...silentLogger, warn: log, error: log };
-    await this.cluster.addWorker({ services: [inThreads(Jobs, HANDLERS, threads)], logger, ...options });
+    await this.cluster.addWorker({
+      services: [('processes' in pool ? inProcesses : inThreads)(Jobs, HANDLERS, pool)],
+      logger,
+      ...options,
+    });
+  }
+
+  /** What the handlers have reported. */
+  get events(): string[] {
+    return readFileSync(this.eventFile, 'utf8').split('\n');
   }
 
   get jobs() {
@@ -64,10 +77,13 @@ export class ThreadCluster {
     return this.jobs.run({ job, input }, { waitForReady: true, timeoutMs: 100_000, ...options });
   }
 
-  /** Waits until a handler has reported the event, and removes it from the record. */
-  async sees(event: string): Promise<void> {
-    await until(() => this.events.includes(event));
-    this.events.splice(this.events.indexOf(event), 1);
+  /** Waits until a handler has reported the event, or one that starts like it. Each is returned once. */
+  async sees(start: string): Promise<string> {
+    const find = () => this.events.findIndex((event, index) => event.startsWith(start) && !this.seen.has(index));
+    await until(() => find() >= 0);
+    const index = find();
+    this.seen.add(index);
+    return this.events[index]!;
   }
 
   async close(): Promise<void> {

@@ -4,12 +4,13 @@ import { expect } from 'chai';
 import { defineService, serverStream } from '../../../src/index.js';
 import { inThreads } from '../../../src/worker/index.js';
 import { temporaryDirectory } from '../../support/certs.js';
+import { isAlive } from '../../support/processes.js';
 import { rejects } from '../../support/rejects.js';
 import { errorOf, until } from '../cluster/support.js';
 import { HANDLERS, ThreadCluster } from './thread-cluster.js';
-import { Helper, Jobs } from './thread-handlers.js';
+import { Helper, Jobs, type NestedCall } from './thread-handlers.js';
 
-describe('a pool of threads', () => {
+describe('a pool of threads or processes', () => {
   let pool: ThreadCluster;
 
   beforeEach(async () => {
@@ -30,13 +31,103 @@ describe('a pool of threads', () => {
       expect(await errorOf(pool.run('crash', how))).to.include({ reason: 'HANDLER_FAILED', retryable: false });
     }
     expect(pool.logged.map(({ err }) => err?.message)).to.deep.equal([
-      'the thread that ran jobs.run has crashed: worker exited with code: 3',
+      'the thread that ran jobs.run has crashed: exit code 3',
       'the thread that ran jobs.run has crashed: uncaught',
     ]);
     expect(await pool.run('echo', 1)).to.equal(1);
     cancel.abort();
     expect((await other).reason).to.equal('CANCELLED_BY_CALLER');
     await pool.sees('CANCELLED_BY_CALLER');
+  });
+
+  it('fails only the call of a crashed process, releases its lock, and replaces the process', async () => {
+    await pool.addWorker({ processes: 1 });
+    for (const how of ['kill', 'throw'])
+      expect((await errorOf(pool.run('crash', how))).reason).to.equal('HANDLER_FAILED');
+    expect(pool.logged.map(({ err }) => err?.message)).to.deep.equal([
+      'the process that ran jobs.run has crashed: SIGKILL',
+      'the process that ran jobs.run has crashed: uncaught',
+    ]);
+    const pid = (await pool.run('thread')) as number;
+    process.kill(pid, 'SIGTERM');
+    expect(await pool.run('thread')).to.equal(pid);
+    await pool.cluster.workers[1]?.close();
+    await until(() => !isAlive(pid));
+  });
+
+  for (const kind of ['threads', 'processes']) {
+    it(`kills the programs of a handler that it stops, in ${kind}`, async () => {
+      await pool.addWorker({ [kind]: 1, graceMs: 0 });
+      for (const how of ['sync', 'detached']) {
+        const cancel = new AbortController();
+        const call = errorOf(pool.run('startProgram', how, { signal: cancel.signal }));
+        const pid = Number((await pool.sees('pid ')).slice(4));
+        expect(isAlive(pid)).to.equal(true);
+        cancel.abort();
+        await Promise.all([call, until(() => !isAlive(pid))]);
+      }
+    });
+  }
+
+  it('replaces stuck threads that have an addon without terminating them, and reports when it cannot', async () => {
+    await pool.addWorker({ threads: 1, graceMs: 10 }, { http: '127.0.0.1:0' });
+    const isLive = async () => (await fetch(`http://${pool.cluster.workers[1]?.httpAddress}/livez`)).ok;
+    const file = join(temporaryDirectory(), 'done');
+    for (const cancel of [new AbortController(), new AbortController()]) {
+      const call = errorOf(pool.run('native', file, { signal: cancel.signal }));
+      await pool.sees('native');
+      cancel.abort();
+      await call;
+    }
+    expect((await errorOf(pool.run('echo', 1))).reason).to.equal('HANDLER_FAILED');
+    expect(pool.cluster.workers[1]?.notReady()).to.include('stuck');
+    expect(await isLive()).to.equal(false);
+    writeFileSync(file, '');
+    await pool.sees('returned');
+    await until(isLive);
+    expect(await pool.run('echo', 1)).to.equal(1);
+  });
+
+  it('lets a handler finish before it stops the thread for a nested call that hangs', async () => {
+    await pool.addWorker({ threads: 1, graceMs: 0 });
+    expect(await pool.run('abandonNested')).to.equal('fallback');
+    await until(() => pool.logged.some(({ message }) => message.includes('replacing a thread')));
+  });
+
+  it('finishes handlers on two workers whose nested calls have gone to the other worker', async () => {
+    for (const n of ['1', '2']) await pool.addWorker({ threads: 1, graceMs: 600_000 }, { tags: { n } });
+    const inFlight = () => pool.cluster.workers.slice(1).map((worker) => worker.stats().inFlight);
+    for (const holdsStream of [false, true]) {
+      const gate = join(temporaryDirectory(), 'gate');
+      const run = (filter: string, nested: Pick<NestedCall, 'method' | 'filter'>) =>
+        pool.run('callAt', { ...nested, gate, holdsStream }, { filter });
+      await until(() => inFlight().join() === '0,0');
+      const first = run('n=1', { method: 'limited', filter: holdsStream ? 'n=1' : 'n=2' });
+      await until(() => inFlight().join() === (holdsStream ? '2,0' : '1,0'));
+      const second = run('n=2', { method: 'scarce', filter: 'n=1' });
+      await until(() => inFlight().join() === (holdsStream ? '3,1' : '1,1'));
+      writeFileSync(gate, '');
+      expect(await Promise.all([first, second])).to.deep.equal([1, 2]);
+    }
+  });
+
+  it('finishes a handler whose own stream occupies the only thread of the worker that it calls', async () => {
+    for (const n of ['1', '2']) await pool.addWorker({ threads: 1, graceMs: 600_000 }, { tags: { n } });
+    const nested: NestedCall = { method: 'scarce', filter: 'n=1', gate: temporaryDirectory(), holdsStream: true };
+    expect(await pool.run('callAt', nested, { filter: 'n=2' })).to.equal(2);
+  });
+
+  it('fails calls while a replacement cannot load the module, and recovers', async () => {
+    const module = join(temporaryDirectory(), 'changing.mjs');
+    const working = `export { jobs } from '${HANDLERS}';`;
+    writeFileSync(module, working);
+    await pool.addWorker({}, { services: [inThreads(Jobs, module, { threads: 1 })] });
+    writeFileSync(module, "throw new Error('no model');");
+    await errorOf(pool.run('crash', 'exit'));
+    expect((await errorOf(pool.run('echo', 1))).reason).to.equal('HANDLER_FAILED');
+    expect(pool.logged.at(-1)?.err?.message).to.include('no model');
+    writeFileSync(module, working);
+    expect(await pool.run('echo', 1).catch(() => pool.run('echo', 1))).to.equal(1);
   });
 
   it('moves a call to another thread when its thread crashes before the call starts', async () => {

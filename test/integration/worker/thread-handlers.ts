@@ -1,8 +1,13 @@
-/** The service of the thread tests. Its handlers run in threads, and for comparison in the main thread. */
+/** The service of the thread tests. Its handlers run in threads and in processes. */
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { appendFileSync, existsSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { BroadcastChannel, isMainThread, threadId } from 'node:worker_threads';
 import { trace } from '@opentelemetry/api';
 import * as v from 'valibot';
 import {
+  batched,
   bidiStream,
   type CallContext,
   clientStream,
@@ -32,18 +37,21 @@ export const Jobs = defineService('jobs', {
     ),
     output: v.pipe(v.string(), v.nonEmpty()),
   }),
+  embed: batched<string, unknown>({ sizeMax: 4, waitMs: 600_000 }),
+  limited: unary<number, number>({ concurrency: 1 }),
+  scarce: unary<number, number>({ concurrency: 1 }),
+  ticks: serverStream<null, number>({ concurrency: 2 }),
+  lengths: batched<string, number>({ sizeMax: 4 }),
   progress: serverStream<null, number>(),
   sum: clientStream<Buffer, number>(),
   double: bidiStream<number, number>(),
 });
 
-/** The name of the channel on which handlers report what they do. */
+/** The name of the channel on which tests trigger code in threads. */
 export const EVENTS = 'thread tests';
 
 function report(event: string): void {
-  const channel = new BroadcastChannel(EVENTS);
-  channel.postMessage(event);
-  channel.close();
+  appendFileSync(process.env.POOL_TEST_EVENTS as string, `${event}\n`);
 }
 
 /** Blocks the thread, as a computation does, but leaves the core to other tests. */
@@ -51,15 +59,23 @@ function block(ms: number): void {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
 }
 
+export interface NestedCall {
+  readonly method: 'limited' | 'scarce';
+  readonly filter: string;
+  readonly gate: string;
+  readonly holdsStream: boolean;
+}
+
 class Point {
   readonly x = 1;
 }
 
 const kept = { small: Buffer.alloc(100_000, 1), large: Buffer.alloc(2 ** 21, 2) };
+const hanging = new AbortController();
 let lastContext: CallContext | undefined;
 
 const JOBS = {
-  thread: () => (isMainThread ? 0 : threadId),
+  thread: () => (isMainThread ? process.pid : threadId),
   echo: (input: unknown) => input,
   areBuffers: (input: unknown) => (input as unknown[]).map((item) => Buffer.isBuffer(item)),
   instances: () => ({ point: new Point(), url: new URL('https://a.example/b'), json: { toJSON: () => 5 } }),
@@ -104,6 +120,35 @@ const JOBS = {
       failures: await Promise.all(failures),
       all: all.map((result) => result.ok && result.value),
     };
+  },
+  ownService: async (depth: unknown, { client }: CallContext): Promise<unknown> => {
+    const own = client.service(Jobs);
+    if (depth !== 0) return await own.run({ job: 'ownService', input: Number(depth) - 1 });
+    const results: unknown[] = await Promise.all([own.parse('x:/a'), own.parse('x:/b'), own.lengths('abc')]);
+    for await (const n of own.double([2])) {
+      for await (const inner of own.double([n])) results.push(inner + (await own.limited(1)));
+    }
+    return results;
+  },
+  callLimited: (_: unknown, { client }: CallContext): Promise<number> => client.service(Jobs).limited(0),
+  /** Calls a method on the workers that match `filter`, when the file `gate` exists. */
+  callAt: async (input: unknown, { client }: CallContext): Promise<number> => {
+    const { method, filter, gate, holdsStream } = input as NestedCall;
+    const own = client.service(Jobs);
+    if (holdsStream) await own.ticks(null, { filter })[Symbol.asyncIterator]().next();
+    while (!existsSync(gate)) await sleep(10);
+    return await own[method](0, { filter });
+  },
+  hang: (): Promise<never> => {
+    hanging.abort();
+    return new Promise(() => undefined);
+  },
+  abandonNested: async (_: unknown, { client }: CallContext): Promise<string> => {
+    await client
+      .service(Jobs)
+      .run({ job: 'hang' }, { signal: hanging.signal })
+      .catch(() => undefined);
+    return await new Promise((resolve) => setTimeout(resolve, 300, 'fallback'));
   },
   reusedInput: async (_: unknown, { client }: CallContext) => {
     const helper = client.service(Helper);
@@ -168,6 +213,20 @@ const JOBS = {
     report('ignoring');
     block(Number.POSITIVE_INFINITY);
   },
+  /** Reports the id of a grandchild, and never returns. */
+  startProgram: async (how: unknown): Promise<void> => {
+    const args = ['-c', 'sleep 600 & echo "pid $!" >> "$POOL_TEST_EVENTS"; wait'];
+    if (how === 'sync') execFileSync('sh', args);
+    else spawn('sh', args, { detached: how === 'detached' });
+    await new Promise(() => undefined);
+  },
+  /** Computes in a thread with an addon, until the file exists. */
+  native: async (file: unknown): Promise<void> => {
+    await import('koffi');
+    report('native');
+    while (!existsSync(file as string)) block(10);
+    report('returned');
+  },
   blockLater: (): void => {
     const channel = new BroadcastChannel(EVENTS);
     channel.onmessage = JOBS.ignoreSignal;
@@ -183,6 +242,7 @@ const JOBS = {
   crash: async (how: unknown, { client }: CallContext) => {
     await client.metadata.lock('crash', { ttlMs: 600_000 });
     if (how === 'exit') process.exit(3);
+    if (how === 'kill') process.kill(process.pid, 'SIGKILL');
     setImmediate(() => {
       throw new Error('uncaught');
     });
@@ -193,6 +253,23 @@ const JOBS = {
 export const jobs = implement(Jobs, {
   run: ({ job, input }, context) => JOBS[job](input, context),
   parse: (url) => url.pathname.slice(1),
+  embed: (texts, { calls }) => {
+    const tensor = new Float32Array(new SharedArrayBuffer(8 * texts.length));
+    return texts.map((text, at) => {
+      if (text === 'invalid') return new RpcError('INVALID_ARGUMENT', `${calls[at]?.fairnessKey} sent nonsense`);
+      calls[at]?.setHeader('text', text);
+      tensor.set([text.length, texts.length], 2 * at);
+      return text === 'cycle' ? JOBS.cycle() : tensor.subarray(2 * at, 2 * at + 2);
+    });
+  },
+  limited: async (depth, { client }) =>
+    depth === 0 ? 1 : Number(await client.service(Jobs).run({ job: 'callLimited' })),
+  scarce: () => 2,
+  async *ticks(_, { signal }) {
+    yield 1;
+    await once(signal, 'abort');
+  },
+  lengths: (texts) => texts.map(({ length }) => length),
   *progress(_, { signal }) {
     try {
       yield 1;

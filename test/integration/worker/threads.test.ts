@@ -6,7 +6,10 @@ import { tracing } from '../../../src/tracing/index.js';
 import { errorOf, until } from '../cluster/support.js';
 import { ThreadCluster } from './thread-cluster.js';
 
-describe('a handler in a thread', () => {
+describe('a handler in a thread', () => describeHandler('threads'));
+describe('a handler in a process', () => describeHandler('processes'));
+
+function describeHandler(kind: 'threads' | 'processes'): void {
   let pool: ThreadCluster;
   /** The input and the values of the last call, as an interceptor sees them. */
   let last: { readonly input: unknown; readonly values: Map<unknown, unknown> };
@@ -18,7 +21,7 @@ describe('a handler in a thread', () => {
       return next(input, context);
     };
     pool = await ThreadCluster.start();
-    await pool.addWorker({ threads: 1, graceMs: 600_000 }, { interceptors: [tracing(), remember] });
+    await pool.addWorker({ [kind]: 1, graceMs: 600_000 }, { interceptors: [tracing(), remember] });
     expect(await pool.run('thread')).to.be.above(0);
   });
 
@@ -33,6 +36,7 @@ describe('a handler in a thread', () => {
   it('receives and returns the values that an ordinary handler does', async () => {
     const value = {
       bytes: [Buffer.from('a'), Buffer.alloc(0)],
+      numbers: [new Float32Array([0.5, 2]), new BigInt64Array([-1n])],
       big: 2n ** 60n,
       date: new Date(5),
       map: new Map([[1, new Set([Buffer.from('b')])]]),
@@ -44,16 +48,20 @@ describe('a handler in a thread', () => {
     expect(await pool.run('instances')).to.deep.equal({ point: { x: 1 }, url: 'https://a.example/b', json: 5 });
   });
 
-  it('takes ownership of a large input, and leaves a small one to the main thread', async () => {
+  it('takes ownership of a large input only in a thread, and leaves a small one to the main thread', async () => {
     const [small, large] = [Buffer.alloc(100_000, 1), Buffer.alloc(2 ** 21, 2)];
     const echoed = (await pool.run('echo', [small, large])) as Buffer[];
     expect(Buffer.concat(echoed).equals(Buffer.concat([small, large]))).to.equal(true);
-    expect((last.input as { input: Buffer[] }).input.map(({ length }) => length)).to.deep.equal([100_000, 0]);
+    expect((last.input as { input: Buffer[] }).input.map(({ length }) => length)).to.deep.equal([
+      100_000,
+      kind === 'threads' ? 0 : 2 ** 21,
+    ]);
   });
 
-  it('transfers a large output, and cannot resend it as an empty one', async () => {
+  it('transfers a large output only from a thread, and cannot resend it as an empty one', async () => {
     for (let i = 0; i < 2; i++) expect(await pool.run('kept', 'small')).to.have.length(100_000);
     expect(await pool.run('kept', 'large')).to.have.length(2 ** 21);
+    if (kind === 'processes') return void expect(await pool.run('kept', 'large')).to.have.length(2 ** 21);
     const error = await errorOf(pool.run('kept', 'large'));
     expect(error.reason).to.equal('OUTPUT_INVALID');
     expect(error.message).to.include('send a copy');
@@ -107,6 +115,33 @@ describe('a handler in a thread', () => {
       failures: ['CANCELLED_BY_CALLER', 'INPUT_INVALID'],
       all: [2],
     });
+  });
+
+  it('calls its own service, also recursively, while other calls wait for its slot', async () => {
+    const results = await Promise.all([0, 2, 0, 1].map((depth) => pool.run('ownService', depth)));
+    expect(results).to.deep.equal(Array(4).fill(['a', 'b', 3, 9]));
+  });
+
+  it('receives a batch, whose calls keep their own context and error', async () => {
+    const texts: unknown[] = [];
+    const embed = (text: string, at: number) =>
+      pool.jobs
+        .embed(text, {
+          fairnessKey: `t${at}`,
+          timeoutMs: 150_000,
+          onHeaders: (headers) => texts.push([at, headers.text]),
+        })
+        .catch(({ reason, message }) => (reason === 'APPLICATION' ? message : reason));
+    expect(await Promise.all(['a', 'invalid', 'cycle', 'bc'].map(embed))).to.deep.equal([
+      new Float32Array([1, 4]),
+      't1 sent nonsense',
+      'OUTPUT_INVALID',
+      new Float32Array([2, 4]),
+    ]);
+    expect(texts).to.deep.include.members([
+      [0, 'a'],
+      [3, 'bc'],
+    ]);
   });
 
   it('uses keys, watches, leases and locks', async () => {
@@ -183,4 +218,4 @@ describe('a handler in a thread', () => {
       expect(spans('helper/length')[0]?.parentSpanContext?.spanId).to.equal(inner.spanId);
     });
   });
-});
+}

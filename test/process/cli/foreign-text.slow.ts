@@ -111,7 +111,7 @@ describe('untrusted text with control characters', () => {
       printed += text;
       return true;
     };
-    const names = commandsOf(createProgram(async () => undefined));
+    const names = commandsOf(await createProgram(async () => undefined));
     try {
       for (const name of names) await run([...name.split(' '), `--${ODD}`]);
     } finally {

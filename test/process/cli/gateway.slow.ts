@@ -32,10 +32,16 @@ describe('flotilla gateway', () => {
   after(() => sandbox.clean());
 
   it('serves the listed methods of `flotilla up` on loopback, and ends its streams when it drains', async () => {
-    const gateway = sandbox.start(['gateway', 's.who', 's.quiet', '--listen', '0', '--drain-timeout', '50'], env);
+    const gateway = sandbox.start(
+      ['gateway', 's.who', 's.quiet', '--jobs', 's.who', '--listen', '0', '--drain-timeout', '50'],
+      env,
+    );
     const url = `http://${(await gateway.sees(READY))[1]}`;
     expect(await (await post(`${url}/s/who`)).json()).to.deep.equal(['gateway', 'nobody']);
     expect((await post(`${url}/s/other`)).status).to.equal(404);
+    expect((await post(`${url}/s/who`, '{}', { prefer: 'respond-async' })).status).to.equal(202);
+    expect((await fetch(url)).status).to.equal(200);
+    expect((await post(`${url}/s/who`)).headers.get('keep-alive')).to.equal('timeout=620');
     const events = (await post(`${url}/s/quiet`, '{}', { accept: 'text/event-stream' })).text();
     expect(await gateway.signal('SIGTERM')).to.include({ code: 0 });
     expect(await events).to.include('event: end\ndata: {"error":{"code":"unavailable"');

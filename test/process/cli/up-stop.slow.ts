@@ -1,3 +1,4 @@
+import { pathToFileURL } from 'node:url';
 import { expect } from 'chai';
 import { isRunning, PUBLIC_API, Sandbox, type Started, until } from './flotilla.js';
 
@@ -40,7 +41,8 @@ while (isWorker) await setTimeout(20);`;
   }
 
   it('drains a worker that SIGTERM would kill, as it does on Windows', async () => {
-    const up = startUp(AS_ON_WINDOWS, '--exit-with-parent');
+    const env = { NODE_OPTIONS: `--import ${pathToFileURL(sandbox.file('windows.mjs', AS_ON_WINDOWS))}` };
+    const up = sandbox.start([...UP, '--service', sandbox.file('gate.mjs', GATE), '--exit-with-parent'], env);
     const { call } = await startCall(up, 'first');
     up.child.send('shutdown');
     await up.sees(/"id":"w1".*"draining"/, 'stderr');

@@ -2,6 +2,16 @@ import { accessSync, constants } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { type Browser, chromium, type Page } from 'playwright-core';
 
+/** With these, the browser contacts only the page's server, and needs no GPU. */
+const OFFLINE_FLAGS = [
+  '--disable-background-networking',
+  '--disable-component-update',
+  '--disable-gpu',
+  '--disable-quic',
+  '--disable-sync',
+  '--no-first-run',
+];
+
 /** A browser, and the errors of its pages. */
 export class TestBrowser {
   /** Errors in the console, and requests to other servers. */
@@ -17,7 +27,7 @@ export class TestBrowser {
     const executablePath = process.env.CHROME_PATH ?? findBrowser();
     if (executablePath === undefined) return undefined;
     // The sandbox of the browser does not work for root, and the page is our own.
-    return new TestBrowser(await chromium.launch({ executablePath, args: ['--no-sandbox'] }));
+    return new TestBrowser(await chromium.launch({ executablePath, args: ['--no-sandbox', ...OFFLINE_FLAGS] }));
   }
 
   async open(url: string, width = 1280): Promise<Page> {

@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import type { Page } from 'playwright-core';
 import { ClusterClient, ensureNodeCertificate } from '../../../src/index.js';
+import { jobs } from '../../../src/jobs/index.js';
 import { skip } from '../../support/skip.js';
 import { Directors } from '../cli/directors.js';
 import { PUBLIC_API, type Started } from '../cli/flotilla.js';
@@ -19,6 +20,8 @@ describe('the dashboard in a browser', () => {
   let browser: TestBrowser;
   let directors: Directors;
   let page: Page;
+  /** Polls of the key-value store fail during an election, and the browser logs each. */
+  let leaderlessPolls = 0;
 
   before(async function () {
     const started = await TestBrowser.start();
@@ -131,6 +134,34 @@ describe('the dashboard in a browser', () => {
     await waiting;
   });
 
+  it('shows actors and schedules, with errors as text', async () => {
+    await using client = await connect();
+    const lastError = { scheduledAtMs: 0, message: '<b>no space</b>' };
+    const state = { format: 2, timetable: 'every 1 h', settledUntilMs: 0, paused: true, lastError };
+    await client.metadata.put('flotilla/schedules/report/state', { json: state });
+    await client.metadata.put('flotilla/actors/cart/state/1', '');
+    await text('#schedules tbody', /^reportevery 1 h.*paused.*<b>no space<\/b>/);
+    await text('#actors tbody tr', /^cart10–!256/);
+  });
+
+  it('shows jobs by state, and failed ones with their errors as text', async () => {
+    await using client = await connect();
+    const fail = jobs(client).method('sick.fail');
+    await fail.all([
+      { input: {}, id: '<i>a\u202e</i>' },
+      { input: {}, delayMs: '1h' },
+    ]);
+    await text('#jobs tbody', /^sick\.fail 0100100<i>a\\u202e<\/i> failed, .*sick$/);
+  });
+
+  it('gives each traffic class its own line in the legend', async () => {
+    await text('#traffic .u-legend', 'bulk');
+    const styles = await page.evaluate<string[]>(
+      `[...document.querySelectorAll('#traffic .u-marker')].map((each) => each.style.borderStyle)`,
+    );
+    expect(styles.slice(-3)).to.deep.equal(['dotted', 'solid', 'dashed']);
+  });
+
   it('reports key rotations, and workers that clients eject', async () => {
     await directors.output(['keys', 'rotate', '--tickets']);
     await text('.events li', /rotated.*the TLS session ticket keys were rotated/);
@@ -148,6 +179,9 @@ describe('the dashboard in a browser', () => {
 
   it('shows a new leader, and which director is missing', async () => {
     const before = (await directors.led())?.leader ?? '';
+    page.on('response', (response) => {
+      if (response.status() === 503 && response.url().endsWith('/dashboard/work')) leaderlessPolls += 1;
+    });
     await directors.kill(before);
     await text('.events', new RegExp(`(?!${before})d\\d leads group metadata in term`));
     await text('.verdict', new RegExp(`director ${before} .*does not answer`));
@@ -156,7 +190,8 @@ describe('the dashboard in a browser', () => {
   });
 
   it('has no errors in the console, and contacts no other server', () => {
-    expect(browser.complaints).to.deep.equal([]);
+    expect(browser.complaints.filter((text) => !text.includes('status of 503'))).to.deep.equal([]);
+    expect(browser.complaints).to.have.length.at.most(leaderlessPolls);
   });
 
   it('asks for the token if the director requires one', async () => {

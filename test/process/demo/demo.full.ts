@@ -48,6 +48,7 @@ describe('the demo, from beginning to end', () => {
     const pids = pidsIn(demo.stdout);
     expect(demo.stdout).to.match(/writes were interrupted for .*, until d\d led/);
     expect(demo.stdout).to.match(/all [\d,]+ acknowledged writes were found/);
+    expect(demo.stdout).to.match(/all 100 jobs succeeded on the new workers/);
     // Six nodes, and the replacements of the two that are killed.
     expect(new Set(pids).size).to.equal(8);
     expect(pids.filter(lives)).to.deep.equal([]);

@@ -93,9 +93,11 @@ describe('public etcd client libraries with `flotilla up --directors 3 --etcd`',
       const first = election.campaign('first');
       await first.wait();
       const second = election.campaign('second');
+      // `wait` listens for an event, which can come before the reply to `resign` from another member.
+      const elected = second.wait();
       expect(await election.leader()).to.equal('first');
       await first.resign();
-      await second.wait();
+      await elected;
       expect(await election.leader()).to.equal('second');
       await second.resign();
     });

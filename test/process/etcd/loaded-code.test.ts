@@ -10,8 +10,8 @@ describe('the code for etcd clients', () => {
     const program = `
       import { Cluster, Director } from ${url('index')};
       import { initCertificates } from ${url('entries/certs')};
-      import ${url('cli/program')};
-      import ${url('cli/commands/director')};
+      import { createProgram } from ${url('cli/program')};
+      await createProgram(async () => undefined);
       ${PRINT_LOADED_ETCD}`;
     const args = ['--input-type=module', '--eval', program];
     const { stdout } = await promisify(execFile)(process.execPath, args, { cwd: temporaryDirectory() });

@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 /** The repository root. */
@@ -23,10 +23,10 @@ export class Program {
 
   /**
    * @param path below `dist`, without the extension: `examples/demo/main`. Always the compiled program, because it starts
-   * other compiled ones
+   * other compiled ones. An absolute path names a program elsewhere
    */
   constructor(path: string, args: readonly string[], options: { cwd?: string; env?: NodeJS.ProcessEnv } = {}) {
-    const file = join(ROOT, 'dist', `${path}.js`);
+    const file = resolve(ROOT, 'dist', `${path}.js`);
     if (!existsSync(file)) throw new Error(`${file} is missing: build first`);
     this.child = spawn(process.execPath, [file, ...args], {
       cwd: options.cwd ?? ROOT,
@@ -43,6 +43,10 @@ export class Program {
         for (const wake of this.waiting) wake();
       });
     });
+  }
+
+  get pid(): number | undefined {
+    return this.child.pid;
   }
 
   kill(signal: NodeJS.Signals): void {

@@ -8,7 +8,7 @@ describe('the schedule example', () => {
   const sandbox = new Sandbox();
   afterEach(() => sandbox.clean());
 
-  it('runs under flotilla up without set-up, and flotilla schedules shows its jobs', async () => {
+  it('runs under flotilla up without set-up, and flotilla schedules shows and controls its jobs', async () => {
     const jobs = fileURLToPath(new URL('../../../examples/schedule/jobs.js', import.meta.url));
     const up = sandbox.start(['up', '--listen', '127.0.0.1:0', '--workers', '2', '--service', jobs]);
     const env = { FLOTILLA_CONNECT: (await up.sees(/role=cluster id=local address=(\S+)/))[1] ?? '' };
@@ -22,6 +22,12 @@ describe('the schedule example', () => {
     expect(stdout).to.match(/^report +0 6 \* \* MON \(Europe\/Berlin\) .* \S+T0[45]:00:00Z/m);
     const beats = up.stdout.match(/heartbeat for \S+Z/g) ?? [];
     expect(new Set(beats).size).to.equal(beats.length);
+    const control = (...words: string[]) => sandbox.run(['schedules', ...words, '--connect', env.FLOTILLA_CONNECT]);
+    expect((await control('pause', 'heartbeat')).stdout).to.equal('Paused heartbeat.\n');
+    expect((await control()).stdout).to.match(/^heartbeat .* paused/m);
+    const { scheduledAtMs } = JSON.parse((await control('run', 'heartbeat', '--json')).stdout);
+    await up.sees(new RegExp(`heartbeat for ${new Date(scheduledAtMs).toISOString()}`));
+    expect((await control('resume', 'hartbeat')).stderr).to.contain('known jobs: heartbeat, report');
   });
 
   it('runs in Cluster.local without set-up', async () => {

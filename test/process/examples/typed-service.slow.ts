@@ -5,10 +5,10 @@ import { endPrograms, Program } from './program.js';
 describe('the typed-service example', () => {
   afterEach(endPrograms);
 
-  it('of the README prints what its comment says', async () => {
+  it('of the README prints what its comments say', async () => {
     const program = new Program('examples/typed-service/readme', []);
     expect(await program.ended, program.output).to.deep.equal({ code: 0, signal: null });
-    expect(program.output).to.equal("{ counts: Map(2) { 'a' => 2, 'b' => 1 }, total: 3 }\n");
+    expect(program.output).to.equal('3\n4\n');
   });
 
   it('shows a handler that calls another service', async () => {

@@ -65,6 +65,17 @@ describe('the HTTP gateway in Chromium', () => {
     expect(events).to.deep.equal(['{"n":1}', '{"n":2}']);
   });
 
+  it('resumes an EventSource of another origin after its last event, and stops it at the end', async () => {
+    const other = await site.gateway({ services: ['test.web.*'], origins: [url] });
+    const events = await run(`
+      const source = new EventSource('${other}/test.web/steps?message=0');
+      const events = [];
+      source.onmessage = ({ data }) => events.push(data);
+      await new Promise((resolve) => (source.onerror = () => source.readyState === source.CLOSED && resolve()));
+      return events;`);
+    expect(events).to.deep.equal(['1', '2', '3']);
+  });
+
   it('cancels the handler when the page is closed', async () => {
     await run(`globalThis.open = web().count({ to: 1, after: 'hang' }); await open.next();`);
     expect(site.calls[0]?.signal.aborted).to.equal(false);

@@ -15,7 +15,7 @@ export async function expectWorking(project: Project, node: Command, flotilla: C
   // A unit test compares this file with the README.
   const { code } = await transform(read('examples/typed-service/readme.ts'), { loader: 'ts', target: 'node20' });
   project.write('readme.mjs', code);
-  expect(await project.run(...node, 'readme.mjs')).to.equal("{ counts: Map(2) { 'a' => 2, 'b' => 1 }, total: 3 }\n");
+  expect(await project.run(...node, 'readme.mjs')).to.equal('3\n4\n');
   expect(await project.upAndCall(flotilla)).to.equal('{"counts":{"a":2,"b":1},"total":3}\n');
   if (process.platform !== 'linux') return;
   // Flotilla also runs without koffi's addon, only slower, so nothing above would notice its absence.

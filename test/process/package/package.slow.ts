@@ -98,10 +98,22 @@ describe('the npm package', () => {
 
   it('has few files, the package.json of the repository, and no scripts that run when it is installed', () => {
     const files = installed.packageFiles();
-    expect(files.size).to.be.below(150);
+    expect(files.size).to.be.below(200);
     expect(`${files.get('package.json')}`).to.equal(read('package.json'));
     const { scripts } = JSON.parse(read('package.json'));
     expect(scripts).to.not.have.any.keys('preinstall', 'install', 'postinstall');
+  });
+
+  it('keeps the code of directors out of the commands that only connect to a cluster', () => {
+    const files = installed.packageFiles();
+    const hasDirector = (chunk: string): boolean => {
+      const loaded = new Set([chunk]);
+      for (const name of loaded) {
+        for (const [, next = ''] of `${files.get(`lib/${name}`)}`.matchAll(/from\s*"\.\/([\w.-]+)"/g)) loaded.add(next);
+      }
+      return [...loaded].some((name) => `${files.get(`lib/${name}.map`)}`.includes('/director/director.ts"'));
+    };
+    expect(['commands.js', 'node-commands.js'].map(hasDirector)).to.deep.equal([false, true]);
   });
 
   it('has the licence of each package whose code it contains', () => {
@@ -139,7 +151,7 @@ describe('the npm package', () => {
     expect(await installed.node('common.cjs')).to.equal('hello\ntrue\n');
   });
 
-  it('runs handlers in threads, also from its CommonJS copy', async () => {
+  it('runs handlers in threads and processes, also from its CommonJS copy', async () => {
     installed.write(
       'handlers.mjs',
       `import ${NAMES} from 'flotilla-rpc';
@@ -149,15 +161,16 @@ describe('the npm package', () => {
     for (const library of ['flotilla-rpc', './node_modules/flotilla-rpc/lib/index.cjs']) {
       installed.write(
         'threads.cjs',
-        `const { Cluster, defineService, inThreads, unary } = require('${library}');
+        `const { Cluster, defineService, inProcesses, inThreads, unary } = require('${library}');
         const S = defineService('s', { hi: unary() });
-        const services = [inThreads(S, require.resolve('./handlers.mjs'), { threads: 1 })];
-        Cluster.local({ workers: 1, services }).then(async (cluster) => {
-          await (await cluster.client()).service(S).hi({}).catch((error) => console.log(error.code));
+        const file = require.resolve('./handlers.mjs');
+        Cluster.local({ workers: 1, services: [inThreads(S, file, { threads: 1 })] }).then(async (cluster) => {
+          await cluster.addWorker({ services: [inProcesses(S, file, { processes: 1 })] });
+          for (const { error } of await (await cluster.client()).callAllWorkers('s.hi', {})) console.log(error.code);
           await cluster.close();
         });`,
       );
-      expect(await installed.node('threads.cjs')).to.equal('NOT_FOUND\n');
+      expect(await installed.node('threads.cjs')).to.equal('NOT_FOUND\nNOT_FOUND\n');
     }
   });
 
@@ -189,7 +202,7 @@ describe('the npm package', () => {
     const contents = "export * from 'flotilla-rpc/browser';";
     const stdin = { contents, resolveDir: installed.folder };
     const { outputFiles } = await build({ stdin, bundle: true, minify: true, format: 'esm', write: false });
-    expect(gzipSync(outputFiles[0]?.text ?? '').length).to.be.below(5_000);
+    expect(gzipSync(outputFiles[0]?.text ?? '').length).to.be.below(7_000);
     installed.write('page.mjs', outputFiles[0]?.text ?? '');
     installed.write(
       'gateway.mjs',

@@ -7,7 +7,7 @@ import { addonPath, addonPlatform } from '../../../src/transport/quic/index.js';
 import { ROOT } from '../examples/program.js';
 import { Project } from './project.js';
 
-const PRINTED = "{ counts: Map(2) { 'a' => 2, 'b' => 1 }, total: 3 }\n";
+const PRINTED = '3\n4\n';
 /** With these, a program fails if the addon does not load. */
 const ADDON_ONLY = { FLOTILLA_ENGINE: 'addon', FLOTILLA_PROTOCOL: 'quic' };
 
@@ -39,7 +39,7 @@ describe('the package with the addon', () => {
       test('counts', async () => {
         const log = vi.spyOn(console, 'log').mockImplementation(() => {});
         await import('./readme.mjs');
-        expect([isMainThread, log.mock.calls[0][0].total]).toEqual([false, 3]);
+        expect([isMainThread, ...log.mock.calls.flat()]).toEqual([false, 3, 4]);
       }, 120000);`;
     for (const name of ['first', 'second', 'third']) project.write(`${name}.test.mjs`, test);
     const flags = ['--globals', '--pool=threads', '--minWorkers=2', '--maxWorkers=2', '--reporter=json', '--no-cache'];
@@ -57,7 +57,7 @@ async function projectWith(env: NodeJS.ProcessEnv): Promise<Project> {
   symlinkSync(join(ROOT, 'node_modules'), join(installed, 'node_modules'), 'junction');
   const source = readFileSync(join(ROOT, 'examples/typed-service/readme.ts'), 'utf8');
   // The program's deadline is for idle machines.
-  const patient = source.replace(/timeoutMs: \d+/, 'timeoutMs: 60_000');
+  const patient = source.replace(/timeoutMs: [\d_]+/, 'timeoutMs: 60_000');
   project.write('readme.mjs', (await transform(patient, { loader: 'ts', target: 'node20' })).code);
   return project;
 }

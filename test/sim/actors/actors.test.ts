@@ -4,6 +4,7 @@ import { shardOfKey } from '../../../src/actors/definition/index.js';
 import { type Actor, type ActorOptions, defineActor, implementActor } from '../../../src/actors/index.js';
 import { RpcError } from '../../../src/base/index.js';
 import type { ClusterClient } from '../../../src/client/index.js';
+import { publicError } from '../../../src/http/errors.js';
 import { type CallContext, type Implementation, serverStream, unary } from '../../../src/rpc/index.js';
 import type { Worker } from '../../../src/worker/index.js';
 import { ActorCluster } from './actor-cluster.js';
@@ -298,15 +299,18 @@ describe('actors', () => {
 
   it('do not read a state of another format', async () => {
     await start(1);
-    await run(client.metadata.put('flotilla/actors/cell/state/a', Uint8Array.of(2, 0)));
-    expect((await failure(at().add(1))).message).to.match(/has format 2, but this version reads format 1/);
+    await run(client.metadata.put('flotilla/actors/cell/state/a', Uint8Array.of(3, 0)));
+    expect((await failure(at().add(1))).message).to.match(/has format 3, but this version reads format 2/);
     await run(client.metadata.put('flotilla/actors/cell/state/b', Uint8Array.of(1, 7)));
     expect(await run(at('b').get())).to.equal(7);
   });
 
   it('name the command that grants their permissions, and work after it', async () => {
     await start(1, {}, false);
-    expect((await failure(at().get())).message).to.include(
+    const error = await failure(at().get());
+    expect(publicError(error, 'cell.get'), 'behind a gateway').to.include({ code: 'INTERNAL' });
+    expect(error.code).to.equal('FAILED_PRECONDITION');
+    expect(error.message).to.include(
       "flotilla access grant 'worker:*' 'read:flotilla/actors/cell/*' 'write:flotilla/actors/cell/*' 'watch:flotilla/actors/cell/*' 'call:cell.*'",
     );
     await cluster.grant([cells]);

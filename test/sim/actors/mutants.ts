@@ -1,10 +1,23 @@
+import { Activation } from '../../../src/actors/activation.js';
+import { ActorState } from '../../../src/actors/actor-state.js';
+import { DeadlockDetector } from '../../../src/actors/deadlocks.js';
 import { Shard } from '../../../src/actors/shard.js';
+import { ShardMembership } from '../../../src/actors/shard-membership.js';
 import { Metadata, MetadataLease } from '../../../src/metadata/index.js';
+import { ServerCall } from '../../../src/rpc/server/connection-calls.js';
 import type { Mutant } from '../whole/mutants.js';
 import { Database } from './journal.js';
+import { simulateLiveness } from './liveness.js';
 
-/** `seeds` are those that can expose the mutation, in the order in which they are tried. */
-export const MUTANTS: readonly (Mutant & { readonly seeds: readonly number[] })[] = [
+interface ActorMutant extends Mutant {
+  /** Those that can expose the mutation, in the order in which they are tried. */
+  readonly seeds: readonly number[];
+  /** Default: `simulateActors`, and a broken history. */
+  readonly simulate?: (seed: number) => Promise<unknown>;
+  readonly violation?: RegExp;
+}
+
+export const MUTANTS: readonly ActorMutant[] = [
   {
     name: 'save to the metadata without fencing',
     seeds: every(10, 9),
@@ -40,6 +53,49 @@ export const MUTANTS: readonly (Mutant & { readonly seeds: readonly number[] })[
         for (const restore of restores) restore();
       };
     },
+  },
+  {
+    name: 'keep the changes of a failed call',
+    seeds: every(5, 5),
+    install: () => replace(ActorState.prototype, 'begin', { value: () => undefined }),
+  },
+  {
+    name: 'ignore the version of their state',
+    seeds: every(5, 5),
+    install: () => replace(Activation.prototype, 'migrate', { value: (state: unknown) => state }),
+  },
+  {
+    name: 'stay at a worker that lacks their code',
+    seeds: every(5, 5),
+    violation: /waiting for the owner|newer code/,
+    install: () => replace(ShardMembership.prototype, 'require', { value: () => false }),
+  },
+  {
+    name: 'move without waiting for their streams',
+    seeds: every(5, 5),
+    violation: /was deactivated: it has moved/,
+    install: () => replace(Shard.prototype, 'countStream', { value: () => undefined }),
+  },
+  {
+    name: 'hold a slot for each waiting call',
+    seeds: every(1, 1),
+    simulate: simulateLiveness,
+    violation: /alongside a backlog/,
+    install: () => replace(ServerCall.prototype, 'setWaiting', { value: () => undefined }),
+  },
+  {
+    name: 'stay in a deadlock',
+    seeds: every(1, 1),
+    simulate: simulateLiveness,
+    violation: /deadlocks ended/,
+    install: () => replace(DeadlockDetector.prototype, 'arm', { value: () => undefined }),
+  },
+  {
+    name: 'wait for their lost lease to expire',
+    seeds: every(1, 1),
+    simulate: simulateLiveness,
+    violation: /after an outage/,
+    install: () => replace(ShardMembership.prototype, 'staleRecords', { value: () => [] }),
   },
 ];
 

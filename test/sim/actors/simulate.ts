@@ -1,18 +1,21 @@
 import { Prng, RpcError } from '../../../src/base/index.js';
+import { ABSENCE_MS_MAX } from '../../../src/client/calls/lost-workers.js';
 import type { ClusterClient } from '../../../src/client/index.js';
 import type { Worker } from '../../../src/worker/index.js';
 import { usePlainSignals } from '../whole/plain-signals.js';
 import { ActorCluster } from './actor-cluster.js';
 import { checkHistory, type JournalOperation } from './history.js';
-import { Database, Journal, journals, LEASE_MS } from './journal.js';
+import { Database, Journal, journals, LEASE_MS, NextJournal, type Tail } from './journal.js';
 
 /**
- * * Simulates actors for one seed, and throws when a guarantee is violated. The seed also chooses the store and one of:
+ * Simulates actors for one seed, and throws when a guarantee is violated. The seed also chooses the store and one of:
  *
- * - `deploys`: workers only join and drain, and no call may fail.
+ * - `deploys`: workers only join and drain, and no call or stream may fail.
  * - `faults`: kills, pauses and partitions of workers and directors, with clocks that differ by up to 4 %. Every key is
  * linearizable.
  * - `clocks`: as `faults`, and workers' clocks almost stop. Reads may be stale, so only the changes are linearizable.
+ *
+ * In all of them, some calls fail after a change in place, and new workers have another method and state version.
  */
 export async function simulateActors(seed: number): Promise<Readonly<Record<string, number>>> {
   const restore = usePlainSignals();
@@ -35,6 +38,9 @@ class Run {
   private readonly ill = new Set<object>();
   private readonly counts = { acknowledged: 0, unknown: 0, rejected: 0, reads: 0, followed: 0, faults: 0 };
   private lastId = 0;
+  /** Whether callers use the method that new workers add. */
+  private isUpgraded = false;
+  private hasCanary = false;
   private isOver = false;
 
   constructor(seed: number) {
@@ -47,7 +53,7 @@ class Run {
   async run(): Promise<Readonly<Record<string, number>>> {
     const { cluster, database, clients } = this;
     await cluster.begin(3, [journals(() => cluster.process(cluster.operator))]);
-    for (const id of ['w1', 'w2', 'w3']) this.addWorker(id);
+    for (const id of ['w1', 'w2', 'w3']) this.addWorker(id, 1);
     clients.push(cluster.client('c1'), cluster.client('c2'), cluster.client('c3'));
     await cluster.pass(1_000);
     for (const node of cluster.nodes) this.drift(node);
@@ -66,24 +72,32 @@ class Run {
       const final = await cluster.run(Journal.at(cluster.operator, key).all());
       checkHistory(key, operations, final);
       if (key !== KEYS[0]) continue;
-      await cluster.clock.runUntil(() => followed.length >= final.length, 30_000);
+      // The guard against poison calls holds back a stream that has lost two workers, and then ends it.
+      await cluster.clock.runUntil(() => followed.length >= final.length, ABSENCE_MS_MAX + 30_000);
       if (followed.join() !== final.join())
         throw new Error(`a stream of ${key} has ${followed}, but the state is ${final}`);
     }
     return { ...this.counts, followed: followed.length, fenced: database?.rejected ?? 0 };
   }
 
-  private addWorker(id: string): void {
+  private addWorker(id: string, version = 2): void {
     const process = () => this.cluster.process(worker);
     const director = 1 + this.random.int(3);
     const worker: Worker = this.cluster.worker(
       id,
-      [journals(process, this.database?.storeFor(process))],
+      [journals(process, this.database?.storeFor(process), version)],
       undefined,
       director,
     );
     this.drift(worker);
     this.workers.add(worker);
+    if (version === 1 || this.hasCanary) return;
+    this.hasCanary = true;
+    // Without any new worker, calls that need one are right to fail.
+    if (this.kind === 'deploys') this.ill.add(worker);
+    this.cluster.clock.setTimer(500, () => {
+      this.isUpgraded = true;
+    });
   }
 
   private drift(node: object): void {
@@ -95,16 +109,14 @@ class Run {
     while (!this.isOver) {
       const key = KEYS[random.int(KEYS.length)] as string;
       const id = random.chance(0.5) || this.kind === 'clocks' ? ++this.lastId : 0;
-      const journal = Journal.at(client, key);
       const options = { timeoutMs: this.kind === 'deploys' ? 10_000 : 200 + random.int(1_500) };
-      const workMs = random.chance(0.1) ? random.int(300) : 0;
       const invokedAt = cluster.clock.nowMs();
       const record = (output: JournalOperation['output']) =>
         this.histories
           .get(key)
           ?.push({ client: index, input: id, output, invokedAt, returnedAt: cluster.clock.nowMs() });
       try {
-        record(await (id === 0 ? journal.tail(undefined, options) : journal.append({ id, workMs }, options)));
+        record(await this.operate(NextJournal.at(client, key), id, options));
         counts[id === 0 ? 'reads' : 'acknowledged'] += 1;
       } catch (error) {
         if (this.kind === 'deploys' || !(error instanceof RpcError) || error.reason === 'HANDLER_FAILED') throw error;
@@ -113,6 +125,28 @@ class Run {
       }
       await cluster.sleep(random.int(150));
     }
+  }
+
+  /** Appends `id`, or reads for 0. */
+  private async operate(
+    journal: ReturnType<typeof NextJournal.at>,
+    id: number,
+    options: { timeoutMs: number },
+  ): Promise<Tail | undefined> {
+    const { random } = this;
+    const workMs = random.chance(0.1) ? random.int(300) : 0;
+    if (id === 0) {
+      if (random.chance(0.1)) {
+        await journal.spoil(random.int(30), options).catch((error: RpcError) => {
+          if (error.code !== 'ABORTED') throw error;
+        });
+      }
+      return await journal[this.isUpgraded && random.chance(0.05) ? 'end' : 'tail'](undefined, options);
+    }
+    if (random.chance(0.9)) return await journal.append({ id, workMs }, options);
+    let result: Tail | undefined;
+    for await (const tail of journal.dictate({ id, workMs: random.int(600) }, options)) result = tail;
+    return result;
   }
 
   /** Follows the first key. Only a long outage ends the stream. */

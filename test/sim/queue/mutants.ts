@@ -1,9 +1,12 @@
-import type { RpcError } from '../../../src/base/index.js';
+import { Rotation, type RpcError } from '../../../src/base/index.js';
+import { KeyShares } from '../../../src/client/calls/placements/queued/key-shares.js';
 import { QueueEntry } from '../../../src/client/calls/placements/queued/subqueue.js';
 import { CallRetries } from '../../../src/client/calls/retries.js';
 import type { RemoteWorker } from '../../../src/client/workers/remote-worker.js';
 import type { SlotRequest } from '../../../src/rpc/index.js';
 import { ConnectionCalls, type ServerCall } from '../../../src/rpc/server/connection-calls.js';
+import { MethodCapacity } from '../../../src/rpc/server/method-slots.js';
+import type { ServedMethod } from '../../../src/rpc/server/method-table.js';
 import { SlotDemands } from '../../../src/rpc/server/slot-demands.js';
 import { SlotGrants } from '../../../src/rpc/server/slot-grants.js';
 
@@ -73,6 +76,34 @@ export const QUEUE_MUTANTS: readonly QueueMutant[] = [
         if (error.reason === 'CONNECTION_LOST' || error.reason === 'CLOSED') queued.wait(true, [worker]);
         else proceed();
       }),
+  },
+];
+
+export const TENANT_MUTANTS: readonly QueueMutant[] = [
+  {
+    name: 'serves a key until it has no more calls',
+    breaks: 'keys alternate',
+    install: () => around(Rotation, 'markServed', () => undefined),
+  },
+  {
+    name: 'alternates between keys only within each client',
+    breaks: 'keys alternate',
+    install: () =>
+      around(SlotGrants, 'onRequest', (grants, proceed, _client: unknown, request: SlotRequest) => {
+        const { find } = grants as unknown as { find(method: string): ServedMethod };
+        if (find(request.method).definition.concurrencyPerKey === undefined) request.keys = undefined;
+        proceed();
+      }),
+  },
+  {
+    name: 'limits a key only in clients',
+    breaks: 'key limits hold',
+    install: () => around(MethodCapacity, 'allowsKey', () => true),
+  },
+  {
+    name: 'limits a key only in workers',
+    breaks: 'key limits hold',
+    install: () => around(KeyShares, 'countRunning', () => undefined),
   },
 ];
 

@@ -31,8 +31,8 @@ export interface Job {
 }
 
 /** The service of the pool. None of its limited methods is idempotent. */
-export function jobsService(concurrency: number | undefined) {
-  const options = concurrency === undefined ? {} : { concurrency };
+export function jobsService(concurrency: number | undefined, concurrencyPerKey?: number) {
+  const options = { ...(concurrency && { concurrency }), ...(concurrencyPerKey && { concurrencyPerKey }) };
   return defineService('jobs', {
     unary: unary<number, number>(options),
     serverStream: serverStream<number, number>(options),
@@ -55,6 +55,8 @@ export class Pool {
   directors: Director[] = [];
   /** The definition that clients use. */
   service = jobsService(1);
+  /** The `concurrencyPerKey` of the workers that are added. */
+  perKey: number | undefined;
   private nodes = 0;
 
   private constructor(seed: string, options: Options) {
@@ -86,7 +88,7 @@ export class Pool {
       running.set(job.kind, running.get(job.kind)! - 1);
       return jobId;
     };
-    const implementation = implement(jobsService(concurrency), {
+    const implementation = implement(jobsService(concurrency, this.perKey), {
       unary: run,
       async *serverStream(jobId, context) {
         yield await run(jobId, context);

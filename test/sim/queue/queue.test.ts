@@ -165,7 +165,7 @@ describe('the queue', () => {
   it('keeps a slot reserved while the event loop of its worker is blocked', async () => {
     const pool = await Pool.start('blocked');
     const [worker] = await pool.workers(1, 1);
-    const [first, second] = [await pool.client(), await pool.client()];
+    const [first, second] = [await pool.client('web'), await pool.client('web')];
     pool.submitMany(2, first, 500);
     await pool.cluster.clock.advance(100);
     pool.submit(second, 500);

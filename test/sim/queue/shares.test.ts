@@ -96,7 +96,7 @@ describe('the slots of a pool', () => {
       await pool.cluster.clock.advance(100);
     }
     await pool.finish();
-    expect(inStartOrder(pool.jobs)).to.deep.equal([0, 1, 3, 6, 2, 4, 7, 5, 8]);
+    expect(inStartOrder(pool.jobs)).to.deep.equal([0, 3, 6, 1, 4, 7, 2, 5, 8]);
   });
 
   it('go to the oldest call among many clients that share a certificate', async () => {

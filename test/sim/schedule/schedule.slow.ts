@@ -1,23 +1,7 @@
 import { expect } from 'chai';
-import { type ScheduleOptions, schedule } from '../../../src/schedule/index.js';
+import { type JobContext, schedule } from '../../../src/schedule/index.js';
 import { SCHEDULE_PERMISSIONS } from '../../../src/schedule/state.js';
-import { scheduledCluster } from './scheduled-cluster.js';
-
-/** A cluster whose job takes `runMs`, and the runs as "occurrence/attempt". */
-async function withJob(options: ScheduleOptions, runMs = 0, rights = SCHEDULE_PERMISSIONS) {
-  const sim = await scheduledCluster('schedule', 1, rights);
-  const runs: string[] = [];
-  const aborts: string[] = [];
-  const start = (own = options) =>
-    sim.start((sleep) =>
-      schedule('job', own, async ({ scheduledAt, attempt, signal }) => {
-        runs.push(`${sim.secondOf(scheduledAt)}/${attempt}`);
-        signal.addEventListener('abort', () => aborts.push(signal.reason.reason));
-        await sleep(runMs, signal);
-      }),
-    );
-  return { ...sim, runs, aborts, start, plain: sim.start };
-}
+import { withJob } from './scheduled-cluster.js';
 
 describe('a scheduled job', () => {
   it('runs each occurrence once, however many workers have it', async () => {
@@ -36,7 +20,7 @@ describe('a scheduled job', () => {
     ['skip', ['20/1', '100/1'], ['20/1', '80/1']],
   ] as const) {
     it(`follows missed: '${missed}' after a time without workers`, async () => {
-      const { start, kill, until, runs } = await withJob({ every: '20s', missed });
+      const { start, kill, until, runs, skipped } = await withJob({ every: '20s', missed });
       const first = start();
       await until(25);
       kill(first);
@@ -44,6 +28,7 @@ describe('a scheduled job', () => {
       start();
       await until(105);
       expect(runs).to.deep.equal(afterOutage);
+      expect(runs.length + skipped('missed')).to.equal(5);
     });
 
     it(`follows missed: '${missed}' when runs outlast the interval`, async () => {
@@ -60,14 +45,14 @@ describe('a scheduled job', () => {
     ['retry', ['100/1', '100/2', '100/3']],
   ] as const) {
     it(`follows interrupted: '${interrupted}' when it crashes every worker`, async () => {
-      const { start, kill, until, runs, status } = await withJob({ every: '100s', interrupted }, 50_000);
+      const { start, kill, until, runs, status, skipped } = await withJob({ every: '100s', interrupted }, 50_000);
       const workers = [start(), start(), start(), start()];
       for (const second of [101, 120, 140, 160]) {
         await until(second);
         const { lastRun } = await status();
         if (lastRun?.outcome === 'running') kill(workers.find(({ id }) => id === lastRun.worker) as object);
       }
-      expect(runs).to.deep.equal(expected);
+      expect([runs, skipped('interrupted')]).to.deep.equal([expected, 1]);
       const { lastRun, lastError } = await status();
       expect(lastRun?.outcome).to.equal('interrupted');
       expect(lastError?.message).to.equal(`worker ${lastRun?.worker} lost its claim`);
@@ -97,6 +82,30 @@ describe('a scheduled job', () => {
     const { lastRun, lastError } = await status();
     expect([aborts, lastRun?.outcome]).to.deep.equal([['DEADLINE'], 'failed']);
     expect(lastError?.message).to.contain('more than 2000 ms');
+  });
+
+  it('abandons a run that ignores its timeout, and fences it out', async () => {
+    const { cluster, operator, plain, until, status } = await withJob({ every: '10s' });
+    const runs: JobContext[] = [];
+    plain(() =>
+      schedule('job', { every: '10s', timeoutMs: '2s' }, (run) => runs.push(run) > 1 || new Promise(() => {})),
+    );
+    await until(18);
+    const { lastRun, lastError } = await status();
+    expect([lastRun?.outcome, lastError?.message]).to.deep.equal(['failed', 'the run took more than 2000 ms']);
+    expect(await cluster.run(operator.metadata.get(runs[0]!.key))).to.equal(undefined);
+    await until(35);
+    expect(runs).to.have.length(3);
+  });
+
+  it('counts an occurrence once when a drain interrupts it', async () => {
+    const { cluster, start, until, skipped } = await withJob({ every: '10s' }, 60_000);
+    const worker = start();
+    await until(11);
+    start();
+    await cluster.run(worker.drain({ timeoutMs: 2_000 }));
+    await until(19);
+    expect(skipped('interrupted')).to.equal(1);
   });
 
   it('finishes during a drain', async () => {
@@ -141,6 +150,8 @@ describe('a scheduled job', () => {
     ['repeats 02:30', '2026-10-24T23:50Z', '30 2 * * *', ['00:30']],
     ['skips 02:30, with a list', '2026-03-28T23:50Z', '30 2,4 * * *', ['01:00', '02:30']],
     ['skips an hour', '2026-03-28T23:50Z', '0 * * * *', ['00:00', '01:00', '02:00']],
+    ['skips 02:00, with a step', '2026-03-28T23:50Z', '0 */2 * * *', ['02:00']],
+    ['repeats 02:00, with a step', '2026-10-24T23:50Z', '0 */2 * * *', ['00:00', '01:00']],
     ['repeats an hour', '2026-10-24T23:50Z', '0 * * * *', ['00:00', '01:00', '02:00']],
   ] as const) {
     it(`runs "${cron}" as cron does when daylight saving time ${change}`, async () => {

@@ -1,7 +1,8 @@
 import type { Director } from '../../../src/director/index.js';
 import type { Implementation } from '../../../src/rpc/index.js';
-import { listSchedules, type ScheduleStatus } from '../../../src/schedule/index.js';
+import { listSchedules, type ScheduleOptions, type ScheduleStatus, schedule } from '../../../src/schedule/index.js';
 import { SCHEDULE_PERMISSIONS } from '../../../src/schedule/state.js';
+import type { Worker } from '../../../src/worker/index.js';
 import { SimulatedCluster } from '../cluster/simulated-cluster.js';
 
 /** A simulated cluster whose workers may schedule jobs. */
@@ -11,7 +12,7 @@ export async function scheduledCluster(seed: string, directorCount = 1, rights =
   const operator = cluster.client('operator');
   const grant = (granted: readonly string[]) => cluster.run(operator.admin.setAccess('worker:*', granted));
   await grant(rights);
-  let count = 0;
+  const workers: Worker[] = [];
   return {
     cluster,
     directors,
@@ -24,9 +25,15 @@ export async function scheduledCluster(seed: string, directorCount = 1, rights =
           cluster.process(worker).setTimer(ms, resolve);
           signal?.addEventListener('abort', () => reject(signal.reason));
         });
-      const worker = cluster.worker(`w${++count}`, [job(sleep)]);
+      const worker = cluster.worker(`w${workers.length + 1}`, [job(sleep)]);
+      workers.push(worker);
       return worker;
     },
+    /** The occurrences that all workers together have counted as skipped. */
+    skipped: (reason: 'missed' | 'interrupted') =>
+      workers
+        .flatMap((worker) => worker.metrics().find(({ name }) => name === 'schedule_skipped_total')?.samples ?? [])
+        .reduce((sum, { labels, value }) => sum + (labels?.reason === reason ? value : 0), 0),
     kill(node: object) {
       cluster.kill(node);
       cluster.process(node).kill();
@@ -36,4 +43,20 @@ export async function scheduledCluster(seed: string, directorCount = 1, rights =
     secondOf: (date: Date | number) => (Number(date) - Date.UTC(2026, 0, 1)) / 1_000,
     until: (second: number) => cluster.clock.advance(second * 1_000 - (cluster.clock.wallMs() - Date.UTC(2026, 0, 1))),
   };
+}
+
+/** A cluster whose job takes `runMs`, and the runs as "occurrence/attempt". */
+export async function withJob(options: ScheduleOptions, runMs = 0, rights = SCHEDULE_PERMISSIONS) {
+  const sim = await scheduledCluster('schedule', 1, rights);
+  const runs: string[] = [];
+  const aborts: string[] = [];
+  const start = (own = options) =>
+    sim.start((sleep) =>
+      schedule('job', own, async ({ scheduledAt, attempt, signal }) => {
+        runs.push(`${Math.floor(sim.secondOf(scheduledAt))}/${attempt}`);
+        signal.addEventListener('abort', () => aborts.push(signal.reason.reason));
+        await sleep(runMs, signal);
+      }),
+    );
+  return { ...sim, runs, aborts, start, plain: sim.start };
 }

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { schedule } from '../../../src/schedule/index.js';
+import { pauseSchedule, resumeSchedule, schedule } from '../../../src/schedule/index.js';
 import { rejects } from '../../support/rejects.js';
 import { readProjectFile } from '../../unit/project/project-root.js';
 import { scheduledCluster } from './scheduled-cluster.js';
@@ -19,11 +19,39 @@ describe('the stored state of a job', () => {
     expect(runs).to.deep.equal([30]);
   });
 
-  it('is left alone in a later format', async () => {
-    const { cluster, operator, start, status, until } = await scheduledCluster('stored');
-    await cluster.run(operator.metadata.put(KEY, { json: { format: 2 } }));
+  it('is read in format 2, with its pause, its requested run and its earlier timetable', async () => {
+    const { cluster, operator, start, until, secondOf } = await scheduledCluster('stored');
+    await until(50);
+    await cluster.run(operator.metadata.put(KEY, readProjectFile('test/compat/formats/schedule-state-2.json')));
+    const runs: number[] = [];
+    start(() =>
+      schedule('job', { every: '25s', missed: 'all' }, ({ scheduledAt }) =>
+        runs.push(Math.floor(secondOf(scheduledAt))),
+      ),
+    );
+    await until(55);
+    expect(runs).to.deep.equal([40]);
+    await cluster.run(resumeSchedule(operator.metadata, 'job'));
+    await until(60);
+    expect(runs).to.deep.equal([40, 20, 30, 50]);
+  });
+
+  it('has format 2 only while a worker of 0.3.0 would misread it', async () => {
+    const { cluster, operator, start, until } = await scheduledCluster('stored');
+    const stored = async () => (await cluster.run(operator.metadata.get(KEY)))?.json();
     start(() => schedule('job', { every: '1s' }, () => {}));
     await until(5);
-    await rejects(status(), /has format 2, but this version reads format 1/);
+    await cluster.run(pauseSchedule(operator.metadata, 'job'));
+    expect(await stored()).to.include({ format: 2 });
+    await cluster.run(resumeSchedule(operator.metadata, 'job'));
+    expect(await stored()).to.include({ format: 1 });
+  });
+
+  it('is left alone in a later format', async () => {
+    const { cluster, operator, start, status, until } = await scheduledCluster('stored');
+    await cluster.run(operator.metadata.put(KEY, { json: { format: 3 } }));
+    start(() => schedule('job', { every: '1s' }, () => {}));
+    await until(5);
+    await rejects(status(), /has format 3, but this version reads format 2/);
   });
 });

@@ -22,6 +22,25 @@ const rule = fc.record({
 const holder = fc.record({ role: fc.constantFrom('client' as const, 'worker' as const), id });
 
 describe('access: rules', () => {
+  it('cover locks and elections by their names, and by their encoded keys', () => {
+    const names = ['jobs', 'jobs/1', 'jobs/1/a', 'jobs/10', 'jobs2', 'jobs%2F1', 'tea:é 1'];
+    const covered = {
+      'jobs/*': ['jobs', 'jobs/1', 'jobs/1/a', 'jobs/10'],
+      'jobs/1/*': ['jobs/1', 'jobs/1/a'],
+      'jobs%2F1/*': ['jobs/1'],
+      'tea:é*': ['tea:é 1'],
+      '\ud800*': [],
+    };
+    for (const head of ['write:flotilla/locks/', 'watch:flotilla/elections/']) {
+      for (const [pattern, expected] of Object.entries(covered)) {
+        const rules = new AccessRules([{ who: 'worker:*', rights: [head + pattern, 'write:jobs/*'] }]);
+        const may = (permission: string) => rules.may({ role: 'worker', id: 'w' }, permission);
+        expect(names.filter((name) => may(`${head}${encodeURIComponent(name)}/*`))).to.deep.equal(expected);
+        expect(may('write:jobs%2F1')).to.equal(false);
+      }
+    }
+  });
+
   it('reject a likely typo, and suggest the correction', () => {
     const meant = {
       'Read:a': '"read:a"',

@@ -19,7 +19,7 @@ function commandsOf(parent: Command, prefix = ''): [name: string, command: Comma
 /** Commander's output for a command line that it rejects. */
 async function refusal(...args: string[]): Promise<CommanderError> {
   try {
-    await createProgram(unused).parseAsync(args, { from: 'user' });
+    await (await createProgram(unused, args[0])).parseAsync(args, { from: 'user' });
   } catch (error) {
     if (error instanceof CommanderError) return error;
     throw error;
@@ -30,15 +30,24 @@ async function refusal(...args: string[]): Promise<CommanderError> {
 /** The failure of a command that commander accepts. */
 async function failure(...args: string[]): Promise<Error> {
   try {
-    await createProgram(unused).parseAsync(args, { from: 'user' });
+    await (await createProgram(unused, args[0])).parseAsync(args, { from: 'user' });
   } catch (error) {
     return error as Error;
   }
   throw new Error(`accepted: ${args.join(' ')}`);
 }
 
+const whole = await createProgram(unused);
+
 describe('the command line', () => {
-  const commands = commandsOf(createProgram(unused));
+  const commands = commandsOf(whole);
+
+  it('loads only the command that is named', async () => {
+    for (const command of whole.commands) {
+      const { commands: loaded } = await createProgram(unused, command.name());
+      expect(loaded.map((each) => each.name())).to.deep.equal([command.name()]);
+    }
+  });
 
   it('has exactly the expected commands', () => {
     expect(commands.map(([name]) => name)).to.deep.equal([
@@ -54,7 +63,20 @@ describe('the command line', () => {
       'status',
       'doctor',
       'members',
-      'schedules',
+      'actors',
+      'schedules list',
+      'schedules run',
+      'schedules pause',
+      'schedules resume',
+      'schedules remove',
+      'jobs list',
+      'jobs show',
+      'jobs retry',
+      'jobs cancel',
+      'jobs remove',
+      'jobs pause',
+      'jobs resume',
+      'jobs configure',
       'top',
       'member add',
       'member promote',
@@ -78,6 +100,7 @@ describe('the command line', () => {
       'access set',
       'access grant',
       'access test',
+      'access needs',
       'access limit',
       'tune',
       'wal inspect',
@@ -109,7 +132,7 @@ describe('the command line', () => {
     for (const [name, command] of commands) {
       const flags = command.options.map((option) => option.long);
       const asks =
-        /^(?:certs deny|certs denied|gateway|call|status|doctor|members|schedules|top|loadtest|backup|tune|(?:member|kv|keys|access) \w+)$/.test(
+        /^(?:certs deny|certs denied|gateway|call|status|doctor|members|actors|top|loadtest|backup|tune|(?:schedules|jobs|member|kv|keys|access) \w+)$/.test(
           name,
         );
       expect(flags.includes('--connect'), name).to.equal(asks);

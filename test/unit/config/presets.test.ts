@@ -9,7 +9,7 @@ import {
   schedulerSettings,
   serverLimits,
 } from '../../../src/config/index.js';
-import { parseOptions } from '../../../src/config/parse-options.js';
+import { parseOptions, parseWorkerOptions } from '../../../src/config/parse-options.js';
 
 const MiB = 2 ** 20;
 /** Those for lanes and for calls of the cluster. */
@@ -123,6 +123,17 @@ describe('settings derived for the components of a node', () => {
     });
     expect(classTimeoutsMs(settings)).to.deep.equal({ control: 70, data: 500, bulk: 500 });
     expect(serverLimits(settings).classCallsMax).to.deep.equal({ bulk: 4 });
+  });
+
+  it("leave room for a gateway's subscribers in every preset, unless a limit is lowered", () => {
+    for (const name of [undefined, ...PRESET_NAMES]) {
+      const settings = parseWorkerOptions(mergeOptions(name, undefined));
+      expect(serverLimits(settings)).to.include({ serverStreamsMax: 24_000 });
+      expect(serverLimits(settings).classStreamsMax.data).to.equal(undefined);
+      for (const { streamsMax } of Object.values(endpointSettings(settings))) expect(streamsMax).to.be.above(13_000);
+    }
+    expect(serverLimits(parseOptions({ rpc: { concurrentCallsMax: 4 } })).serverStreamsMax).to.equal(undefined);
+    expect(parseWorkerOptions({ transport: { streamsMax: 8 } }).transport.streamsMax).to.equal(8);
   });
 
   it('give a server its limits', () => {

@@ -3,6 +3,7 @@ import {
   checkExits,
   checkFailover,
   checkIndex,
+  checkJobs,
   checkLoad,
   checkRestart,
   checkShares,
@@ -113,5 +114,10 @@ describe('the demo', () => {
         ]),
       ),
     ).to.equal('not every node exited with code 0: w1 with SIGKILL, w2 with code 1');
+  });
+
+  it('rejects a job that did not run on a restarted worker', () => {
+    expect(checkJobs([7, 8, 7], [7, 8])).to.equal(undefined);
+    expect(checkJobs([7, 5, 7], [7, 8])).to.equal('1 of 3 jobs did not run on a restarted worker');
   });
 });

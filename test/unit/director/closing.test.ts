@@ -88,6 +88,7 @@ class World {
       resumption: new ResumptionState(),
       machine: new KvMachine(crc32),
       leaseMs: lease.ttlMs,
+      jobBytesMax: 2 ** 20,
       queuedCallsMax: 100_000,
       ticketRotationMs: 0,
       heartbeatMs: 500,

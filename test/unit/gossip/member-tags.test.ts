@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { type FlotillaError, Worker, type WorkerOptions } from '../../../src/index.js';
 
 async function refusal(tags: Readonly<Record<string, string>>): Promise<string> {
-  const options = { join: '127.0.0.1:1', tls: {}, tags, services: [] } as unknown as WorkerOptions;
+  const options = { join: '127.0.0.1:1', tls: { ca: '' }, tags, services: [] } as unknown as WorkerOptions;
   return await Worker.start(options).then(
     () => 'started',
     (error: FlotillaError) => `${error.code}: ${error.message}`,

@@ -2,7 +2,8 @@ import { expect } from 'chai';
 import { createProgram } from '../../../src/cli/program.js';
 import { readProjectFile } from './project-root.js';
 
-type Command = ReturnType<typeof createProgram>;
+const program = await createProgram(async () => undefined);
+type Command = typeof program;
 
 /** The commands that can be run, by their full name, such as `kv get`. */
 function leavesOf(parent: Command, prefix = ''): [string, Command][] {
@@ -17,7 +18,7 @@ const flagsOf = (command: Command | undefined): unknown[] => command?.options.ma
 
 describe('the command line page', () => {
   const page = readProjectFile('book/src/reference/cli.md');
-  const commands = new Map(leavesOf(createProgram(async () => undefined)));
+  const commands = new Map(leavesOf(program));
   const rows = [...page.matchAll(/^\| `([a-z]+(?: [a-z]+)?)[^`]*` \| (.*) \|$/gm)];
 
   it('has one row for every command', () => {

@@ -11,9 +11,9 @@ const FILES = {
   worker: ['examples/systemd/flotilla-worker.service', 'examples/kubernetes/workers.yaml'],
 };
 
-describe('the examples of deployments', () => {
-  const program = createProgram(async () => undefined);
+const program = await createProgram(async () => undefined);
 
+describe('the examples of deployments', () => {
   for (const [name, paths] of Object.entries(FILES)) {
     it(`give ${name}s only flags that exist, and all that are needed`, () => {
       const command = program.commands.find((each) => each.name() === name);

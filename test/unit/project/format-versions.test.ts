@@ -1,5 +1,7 @@
 import { expect } from 'chai';
+import { JOBS_FORMAT } from '../../../src/jobs/broker/record.js';
 import { COMMAND_LEVEL } from '../../../src/metadata/index.js';
+import { SCHEDULE_FORMAT } from '../../../src/schedule/state.js';
 import { SEGMENT_VERSION } from '../../../src/storage/wal/segment-header.js';
 import { readProjectFile } from './project-root.js';
 
@@ -21,6 +23,11 @@ describe('the storage page', () => {
       ['`node.json`', constant('src/director/open-storage.ts', 'RECORD_VERSION')],
       ['`node.json`', constant('src/director/open-storage.ts', 'RECORD_VERSION_WITH_JOURNAL')],
       ['`resumption.json`', constant('src/director/keys/resumption-state.ts', 'VERSION')],
+      ['actor state', constant('src/actors/store.ts', 'UNVERSIONED')],
+      ['actor state', constant('src/actors/store.ts', 'VERSIONED')],
+      ['jobs', String(JOBS_FORMAT)],
+      ['schedule state', '1'],
+      ['schedule state', String(SCHEDULE_FORMAT)],
       ['command level', '1'],
       ['command level', '2 to 4'],
       ['command level', String(COMMAND_LEVEL)],

@@ -12,6 +12,7 @@ const ROWS: Readonly<Record<string, { readonly hex: string; readonly parts: numb
   binary: { hex: 'c400', parts: 0 },
   'marked set, map or string, besides its values, which count twice': { hex: 'd4730091c0', parts: 2 },
   'marked object, besides its keys and values': { hex: 'd46f0092a0c0', parts: 2 },
+  'marked binary': { hex: 'd41600c400', parts: 0 },
   'marked integer': { hex: 'd46e00d30000000000000001', parts: 0 },
 };
 

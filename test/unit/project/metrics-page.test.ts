@@ -46,7 +46,7 @@ describe('the book', () => {
     const all = [...directorMetrics(STATUS), ...workMetrics([WORK]), ...countersOf(STATUS.counters, 'raft_network_')];
     const metrics = new Set(all.map(({ name }) => `flotilla_${name}`));
     const chapters = ['guide/storage.md', 'guide/failures.md', 'concepts/consistency.md'];
-    const [, raft = ''] = /^### Raft metrics$(.*?)^## /ms.exec(readProjectFile('book/src/guide/monitoring.md')) ?? [];
+    const [, raft = ''] = /^### Raft metrics$(.*)/ms.exec(readProjectFile('book/src/guide/monitoring.md')) ?? [];
     const pages = [raft, ...chapters.map((path) => readProjectFile(`book/src/${path}`))];
     const named = pages.flatMap((page) => [...page.matchAll(/`(flotilla_[a-z_]+)`/g)].map((match) => match[1] ?? ''));
     expect(named).to.include('flotilla_raft_has_leader');

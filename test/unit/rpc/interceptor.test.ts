@@ -80,11 +80,14 @@ describe('interceptors', () => {
   it('of a server do not see the calls of the cluster itself', () => {
     const own = implement(defineService('flotilla.test', { ping: unary() }), { ping: () => 'pong' });
     const refuse: ServerInterceptor = () => () => 'refused';
-    const table = new MethodTable({
-      services: [own, implement(defineService('a', { b: unary() }), { b: () => 1 })],
-      interceptors: [refuse],
-      compression: { algorithm: 'gzip', aboveBytes: 1, streamsAboveBytes: 1 },
-    });
+    const table = new MethodTable(
+      {
+        services: [own, implement(defineService('a', { b: unary() }), { b: () => 1 })],
+        interceptors: [refuse],
+        compression: { algorithm: 'gzip', aboveBytes: 1, streamsAboveBytes: 1 },
+      },
+      undefined as never,
+    );
     const answer = (name: string) => table.find(name, 0)?.handler({}, undefined as never);
     expect([answer('flotilla.test.ping'), answer('a.b')]).to.deep.equal(['pong', 'refused']);
   });

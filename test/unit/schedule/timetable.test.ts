@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { FlotillaError } from '../../../src/base/index.js';
 import { type ScheduleOptions, schedule } from '../../../src/schedule/index.js';
+import { checkJob } from '../../../src/schedule/job.js';
 import { cronTimetable, intervalTimetable, latestOccurrence } from '../../../src/schedule/timetable.js';
 
 describe('a timetable', () => {
@@ -46,12 +47,40 @@ describe('schedule', () => {
     [{ cron: '0 25 * * *' }, 'hour'],
     [{ cron: '0 0 30 2 *' }, 'matches no date'],
     [{ cron: '2030-01-01T00:00:00' }, 'is not a cron expression'],
+    [{ cron: '0 12 * * ? *' }, 'Amazon EventBridge expression'],
+    [{ cron: '0  12 ?\t* MON *' }, 'Amazon EventBridge expression'],
+    [{ cron: '0 12 * * * 2027' }, 'Amazon EventBridge expression'],
+    [{ cron: 'cron(0 12 * * ? *)' }, 'Amazon EventBridge expression'],
+    [{ cron: 'rate(5 minutes)' }, 'use the option every'],
+    [{ cron: '@every 5m' }, 'use the option every'],
+    [{ cron: 'CRON_TZ=UTC 0 1 * * *' }, 'use the option timeZone'],
+    [{ cron: '0 0 12 * * ? *' }, 'year field of Quartz'],
+    [{ cron: '0 0/15 * * * ?' }, 'Quartz step'],
+    [{ cron: 'H/15 * * * *' }, 'Jenkins'],
+    [{ cron: '0~30 * * * *' }, 'OpenBSD'],
     [{ every: '1m', missed: 'once' }, 'one of latest, all, skip'],
   ] as const) {
     it(`rejects ${JSON.stringify(options)}`, () => {
       expect(() => schedule('job', options as ScheduleOptions, () => {})).to.throw(FlotillaError, message);
     });
   }
+
+  it('accepts the forms that mean the same in other dialects', () => {
+    for (const cron of [
+      '0 0 12 * * ?',
+      '0 0 12 ? * THU#2',
+      '0 12 ? * MON',
+      '0 12 * * ?',
+      '5-59/15 * * * *',
+      '@daily',
+    ]) {
+      expect(checkJob('job', { cron }, () => {}).warning, cron).to.equal(undefined);
+    }
+  });
+
+  it('warns of a weekday number that Quartz reads differently', () => {
+    expect(checkJob('job', { cron: '0 0 12 ? * 6L' }, () => {}).warning).to.contain('in Quartz it is Sunday');
+  });
 
   it('rejects a name that is not one segment of a key', () => {
     expect(() => schedule('a/b', { every: '1m' }, () => {})).to.throw(FlotillaError, 'a name has');

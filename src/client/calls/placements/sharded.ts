@@ -1,25 +1,20 @@
-import { backoffMs, type Clock, type NodeId, type RetryCost, RpcError } from '../../../base/index.js';
+import { backoffMs, type NodeId, type RetryCost, RpcError } from '../../../base/index.js';
 import {
-  type AnyMethod,
   type ClusterCallOptions,
-  copyInput,
-  isOwnerLost,
+  isMailboxFull,
   isRedirect,
   redirectTarget,
   redirectTimeout,
+  redirectWaitMs,
 } from '../../../rpc/index.js';
 import { noWorker } from '../../balancing/no-worker.js';
 import type { WorkerRoute } from '../../balancing/router.js';
 import type { RemoteWorker } from '../../workers/remote-worker.js';
 import type { CallEnvironment } from '../environment.js';
-import { CallPlacement, type OpenStream, type PlacedCall, type Placement } from '../placement.js';
+import { CallPlacement, type PlacedCall, type Placement } from '../placement.js';
 
 /** Sends each call to the worker that was last known to own its shard. See `src/rpc/sharding.ts`. */
-export function sharded(
-  env: CallEnvironment,
-  shardOf: (input: unknown) => number,
-  resume: AnyMethod['resume'],
-): Placement {
+export function sharded(env: CallEnvironment, shardOf: (input: unknown) => number): Placement {
   const owners = env.shardOwners.get(shardOf) ?? [];
   env.shardOwners.set(shardOf, owners);
   return {
@@ -27,10 +22,6 @@ export function sharded(
       const shard = shardOf(input);
       return options === undefined ? { shard } : Object.assign(options, { shard });
     },
-    serverStream: (input, options, open) =>
-      resume === undefined
-        ? open(input)
-        : resumableStream(env.clock, copyInput('serverStream', input), options, open, resume),
     pickFirst(_method, options: ShardedOptions | undefined) {
       const owner = env.workers.get(owners[options?.shard ?? 0]);
       return owner !== undefined && isReachable(owner) ? owner : undefined;
@@ -50,6 +41,10 @@ export function followsRedirect(call: PlacedCall, error: RpcError): boolean {
   return call.handOver(new ShardedPlacement(call, [])).onRejected(error);
 }
 
+function endOfSearch({ env, deadlineMs }: PlacedCall): number {
+  return Number.isFinite(deadlineMs) ? deadlineMs : env.clock.nowMs() + env.classTimeoutsMs.data;
+}
+
 interface ShardedOptions extends ClusterCallOptions {
   readonly shard?: number;
 }
@@ -63,16 +58,21 @@ class ShardedPlacement extends CallPlacement {
   /** The owners by shard. */
   private readonly owners: (NodeId | undefined)[];
   private readonly shard: number;
-  private readonly endMs: number;
+  /** When the search for the owner ends. */
+  private endMs: number;
+  override readonly waitsAtWorker = true;
   private misses = 0;
+  /** The owner that the last redirect named. */
+  private target: NodeId | undefined;
+  /** A draining worker that has rejected the call. Asking it again would risk a call in flight when it closes. */
+  private avoided: RemoteWorker | undefined;
 
   constructor(call: PlacedCall, owners: (NodeId | undefined)[]) {
     super(call);
-    const { env, deadlineMs } = call;
     const options: ShardedOptions | undefined = call.options;
     this.owners = owners;
     this.shard = options?.shard ?? 0;
-    this.endMs = Number.isFinite(deadlineMs) ? deadlineMs : env.clock.nowMs() + env.classTimeoutsMs.data;
+    this.endMs = endOfSearch(call);
   }
 
   acquire(route: WorkerRoute<RemoteWorker>): void {
@@ -90,29 +90,43 @@ class ShardedPlacement extends CallPlacement {
     else call.giveUp(error);
   }
 
-  onRejected(error: RpcError): boolean {
+  onRejected(failure: RpcError, worker?: RemoteWorker): boolean {
+    // During a deploy, a worker that has the method takes the shard over when it gets the call.
+    const isOutdated = failure.reason === 'METHOD_UNKNOWN' && this.call.route().workers.length > 0;
+    const error = isOutdated ? RpcError.of('ACTOR_MOVED', failure.message) : failure;
+    // A closing shard accepts nested calls at intervals.
+    const isNested = this.call.options?.context !== undefined;
+    if (worker?.isDraining === true && !isNested && error.reason !== 'OVERLOADED') this.avoided = worker;
     if (!isRedirect(error)) return false;
-    this.owners[this.shard] = redirectTarget(error);
+    const waitMs = redirectWaitMs(error);
+    if (waitMs !== undefined) this.endMs = Math.min(this.call.deadlineMs, endOfSearch(this.call) + waitMs);
+    this.target = redirectTarget(error);
+    this.owners[this.shard] = this.target;
     this.call.retryIfAllowed(error, false);
     return true;
   }
 
   /** Attempts that cannot have reached the handler are limited only by the deadline. */
-  costOf({ maybeExecuted, reason }: RpcError): RetryCost {
-    return maybeExecuted || reason === 'OVERLOADED' || reason === 'APPLICATION' ? 'token' : 'uncounted';
+  costOf(error: RpcError): RetryCost {
+    const { maybeExecuted, reason, code } = error;
+    // One busy actor must not use up the retry budget of all calls.
+    if (isMailboxFull(error) && !maybeExecuted) return 'free';
+    return maybeExecuted || code === 'RESOURCE_EXHAUSTED' || reason === 'APPLICATION' ? 'token' : 'uncounted';
   }
 
   override reacquire(error: RpcError): void {
     const { call } = this;
     const { clock, random } = call.env;
-    const owner = this.owner();
     this.misses += 1;
-    const hasReachableOwner = isRedirect(error) && this.misses <= 2 && owner !== undefined && isReachable(owner);
+    // A quiet stream may have been open at its last owner for any time.
+    if (error.maybeExecuted) this.endMs = endOfSearch(call);
+    const hasReachableOwner = isRedirect(error) && this.misses <= 2 && this.usableOwner() !== undefined;
     const pauseMs = hasReachableOwner
       ? 0
       : Math.max(error.retryAfterMs ?? 0, backoffMs(BACKOFF, this.misses, random.float()));
     // Leaves the last attempt time for its reply, so that the call's error names what it waited for.
-    if (clock.nowMs() + 2 * pauseMs >= this.endMs) call.giveUp(isRedirect(error) ? redirectTimeout(error) : error);
+    if (clock.nowMs() + 2 * pauseMs >= this.endMs)
+      call.giveUp(isRedirect(error) ? redirectTimeout(error, !Number.isFinite(call.deadlineMs)) : error);
     else if (hasReachableOwner) call.begin();
     else call.pause(pauseMs);
   }
@@ -124,48 +138,33 @@ class ShardedPlacement extends CallPlacement {
 
   private pick(route: WorkerRoute<RemoteWorker>): RemoteWorker | undefined {
     const { random, router } = this.call.env;
-    const owner = this.owner();
-    if (owner !== undefined && isReachable(owner)) return owner;
-    if (owner?.channel.state === 'idle') owner.channel.connect();
+    const owner = this.usableOwner();
+    if (owner !== undefined) return owner;
     const others = route.workers.filter(isReachable);
-    return others.length > 0 ? others[random.int(others.length)] : router.pick(route, undefined);
+    if (others.length > 0) return others[random.int(others.length)];
+    const mayOwn = (worker: RemoteWorker): boolean => worker.isDraining && !worker.isSilent;
+    return router.pick(route, undefined) ?? (this.misses === 0 ? route.workers.find(mayOwn) : undefined);
   }
 
-  private owner(): RemoteWorker | undefined {
-    return this.call.env.workers.get(this.owners[this.shard]);
+  /** A draining worker serves the shards that streams hold there, but gets a call only after a redirect to it. */
+  private usableOwner(): RemoteWorker | undefined {
+    const { env, method } = this.call;
+    const target = env.workers.get(this.target);
+    const isLingering = target?.isDraining === true && target !== this.avoided;
+    const owner = isLingering ? target : env.workers.get(this.owners[this.shard]);
+    if (owner === undefined || !owner.record.methods.some(({ name }) => name === method.name)) return undefined;
+    if (owner.channel.state === 'idle') owner.channel.connect();
+    return (isLingering ? isResponsive(owner) : isReachable(owner)) ? owner : undefined;
   }
-}
-
-/** Returns a stream that is opened again when its owner is lost. All its parts share the timeout in `options`. */
-function resumableStream(
-  clock: Clock,
-  first: unknown,
-  options: ClusterCallOptions,
-  open: OpenStream,
-  resume: NonNullable<AnyMethod['resume']>,
-): AsyncIterable<unknown> {
-  const endMs = options.timeoutMs ? clock.nowMs() + options.timeoutMs : undefined;
-  async function* read(): AsyncGenerator<unknown, void, undefined> {
-    const last: unknown[] = [];
-    for (;;) {
-      if (endMs !== undefined) Object.assign(options, { timeoutMs: Math.max(endMs - clock.nowMs(), Number.EPSILON) });
-      try {
-        for await (const message of open(last.length === 0 ? first : resume(first, last[0]))) {
-          last[0] = message;
-          yield message;
-        }
-        return;
-      } catch (error) {
-        if (!(error instanceof RpcError && isOwnerLost(error))) throw error;
-      }
-    }
-  }
-  return read();
 }
 
 /** An ejected worker counts as reachable, because no other worker can serve its shards. */
-function isReachable({ isSilent, isDraining, channel }: RemoteWorker): boolean {
-  return !isSilent && channel.state === 'ready' && !isDraining;
+function isReachable(worker: RemoteWorker): boolean {
+  return isResponsive(worker) && !worker.isDraining;
+}
+
+function isResponsive({ isSilent, channel }: RemoteWorker): boolean {
+  return !isSilent && channel.state === 'ready';
 }
 
 const BACKOFF = { baseMs: 2, maxMs: 200 };

@@ -173,12 +173,13 @@ export class ConnectionMaintenance {
   /**
    * Whether it is time to scan for streams that the peer has stopped. quiche is only certain to have the code of a
    * STOP_SENDING in the event-loop iteration in which it arrived; later it may have released the stream. A scan costs
-   * 0.2 us per stream, so a connection with many streams scans only every 10 ms. If no further packet triggers the scan
-   * by then, a timer does.
+   * 0.2 us per stream, so a connection with many streams scans only every 10 ms, or less often in proportion to
+   * their number. If no further packet triggers the scan by then, a timer does.
    */
   isStopScanDue(streamCount: number): boolean {
-    if (streamCount > STOP_SCAN_STREAMS && this.lastReceivedMs - this.stopScanMs < STOP_SCAN_MS) {
-      if (this.stopScanTimer === undefined && this.received !== this.stopScanReceived) this.scanLater();
+    const intervalMs = Math.max(STOP_SCAN_MS, streamCount * STOP_SCAN_MS_PER_STREAM);
+    if (streamCount > STOP_SCAN_STREAMS && this.lastReceivedMs - this.stopScanMs < intervalMs) {
+      if (this.stopScanTimer === undefined && this.received !== this.stopScanReceived) this.scanLater(intervalMs);
       return false;
     }
     this.stopScanMs = this.lastReceivedMs;
@@ -188,12 +189,12 @@ export class ConnectionMaintenance {
     return true;
   }
 
-  private scanLater(): void {
+  private scanLater(delayMs: number): void {
     const scan = (): void => {
       this.stopScanMs = Number.NEGATIVE_INFINITY;
       this.onStopScanDue();
     };
-    this.stopScanTimer = this.clock.setTimer(STOP_SCAN_MS, scan, { unref: true });
+    this.stopScanTimer = this.clock.setTimer(delayMs, scan, { unref: true });
   }
 
   /** Rate-limited, because quiche allocates an object with all its statistics. */
@@ -242,3 +243,4 @@ const AGE_GRACE = 1.1;
 const LOSSES_MS = 5_000;
 const STOP_SCAN_STREAMS = 32;
 const STOP_SCAN_MS = 10;
+const STOP_SCAN_MS_PER_STREAM = 0.1;

@@ -2,7 +2,7 @@ import type dgram from 'node:dgram';
 import { messageOf } from '../../../base/index.js';
 
 /**
- * Linux socket options that Node.js does not expose, set by calling `setsockopt` through the optional package `koffi`.
+ * Linux socket options that Node.js does not expose, set by calling `setsockopt` through `koffi`.
  * Each method returns false if the kernel rejects the value.
  */
 export class SocketOptions {
@@ -23,7 +23,7 @@ export class SocketOptions {
       loading ??= loadSetOption();
       return new SocketOptions(await loading, fd);
     } catch (error) {
-      return `the optional package koffi does not load: ${messageOf(error).split('\n')[0]}`;
+      return `koffi does not load: ${messageOf(error).split('\n')[0]}`;
     }
   }
 

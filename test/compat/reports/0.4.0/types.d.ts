@@ -1,5 +1,8 @@
+import type { Http2ServerRequest } from 'node:http2';
+import type { Http2ServerResponse } from 'node:http2';
 import { IncomingMessage } from 'node:http';
 import { KeyObject } from 'node:crypto';
+import type { ServerOptions as ServerOptions_3 } from 'node:http';
 import { ServerResponse } from 'node:http';
 import type { StandardSchemaV1 } from '@standard-schema/spec';
 import * as v from 'valibot';
@@ -188,7 +191,7 @@ interface ActorCaller {
 }
 
 type ActorHandlers<M extends ActorMethods, State> = {
-    readonly [Name in keyof M]: (actor: M[Name]['kind'] extends 'unary' ? Actor<State> : ActorView<State>, input: InputOf<M[Name]>, context: CallContext) => ReturnType<Handler<M[Name]>>;
+    readonly [Name in keyof M]: (actor: M[Name]['kind'] extends 'unary' ? Actor<State> : StreamingActor<State>, input: InputOf<M[Name]>, context: CallContext) => ReturnType<Handler<M[Name]>>;
 };
 
 type ActorMethods = Readonly<Record<string, MethodDefinition<'unary' | 'serverStream'>>>;
@@ -200,8 +203,18 @@ interface ActorOptions<M extends ActorMethods, State> {
     readonly idleMs?: Duration | undefined;
     readonly leaseMs?: Duration | undefined;
     readonly mailboxMax?: number | undefined;
+    migrate?(stored: unknown, fromVersion: number, key: string): NoInfer<State> | Promise<NoInfer<State>>;
+    readonly readOnly?: readonly NoInfer<keyof M & string>[] | undefined;
     readonly state: (key: string) => State;
     readonly store?: ActorStore | undefined;
+    readonly version?: number | undefined;
+}
+
+interface ActorOwner {
+    readonly isDraining: boolean;
+    readonly shards: number;
+    readonly version: number;
+    readonly worker: string;
 }
 
 declare namespace actors {
@@ -210,6 +223,7 @@ declare namespace actors {
         ActorHandlers,
         ActorOptions,
         ActorView,
+        StreamingActor,
         ActorCaller,
         ActorMethods,
         ActorType,
@@ -217,10 +231,28 @@ declare namespace actors {
         defineActor,
         KeyedInput,
         implementActor,
+        ActorOwner,
+        ActorStatus,
+        ActorTypeStatus,
+        inspectActor,
+        inspectActorType,
+        listActorTypes,
         ActorStore
     }
 }
 export { actors }
+
+interface ActorStatus {
+    readonly key: string;
+    readonly owner: string | undefined;
+    readonly shard: number;
+    readonly stored: {
+        readonly version: number;
+        readonly sizeBytes: number;
+        readonly state: unknown;
+    } | undefined;
+    readonly type: string;
+}
 
 interface ActorStore {
     load(key: string, token: number): Promise<Uint8Array | undefined>;
@@ -235,6 +267,13 @@ interface ActorTypeOptions<M extends ActorMethods> {
     readonly resume?: {
         readonly [Name in keyof M]?: (input: SentInput<M[Name]>, last: OutputOf<M[Name]>) => SentInput<M[Name]>;
     };
+}
+
+interface ActorTypeStatus {
+    readonly name: string;
+    readonly owners: readonly ActorOwner[];
+    readonly storedActors: number;
+    readonly unownedShards: number;
 }
 
 interface ActorView<State> {
@@ -336,6 +375,7 @@ interface Attachment {
     close(): void | Promise<void>;
     drain(timeoutMs: number): Promise<void>;
     readonly handlers?: Implementation['handlers'];
+    metrics?(): readonly Metric[];
     ready?(): Promise<void>;
     readonly servesWhileDraining?: boolean;
     start(): void;
@@ -404,9 +444,30 @@ declare namespace balancing {
 }
 export { balancing }
 
+interface BatchContext extends Pick<CallContext, 'method' | 'deadline' | 'remainingMs' | 'signal' | 'client'> {
+    readonly calls: readonly CallContext[];
+}
+
+function batched<In, Out, RawIn = unknown, RawOut = unknown>(options: MethodOptions<In, Out, RawIn, RawOut> & Pick<BatchSettings, 'sizeMax'> & Partial<BatchSettings>): MethodDefinition<'unary', In, Out, RawIn, RawOut> & {
+    readonly batch: BatchSettings;
+};
+
 interface BatchedSocket {
     readonly batch: DatagramBatch;
     readonly socket: DatagramSocket;
+}
+
+interface BatchHost {
+    readonly clientFor: (context: CallContext) => CallContext['client'];
+    readonly clock: Clock;
+    readonly onFree: () => void;
+}
+
+type BatchResults<Out> = readonly (Out | Error | PromiseLike<Out | Error>)[];
+
+interface BatchSettings {
+    readonly sizeMax: number;
+    readonly waitMs: number;
 }
 
 function bidiStream<In, Out, RawIn = unknown, RawOut = unknown>(options?: MethodOptions<In, Out, RawIn, RawOut>): MethodDefinition<'bidiStream', In, Out, RawIn, RawOut>;
@@ -425,6 +486,7 @@ declare namespace browser {
         GatewayError,
         parseMessage,
         stringifyMessage,
+        batched,
         bidiStream,
         clientStream,
         defineService,
@@ -436,6 +498,7 @@ export { browser }
 
 interface BrowserCallOptions {
     readonly headers?: Readonly<Record<string, string>> | undefined;
+    readonly onInterrupted?: ((error: GatewayError) => void) | undefined;
     readonly signal?: AbortSignal | undefined;
     readonly timeoutMs?: number | undefined;
 }
@@ -504,6 +567,7 @@ class ByteWriter {
 interface CallContext {
     readonly deadline: number | undefined;
     readonly earlyData: boolean;
+    readonly fairnessKey?: string | undefined;
     readonly headers: Headers_2;
     heartbeat(intervalMs: number): boolean;
     readonly method: string;
@@ -535,7 +599,7 @@ interface Caller<Options extends CallOptions = CallOptions> {
     unary(method: MethodRef, input: unknown, options?: Options): Promise<unknown>;
 }
 
-type CallKind = 'users' | 'cluster' | 'following';
+type CallKind = 'users' | 'streams' | 'cluster' | 'following';
 
 interface CallOptions {
     readonly compress?: boolean | number | undefined;
@@ -748,6 +812,7 @@ declare namespace client {
         RpcError,
         ClusterClient,
         ClusterClientOptions,
+        batched,
         bidiStream,
         ClusterCallOptions,
         clientStream,
@@ -855,6 +920,7 @@ class ClusterAdmin {
 }
 
 interface ClusterCallOptions extends CallOptions {
+    readonly fairnessKey?: string | undefined;
     readonly filter?: string | undefined;
     readonly hashKey?: string | undefined;
     readonly hedgeAfterMs?: number | undefined;
@@ -967,6 +1033,7 @@ interface ClusterStatus {
     };
     readonly segmentation?: string | undefined;
     readonly servesEtcd?: boolean | undefined;
+    readonly tagQueues?: readonly QueueStatus[] | undefined;
     readonly transport?: NodeActivity['transport'];
     readonly uptimeMs: number;
     readonly version: string;
@@ -1813,7 +1880,11 @@ class GatewayError extends Error {
 
 interface GatewayOptions {
     readonly authenticate?: ((request: Request, method: string) => User | Promise<User>) | undefined;
+    readonly drainSignal?: AbortSignal | undefined;
+    readonly fairnessKey?: ((request: Request, user: string | undefined) => string | null | undefined) | undefined;
     readonly hosts?: readonly string[] | undefined;
+    readonly jobs?: readonly string[] | undefined;
+    readonly keepAliveMs?: Duration | undefined;
     readonly logger?: Logger | undefined;
     readonly messageBytesMax?: Size | undefined;
     readonly origins?: readonly string[] | undefined;
@@ -1821,6 +1892,7 @@ interface GatewayOptions {
     readonly requestHeaders?: readonly string[] | undefined;
     readonly responseHeaders?: readonly string[] | undefined;
     readonly services: readonly Exposed[];
+    readonly stallTimeoutMs?: Duration | undefined;
     readonly uploadBytesMax?: Size | undefined;
 }
 
@@ -1987,7 +2059,9 @@ interface GroupStatus {
     readonly term: number;
 }
 
-type Handler<D> = D extends MethodDefinition<'unary', infer In, infer Out, unknown, infer RawOut> ? (input: In, context: CallContext) => Accepted<RawOut, Out> | PromiseLike<Accepted<RawOut, Out>> : D extends MethodDefinition<'serverStream', infer In, infer Out, unknown, infer RawOut> ? (input: In, context: CallContext) => AsyncIterable<Accepted<RawOut, Out>> | Iterable<Accepted<RawOut, Out>> : D extends MethodDefinition<'clientStream', infer In, infer Out, unknown, infer RawOut> ? (inputs: AsyncIterable<In>, context: CallContext) => Accepted<RawOut, Out> | Promise<Accepted<RawOut, Out>> : D extends MethodDefinition<'bidiStream', infer In, infer Out, unknown, infer RawOut> ? (inputs: AsyncIterable<In>, context: CallContext) => AsyncIterable<Accepted<RawOut, Out>> : never;
+type Handler<D> = D extends MethodDefinition<'unary', infer In, infer Out, unknown, infer RawOut> ? D extends {
+    readonly batch: BatchSettings;
+} ? (inputs: In[], context: BatchContext) => BatchResults<Accepted<RawOut, Out>> | PromiseLike<BatchResults<Accepted<RawOut, Out>>> : (input: In, context: CallContext) => Accepted<RawOut, Out> | PromiseLike<Accepted<RawOut, Out>> : D extends MethodDefinition<'serverStream', infer In, infer Out, unknown, infer RawOut> ? (input: In, context: CallContext) => AsyncIterable<Accepted<RawOut, Out>> | Iterable<Accepted<RawOut, Out>> : D extends MethodDefinition<'clientStream', infer In, infer Out, unknown, infer RawOut> ? (inputs: AsyncIterable<In>, context: CallContext) => Accepted<RawOut, Out> | Promise<Accepted<RawOut, Out>> : D extends MethodDefinition<'bidiStream', infer In, infer Out, unknown, infer RawOut> ? (inputs: AsyncIterable<In>, context: CallContext) => AsyncIterable<Accepted<RawOut, Out>> : never;
 
 type Handlers<M extends Methods> = {
     readonly [Name in keyof M]: Handler<M[Name]>;
@@ -2043,6 +2117,7 @@ declare namespace http {
         createGateway,
         FetchHandler,
         userOf,
+        SERVER_OPTIONS,
         toNodeListener,
         GatewayOptions
     }
@@ -2086,6 +2161,9 @@ interface Implementation {
 
 declare namespace index {
     export {
+        BatchContext,
+        BatchSettings,
+        batched,
         bidiStream,
         CallContext,
         CallPeer,
@@ -2113,7 +2191,9 @@ declare namespace index {
         DirectorOptions,
         Peers,
         UserGroup,
+        inProcesses,
         inThreads,
+        ProcessOptions,
         ThreadOptions,
         Worker,
         WorkerCounters,
@@ -2349,9 +2429,15 @@ interface InitializedFile {
     readonly note?: string;
 }
 
+function inProcesses(service: Service, module: URL | string, options?: ProcessOptions): Implementation;
+
 type InputOf<D> = D extends MethodDefinition<MethodKind, infer In, infer _Out> ? In : never;
 
 type Inputs<Message> = AsyncIterable<Message> | Iterable<Message>;
+
+function inspectActor(metadata: Metadata, type: string, key: string): Promise<ActorStatus>;
+
+function inspectActorType(metadata: Metadata, name: string): Promise<ActorTypeStatus>;
 
 function inspectLog(dir: string): Promise<LogInspection>;
 
@@ -2375,6 +2461,27 @@ interface IssueOptions {
     readonly role: NodeRole;
 }
 
+interface Job<Out = unknown> {
+    cancel(): Promise<boolean>;
+    readonly id: string;
+    readonly method: string;
+    progress(options?: JobWaitOptions): AsyncGenerator<Out, void>;
+    remove(): Promise<void>;
+    result(options?: JobWaitOptions): Promise<Out>;
+    retry(): Promise<boolean>;
+    status(): Promise<JobSnapshot<Out> | undefined>;
+}
+
+const JOB_PRIORITIES: readonly ['high', 'normal', 'low'];
+
+const JOB_STATES: readonly ['waiting', 'delayed', 'running', 'succeeded', 'failed', 'interrupted', 'cancelled'];
+
+type JobCaller = Caller<ClusterCallOptions>;
+
+type JobClient<M extends Methods> = {
+    readonly [Name in keyof M as M[Name]['kind'] extends 'unary' | 'serverStream' ? Name : never]: JobMethod<Parameters<ClientMethod<M[Name], never>>[0], OutputOf<M[Name]>>;
+};
+
 interface JobContext {
     readonly attempt: number;
     readonly client: ClusterClient;
@@ -2384,7 +2491,136 @@ interface JobContext {
     readonly signal: AbortSignal;
 }
 
+interface JobError {
+    readonly cause?: string | undefined;
+    readonly code: RpcCode;
+    readonly details?: unknown;
+    readonly maybeExecuted: boolean;
+    readonly message: string;
+    readonly reason: RpcReason;
+}
+
 type JobHandler = (context: JobContext) => unknown;
+
+interface JobItem<In> extends JobOptions {
+    readonly input: In;
+}
+
+interface JobListOptions {
+    readonly after?: number | undefined;
+    readonly limit?: number | undefined;
+    readonly state?: JobState | undefined;
+}
+
+interface JobMethod<In = unknown, Out = unknown> {
+    (input: In, options?: SubmitOptions): Promise<Job<Out>>;
+    all(items: Iterable<JobItem<In>>, options?: Omit<SubmitOptions, 'id'>): Promise<Job<Out>[]>;
+    configure(settings: JobSettingsChange): Promise<JobSettings>;
+    get(id: string): Job<Out>;
+    list(options?: JobListOptions): Promise<readonly JobStatus[]>;
+}
+
+function jobOf(input: Pick<CallContext, 'headers'>): {
+    readonly id: string;
+    readonly attempt: number;
+} | undefined;
+
+interface JobOptions {
+    readonly attempts?: number | undefined;
+    readonly backoffMs?: Duration | undefined;
+    readonly delayMs?: Duration | undefined;
+    readonly fairnessKey?: string | undefined;
+    readonly filter?: string | undefined;
+    readonly id?: string | undefined;
+    readonly leaseMs?: Duration | undefined;
+    readonly priority?: JobPriority | undefined;
+    readonly startAt?: Date | undefined;
+    readonly timeoutMs?: Duration | undefined;
+}
+
+type JobPriority = (typeof JOB_PRIORITIES)[number];
+
+interface JobQueueStatus extends JobSettings {
+    readonly bytes: number;
+    readonly counts: Readonly<Record<JobState, number>>;
+    readonly failures: readonly JobStatus[];
+    readonly method: string;
+}
+
+interface Jobs {
+    method(name: string): JobMethod;
+    queues(): Promise<readonly JobQueueStatus[]>;
+    service<M extends Methods>(service: Service<M>): JobClient<M>;
+}
+
+declare namespace jobs {
+    export {
+        Job,
+        JobSnapshot,
+        JobWaitOptions,
+        JobError,
+        JobPriority,
+        JobQueueStatus,
+        JobSettings,
+        JobState,
+        JobStatus,
+        JobCaller,
+        JobClient,
+        JobItem,
+        JobMethod,
+        Jobs,
+        jobOf,
+        jobs_2 as jobs,
+        JobListOptions,
+        JobOptions,
+        JobSettingsChange,
+        JobTransaction,
+        SubmitOptions
+    }
+}
+export { jobs }
+
+function jobs_2(client: JobCaller): Jobs;
+
+interface JobSettings {
+    readonly keepCount: number;
+    readonly keepMs: number;
+    readonly paused: boolean;
+    readonly ratePerSecond: number;
+}
+
+type JobSettingsChange = Partial<Omit<JobSettings, 'keepMs'> & {
+    readonly keepMs: Duration;
+}>;
+
+interface JobSnapshot<Out = unknown> extends JobStatus {
+    readonly progress?: Out;
+    readonly result?: Out;
+}
+
+type JobState = (typeof JOB_STATES)[number];
+
+interface JobStatus {
+    readonly atMs: number;
+    readonly error?: JobError | undefined;
+    readonly failedAttempts: number;
+    readonly fairnessKey?: string | undefined;
+    readonly id: string;
+    readonly method: string;
+    readonly priority: JobPriority;
+    readonly sequence: number;
+    readonly state: JobState;
+    readonly submittedAtMs: number;
+    readonly submitter: string;
+    readonly user?: string | undefined;
+    readonly worker?: string | undefined;
+}
+
+type JobTransaction = Pick<Transaction, 'if' | 'do'>;
+
+interface JobWaitOptions {
+    readonly signal?: AbortSignal | undefined;
+}
 
 interface JoinOptions {
     readonly signal?: AbortSignal | undefined;
@@ -2638,6 +2874,8 @@ interface LinkOptions {
     readonly queueBytesMax: number;
     readonly reorderRate: number;
 }
+
+function listActorTypes(metadata: Metadata): Promise<ActorTypeStatus[]>;
 
 function listSchedules(metadata: Metadata): Promise<ScheduleStatus[]>;
 
@@ -3080,6 +3318,7 @@ class MethodCalls {
 }
 
 interface MethodDefinition<Kind extends MethodKind = MethodKind, In = unknown, Out = unknown, RawIn = unknown, RawOut = unknown> extends MethodOptions<In, Out, RawIn, RawOut> {
+    readonly batch?: BatchSettings;
     readonly forUsers?: boolean;
     readonly kind: Kind;
     readonly types?: {
@@ -3100,6 +3339,7 @@ interface MethodLatency {
 interface MethodOptions<In, Out, RawIn = unknown, RawOut = unknown> {
     readonly compressible?: boolean;
     readonly concurrency?: number;
+    readonly concurrencyPerKey?: number;
     readonly idempotent?: boolean;
     readonly input?: StandardSchemaV1<RawIn, In>;
     readonly output?: StandardSchemaV1<RawOut, Out>;
@@ -3118,7 +3358,7 @@ interface MethodSlots {
 }
 
 class MethodTable {
-    constructor(input: MethodTableOptions);
+    constructor(input: MethodTableOptions, host: BatchHost);
     find(name: string | undefined, number: number): ServedMethod | undefined;
     latencies(): MethodLatency[];
     readonly names: readonly string[];
@@ -3717,6 +3957,14 @@ const optionsSchema: v.StrictObjectSchema<{
             allowed: string;
         }>]>, 8192>;
         readonly callsPerPeerMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, undefined>;
+        readonly serverStreamsMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
             what: string;
             larger?: string;
             smaller?: string;
@@ -4518,6 +4766,14 @@ const optionsSchema: v.StrictObjectSchema<{
         }>]>, 120000>;
     }, undefined>, {}>;
     readonly metadata: v.OptionalSchema<v.StrictObjectSchema<{
+        readonly jobBytesMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"auto" | Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<"auto" | Size, number | "auto">, v.MetadataAction<number | "auto", {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "size";
+            allowed: string;
+        }>]>, "auto">;
         readonly memoryBytesMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"auto" | Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<"auto" | Size, number | "auto">, v.MetadataAction<number | "auto", {
             what: string;
             larger?: string;
@@ -4663,6 +4919,8 @@ class PathValidation {
     sendChallenge(native: NativeConnection, nowMs: number, write: (buffer: Buffer) => number, send: (packet: Buffer, hasChallenge: boolean) => void): void;
 }
 
+function pauseSchedule(metadata: Metadata, name: string): Promise<void>;
+
 interface PeerCalls {
     cluster: number;
     compressedBytes: number;
@@ -4759,6 +5017,11 @@ interface ProcessName {
     readonly started: string;
 }
 
+interface ProcessOptions {
+    readonly graceMs?: Duration | undefined;
+    readonly processes?: number | undefined;
+}
+
 interface ProposeOptions {
     readonly priority?: CommandPriority | undefined;
     readonly timeoutMs?: number | undefined;
@@ -4822,6 +5085,7 @@ interface QueueStatus {
     readonly method: string;
     readonly oldestWaitMs: number;
     readonly slots: number;
+    readonly tag?: string;
     readonly waiting: number;
 }
 
@@ -5181,6 +5445,8 @@ type RemovalCause = 'deregistered' | 'expired' | 'replaced';
 
 function removeFromDenyList(dir: string, fingerprint: string): boolean;
 
+function removeSchedule(metadata: Metadata, name: string): Promise<void>;
+
 function repairLog(dir: string, options?: RepairOptions): Promise<RepairReport>;
 
 interface RepairOptions {
@@ -5221,6 +5487,8 @@ type RequestOptions = Pick<AdminOptions, 'signal' | 'timeoutMs'>;
 type RequestProgress = 'no' | 'unknown' | 'atNode' | 'atHandler';
 
 function restoreBackup(backup: Buffer, dataDir: string): Promise<BackupHeader>;
+
+function resumeSchedule(metadata: Metadata, name: string): Promise<void>;
 
 class RetryBudget {
     constructor(options: RetryBudgetOptions);
@@ -5558,6 +5826,76 @@ const RPC_REASONS: {
         readonly meaning: 'a majority of the directors are out of disk space; reads and deletes still work';
         readonly remedy: 'free space on the directors named in the message, or delete keys';
     };
+    readonly JOBS_FULL: {
+        readonly maybeExecuted: false;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly retryable: false;
+        readonly passing: 'no';
+        readonly code: 'RESOURCE_EXHAUSTED';
+        readonly meaning: 'jobs have reached their quota';
+        readonly remedy: 'wait, keep fewer ended jobs, or raise `metadata.jobBytesMax`';
+    };
+    readonly JOB_UNKNOWN: {
+        readonly maybeExecuted: false;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly retryable: false;
+        readonly passing: 'no';
+        readonly code: 'NOT_FOUND';
+        readonly meaning: 'the job was never submitted, or is no longer kept';
+        readonly remedy: 'check its method and id';
+    };
+    readonly JOB_CONDITION_FAILED: {
+        readonly maybeExecuted: false;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly retryable: false;
+        readonly passing: 'no';
+        readonly code: 'FAILED_PRECONDITION';
+        readonly meaning: "a condition of the submit's transaction does not hold";
+        readonly remedy: 'read the keys again';
+    };
+    readonly JOB_INTERRUPTED: {
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly retryable: false;
+        readonly passing: 'no';
+        readonly code: 'ABORTED';
+        readonly maybeExecuted: true;
+        readonly meaning: 'the job may have run in part, and is not started again automatically';
+        readonly remedy: 'check its effects, then `flotilla jobs retry`';
+    };
+    readonly JOB_CANCELLED: {
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly retryable: false;
+        readonly passing: 'no';
+        readonly code: 'CANCELLED';
+        readonly maybeExecuted: true;
+        readonly meaning: 'the job was cancelled';
+        readonly remedy: 'to run it, `flotilla jobs retry`';
+    };
+    readonly SCHEDULE_UNKNOWN: {
+        readonly maybeExecuted: false;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly retryable: false;
+        readonly passing: 'no';
+        readonly code: 'NOT_FOUND';
+        readonly meaning: 'no worker has scheduled a job of this name';
+        readonly remedy: 'see `flotilla schedules`';
+    };
+    readonly SCHEDULE_IN_USE: {
+        readonly maybeExecuted: false;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly retryable: false;
+        readonly passing: 'no';
+        readonly code: 'FAILED_PRECONDITION';
+        readonly meaning: 'a running worker defines the job';
+        readonly remedy: 'pause it, or deploy workers without it';
+    };
     readonly APPLICATION: {
         readonly code: 'UNKNOWN';
         readonly retryable: false;
@@ -5835,7 +6173,7 @@ const RPC_REASONS: {
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
         readonly passing: 'no';
-        readonly meaning: 'an actor called itself, directly or indirectly, which would deadlock';
+        readonly meaning: 'an actor called itself, or actors wait for each other';
         readonly remedy: 'pass the data with the call instead of calling back';
     };
 };
@@ -5880,6 +6218,8 @@ class RpcServer extends CompleteRpcServer {
 
 type RunCommand = <Command extends KvCommand>(command: Command, timeoutMs: number) => Promise<ReplyTo<Command>>;
 
+function runSchedule(metadata: Metadata, name: string): Promise<Date>;
+
 interface RunStatus {
     readonly attempt: number;
     readonly endedAtMs?: number | undefined;
@@ -5897,6 +6237,10 @@ interface Sample {
 
 declare namespace schedule {
     export {
+        pauseSchedule,
+        removeSchedule,
+        resumeSchedule,
+        runSchedule,
         JobContext,
         JobHandler,
         ScheduleOptions,
@@ -5935,6 +6279,8 @@ interface ScheduleStatus {
     readonly lastRun?: RunStatus | undefined;
     readonly name: string;
     readonly nextAtMs?: number | undefined;
+    readonly paused?: boolean | undefined;
+    readonly requestedAtMs?: number | undefined;
     readonly timetable: string;
 }
 
@@ -6030,6 +6376,8 @@ interface ServedMethod {
     readonly timer: HandlerTimer;
 }
 
+const SERVER_OPTIONS: Readonly<ServerOptions_3>;
+
 interface ServerCounters {
     bulkCallsFailed: number;
     bulkCallsStarted: number;
@@ -6067,6 +6415,7 @@ interface ServerLimits {
     readonly helloTimeoutMs: number;
     readonly messageBytesMax: number;
     readonly retryAfterMs: number;
+    readonly serverStreamsMax?: number | undefined;
 }
 
 interface ServerOptions {
@@ -6097,7 +6446,9 @@ interface ServerOptions_2 extends Omit<ServerOptions, 'limits' | 'compression'> 
     readonly limits?: Partial<ServerLimits> | undefined;
 }
 
-function serverStream<In, Out, RawIn = unknown, RawOut = unknown>(options?: MethodOptions<In, Out, RawIn, RawOut>): MethodDefinition<'serverStream', In, Out, RawIn, RawOut>;
+function serverStream<In, Out, RawIn = unknown, RawOut = unknown>(options?: MethodOptions<In, Out, RawIn, RawOut> & {
+    readonly resume?: (input: Accepted<RawIn, In>, last: Out) => Accepted<RawIn, In>;
+}): MethodDefinition<'serverStream', In, Out, RawIn, RawOut>;
 
 interface Service<M extends Methods = Methods> {
     readonly methods: M;
@@ -6411,6 +6762,8 @@ interface StatusesOptions extends AskOptions {
 
 interface StoppableCall {
     readonly deadlineMs: number;
+    readonly isResumable?: boolean;
+    setPaused?(isPaused: boolean): void;
     stop(error: RpcError): void;
     readonly streamPermission?: string | undefined;
 }
@@ -6462,6 +6815,10 @@ interface StreamHandler {
     onStopped(code: number): void;
 }
 
+interface StreamingActor<State> extends ActorView<State> {
+    update(change: (state: State) => State | undefined | Promise<State | undefined>): Promise<State>;
+}
+
 type StreamKind = 'bidirectional' | 'unidirectional';
 
 interface StreamsLeft {
@@ -6474,6 +6831,12 @@ function stringifyMessage(message: unknown): string;
 interface SubjectName {
     readonly type: 'dns' | 'uri' | 'ip';
     readonly value: string;
+}
+
+interface SubmitOptions extends JobOptions {
+    readonly headers?: Headers_2 | undefined;
+    readonly signal?: AbortSignal | undefined;
+    readonly transaction?: JobTransaction | undefined;
 }
 
 declare namespace system {
@@ -6643,7 +7006,7 @@ interface TlsPem {
     readonly key: string;
 }
 
-function toNodeListener(handler: FetchHandler): (request: IncomingMessage, response: ServerResponse) => void;
+function toNodeListener(handler: FetchHandler): (request: IncomingMessage | Http2ServerRequest, response: ServerResponse | Http2ServerResponse) => void;
 
 interface Tracing {
     (next: ClientInvoke<ClusterCallOptions>): ClientInvoke<ClusterCallOptions>;

@@ -7,6 +7,7 @@ import { toJson } from '../../../../src/observability/json.js';
 describe('printed messages', () => {
   it('are JSON on one line, keys in their order', () => {
     expect(toJson({ counts: { a: 2, b: 1 }, total: 3 })).to.equal('{"counts":{"a":2,"b":1},"total":3}');
+    expect(toJson([Float32Array.of(0.5), new Set([1]), new Map([['a', 2]])])).to.equal('[[0.5],[1],[["a",2]]]');
     expect(toJson(undefined)).to.equal('null');
   });
 

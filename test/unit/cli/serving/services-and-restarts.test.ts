@@ -22,25 +22,28 @@ describe('the services of --service FILE', () => {
       `export const first = ${A}; export const again = first; export const version = 3; export const nothing = null;
        export const more = [${A.replace("'a'", "'b'")}, ${A.replace("'a'", "'c'")}];`,
     );
-    const services = await loadServices(file);
+    const services = await loadServices({ service: file });
     expect(services.map(({ service }) => service.name).sort()).to.deep.equal(['a', 'b', 'c']);
     expect(services[0]?.handlers.x?.(undefined, undefined as never)).to.equal(1);
   });
 
   it('are the built-in ones without a file', async () => {
-    expect((await loadServices(undefined)).map(({ service }) => service.name)).to.deep.equal(['echo', 'text']);
+    expect((await loadServices({})).map(({ service }) => service.name)).to.deep.equal(['echo', 'text']);
   });
 
   it('must exist, load and be complete', async () => {
-    await rejects(loadServices(join(dir, 'missing.mjs')), /--service .*missing\.mjs cannot be loaded/);
-    await rejects(loadServices(moduleOf('throws', "throw new Error('no database')")), /cannot be loaded: no database/);
+    await rejects(loadServices({ service: join(dir, 'missing.mjs') }), /--service .*missing\.mjs cannot be loaded/);
     await rejects(
-      loadServices(moduleOf('empty', 'export const x = {};')),
+      loadServices({ service: moduleOf('throws', "throw new Error('no database')") }),
+      /cannot be loaded: no database \(at .*throws\.mjs:1\)$/,
+    );
+    await rejects(
+      loadServices({ service: moduleOf('empty', 'export const x = {};') }),
       /exports no implementation; export what implement/,
     );
     const incomplete = `export const a = ${A.replace('x: () => 1', '')};`;
     await rejects(
-      loadServices(moduleOf('incomplete', incomplete)),
+      loadServices({ service: moduleOf('incomplete', incomplete) }),
       /service a has no handler for x/,
       'SERVICE_INVALID',
     );

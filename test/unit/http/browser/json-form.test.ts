@@ -3,12 +3,13 @@ import { expect } from 'chai';
 import fc from 'fast-check';
 import { parseMessage, stringifyMessage } from '../../../../src/http/browser/index.js';
 
-const TAGS = ['$bytes', '$date', '$bigint', '$number', '$undefined', '$set', '$map', '$object'];
+const TAGS = ['$bytes', '$date', '$bigint', '$number', '$undefined', '$set', '$map', '$object', '$Int8Array'];
 
 describe('the JSON form of messages', () => {
   const forms: readonly (readonly [unknown, string])[] = [
     [{ a: [1, 'b', null, true] }, '{"a":[1,"b",null,true]}'],
     [new Uint8Array([104, 105, 255]), '{"$bytes":"aGn/"}'],
+    [Float32Array.of(7, 1, -2).subarray(1), '{"$Float32Array":"AACAPwAAAMA="}'],
     [new Date(86_400_001), '{"$date":"1970-01-02T00:00:00.001Z"}'],
     [-(2n ** 63n), '{"$bigint":"-9223372036854775808"}'],
     [[Number.NaN, -0, -1 / 0], '[{"$number":"NaN"},{"$number":"-0"},{"$number":"-Infinity"}]'],
@@ -38,6 +39,8 @@ describe('the JSON form of messages', () => {
           fc.bigInt(-(2n ** 63n), 2n ** 64n - 1n),
         ),
         fc.oneof(fc.uint8Array(), fc.date({ noInvalidDate: true })),
+        fc.oneof(fc.int8Array(), fc.uint8ClampedArray(), fc.int16Array(), fc.uint16Array(), fc.int32Array()),
+        fc.oneof(fc.uint32Array(), fc.float32Array(), fc.float64Array(), fc.bigInt64Array(), fc.bigUint64Array()),
         fc.array(fc.option(tie('message'), { nil: undefined }), { maxLength: 3 }),
         fc.array(fc.tuple(key, tie('message')), { maxLength: 2 }).map((entries) => Object.fromEntries(entries)),
         fc.array(fc.tuple(tie('message'), tie('message')), { maxLength: 2 }).map((entries) => new Map(entries)),
@@ -63,6 +66,7 @@ describe('the JSON form of messages', () => {
       { $date: '2026-01-01T00:00:00' },
       { $date: '2026-13-01T00:00:00Z' },
       { $bigint: '1'.repeat(21) },
+      { $Float32Array: 'AAAA' },
       { $bigint: 1 },
       { $number: '1' },
       { $undefined: false },
@@ -78,7 +82,7 @@ describe('the JSON form of messages', () => {
   it('rejects values that would be lost in transit', () => {
     const cycle: unknown[] = [];
     cycle.push(cycle);
-    for (const value of [() => 1, Symbol('a'), new Error('a'), new Float32Array(1), new Blob([]), cycle]) {
+    for (const value of [() => 1, Symbol('a'), new Error('a'), new DataView(new ArrayBuffer(1)), new Blob([]), cycle]) {
       expect(() => stringifyMessage({ value })).to.throw(TypeError);
     }
   });

@@ -40,7 +40,7 @@ describe('raft/group: read barriers', () => {
     for (let at = 0; at < 20; at += 1) reads.push(leader.group.readBarrier('linearizable'));
     await cluster.run(Promise.all(reads));
     expect(leader.group.counters.reads).to.equal(70);
-    expect(leader.group.counters.readBatches).to.equal(2);
+    expect(leader.group.counters).to.include({ readBatches: 2, readBatchesAtOnce: 2 });
     expect(leader.group.status().pendingReads).to.equal(0);
   });
 
@@ -99,6 +99,7 @@ describe('raft/group: read barriers', () => {
     expect(leader.group.counters.readBatches).to.equal(2);
     await cluster.clock.advance(2);
     expect(leader.group.counters.readBatches).to.equal(3);
+    expect(leader.group.counters).to.include({ readBatchesAtOnce: 1, readBatchesFull: 1, readBatchesLate: 1 });
     await cluster.run(Promise.all(reads));
   });
 

@@ -178,7 +178,7 @@ describe('messages', () => {
       [{ n: 2n ** 64n }, 'input.n is a bigint of more than 64 bits, which cannot be sent'],
       [{ at: new Date(Number.NaN) }, 'input.at is an invalid Date, which cannot be sent'],
       [new Map([['a', [/a/]]]), 'input[1][0] is a RegExp, which cannot be sent'],
-      [new Float32Array(2), 'input is a Float32Array, which cannot be sent'],
+      [new DataView(new ArrayBuffer(2)), 'input is a DataView, which cannot be sent'],
       [{ why: new TypeError('a') }, 'input.why is an Error, which cannot be sent'],
       [{ rows: (function* () {})() }, 'input.rows is an iterator, which cannot be sent'],
       [() => 1, 'input is a function, which cannot be sent'],

@@ -1,4 +1,3 @@
-import { RpcError } from '../../../../base/index.js';
 import type { SlotGrant } from '../../../../rpc/index.js';
 import type { ClientReporter, QueueReport } from '../../../client-reporter.js';
 import type { RemoteWorker } from '../../../workers/remote-worker.js';
@@ -39,15 +38,8 @@ export class CallQueue implements SlotStreamListener {
 
   /** @param isNew false for a requeued call, which is exempt from the queue limit */
   add(queued: QueuedCall, isNew: boolean): void {
-    const { call } = queued;
     const { callsMax, reporter } = this.deps;
-    const { name } = call.method;
-    const queue = this.queueOf(name);
-    if (isNew && queue.size >= callsMax) {
-      call.giveUp(RpcError.of('QUEUE_FULL', `${callsMax} calls of ${name} are already queued (rpc.queuedCallsMax)`));
-      return;
-    }
-    queue.add(queued);
+    this.queueOf(queued.call.method.name).add(queued, isNew ? callsMax : Number.POSITIVE_INFINITY);
     reporter.reportQueues(this);
   }
 
@@ -58,13 +50,11 @@ export class CallQueue implements SlotStreamListener {
 
   /** Returns the methods with waiting calls or busy slots, and forgets the others. */
   report(): QueueReport[] {
-    const reports: QueueReport[] = [];
-    for (const [method, queue] of this.methods) {
-      const { size: waiting, busySlots } = queue;
-      if (waiting + busySlots === 0) this.methods.delete(method);
-      else reports.push({ method, waiting, oldestWaitMs: queue.oldestWaitMs(), busySlots });
-    }
-    return reports;
+    return [...this.methods].flatMap(([method, queue]) => {
+      const reports = queue.report();
+      if (reports.length === 0) this.methods.delete(method);
+      return reports;
+    });
   }
 
   onGrant(worker: RemoteWorker, grant: SlotGrant): void {

@@ -1,9 +1,20 @@
-import { type Clock, RpcError, type Timer } from '../../../../base/index.js';
-import { SLOTS_PER_MESSAGE_MAX, type SlotGrant, watchSignals } from '../../../../rpc/index.js';
+import { type Clock, RpcError, Tally, type Timer } from '../../../../base/index.js';
+import {
+  fairnessKeyOf,
+  KEYS_PER_REQUEST_MAX,
+  type KeyRequest,
+  SLOTS_PER_MESSAGE_MAX,
+  type SlotGrant,
+  type SlotRequest,
+  watchSignals,
+} from '../../../../rpc/index.js';
+import { requiredTags } from '../../../balancing/filter.js';
 import type { Router, WorkerRoute } from '../../../balancing/router.js';
 import { USABILITY } from '../../../balancing/strategy.js';
+import type { QueueReport } from '../../../client-reporter.js';
 import type { RemoteWorker } from '../../../workers/remote-worker.js';
 import type { WaitingCalls } from '../../waiting-calls.js';
+import { KeyShares } from './key-shares.js';
 import type { SlotStream } from './slot-stream.js';
 import { type QueuedCall, QueueEntry, type Slot, Subqueue } from './subqueue.js';
 
@@ -23,11 +34,14 @@ export interface MethodQueueDependencies {
 export class MethodQueue {
   /** The number of waiting calls. */
   size = 0;
-  /** The number of attempts that run in a granted slot. */
-  busySlots = 0;
+  /** The number of attempts that run in a granted slot, by their filter. */
+  private readonly busySlots = new Tally();
   private readonly method: string;
   private readonly deps: MethodQueueDependencies;
   private readonly subqueues = new Map<string, Subqueue>();
+  private readonly keys = new KeyShares();
+  /** The batch that new calls join: how many more fit, and until when it waits for them. */
+  private batch: { readonly worker: RemoteWorker; left: number; readonly untilMs: number } | undefined;
   /** Whether any waiting call needs a slot. If so, all calls wait for slots, so that none overtakes it. */
   private needsSlots = false;
   /** The workers whose request is sent in the next microtask, with the slots to return to each. */
@@ -44,13 +58,27 @@ export class MethodQueue {
     this.deps = deps;
   }
 
-  oldestWaitMs(): number {
-    let sinceMs = Number.POSITIVE_INFINITY;
-    for (const subqueue of this.subqueues.values()) sinceMs = Math.min(sinceMs, subqueue.sinceMs());
-    return Math.max(0, this.deps.clock.nowMs() - sinceMs);
+  /** Returns the sums of all calls, and of those whose filter requires a tag. Empty if none waits or has a slot. */
+  report(): QueueReport[] {
+    const reports = new Map<string | undefined, QueueReport>();
+    const add = (filter: string, waiting: number, waitMs: number, busySlots: number): void => {
+      for (const tag of [undefined, ...requiredTags(filter)]) {
+        const sum = reports.get(tag) ?? { method: this.method, tag, waiting: 0, oldestWaitMs: 0, busySlots: 0 };
+        reports.set(tag, sum);
+        sum.waiting += waiting;
+        sum.oldestWaitMs = Math.max(sum.oldestWaitMs, waitMs);
+        sum.busySlots += busySlots;
+      }
+    };
+    for (const subqueue of this.subqueues.values()) {
+      add(subqueue.first?.call.options?.filter ?? '', subqueue.size, this.deps.clock.nowMs() - subqueue.sinceMs(), 0);
+    }
+    for (const [filter, count] of this.busySlots.entries()) add(filter, 0, 0, count);
+    return [...reports.values()];
   }
 
-  add(queued: QueuedCall): void {
+  /** Beyond `callsMax` waiting calls, this call or another one fails with `QUEUE_FULL`. */
+  add(queued: QueuedCall, callsMax: number): void {
     const { call } = queued;
     const entry = new QueueEntry(queued);
     entry.stopWaiting = this.deps.waiting.watch(
@@ -66,13 +94,26 @@ export class MethodQueue {
     this.size += 1;
     this.needsSlots ||= queued.needsSlot;
     const subqueue = this.subqueueFor(queued);
-    subqueue.add(entry);
+    const list = subqueue.add(entry);
+    this.keys.noteGrowth(entry.priority, list);
+    this.keys.countWaiting(1, entry.fairnessKey);
+    if (this.size > callsMax && this.rejectSurplus(entry, callsMax) === entry) return;
     if (!subqueue.isBacklog) {
-      const worker =
-        subqueue.pinned ?? this.deps.router.pick(this.route(call.options?.filter), call.options, subqueue.avoided);
+      const worker = subqueue.pinned ?? this.pick(subqueue, call);
       if (worker !== undefined) this.requestFrom(subqueue, worker, (subqueue.requested.get(worker) ?? 0) + 1);
-    } else if (subqueue.first === entry) this.refreshRequests(subqueue);
+    } else if (list.first === entry && this.mayBeNext(subqueue, entry)) this.refreshRequests(subqueue);
+    // The workers must know how many calls could fill their next batch.
+    else if (list.size <= (call.method.definition.batch?.sizeMax ?? 1)) this.hasAdvanced = true;
     this.timer ??= this.setTimer();
+  }
+
+  private rejectSurplus(added: QueueEntry, callsMax: number): QueueEntry {
+    const surplus = this.keys.surplus(added, this.size, [...this.subqueues.values()]);
+    this.dequeue(surplus);
+    surplus.call.giveUp(
+      RpcError.of('QUEUE_FULL', `${callsMax} calls of ${this.method} are already queued (rpc.queuedCallsMax)`),
+    );
+    return surplus;
   }
 
   /** Must be called when the workers or their usability have changed. */
@@ -86,20 +127,26 @@ export class MethodQueue {
     this.sendWithoutSlots();
   }
 
-  onGrant(worker: RemoteWorker, { slots, isFull }: SlotGrant): void {
+  onGrant(worker: RemoteWorker, { slots, keys, concurrencyPerKey, isFull }: SlotGrant): void {
     const unused = this.scheduleRequest(worker);
-    for (const id of slots) {
-      const entry = this.firstFor(worker);
+    if (slots.length > 0) this.keys.limit = concurrencyPerKey;
+    for (const [at, id] of slots.entries()) {
+      const entry = this.entryFor(worker, keys?.[at]);
       if (entry?.subqueue === undefined || this.mayHaveExpiredFor(entry)) {
         unused.push(id);
         continue;
       }
       const { requested } = entry.subqueue;
       if (requested.has(worker)) requested.set(worker, Math.max(0, (requested.get(worker) as number) - 1));
+      entry.subqueue.markServed(entry, worker);
       this.dequeue(entry);
-      entry.queued.send(worker, this.occupySlot(worker, id));
+      entry.queued.send(worker, this.occupySlot(worker, id, entry));
     }
-    if (!isFull) return;
+    if (isFull) this.onFull(worker);
+  }
+
+  private onFull(worker: RemoteWorker): void {
+    if (this.batch?.worker === worker) this.batch = undefined;
     for (const subqueue of this.subqueues.values()) {
       if (subqueue.isBacklog || !subqueue.requested.has(worker)) continue;
       this.requestFrom(subqueue, worker, ALL);
@@ -114,13 +161,57 @@ export class MethodQueue {
     }
   }
 
+  /** Picks the worker from which a new call requests a slot. For a batched method, the strategy picks once per batch. */
+  private pick(subqueue: Subqueue, { method, options }: QueuedCall['call']): RemoteWorker | undefined {
+    const { router, clock } = this.deps;
+    const route = this.route(options?.filter);
+    const { batch } = this;
+    if (
+      batch !== undefined &&
+      batch.left > 0 &&
+      subqueue.accepts(batch.worker) &&
+      route.workers.includes(batch.worker)
+    ) {
+      batch.left -= 1;
+      if ((subqueue.requested.get(batch.worker) ?? 0) > 0 || clock.nowMs() < batch.untilMs) return batch.worker;
+    }
+    const worker = router.pick(route, options, subqueue.avoided);
+    const settings = method.definition.batch;
+    this.batch = worker && settings && { worker, left: settings.sizeMax - 1, untilMs: clock.nowMs() + settings.waitMs };
+    return worker;
+  }
+
+  /** Whether the workers must learn of the first call of a key immediately, instead of with the next update. */
+  private mayBeNext(subqueue: Subqueue, { priority, fairnessKey }: QueueEntry): boolean {
+    if (this.keys.limit !== undefined) return this.keys.allowance(fairnessKey) > 0;
+    return subqueue.first?.priority === priority && (subqueue.lists[priority]?.size ?? 0) <= KEYS_AHEAD;
+  }
+
+  /**
+   * Chooses the call for a slot that a worker has reserved for a key. If another worker was faster, the next key gets the
+   * slot, because workers would otherwise compete for one key per round trip.
+   */
+  private entryFor(worker: RemoteWorker, key: string | undefined): QueueEntry | undefined {
+    const entry = this.firstFor(worker, key);
+    if (key === undefined) return entry;
+    if (this.keys.limit !== undefined) {
+      if (entry !== undefined && this.keys.allowance(key) > 0) return entry;
+      const [next] = this.keyRequests(worker, 1);
+      const other = next && this.firstFor(worker, next.key);
+      // The worker rejects the call if other clients have that key at its limit.
+      return other === undefined || hasInputStream(other) ? undefined : other;
+    }
+    const first = this.firstFor(worker);
+    // Each worker has its own rotation. A new key does not wait until every one of them has served the other keys.
+    return entry?.priority === first?.priority ? entry?.subqueue?.newcomerBefore(entry, worker) : first;
+  }
+
   /**
    * A grant may have expired while this process's event loop was blocked. Other calls are simply requeued after the
    * rejection, but an input stream cannot be sent twice, so it requests a new slot.
    */
-  private mayHaveExpiredFor({ call }: QueueEntry): boolean {
-    const { kind } = call.method.definition;
-    return (kind === 'clientStream' || kind === 'bidiStream') && (this.wasBlocked || this.isTimerLate());
+  private mayHaveExpiredFor(entry: QueueEntry): boolean {
+    return hasInputStream(entry) && (this.wasBlocked || this.isTimerLate());
   }
 
   private isTimerLate(): boolean {
@@ -159,14 +250,16 @@ export class MethodQueue {
       }
     }
     this.subqueues.clear();
-    for (const entry of entries.sort((a, b) => (a.precedes(b) ? -1 : 1))) this.subqueueFor(entry.queued).add(entry);
+    for (const entry of entries.sort((a, b) => (a.precedes(b) ? -1 : 1))) {
+      this.subqueueFor(entry.queued).add(entry);
+    }
   }
 
-  private firstFor(worker: RemoteWorker): QueueEntry | undefined {
+  private firstFor(worker: RemoteWorker, key?: string): QueueEntry | undefined {
     let best: QueueEntry | undefined;
     for (const subqueue of this.subqueues.values()) {
-      const first = subqueue.first as QueueEntry;
-      if ((best === undefined || first.precedes(best)) && subqueue.accepts(worker)) best = first;
+      const first = key === undefined ? subqueue.first : subqueue.firstWith(key);
+      if (first !== undefined && (best === undefined || first.precedes(best)) && subqueue.accepts(worker)) best = first;
     }
     return best;
   }
@@ -177,6 +270,7 @@ export class MethodQueue {
     entry.stopWaiting?.();
     subqueue.remove(entry);
     this.size -= 1;
+    this.keys.countWaiting(-1, entry.fairnessKey);
     this.hasAdvanced = true;
     // Workers must stop serving this client at a priority for which it has no more calls.
     if (subqueue.first?.priority !== entry.priority) this.refreshRequests(subqueue);
@@ -188,11 +282,18 @@ export class MethodQueue {
     this.timer = undefined;
   }
 
-  private occupySlot(worker: RemoteWorker, id: number): Slot {
-    this.busySlots += 1;
+  private occupySlot(worker: RemoteWorker, id: number, { fairnessKey: key, call }: QueueEntry): Slot {
+    const filter = call.options?.filter ?? '';
+    this.busySlots.add(filter, 1);
+    this.keys.countRunning(1, key);
     const release = (hasFailed: boolean): void => {
-      this.busySlots -= 1;
+      this.busySlots.add(filter, -1);
       if (hasFailed) this.scheduleRequest(worker).push(id);
+      this.keys.countRunning(-1, key);
+      if (this.keys.allowance(key) !== 1) return;
+      for (const subqueue of this.subqueues.values()) {
+        if (subqueue.firstWith(key) !== undefined) this.refreshRequests(subqueue);
+      }
     };
     return { id, release };
   }
@@ -244,14 +345,31 @@ export class MethodQueue {
       count += Math.min(requested, subqueue.size);
       isProbe ||= requested > 0 && requested !== ALL;
     }
-    this.deps.streamTo(worker).request({
+    const request: SlotRequest = {
       method: this.method,
       count: Math.min(count, SLOTS_PER_MESSAGE_MAX),
       priority: first?.priority ?? 'data',
       waitedMs: first === undefined ? 0 : Math.max(0, this.deps.clock.nowMs() - first.call.startedAtMs),
       isProbe,
       unused,
-    });
+    };
+    if (count > 0 && this.keys.keyedCalls > 0) this.addKeys(request, worker);
+    this.deps.streamTo(worker).request(request);
+  }
+
+  private keyRequests(worker: RemoteWorker, count: number): KeyRequest[] {
+    const subqueues = [...this.subqueues.values()].filter((subqueue) => subqueue.accepts(worker));
+    return this.keys.requests(subqueues, count, this.deps.clock.nowMs());
+  }
+
+  private addKeys(request: SlotRequest, worker: RemoteWorker): void {
+    // A worker cannot serve more keys at a time than it has slots, or have more at their limit.
+    const slots = worker.record.methods.find(({ name }) => name === this.method)?.concurrency ?? KEYS_PER_REQUEST_MAX;
+    request.keys = this.keyRequests(worker, slots + KEYS_AHEAD);
+    request.count = Math.min(
+      request.count,
+      request.keys.reduce((sum, { count }) => sum + count, 0),
+    );
   }
 
   private grantsSlots(worker: RemoteWorker): boolean {
@@ -273,6 +391,7 @@ export class MethodQueue {
       const entry = subqueue.first;
       const worker = this.deps.router.pick(route, entry.call.options, excluded);
       if (worker === undefined) return;
+      subqueue.markServed(entry, worker);
       this.dequeue(entry);
       entry.queued.send(worker, undefined);
     }
@@ -306,19 +425,28 @@ export class MethodQueue {
     const filter = options?.filter;
     const { length } = this.route(filter).workers;
     const matching = filter === undefined ? '' : ` and matches ${JSON.stringify(filter)}`;
+    const isAtLimit = this.keys.allowance(fairnessKeyOf(this.method, options)) <= 0;
+    const limit = isAtLimit ? `, its key is at concurrencyPerKey: ${this.keys.limit}` : '';
     const what =
       length > 0 && (this.needsSlots || this.route(filter).isLimited)
-        ? `a free slot of ${this.method} (workers: ${length}, waiting calls: ${this.size})`
+        ? `a free slot of ${this.method} (workers: ${length}, waiting calls: ${this.size}${limit})`
         : `a worker that serves ${this.method}${matching}`;
     const message = `the call timed out after ${Math.round(this.deps.clock.nowMs() - startedAtMs)} ms waiting for ${what}`;
     return RpcError.of('DEADLINE', message, { maybeExecuted: false });
   }
 }
 
+function hasInputStream({ call }: QueueEntry): boolean {
+  const { kind } = call.method.definition;
+  return kind === 'clientStream' || kind === 'bidiStream';
+}
+
 const ALL = Number.POSITIVE_INFINITY;
 const NONE: readonly RemoteWorker[] = [];
 /** Key prefix of a subqueue whose calls have a `hashKey`. Worker ids cannot contain it. */
 const KEYED = '#';
+/** How many keys a request names beyond the worker's slots. A client's share of a worker grows with its keys up to that. */
+const KEYS_AHEAD = 16;
 const UPDATE_MS = 20;
 /** Shorter than the 2 s for which a worker reserves a slot. */
 const STALE_MS = 1_500;

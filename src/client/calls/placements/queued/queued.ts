@@ -1,5 +1,5 @@
 import type { RetryCost, RpcError } from '../../../../base/index.js';
-import { backoffMs, type ClusterCallOptions, SLOT_HEADER } from '../../../../rpc/index.js';
+import { backoffMs, type ClusterCallOptions, isLimited, SLOT_HEADER } from '../../../../rpc/index.js';
 import type { WorkerRoute } from '../../../balancing/router.js';
 import type { RemoteWorker } from '../../../workers/remote-worker.js';
 import { CallPlacement, causedNoLoad, lacksSlot, type Placement } from '../../placement.js';
@@ -18,6 +18,8 @@ export class QueuedPlacement extends CallPlacement implements QueuedCall {
   private worker: RemoteWorker | undefined = undefined;
   private slot: Slot | undefined = undefined;
   private pauses = 0;
+  /** The worker's consecutive failures when the attempt was sent. */
+  private failuresBefore = 0;
 
   acquire(route: WorkerRoute<RemoteWorker>): void {
     const { call } = this;
@@ -62,6 +64,11 @@ export class QueuedPlacement extends CallPlacement implements QueuedCall {
     return !(this.isGranted && this.call.env.queue.hasWaiting(this.call.method.name));
   }
 
+  /** The calls of a batch fail together, which is one failure of the worker. */
+  override isFailureCounted({ outlier }: RemoteWorker): boolean {
+    return this.call.method.definition.batch !== undefined && outlier.failures > this.failuresBefore;
+  }
+
   override headersFor(worker: RemoteWorker): ClusterCallOptions['headers'] {
     const headers = this.call.options?.headers;
     if (this.slot === undefined || worker !== this.worker) return headers;
@@ -73,6 +80,7 @@ export class QueuedPlacement extends CallPlacement implements QueuedCall {
   send(worker: RemoteWorker, slot: Slot | undefined): void {
     this.worker = worker;
     this.slot = slot;
+    this.failuresBefore = worker.outlier.failures;
     this.isGranted = slot !== undefined;
     this.call.attempt(worker);
   }
@@ -84,9 +92,10 @@ export class QueuedPlacement extends CallPlacement implements QueuedCall {
 
   /** An input stream cannot be resent after a rejection, so it acquires its slot first. */
   private waitsForSlot(route: WorkerRoute<RemoteWorker>): boolean {
-    const { kind, concurrency } = this.call.method.definition;
+    const { definition } = this.call.method;
+    const { kind } = definition;
     const hasInputStream = kind === 'clientStream' || kind === 'bidiStream';
-    return route.isLimited || concurrency !== undefined || this.needsSlot || hasInputStream;
+    return route.isLimited || isLimited(definition) || this.needsSlot || hasInputStream;
   }
 
   /** Queues the call for a slot or, if `needsSlot` is false, for a usable worker. */

@@ -1,5 +1,5 @@
-import type { RpcError } from '../../../../base/index.js';
-import type { ClusterCallOptions, MethodRef } from '../../../../rpc/index.js';
+import { Rotation, type RpcError } from '../../../../base/index.js';
+import { type ClusterCallOptions, fairnessKeyOf, type MethodRef } from '../../../../rpc/index.js';
 import { TRAFFIC_CLASSES, type TrafficClass } from '../../../../transport/index.js';
 import type { Filter } from '../../../balancing/filter.js';
 import { USABILITY } from '../../../balancing/strategy.js';
@@ -36,6 +36,7 @@ export class QueueEntry {
   readonly queued: QueuedCall;
   readonly call: QueuedCall['call'];
   readonly priority: TrafficClass;
+  readonly fairnessKey: string;
   subqueue: Subqueue | undefined = undefined;
   previous: QueueEntry | undefined = undefined;
   next: QueueEntry | undefined = undefined;
@@ -45,6 +46,7 @@ export class QueueEntry {
   constructor(queued: QueuedCall) {
     this.queued = queued;
     this.call = queued.call;
+    this.fairnessKey = fairnessKeyOf(this.call.method.name, this.call.options);
     const priority = this.call.options?.priority;
     this.priority = priority === 'control' || priority === 'bulk' ? priority : 'data';
   }
@@ -56,7 +58,18 @@ export class QueueEntry {
   }
 }
 
-/** An ordered queue of a method's waiting calls that are eligible for the same workers. */
+/** The calls of a subqueue with one priority and fairness key. The list is doubly linked, because any call can be cancelled. */
+export interface KeyList {
+  first: QueueEntry | undefined;
+  last: QueueEntry | undefined;
+  size: number;
+  /** The worker that got the last call; `undefined` before the list's first turn. */
+  servedBy: RemoteWorker | undefined;
+  /** The subqueue's count of turns when the list was last served, or created. */
+  turn: number;
+}
+
+/** A method's waiting calls that are eligible for the same workers: by priority, then round-robin by fairness key, then by age. */
 export class Subqueue {
   readonly key: string;
   readonly filter: Filter;
@@ -68,12 +81,13 @@ export class Subqueue {
   readonly requested = new Map<RemoteWorker, number>();
   /** Whether slots for all calls are requested from every worker. */
   isBacklog = false;
-  /** A doubly linked list for each priority, because any call can be cancelled. */
-  private readonly lists: Record<TrafficClass, { first?: QueueEntry | undefined; last?: QueueEntry | undefined }> = {
-    control: {},
-    data: {},
-    bulk: {},
+  /** No list is empty. */
+  readonly lists: Record<TrafficClass, Rotation<KeyList> | undefined> = {
+    control: undefined,
+    data: undefined,
+    bulk: undefined,
   };
+  private turns = 0;
 
   constructor(key: string, filter: Filter, pinned: RemoteWorker | undefined, avoided: readonly RemoteWorker[]) {
     this.key = key;
@@ -83,7 +97,34 @@ export class Subqueue {
   }
 
   get first(): QueueEntry | undefined {
-    return this.lists.control.first ?? this.lists.data.first ?? this.lists.bulk.first;
+    const { control, data, bulk } = this.lists;
+    return control?.find(headOf) ?? data?.find(headOf) ?? bulk?.find(headOf);
+  }
+
+  firstWith(fairnessKey: string): QueueEntry | undefined {
+    const { control, data, bulk } = this.lists;
+    return (control?.get(fairnessKey) ?? data?.get(fairnessKey) ?? bulk?.get(fairnessKey))?.first;
+  }
+
+  /**
+   * If another worker has served the key of `entry` while a key still waits for its first turn, returns the call of that key.
+   * Otherwise returns `entry`.
+   */
+  newcomerBefore(entry: QueueEntry, worker: RemoteWorker): QueueEntry {
+    const rotation = this.lists[entry.priority] as Rotation<KeyList>;
+    const own = rotation.get(entry.fairnessKey) as KeyList;
+    if ((own.servedBy ?? worker) === worker) return entry;
+    const isDue = (list: KeyList): boolean => list === own || (list.servedBy === undefined && list.turn < own.turn);
+    return rotation.find((list) => (isDue(list) ? list.first : undefined)) as QueueEntry;
+  }
+
+  /** Ends the turn of a call's key. */
+  markServed({ priority, fairnessKey }: QueueEntry, worker: RemoteWorker): void {
+    const rotation = this.lists[priority] as Rotation<KeyList>;
+    const list = rotation.get(fairnessKey) as KeyList;
+    list.servedBy = worker;
+    list.turn = ++this.turns;
+    rotation.markServed(fairnessKey);
   }
 
   /** Whether a worker that serves the method may get these calls. */
@@ -92,8 +133,17 @@ export class Subqueue {
     return !this.avoided.includes(worker) && this.filter(worker.record.tags);
   }
 
-  add(entry: QueueEntry): void {
-    const list = this.lists[entry.priority];
+  add(entry: QueueEntry): KeyList {
+    const rotation = this.lists[entry.priority] ?? new Rotation();
+    const list = rotation.get(entry.fairnessKey) ?? {
+      first: undefined,
+      last: undefined,
+      size: 0,
+      servedBy: undefined,
+      turn: this.turns,
+    };
+    this.lists[entry.priority] = rotation;
+    if (++list.size === 1) rotation.set(entry.fairnessKey, list);
     let next: QueueEntry | undefined;
     // A requeued call belongs near the front.
     if (list.last !== undefined && entry.precedes(list.last)) {
@@ -108,10 +158,13 @@ export class Subqueue {
     if (next === undefined) list.last = entry;
     else next.previous = entry;
     this.size += 1;
+    return list;
   }
 
   remove(entry: QueueEntry): void {
-    const list = this.lists[entry.priority];
+    const rotation = this.lists[entry.priority] as Rotation<KeyList>;
+    const list = rotation.get(entry.fairnessKey) as KeyList;
+    if (--list.size === 0) rotation.delete(entry.fairnessKey);
     const { previous, next } = entry;
     if (previous === undefined) list.first = next;
     else previous.next = next;
@@ -125,8 +178,15 @@ export class Subqueue {
 
   /** When the oldest call of any priority began. */
   sinceMs(): number {
-    return Math.min(
-      ...Object.values(this.lists).map(({ first }) => first?.call.startedAtMs ?? Number.POSITIVE_INFINITY),
-    );
+    let sinceMs = Number.POSITIVE_INFINITY;
+    for (const rotation of Object.values(this.lists)) {
+      for (const { first } of rotation?.values() ?? [])
+        sinceMs = Math.min(sinceMs, (first as QueueEntry).call.startedAtMs);
+    }
+    return sinceMs;
   }
+}
+
+function headOf({ first }: KeyList): QueueEntry | undefined {
+  return first;
 }

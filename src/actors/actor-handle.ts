@@ -1,0 +1,61 @@
+import { RpcError } from '../base/index.js';
+import type { ActorState } from './actor-state.js';
+import type { Actor } from './api.js';
+
+/** The part of an `Activation` that its handle uses. */
+interface HandleOwner extends Omit<Actor<unknown>, 'state'> {
+  readonly title: string;
+  readonly memory: ActorState;
+  readonly handle: ActorHandle;
+  readonly endedBecause: string | undefined;
+}
+
+/**
+ * An actor, as its unary handlers see it. A failed handler may leave work running, such as the other branches of a
+ * `Promise.all`. That work keeps a replaced handle, which reads only copies and cannot save.
+ */
+export class ActorHandle implements Actor<unknown> {
+  private readonly actor: HandleOwner;
+
+  constructor(actor: HandleOwner) {
+    this.actor = actor;
+  }
+
+  get key(): string {
+    return this.actor.key;
+  }
+
+  get fencingToken(): number {
+    return this.actor.fencingToken;
+  }
+
+  get state(): unknown {
+    return this.isReplaced ? this.actor.memory.copy() : this.actor.memory.read();
+  }
+
+  /** The type forbids this, but JavaScript handlers replace the state without saving it. */
+  set state(value: unknown) {
+    if (!this.isReplaced) this.actor.memory.replace(value);
+  }
+
+  /** The type requires a state, but JavaScript handlers call `save()` after a change in place. */
+  save(...given: unknown[]): Promise<void> {
+    if (this.isReplaced) return this.rejectSave();
+    return this.actor.save(given.length === 0 ? this.state : given[0]);
+  }
+
+  clear(): Promise<void> {
+    return this.isReplaced ? this.rejectSave() : this.actor.clear();
+  }
+
+  /** A deactivated actor rejects saves itself, with the cause. */
+  private get isReplaced(): boolean {
+    return this.actor.handle !== this && this.actor.endedBecause === undefined;
+  }
+
+  private rejectSave(): Promise<never> {
+    return Promise.reject(
+      new RpcError('FAILED_PRECONDITION', `${this.actor.title} cannot save for a call that has ended`),
+    );
+  }
+}

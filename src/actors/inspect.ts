@@ -1,0 +1,89 @@
+import type { Metadata } from '../metadata/index.js';
+import { SHARDS, shardOfKey } from './definition/index.js';
+import { Owners } from './owners.js';
+import { ACTORS_PREFIX, decodeState } from './store.js';
+
+/** An actor type that has workers or stored state. */
+export interface ActorTypeStatus {
+  readonly name: string;
+  /** The number of states in the key-value store. Those in a custom `store` are not counted. */
+  readonly storedActors: number;
+  /** Calls to these shards wait for an owner. */
+  readonly unownedShards: number;
+  readonly owners: readonly ActorOwner[];
+}
+
+/** A worker that serves an actor type. */
+export interface ActorOwner {
+  readonly worker: string;
+  readonly shards: number;
+  /** The state version of its code. */
+  readonly version: number;
+  readonly isDraining: boolean;
+}
+
+/** Where an actor belongs, and what it has saved. */
+export interface ActorStatus {
+  readonly type: string;
+  readonly key: string;
+  readonly shard: number;
+  readonly owner: string | undefined;
+  /** Its last save, not migrated; `undefined` if the key-value store has none. */
+  readonly stored: { readonly version: number; readonly sizeBytes: number; readonly state: unknown } | undefined;
+}
+
+/**
+ * Lists the actor types with their owners. It needs the permission `read:flotilla/actors/*`.
+ *
+ * @throws RpcError as `Metadata.range`; FlotillaError `FORMAT_UNSUPPORTED`
+ */
+export async function listActorTypes(metadata: Metadata): Promise<ActorTypeStatus[]> {
+  const types: ActorTypeStatus[] = [];
+  const endOf = (prefix: string): string => `${prefix.slice(0, -1)}0`;
+  // Reads one key of each type and skips the rest, of which there may be millions.
+  for (let from = ACTORS_PREFIX; ; ) {
+    const { items } = await metadata.range({ from, to: endOf(ACTORS_PREFIX) }, { limit: 1, keysOnly: true });
+    if (items[0] === undefined) return types;
+    const [name = '', rest] = items[0].key.slice(ACTORS_PREFIX.length).split('/');
+    if (rest !== undefined) types.push(await inspectActorType(metadata, name));
+    from = rest === undefined ? `${items[0].key}\u0001` : endOf(`${ACTORS_PREFIX}${name}/`);
+  }
+}
+
+/** Like {@link listActorTypes} for one type, with the permission for its keys only. An unknown type has no owners. */
+export async function inspectActorType(metadata: Metadata, name: string): Promise<ActorTypeStatus> {
+  const { members, claims } = await readOwners(metadata, name);
+  const byLease = new Map([...claims.values(), ...members.values()].map((record) => [record.lease, record]));
+  const owners = [...byLease.values()].map(({ worker, lease, version = 1 }) => ({
+    worker,
+    shards: [...claims.values()].filter((claim) => claim.lease === lease).length,
+    version,
+    isDraining: !members.has(lease),
+  }));
+  return {
+    name,
+    storedActors: await metadata.count({ prefix: `${ACTORS_PREFIX}${name}/state/` }),
+    unownedShards: SHARDS - claims.size,
+    owners: owners.sort((a, b) => (a.worker < b.worker ? -1 : 1)),
+  };
+}
+
+/**
+ * Reads the owner and the saved state of an actor without activating it.
+ *
+ * @throws RpcError as `Metadata.get`, `MESSAGE_UNDECODABLE`; FlotillaError `FORMAT_UNSUPPORTED`
+ */
+export async function inspectActor(metadata: Metadata, type: string, key: string): Promise<ActorStatus> {
+  const shard = shardOfKey(key);
+  const owner = (await readOwners(metadata, type)).claims.get(shard)?.worker;
+  const bytes = (await metadata.get(`${ACTORS_PREFIX}${type}/state/${key}`))?.value;
+  return { type, key, shard, owner, stored: bytes && { sizeBytes: bytes.length, ...decodeState(bytes) } };
+}
+
+async function readOwners(metadata: Metadata, type: string): Promise<Owners> {
+  const owners = new Owners();
+  for await (const entry of metadata.entries({ prefix: `${ACTORS_PREFIX}${type}/owners/` })) {
+    owners.apply(entry.key, entry);
+  }
+  return owners;
+}

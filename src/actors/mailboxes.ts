@@ -1,0 +1,130 @@
+import { type deferred, displacedBy, LIMITS, RpcError } from '../base/index.js';
+import { CHAIN_HEADER, type ChainedContext } from '../client/index.js';
+import { asRejection } from '../rpc/index.js';
+import type { ActorMethod } from './api.js';
+
+export interface MailboxCall {
+  readonly method: ActorMethod;
+  readonly input: unknown;
+  /** The optional members are those of the server's own context. */
+  readonly context: ChainedContext & { readonly messageBytes?: number; setWaiting?(isWaiting: boolean): void };
+  readonly answer: ReturnType<typeof deferred<unknown>>;
+}
+
+/** The part of an `Activation` that its mailbox uses. */
+export interface MailboxOwner {
+  readonly title: string;
+  readonly activity: string;
+  readonly turnId: string;
+  readonly loading: unknown;
+}
+
+interface Mailbox {
+  /** The oldest first; never empty. */
+  readonly calls: WaitingCall[];
+  weightBytes: number;
+}
+
+interface WaitingCall extends MailboxCall {
+  /** 0 for a call that keeps its slot at the server, and is limited there. */
+  readonly weightBytes: number;
+}
+
+/**
+ * The calls that wait for the actors of one type on one worker. They give up their slots at the server, which would lock
+ * their client out of the worker, and share a budget instead. When that is used up, the largest mailbox loses calls.
+ */
+export class Mailboxes {
+  private readonly byActor = new Map<MailboxOwner, Mailbox>();
+  private readonly mailboxMax: number;
+  private readonly budgetBytes: number;
+  private weightBytes = 0;
+
+  constructor(mailboxMax: number) {
+    this.mailboxMax = mailboxMax;
+    this.budgetBytes = Math.max(LIMITS.actorMailboxesBytesMax, 2 * mailboxMax * CALL_BYTES_MIN);
+  }
+
+  /** The actors that have waiting calls. */
+  owners(): MailboxOwner[] {
+    return [...this.byActor.keys()];
+  }
+
+  callsOf(actor: MailboxOwner): readonly MailboxCall[] {
+    return this.byActor.get(actor)?.calls ?? NONE;
+  }
+
+  /** Queues a call. Beyond a limit, it or another call is rejected with `OVERLOADED`. */
+  add(actor: MailboxOwner, { method, input, context, answer }: MailboxCall): void {
+    const mailbox = this.byActor.get(actor) ?? { calls: [], weightBytes: 0 };
+    const keepsSlot = method.isOfStream || (actor.loading !== undefined && mailbox.calls.length === 0);
+    const weightBytes = keepsSlot ? 0 : Math.max(CALL_BYTES_MIN, context.messageBytes ?? 0);
+    const call = { method, input, context, answer, weightBytes };
+    this.byActor.set(actor, mailbox);
+    mailbox.calls.push(call);
+    this.count(1, mailbox, call);
+    if (keepsSlot) return;
+    if (mailbox.calls.length > this.mailboxMax) {
+      this.shed(actor, mailbox, `${this.mailboxMax} calls are queued for ${actor.title} (mailboxMax)`);
+    }
+    // A single call may wait whatever its size.
+    while (this.weightBytes > this.budgetBytes + weightBytes) {
+      let largest: [MailboxOwner, Mailbox] = [actor, mailbox];
+      for (const entry of this.byActor) if (entry[1].weightBytes > largest[1].weightBytes) largest = entry;
+      this.shed(...largest, `the worker's mailboxes are full, and the largest is that of ${largest[0].title}`);
+    }
+  }
+
+  /** Removes and returns the call at a position, by default the oldest. */
+  take(actor: MailboxOwner, at = 0): MailboxCall | undefined {
+    const mailbox = this.byActor.get(actor);
+    const call = at === 0 ? mailbox?.calls.shift() : mailbox?.calls.splice(at, 1)[0];
+    if (mailbox === undefined || call === undefined) return undefined;
+    this.count(-1, mailbox, call);
+    if (mailbox.calls.length === 0) this.byActor.delete(actor);
+    return call;
+  }
+
+  /** Fails the calls for which `errorOf` returns an error. Returns whether there were any. */
+  reject(actor: MailboxOwner, errorOf: (call: MailboxCall) => unknown): boolean {
+    const calls = this.callsOf(actor);
+    const before = calls.length;
+    for (let at = 0; at < calls.length; ) {
+      const error = errorOf(calls[at] as MailboxCall);
+      if (error === undefined) at += 1;
+      else this.take(actor, at)?.answer.reject(error);
+    }
+    return calls.length < before;
+  }
+
+  /** Removes the calls that their callers have abandoned, or else the newest of the certificate that has the most. */
+  private shed(actor: MailboxOwner, { calls }: Mailbox, why: string): void {
+    if (this.reject(actor, abortReasonOf)) return;
+    const others = calls.filter(({ weightBytes }) => weightBytes > 0);
+    const newest = others.pop() as WaitingCall;
+    const at = displacedBy(newest.context.peer.fingerprint, others, ({ context }) => context.peer.fingerprint);
+    const error = RpcError.of('OVERLOADED', `${why}, which is waiting for ${actor.activity}`, MAILBOX_FULL);
+    this.take(actor, calls.lastIndexOf(others[at] ?? newest))?.answer.reject(asRejection(error));
+  }
+
+  private count(by: 1 | -1, mailbox: Mailbox, { context, weightBytes }: WaitingCall): void {
+    mailbox.weightBytes += by * weightBytes;
+    this.weightBytes += by * weightBytes;
+    if (weightBytes > 0) context.setWaiting?.(by === 1);
+  }
+}
+
+/** Why a call must not run, if its caller has stopped waiting. A cancelled stream may still save what it has produced. */
+export function abortReasonOf({ method, context }: MailboxCall): unknown {
+  return !method.isOfStream && context.signal.aborted ? context.signal.reason : undefined;
+}
+
+/** The running calls of actors that wait for this call. */
+export function chainOf({ context }: MailboxCall): readonly string[] {
+  return context.headers[CHAIN_HEADER]?.split(',') ?? NONE;
+}
+
+const NONE = [] as const;
+const MAILBOX_FULL = { details: { limit: 'mailbox' } };
+/** About the memory of a waiting call with a small message. */
+const CALL_BYTES_MIN = 2 * 1024;

@@ -1,0 +1,183 @@
+import type { Command } from 'commander';
+import { formatDuration, LIMITS } from '../../base/index.js';
+import {
+  type JobListOptions,
+  type JobMethod,
+  type JobQueueStatus,
+  type JobSettingsChange,
+  type JobSnapshot,
+  type JobState,
+  type JobStatus,
+  type Jobs,
+  jobs,
+} from '../../jobs/index.js';
+import { JOB_STATES } from '../../jobs/protocol/index.js';
+import { toJson } from '../../observability/index.js';
+import { withClient } from '../connect-client.js';
+import { CommandFailure, EXIT_OK, type Finish, UsageError } from '../failure.js';
+import { durationWithUnit, oneOf, positiveNumber, wholeNumber } from '../input/flags.js';
+import { addConnect, type ConnectFlags } from '../input/shared-options.js';
+import { formatBytes, formatCount, formatPairs, formatTable, formatTime, type TableColumn } from '../output/format.js';
+import { print, printError, printJson } from '../output/print.js';
+
+export function addJobs(program: Command, finish: Finish): void {
+  // This command consumes the connection flags of its subcommands, wherever they stand.
+  const command = addConnect(program.command('jobs').description('List and control durable jobs.'));
+  const add = (name: string, description: string): Command =>
+    addConnect(command.command(name, { isDefault: name === 'list' }).description(description)).argument(
+      name === 'list' ? '[METHOD]' : '<METHOD>',
+      'SERVICE.METHOD',
+    );
+  const run = (action: (all: Jobs) => Promise<Answer>): Promise<void> => finish(runJobs(command.opts(), action));
+  const count = wholeNumber(0, Number.MAX_SAFE_INTEGER);
+  add('list', 'List the methods that have jobs, or the jobs of one, oldest first.')
+    .option('--state <STATE>', `only jobs that are ${JOB_STATES.join(', ')} (default: all)`, oneOf(JOB_STATES))
+    .option('--after <SEQUENCE>', 'continue a list after this job (default: from the start)', count)
+    .option('--limit <N>', `maximum number of jobs (default: ${PAGE})`, wholeNumber(1, LIMITS.jobsPerRequestMax))
+    .action((method: string | undefined, { state, after, limit }: JobListOptions) => {
+      if (method === undefined && (state ?? after ?? limit) !== undefined)
+        throw new UsageError('--state, --after and --limit need a METHOD');
+      return run((all) =>
+        method === undefined ? listQueues(all) : list(all.method(method), { state, after, limit: limit ?? PAGE }),
+      );
+    });
+  add('show', 'Show a job with its progress, result or error.')
+    .argument('<ID>', 'id of the job')
+    .action((method: string, id: string) => run((all) => show(all.method(method), id)));
+  add('retry', 'Start a failed, interrupted or cancelled job again.')
+    .argument('[ID]', 'id of the job')
+    .option(
+      '--all <STATE>',
+      'retry all failed, or all interrupted jobs (default: only ID)',
+      oneOf(['failed', 'interrupted']),
+    )
+    .action((method: string, id: string | undefined, { all: state }: { all?: JobState }) => {
+      if ((id === undefined) === (state === undefined))
+        throw new UsageError('give either an ID, or --all failed or --all interrupted');
+      return run((all) =>
+        id === undefined ? retryAll(all.method(method), state) : change(all.method(method), id, 'retry'),
+      );
+    });
+  add('cancel', 'Cancel a job, even if it is running.')
+    .argument('<ID>', 'id of the job')
+    .action((method: string, id: string) => run((all) => change(all.method(method), id, 'cancel')));
+  add('remove', 'Cancel and delete a job, which frees its id.')
+    .argument('<ID>', 'id of the job')
+    .action((method: string, id: string) => run((all) => remove(all.method(method), id)));
+  add('pause', 'Start no jobs of a method until it is resumed.').action((method: string) =>
+    run((all) => configure(all, method, { paused: true })),
+  );
+  add('resume', 'Resume a paused method.').action((method: string) =>
+    run((all) => configure(all, method, { paused: false })),
+  );
+  add('configure', "Set and show the rate limit and retention of a method's jobs.")
+    .option('--rate <N>', 'starts per second; 0 for no limit (default: unchanged)', (text) =>
+      text === '0' ? 0 : positiveNumber(1_000_000)(text),
+    )
+    .option('--keep <DURATION>', 'how long ended jobs are kept, from 30s (default: unchanged)', durationWithUnit)
+    .option('--keep-count <N>', 'how many successes are kept, and how many other outcomes (default: unchanged)', count)
+    .action((method: string, { rate, keep, keepCount }) =>
+      run((all) => configure(all, method, { ratePerSecond: rate, keepMs: keep, keepCount })),
+    );
+}
+
+type Answer = readonly [json: unknown, text: string];
+
+async function runJobs(flags: ConnectFlags, action: (all: Jobs) => Promise<Answer>): Promise<number> {
+  const [json, text] = await withClient(flags, {}, (client) => action(jobs(client)));
+  if (flags.json) printJson(json);
+  else print(text);
+  return EXIT_OK;
+}
+
+async function listQueues(all: Jobs): Promise<Answer> {
+  const queues = await all.queues();
+  return [queues, queues.length === 0 ? 'No method that you may call has jobs.' : formatTable(QUEUE_COLUMNS, queues)];
+}
+
+async function list(method: JobMethod, options: JobListOptions): Promise<Answer> {
+  const page = await method.list(options);
+  const more = page.length === options.limit ? `\nFor more, add --after ${page.at(-1)?.sequence}` : '';
+  return [
+    page,
+    page.length === 0
+      ? 'No such jobs. `flotilla jobs` lists the methods that have some.'
+      : formatTable(JOB_COLUMNS, page) + more,
+  ];
+}
+
+async function show(method: JobMethod, id: string): Promise<Answer> {
+  const status = await statusOf(method, id);
+  const { submitter, submittedAtMs, user, fairnessKey, priority, error, progress, result } = status;
+  const more = { submitter, submitted: formatTime(submittedAtMs), user, 'fairness key': fairnessKey, priority };
+  const pairs = JOB_COLUMNS.map(({ title, value }) => [title.toLowerCase(), value(status)] as const);
+  for (const [name, value] of Object.entries({ details: error?.details, ...more, progress, result })) {
+    if (value !== undefined) pairs.push([name, typeof value === 'string' ? value : toJson(value)]);
+  }
+  return [status, formatPairs(pairs)];
+}
+
+async function statusOf(method: JobMethod, id: string): Promise<JobSnapshot> {
+  const job = method.get(id);
+  const status = await job.status();
+  if (status === undefined) throw new CommandFailure(`${job.method} has no job ${toJson(id)}, or it has expired`);
+  return status;
+}
+
+async function change(method: JobMethod, id: string, verb: 'retry' | 'cancel'): Promise<Answer> {
+  if (!(await method.get(id)[verb]()))
+    throw new CommandFailure(`cannot ${verb} a job whose state is ${(await statusOf(method, id)).state}`);
+  return verb === 'retry' ? [{ retried: 1 }, 'Retried 1 job.'] : [{ cancelled: 1 }, 'Cancelled 1 job.'];
+}
+
+async function remove(method: JobMethod, id: string): Promise<Answer> {
+  await statusOf(method, id);
+  await method.get(id).remove();
+  return [{ removed: 1 }, 'Removed 1 job.'];
+}
+
+/** A job keeps its sequence, so one that fails again is not retried twice. */
+async function retryAll(method: JobMethod, state: JobState | undefined): Promise<Answer> {
+  let retried = 0;
+  for (let after: number | undefined = 0; after !== undefined; ) {
+    const page = await method.list({ state, after, limit: PAGE });
+    for (const outcome of await Promise.allSettled(page.map(({ id }) => method.get(id).retry()))) {
+      if (outcome.status === 'fulfilled') retried += Number(outcome.value);
+      else if (outcome.reason.reason !== 'JOB_UNKNOWN') throw outcome.reason;
+    }
+    after = page[PAGE - 1]?.sequence;
+  }
+  return [{ retried }, `Retried ${formatCount(retried)} ${retried === 1 ? 'job' : 'jobs'}.`];
+}
+
+async function configure(all: Jobs, method: string, changes: JobSettingsChange): Promise<Answer> {
+  const isKnown = (await all.queues()).some((queue) => queue.method === method);
+  const settings = await all.method(method).configure(changes);
+  const { paused, ratePerSecond, keepMs, keepCount } = settings;
+  if (!isKnown) printError(`flotilla: ${method} has no jobs yet; check its name`);
+  const rate = ratePerSecond === 0 ? 'no rate limit' : `at most ${ratePerSecond} starts per second`;
+  const kept = `keeps ${formatCount(keepCount)} ended jobs for ${formatDuration(keepMs)}`;
+  return [settings, `${method}: ${paused ? 'paused' : 'active'}, ${rate}, ${kept}`];
+}
+
+const PAGE = 100;
+const QUEUE_COLUMNS: readonly TableColumn<JobQueueStatus>[] = [
+  { title: 'METHOD', value: ({ method }) => method },
+  ...JOB_STATES.map(
+    (state): TableColumn<JobQueueStatus> => ({
+      title: state.toUpperCase(),
+      value: ({ counts }) => formatCount(counts[state]),
+      align: 'right',
+    }),
+  ),
+  { title: 'SIZE', value: ({ bytes }) => formatBytes(bytes), align: 'right' },
+  { title: 'RATE LIMIT', value: ({ paused, ratePerSecond: rate }) => (paused ? 'paused' : String(rate || '-')) },
+];
+const JOB_COLUMNS: readonly TableColumn<JobStatus>[] = [
+  { title: 'ID', value: ({ id }) => id },
+  { title: 'STATE', value: ({ state }) => state },
+  { title: 'AT', value: ({ atMs }) => formatTime(atMs) },
+  { title: 'FAILURES', value: ({ failedAttempts }) => String(failedAttempts), align: 'right' },
+  { title: 'WORKER', value: ({ worker }) => worker ?? '-' },
+  { title: 'LAST ERROR', value: ({ error }) => (error ? `${error.code}: ${error.cause ?? error.message}` : '-') },
+];

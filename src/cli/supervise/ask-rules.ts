@@ -1,0 +1,41 @@
+import { fork } from 'node:child_process';
+import type { AccessRule } from '../../access/index.js';
+import { killTree } from '../../worker/index.js';
+import { CommandFailure } from '../failure.js';
+
+/**
+ * Returns the rules that a service module needs. A child process loads it, because a module can be imported only once, and
+ * may write to standard output. The next call kills that process and the programs that the module has started, as does
+ * the exit of this one.
+ *
+ * @throws CommandFailure when the module does not load
+ */
+export function askRules(file: string): Promise<AccessRule[]> {
+  if (stopLast === undefined) process.once('exit', () => stopLast?.());
+  stopLast?.();
+  return new Promise((resolve, reject) => {
+    const child = fork(process.argv[1] ?? '', ['access', 'needs', '--to-parent', '--', file], {
+      stdio: ['ignore', 2, 2, 'ipc'],
+      // A process group holds all that the module starts.
+      detached: process.platform !== 'win32',
+    });
+    let { pid } = child;
+    const stop = (): void => {
+      if (pid !== undefined) killTree(pid);
+      pid = undefined;
+    };
+    stopLast = stop;
+    child
+      .on('message', ({ rules, failure }: { rules?: AccessRule[]; failure?: string }) => {
+        if (rules !== undefined) resolve(rules);
+        else if (failure !== undefined) reject(new CommandFailure(failure));
+      })
+      .on('error', reject)
+      .on('exit', stop)
+      .on('close', (code, signal) =>
+        reject(new CommandFailure(`loading ${file} ended with ${signal ?? `exit code ${code}`}`)),
+      );
+  });
+}
+
+let stopLast: (() => void) | undefined;

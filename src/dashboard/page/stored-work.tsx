@@ -1,0 +1,113 @@
+import { Fragment } from 'preact';
+import { useEffect, useState } from 'preact/hooks';
+import type { StoredWork } from '../snapshot.js';
+import { count, dateTime } from './format.js';
+import { ask, problemOf } from './live.js';
+import { Mark, Panel, Table } from './panel.js';
+
+/** The panels that come from the key-value store. Each is hidden while it has no rows. */
+export function StoredWorkPanels() {
+  const [work, setWork] = useState<StoredWork | undefined>(undefined);
+  const [note, setNote] = useState('');
+  useEffect(() => {
+    let isShown = true;
+    const load = async (): Promise<void> => {
+      try {
+        const response = await ask('/dashboard/work');
+        if (response.ok) setWork((await response.json()) as StoredWork);
+        setNote(response.ok ? '' : `out of date: ${await problemOf(response)}`);
+      } catch {
+        setNote('out of date');
+      }
+      setTimeout(() => isShown && void load(), REFRESH_MS);
+    };
+    void load();
+    return () => {
+      isShown = false;
+    };
+  }, []);
+  if (work === undefined) return null;
+  return (
+    <>
+      {work.jobs.length > 0 && <Jobs jobs={work.jobs} note={note} />}
+      {work.actors.length > 0 && <Actors actors={work.actors} note={note} />}
+      {work.schedules.length > 0 && <Schedules schedules={work.schedules} note={note} />}
+    </>
+  );
+}
+
+function Jobs({ jobs, note }: Pick<StoredWork, 'jobs'> & { readonly note: string }) {
+  return (
+    <Panel id="jobs" title="Jobs" note={note || 'stored jobs, and the latest failures'}>
+      <Table columns={['Method', ...JOB_STATES]}>
+        {jobs.map(({ method, paused, counts, failures }) => (
+          <Fragment key={method}>
+            <tr>
+              <th scope="row">
+                {method} {paused && <Mark level="warn">paused</Mark>}
+              </th>
+              {JOB_STATES.map((state) => (
+                <td key={state}>{count(counts[state.toLowerCase()] ?? 0)}</td>
+              ))}
+            </tr>
+            {failures.map(({ id, state, atMs, error }) => (
+              <tr key={id}>
+                <td colSpan={1 + JOB_STATES.length} class="tags all bad">
+                  {id} {state}, {dateTime(atMs)}: {error?.cause ?? error?.message}
+                </td>
+              </tr>
+            ))}
+          </Fragment>
+        ))}
+      </Table>
+    </Panel>
+  );
+}
+
+function Actors({ actors, note }: Pick<StoredWork, 'actors'> & { readonly note: string }) {
+  return (
+    <Panel id="actors" title="Actors" note={note}>
+      <Table columns={['Type', 'Stored actors', 'Workers', 'State versions', 'Shards without owner']}>
+        {actors.map(({ name, storedActors, owners, unownedShards }) => (
+          <tr key={name}>
+            <th scope="row">{name}</th>
+            <td>{count(storedActors)}</td>
+            <td>{count(owners.length)}</td>
+            <td>{[...new Set(owners.map(({ version }) => version))].join(', ') || '–'}</td>
+            <td>{unownedShards === 0 ? 0 : <Mark level="warn">{unownedShards}</Mark>}</td>
+          </tr>
+        ))}
+      </Table>
+    </Panel>
+  );
+}
+
+function Schedules({ schedules, note }: Pick<StoredWork, 'schedules'> & { readonly note: string }) {
+  return (
+    <Panel id="schedules" title="Schedules" note={note}>
+      <Table columns={['Name', 'Timetable', 'Last run', 'Outcome', 'Next run']}>
+        {schedules.map(({ name, timetable, lastRun, lastError, nextAtMs, paused }) => (
+          <Fragment key={name}>
+            <tr>
+              <th scope="row">{name}</th>
+              <td>{timetable}</td>
+              <td>{dateTime(lastRun?.startedAtMs)}</td>
+              <td>{lastRun?.outcome ?? '–'}</td>
+              <td>{paused ? <Mark level="warn">paused</Mark> : dateTime(nextAtMs)}</td>
+            </tr>
+            {lastError !== undefined && (
+              <tr>
+                <td colSpan={5} class="tags all bad">
+                  Last error, {dateTime(lastError.scheduledAtMs)}: {lastError.message}
+                </td>
+              </tr>
+            )}
+          </Fragment>
+        ))}
+      </Table>
+    </Panel>
+  );
+}
+
+const JOB_STATES = ['Waiting', 'Delayed', 'Running', 'Succeeded', 'Failed', 'Interrupted', 'Cancelled'];
+const REFRESH_MS = 3_000;

@@ -1,0 +1,28 @@
+import type { Metadata } from '../metadata/index.js';
+import type { KeyReader } from './key-requests.js';
+import type { StoredWork } from './snapshot.js';
+
+/**
+ * Reads the actor types and schedules whose keys the reader may see, and its jobs. Modules are loaded on the first request.
+ *
+ * @throws RpcError as a linearizable read; FlotillaError `FORMAT_UNSUPPORTED`
+ */
+export async function readStoredWork(metadata: Metadata, reader: WorkReader): Promise<StoredWork> {
+  const jobs = (await reader.jobs()).slice(0, ROWS_MAX);
+  if (!reader.mayRead('')) return { jobs, actors: [], schedules: [] };
+  const [actors, schedules] = await Promise.all([
+    import('../actors/index.js').then(({ listActorTypes }) => listActorTypes(metadata)),
+    import('../schedule/index.js').then(({ listSchedules }) => listSchedules(metadata)),
+  ]);
+  return {
+    jobs,
+    actors: actors.filter(({ name }) => reader.mayRead(`flotilla/actors/${name}/`)).slice(0, ROWS_MAX),
+    schedules: schedules.filter(({ name }) => reader.mayRead(`flotilla/schedules/${name}/state`)).slice(0, ROWS_MAX),
+  };
+}
+
+export interface WorkReader extends KeyReader {
+  jobs(): Promise<StoredWork['jobs']>;
+}
+
+const ROWS_MAX = 200;

@@ -1,0 +1,179 @@
+import { linkSignals, messageOf, type NodeId, RpcError, type Timer, waitAtMost } from '../base/index.js';
+import type { BrokerDependencies, JobBroker } from '../jobs/broker/index.js';
+import { type JobOperation, type JobRequest, JobService } from '../jobs/protocol/index.js';
+import { JOB_KEYS, singleKey } from '../metadata/index.js';
+import type { Metric } from '../observability/index.js';
+import type { DirectorDirectory } from '../registry/index.js';
+import {
+  type AccessPolicy,
+  type CallContext,
+  CallingPeer,
+  type Implementation,
+  methodRef,
+  type UntypedHandler,
+} from '../rpc/index.js';
+import type { DirectorCalls } from './director-calls.js';
+
+export interface DirectorJobsDependencies extends BrokerDependencies {
+  readonly node: NodeId;
+  readonly access: AccessPolicy;
+  readonly calls: DirectorCalls;
+  readonly directory: DirectorDirectory;
+}
+
+/** A director's durable jobs. The leader runs the broker once the cluster has had a job, and the others forward to it. */
+export class DirectorJobs {
+  readonly service: Implementation;
+  private readonly deps: DirectorJobsDependencies;
+  private readonly stopListening: () => void;
+  /** Ends the broker or the forwarded calls when the leadership changes. */
+  private term = new AbortController();
+  private opening: Promise<JobBroker> | undefined;
+  private broker: JobBroker | undefined;
+  private timer: Timer | undefined;
+
+  constructor(deps: DirectorJobsDependencies) {
+    this.deps = deps;
+    this.stopListening = deps.metadata.group.onLeadership(() => this.restart());
+    const handlers: Record<string, UntypedHandler> = {};
+    for (const operation of Object.keys(JobService.methods) as JobOperation[]) {
+      handlers[operation] = (input, context) =>
+        this.request({ operation, input, peer: context.peer, headers: context.headers }, context);
+    }
+    handlers.forward = (request, context) => {
+      if (context.peer.role !== 'director') throw RpcError.of('FORBIDDEN', 'only directors forward requests');
+      return this.serve(request as JobRequest, context);
+    };
+    handlers.forwardWork = handlers.forward;
+    this.service = { service: JobService, handlers };
+  }
+
+  /** Whether the cluster has ever had a job, according to this director's replica. */
+  get areUsed(): boolean {
+    const op = {
+      type: 'range',
+      range: singleKey(JOB_KEYS.leader),
+      limit: 1,
+      revision: 0,
+      keysOnly: true,
+      countOnly: false,
+    } as const;
+    return this.deps.metadata.machine.range(op, 'cluster').count > 0;
+  }
+
+  /** Answers a request, wherever the leader is. */
+  async request(request: JobRequest, context?: CallContext): Promise<unknown> {
+    const { metadata, calls, node } = this.deps;
+    const { leader = node } = metadata.group.leadership;
+    if (leader === node) return await this.serve(request, context);
+    const { id, role, organizations = [], notAfterMs, fingerprint } = request.peer;
+    const forwarded = { ...request, peer: { id, role, organizations, notAfterMs, fingerprint } };
+    const isWork = role === 'worker' && (request.operation === 'take' || request.operation === 'report');
+    const { signal: term } = this.term;
+    const { signal, unlink } = linkSignals(term, context?.signal);
+    try {
+      return await calls.unary(leader, isWork ? FORWARD_WORK : FORWARD, forwarded, { signal, timeoutMs: TIMEOUT_MS });
+    } catch (error) {
+      throw term.aborted ? term.reason : error;
+    } finally {
+      unlink();
+    }
+  }
+
+  metrics(): readonly Metric[] {
+    return this.broker?.metrics() ?? [];
+  }
+
+  close(): void {
+    this.stopListening();
+    this.stop();
+  }
+
+  private async serve(request: JobRequest, context: CallContext | undefined): Promise<unknown> {
+    const { metadata, access } = this.deps;
+    const { operation, peer } = request;
+    try {
+      if (!metadata.group.leadership.isLeading || access.may(peer, 'administer') === undefined) {
+        throw RpcError.of('NO_LEADER', 'the directors have no leader');
+      }
+      if (operation === 'submit') this.rejectOldDirectors();
+      // Loading a large backlog can take longer than a lease, so workers keep their claims meanwhile.
+      if (
+        this.broker === undefined &&
+        operation === 'take' &&
+        !(await waitAtMost(this.deps.clock, LOADING_HOLD_MS, this.open()))
+      ) {
+        return { session: (request.input as { readonly session?: unknown } | undefined)?.session, start: [], stop: [] };
+      }
+      const broker = this.broker ?? (await this.open());
+      return await broker.handle(
+        request,
+        new CallingPeer(peer, access),
+        operation === 'wait' || operation === 'list' ? context?.signal : undefined,
+      );
+    } catch (thrown) {
+      throw RpcError.from(thrown);
+    }
+  }
+
+  /** An older director would run no jobs as the leader, and omit them from its backups. */
+  private rejectOldDirectors(): void {
+    const old = this.deps.directory.list().find(({ version = '0.1.' }) => /^0\.[123]\./.test(version));
+    if (old === undefined) return;
+    const message = `jobs need Flotilla 0.4.0 on all directors: upgrade ${old.id}`;
+    throw new RpcError('FAILED_PRECONDITION', message, { maybeExecuted: false });
+  }
+
+  private open(): Promise<JobBroker> {
+    if (!this.areUsed) this.rejectOldDirectors();
+    this.opening ??= this.openBroker(this.term.signal);
+    return this.opening;
+  }
+
+  private async openBroker(term: AbortSignal): Promise<JobBroker> {
+    const { clock, logger } = this.deps;
+    const ending = new AbortController();
+    term.throwIfAborted();
+    term.addEventListener('abort', () => ending.abort(term.reason));
+    ending.signal.addEventListener('abort', () => {
+      if (term.aborted) return;
+      logger.warn({ error: messageOf(ending.signal.reason) }, 'jobs are stopped until they can be stored again');
+      this.timer = clock.setTimer(RESTART_MS, () => this.restart(), { unref: true });
+    });
+    try {
+      const broker = await (await loadJobBroker()).JobBroker.open(this.deps, ending);
+      if (!term.aborted) this.broker = broker;
+      return broker;
+    } catch (error) {
+      ending.abort(error);
+      throw error;
+    }
+  }
+
+  private restart(): void {
+    this.stop();
+    this.term = new AbortController();
+    // A failure is logged, and retried.
+    if (this.deps.metadata.group.leadership.isLeading && this.areUsed) this.open().catch(() => undefined);
+  }
+
+  private stop(): void {
+    this.term.abort(RpcError.of('NO_LEADER', 'the leader has changed', { maybeExecuted: true }));
+    this.timer?.cancel();
+    this.opening = undefined;
+    this.broker = undefined;
+  }
+}
+
+/** A simulation calls this first, because an import takes real time. */
+export function loadJobBroker(): NonNullable<typeof loading> {
+  loading ??= import('../jobs/broker/index.js');
+  return loading;
+}
+
+let loading: Promise<{ readonly JobBroker: typeof JobBroker }> | undefined;
+const FORWARD = methodRef(JobService, 'forward');
+const FORWARD_WORK = methodRef(JobService, 'forwardWork');
+const TIMEOUT_MS = 10_000;
+const LOADING_HOLD_MS = 1_000;
+const RESTART_MS = 1_000;

@@ -1,0 +1,126 @@
+import { createHash, randomUUID } from 'node:crypto';
+import { FlotillaError, REASONS, RpcError } from '../base/index.js';
+import type { ClusterClient } from '../client/index.js';
+import type { JobError, JobMethod, JobSnapshot } from '../jobs/index.js';
+import { USER_HEADER } from '../rpc/index.js';
+import { toJsonForm } from './browser/json-form.js';
+import { errorJson, publicError, Rejection } from './errors.js';
+import type { HttpExchange } from './exchange.js';
+import type { Exposure } from './exposure.js';
+import { formatOf, readInput } from './request-body.js';
+import { wholeResponse } from './response-body.js';
+
+/** Submits calls with `Prefer: respond-async` as durable jobs, and serves them at `/SERVICE/METHOD/jobs/TOKEN`. */
+export class JobRoutes {
+  private readonly client: ClusterClient;
+  private readonly exposure: Exposure;
+  private readonly names: readonly string[];
+
+  /** @throws FlotillaError `OPTION_INVALID` */
+  constructor(client: ClusterClient, exposure: Exposure, names: readonly string[]) {
+    this.client = client;
+    this.exposure = exposure;
+    this.names = names;
+    const wrong = names.find((name) => !exposure.has(name) || this.takesStream(name));
+    if (wrong === undefined) return;
+    throw new FlotillaError(
+      'OPTION_INVALID',
+      `jobs has ${wrong}, which is not an exposed unary or server-streaming method`,
+    );
+  }
+
+  /** Returns `undefined` for an ordinary call. */
+  serve(exchange: HttpExchange, { pathname }: URL, authenticate: Authenticate): Promise<Response> | undefined {
+    const { request, settings } = exchange;
+    if (this.names.length === 0 || !pathname.startsWith(settings.prefix)) return undefined;
+    const [, service, method, token] = PATH.exec(pathname.slice(settings.prefix.length)) ?? [];
+    const name = `${service}.${method}`;
+    if (!this.names.includes(name)) return undefined;
+    exchange.method = name;
+    if (token !== undefined) return this.follow(exchange, name, token, authenticate);
+    return RESPOND_ASYNC.test(request.headers.get('prefer') ?? '')
+      ? this.submit(exchange, name, authenticate)
+      : undefined;
+  }
+
+  private async submit(exchange: HttpExchange, name: string, authenticate: Authenticate): Promise<Response> {
+    if (this.takesStream(name)) throw new Rejection('KIND_MISMATCH', 'a job cannot take a stream of messages');
+    const format = formatOf(exchange.request, { kind: 'unary' });
+    const { headers, input } = await exchange.prepare(async () => ({
+      headers: await authenticate(name),
+      input: await readInput(exchange, format),
+    }));
+    const user = headers[USER_HEADER];
+    const key = exchange.request.headers.get('idempotency-key') || randomUUID();
+    // Without users, whoever guesses the key can read the job.
+    if (user === undefined && key.length < 32) {
+      throw new Rejection('INPUT_INVALID', 'idempotency-key must have at least 32 random characters, such as a UUID');
+    }
+    const token = digest(user, key);
+    const { fairnessKey, signal } = exchange.callOptions(headers);
+    const { id } = await (await this.jobsOf(name))(input, { id: idOf(name, token), fairnessKey, headers, signal });
+    exchange.release();
+    // Relative, because a framework or proxy may have removed a prefix.
+    exchange.headers.set('location', `${name.split('.').at(-1)}/jobs/${token}`);
+    exchange.headers.set('preference-applied', 'respond-async');
+    return Response.json(
+      { id, path: `/${name.replace(/\.(?=\w+$)/, '/')}/jobs/${token}` },
+      { status: 202, headers: exchange.headers },
+    );
+  }
+
+  private async follow(
+    exchange: HttpExchange,
+    name: string,
+    token: string,
+    authenticate: Authenticate,
+  ): Promise<Response> {
+    const { method } = exchange.request;
+    exchange.headers.set('allow', 'GET, DELETE');
+    if (method !== 'GET' && method !== 'DELETE') throw new Rejection('KIND_MISMATCH', 'use GET or DELETE', 405);
+    const user = (await exchange.prepare(() => authenticate(name)))[USER_HEADER];
+    const job = (await this.jobsOf(name)).get(idOf(name, token));
+    const read = async (): Promise<JobSnapshot> => {
+      const status = await job.status();
+      if (status === undefined || status.user !== user) throw new Rejection('JOB_UNKNOWN', 'you have no such job');
+      return status;
+    };
+    if (method === 'DELETE') await read().then(() => job.cancel());
+    const { id, state, progress, result, error } = await read();
+    const form = (value: unknown): unknown => (value === undefined ? undefined : toJsonForm(value));
+    const body = { id, state, progress: form(progress), result: form(result), error: error && shownError(error, name) };
+    exchange.release();
+    return wholeResponse(exchange, 'application/json', Buffer.from(JSON.stringify(body)));
+  }
+
+  private takesStream(name: string): boolean {
+    const kind = this.exposure.kindOf(name);
+    return kind === 'clientStream' || kind === 'bidiStream';
+  }
+
+  private async jobsOf(name: string): Promise<JobMethod> {
+    return (await import('../jobs/index.js')).jobs(this.client).method(name);
+  }
+}
+
+/** Returns the headers for the handler, with the user. */
+type Authenticate = (method: string) => Promise<Record<string, string>>;
+
+/** One-way, so that no URL leads to a job that was submitted elsewhere, even with the id of another method's job. */
+function idOf(method: string, token: string): string {
+  return `http-${digest(method, token)}`;
+}
+
+function digest(...parts: (string | undefined)[]): string {
+  return createHash('sha256').update(JSON.stringify(parts)).digest('base64url').slice(0, 32);
+}
+
+function shownError({ code, message, reason, details, maybeExecuted }: JobError, method: string): unknown {
+  const known = Object.hasOwn(REASONS, reason) ? reason : 'HANDLER_FAILED';
+  return errorJson(
+    publicError(new RpcError(code, message, { reason: known, details, maybeExecuted, retryable: false }), method),
+  );
+}
+
+const PATH = /^\/([\w.]+)\/(\w+)(?:\/jobs\/([^/]+))?$/;
+const RESPOND_ASYNC = /(?:^|,)\s*respond-async\s*(?:$|[,;])/i;

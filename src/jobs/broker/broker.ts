@@ -1,0 +1,228 @@
+import { RpcError, type Timer } from '../../base/index.js';
+import { requiredTags } from '../../client/index.js';
+import { type Metric, single } from '../../observability/index.js';
+import type { CallPeer, Headers } from '../../rpc/index.js';
+import type { JobRequest, JobUpdate } from '../protocol/messages.js';
+import { hasEnded, JOB_STATES, type JobState } from '../protocol/status.js';
+import type { BrokerDependencies, QueueRow } from './dependencies.js';
+import { Dispatcher } from './dispatcher.js';
+import type { JobQueue } from './job-queue.js';
+import { JobQuota } from './job-quota.js';
+import { JobTable } from './job-table.js';
+import { Journal } from './journal.js';
+import { Queries } from './queries.js';
+import { type CheckedRequest, checkRequest } from './requests.js';
+import { Submissions } from './submissions.js';
+
+/** Serves the jobs of the cluster on the leading director, until that stops leading or a write fails. */
+export class JobBroker {
+  private readonly deps: BrokerDependencies;
+  private readonly ended: AbortSignal;
+  private readonly table: JobTable;
+  private readonly quota: JobQuota;
+  private readonly dispatcher: Dispatcher;
+  private readonly submissions: Submissions;
+  private readonly queries: Queries;
+  private timer: Timer | undefined;
+  private timerMs = Number.POSITIVE_INFINITY;
+  private sweptMs = Number.NEGATIVE_INFINITY;
+
+  private constructor(deps: BrokerDependencies, ending: AbortController) {
+    this.deps = deps;
+    this.ended = ending.signal;
+    this.table = new JobTable(new Journal(deps.metadata, deps.clock, ending));
+    this.quota = new JobQuota(deps, this.table);
+    this.dispatcher = new Dispatcher(deps, this.table, this.quota);
+    this.submissions = new Submissions(deps, this.table, this.quota);
+    this.queries = new Queries(this.table, this.dispatcher.running, deps.clock);
+  }
+
+  /**
+   * Fences earlier brokers and loads the jobs.
+   *
+   * @param ending ends the broker, with an `RpcError`. The broker aborts it too, when it fails.
+   */
+  static async open(deps: BrokerDependencies, ending: AbortController): Promise<JobBroker> {
+    const broker = new JobBroker(deps, ending);
+    const { table, dispatcher, ended } = broker;
+    await table.journal.takeOver();
+    await table.load((entry, record) => dispatcher.adopt(entry, record));
+    ended.throwIfAborted();
+    for (const link of dispatcher.placement.links.values()) link.heardMs = deps.clock.nowMs();
+    const watch = deps.registry.watch(deps.registry.revision, () => {
+      dispatcher.placement.onRegistryChange();
+      broker.tickIn(REGISTRY_BATCH_MS);
+    });
+    ended.addEventListener('abort', () => {
+      if (watch.type === 'watching') watch.stop();
+      broker.timer?.cancel();
+      for (const link of dispatcher.placement.links.values()) link.answer?.();
+      deps.reportQueues([]);
+    });
+    broker.tick();
+    return broker;
+  }
+
+  /** Resolves when everything that the reply says is committed. */
+  async handle({ operation, input, headers }: JobRequest, peer: CallPeer, signal?: AbortSignal): Promise<unknown> {
+    this.ended.throwIfAborted();
+    const request = checkRequest(operation, input);
+    if ('method' in request.input) peer.demand(`call:${request.input.method}`);
+    if (request.operation === 'take' || request.operation === 'report') {
+      if (peer.role !== 'worker') throw RpcError.of('FORBIDDEN', 'only workers run jobs');
+      const reply =
+        request.operation === 'take'
+          ? this.dispatcher.take(request.input, peer)
+          : this.dispatcher.report(request.input, peer);
+      this.dispatch();
+      return await reply;
+    }
+    const answer = this.answer(request, peer, headers, signal);
+    // Before the first await, so that a new job and its claim share one write.
+    this.dispatch();
+    const reply = await answer;
+    this.dispatch();
+    const hasWritten = operation === 'submit' && (reply as boolean[]).includes(true);
+    await (hasWritten ? this.table.journal.flushed() : this.table.journal.confirmed());
+    return reply;
+  }
+
+  metrics(): Metric[] {
+    const queues = [...this.table.queues.values()];
+    const by = (states: readonly JobState[], read: (queue: JobQueue, state: JobState) => number): Metric['samples'] =>
+      queues.flatMap((queue) =>
+        states.map((state) => ({ labels: { method: queue.method, state }, value: read(queue, state) })),
+      );
+    const outcomes = by(JOB_STATES.filter(hasEnded), (queue, state) => queue.outcomes.of(state));
+    return [
+      {
+        name: 'jobs',
+        type: 'gauge',
+        help: 'Stored jobs.',
+        samples: by(JOB_STATES, ({ counts }, state) => counts[state]),
+      },
+      { name: 'jobs_ended_total', type: 'counter', help: 'Jobs that have ended under this leader.', samples: outcomes },
+      single('gauge', 'jobs_bytes', 'What the stored jobs use of their quota.', this.table.bytes),
+      single('gauge', 'jobs_quota_bytes', 'The option metadata.jobBytesMax.', this.deps.bytesMax),
+    ];
+  }
+
+  private answer(
+    { operation, input }: CheckedRequest,
+    peer: CallPeer,
+    headers: Headers,
+    signal?: AbortSignal,
+  ): unknown {
+    const { queries, submissions } = this;
+    if (operation === 'submit') return submissions.submit(input, peer, headers);
+    if (operation === 'wait') return queries.wait(input.jobs, peer, signal);
+    if (operation === 'get') return queries.get(input, peer);
+    if (operation === 'list') return queries.list(input, peer, signal);
+    if (operation === 'change') return this.change(input, peer);
+    if (operation !== 'configure') return queries.queues(peer);
+    this.quota.checkWrite();
+    const queue = submissions.queueOf(input.method, peer);
+    this.table.configure(queue, input.settings);
+    return queue.settings;
+  }
+
+  /** Does nothing if the job's state does not allow the action. */
+  private change(input: Extract<CheckedRequest, { operation: 'change' }>['input'], peer: CallPeer): JobUpdate {
+    const { table } = this;
+    const entry = table.find(input);
+    if (entry === undefined) return { at: 0 };
+    if (input.action !== 'remove') this.quota.checkWrite();
+    if (input.action !== 'retry' && !hasEnded(entry.state)) this.dispatcher.cancel(entry);
+    if (input.action === 'remove') table.remove(entry);
+    if (input.action === 'retry' && hasEnded(entry.state) && entry.state !== 'succeeded') {
+      const record = table.read(entry);
+      const atMs = Math.floor(this.deps.clock.wallMs());
+      if (record.atMs === input.atMs) table.update(entry, record, { state: 'waiting', atMs, failures: 0, losses: 0 });
+    }
+    return this.queries.get(input, peer);
+  }
+
+  /** Starts what the latest changes have made possible. */
+  private dispatch(): void {
+    const { touched } = this.table;
+    if (touched.size === 0 || this.ended.aborted) return;
+    for (const queue of touched) {
+      this.dispatcher.dispatch(queue);
+      const { rate, counts, settings } = queue;
+      if (counts.waiting + counts.running > 0) this.tickIn(SWEEP_MS);
+      if (counts.waiting > 0 && !settings.paused && rate !== undefined && rate.tokens < 1) {
+        this.tickIn((1_000 * (1 - rate.tokens)) / settings.ratePerSecond);
+      }
+      this.tickIn(queue.nextEventMs - this.deps.clock.wallMs());
+    }
+    touched.clear();
+  }
+
+  /** Timers do not follow the wall clock when it is set, so it is checked once a minute. */
+  private tickIn(delayMs: number): void {
+    const { clock } = this.deps;
+    const boundedMs = Math.ceil(Math.min(Math.max(1, delayMs), 60_000));
+    if (clock.nowMs() + boundedMs >= this.timerMs) return;
+    this.timerMs = clock.nowMs() + boundedMs;
+    this.timer?.cancel();
+    this.timer = clock.setTimer(boundedMs, () => this.tick(), { unref: true });
+  }
+
+  private tick(): void {
+    const { table, deps } = this;
+    const wallMs = deps.clock.wallMs();
+    this.timerMs = Number.POSITIVE_INFINITY;
+    for (const queue of table.queues.values()) {
+      for (let left = JOBS_PER_TICK; left > 0; left -= 1) {
+        const [due, expired] = [queue.due(wallMs), queue.expired(wallMs)];
+        if (due !== undefined) table.promote(due);
+        if (expired !== undefined) table.remove(expired);
+        else if (due === undefined) break;
+      }
+      table.dropIfUnused(queue);
+      table.touched.add(queue);
+    }
+    const { journal } = table;
+    const isSweep = deps.clock.nowMs() - this.sweptMs >= SWEEP_MS / 2;
+    if (isSweep) {
+      this.sweptMs = deps.clock.nowMs();
+      this.dispatcher.expire();
+      deps.reportQueues(this.queueRows(wallMs));
+      if (journal.outOfSpace !== undefined) journal.probe().catch(() => undefined);
+    }
+    if (!isSweep || this.dispatcher.placement.links.size > 0 || journal.outOfSpace !== undefined) this.tickIn(SWEEP_MS);
+    this.dispatch();
+  }
+
+  /** Paused jobs do not count, because more workers would not start them. */
+  private queueRows(wallMs: number): QueueRow[] {
+    const rows = new Map<string, QueueRow>();
+    const add = ({ method, waitingSinceMs }: JobQueue, filter: string, waiting: number, busySlots: number): void => {
+      const row = rows.get(`${method} ${filter}`) ?? {
+        method,
+        tags: requiredTags(filter),
+        waiting: 0,
+        oldestWaitMs: 0,
+        busySlots: 0,
+      };
+      const oldestWaitMs = waiting === 0 ? row.oldestWaitMs : Math.max(0, Math.round(wallMs - waitingSinceMs));
+      rows.set(`${method} ${filter}`, {
+        method,
+        tags: row.tags,
+        waiting: row.waiting + waiting,
+        oldestWaitMs,
+        busySlots: row.busySlots + busySlots,
+      });
+    };
+    for (const queue of this.table.queues.values()) {
+      if (!queue.settings.paused) for (const { filter, size } of queue.ready.lanes) add(queue, filter, size, 0);
+    }
+    for (const { entry, record } of this.dispatcher.running.values())
+      add(entry.queue, record.policy.filter ?? '', 0, 1);
+    return [...rows.values()];
+  }
+}
+
+const SWEEP_MS = 1_000;
+const REGISTRY_BATCH_MS = 10;
+const JOBS_PER_TICK = 1_000;

@@ -1,0 +1,166 @@
+import { type Deadline, DeadlineHeap, Tally, TokenBucket } from '../../base/index.js';
+import { hasEnded, JOB_PRIORITIES, type JobSettings, type JobState } from '../protocol/status.js';
+import { type Position, ReadyJobs } from './ready-jobs.js';
+import { type JobRecord, submitterOf } from './record.js';
+
+/** The leader's index of the jobs of one method. The records themselves stay in the store. */
+export class JobQueue {
+  readonly method: string;
+  /** The identity whose share of the table of methods it uses. */
+  readonly creator: string;
+  readonly entries = new Map<string, JobEntry>();
+  readonly ready = new ReadyJobs<JobEntry>();
+  readonly counts: Record<JobState, number> = {
+    waiting: 0,
+    delayed: 0,
+    running: 0,
+    succeeded: 0,
+    failed: 0,
+    interrupted: 0,
+    cancelled: 0,
+  };
+  /** The outcomes since this director began to lead. */
+  readonly outcomes = new Tally();
+  /** The jobs that have not ended, by filter. */
+  readonly filters = new Map<string, number>();
+  /** The latest failed or interrupted jobs, newest first. */
+  failures: readonly JobEntry[] = [];
+  settings = DEFAULT_SETTINGS;
+  rate: TokenBucket | undefined;
+  bytes = 0;
+  lastSequence = 0;
+  /** These are ordered by `JobRecord.atMs`. Successes are kept apart, so that they do not displace the failures. */
+  private readonly waiting = new DeadlineHeap<JobEntry>();
+  private readonly delayed = new DeadlineHeap<JobEntry>();
+  private readonly succeeded = new DeadlineHeap<JobEntry>();
+  private readonly unsuccessful = new DeadlineHeap<JobEntry>();
+
+  constructor(method: string, creator: string) {
+    this.method = method;
+    this.creator = creator;
+  }
+
+  /** The wall-clock time since which the oldest due job has waited. */
+  get waitingSinceMs(): number {
+    return this.waiting.nextMs();
+  }
+
+  /** The wall-clock time at which {@link due} or {@link expired} next returns a job. */
+  get nextEventMs(): number {
+    return Math.min(
+      this.delayed.nextMs(),
+      this.expiryMs(this.succeeded) + EXPIRY_BATCH_MS,
+      this.expiryMs(this.unsuccessful) + EXPIRY_BATCH_MS,
+    );
+  }
+
+  configure(changes: Partial<JobSettings>): void {
+    const settings = { ...this.settings, ...changes };
+    const { ratePerSecond } = settings;
+    // The burst only makes up for late timers.
+    const burst = Math.max(1, ratePerSecond / 20);
+    if (ratePerSecond !== this.settings.ratePerSecond)
+      this.rate = ratePerSecond === 0 ? undefined : new TokenBucket(ratePerSecond, burst);
+    this.settings = JSON.stringify(settings) === JSON.stringify(DEFAULT_SETTINGS) ? DEFAULT_SETTINGS : settings;
+  }
+
+  /** Adds an entry to the indexes of its record's state. */
+  index(entry: JobEntry, record: JobRecord): void {
+    const { state, atMs, sequence, claim } = record;
+    const { fairnessKey: key, filter = '', priority = 'normal', isSerial = false } = record.policy;
+    entry.state = state;
+    entry.time = this.heapOf(state)?.add(atMs, entry);
+    this.count(entry, record, 1);
+    if (state === 'waiting') {
+      const ordering = {
+        filter,
+        priority: JOB_PRIORITIES.indexOf(priority),
+        key,
+        submitter: submitterOf(record),
+        isSerial,
+      };
+      entry.position = this.ready.add(entry, claim === undefined ? sequence : -1 / sequence, ordering);
+    } else if (state === 'delayed' && claim !== undefined) {
+      entry.isRetrying = true;
+      this.ready.count(key, 'retrying', 1);
+    } else if (state === 'failed' || state === 'interrupted') {
+      this.failures = [entry, ...this.failures]
+        .sort((a, b) => (b.time?.deadlineMs ?? 0) - (a.time?.deadlineMs ?? 0))
+        .slice(0, FAILURES_MAX);
+    }
+  }
+
+  /** Undoes {@link index}. */
+  unindex(entry: JobEntry, record: JobRecord): void {
+    if (entry.time !== undefined) this.heapOf(entry.state)?.remove(entry.time);
+    if (entry.position !== undefined) this.ready.remove(entry.position);
+    if (entry.isRetrying) this.ready.count(record.policy.fairnessKey, 'retrying', -1);
+    if (this.failures.includes(entry)) this.failures = this.failures.filter((other) => other !== entry);
+    this.count(entry, record, -1);
+    entry.position = undefined;
+    entry.isRetrying = false;
+  }
+
+  /** A delayed job whose time has come. */
+  due(wallMs: number): JobEntry | undefined {
+    return this.delayed.nextMs() <= wallMs ? this.delayed.peek()?.value : undefined;
+  }
+
+  /** A job that is no longer kept. */
+  expired(wallMs: number): JobEntry | undefined {
+    return [this.succeeded, this.unsuccessful].find((heap) => this.expiryMs(heap) <= wallMs)?.peek()?.value;
+  }
+
+  private count({ state }: JobEntry, { policy: { filter } }: JobRecord, by: 1 | -1): void {
+    this.counts[state] += by;
+    if (filter === undefined || hasEnded(state)) return;
+    const count = (this.filters.get(filter) ?? 0) + by;
+    if (count === 0) this.filters.delete(filter);
+    else this.filters.set(filter, count);
+  }
+
+  private expiryMs(heap: DeadlineHeap<JobEntry>): number {
+    return heap.nextMs() + (heap.size > this.settings.keepCount ? KEEP_MS_MIN : this.settings.keepMs);
+  }
+
+  private heapOf(state: JobState): DeadlineHeap<JobEntry> | undefined {
+    if (state === 'waiting' || state === 'delayed' || state === 'succeeded') return this[state];
+    return state === 'running' ? undefined : this.unsuccessful;
+  }
+}
+
+/** A job in the index. */
+export class JobEntry {
+  readonly queue: JobQueue;
+  readonly id: string;
+  readonly sequence: number;
+  state: JobState = 'waiting';
+  bytes = 0;
+  time: Deadline<JobEntry> | undefined = undefined;
+  position: Position<JobEntry> | undefined = undefined;
+  isRetrying = false;
+  /** How many times in a row workers have declined it. */
+  declines = 0;
+
+  constructor(queue: JobQueue, id: string, sequence: number) {
+    this.queue = queue;
+    this.id = id;
+    this.sequence = sequence;
+  }
+
+  get method(): string {
+    return this.queue.method;
+  }
+}
+
+export const DEFAULT_SETTINGS: JobSettings = {
+  paused: false,
+  ratePerSecond: 0,
+  keepMs: 7 * 86_400_000,
+  keepCount: 100_000,
+};
+/** Longer than a client retries a submit, which would otherwise run the job again. */
+export const KEEP_MS_MIN = 30_000;
+/** Expired jobs are deleted this much later, so that they share a write. */
+const EXPIRY_BATCH_MS = 100;
+const FAILURES_MAX = 5;

@@ -1,0 +1,227 @@
+import { type Clock, deferred, LIMITS, messageOf, pause, RpcError, unsupportedFormat } from '../../base/index.js';
+import {
+  type Comparison,
+  decodeReply,
+  encodeRequest,
+  JOB_KEYS,
+  type KeyRange,
+  type KeyValue,
+  type MetadataStore,
+  prefixRange,
+  SKIPPED_PER_STEP,
+  singleKey,
+  type TxnStep,
+} from '../../metadata/index.js';
+import { JOBS_FORMAT, RESTORED_KEY } from './record.js';
+
+/** A value, or `undefined` for a deletion. */
+export type Write = readonly [key: string, value: Uint8Array | undefined];
+
+/**
+ * The leader's write-behind access to the keys of jobs. The broker decides on its memory and notes the writes here, and
+ * nothing leaves it before {@link flushed}. The changes that arrive during one commit share the next one, and a key that
+ * changes twice is written once.
+ *
+ * All writes are fenced, so a former leader changes nothing. After a failed write the memory is ahead of the store, so
+ * the journal fails for good, and a new broker loads the state.
+ */
+export class Journal {
+  /** The size of the writes that wait for the next commit. */
+  pendingBytes = 0;
+  /** The jobs that were due before this wall-clock time come from a backup. */
+  restoredAtMs = 0;
+  /** Set while the store accepts only deletions, according to the last {@link probe}. */
+  outOfSpace: RpcError | undefined;
+  private readonly store: MetadataStore;
+  private readonly clock: Clock;
+  private readonly ending: AbortController;
+  /** The revision at which this broker took over. */
+  private epoch = 0;
+  private next = new Batch();
+  private current: Batch | undefined;
+
+  /** @param ending aborted, with an `RpcError`, when the broker ends */
+  constructor(store: MetadataStore, clock: Clock, ending: AbortController) {
+    this.store = store;
+    this.clock = clock;
+    this.ending = ending;
+  }
+
+  /** @throws FlotillaError `FORMAT_UNSUPPORTED`; RpcError as a write */
+  async takeOver(): Promise<void> {
+    const before = this.stored(JOB_KEYS.leader);
+    const format = before?.value[0] ?? JOBS_FORMAT;
+    if (format !== JOBS_FORMAT) throw unsupportedFormat('the job store', format, JOBS_FORMAT);
+    this.epoch = before?.modRevision ?? 0;
+    await this.commit([stepOf([JOB_KEYS.leader, Uint8Array.of(JOBS_FORMAT)])]);
+    this.ending.signal.throwIfAborted();
+    this.epoch = this.stored(JOB_KEYS.leader)?.modRevision ?? 0;
+    const restored = this.stored(RESTORED_KEY)?.value;
+    if (restored !== undefined) this.restoredAtMs = Number(Buffer.from(restored).toString());
+    else if (before !== undefined) this.restoredAtMs = Math.floor(this.clock.wallMs());
+    await this.probe();
+  }
+
+  /** Tries a write, so that the successor of a broker that has failed on a full disk does not fail too. */
+  async probe(): Promise<void> {
+    try {
+      await this.commit([stepOf([RESTORED_KEY, Buffer.from(String(this.restoredAtMs))])]);
+      this.outOfSpace = undefined;
+    } catch (thrown) {
+      const error = RpcError.from(thrown);
+      if (error.reason !== 'DISK_FULL' && error.reason !== 'KV_FULL') throw error;
+      this.outOfSpace = error;
+    }
+  }
+
+  /** Visits the stored keys with a prefix, and yields to the event loop between pages. */
+  async scan(prefix: string, visit: (item: KeyValue) => void): Promise<void> {
+    const { to } = prefixRange(prefix);
+    for (let from = prefix; ; await pause(this.clock, 0)) {
+      this.ending.signal.throwIfAborted();
+      const { items, more, next } = this.range({ from, to });
+      for (const item of items) visit(item);
+      if (!more && next === undefined) return;
+      from = next ?? `${items.at(-1)?.key}\u0000`;
+    }
+  }
+
+  get(key: string): Uint8Array | undefined {
+    if (this.next.values.has(key)) return this.next.values.get(key);
+    return this.current?.values.has(key) ? this.current.values.get(key) : this.stored(key)?.value;
+  }
+
+  /** Notes a write, and optionally a second one that is committed atomically with it. */
+  set([key, value]: Write, companion?: Write): void {
+    const { values, companions } = this.next;
+    if (values.size === 0 && this.current === undefined) queueMicrotask(() => void this.flush());
+    values.set(key, value);
+    this.pendingBytes += (value?.length ?? 0) + (companion?.[1]?.length ?? 0);
+    if (companion !== undefined) values.set(...companion);
+    companions.set(key, companion?.[0] ?? companions.get(key));
+  }
+
+  /** Resolves when all writes so far are committed. */
+  flushed(): Promise<void> {
+    if (this.ending.signal.aborted) return Promise.reject(this.ending.signal.reason);
+    return (this.next.values.size > 0 ? this.next : this.current)?.done.promise ?? Promise.resolve();
+  }
+
+  /** Like {@link flushed}, and confirms that no other broker has taken over, which makes a read linearizable. */
+  async confirmed(): Promise<void> {
+    await Promise.all([this.flushed(), this.store.group.readBarrier('linearizable')]);
+    this.checkFence();
+  }
+
+  /** Commits one transaction immediately. Returns false if one of `conditions` does not hold. */
+  async commit(thenOps: readonly TxnStep[], conditions: readonly Comparison[] = []): Promise<boolean> {
+    const fence = { target: 'modRevision', key: JOB_KEYS.leader, operator: '=', operand: this.epoch } as const;
+    const command = { type: 'txn', compare: [fence, ...conditions], thenOps, elseOps: [] } as const;
+    const { answer } = decodeReply(
+      await this.propose(encodeRequest({ command, origin: 'cluster', session: undefined })),
+    );
+    if (answer.type === 'error') throw RpcError.of(answer.reason, answer.message);
+    if (answer.type === 'txn' && answer.succeeded) return true;
+    this.checkFence();
+    return false;
+  }
+
+  /** Uses the priority of users' writes, so that leases and registrations overtake it. */
+  private async propose(request: Uint8Array): Promise<Uint8Array> {
+    for (; ; await pause(this.clock, FULL_RETRY_MS)) {
+      this.ending.signal.throwIfAborted();
+      try {
+        return await new Promise((resolve, reject) => this.store.group.submit(request, undefined, { resolve, reject }));
+      } catch (thrown) {
+        const error = RpcError.from(thrown);
+        if (error.maybeExecuted) this.ending.abort(error);
+        if (error.reason !== 'PROPOSALS_FULL') throw error;
+      }
+    }
+  }
+
+  private async flush(): Promise<void> {
+    while (this.next.values.size > 0) {
+      const batch = this.next;
+      this.current = batch;
+      this.next = new Batch();
+      this.pendingBytes = 0;
+      try {
+        for (const round of batch.rounds()) await Promise.all(round.map((steps) => this.commit(steps)));
+        batch.done.resolve();
+      } catch (thrown) {
+        // Transient, because it also ends the requests that have written nothing.
+        const message = `the leader could not store jobs: ${messageOf(thrown)}`;
+        this.ending.abort(RpcError.of('NO_LEADER', message, { maybeExecuted: true }));
+        batch.done.reject(this.ending.signal.reason);
+      }
+    }
+    this.current = undefined;
+  }
+
+  private checkFence(): void {
+    if (this.stored(JOB_KEYS.leader)?.modRevision !== this.epoch) {
+      this.ending.abort(RpcError.of('NO_LEADER', 'another director has taken over the jobs'));
+    }
+    this.ending.signal.throwIfAborted();
+  }
+
+  private stored(key: string): KeyValue | undefined {
+    return this.range(singleKey(key)).items[0];
+  }
+
+  private range(range: KeyRange): ReturnType<MetadataStore['machine']['range']> {
+    return this.store.machine.range(
+      {
+        type: 'range',
+        range,
+        limit: PAGE_KEYS,
+        revision: 0,
+        keysOnly: false,
+        countOnly: false,
+        skippedMax: SKIPPED_PER_STEP,
+      },
+      'cluster',
+    );
+  }
+}
+
+export function stepOf([key, value]: Write): TxnStep {
+  if (value === undefined) return { type: 'delete', range: singleKey(key), returnPrevious: false };
+  return { type: 'put', key, value, lease: 0, returnPrevious: false };
+}
+
+/** The writes of one group commit. */
+class Batch {
+  readonly values = new Map<string, Uint8Array | undefined>();
+  /** The keys other than companions, each with its companion. */
+  readonly companions = new Map<string, string | undefined>();
+  readonly done = deferred<void>();
+
+  constructor() {
+    this.done.promise.catch(() => undefined);
+  }
+
+  /** Groups of transactions. One group is proposed at a time, which leaves room in the log for other writers. */
+  *rounds(): Generator<TxnStep[][]> {
+    let round: TxnStep[][] = [];
+    let bytes = 0;
+    for (const keys of this.companions) {
+      if ((round.at(-1)?.length ?? LIMITS.kvTxnOpsMax) > LIMITS.kvTxnOpsMax - 2) round.push([]);
+      for (const key of keys) {
+        if (key === undefined) continue;
+        const value = this.values.get(key);
+        round.at(-1)?.push(stepOf([key, value]));
+        bytes += key.length + (value?.length ?? 0);
+      }
+      if (bytes < ROUND_BYTES) continue;
+      yield round;
+      [round, bytes] = [[], 0];
+    }
+    yield round;
+  }
+}
+
+const ROUND_BYTES = 256 * 1024;
+const PAGE_KEYS = 2_000;
+const FULL_RETRY_MS = 20;

@@ -1,0 +1,113 @@
+import { type Clock, deferred, KeyedSemaphore, pause, waitAtMost } from '../../base/index.js';
+import type { CallPeer } from '../../rpc/index.js';
+import { BATCH_BYTES, HOLD_MS, type JobRef, type JobUpdate, type ListRequest } from '../protocol/messages.js';
+import { hasEnded, type JobQueueStatus, type JobStatus } from '../protocol/status.js';
+import type { JobEntry } from './job-queue.js';
+import type { JobTable } from './job-table.js';
+import { statusOf } from './record.js';
+import type { Claim } from './worker-link.js';
+
+/** Answers the requests that change nothing. What it returns may not be committed yet. */
+export class Queries {
+  private readonly table: JobTable;
+  private readonly running: ReadonlyMap<JobEntry, Claim>;
+  private readonly clock: Clock;
+  private readonly scans = new KeyedSemaphore();
+
+  constructor(table: JobTable, running: ReadonlyMap<JobEntry, Claim>, clock: Clock) {
+    this.table = table;
+    this.running = running;
+    this.clock = clock;
+  }
+
+  get(ref: JobRef, peer: CallPeer, at = 0): JobUpdate {
+    if (!peer.may(`call:${ref.method}`)) return { at, lacks: `call:${ref.method}` };
+    const entry = this.table.find(ref);
+    if (entry === undefined) return { at };
+    const record = this.table.read(entry);
+    const status = statusOf(entry, record, peer.may('administer'));
+    if (entry.state === 'succeeded') return { at, status, output: this.table.messageOf(entry, record) };
+    return { at, status, ...this.running.get(entry)?.progress };
+  }
+
+  /** A job without `seen` has news only when it has ended. */
+  async wait(
+    jobs: readonly (JobRef & { readonly seen?: string | undefined })[],
+    peer: CallPeer,
+    signal?: AbortSignal,
+  ): Promise<JobUpdate[]> {
+    const hasNews = (job: (typeof jobs)[number]): boolean => {
+      const entry = this.table.find(job);
+      if (entry === undefined || hasEnded(entry.state) || !peer.may(`call:${job.method}`)) return true;
+      return job.seen !== undefined && (this.running.get(entry)?.progress?.seen ?? job.seen) !== job.seen;
+    };
+    if (!jobs.some(hasNews)) {
+      const entries = jobs.map((job) => this.table.find(job) as JobEntry);
+      const followed = new Set(entries.filter((_, at) => jobs[at]?.seen !== undefined));
+      const { promise, resolve } = deferred<void>();
+      const stop = this.table.listen(entries, (entry) => (hasEnded(entry.state) || followed.has(entry)) && resolve());
+      await waitAtMost(this.clock, HOLD_MS, promise, signal);
+      stop();
+    }
+    const updates: JobUpdate[] = [];
+    let bytes = 0;
+    for (const [at, job] of jobs.entries()) {
+      if (!hasNews(job)) continue;
+      const update = this.get(job, peer, at);
+      bytes += (update.output?.length ?? 0) + (update.status?.error === undefined ? STATUS_BYTES : ERROR_BYTES);
+      if (bytes > BATCH_BYTES && updates.length > 0) break;
+      updates.push(update);
+    }
+    return updates;
+  }
+
+  /** Each certificate has one scan at a time. */
+  list(request: ListRequest, peer: CallPeer, signal?: AbortSignal): Promise<JobStatus[]> {
+    return this.scans.run(peer.fingerprint, async () => {
+      await pause(this.clock, 0);
+      signal?.throwIfAborted();
+      return await this.scan(request, peer);
+    });
+  }
+
+  /** Visits all jobs of the method, and yields to the event loop on the way. */
+  private async scan({ method, state, after = 0, limit = 100 }: ListRequest, peer: CallPeer): Promise<JobStatus[]> {
+    const matches = (entry: JobEntry): boolean => entry.sequence > after && (state ?? entry.state) === entry.state;
+    const first = (entries: JobEntry[]): JobEntry[] => entries.sort((a, b) => a.sequence - b.sequence).slice(0, limit);
+    let found: JobEntry[] = [];
+    let [visited, lastSequence] = [0, Number.POSITIVE_INFINITY];
+    for (const entry of this.table.queues.get(method)?.entries.values() ?? []) {
+      if (entry.sequence < lastSequence && matches(entry)) found.push(entry);
+      if (++visited % LIST_SLICE > 0) continue;
+      found = first(found);
+      lastSequence = found[limit - 1]?.sequence ?? lastSequence;
+      await pause(this.clock, 0);
+    }
+    return first(found.filter((entry) => this.table.find(entry) === entry && matches(entry))).map((entry) =>
+      this.summary(entry, peer),
+    );
+  }
+
+  queues(peer: CallPeer): JobQueueStatus[] {
+    return [...this.table.queues.values()]
+      .filter(({ method }) => peer.may(`call:${method}`))
+      .sort((a, b) => (a.method < b.method ? -1 : 1))
+      .map(({ method, settings, counts, bytes, failures }) => ({
+        method,
+        ...settings,
+        counts: { ...counts },
+        bytes,
+        failures: failures.map((entry) => this.summary(entry, peer)),
+      }));
+  }
+
+  /** A status without the error's details, which may be large. */
+  private summary(entry: JobEntry, peer: CallPeer): JobStatus {
+    const status = statusOf(entry, this.table.read(entry), peer.may('administer'));
+    return status.error === undefined ? status : { ...status, error: { ...status.error, details: undefined } };
+  }
+}
+
+const STATUS_BYTES = 200;
+const ERROR_BYTES = 2_000;
+const LIST_SLICE = 20_000;

@@ -1,0 +1,158 @@
+import { isRecord, LIMITS, OPTION, RpcError } from '../base/index.js';
+import { encodeRequest, txnCommandOf } from '../metadata/index.js';
+import {
+  type CallContext,
+  type Caller,
+  type ClientMethod,
+  type ClusterCallOptions,
+  type MethodRef,
+  type Methods,
+  methodRef,
+  type OutputOf,
+  type Service,
+  serviceClient,
+} from '../rpc/index.js';
+import { type Job, JobHandle } from './job.js';
+import {
+  type JobListOptions,
+  type JobOptions,
+  type JobSettingsChange,
+  readOptions,
+  type SubmitOptions,
+  submissionOf,
+} from './options.js';
+import { JOB_HEADER, JobService } from './protocol/messages.js';
+import type { JobQueueStatus, JobSettings, JobStatus } from './protocol/status.js';
+import { type JobServiceClient, JobUpdates } from './updates.js';
+
+export type { JobError, JobPriority, JobQueueStatus, JobSettings, JobState, JobStatus } from './protocol/status.js';
+
+/**
+ * Returns the durable jobs of a client's cluster. A job is an ordinary call that the directors store first, so it outlives its
+ * caller, its worker and a restart of the cluster.
+ *
+ * ```ts
+ * const { transcode } = jobs(client).service(Videos);
+ * await transcode(input, { id: 'order-17' });
+ * const output = await transcode.get('order-17').result(); // in any process
+ * ```
+ *
+ * @throws RpcError `INPUT_INVALID` if `client` is not a client
+ */
+export function jobs(client: JobCaller): Jobs {
+  if (typeof client?.unary !== 'function')
+    throw RpcError.of('INPUT_INVALID', 'jobs() takes a ClusterClient or context.client');
+  const known = BY_CLIENT.get(client);
+  if (known !== undefined) return known;
+  const directors = serviceClient(JobService, client);
+  const updates = new JobUpdates(directors);
+  const own: Jobs = {
+    service: <M extends Methods>(service: Service<M>) => {
+      const methods = Object.keys(service.methods).map((name) => [
+        name,
+        jobMethod(methodRef(service as Service, name), directors, updates),
+      ]);
+      return Object.fromEntries(methods) as JobClient<M>;
+    },
+    method: (name) => jobMethod({ name: String(name), definition: { kind: 'unary' } }, directors, updates),
+    queues: () => directors.queues({}),
+  };
+  BY_CLIENT.set(client, own);
+  return own;
+}
+
+/** Returns the job that a handler is running, or `undefined` in a direct call. A node that may call the method can forge it. */
+export function jobOf({
+  headers,
+}: Pick<CallContext, 'headers'>): { readonly id: string; readonly attempt: number } | undefined {
+  const [attempt, id] = headers[JOB_HEADER]?.split(' ') ?? [];
+  return id === undefined ? undefined : { id: decodeURIComponent(id), attempt: Number(attempt) };
+}
+
+/** A `ClusterClient`, or a handler's `context.client`. */
+export type JobCaller = Caller<ClusterCallOptions>;
+
+export interface Jobs {
+  /** The jobs of a service or an actor type. The input of an actor's job is `{ key, input }`. */
+  service<M extends Methods>(service: Service<M>): JobClient<M>;
+  /** The jobs of a method by its full name, `service.method`. */
+  method(name: string): JobMethod;
+  /** The methods that have jobs or settings and that the client may call. */
+  queues(): Promise<readonly JobQueueStatus[]>;
+}
+
+/** The unary and server-streaming methods of a service. */
+export type JobClient<M extends Methods> = {
+  readonly [Name in keyof M as M[Name]['kind'] extends 'unary' | 'serverStream' ? Name : never]: JobMethod<
+    Parameters<ClientMethod<M[Name], never>>[0],
+    OutputOf<M[Name]>
+  >;
+};
+
+/** The jobs of one method. */
+export interface JobMethod<In = unknown, Out = unknown> {
+  /**
+   * Submits a job, and resolves when it is stored. No worker has to be running.
+   *
+   * @throws RpcError `JOBS_FULL`, `MESSAGE_TOO_LARGE`, `INPUT_INVALID`, `FORBIDDEN`, `JOB_CONDITION_FAILED`, with nothing stored;
+   *   `NO_LEADER` after 20 s without one, where `maybeExecuted` says whether the job may be stored
+   */
+  (input: In, options?: SubmitOptions): Promise<Job<Out>>;
+  /** Submits up to 1,000 jobs in one request, in order. If one is rejected, none is stored. `options` are their defaults. */
+  all(items: Iterable<JobItem<In>>, options?: Omit<SubmitOptions, 'id'>): Promise<Job<Out>[]>;
+  /** Returns the handle of a job. It makes no request. */
+  get(id: string): Job<Out>;
+  /** Returns one page of jobs, oldest first. */
+  list(options?: JobListOptions): Promise<readonly JobStatus[]>;
+  /** Changes settings for the whole cluster, and returns all of them. */
+  configure(settings: JobSettingsChange): Promise<JobSettings>;
+}
+
+export interface JobItem<In> extends JobOptions {
+  readonly input: In;
+}
+
+function jobMethod(ref: MethodRef, directors: JobServiceClient, updates: JobUpdates): JobMethod {
+  const { name: method, definition } = ref;
+  const get = (id: string): Job => {
+    if (OPTION.key.parse(id) === undefined)
+      throw RpcError.of('INPUT_INVALID', `the id of a job is a string, not ${typeof id}`);
+    return new JobHandle({ method, id: String(id) }, directors, updates);
+  };
+  const submit = async (items: readonly JobItem<unknown>[], options: SubmitOptions | undefined): Promise<Job[]> => {
+    if (definition.kind !== 'unary' && definition.kind !== 'serverStream') {
+      throw RpcError.of('KIND_MISMATCH', `${method} takes a stream of messages, which a job cannot store`);
+    }
+    const { headers, signal, transaction: given, ...defaults } = readOptions('submit', options);
+    const all = items.map(({ input, ...own }) =>
+      submissionOf(ref, input, Object.assign({}, defaults, readOptions('job', own))),
+    );
+    const transaction = given && encodeRequest({ command: txnCommandOf(given), origin: 'user', session: undefined });
+    await directors.submit({ method, jobs: all, transaction }, { headers, signal });
+    return all.map(({ id }) => get(id));
+  };
+  const one = async (input: unknown, options?: SubmitOptions): Promise<Job> =>
+    (await submit([{ input }], options))[0] as Job;
+  return Object.assign(one, {
+    get,
+    async all(items: Iterable<JobItem<unknown>>, options?: SubmitOptions): Promise<Job[]> {
+      const list = typeof items?.[Symbol.iterator] === 'function' ? [...items] : undefined;
+      if (
+        !list?.every((item) => isRecord(item) && 'input' in item) ||
+        list.length > LIMITS.jobsPerRequestMax ||
+        options?.id !== undefined
+      ) {
+        throw RpcError.of(
+          'INPUT_INVALID',
+          `all() takes up to ${LIMITS.jobsPerRequestMax} items such as { input, id }, and no common id`,
+        );
+      }
+      return await submit(list, options);
+    },
+    list: async (options?: JobListOptions) => await directors.list({ method, ...readOptions('list', options) }),
+    configure: async (settings: JobSettingsChange) =>
+      await directors.configure({ method, settings: readOptions('settings', settings) as Partial<JobSettings> }),
+  });
+}
+
+const BY_CLIENT = new WeakMap<JobCaller, Jobs>();

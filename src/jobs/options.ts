@@ -1,0 +1,138 @@
+import { randomUUID } from 'node:crypto';
+import {
+  type Duration,
+  isDate,
+  isRecord,
+  LIMITS,
+  OPTION,
+  OptionReader,
+  oneOf,
+  parseNumber,
+  RpcError,
+} from '../base/index.js';
+import type { Transaction } from '../metadata/index.js';
+import type { Headers, MethodRef } from '../rpc/index.js';
+import { type JobSubmission, toBytes } from './protocol/messages.js';
+import { JOB_PRIORITIES, JOB_STATES, type JobPriority, type JobSettings, type JobState } from './protocol/status.js';
+
+/** The options of one job. */
+export interface JobOptions {
+  /** Identifies the job within its method, in at most 256 characters. While it is kept, another submit with this id changes nothing. Default: random. */
+  readonly id?: string | undefined;
+  /** The job starts no earlier than this long after the submit, and no earlier than `startAt`. */
+  readonly delayMs?: Duration | undefined;
+  readonly startAt?: Date | undefined;
+  /** Default `normal`. */
+  readonly priority?: JobPriority | undefined;
+  /**
+   * Within a priority, keys are served round-robin, and the method's `concurrencyPerKey` applies to the whole cluster.
+   * Default: the key of an actor, and otherwise none.
+   */
+  readonly fairnessKey?: string | undefined;
+  /** Which workers may run it, as for a call. */
+  readonly filter?: string | undefined;
+  /**
+   * The job fails with its attempt of this number, 1 to 1,000. Only idempotent methods are retried. Default 3.
+   */
+  readonly attempts?: number | undefined;
+  /** The pause before the first retry. It doubles each time, up to an hour. Default 1 s. */
+  readonly backoffMs?: Duration | undefined;
+  /** The time limit of each attempt. Default: none. */
+  readonly timeoutMs?: Duration | undefined;
+  /** How long an attempt keeps its claim while its worker cannot reach the leader, from 10 s to a day. Default 15 s. */
+  readonly leaseMs?: Duration | undefined;
+}
+
+/** The options of a request that submits one or more jobs. */
+export interface SubmitOptions extends JobOptions {
+  /** Stored with the job, and passed to its handler. */
+  readonly headers?: Headers | undefined;
+  /** Committed together with the jobs, unless all of their ids exist. */
+  readonly transaction?: JobTransaction | undefined;
+  /** Ends the wait for the acknowledgement. It does not cancel the job. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Conditions, and puts and deletes of single keys without leases. */
+export type JobTransaction = Pick<Transaction, 'if' | 'do'>;
+
+export interface JobListOptions {
+  readonly state?: JobState | undefined;
+  /** The `sequence` of the last job of the previous page. */
+  readonly after?: number | undefined;
+  /** From 1 to 1,000. Default 100. */
+  readonly limit?: number | undefined;
+}
+
+export type JobSettingsChange = Partial<Omit<JobSettings, 'keepMs'> & { readonly keepMs: Duration }>;
+
+/** Reads options, and leaves out those that are not set. The leader checks the ranges. @throws RpcError `INPUT_INVALID` */
+export function readOptions<Options extends object>(kind: keyof typeof READERS, options: Options | undefined): Options {
+  if (options === undefined) return {} as Options;
+  try {
+    const read = READERS[kind].readStrictly(options);
+    return Object.fromEntries(Object.entries(read).filter(([, value]) => value !== undefined)) as Options;
+  } catch (error) {
+    throw RpcError.from(error);
+  }
+}
+
+/** @param options as {@link readOptions} returns them @throws RpcError `INPUT_INVALID`, `MESSAGE_TOO_LARGE` */
+export function submissionOf({ name, definition }: MethodRef, message: unknown, options: JobOptions): JobSubmission {
+  const input = toBytes(message, 'input');
+  if (input.length > LIMITS.jobMessageBytesMax) {
+    const problem = `the input of ${name} has ${input.length} bytes, but that of a job can have ${LIMITS.jobMessageBytesMax}`;
+    throw RpcError.of('MESSAGE_TOO_LARGE', `${problem}: store it elsewhere, and pass a reference`, {
+      maybeExecuted: false,
+    });
+  }
+  const { id = randomUUID(), startAt, fairnessKey, ...policy } = options;
+  const submission: Record<string, unknown> = Object.assign(policy, { id, input });
+  if (startAt !== undefined) submission.startAtMs = Math.max(0, startAt.getTime());
+  if (Number(policy.delayMs) < 0) submission.delayMs = 0;
+  if (fairnessKey) submission.fairnessKey = fairnessKey;
+  else if (definition.shardOf !== undefined && isRecord(message) && typeof message.key === 'string') {
+    Object.assign(submission, {
+      fairnessKey: message.key.slice(-LIMITS.fairnessKeyCharsMax).replace(/^\p{Cs}/u, ''),
+      isSerial: true,
+    });
+  }
+  return submission as unknown as JobSubmission;
+}
+
+const OBJECT = { expected: 'an object', parse: (value: unknown) => (isRecord(value) ? value : undefined) };
+const JOB_RULES = {
+  id: OPTION.key,
+  delayMs: OPTION.duration,
+  startAt: {
+    expected: 'a valid Date',
+    parse: (value: unknown) => (isDate(value) && !Number.isNaN(value.getTime()) ? value : undefined),
+  },
+  priority: oneOf(...JOB_PRIORITIES),
+  fairnessKey: OPTION.key,
+  filter: OPTION.key,
+  attempts: OPTION.count,
+  backoffMs: OPTION.duration,
+  timeoutMs: OPTION.duration,
+  leaseMs: OPTION.duration,
+};
+const READERS = {
+  job: new OptionReader('INPUT_INVALID', JOB_RULES),
+  submit: new OptionReader('INPUT_INVALID', {
+    ...JOB_RULES,
+    headers: OBJECT,
+    transaction: OBJECT,
+    signal: OPTION.signal,
+  }),
+  wait: new OptionReader('INPUT_INVALID', { signal: OPTION.signal }),
+  list: new OptionReader('INPUT_INVALID', { state: oneOf(...JOB_STATES), after: OPTION.count, limit: OPTION.count }),
+  settings: new OptionReader('INPUT_INVALID', {
+    paused: OPTION.flag,
+    ratePerSecond: {
+      expected: 'a number from 0',
+      parse: (value) => (parseNumber(value) >= 0 ? parseNumber(value) : undefined),
+    },
+    keepMs: OPTION.duration,
+    keepCount: OPTION.count,
+  }),
+};

@@ -1,0 +1,218 @@
+/** The messages of durable jobs. Inputs and results are encoded messages, which directors do not decode. */
+import type { PeerIdentity } from '../../base/index.js';
+import {
+  decodeMessage,
+  defineService,
+  encodeMessage,
+  type Headers,
+  joinedMessage,
+  type MethodDefinition,
+  unary,
+} from '../../rpc/index.js';
+import type { JobError, JobPriority, JobQueueStatus, JobSettings, JobState, JobStatus } from './status.js';
+
+/** Every director serves it, and forwards to the leader. Each call may be retried. */
+export const JobService = defineService('flotilla.jobs', {
+  /** The headers of this call become those of the jobs. Replies whether each job is new. */
+  submit: ofUsers<SubmitRequest, readonly boolean[]>(),
+  /** Replies when one of the jobs has ended or has other progress than `seen`, or after {@link HOLD_MS}. */
+  wait: ofUsers<
+    { readonly jobs: readonly (JobRef & { readonly seen?: string | undefined })[] },
+    readonly JobUpdate[]
+  >(),
+  get: ofUsers<JobRef, JobUpdate>(),
+  list: ofUsers<ListRequest, readonly JobStatus[]>(),
+  /** `atMs` is that of the status on which the caller has decided, so that a repeated request retries a job only once. */
+  change: ofUsers<
+    JobRef & { readonly action: 'cancel' | 'retry' | 'remove'; readonly atMs?: number | undefined },
+    JobUpdate
+  >(),
+  configure: ofUsers<{ readonly method: string; readonly settings: Partial<JobSettings> }, JobSettings>(),
+  queues: ofUsers<object, readonly JobQueueStatus[]>(),
+  take: { ...unary<TakeRequest, TakeReply>(), isServedByDirectors: true } as MethodDefinition<
+    'unary',
+    TakeRequest,
+    TakeReply
+  >,
+  report: { ...unary<ReportRequest, ReportReply>(), isServedByDirectors: true } as MethodDefinition<
+    'unary',
+    ReportRequest,
+    ReportReply
+  >,
+  /** Directors use these, so that the requests of clients cannot take the slots of those of workers. */
+  forward: ofUsers<JobRequest, unknown>(),
+  forwardWork: unary<JobRequest, unknown>(),
+});
+
+/** The leader calls it on workers for which it has jobs. They then call `take` until they are told to sleep. */
+export const JobWorkerService = defineService('flotilla.jobWorker', {
+  wake: unary<object, object>({ idempotent: true }),
+});
+
+function ofUsers<In, Out>(): MethodDefinition<'unary', In, Out> {
+  return { kind: 'unary', forUsers: true, isServedByDirectors: true };
+}
+
+export type JobOperation = Exclude<keyof typeof JobService.methods, 'forward' | 'forwardWork'>;
+
+/** A call of {@link JobService} with its caller. */
+export interface JobRequest {
+  readonly operation: JobOperation;
+  readonly input: unknown;
+  readonly peer: PeerIdentity;
+  readonly headers: Headers;
+}
+
+export interface JobRef {
+  readonly method: string;
+  readonly id: string;
+}
+
+export interface SubmitRequest {
+  readonly method: string;
+  readonly jobs: readonly JobSubmission[];
+  /** An encoded request with a transaction of the key-value store. */
+  readonly transaction?: Uint8Array | undefined;
+}
+
+/** How a job runs; see `JobOptions`. */
+export interface JobPolicy {
+  readonly fairnessKey?: string | undefined;
+  /** Set for an actor's job: those with the same key run one at a time. */
+  readonly isSerial?: boolean | undefined;
+  readonly filter?: string | undefined;
+  readonly priority?: JobPriority | undefined;
+  readonly attempts?: number | undefined;
+  readonly backoffMs?: number | undefined;
+  readonly timeoutMs?: number | undefined;
+  readonly leaseMs?: number | undefined;
+}
+
+export interface JobSubmission extends JobPolicy {
+  readonly id: string;
+  readonly input: Uint8Array;
+  readonly delayMs?: number | undefined;
+  readonly startAtMs?: number | undefined;
+}
+
+export interface ListRequest {
+  readonly method: string;
+  readonly state?: JobState | undefined;
+  readonly after?: number | undefined;
+  readonly limit?: number | undefined;
+}
+
+export interface JobUpdate {
+  /** The position of the job in the request. */
+  readonly at: number;
+  /** Missing if there is no such job. */
+  readonly status?: JobStatus | undefined;
+  /** The result, or else the latest message of a running stream, which `seen` identifies. */
+  readonly output?: Uint8Array | undefined;
+  readonly seen?: string | undefined;
+  /** The permission that the caller of `wait` lacks for this job. */
+  readonly lacks?: string | undefined;
+}
+
+/**
+ * A worker's long poll for attempts, which also renews its claims. It has one in flight at a time, so an attempt that an
+ * earlier reply contained and this request does not name has never arrived.
+ */
+export interface TakeRequest {
+  readonly instance: string;
+  /** From the last reply. The leader answers any other with only the right one. */
+  readonly session: string;
+  /** Increases with each request, so that the leader can ignore one that arrives late. */
+  readonly sequence: number;
+  /** The tokens of the running attempts, and of those that are stopping or whose report is not acknowledged. */
+  readonly running: readonly string[];
+  readonly ending: readonly string[];
+  readonly isDraining: boolean;
+  /** The message of the error, if the previous reply exceeded `rpc.messageBytesMax`. */
+  readonly tooLarge?: string | undefined;
+  /** Sent until a request of the session has been answered. */
+  readonly offers?: readonly MethodOffer[] | undefined;
+}
+
+/** What a worker's definition of a method says about its jobs. */
+export interface MethodOffer {
+  readonly method: string;
+  readonly slots: number;
+  readonly perKey?: number | undefined;
+  readonly idempotent: boolean;
+}
+
+export interface TakeReply {
+  readonly session: string;
+  readonly start: readonly AttemptOrder[];
+  /** Attempts that were cancelled or have lost their claim. */
+  readonly stop: readonly string[];
+  readonly sleep?: boolean;
+}
+
+export interface AttemptOrder extends JobRef {
+  /** Identifies the claim. */
+  readonly token: string;
+  readonly attempt: number;
+  readonly input: Uint8Array;
+  readonly submitter: Submitter;
+  readonly headers: Headers | undefined;
+  readonly policy: JobPolicy;
+}
+
+/** The certificate that submitted a job, in its stored form. */
+export type Submitter = readonly [
+  role: PeerIdentity['role'],
+  id: string,
+  fingerprint: Uint8Array,
+  notAfterMs: number,
+  ...organizations: string[],
+];
+
+export interface ReportRequest {
+  readonly instance: string;
+  readonly reports: readonly AttemptReport[];
+  /** Methods that were `busy` and have a slot again. */
+  readonly ready: readonly string[];
+}
+
+export interface ReportReply {
+  /** The tokens of the reports for which there is no space yet. */
+  readonly postponed: readonly string[];
+}
+
+export type AttemptReport = { readonly token: string } & (
+  | { readonly type: 'progress' | 'succeeded'; readonly output: Uint8Array }
+  | {
+      readonly type: 'failed';
+      readonly error: JobError;
+      readonly retryable: boolean;
+      readonly retryAfterMs?: number | undefined;
+    }
+  /** Ended early by a drain, a stop order or the loss of the directors. */
+  | { readonly type: 'aborted'; readonly why: string }
+  /** Its actor was deactivated. The leader ends the attempts of a silent worker in the same way. */
+  | { readonly type: 'lost'; readonly why: string }
+  /** Not started: other calls hold the method's slots. */
+  | { readonly type: 'busy' }
+  /** Not started, for another transient reason. `owner` is the worker that has the job's actor. */
+  | { readonly type: 'declined'; readonly owner?: string | undefined }
+);
+
+/** @throws RpcError `INPUT_INVALID` for a value that no message can hold */
+export function toBytes(value: unknown, name: string): Uint8Array {
+  return Buffer.from(joinedMessage(encodeMessage(value, name)));
+}
+
+/** @throws RpcError `MESSAGE_UNDECODABLE` */
+export function fromBytes(bytes: Uint8Array): unknown {
+  return decodeMessage(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length), 0, bytes.length);
+}
+
+/** How long the leader holds a long poll. */
+export const HOLD_MS = 2_000;
+/** Attempts, reports or results share a message up to about this size. */
+export const BATCH_BYTES = 60 * 1024;
+export const LEASE_MS_DEFAULT = 15_000;
+/** Tells a handler its job: the attempt, a space, and the percent-encoded id. */
+export const JOB_HEADER = 'flotilla-job';

@@ -1,0 +1,251 @@
+import { AsyncResource } from 'node:async_hooks';
+import {
+  type Clock,
+  type Deferred,
+  deferred,
+  isError,
+  LatencyHistogram,
+  type NodeId,
+  type NodeRole,
+  RpcError,
+  type Timer,
+  typeOf,
+} from '../../base/index.js';
+import type { AnyMethod, BatchContext, BatchSettings, CallContext, UntypedHandler } from '../service.js';
+import { MethodCapacity, type SlotPool } from './method-slots.js';
+
+/**
+ * Collects the calls of a batched method, and runs its handler once per batch. A batch takes one slot of the pool from its
+ * first reservation on, and is granted up to `sizeMax` calls. So while all slots are busy, the next batch grows in the
+ * clients' queues, where any worker can take it.
+ */
+export class Batcher extends MethodCapacity {
+  /** The number of calls in each batch, stored as that many microseconds. */
+  readonly sizes = new LatencyHistogram();
+  private readonly settings: BatchSettings;
+  private readonly handler: UntypedHandler;
+  private readonly host: BatchHost;
+  /** The calls that have passed their schema and the interceptors, the oldest first. */
+  private readonly ready = new Set<Member>();
+  /** Calls and reservations that are in no running batch. Too low while a batch is being answered. */
+  private pending = 0;
+  /** The number of batches in each phase. Those that are being answered are still running. */
+  private forming = 0;
+  private running = 0;
+  private answering = 0;
+  private formingSinceMs = 0;
+  private lastDurationMs = 0;
+  private isScheduled = false;
+  private timer: Timer | undefined;
+
+  constructor(pool: SlotPool, { batch, concurrencyPerKey }: AnyMethod, handler: UntypedHandler, host: BatchHost) {
+    super(pool, concurrencyPerKey);
+    this.settings = batch as BatchSettings;
+    // Otherwise a batch would run in the trace and the `AsyncLocalStorage` of whichever call has triggered it.
+    this.handler = AsyncResource.bind(handler);
+    this.host = host;
+  }
+
+  override isFreeFor(role: NodeRole): boolean {
+    return this.answering === 0 && this.pending < this.pendingMax(role);
+  }
+
+  /** Callers that do not queue could otherwise never form a batch while one runs. */
+  override get canBuffer(): boolean {
+    return this.pending < this.pendingMax('client') + this.settings.sizeMax;
+  }
+
+  override lend(by: 1 | -1): void {
+    super.lend(by);
+    this.schedule();
+  }
+
+  /** The handler of a single call. */
+  readonly add: UntypedHandler = (input, context) => {
+    const { signal } = context;
+    signal.throwIfAborted();
+    const arrivedMs = this.host.clock.nowMs();
+    const latestMs = arrivedMs + (context.remainingMs() ?? Number.POSITIVE_INFINITY) / 2;
+    const member: Member = { input, context, arrivedMs, latestMs, result: deferred(), onAbort: undefined };
+    signal.addEventListener('abort', () => {
+      if (this.ready.delete(member)) member.result.reject(signal.reason);
+      else member.onAbort?.();
+    });
+    this.ready.add(member);
+    this.schedule();
+    return member.result.promise;
+  };
+
+  protected override occupy(by: number): void {
+    this.pending += by;
+    if (this.answering > 0) return;
+    const needed = Math.ceil(Math.max(this.pending, this.ready.size) / this.settings.sizeMax);
+    if (needed < this.forming) this.addForming(needed - this.forming);
+    else if (by === 1 && needed > this.forming && super.isFreeFor('worker')) this.addForming(1);
+    if (this.ready.size > 0 || this.timer !== undefined) this.schedule();
+  }
+
+  private pendingMax(role: NodeRole): number {
+    return (this.forming + Math.max(0, this.limitFor(role) - this.pool.taken)) * this.settings.sizeMax;
+  }
+
+  private addForming(count: number): void {
+    if (this.forming === 0) this.formingSinceMs = this.host.clock.nowMs();
+    this.forming += count;
+    this.pool.forming += count;
+    this.pool.taken += count;
+  }
+
+  /** Calls that arrive in one event-loop iteration share a batch. */
+  private schedule(): void {
+    if (this.isScheduled) return;
+    this.isScheduled = true;
+    this.defer(() => {
+      this.isScheduled = false;
+      this.startIfDue();
+    });
+  }
+
+  private defer(run: () => void): void {
+    const { clock } = this.host;
+    if (clock.defer === undefined) clock.setTimer(0, run);
+    else clock.defer(run);
+  }
+
+  private startIfDue(): void {
+    const { clock } = this.host;
+    this.timer?.cancel();
+    this.timer = undefined;
+    if (this.ready.size === 0 || this.running >= this.limitFor('worker')) return;
+    // Calls that have missed their batch cannot move to another worker, so they take a slot even if other methods hold all.
+    if (this.forming === 0) this.addForming(1);
+    const members = [...this.ready].slice(0, this.settings.sizeMax);
+    const leftMs = members.length === this.settings.sizeMax ? 0 : this.dueMs(members) - clock.nowMs();
+    if (leftMs > 0) this.timer = clock.setTimer(leftMs, () => this.schedule());
+    else void this.run(members);
+  }
+
+  /** When a batch that is not full starts. It waits briefly for calls that have a reservation and are on their way. */
+  private dueMs(members: readonly Member[]): number {
+    const { arrivedMs } = members[0] as Member;
+    let dueMs = arrivedMs + this.settings.waitMs;
+    if (this.pending > members.length) {
+      const transitMs = Math.max(TRANSIT_MS_MIN, this.lastDurationMs / 4);
+      dueMs = Math.max(dueMs, Math.max(arrivedMs, this.formingSinceMs) + transitMs);
+    }
+    return Math.min(dueMs, ...members.map(({ latestMs }) => latestMs));
+  }
+
+  private async run(members: readonly Member[]): Promise<void> {
+    const { clock } = this.host;
+    const startedMs = clock.nowMs();
+    for (const member of members) this.ready.delete(member);
+    this.addForming(-1);
+    this.pool.taken += 1;
+    this.running += 1;
+    this.pending -= members.length;
+    this.sizes.record((members.length + 0.5) / 1_000);
+    if (this.ready.size > 0) this.schedule();
+    try {
+      const inputs = members.map(({ input }) => input);
+      answer(members, await this.handler(inputs, batchContext(members, this.host)));
+    } catch (error) {
+      for (const { result } of members) result.reject(error);
+    }
+    this.lastDurationMs = clock.nowMs() - startedMs;
+    this.answering += 1;
+    // By then the calls have finished, so the next batch is granted as a whole.
+    this.defer(() => {
+      this.answering -= 1;
+      this.running -= 1;
+      this.pool.taken -= 1;
+      this.pending += members.length;
+      this.occupy(0);
+      this.host.onFree();
+    });
+  }
+}
+
+export interface BatchHost {
+  readonly clock: Clock;
+  readonly clientFor: (context: CallContext) => CallContext['client'];
+  /** Called when a batch has released its slot. */
+  readonly onFree: () => void;
+}
+
+/** A call in a batch. */
+interface Member {
+  readonly input: unknown;
+  readonly context: CallContext;
+  readonly arrivedMs: number;
+  /** A call spends at most half of its remaining time waiting for others. */
+  readonly latestMs: number;
+  readonly result: Deferred<unknown>;
+  onAbort: (() => void) | undefined;
+}
+
+/** @throws RpcError `OUTPUT_INVALID` */
+function answer(members: readonly Member[], outputs: unknown): void {
+  if (!Array.isArray(outputs) || outputs.length !== members.length) {
+    const actual = Array.isArray(outputs) ? `an array of length ${outputs.length}` : typeOf(outputs);
+    const expected = `an array of length ${members.length}, with one result per input`;
+    throw RpcError.of(
+      'OUTPUT_INVALID',
+      `the handler of ${members[0]?.context.method} must return ${expected}, not ${actual}`,
+    );
+  }
+  for (const [at, { result }] of members.entries()) {
+    const output: unknown = outputs[at];
+    if (isError(output)) result.reject(output);
+    else result.resolve(output);
+  }
+}
+
+/** It is also a whole `CallContext`, so that nested calls and the pool's threads treat a batch like one call. */
+function batchContext(members: readonly Member[], { clock, clientFor }: BatchHost): BatchContext & CallContext {
+  const calls = members.map(({ context }) => context);
+  const controller = new AbortController();
+  let left = members.length;
+  for (const member of members) {
+    member.onAbort = () => {
+      if (--left === 0) controller.abort(member.context.signal.reason);
+    };
+  }
+  const lastMs = Math.max(...calls.map((call) => call.deadline ?? Number.POSITIVE_INFINITY));
+  const deadline = Number.isFinite(lastMs) ? lastMs : undefined;
+  const { method, remote } = calls[0] as CallContext;
+  return {
+    calls,
+    method,
+    peer: NO_PEER,
+    remote,
+    deadline,
+    signal: controller.signal,
+    headers: {},
+    values: new Map(),
+    unsentBytes: 0,
+    earlyData: calls.some(({ earlyData }) => earlyData),
+    remainingMs: () => (deadline === undefined ? undefined : Math.max(0, deadline - clock.nowMs())),
+    heartbeat: () => false,
+    setHeader: perCallOnly,
+    get client() {
+      return clientFor(this);
+    },
+  };
+}
+
+/** The types hide these parts of a batch's context, but a JavaScript handler could take one caller for all. */
+function perCallOnly(): never {
+  throw new TypeError('a batch has several callers: use peer and setHeader of context.calls[i]');
+}
+
+const NO_PEER: CallContext['peer'] = {
+  id: '' as NodeId,
+  role: 'client',
+  organizations: [],
+  notAfterMs: 0,
+  fingerprint: '',
+  may: perCallOnly,
+  demand: perCallOnly,
+};
+const TRANSIT_MS_MIN = 10;

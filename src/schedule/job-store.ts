@@ -1,0 +1,82 @@
+import { type Clock, linkSignals } from '../base/index.js';
+import type { Metadata, MetadataLease } from '../metadata/index.js';
+import { decodeState, encodeState, type JobState, keysOf } from './state.js';
+
+/** The keys of a job at one revision. */
+export interface JobSnapshot {
+  readonly state: JobState | undefined;
+  readonly modRevision: number;
+  readonly isClaimed: boolean;
+  readonly revision: number;
+}
+
+/** Reads and changes the keys of one job. Every change is a compare-and-swap on its state. */
+export class JobStore {
+  readonly keys: ReturnType<typeof keysOf>;
+  private readonly metadata: Metadata;
+  private readonly clock: Clock;
+
+  constructor(metadata: Metadata, name: string) {
+    this.metadata = metadata;
+    this.clock = metadata.clock;
+    this.keys = keysOf(name);
+  }
+
+  async read(signal?: AbortSignal): Promise<JobSnapshot> {
+    const { keys, metadata } = this;
+    const { items, revision } = await metadata.range({ prefix: keys.prefix }, { consistency: 'linearizable', signal });
+    const entry = items.find(({ key }) => key === keys.state);
+    const isClaimed = items.some(({ key }) => key === keys.claim);
+    return { state: entry && decodeState(entry), modRevision: entry?.modRevision ?? 0, isClaimed, revision };
+  }
+
+  /**
+   * Replaces the state, or deletes it for `undefined`. With a `claim`, it also claims the job.
+   *
+   * @returns the revision of the change; `undefined` if the state has changed since `modRevision`
+   */
+  async replace(
+    { modRevision }: Pick<JobSnapshot, 'modRevision'>,
+    state: JobState | undefined,
+    claim?: { readonly value: string; readonly lease: MetadataLease },
+  ): Promise<number | undefined> {
+    const key = this.keys.state;
+    const write = state === undefined ? { delete: key } : { put: key, value: { json: encodeState(state) } };
+    const writes = claim === undefined ? [write] : [write, { put: this.keys.claim, ...claim }];
+    const { succeeded, revision } = await this.metadata.txn({ if: [{ key, modRevision }], do: writes });
+    return succeeded ? revision : undefined;
+  }
+
+  /** Applies `change` to the latest snapshot until the result is stored. It returns `undefined` to store nothing. */
+  async update(change: (snapshot: JobSnapshot) => JobState | undefined): Promise<number | undefined> {
+    for (;;) {
+      const snapshot = await this.read();
+      const state = change(snapshot);
+      if (state === undefined) return undefined;
+      const revision = await this.replace(snapshot, state);
+      if (revision !== undefined) return revision;
+    }
+  }
+
+  /** Waits for a key to change after `revision`. Returns false if the wall clock reaches `untilMs` first. */
+  async changed(key: 'state' | 'claim', revision: number, untilMs: number, stop?: AbortSignal): Promise<boolean> {
+    const { clock } = this;
+    const due = new AbortController();
+    // Timers do not follow the wall clock when it is set or the machine is suspended, so it is checked once a minute.
+    const check = (): void => {
+      const leftMs = Math.ceil(untilMs - clock.wallMs());
+      if (leftMs <= 0) due.abort();
+      else timer = clock.setTimer(Math.min(leftMs, 60_000), check, { unref: stop !== undefined });
+    };
+    let timer = clock.setTimer(0, check);
+    const { signal, unlink } = linkSignals(stop, due.signal);
+    try {
+      const options = { fromRevision: revision + 1, signal, waitForRoom: true };
+      for await (const _ of this.metadata.watch(this.keys[key], options)) break;
+      return !due.signal.aborted;
+    } finally {
+      timer.cancel();
+      unlink();
+    }
+  }
+}

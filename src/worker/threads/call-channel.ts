@@ -1,0 +1,245 @@
+import { deferred, RpcError } from '../../base/index.js';
+import type { CallMessage, CallStart, Link } from './messages.js';
+import { isPlainValue, type OtherThread, type ProxyOperation, type Reference, References } from './references.js';
+import { activeTrace, withinTrace } from './trace.js';
+import { type Packed, pack, smallJson, Transferred, unpack } from './values.js';
+
+interface PendingResult {
+  resolve(value: unknown): void;
+  reject(error: unknown): void;
+}
+
+interface WorkerSide {
+  /** Receives the outcome of the handler. */
+  readonly output: PendingResult;
+  /** Returns the target of operations that name none. */
+  access(): unknown;
+}
+
+/**
+ * Connects the worker with the runner of one call. Plain data is copied, and other values are accessed through proxies.
+ * A call that needs none of those takes one message in each direction.
+ *
+ * The runner waits synchronously for each use of an object in the worker, so that getters and synchronous methods work;
+ * a method's promise is returned without waiting for it. The worker never waits: functions of the runner return
+ * promises there.
+ */
+export class CallChannel implements OtherThread {
+  readonly isMain: boolean;
+  isClosed = false;
+  private readonly link: Link<CallMessage | CallStart>;
+  private readonly call: number;
+  private readonly worker: WorkerSide | undefined;
+  private readonly waiters = new Map<number, PendingResult>();
+  private lazyReferences: References | undefined;
+  private closeReason: unknown;
+  private lastId = CALL_ID;
+
+  /** @param worker missing in the runner */
+  constructor(link: Link<CallMessage>, call: number, worker?: WorkerSide) {
+    this.link = link;
+    this.call = call;
+    this.worker = worker;
+    this.isMain = worker !== undefined;
+    if (worker !== undefined) this.waiters.set(CALL_ID, worker.output);
+  }
+
+  /** The signal of the call, in the runner. */
+  get signal(): AbortSignal {
+    return this.references.mirror(CALL_ID);
+  }
+
+  /** Posts the message that `wrap` makes of a value. @throws RpcError if the value cannot be passed */
+  send(value: unknown, wrap: (packed: Packed<Reference>) => CallMessage | CallStart): void {
+    const json = this.lazyReferences === undefined ? smallJson(value) : undefined;
+    if (json !== undefined) {
+      this.link.post(wrap(json));
+      return;
+    }
+    const transfer = this.link.sharesMemory ? new Set<ArrayBuffer>() : undefined;
+    const describe = (item: object | symbol) =>
+      this.lazyReferences === undefined && isPlainValue(item) ? undefined : this.references.describe(item);
+    this.link.post(wrap(pack(value, describe, transfer)), transfer);
+  }
+
+  unpack(packed: Packed<Reference>): unknown {
+    return unpack(packed, (reference) => this.references.restore(reference));
+  }
+
+  /** Sends the outcome of the handler. */
+  finish(type: 'resolve' | 'reject', value: unknown): void {
+    this.reply(type, CALL_ID, value);
+  }
+
+  /** Sends the results of a batch. One that cannot be passed is replaced by its error, and fails only its own call. */
+  finishBatch(outputs: readonly unknown[]): void {
+    const checked = (output: unknown): unknown => {
+      try {
+        pack(output, this.references.describe, undefined);
+        return output;
+      } catch (thrown) {
+        return asOutputError(thrown);
+      }
+    };
+    try {
+      this.post('resolve', CALL_ID, new Transferred(outputs));
+    } catch {
+      this.finish('resolve', outputs.map(checked));
+    }
+  }
+
+  /** Rejects everything that waits for the other side, and releases what that side holds. Idempotent. */
+  close(reason?: unknown): void {
+    if (this.isClosed) return;
+    this.lazyReferences?.abortLostSignals();
+    this.post('close', CALL_ID);
+    this.closeReason = reason;
+    this.release();
+  }
+
+  receive([type, , id, packed, trace]: CallMessage): void {
+    if (this.isClosed) return;
+    let value: unknown;
+    try {
+      value = this.unpack(packed);
+    } catch (error) {
+      // The value exceeds a limit of the message decoder.
+      if (type === 'use') this.reply('reject', id, error);
+      else this.take(id)?.reject(error);
+      return;
+    }
+    if (type === 'use') {
+      const { target = this.worker?.access(), ...operation } = value as ProxyOperation;
+      this.serve(id, () => withinTrace(trace, () => this.references.use({ target, ...operation })));
+    } else if (type === 'abort') this.references.abort(id, value);
+    else if (type === 'drop') this.references.drop(id);
+    else if (type !== 'close') this.take(id)?.[type === 'reject' ? type : 'resolve'](value);
+    if (type === 'close' || type === 'return') this.release();
+  }
+
+  // OtherThread
+
+  /** The ids of the worker are positive, and those of the runner negative. */
+  newId(): number {
+    this.lastId += this.isMain ? 1 : -1;
+    return this.lastId;
+  }
+
+  poll(): void {
+    if (!this.isClosed) this.link.poll?.(false);
+  }
+
+  use(use: ProxyOperation): unknown {
+    const id = this.newId();
+    if (!this.isMain) return this.useAndWait(id, use);
+    const result = this.expect(id);
+    try {
+      this.post('use', id, use);
+    } catch (error) {
+      this.take(id)?.reject(error);
+    }
+    return result;
+  }
+
+  expect(id: number): Promise<unknown> {
+    const result = deferred<unknown>();
+    // Nobody awaits the result of a callback, and the end of a call must not become an unhandled rejection.
+    result.promise.catch(() => undefined);
+    if (this.isClosed) result.reject(this.closedError());
+    else this.waiters.set(id, result);
+    return result.promise;
+  }
+
+  settle(id: number, promise: PromiseLike<unknown>): void {
+    promise.then(
+      (value) => this.reply('resolve', id, value),
+      (error: unknown) => this.reply('reject', id, error),
+    );
+  }
+
+  abort(id: number, reason: unknown): void {
+    this.reply('abort', id, reason);
+  }
+
+  drop(id: number): void {
+    this.post('drop', id);
+  }
+
+  // Private
+
+  private get references(): References {
+    this.lazyReferences ??= new References(this);
+    return this.lazyReferences;
+  }
+
+  private release(): void {
+    this.isClosed = true;
+    for (const id of this.waiters.keys()) this.take(id)?.reject(this.closedError());
+    this.lazyReferences?.close();
+  }
+
+  private closedError(): unknown {
+    this.closeReason ??= RpcError.of('CLOSED', 'the call has ended, and in a pool its context ends with it');
+    return this.closeReason;
+  }
+
+  private useAndWait(id: number, use: ProxyOperation): unknown {
+    if (this.isClosed) throw this.closedError();
+    this.post('use', id, use);
+    let outcome = undefined as { readonly value: unknown; readonly isError: boolean } | undefined;
+    const record = (isError: boolean) => (value: unknown) => {
+      outcome = { value, isError };
+    };
+    this.waiters.set(id, { resolve: record(false), reject: record(true) });
+    while (outcome === undefined) this.link.poll?.(true);
+    if (outcome.isError) throw outcome.value;
+    return outcome.value;
+  }
+
+  private serve(id: number, run: () => unknown): void {
+    // The handler may be on the stack, reading its signal or waiting for the worker.
+    if (!this.isMain) {
+      this.settle(id, Promise.resolve().then(run));
+      return;
+    }
+    try {
+      this.reply('resolve', id, run());
+    } catch (error) {
+      this.reply('reject', id, error);
+    }
+  }
+
+  private reply(type: 'resolve' | 'reject' | 'abort', id: number, value: unknown): void {
+    try {
+      this.post(type, id, value);
+    } catch (thrown) {
+      this.post(type === 'abort' ? type : 'reject', id, asOutputError(thrown));
+    }
+  }
+
+  private post(type: CallMessage[0], id: number, value?: unknown): void {
+    if (this.isClosed) {
+      this.references.discard(value);
+      return;
+    }
+    // Packing the value can take an id, so this is evaluated afterwards.
+    const isLast = (): boolean => type === 'resolve' && id === CALL_ID && this.lastId === CALL_ID;
+    const trace = type === 'use' ? activeTrace() : undefined;
+    this.send(value, (packed) => [isLast() ? 'return' : type, this.call, id, packed, trace]);
+    if (isLast()) this.release();
+  }
+
+  private take(id: number): PendingResult | undefined {
+    const waiter = this.waiters.get(id);
+    this.waiters.delete(id);
+    return waiter;
+  }
+}
+
+function asOutputError(thrown: unknown): unknown {
+  const { reason, message } = RpcError.from(thrown);
+  return reason === 'INPUT_INVALID' ? RpcError.of('OUTPUT_INVALID', message) : thrown;
+}
+
+/** The id of the handler's outcome and of the call's signal. */
+export const CALL_ID = 0;

@@ -1,0 +1,138 @@
+import type { ContextClient } from '../../client/index.js';
+import {
+  type CallContext,
+  type Caller,
+  type CallPeer,
+  type ClusterCallOptions,
+  failedStream,
+  type Messages,
+  type MethodRef,
+  type Service,
+  serviceClient,
+} from '../../rpc/index.js';
+import { systemClock } from '../../system/index.js';
+import type { CallChannel } from './call-channel.js';
+import type { ContextFacts, ContextPart } from './context-access.js';
+import { PROXY } from './references.js';
+
+/** Returns the context of a handler in a runner. Each member is created or fetched from the worker at its first use. */
+export function handlerContext(
+  channel: CallChannel,
+  facts: string,
+  remainingMs: number | undefined,
+  isBatch: boolean,
+  index?: number,
+): CallContext {
+  const deadline = remainingMs === undefined ? undefined : systemClock.nowMs() + remainingMs;
+  return new Proxy({ deadline } as CallContext, new LazyMembers(channel, facts, isBatch, index));
+}
+
+class LazyMembers implements ProxyHandler<CallContext> {
+  private readonly channel: CallChannel;
+  private readonly json: string;
+  private readonly isBatch: boolean;
+  /** Set for one call of a batch. */
+  private readonly index: number | undefined;
+  private facts: ContextFacts | undefined;
+  private original: object | undefined;
+
+  constructor(channel: CallChannel, json: string, isBatch: boolean, index: number | undefined) {
+    this.channel = channel;
+    this.json = json;
+    this.isBatch = isBatch;
+    this.index = index;
+  }
+
+  get(context: CallContext, name: string | symbol): unknown {
+    if (name in context) return Reflect.get(context, name);
+    if (this.has(context, name)) {
+      Reflect.set(context, name, this.create(context, name as string));
+      return Reflect.get(context, name);
+    }
+    if (name !== PROXY && (typeof name === 'symbol' || name === 'then')) return undefined;
+    // The remaining members, and those that an interceptor has added.
+    this.original ??= this.fetch<object>('context');
+    return name === PROXY ? this.original : Reflect.get(this.original, name);
+  }
+
+  has(context: CallContext, name: string | symbol): boolean {
+    return name in context || MEMBERS.has(name) || (this.isBatch && name === 'calls');
+  }
+
+  ownKeys(context: CallContext): (string | symbol)[] {
+    for (const name of this.isBatch ? [...MEMBERS, 'calls'] : MEMBERS) this.get(context, name);
+    return Reflect.ownKeys(context);
+  }
+
+  private create({ deadline }: CallContext, name: string): unknown {
+    const { channel } = this;
+    switch (name) {
+      case 'signal':
+        return this.index === undefined ? channel.signal : this.fetch(name);
+      case 'remainingMs':
+        return () => (deadline === undefined ? undefined : Math.max(0, deadline - systemClock.nowMs()));
+      case 'client':
+        return threadClient(this.fetch(name));
+      case 'values':
+        return this.fetch(name);
+      case 'calls':
+        return this.fetch<[string, number | undefined][]>(name).map(([facts, remainingMs], index) =>
+          handlerContext(channel, facts, remainingMs, false, index),
+        );
+    }
+    this.facts ??= JSON.parse(this.json) as ContextFacts;
+    if (name !== 'peer') return this.facts[name as keyof ContextFacts];
+    const may = (permission: string) => this.fetch<CallPeer>(name).may(permission);
+    const demand = (permission: string) => this.fetch<CallPeer>(name).demand(permission);
+    return { may, demand, ...this.facts.peer };
+  }
+
+  private fetch<Part>(part: ContextPart): Part {
+    return this.channel.use({ target: undefined, args: [part, this.index] }) as Part;
+  }
+}
+
+/** Schemas and synchronous generators cannot be passed to the main thread, so typed clients are created here. */
+function threadClient(client: ContextClient): ContextClient {
+  // The methods of a proxy are bound to it.
+  const { unary, serverStream, clientStream, bidiStream } = client;
+  const caller: Caller<ClusterCallOptions> = {
+    unary: async (method, input, options) => await unary(withoutSchemas(method), input, options),
+    serverStream: (method, input, options) => replies(() => serverStream(withoutSchemas(method), input, options)),
+    clientStream: async (method, inputs, options) =>
+      await clientStream(withoutSchemas(method), forMainThread(inputs), options),
+    bidiStream: (method, inputs, options) =>
+      replies(() => bidiStream(withoutSchemas(method), forMainThread(inputs), options)),
+  };
+  return Object.defineProperties(
+    client,
+    Object.getOwnPropertyDescriptors({ ...caller, service: (service: Service) => serviceClient(service, caller) }),
+  );
+}
+
+/** The functions of an actor method cannot be passed either, so its calls find their owner like calls by name. */
+function withoutSchemas({ name, definition: given }: MethodRef): MethodRef {
+  const { input: _input, output: _output, shardOf: _shardOf, resume: _resume, ...definition } = given;
+  return { name, definition };
+}
+
+/** Makes the call immediately, so that its input is captured. An error surfaces when the replies are read. */
+function replies(call: () => AsyncIterable<unknown>): AsyncGenerator<unknown> {
+  try {
+    return asStream(call());
+  } catch (error) {
+    return failedStream(error);
+  }
+}
+
+/** An array is copied as it is now; other inputs are read as the call proceeds. */
+function forMainThread(inputs: Messages): Messages {
+  return Array.isArray(inputs) ? inputs : asStream(inputs);
+}
+
+async function* asStream(inputs: Messages): AsyncGenerator<unknown> {
+  yield* inputs;
+}
+
+const FACTS: (keyof ContextFacts)[] = ['method', 'headers', 'remote', 'protocol', 'earlyData', 'fairnessKey', 'peer'];
+const MEMBERS = new Set<string | symbol>([...FACTS, 'signal', 'remainingMs', 'client', 'values']);

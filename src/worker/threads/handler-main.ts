@@ -1,0 +1,126 @@
+/** The entry point of a runner: a thread or child process that loads a module and runs its handlers. */
+import type { ChildProcess } from 'node:child_process';
+import { subscribe } from 'node:diagnostics_channel';
+import { isMainThread, workerData } from 'node:worker_threads';
+import { FlotillaError, isError, messageOf } from '../../base/index.js';
+import { implement, type MethodDefinition, methodName, type UntypedHandler } from '../../rpc/index.js';
+import { CallChannel } from './call-channel.js';
+import { handlerContext } from './handler-context.js';
+import { importModule } from './import-module.js';
+import { exportedImplementations, isThreaded, RUNNER_MODULE } from './in-threads.js';
+import { type CallStart, handlerKind, type Implemented, type ToRunner } from './messages.js';
+import { withinTrace } from './trace.js';
+import { type PackedError, packError, Transferred } from './values.js';
+import { linkOfProcess, linkOfThread } from './worker-link.js';
+
+const methods = new Map<string, { readonly definition: MethodDefinition; readonly handler: UntypedHandler }>();
+const channels = new Map<number, CallChannel>();
+const link = isMainThread ? linkOfProcess(receive) : linkOfThread(workerData, receive);
+let lastCall = 0;
+let failure: PackedError | undefined;
+/** The running handlers, and at first the loading of the module. */
+let tasks = 1;
+let mustExit = false;
+
+process.on('uncaughtException', (error) => {
+  // The module may have its own listener.
+  if (process.listenerCount('uncaughtException') === 1) crash(error);
+});
+process.on('exit', () => link.post(['exiting', lastCall, failure]));
+subscribe('child_process', (event) => reportChild((event as { process: ChildProcess }).process));
+load(isMainThread ? process.argv[2] : workerData.module).then((implemented) => {
+  link.post(['loaded', implemented]);
+  endTask();
+}, crash);
+
+async function load(module: string): Promise<Implemented> {
+  Reflect.set(globalThis, RUNNER_MODULE, module);
+  const implemented = new Map<string, Map<string, string>>();
+  for (const found of exportedImplementations(await importModule(module))) {
+    if (isThreaded(found)) continue;
+    const { service, handlers } = implement(found.service, found.handlers as never);
+    const kinds = new Map<string, string>();
+    for (const [name, definition] of Object.entries(service.methods)) {
+      methods.set(methodName(service.name, name), { definition, handler: handlers[name] as UntypedHandler });
+      kinds.set(name, handlerKind(definition));
+    }
+    implemented.set(service.name, kinds);
+  }
+  return implemented;
+}
+
+function receive(message: ToRunner): void {
+  if (message[0] === 'call') void run(message);
+  else if (message[0] === 'exit') {
+    mustExit = true;
+    exitIfIdle();
+  } else {
+    channels.get(message[1])?.receive(message);
+    if (message[0] === 'close') channels.delete(message[1]);
+  }
+}
+
+async function run([, id, method, packed, trace, facts, remainingMs]: CallStart): Promise<void> {
+  const channel = new CallChannel(link, id);
+  channels.set(id, channel);
+  tasks += 1;
+  try {
+    // Another handler may be on the stack, reading its signal or waiting for the worker.
+    await undefined;
+    lastCall = id;
+    const served = methods.get(method);
+    if (served === undefined) {
+      throw new FlotillaError('SERVICE_INVALID', `the module has changed, and has no handler for ${method}`);
+    }
+    const { kind, batch } = served.definition;
+    const context = handlerContext(channel, facts, remainingMs, batch !== undefined);
+    const output = await withinTrace(trace, () => served.handler(channel.unpack(packed), context));
+    const isStream = kind === 'serverStream' || kind === 'bidiStream';
+    if (batch !== undefined && Array.isArray(output)) channel.finishBatch(output);
+    else channel.finish('resolve', isStream ? stream(output as AsyncIterable<unknown>) : new Transferred(output));
+  } catch (error) {
+    channel.finish('reject', error);
+  }
+  if (channel.isClosed) channels.delete(id);
+  endTask();
+}
+
+/** A generator counts as running only while it computes its next message, because the worker may never resume it. */
+async function* stream(outputs: AsyncIterable<unknown>): AsyncGenerator<Transferred> {
+  tasks += 1;
+  try {
+    for await (const output of outputs) {
+      endTask();
+      try {
+        yield new Transferred(output);
+      } finally {
+        tasks += 1;
+      }
+    }
+  } finally {
+    endTask();
+  }
+}
+
+function endTask(): void {
+  tasks -= 1;
+  exitIfIdle();
+}
+
+function exitIfIdle(): void {
+  // An addon may be on the stack, resolving the handler's promise.
+  if (mustExit && tasks === 0) setImmediate(() => process.exit());
+}
+
+function crash(error: unknown): void {
+  failure = packError(isError(error) ? error : new Error(messageOf(error)));
+  process.exit(1);
+}
+
+function reportChild(child: ChildProcess): void {
+  child.once('spawn', () => {
+    const pid = child.pid as number;
+    link.post(['spawned', pid]);
+    child.once('exit', () => link.post(['reaped', pid]));
+  });
+}

@@ -1,0 +1,143 @@
+import { type Clock, FlotillaError, type Logger, type Timer } from '../../base/index.js';
+import {
+  type CallContext,
+  type Implementation,
+  type MethodDefinition,
+  methodName,
+  type Service,
+  type UntypedHandler,
+} from '../../rpc/index.js';
+import { isThreaded, RUNNER_MODULE } from './in-threads.js';
+import { handlerKind, type Implemented } from './messages.js';
+import { Pool } from './pool.js';
+import { PooledCall } from './pooled-call.js';
+import { Reaper } from './reaper.js';
+import { Transferred } from './values.js';
+
+/** The pools of threads and processes of one worker. */
+export class HandlerPools {
+  /** Gives a method one more slot, until the result is called. */
+  lendSlot: ((method: string) => () => void) | undefined;
+  private readonly runtime: Pick<Pool, 'clock' | 'logger' | 'reaper'>;
+  private readonly pools: { readonly key: string; readonly pool: Pool; readonly started: Promise<Implemented> }[] = [];
+
+  constructor({ clock, logger }: { readonly clock: Clock; readonly logger: Logger }) {
+    this.runtime = { clock, logger, reaper: new Reaper(logger) };
+  }
+
+  /**
+   * Starts the pools that `inThreads` and `inProcesses` have declared, and waits until each has loaded its module. Returns
+   * the services with handlers that pass their calls to the pools. After a failure, call {@link close}.
+   *
+   * @throws FlotillaError `SERVICE_INVALID` when a module cannot be loaded or does not implement its service
+   */
+  async start(services: readonly Implementation[]): Promise<Implementation[]> {
+    const served: Implementation[] = [];
+    for (const implementation of services) {
+      if (!isThreaded(implementation)) {
+        served.push(implementation);
+        continue;
+      }
+      const { service, inThreads: settings } = implementation;
+      if (Reflect.get(globalThis, RUNNER_MODULE) === settings.module) {
+        throw new FlotillaError(
+          'SERVICE_INVALID',
+          'it starts its own pool again: move the handlers to a separate file',
+        );
+      }
+      const key = JSON.stringify(settings);
+      let entry = this.pools.find((other) => other.key === key);
+      if (entry === undefined) {
+        // Earlier releases of the package declare no kind.
+        const pool = new Pool({ ...settings, kind: settings.kind ?? 'thread' }, this.runtime);
+        entry = { key, pool, started: pool.start() };
+        this.pools.push(entry);
+      }
+      checkImplemented(service, settings.module, await entry.started);
+      served.push(this.pooled(service, entry.pool, `pool-${this.pools.indexOf(entry)}`));
+    }
+    return served;
+  }
+
+  /** What {@link start} is waiting for. */
+  loading(): string | undefined {
+    return this.pools.at(-1)?.pool.loading();
+  }
+
+  /** Why a pool cannot run calls until a handler returns or the worker is restarted. */
+  stuck(): string | undefined {
+    return this.pools.map(({ pool }) => pool.stuck()).find(Boolean);
+  }
+
+  /** Stops the runners. A thread that is inside native code exits when that returns, which is not awaited. */
+  async close(): Promise<void> {
+    if (this.pools.length === 0) return;
+    let timer: Timer | undefined;
+    await new Promise<unknown>((resolve) => {
+      timer = this.runtime.clock.setTimer(CLOSE_TIMEOUT_MS, () => resolve(undefined));
+      void Promise.all(this.pools.splice(0).map(({ pool }) => pool.close())).then(resolve);
+    });
+    timer?.cancel();
+    this.runtime.reaper.close();
+  }
+
+  private pooled(service: Service, pool: Pool, slotGroup: string): Implementation {
+    const methods: Record<string, MethodDefinition> = {};
+    const handlers: Record<string, UntypedHandler> = {};
+    for (const [name, definition] of Object.entries(service.methods)) {
+      const method = methodName(service.name, name);
+      const sharesSlots = definition.concurrency === undefined;
+      // One slot for each runner, so that calls do not wait here while other workers are free.
+      methods[name] = sharesSlots ? { ...definition, concurrency: pool.size, slotGroup } : definition;
+      handlers[name] = pooledHandler(pool, method, definition);
+      const isHeldByLender = () => sharesSlots || [...pool.lenders].some((lender) => lender.method === method);
+      pool.methods.set(method, () => (isHeldByLender() ? this.lendSlot?.(method) : undefined));
+    }
+    return { service: { name: service.name, methods }, handlers };
+  }
+}
+
+function checkImplemented(service: Service, module: string, implemented: Implemented): void {
+  const kinds = implemented.get(service.name);
+  if (kinds === undefined) {
+    const message = `${module} does not implement service ${service.name}: export what implement(Service, handlers) returns`;
+    throw new FlotillaError('SERVICE_INVALID', message);
+  }
+  for (const [name, definition] of Object.entries(service.methods)) {
+    const kind = handlerKind(definition);
+    if (kinds.get(name) === kind) continue;
+    throw new FlotillaError(
+      'SERVICE_INVALID',
+      `${module} has no ${kind} handler for ${methodName(service.name, name)}`,
+    );
+  }
+}
+
+function pooledHandler(pool: Pool, method: string, definition: MethodDefinition): UntypedHandler {
+  const { kind } = definition;
+  const hasOneInput = kind === 'unary' || kind === 'serverStream';
+  const submit = (input: unknown, context: CallContext): PooledCall => {
+    const wrapped = hasOneInput ? new Transferred(input) : Transferred.each(input as AsyncIterable<unknown>);
+    return new PooledCall(pool, method, definition, wrapped, context);
+  };
+  if (kind === 'unary' || kind === 'clientStream') {
+    return async (input, context) => {
+      const call = submit(input, context);
+      try {
+        return await call.output.promise;
+      } finally {
+        call.end();
+      }
+    };
+  }
+  return async function* (input, context) {
+    const call = submit(input, context);
+    try {
+      yield* (await call.output.promise) as AsyncIterable<unknown>;
+    } finally {
+      call.end();
+    }
+  };
+}
+
+const CLOSE_TIMEOUT_MS = 1_000;

@@ -1,0 +1,125 @@
+/** What a worker and one of its runners (a thread or child process that runs handlers) send each other. */
+import { Deserializer, Serializer } from 'node:v8';
+import type { MethodDefinition } from '../../rpc/index.js';
+import type { Reference } from './references.js';
+import type { TraceCarrier } from './trace.js';
+import type { Packed, PackedError } from './values.js';
+
+/** Messages are tuples, which are cheaper to clone than objects. */
+export type ToRunner = CallStart | CallMessage | readonly [type: 'exit'];
+
+export type FromRunner =
+  | CallMessage
+  | readonly [type: 'loaded', implemented: Implemented]
+  | readonly [type: 'spawned' | 'reaped', pid: number]
+  | readonly [type: 'exiting', lastCall: number, error: PackedError | undefined];
+
+export type CallStart = readonly [
+  type: 'call',
+  call: number,
+  method: string,
+  input: Packed<Reference>,
+  trace: TraceCarrier | undefined,
+  facts: string,
+  remainingMs: number | undefined,
+];
+
+/**
+ * `use` carries a `ProxyOperation`, and `resolve` and `reject` its outcome, or that of the handler. `return` is the
+ * output of a handler that has used no proxy, and closes the call's channel.
+ */
+export type CallMessage = readonly [
+  type: 'use' | 'resolve' | 'reject' | 'return' | 'abort' | 'drop' | 'close',
+  call: number,
+  id: number,
+  value: Packed<Reference>,
+  trace: TraceCarrier | undefined,
+];
+
+/** The {@link handlerKind} of each method that a module implements, by service and method. */
+export type Implemented = ReadonlyMap<string, ReadonlyMap<string, string>>;
+
+export function handlerKind({ kind, batch }: MethodDefinition): string {
+  return batch === undefined ? kind : 'batched';
+}
+
+/** One end of the connection between a worker and a runner. */
+export interface Link<Message> {
+  /** True between threads, which can transfer and share buffers. */
+  readonly sharesMemory: boolean;
+  post(message: Message, transfer?: ReadonlySet<ArrayBuffer>): void;
+  /** Only in a runner: handles new messages without the event loop, after blocking for one if `waits` is true. */
+  poll?(waits: boolean): void;
+}
+
+/** The indexes of the integers that a worker shares with a thread. */
+export const SHARED = { posted: 0, hasAddon: 1, systemThreadId: 2 } as const;
+
+export function postToPort(
+  port: { postMessage(message: unknown, transfer?: ArrayBuffer[]): void },
+  message: unknown,
+  transfer?: Iterable<ArrayBuffer>,
+): void {
+  try {
+    port.postMessage(message, transfer && [...transfer]);
+  } catch {
+    // WebAssembly memory and some addon memory cannot be transferred, only copied.
+    port.postMessage(message);
+  }
+}
+
+/** Encodes a message for a pipe: its length, then its JSON if it has only simple items, or else its structured clone. */
+export function encodeFrame(message: readonly unknown[]): Buffer {
+  const isSimple = message.every((item) => typeof item === 'string' || item === undefined || Number.isFinite(item));
+  const frame = isSimple ? Buffer.from(`....${JSON.stringify(message)}`) : serialized(message);
+  frame.writeUInt32LE(frame.length);
+  return frame;
+}
+
+function decodeFrame(body: Buffer): unknown {
+  if (body[0] === JSON_START) return (JSON.parse(body.toString()) as unknown[]).map((item) => item ?? undefined);
+  const deserializer = new Deserializer(body);
+  deserializer.readHeader();
+  return deserializer.readValue();
+}
+
+function serialized(message: unknown): Buffer {
+  const serializer = new Serializer();
+  serializer.writeRawBytes(NO_LENGTH);
+  serializer.writeHeader();
+  serializer.writeValue(message);
+  return serializer.releaseBuffer();
+}
+
+/** Splits the bytes of a pipe into messages. `receive` may call {@link push} again. */
+export class FrameReader<Message> {
+  private readonly receive: (message: Message) => void;
+  private chunks: Buffer[] = [];
+  private sizeBytes = 0;
+  private neededBytes = NO_LENGTH.length;
+
+  constructor(receive: (message: Message) => void) {
+    this.receive = receive;
+  }
+
+  /** Takes ownership of `chunk`. */
+  push(chunk: Buffer): void {
+    this.chunks.push(chunk);
+    this.sizeBytes += chunk.length;
+    while (this.sizeBytes >= this.neededBytes) {
+      const bytes = this.chunks.length === 1 ? (this.chunks[0] as Buffer) : Buffer.concat(this.chunks);
+      const end = bytes.readUInt32LE();
+      if (end > bytes.length) {
+        this.neededBytes = end;
+        return;
+      }
+      this.chunks = end === bytes.length ? [] : [bytes.subarray(end)];
+      this.sizeBytes -= end;
+      this.neededBytes = NO_LENGTH.length;
+      this.receive(decodeFrame(bytes.subarray(NO_LENGTH.length, end)) as Message);
+    }
+  }
+}
+
+const JSON_START = '['.charCodeAt(0);
+const NO_LENGTH = Buffer.alloc(4);

@@ -1,0 +1,227 @@
+import { AsyncResource } from 'node:async_hooks';
+import { type Clock, deferred, type Logger, messageOf, stallTolerantTimer, type Timer } from '../../base/index.js';
+import { type AnyMethod, type BatchContext, type CallContext, ServerCall } from '../../rpc/index.js';
+import { CALL_ID, CallChannel } from './call-channel.js';
+import { contextAccess, contextFacts } from './context-access.js';
+import type { PoolSettings } from './in-threads.js';
+import type { CallMessage } from './messages.js';
+import type { Runner, RunningCall } from './runner.js';
+import { activeTrace } from './trace.js';
+
+export interface CallPool {
+  readonly settings: PoolSettings;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** For each method of the pool, a function that lends it a slot, until the result is called. */
+  readonly methods: Map<string, () => (() => void) | undefined>;
+  /** The calls whose handlers wait for a method of the pool. */
+  readonly lenders: Set<PooledCall>;
+  /** The running streams that workers have opened. Their handlers can make other calls while they keep them open. */
+  readonly nestedStreams: Set<PooledCall>;
+  submit(call: PooledCall): void;
+  remove(call: PooledCall): void;
+  dispatch(): void;
+}
+
+/** Lets one call use the runner of a handler that waits for `method`, and a call of that method its slot. */
+interface Loan {
+  readonly method: string;
+  /** Unary calls share a loan and run in turn. Each stream has its own, because it can stay open while others are needed. */
+  readonly isStream: boolean;
+  readonly end: (() => void) | undefined;
+  calls: number;
+  guest?: PooledCall;
+}
+
+/** The worker's side of a call whose handler runs in a pool. */
+export class PooledCall implements RunningCall {
+  /** The handler's output, or its stream of outputs. */
+  readonly output = deferred<unknown>();
+  private readonly pool: CallPool;
+  readonly method: string;
+  private readonly definition: AnyMethod;
+  private readonly input: unknown;
+  private readonly context: CallContext;
+  private readonly trace = activeTrace();
+  /** What the handler requests runs in the `AsyncLocalStorage` context of the interceptors. */
+  private readonly scope = new AsyncResource('FlotillaPooledCall');
+  private running: { readonly runner: Runner; readonly id: number; readonly channel: CallChannel } | undefined;
+  private readonly ignoreCancel: () => void;
+  private grace: Timer | undefined;
+  /** Set if a first runner has crashed before the handler began. */
+  private crash: Error | undefined;
+  private loans: Set<Loan> | undefined;
+  /** The last call that {@link hostSibling} has accepted. */
+  private sibling: PooledCall | undefined;
+
+  /** @throws RpcError when the call is cancelled already */
+  constructor(pool: CallPool, method: string, definition: AnyMethod, input: unknown, context: CallContext) {
+    this.pool = pool;
+    this.method = method;
+    this.definition = definition;
+    this.input = input;
+    this.context = context;
+    this.ignoreCancel = ServerCall.onAbort(context, this.onCancel);
+    pool.submit(this);
+  }
+
+  begin(runner: Runner): void {
+    const { context, method, trace } = this;
+    const id = runner.add(this);
+    const access = () => contextAccess(context, (target, isStream) => this.lend(target, isStream));
+    const channel = new CallChannel(runner.runtime, id, { output: this.output, access });
+    this.running = { runner, id, channel };
+    if (this.definition.kind !== 'unary' && this.isFromWorker()) this.pool.nestedStreams.add(this);
+    try {
+      channel.send(this.input, (input) => [
+        'call',
+        id,
+        method,
+        input,
+        trace,
+        contextFacts(context),
+        context.remainingMs(),
+      ]);
+    } catch (error) {
+      // An input that was transferred to a crashed thread is gone.
+      this.fail(this.crash ?? error);
+    }
+  }
+
+  /**
+   * Runs a call in this one's runner, if a loan is unused and the call may be the one that a handler waits for. That handler
+   * can be on another worker and wait for another method: two workers can each hold the call that the other one needs.
+   */
+  host(call: PooledCall): boolean {
+    const runner = this.running?.runner;
+    const isFromWorker = call.isFromWorker();
+    const loan = [...(this.loans ?? [])].find(
+      ({ method, guest }) => (isFromWorker || method === call.method) && guest?.running === undefined,
+    );
+    if (runner?.state !== 'ready' || loan === undefined) return false;
+    // A handler can keep a stream open while it waits for its next call.
+    if (!isFromWorker || call.definition.kind === 'unary') loan.guest = call;
+    call.begin(runner);
+    return true;
+  }
+
+  /** Runs one unary call in this stream's runner, if the handler that keeps the stream open may be waiting for it. */
+  hostSibling(call: PooledCall): boolean {
+    const runner = this.running?.runner;
+    if (runner?.state !== 'ready' || this.grace !== undefined || this.sibling?.running !== undefined) return false;
+    if (call.definition.kind !== 'unary' || !call.isFromWorker(this.context.peer.id)) return false;
+    this.sibling = call;
+    call.begin(runner);
+    return true;
+  }
+
+  /** @param id the worker; by default any */
+  private isFromWorker(id?: string): boolean {
+    const calls = this.definition.batch ? (this.context as CallContext & BatchContext).calls : [this.context];
+    return calls.some(({ peer }) => peer.role === 'worker' && (id ?? peer.id) === peer.id);
+  }
+
+  get runner(): Runner | undefined {
+    return this.running?.runner;
+  }
+
+  get isAwaited(): boolean {
+    return this.grace === undefined && this.context.deadline !== undefined;
+  }
+
+  receive(message: CallMessage): void {
+    const channel = this.running?.channel;
+    if (message[0] === 'use') this.scope.runInAsyncScope(() => channel?.receive(message));
+    else channel?.receive(message);
+  }
+
+  fail(error: unknown): void {
+    this.output.reject(error);
+    this.running?.channel.close(error);
+  }
+
+  onRunnerLost(cause: unknown, mayHaveBegun: boolean): void {
+    const { signal } = this.context;
+    const message = `the ${this.pool.settings.kind} that ran ${this.method} has crashed: ${messageOf(cause)}`;
+    const crash = new Error(message, { cause });
+    if (mayHaveBegun || signal.aborted || this.crash !== undefined) {
+      this.fail(signal.aborted ? signal.reason : crash);
+      return;
+    }
+    // The cause is code that an earlier handler has left running.
+    this.crash = crash;
+    this.running = undefined;
+    this.pool.submit(this);
+  }
+
+  /** Frees the runner. Call it when the handler has ended. */
+  end(): void {
+    const { running } = this;
+    this.running = undefined;
+    this.grace?.cancel();
+    this.ignoreCancel();
+    running?.channel.close();
+    running?.runner.calls.delete(running.id);
+    if (this.loans !== undefined) for (const loan of this.loans) this.endLoan(loan);
+    this.pool.remove(this);
+  }
+
+  /**
+   * Offers the slot and the runner of this call to `target`, until the result is called. Otherwise, handlers that wait
+   * for their own pool could occupy all of it.
+   */
+  private lend(target: string, isStream: boolean): (() => void) | undefined {
+    const lendSlot = this.pool.methods.get(target);
+    if (lendSlot === undefined || this.running === undefined) return undefined;
+    this.loans ??= new Set();
+    this.pool.lenders.add(this);
+    const shared = [...this.loans].find((other) => other.method === target && !other.isStream);
+    const loan = shared ?? { method: target, isStream, calls: 0, end: lendSlot() };
+    loan.calls += 1;
+    this.loans.add(loan);
+    this.pool.dispatch();
+    return () => {
+      loan.calls -= 1;
+      if (loan.calls === 0) this.endLoan(loan);
+    };
+  }
+
+  private endLoan(loan: Loan): void {
+    if (this.loans?.delete(loan)) loan.end?.();
+    if (this.loans?.size === 0) this.pool.lenders.delete(this);
+  }
+
+  private readonly onCancel = (): void => {
+    const { running, pool, method } = this;
+    const { reason } = this.context.signal;
+    if (running === undefined) {
+      this.fail(reason);
+      pool.remove(this);
+      return;
+    }
+    const { runner, channel } = running;
+    const { graceMs, kind } = pool.settings;
+    const replace = (): void => {
+      if ([...runner.calls.values()].some(({ isAwaited }) => isAwaited)) {
+        this.grace = stallTolerantTimer(pool.clock, RECHECK_MS, replace);
+        return;
+      }
+      const advice = 'check context.signal in the handler';
+      pool.logger.warn(
+        { method, graceMs },
+        `replacing a ${kind} that is still busy after its call has ended: ${advice}`,
+      );
+      runner.stop(new Error(`it was stopped, because ${method} ignored a cancellation`));
+    };
+    channel.abort(CALL_ID, reason);
+    this.grace = stallTolerantTimer(pool.clock, graceMs, () => {
+      if (runner.runtime.canInterrupt()) return replace();
+      pool.logger.warn({ method }, 'a thread with a native addon cannot be interrupted safely: use inProcesses');
+      this.grace = stallTolerantTimer(pool.clock, graceMs * (ADDON_GRACE_FACTOR - 1), replace);
+    });
+  };
+}
+
+/** The replacement of a thread that keeps running doubles its memory and CPU use, so it is the last resort. */
+const ADDON_GRACE_FACTOR = 15;
+const RECHECK_MS = 100;

@@ -1,0 +1,53 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+import type { Logger } from '../../base/index.js';
+
+/**
+ * Kills the processes of handlers when the worker has died. They cannot notice that themselves while they compute, so
+ * a separate process waits for the end of a pipe from the worker. It starts with the first process that needs it.
+ */
+export class Reaper {
+  private readonly logger: Logger;
+  private readonly pids = new Set<number>();
+  private child: ChildProcess | undefined;
+  /** On Windows, Node.js puts children in a job that ends with their parent. */
+  private isOff = process.platform === 'win32';
+
+  constructor(logger: Logger) {
+    this.logger = logger;
+  }
+
+  add(pid: number): void {
+    this.pids.add(pid);
+    if (this.child === undefined) this.start();
+    else this.child.stdin?.write(`+${pid}\n`);
+  }
+
+  /** Call it when the process has exited, because its id can be reused. */
+  delete(pid: number): void {
+    if (this.pids.delete(pid)) this.child?.stdin?.write(`-${pid}\n`);
+  }
+
+  close(): void {
+    this.isOff = true;
+    this.child?.stdin?.end();
+  }
+
+  private start(): void {
+    if (this.isOff) return;
+    const child = spawn(process.execPath, [fileURLToPath(new URL('./reaper-main.js', import.meta.url))], {
+      stdio: ['pipe', 'ignore', 'ignore'],
+      // It must survive a signal to the worker's process group.
+      detached: true,
+      env: { ...process.env, NODE_OPTIONS: '' },
+    });
+    const onEnd = (cause: unknown, signal?: string | null): void => {
+      this.child = undefined;
+      if (typeof signal === 'string') this.start();
+      else if (!this.isOff) this.logger.warn({ cause }, 'the reaper has failed: processes may outlive a killed worker');
+    };
+    this.child = child.on('error', onEnd).on('exit', onEnd);
+    child.unref();
+    child.stdin?.on('error', () => undefined).write([...this.pids].map((pid) => `+${pid}\n`).join(''));
+  }
+}

@@ -1,0 +1,122 @@
+import { type Clock, deferred, type Timer } from '../../base/index.js';
+import type { PoolSettings } from './in-threads.js';
+import type { CallMessage, FromRunner, Implemented } from './messages.js';
+import { killTree } from './process-tree.js';
+import type { Reaper } from './reaper.js';
+import { type Runtime, startProcess, startThread } from './runtimes.js';
+import { unpackError } from './values.js';
+
+export interface RunnerHost {
+  readonly settings: PoolSettings;
+  readonly clock: Clock;
+  readonly reaper: Reaper;
+  /** The runner takes no more calls. `crash` is set if nobody has stopped it, and no call reports the cause. */
+  onLost(runner: Runner, crash: unknown): void;
+}
+
+export interface RunningCall {
+  /** Whether its caller still waits, with a deadline. The runner is not stopped for another call until then. */
+  readonly isAwaited: boolean;
+  receive(message: CallMessage): void;
+  onRunnerLost(cause: unknown, mayHaveBegun: boolean): void;
+}
+
+/** A thread or child process that runs handlers, and the processes that those have started. */
+export class Runner {
+  readonly runtime: Runtime;
+  /** More than one only with nested calls. */
+  readonly calls = new Map<number, RunningCall>();
+  /** Rejects if the runner is lost before it has loaded the module. */
+  readonly loaded = deferred<Implemented>();
+  readonly exited = deferred<void>();
+  state: 'loading' | 'ready' | 'lost' = 'loading';
+  private readonly host: RunnerHost;
+  private readonly reported = new Set<number>();
+  private listed: readonly number[] = [];
+  private listing: Timer | undefined;
+  private lastCall = 0;
+  /** What the runner has reported as it exited. A killed one reports nothing. */
+  private ending: { readonly lastCall: number; readonly error: Error | undefined } | undefined;
+
+  constructor(host: RunnerHost) {
+    const start = host.settings.kind === 'process' ? startProcess : startThread;
+    this.host = host;
+    this.runtime = start(host.settings.module, { onMessage: this.onMessage, onExit: this.onExit }, host.reaper);
+    this.listChildren();
+  }
+
+  /** Returns the id of the call. */
+  add(call: RunningCall): number {
+    this.lastCall += 1;
+    this.calls.set(this.lastCall, call);
+    return this.lastCall;
+  }
+
+  /** Fails its calls with `cause`. */
+  stop(cause: Error): void {
+    if (this.state === 'lost') return;
+    this.killChildren();
+    this.runtime.stop();
+    this.lose(cause, undefined);
+  }
+
+  private killChildren(): void {
+    for (const pid of new Set([...this.reported, ...this.runtime.children()])) killTree(pid);
+    for (const pid of [...this.reported, ...this.listed]) this.host.reaper.delete(pid);
+    this.reported.clear();
+  }
+
+  private listChildren(): void {
+    const { clock, reaper } = this.host;
+    const before = this.listed;
+    this.listed = this.state === 'ready' && this.calls.size === 0 ? [] : this.runtime.children();
+    for (const pid of before) if (!this.listed.includes(pid) && !this.reported.has(pid)) reaper.delete(pid);
+    for (const pid of this.listed) if (!before.includes(pid)) reaper.add(pid);
+    this.listing = clock.setTimer(LIST_INTERVAL_MS, () => this.listChildren(), { unref: true });
+  }
+
+  private readonly onMessage = (message: FromRunner): void => {
+    switch (message[0]) {
+      case 'loaded':
+        if (this.state === 'loading') this.state = 'ready';
+        this.loaded.resolve(message[1]);
+        break;
+      case 'spawned':
+        this.reported.add(message[1]);
+        this.host.reaper.add(message[1]);
+        if (this.state === 'lost') this.killChildren();
+        break;
+      case 'reaped':
+        this.reported.delete(message[1]);
+        this.host.reaper.delete(message[1]);
+        break;
+      case 'exiting':
+        this.ending = { lastCall: message[1], error: message[2] && unpackError(message[2]) };
+        break;
+      default:
+        this.calls.get(message[1])?.receive(message);
+    }
+  };
+
+  private readonly onExit = (exit: unknown): void => {
+    const cause = this.ending?.error ?? exit;
+    const isIdle = this.state === 'ready' && ![...this.calls.keys()].some((id) => this.mayHaveBegun(id));
+    this.listing?.cancel();
+    this.killChildren();
+    if (this.state !== 'lost') this.lose(cause, isIdle ? cause : undefined);
+    this.exited.resolve();
+  };
+
+  private lose(cause: unknown, crash: unknown): void {
+    this.state = 'lost';
+    this.loaded.reject(cause);
+    this.host.onLost(this, crash);
+    for (const [id, call] of [...this.calls]) call.onRunnerLost(cause, this.mayHaveBegun(id));
+  }
+
+  private mayHaveBegun(call: number): boolean {
+    return this.ending === undefined || call <= this.ending.lastCall;
+  }
+}
+
+const LIST_INTERVAL_MS = 250;

@@ -1,0 +1,120 @@
+/** The two ways to start a runner. */
+import { spawn } from 'node:child_process';
+import type { Socket } from 'node:net';
+import { fileURLToPath } from 'node:url';
+import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_threads';
+import { encodeFrame, FrameReader, type FromRunner, type Link, postToPort, SHARED, type ToRunner } from './messages.js';
+import { childrenOf, killTree } from './process-tree.js';
+import type { Reaper } from './reaper.js';
+import type { ThreadData } from './worker-link.js';
+
+export interface Runtime extends Link<ToRunner> {
+  /** Whether {@link stop} interrupts a running handler. Otherwise it takes effect when the handler has returned. */
+  canInterrupt(): boolean;
+  /** Child processes that would survive {@link stop}, including those that the runner cannot report (`execSync`). */
+  children(): readonly number[];
+  stop(): void;
+}
+
+export interface RuntimeEvents {
+  onMessage(message: FromRunner): void;
+  /** Called once, after the last message. */
+  onExit(cause: unknown): void;
+}
+
+export function startThread(module: string, { onMessage, onExit }: RuntimeEvents): Runtime {
+  const { port1: port, port2 } = new MessageChannel();
+  const shared = new Int32Array(new SharedArrayBuffer(Object.keys(SHARED).length * Int32Array.BYTES_PER_ELEMENT));
+  const workerData: ThreadData = { module, port: port2, shared };
+  const thread = new Worker(entryPoint(), { workerData, transferList: [port2] });
+  let failure: unknown;
+  port.on('message', onMessage).unref();
+  thread.on('error', (error) => {
+    failure = error;
+  });
+  thread.on('exit', (code) => {
+    for (let next = receiveMessageOnPort(port); next; next = receiveMessageOnPort(port)) onMessage(next.message);
+    onExit(failure ?? new Error(`exit code ${code}`));
+  });
+  return {
+    sharesMemory: true,
+    post(message, transfer) {
+      postToPort(port, message, transfer);
+      Atomics.add(shared, SHARED.posted, 1);
+      Atomics.notify(shared, SHARED.posted);
+    },
+    // In a terminated thread every Node-API call fails, and many addons then abort the whole process.
+    canInterrupt: () => Atomics.load(shared, SHARED.hasAddon) === 0,
+    children: () => childrenOf(process.pid, Atomics.load(shared, SHARED.systemThreadId)),
+    stop() {
+      this.post(['exit']);
+      // The thread first collects its killed children, which would otherwise remain as zombies.
+      const delayMs = this.children().length > 0 ? COLLECT_MS : 0;
+      setTimeout(() => {
+        for (const pid of this.children()) killTree(pid);
+        if (this.canInterrupt()) void thread.terminate();
+        else thread.unref();
+      }, delayMs);
+    },
+  };
+}
+
+export function startProcess(module: string, { onMessage, onExit }: RuntimeEvents, reaper: Reaper): Runtime {
+  const child = spawn(process.execPath, [...inheritedFlags(process.execArgv), fileURLToPath(entryPoint()), module], {
+    // Not Node's IPC channel, which works only while the event loop runs.
+    stdio: ['ignore', 'inherit', 'inherit', 'pipe', 'pipe'],
+    // A process group holds all that the handlers start, and does not receive the worker's Ctrl-C.
+    detached: process.platform !== 'win32',
+    windowsHide: true,
+  });
+  const { pid } = child;
+  // Without free file descriptors, there is no `stdio`.
+  const [input, output] = (child.stdio?.slice(3) ?? []) as Socket[];
+  const frames = new FrameReader(onMessage);
+  let failure: unknown;
+  let isKilled = false;
+  const stop = (): void => {
+    if (pid === undefined || isKilled) return;
+    isKilled = true;
+    killTree(pid);
+    reaper.delete(pid);
+  };
+  if (pid !== undefined) reaper.add(pid);
+  input?.on('error', () => undefined);
+  output?.on('error', stop).on('data', (chunk: Buffer) => {
+    try {
+      frames.push(chunk);
+    } catch (error) {
+      // Native code can write to any file descriptor.
+      failure = error;
+      output.destroy(error as Error);
+    }
+  });
+  child.on('error', (error) => {
+    failure = error;
+  });
+  child.on('exit', stop).on('close', (code, signal) => onExit(failure ?? new Error(signal ?? `exit code ${code}`)));
+  return {
+    sharesMemory: false,
+    post: (message) => void input?.write(encodeFrame(message)),
+    canInterrupt: () => true,
+    children: () => [],
+    stop,
+  };
+}
+
+/** Keeps loaders and memory limits, and drops the Node.js flags that select a program or take a port. */
+export function inheritedFlags(flags: readonly string[]): string[] {
+  let isDropped = false;
+  return flags.filter((flag) => {
+    if (flag.startsWith('-')) isDropped = /^(?:-[epi]+$|--(?:eval|print|input-type|inspect|watch|test))/.test(flag);
+    return !isDropped;
+  });
+}
+
+/** The CommonJS build uses this file too: runners use the Node.js loader, which loads the ES modules. */
+function entryPoint(): URL {
+  return new URL('./handler-main.js', import.meta.url);
+}
+
+const COLLECT_MS = 200;

@@ -1,0 +1,75 @@
+import { expect } from 'chai';
+import { JobBroker } from '../../../src/jobs/broker/broker.js';
+import { Dispatcher } from '../../../src/jobs/broker/dispatcher.js';
+import { JobQuota } from '../../../src/jobs/broker/job-quota.js';
+import { Queries } from '../../../src/jobs/broker/queries.js';
+import { JobRunner } from '../../../src/jobs/runner/job-runner.js';
+import { LocalCalls } from '../../../src/rpc/index.js';
+import { expose, seedsUpTo } from '../mutant-seeds.js';
+import { simulateJobs } from './simulate.js';
+
+type Method = (...values: never[]) => unknown;
+
+/** Each replaces a method, and gets the original one first. */
+const MUTANTS: readonly [name: string, breaks: RegExp, target: object, method: string, mutate: Method][] = [
+  [
+    'acknowledges a job before it is committed',
+    /no job is lost/,
+    JobBroker.prototype,
+    'handle',
+    (handle: JobBroker['handle'], ...[request, peer, signal]: Parameters<JobBroker['handle']>) => {
+      const reply = handle(request, peer, signal);
+      return request.operation === 'submit' && peer.id !== 'greedy' ? Promise.race([reply, [true]]) : reply;
+    },
+  ],
+  [
+    'lets any claim end a job',
+    /a job has one outcome/,
+    Dispatcher.prototype,
+    'isCurrent',
+    (_: Method, claim: unknown) => claim !== undefined,
+  ],
+  ['keeps running without a claim', /an attempt is aborted before/, JobRunner.prototype, 'tick', () => undefined],
+  [
+    'takes every method for idempotent',
+    /at most once/,
+    JobRunner.prototype,
+    'offers',
+    (offers: () => object[]) => offers().map((offer) => ({ ...offer, idempotent: true })),
+  ],
+  [
+    'runs jobs as a director',
+    /needs the permission of its submitter/,
+    LocalCalls.prototype,
+    'start',
+    (start: LocalCalls['start'], ...[request, onMessage]: Parameters<LocalCalls['start']>) =>
+      start({ ...request, peer: { ...request.peer, role: 'director' } }, onMessage),
+  ],
+  [
+    'lets anyone wait for a result',
+    /only callers read jobs/,
+    Queries.prototype,
+    'wait',
+    (wait: Queries['wait'], ...[jobs, peer]: Parameters<Queries['wait']>) => wait(jobs, { ...peer, may: () => true }),
+  ],
+  ['has no quota', /stays within its quota/, JobQuota.prototype, 'checkSubmit', () => undefined],
+];
+
+describe('the guarantees of jobs', () => {
+  const seeds = Number(process.env.JOB_SEEDS ?? 2);
+  for (let seed = 1; seed <= seeds; seed += 1) it(`hold for seed ${seed}`, () => simulateJobs(seed));
+
+  for (const [name, breaks, target, method, mutate] of MUTANTS) {
+    it(`fail for a cluster that ${name}`, async () => {
+      const original = Reflect.get(target, method);
+      Reflect.set(target, method, function (this: object, ...values: never[]) {
+        return mutate.call(this, original.bind(this) as never, ...values);
+      });
+      try {
+        expect((await expose(`jobs: ${name}`, seedsUpTo(20), simulateJobs)).error).to.match(breaks);
+      } finally {
+        Reflect.set(target, method, original);
+      }
+    });
+  }
+});

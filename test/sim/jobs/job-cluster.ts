@@ -1,0 +1,109 @@
+import { loadJobBroker } from '../../../src/director/jobs.js';
+import {
+  type CallContext,
+  defineService,
+  implement,
+  type Options,
+  RpcError,
+  serverStream,
+  unary,
+  type Worker,
+} from '../../../src/index.js';
+import { jobOf, jobs } from '../../../src/jobs/index.js';
+import { loadJobRunner } from '../../../src/worker/jobs.js';
+import { SimulatedCluster } from '../cluster/simulated-cluster.js';
+
+/** What a handler does. */
+export interface Task {
+  readonly ms?: number;
+  /** It throws in this many attempts. */
+  readonly failures?: number;
+  readonly error?: 'final' | 'unexecuted';
+  readonly ignoresSignal?: boolean;
+  readonly resultBytes?: number;
+  readonly data?: Uint8Array;
+}
+
+export const Work = defineService('work', {
+  safe: unary<Task, string>({ idempotent: true }),
+  once: unary<Task, string>(),
+  single: unary<Task, string>({ idempotent: true, concurrency: 1 }),
+  ordered: unary<Task, string>({ idempotent: true, concurrencyPerKey: 1 }),
+  steps: serverStream<number, number>({ idempotent: true }),
+});
+
+export interface Run {
+  readonly id: string;
+  readonly attempt: number;
+  readonly atMs: number;
+  readonly worker: Worker;
+  readonly context: CallContext;
+  hasEnded: boolean;
+}
+
+/**
+ * A simulated cluster whose workers record their runs. The result of a job is the position of its run.
+ *
+ * @param segmentBytes gives the directors disks
+ */
+export async function jobCluster(seed = 'jobs', directorCount = 1, options: Options = {}, segmentBytes?: number) {
+  await Promise.all([loadJobBroker(), loadJobRunner()]);
+  const cluster = new SimulatedCluster(seed, options, segmentBytes);
+  const directors = await cluster.directors(directorCount);
+  const client = cluster.client();
+  const runs: Run[] = [];
+  const hooks = { onRun(_run: Run) {} };
+  let count = 0;
+  function start(director = 1): Worker {
+    const sleep = (ms: number, signal?: AbortSignal) =>
+      new Promise<void>((resolve, reject) => {
+        cluster.process(worker).setTimer(ms, resolve);
+        signal?.addEventListener('abort', () => reject(signal.reason));
+      });
+    async function handle({ ms = 0, failures = 0, error, ignoresSignal, resultBytes = 0 }: Task, context: CallContext) {
+      const run = {
+        id: 'call',
+        attempt: 1,
+        ...jobOf(context),
+        atMs: cluster.clock.nowMs(),
+        worker,
+        context,
+        hasEnded: false,
+      };
+      hooks.onRun(run);
+      const position = runs.push(run) - 1;
+      await sleep(ms, ignoresSignal ? undefined : context.signal).finally(() => Object.assign(run, { hasEnded: true }));
+      if (run.attempt > failures) return `${position}`.padEnd(resultBytes);
+      if (error === 'final') throw new RpcError('NOT_FOUND', 'no such video', { details: { video: 7 } });
+      if (error === 'unexecuted') throw new RpcError('UNAVAILABLE', 'later', { retryable: true, maybeExecuted: false });
+      throw new Error('no space');
+    }
+    async function* steps(last: number) {
+      for (let step = 1; step <= last; step += 1) yield await sleep(1_000).then(() => step);
+    }
+    const services = [implement(Work, { safe: handle, once: handle, single: handle, ordered: handle, steps })];
+    const worker = cluster.worker(`w${++count}`, services, undefined, director);
+    return worker;
+  }
+  return {
+    cluster,
+    directors,
+    client,
+    runs,
+    hooks,
+    start,
+    operator: cluster.client('operator'),
+    work: jobs(client).service(Work),
+    run: <T>(promise: Promise<T>) => cluster.run(promise, 600_000),
+    advance: (ms: number) => cluster.clock.advance(ms),
+    ids: () => runs.map(({ id }) => id).join(' '),
+    leader: () => directors.find((director) => director.group(0).leadership.isLeading),
+    kill(node: object) {
+      cluster.kill(node);
+      cluster.process(node).kill();
+    },
+    setConnected(worker: Worker, isConnected: boolean) {
+      for (const { address } of directors) cluster.network[isConnected ? 'heal' : 'cut'](worker.address, address);
+    },
+  };
+}

@@ -1,0 +1,141 @@
+import { expect } from 'chai';
+import { Prng, RpcError } from '../../../src/base/index.js';
+import { type Job, jobs } from '../../../src/jobs/index.js';
+import type { Worker } from '../../../src/worker/index.js';
+import { jobCluster, type Run, Work } from './job-cluster.js';
+
+/**
+ * Submits and cancels jobs while workers are killed, drained, paused and cut off, and leaders are paused and isolated.
+ * Meanwhile, a greedy client fills its quota and then loses its permission. Each check names a guarantee.
+ */
+export async function simulateJobs(seed: number): Promise<void> {
+  const world = new World(await jobCluster(`jobs-${seed}`, 3, { metadata: { jobBytesMax: '4MiB' } }), new Prng(seed));
+  await world.flood();
+  for (let step = 0; step < 8; step += 1) await world.fault();
+  await world.check();
+}
+
+class World {
+  private readonly sim: Awaited<ReturnType<typeof jobCluster>>;
+  private readonly random: Prng;
+  private readonly workers: Worker[];
+  private readonly gone = new Set<Worker>();
+  /** Each acknowledged job, with the first outcome that its submitter has seen. */
+  private readonly acknowledged = new Map<Job<string>, Promise<string>>();
+  private readonly overlaps: string[] = [];
+  private count = 0;
+
+  constructor(sim: World['sim'], random: Prng) {
+    this.sim = sim;
+    this.random = random;
+    this.workers = [sim.start(1), sim.start(2)];
+    sim.hooks.onRun = (run) => {
+      const rivals = sim.runs.filter(
+        (other) => other.id === run.id || (run.context.fairnessKey ?? 0) === other.context.fairnessKey,
+      );
+      for (const other of rivals.filter((each) => this.isActive(each)))
+        this.overlaps.push(`${run.id} during ${other.id}`);
+    };
+  }
+
+  async flood(): Promise<void> {
+    const { cluster, operator, run, advance } = this.sim;
+    const { safe } = jobs(cluster.client('greedy')).service(Work);
+    const submit = (id: number) =>
+      safe({ data: new Uint8Array(400_000) }, { id: `greedy${id}`, delayMs: '20s' }).then(() => 'stored', reasonOf);
+    const outcomes = await run(Promise.all(Array.from({ length: 11 }, (_, id) => submit(id))));
+    expect(
+      outcomes.filter((outcome) => outcome === 'JOBS_FULL'),
+      'a backlog stays within its quota',
+    ).to.have.length(4);
+    expect(await run(safe.list()), 'a rejected submit stores nothing').to.have.length(7);
+    await run(operator.admin.setAccess('client:greedy', []));
+    await advance(1_000);
+    // The result of its own job would be `FORBIDDEN` even if it could read it.
+    const reads = [safe.get('greedy0').status(), safe.get('other').result(), safe.list()];
+    expect(await run(Promise.all(reads.map((read) => read.catch(reasonOf)))), 'only callers read jobs').to.deep.equal(
+      reads.map(() => 'FORBIDDEN'),
+    );
+  }
+
+  async fault(): Promise<void> {
+    const { sim, random, workers } = this;
+    const { cluster } = sim;
+    await this.submitFor(3_000);
+    const at = random.int(workers.length);
+    const [worker, kind] = [workers[at]!, random.int(6)];
+    const leader = sim.leader() ?? sim.directors[0]!;
+    const lasting = () => this.submitFor(random.chance(0.5) ? 3_000 : 25_000);
+    if (kind <= 1) {
+      if (kind === 0) sim.kill(worker);
+      else await sim.run(worker.drain({ timeoutMs: 2_000 }));
+      this.gone.add(worker);
+      workers[at] = sim.start(1 + random.int(3));
+    } else if (kind <= 3) {
+      const node = kind === 2 ? worker : leader;
+      cluster.pause(node);
+      await lasting();
+      cluster.resume(node);
+      // A paused worker learns only now that it has lost its claims.
+      for (const run of sim.runs) if (run.worker === node) run.hasEnded = true;
+    } else {
+      const { address } = kind === 4 ? worker : leader;
+      const others = sim.directors.map((director) => director.address).filter((other) => other !== address);
+      for (const other of others) cluster.network.cut(address, other);
+      await lasting();
+      for (const other of others) cluster.network.heal(address, other);
+    }
+  }
+
+  async check(): Promise<void> {
+    const { runs, run, advance } = this.sim;
+    await advance(45_000);
+    for (const [job, first] of this.acknowledged) {
+      const outcome = await run(first);
+      const own = runs.filter(({ id }) => id === job.id);
+      expect(outcome, `no job is lost: ${job.id}`).to.not.equal('JOB_UNKNOWN');
+      expect(await run(job.result().catch(reasonOf)), `a job has one outcome: ${job.id}`).to.equal(outcome);
+      if (job.method === 'work.once')
+        expect(own.length, `a job that is not idempotent runs at most once: ${job.id}`).to.be.at.most(1);
+      if (outcome === 'JOB_CANCELLED' || (outcome === 'JOB_INTERRUPTED' && job.method === 'work.once')) continue;
+      if (own.length >= 5 && (await run(job.status()))?.error?.message.startsWith('5 attempts were lost')) continue;
+      expect(outcome, `a fault uses no attempt: ${job.id}`).to.match(/^\d+$/);
+      expect(runs[Number(outcome)]?.id, 'a result belongs to its job').to.equal(job.id);
+    }
+    expect(this.overlaps, 'an attempt is aborted before the next of its job or key starts').to.deep.equal([]);
+    expect(
+      runs.filter(({ id }) => id.startsWith('greedy')).length,
+      'a job needs the permission of its submitter',
+    ).to.equal(0);
+    expect(this.acknowledged.size, 'others submit beside a full backlog').to.be.above(50);
+  }
+
+  private async submitFor(durationMs: number): Promise<void> {
+    const { sim, random } = this;
+    for (let left = 10; left > 0; left -= 1) {
+      const method = (['safe', 'once', 'ordered'] as const)[random.int(3)]!;
+      const task = {
+        ms: random.int(method !== 'ordered' && random.chance(0.3) ? 40_000 : 1_500),
+        ignoresSignal: random.chance(0.3),
+      };
+      const options = { id: `${++this.count}`, attempts: 1, fairnessKey: method === 'ordered' ? 'key' : undefined };
+      const isCancelled = method !== 'ordered' && random.chance(0.15);
+      const follow = async (job: Job<string>) => {
+        this.acknowledged.set(job, job.result().catch(reasonOf));
+        if (isCancelled) await job.cancel();
+      };
+      sim.work[method](task, options)
+        .then(follow)
+        .catch(() => undefined);
+      await sim.advance(random.int(durationMs / 5));
+    }
+  }
+
+  private isActive({ hasEnded, worker, context }: Run): boolean {
+    return !hasEnded && !context.signal.aborted && !this.gone.has(worker) && !this.sim.cluster.process(worker).isPaused;
+  }
+}
+
+function reasonOf(error: unknown): string {
+  return RpcError.from(error).reason;
+}

@@ -1,0 +1,62 @@
+import { expect } from 'chai';
+import fc from 'fast-check';
+import { parseRequestJson } from '../../../src/http/request-json.js';
+
+describe('the JSON of a request', () => {
+  const changed = [
+    ['1234567890123456789', '{"$bigint":"1234567890123456789"}'],
+    ['-9007199254740993', 'would change to -9007199254740992'],
+    ['9007199254740993.0', 'would change'],
+    ['12345678901.123456789', 'send it as a string'],
+    ['99999999999999.99', 'would change'],
+    ['9007199254740990.5', 'would change'],
+    ['1E400', 'would change to Infinity'],
+    ['1e-400', 'would change to 0'],
+    ['{"$date":"2026-02-30T00:00:00Z"}', 'a time that exists'],
+    ['{"$date":"2026-04-31T23:00:00-05:00"}', 'a time that exists'],
+    ['{"$date":"2026-02T12:00Z"}', 'a time that exists'],
+    ['{"$date":"2026-01-01T00:00:00.123456Z"}', 'whole milliseconds'],
+    ['{"$map":[[1,2],[1,3]]}', 'occurs twice'],
+    ['{"$bigint":"18446744073709551616"}', '64 bits'],
+    ['{"$date":"2026-01-01 00:00:00"}', 'with an offset'],
+    ['{"$bytes":"*"}', 'base64'],
+    ['1,"\\u0069d" :2', 'occurs twice'],
+  ];
+  for (const [json, why] of changed) {
+    it(`rejects ${json} with its path`, () => {
+      const parse = () => parseRequestJson(`{"a":"\\"[,","rows":[[1,2],{"id":${json}}]}`);
+      expect(parse)
+        .to.throw(/^rows\.1\.id: /)
+        .with.property('message')
+        .that.includes(why);
+    });
+  }
+
+  it('accepts every double, however many digits are printed', () => {
+    const doubles = fc.double({ noNaN: true, noDefaultInfinity: true }).filter((value) => value !== 0);
+    fc.assert(
+      fc.property(doubles, (value) => {
+        const forms = [String(value), value.toExponential(16), value.toExponential(18).toUpperCase()];
+        expect(parseRequestJson(`[${forms}]`)).to.deep.equal([value, value, value]);
+      }),
+    );
+  });
+
+  it('accepts any JSON that JavaScript writes, leap days and padded fractions', () => {
+    fc.assert(fc.property(fc.json(), (text) => void expect(parseRequestJson(text)).to.deep.equal(JSON.parse(text))));
+    const date = parseRequestJson('{"$date":"2024-02-29T23:30:00.120000-01:00"}');
+    expect(date).to.deep.equal(new Date('2024-03-01T00:30:00.120Z'));
+  });
+
+  it('accepts dates as Python, Java and PostgreSQL print them', () => {
+    for (const $date of ['2026-02-03 06:05:06+02:00', '2026-02-03T09:35:06+0530', '2026-02-03 04:05:06+00']) {
+      expect(parseRequestJson(JSON.stringify({ $date }))).to.deep.equal(new Date('2026-02-03T04:05:06Z'));
+    }
+  });
+
+  it('skips a byte order mark, and names other encodings', () => {
+    expect(parseRequestJson(Buffer.from('\ufeff"ä"'))).to.equal('ä');
+    expect(() => parseRequestJson(Buffer.from('\ufeff{}', 'utf16le'))).to.throw('UTF-16');
+    expect(() => parseRequestJson(Buffer.from('"ä"', 'latin1'))).to.throw('not valid UTF-8');
+  });
+});
