@@ -1,11 +1,13 @@
 /** Entry point of `npm run bench -- SUITE`, which runs one suite and prints its results. */
 import { existsSync } from 'node:fs';
-import { writeFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
 import { type BenchOptions, parseBenchArguments, UsageError, usage } from './harness/arguments.js';
+import { barChartsOf } from './harness/bar-charts.js';
 import { checkGoals } from './harness/goal.js';
-import { runHeader } from './harness/machine.js';
+import { runHeader, watchMachine } from './harness/machine.js';
 import { profileChildren, profileReport } from './harness/profile.js';
 import { Progress } from './harness/progress.js';
+import type { Row } from './harness/row.js';
 import type { Suite, Timeline } from './harness/suite.js';
 import { renderTable } from './harness/table.js';
 import { useTransport } from './systems/flotilla/transport.js';
@@ -25,7 +27,9 @@ async function main(argv: readonly string[]): Promise<number> {
     }
     const suite = suites[options.suite];
     if (suite === undefined) throw new UsageError(`unknown suite ${options.suite}`);
-    return await runSuite(suite, options);
+    const { fromFile } = options;
+    const results = await (fromFile === undefined ? measure(suite, options) : readResults(fromFile, options.suite));
+    return await report(suite, options, results);
   } catch (error) {
     process.stderr.write(`bench: ${error instanceof Error ? error.message : String(error)}\n`);
     return error instanceof UsageError ? 2 : 1;
@@ -40,7 +44,14 @@ async function loadSuites(name = ''): Promise<Readonly<Record<string, Suite>>> {
   return suite === undefined ? (await import('./suites/registry.js')).SUITES : { [name]: suite };
 }
 
-async function runSuite(suite: Suite, options: BenchOptions): Promise<number> {
+interface Results {
+  readonly rows: readonly Row[];
+  readonly timelines: readonly Timeline[];
+  /** The line below the table. */
+  readonly footer: string;
+}
+
+async function measure(suite: Suite, options: BenchOptions): Promise<Results> {
   const usual = options.datagramBytes === undefined ? 'loopback size' : `at most ${options.datagramBytes} bytes`;
   process.stdout.write(`${runHeader(options.suite, suite.describe(options), suite.datagrams?.(options) ?? usual)}\n\n`);
   // An unusable file is reported before the run.
@@ -51,16 +62,30 @@ async function runSuite(suite: Suite, options: BenchOptions): Promise<number> {
   if (options.profileDir !== undefined) await profileChildren(options.profileDir);
   const progress = new Progress();
   const timelines: Timeline[] = [];
+  const runFooter = watchMachine();
   const rows = await suite.run(options, progress, timelines).finally(() => progress.clear());
+  return { rows, timelines, footer: runFooter() };
+}
+
+async function readResults(file: string, suite: string): Promise<Results> {
+  const rows: unknown = JSON.parse(await readFile(file, 'utf8'));
+  if (!Array.isArray(rows) || rows.length === 0 || rows.some((row) => row?.suite !== suite)) {
+    throw new UsageError(`--from ${JSON.stringify(file)} does not hold results of the ${suite} suite`);
+  }
+  return { rows, timelines: [], footer: `read from ${file}` };
+}
+
+async function report(suite: Suite, options: BenchOptions, { rows, timelines, footer }: Results): Promise<number> {
   // In a run that names the engines, the preferred one stands for Flotilla.
   const subject =
     ['flotilla', 'addon', 'matrixai'].find((name) => rows.some(({ system }) => system === name)) ?? 'flotilla';
-  process.stdout.write(`${renderTable(rows, subject)}\n`);
+  process.stdout.write(`${renderTable(rows, subject)}\n\n${footer}\n`);
   if (options.profileDir !== undefined) process.stdout.write(`\n${await profileReport(options.profileDir)}\n`);
   if (options.jsonFile !== undefined) await writeFile(options.jsonFile, `${JSON.stringify(rows, null, 2)}\n`);
   if (options.plotFile !== undefined) {
-    const { drawPlot, drawTimelines } = await import('./harness/plot.js');
-    await writeFile(options.plotFile, timelines.length > 0 ? drawTimelines(timelines) : drawPlot(rows, suite.plotted));
+    const { drawBarCharts, drawTimelines } = await import('./harness/plot.js');
+    const svg = timelines.length > 0 ? drawTimelines(timelines) : drawBarCharts(barChartsOf(rows, suite));
+    await writeFile(options.plotFile, svg);
   }
   if (options.smoke) return 0;
   const goals = suite.goals.map((goal) => (goal.system === 'flotilla' ? { ...goal, system: subject } : goal));

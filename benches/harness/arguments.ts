@@ -7,12 +7,16 @@ export interface BenchOptions {
   /** Length of each measurement. Every round measures each system and case once. */
   readonly seconds: number;
   readonly warmupSeconds: number;
-  /** How long the `rpc` suite loads new Node.js processes before its first round. */
+  /** How long the `rpc` and `raft` suites load new Node.js processes before their first round. */
   readonly settleSeconds: number;
+  /** How long the `raft` suite waits before it measures idle members. */
+  readonly idleSeconds: number;
   readonly rounds: number;
   /** How often the `raft` suite runs, each time with new processes and files. */
   readonly starts: number;
   readonly jsonFile: string | undefined;
+  /** Results that `--json` saved, to use instead of measuring. */
+  readonly fromFile: string | undefined;
   /** Where to draw the results as an SVG image. */
   readonly plotFile: string | undefined;
   /** Where the processes write their CPU profiles; `undefined` for none. */
@@ -83,10 +87,12 @@ export function parseBenchArguments(
     suite,
     seconds,
     warmupSeconds: numberFlag('warmup', values.warmup, Math.min(1, seconds / 2), 0, 3_600),
-    settleSeconds: numberFlag('settle', values.settle, smoke ? 0 : 10, 0, 3_600),
+    settleSeconds: numberFlag('settle', values.settle, smoke ? 0 : 20, 0, 3_600),
+    idleSeconds: numberFlag('idle', values.idle, smoke ? 0.1 : 300, 0, 3_600),
     rounds: integerFlag('rounds', values.rounds, smoke ? 1 : 3, 1, 100),
     starts: integerFlag('starts', values.starts, 1, 1, STARTS_MAX),
     jsonFile: values.json,
+    fromFile: values.from,
     plotFile: values.plot,
     profileDir: values.profile,
     longPackets: longPacketsFlag(values['long-packets']),
@@ -120,7 +126,8 @@ ${lines.join('\n')}
 options
   --seconds N    length of each measurement (default 2)
   --warmup N     seconds of load before each measurement (default 1, or half of --seconds); V8 needs 10 to 20 to optimise
-  --settle N     seconds of load for new Node.js processes in the rpc suite (default 10)
+  --settle N     seconds of load for new Node.js processes in the rpc and raft suites (default 20)
+  --idle N       seconds before the raft suite measures idle members (default 300)
   --rounds N     number of rounds; the result is the median (default 3)
   --starts N     run the raft suite N times with new processes, and show each run next to the median (default 1)
   --case NAME    run only this case (repeat it or separate names by commas)
@@ -129,12 +136,14 @@ options
   --calls N      number of calls in the memory suite (default 10000000)
   --busy N       run N CPU-bound processes during the measurements of the snapshot suite (default 0)
   --datagram N   largest datagram that Flotilla sends, in bytes: 1350 as between machines (default: see the header of a run)
-  --long-packets auto|off|bulk|directors|all   transport.longPackets (default auto, which the rpc suite treats as off)
+  --long-packets auto|off|bulk|directors|all   transport.longPackets (default auto)
   --buffer N     transport.socketBufferBytes: 212992 is what Linux grants unless net.core.rmem_max was raised
   --collect N    transport.collectAfterBytes (default 6291456, as in flotilla director and worker); the library has 0
   --plot FILE    draw the results as an SVG image
   --profile DIR  write a CPU profile of each process, and print where the time went
-  --json FILE    write the results as a JSON array of { suite, case, system, metric, value, unit }
+  --json FILE    write the results as a JSON array of { suite, case, system, metric, value, unit }; a median of
+                 several rounds also has their min and max
+  --from FILE    measure nothing: print, check or plot the results that --json saved, which include no timelines
   --check        exit with 1 when a goal is missed
   --smoke        run one tiny round to check that the benchmark works; its figures are meaningless
 `;
@@ -149,9 +158,11 @@ function parse(argv: readonly string[]) {
         seconds: { type: 'string' },
         warmup: { type: 'string' },
         settle: { type: 'string' },
+        idle: { type: 'string' },
         rounds: { type: 'string' },
         starts: { type: 'string' },
         json: { type: 'string' },
+        from: { type: 'string' },
         plot: { type: 'string' },
         profile: { type: 'string' },
         datagram: { type: 'string' },

@@ -119,6 +119,11 @@ export function serveRequests(handlers: Readonly<Record<string, RequestHandler>>
   process.on('disconnect', () => process.exit(0));
 }
 
+/** A monotonic time that all processes of the machine share. */
+export function machineMs(): number {
+  return Number(process.hrtime.bigint()) / 1e6;
+}
+
 /** CPU time that this process has used, user and system, in microseconds. */
 export function cpuUs(): number {
   const usage = process.cpuUsage();

@@ -1,34 +1,78 @@
 import * as Plot from '@observablehq/plot';
 import { parseHTML } from 'linkedom';
-import type { Row } from './row.js';
+import type { Bar, BarChart } from './bar-charts.js';
 import type { Timeline } from './suite.js';
 
-/**
- * Draws the results as an SVG image: a chart for each metric, with a group of bars for each case and a bar for each system.
- * Cases with different systems get different charts. The scale is logarithmic, because systems and cases differ by factors, so
- * a value of 0 or less has a number but no bar.
- *
- * @param metrics what to draw; a case that has none of them is drawn with its first metric
- */
-export function drawPlot(rows: readonly Row[], metrics?: readonly string[]): string {
-  const document = newDocument();
-  const shown = shownRows(rows, metrics ?? [...firstMetrics(rows), 'p99Ms']);
-  const charts: string[] = [];
-  let top = 0;
-  for (const ofMetric of groupBy(shown, ({ metric }) => metric)) {
-    const systemsOf = (name: string) =>
-      namesOf(
-        ofMetric.filter((row) => row.case === name),
-        'system',
-      ).join();
-    for (const group of groupBy(ofMetric, (row) => systemsOf(row.case))) {
-      const chart = drawChart(group, domainOf(ofMetric), shown, document);
-      chart.setAttribute('y', String(top));
-      charts.push(chart.outerHTML.replace('>', `><title>${group[0]?.metric}</title>`));
-      top += Number(chart.getAttribute('height')) + GAP_PX;
+/** Draws the charts in two columns as an SVG image. Every axis is linear and includes zero. Equal input gives equal bytes. */
+export function drawBarCharts(charts: readonly BarChart[]): string {
+  const bars = charts.flatMap((chart) => chart.bars);
+  const labelsPx = LABEL_GAP_PX + Math.round(LETTER_PX * Math.max(0, ...bars.map(({ label }) => label.length)));
+  const parts: string[] = [];
+  let topPx = 0;
+  for (let first = 0; first < charts.length; first += COLUMNS) {
+    const line = charts.slice(first, first + COLUMNS);
+    for (const [column, each] of line.entries()) {
+      const chart = drawBars(each, labelsPx);
+      chart.setAttribute('x', String((column * WIDTH_PX) / COLUMNS));
+      chart.setAttribute('y', String(topPx));
+      parts.push(chart.outerHTML);
     }
+    topPx += Math.max(...line.map(heightOf));
   }
-  return image('Results by system', charts, top);
+  if (bars.some(({ min }) => min !== undefined)) {
+    topPx += NOTE_PX;
+    const note =
+      'A bar with a line is the median of several rounds. The line runs from the lowest round to the highest.';
+    parts.push(`<text x="${PADDING_PX}" y="${topPx - 4}" ${NOTE_STYLE}>${note}</text>`);
+  }
+  return image('Benchmark results by system', parts, topPx + PADDING_PX);
+}
+
+function drawBars(barChart: BarChart, labelsPx: number): Chart {
+  const { title, unit, better, bars } = barChart;
+  const endOf = ({ value, max = value }: Bar) => Math.max(0, max);
+  const [least, most] = [Math.min(0, ...bars.map(({ value, min = value }) => min)), Math.max(...bars.map(endOf))];
+  const heading = { frameAnchor: 'top-left', dx: PADDING_PX - labelsPx } as const;
+  const subtitle = [unit, better === undefined ? '' : `${better} is better`].filter((text) => text !== '').join(', ');
+  const chart: unknown = Plot.plot({
+    document: newDocument() as never,
+    width: WIDTH_PX / COLUMNS,
+    height: heightOf(barChart),
+    marginTop: HEADING_PX,
+    marginRight: VALUE_PX,
+    marginBottom: AXIS_PX,
+    marginLeft: labelsPx,
+    x: {
+      domain: [least, most > least ? most : 1],
+      label: null,
+      grid: true,
+      ticks: 3,
+      tickSize: 0,
+      tickFormat: formatTick,
+    },
+    y: { domain: bars.map(({ label }) => label), label: null, tickSize: 0, tickPadding: 6, padding: 0.2 },
+    color: { type: 'identity' },
+    marks: [
+      Plot.text([title], { ...heading, dy: 20 - HEADING_PX, fontSize: 13, fontWeight: 'bold' }),
+      Plot.text([subtitle], { ...heading, dy: 37 - HEADING_PX, fill: MUTED_COLOUR }),
+      Plot.barX(bars, { x: 'value', y: 'label', fill: (bar: Bar) => (bar.isFlotilla ? OUR_COLOUR : PEER_COLOUR) }),
+      Plot.ruleX([0]),
+      Plot.ruleY(bars, { x1: 'min', x2: 'max', y: 'label' }),
+      Plot.text(bars, {
+        x: endOf,
+        y: 'label',
+        text: ({ value }: Bar) => formatValue(value),
+        textAnchor: 'start',
+        dx: 4,
+      }),
+    ],
+  });
+  (chart as Chart).setAttribute('font-size', '12');
+  return chart as Chart;
+}
+
+function heightOf({ bars }: BarChart): number {
+  return HEADING_PX + bars.length * BAR_PX + AXIS_PX;
 }
 
 /** Draws heartbeat latency over time as an SVG image: a chart for each title, with a line for each system. */
@@ -96,78 +140,18 @@ function newDocument(): object {
   return (parseHTML('<html><body></body></html>') as unknown as { readonly document: object }).document;
 }
 
-/** The rows to draw, in the order of `metrics`. */
-function shownRows(rows: readonly Row[], metrics: readonly string[]): Row[] {
-  const chosen = [...new Set(metrics)].flatMap((metric) => rows.filter((row) => row.metric === metric));
-  const others = groupBy(
-    rows.filter((row) => !chosen.some((each) => each.case === row.case)),
-    (row) => row.case,
-  );
-  return [...chosen, ...others.flatMap((ofCase) => ofCase.filter(({ metric }) => metric === ofCase[0]?.metric))];
-}
-
-/** @param all the rows of all charts, which have the same margins, and the same colour for a system */
-function drawChart(rows: readonly Row[], [least, most]: Domain, all: readonly Row[], document: object): Chart {
-  const [systems, cases] = [namesOf(rows, 'system'), namesOf(rows, 'case')];
-  const marginFor = (names: string[]) => LABEL_GAP_PX + LETTER_PX * Math.max(...names.map(({ length }) => length));
-  const end = ({ value }: Row): number => Math.max(value, least);
-  const units = namesOf(rows, 'unit').join(', ');
-  const chart: unknown = Plot.plot({
-    document: document as never,
-    width: WIDTH_PX,
-    height: MARGIN_PX + cases.length * (systems.length * BAR_PX + GROUP_GAP_PX),
-    marginLeft: marginFor(namesOf(all, 'system')),
-    marginRight: marginFor(namesOf(all, 'case')),
-    marginBottom: AXIS_PX,
-    x: {
-      type: 'log',
-      label: `${rows[0]?.metric}${units === '' ? '' : ` (${units})`}`,
-      grid: true,
-      tickFormat: ',',
-      domain: [least, most],
-    },
-    y: { label: null, domain: systems },
-    fy: { label: null, domain: cases },
-    color: { domain: namesOf(all, 'system'), scheme: 'tableau10' },
-    marks: [
-      Plot.barX(rows, { x1: least, x2: end, y: 'system', fy: 'case', fill: 'system' }),
-      Plot.text(rows, {
-        x: end,
-        y: 'system',
-        fy: 'case',
-        text: (row: Row) => formatNumber(row.value),
-        textAnchor: 'start',
-        dx: 4,
-      }),
-    ],
-  });
-  return chart as Chart;
-}
-
 /** The subset of an SVG element that is used here, because the DOM types are not loaded. */
 interface Chart {
   readonly outerHTML: string;
-  getAttribute(name: string): string | null;
   setAttribute(name: string, value: string): void;
 }
 
-type Domain = readonly [least: number, most: number];
-
-function domainOf(rows: readonly Row[]): Domain {
-  const values = rows.map(({ value }) => value).filter((value) => value > 0);
-  return values.length === 0 ? [1, 10] : [Math.min(...values) / 2, Math.max(...values) * 2];
-}
-
-function formatNumber(value: number): string {
+function formatValue(value: number): string {
   return value.toLocaleString('en', { maximumSignificantDigits: 3 });
 }
 
-function firstMetrics(rows: readonly Row[]): string[] {
-  return groupBy(rows, (row) => row.case).flatMap(([first]) => first?.metric ?? []);
-}
-
-function namesOf(rows: readonly Row[], field: 'case' | 'system' | 'unit'): string[] {
-  return [...new Set(rows.map((row) => row[field]))];
+function formatTick(value: number): string {
+  return value.toLocaleString('en', { maximumSignificantDigits: 3, notation: 'compact' });
 }
 
 function groupBy<T>(rows: readonly T[], keyOf: (row: T) => string): T[][] {
@@ -175,12 +159,18 @@ function groupBy<T>(rows: readonly T[], keyOf: (row: T) => string): T[][] {
 }
 
 const WIDTH_PX = 860;
-const MARGIN_PX = 60;
-const AXIS_PX = 36;
-const LETTER_PX = 6;
-const LABEL_GAP_PX = 20;
+const COLUMNS = 2;
+const PADDING_PX = 12;
+const HEADING_PX = 54;
+const AXIS_PX = 18;
+const VALUE_PX = 62;
+const NOTE_PX = 26;
+const LETTER_PX = 6.5;
+const LABEL_GAP_PX = 18;
 const BAR_PX = 16;
-const GROUP_GAP_PX = 10;
-const GAP_PX = 12;
 const TIMELINE_PX = 320;
+const OUR_COLOUR = '#3d9be0';
+const PEER_COLOUR = '#b4bac2';
+const MUTED_COLOUR = '#555555';
+const NOTE_STYLE = `font-family="system-ui, sans-serif" font-size="12" fill="${MUTED_COLOUR}"`;
 const LINE_COLOURS = ['#0072b2', '#008a63', '#a8508a', '#d55e00', '#222222', '#9a7400', '#6a51c4', '#777777'];

@@ -6,6 +6,9 @@ export interface Row {
   readonly metric: string;
   readonly value: number;
   readonly unit: string;
+  /** The lowest and highest of the samples whose median is `value`. A single sample has neither. */
+  readonly min?: number;
+  readonly max?: number;
 }
 
 /** A measured value, without the system and the case that it belongs to. */
@@ -28,7 +31,13 @@ export function median(values: readonly number[]): number {
   return (low + high) / 2;
 }
 
-/** Turns the figures of several rounds into rows with their medians, one for each metric of the first round. */
+/** The median of the samples, and their range if there are several. */
+export function summaryOf(samples: readonly number[]): Pick<Row, 'value' | 'min' | 'max'> {
+  const value = median(samples);
+  return samples.length < 2 ? { value } : { value, min: Math.min(...samples), max: Math.max(...samples) };
+}
+
+/** Turns the figures of several rounds into rows with their medians and ranges, one for each metric of the first round. */
 export function medianRows(
   where: { readonly suite: string; readonly case: string; readonly system: string },
   rounds: readonly (readonly Figure[])[],
@@ -36,8 +45,18 @@ export function medianRows(
   const first = rounds[0] ?? [];
   return first.map(({ metric, unit }) => {
     const values = rounds.flatMap((round) => round.filter((figure) => figure.metric === metric).map((f) => f.value));
-    return { suite: where.suite, case: where.case, system: where.system, metric, value: median(values), unit };
+    return { suite: where.suite, case: where.case, system: where.system, metric, ...summaryOf(values), unit };
   });
+}
+
+/** Like {@link medianRows}. Several rounds add `spread`: the range of the first metric, relative to its median. */
+export function rowsWithSpread(...[where, rounds]: Parameters<typeof medianRows>): Row[] {
+  const rows = medianRows(where, rounds);
+  const [first] = rows;
+  if (first === undefined || first.value === 0 || rounds.length < 2) return rows;
+  const values = rounds.flatMap(([figure]) => figure?.value ?? []);
+  const value = (100 * (Math.max(...values) - Math.min(...values))) / first.value;
+  return [...rows, { ...where, metric: 'spread', value, unit: `% of ${first.metric}` }];
 }
 
 /** The value of one row, or `undefined` when the run has no such row. */

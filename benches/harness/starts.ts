@@ -1,4 +1,4 @@
-import { findValue, median, type Row } from './row.js';
+import { findValue, type Row, summaryOf } from './row.js';
 
 /** Joins the rows of several runs of a suite: first their medians, then `metric` of each run as a separate case. */
 export function rowsOfStarts(starts: readonly (readonly Row[])[], metric: string): Row[] {
@@ -6,7 +6,7 @@ export function rowsOfStarts(starts: readonly (readonly Row[])[], metric: string
   if (starts.length === 1) return [...first];
   const medians = first.map((row) => {
     const values = starts.flatMap((rows) => findValue(rows, row.case, row.system, row.metric) ?? []);
-    return { ...row, value: median(values) };
+    return { ...row, ...summaryOf(values) };
   });
   const each = starts.flatMap((rows, i) =>
     rows.filter((row) => row.metric === metric).map((row) => ({ ...row, case: caseOfStart(row.case, i + 1) })),

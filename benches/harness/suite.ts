@@ -6,7 +6,9 @@ import type { Row } from './row.js';
 /** A benchmark suite with its cases, systems and goals. */
 export interface Suite extends SuiteNames {
   readonly goals: readonly Goal[];
-  /** The metrics that `--plot` draws. A case without them is drawn with its first one. Default: the first ones, and `p99Ms`. */
+  /** What `--plot` draws: the figures that the benchmarks page quotes. */
+  readonly charts?: readonly ChartedFigure[];
+  /** The metrics that `--plot` draws for each case if there are no `charts`. Default: its first one, and `p99Ms`. */
   readonly plotted?: readonly string[];
   /** Describes the parameters of a run in one line, for the header. */
   describe(options: BenchOptions): string;
@@ -14,6 +16,13 @@ export interface Suite extends SuiteNames {
   datagrams?(options: BenchOptions): string;
   /** @param timelines if the suite adds any, `--plot` draws them instead of the rows */
   run(options: BenchOptions, progress: Progress, timelines: Timeline[]): Promise<Row[]>;
+}
+
+/** A metric of a case, and the heading of its chart. */
+export interface ChartedFigure extends Pick<Row, 'case' | 'metric'> {
+  readonly title: string;
+  readonly unit: string;
+  readonly better: 'higher' | 'lower';
 }
 
 /** The heartbeat latency of one system over time. */

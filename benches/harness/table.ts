@@ -19,7 +19,9 @@ export function renderTable(rows: readonly Row[], subject: string): string {
     for (const metric of unique(ofCase.map((row) => row.metric))) {
       const values = columns.map((system) => findValue(ofCase, caseName, system, metric));
       const ours = findValue(ofCase, caseName, subject, metric);
-      const ratios = peers.map((peer) => ratio(ours, findValue(ofCase, caseName, peer, metric)));
+      const ratios = peers.map((peer) =>
+        metric === 'spread' ? '' : ratio(ours, findValue(ofCase, caseName, peer, metric)),
+      );
       const unit = ofCase.find((row) => row.metric === metric)?.unit ?? '';
       lines.push([shownCase, metric, unit, ...values.map(formatValue), ...ratios]);
       shownCase = '';

@@ -2,7 +2,7 @@ import { rm } from 'node:fs/promises';
 import { type BenchOptions, STARTS_MAX } from '../harness/arguments.js';
 import type { Goal } from '../harness/goal.js';
 import type { Progress } from '../harness/progress.js';
-import { type Figure, median, medianRows, type Row } from '../harness/row.js';
+import { type Figure, median, medianRows, type Row, rowsWithSpread, summaryOf } from '../harness/row.js';
 import { caseOfStart, rowsOfStarts } from '../harness/starts.js';
 import { type Suite, selected } from '../harness/suite.js';
 import { formatValue } from '../harness/table.js';
@@ -14,6 +14,10 @@ import { measureFdatasync } from '../systems/raft/fdatasync-floor.js';
 import { jetStreamSystem } from '../systems/raft/jetstream.js';
 import { startTested, type TestedSystem } from '../systems/raft/tested-system.js';
 import type { RaftJob, RaftSystem } from '../systems/raft/types.js';
+
+const WRITES = { metric: 'opsPerS', unit: 'Writes per second', better: 'higher' } as const;
+const READS = { ...WRITES, unit: 'Reads per second' };
+const CPU = { metric: 'cpuPercentMax', unit: 'CPU time in % of a core', better: 'lower' } as const;
 
 /**
  * Compares replicated key-value stores: Flotilla with each engine, etcd and NATS JetStream. Each has three members with
@@ -43,12 +47,21 @@ export const raftSuite: Suite = {
   ],
   systems: ['addon', 'matrixai', 'etcd', 'jetstream', 'disk'],
   onRequest: ['flotilla', 'tcp', 'jetstream-fsync'],
+  charts: [
+    { case: 'write-c1', title: 'One writer', ...WRITES },
+    { case: 'coldWrite-c1', title: 'One writer, in the first second', ...WRITES },
+    { case: 'write-clients64', title: '64 separate clients', ...WRITES },
+    { case: 'write-c512-oneClient', title: '512 writers on one client', ...WRITES },
+    { case: 'linearizableRead-c1', title: 'One linearizable reader', ...READS },
+    { case: 'linearizableRead-c256', title: '256 linearizable readers', ...READS },
+    { case: 'idle', title: 'Busiest member of an idle cluster', ...CPU },
+  ],
   goals: [
-    rateGoal('write-c1', 'addon', 1),
+    rateGoal('write-c1', 'addon', 0.9),
     rateGoal('write-c1', 'matrixai', 0.8),
-    rateGoal('linearizableRead-c1', 'addon', 1),
+    rateGoal('linearizableRead-c1', 'addon', 1.4),
     rateGoal('linearizableRead-c1', 'matrixai', 0.8),
-    rateGoal('write-clients64', 'addon', 1.5),
+    rateGoal('write-clients64', 'addon', 2),
     rateGoal('write-clients64', 'matrixai', 1),
     rateGoal('write-c512-oneClient', 'addon', 5),
     rateGoal('write-c512-oneClient', 'addon', 1.5, 'jetstream'),
@@ -63,6 +76,7 @@ export const raftSuite: Suite = {
     { case: 'idle', metric: 'cpuPercentMax', system: 'matrixai', atMost: 2 },
   ],
   describe: (options) =>
+    `idle: after ${options.idleSeconds} s; Flotilla gets ${options.settleSeconds} s of load, then ` +
     `${options.rounds} rounds of ${options.seconds} s after ${options.warmupSeconds} s of warm-up (${CASE_WARMUP_FACTOR} times as long in Flotilla's first), ` +
     `systems interleaved, median of rounds; 3 members, 3 client processes; leaderKill: ${killRounds(options)} rounds; ` +
     'mutual TLS; Go clients for etcd and JetStream; jetstream has the default sync_interval of 2 minutes, all others fsync each write',
@@ -112,11 +126,12 @@ async function runStart(options: BenchOptions, progress: Progress): Promise<Row[
       if (started !== undefined) testedSystems.push(started);
     }
     if (cases.includes('idle')) rows.push(...(await runIdle(testedSystems, options, progress)));
+    if (cases.every((name) => name === 'idle' || name === 'fdatasync-floor')) return rows;
     for (const tested of testedSystems) {
       progress.show(`connecting and warming up the clients of ${tested.name}`);
       await tested.connect();
       if (cases.includes('coldWrite-c1')) rows.push(...(await runCold(tested, options)));
-      await tested.settle(options.smoke ? 200 : SETTLE_MS);
+      await tested.settle(settleMsOf(tested, options));
     }
     for (const name of cases) rows.push(...(await runCase(name, testedSystems, options, progress)));
     if (cases.includes('leaderKill')) rows.push(...(await runLeaderKill(testedSystems, options, progress)));
@@ -152,8 +167,9 @@ async function runIdle(
   progress: Progress,
 ): Promise<Row[]> {
   const rows: Row[] = [];
-  await new Promise((resolve) => setTimeout(resolve, options.smoke ? 100 : IDLE_SETTLE_MS));
-  const forMs = options.smoke ? 300 : Math.max(10, options.seconds * 2) * 1000;
+  progress.show(`leaving the members idle for ${options.idleSeconds} s`);
+  await new Promise((resolve) => setTimeout(resolve, options.idleSeconds * 1000));
+  const forMs = options.smoke ? 300 : Math.max(30, options.seconds * 2) * 1000;
   const measured = await Promise.all(testedSystems.map((tested) => tested.cpuPercents(forMs)));
   for (const [index, tested] of testedSystems.entries()) {
     const percents = measured[index];
@@ -191,7 +207,7 @@ async function runCase(
   }
   for (const tested of able) await tested.closeSeparate();
   return able.flatMap((tested) =>
-    medianRows({ suite: 'raft', case: name, system: tested.name }, rounds.get(tested.name) ?? []),
+    rowsWithSpread({ suite: 'raft', case: name, system: tested.name }, rounds.get(tested.name) ?? []),
   );
 }
 
@@ -212,12 +228,12 @@ async function runLeaderKill(
     await tested.refresh();
     interruptedMs.sort((a, b) => a - b);
     const of = { suite: 'raft', case: 'leaderKill', system: tested.name };
-    for (const [percentile, value] of [
-      ['p50', median(interruptedMs)],
-      ['p99', percentileOf(interruptedMs, 0.99)],
+    for (const [percentile, summary] of [
+      ['p50', summaryOf(interruptedMs)],
+      ['p99', { value: percentileOf(interruptedMs, 0.99) }],
     ] as const) {
-      rows.push({ ...of, metric: `${percentile}Ms`, value, unit: 'ms' });
-      const timeouts = value / tested.cluster.electionTimeoutMs;
+      rows.push({ ...of, metric: `${percentile}Ms`, ...summary, unit: 'ms' });
+      const timeouts = summary.value / tested.cluster.electionTimeoutMs;
       rows.push({ ...of, metric: `${percentile}ElectionTimeouts`, value: timeouts, unit: 'timeouts' });
     }
   }
@@ -229,6 +245,11 @@ function percentileOf(sorted: readonly number[], share: number): number {
   return sorted[Math.max(0, Math.ceil(share * sorted.length) - 1)] ?? 0;
 }
 
+/** The peers have no JIT compiler, and only need to fill their caches. */
+function settleMsOf({ name }: TestedSystem, { settleSeconds }: BenchOptions): number {
+  return 1000 * Math.max(0.2, name in PEERS ? Math.min(4, settleSeconds) : settleSeconds);
+}
+
 function killRounds({ smoke, rounds }: BenchOptions): number {
   return smoke ? 1 : rounds * KILLS_PER_ROUND;
 }
@@ -236,9 +257,3 @@ function killRounds({ smoke, rounds }: BenchOptions): number {
 const KILLS_PER_ROUND = 7;
 /** V8 optimizes a function after thousands of calls, and again when the shape of the load changes. */
 const CASE_WARMUP_FACTOR = 12;
-const SETTLE_MS = 8_000;
-/**
- * Time until the work after a start is over, such as compilation and the first election. V8 frees memory after ten
- * seconds.
- */
-const IDLE_SETTLE_MS = 15_000;

@@ -3,9 +3,12 @@ import { actorsSuite } from './actors.js';
 import { backupSuite } from './backup.js';
 import { clusterSuite } from './cluster.js';
 import { codecSuite } from './codec.js';
+import { embeddingsSuite } from './embeddings.js';
 import { etcdSuite } from './etcd.js';
+import { gatewaySuite } from './gateway.js';
 import { gossipSuite } from './gossip.js';
 import { isolationSuite } from './isolation.js';
+import { jobsSuite } from './jobs.js';
 import { lossSuite } from './loss.js';
 import { memorySuite } from './memory.js';
 import { optionsSuite } from './options.js';
@@ -14,6 +17,7 @@ import { quicheSuite } from './quiche.js';
 import { raftSuite } from './raft.js';
 import { resumptionSuite } from './resumption.js';
 import { rpcSuite } from './rpc.js';
+import { runnersSuite } from './runners.js';
 import { scaleSuite } from './scale.js';
 import { snapshotSuite } from './snapshot.js';
 
@@ -22,7 +26,10 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   rpc: rpcSuite,
   cluster: clusterSuite,
   pool: poolSuite,
+  jobs: jobsSuite,
+  embeddings: embeddingsSuite,
   actors: actorsSuite,
+  gateway: gatewaySuite,
   isolation: isolationSuite,
   snapshot: snapshotSuite,
   resumption: resumptionSuite,
@@ -34,6 +41,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   etcd: etcdSuite,
   gossip: gossipSuite,
   codec: codecSuite,
+  runners: runnersSuite,
   scale: scaleSuite,
   options: optionsSuite,
 };

@@ -4,7 +4,7 @@ import { CertificateFiles } from '../harness/certificates.js';
 import type { Goal } from '../harness/goal.js';
 import { packageEntry } from '../harness/programs.js';
 import type { Progress } from '../harness/progress.js';
-import { type Figure, medianRows, type Row } from '../harness/row.js';
+import { type Figure, type Row, rowsWithSpread } from '../harness/row.js';
 import { type Suite, selected } from '../harness/suite.js';
 import { formatValue } from '../harness/table.js';
 import { runnableSystems } from '../systems/flotilla/engines.js';
@@ -27,7 +27,8 @@ interface RpcCase {
 
 const PAIR: Topology = { servers: 1, connections: 1 };
 const CLUSTER: Topology = { ...PAIR, isCluster: true };
-const RPC_PEERS = ['floor', 'grpc-go', 'rpcnet'];
+const GRPC_GO = ['grpc-go', 'grpc-go-tuned'];
+const RPC_PEERS = ['floor', ...GRPC_GO, 'rpcnet'];
 const unary = (payloadBytes: number, concurrency: number) => ({ kind: 'unary', payloadBytes, concurrency }) as const;
 const TRANSFER = { kind: 'transfer', payloadBytes: 256 * 1_024, concurrency: 1 } as const;
 
@@ -39,18 +40,25 @@ export const RPC_CASES: Readonly<Record<string, RpcCase>> = {
   'stream-1KB': {
     topology: PAIR,
     load: { kind: 'stream', payloadBytes: 1_024, concurrency: 1 },
-    peers: ['grpc-go', 'http2'],
+    peers: [...GRPC_GO, 'http2'],
   },
   'connections-200': { topology: { servers: 1, connections: 200 }, load: unary(64, 200), peers: RPC_PEERS },
   'workers-100': {
     topology: { servers: 100, connections: 1, isCluster: true },
     load: unary(64, 256),
-    peers: ['floor', 'grpc-go'],
+    peers: ['floor', ...GRPC_GO],
   },
   'transfer-1GiB': { topology: { ...PAIR, isVeth: true }, load: TRANSFER, peers: ['quic-go', 'http2'] },
   'one-call-process': { topology: CLUSTER, peers: ['nats'] },
   'one-call-client': { topology: CLUSTER, entry: 'client', peers: ['nats'] },
 };
+
+const RATE = { metric: 'rps', unit: 'Calls per second', better: 'higher' } as const;
+const THROUGHPUT = { metric: 'throughput', unit: 'MiB per second', better: 'higher' } as const;
+const LATENCY = { metric: 'p50Ms', unit: 'Median latency in ms', better: 'lower' } as const;
+const SERVER_CPU = { metric: 'serverCpuUsPerCall', unit: 'Server CPU time per call in µs', better: 'lower' } as const;
+const SERVER_MEMORY = { metric: 'serverRssMiB', unit: 'Server memory in MiB', better: 'lower' } as const;
+const RUN_TIME = { metric: 'wallMs', unit: 'Time from start to exit in ms', better: 'lower' } as const;
 
 const ratio = (name: string, metric: string, system: string, peer: string, bound: Partial<Goal>): Goal => ({
   case: name,
@@ -63,20 +71,35 @@ const ratio = (name: string, metric: string, system: string, peer: string, bound
 /**
  * Measures Flotilla on each transport alongside its peers, each with a server process and its own client in another
  * process. Every round measures all systems of a case, so that changes in the load of the machine affect all of them.
+ * Large deployments run one at a time instead, because their gossip and keep-alives would take CPU time from the others.
  */
 export const rpcSuite: Suite = {
   cases: Object.keys(RPC_CASES),
   systems: [...Object.keys(TRANSPORTS), ...new Set(Object.values(RPC_CASES).flatMap(({ peers }) => peers))],
   onRequest: ['flotilla'],
+  charts: [
+    { case: 'unary-64B-c1', title: '64 bytes, sequential', ...LATENCY },
+    { case: 'unary-64B-c1-cold', title: '64 bytes, sequential, in the first second', ...LATENCY },
+    { case: 'unary-64B-c64', title: '64 bytes, 64 calls in flight', ...RATE },
+    { case: 'unary-64B-c512', title: '64 bytes, 512 calls in flight', ...RATE },
+    { case: 'unary-10KB-c64', title: '10 KB, 64 calls in flight', ...RATE },
+    { case: 'stream-1KB', title: 'Server stream of 1 KB messages', ...RATE, unit: 'Messages per second' },
+    { case: 'connections-200', title: '200 connections, one call in flight on each', ...SERVER_CPU },
+    { case: 'connections-200', title: '200 connections, one call in flight on each', ...SERVER_MEMORY },
+    { case: 'workers-100', title: 'One client, 100 workers in one process', ...RATE },
+    { case: 'transfer-1GiB', title: 'Download between network namespaces', ...THROUGHPUT },
+    { case: 'one-call-process', title: 'A process that makes one call', ...RUN_TIME },
+    { case: 'one-call-client', title: 'The same, importing flotilla-rpc/client', ...RUN_TIME },
+  ],
   goals: [
-    ratio('connections-200', 'serverCpuUsPerCall', 'addon', 'grpc-go', { atMost: 1 }),
+    ratio('connections-200', 'serverCpuUsPerCall', 'addon', 'grpc-go', { atMost: 1 / 1.3 }),
     // 100 us on a machine on which the floor needs 50.
     ratio('connections-200', 'serverCpuUsPerCall', 'matrixai', 'floor', { atMost: 2 }),
     ratio('unary-64B-c1', 'p50Ms', 'addon', 'grpc-go', { atMost: 1 }),
     ratio('unary-64B-c1', 'p50Ms', 'matrixai', 'floor', { atMost: 1.5 }),
     ratio('unary-10KB-c64', 'rps', 'addon', 'rpcnet', { atLeast: 2 }),
     ratio('unary-10KB-c64', 'rps', 'matrixai', 'rpcnet', { atLeast: 1 }),
-    ratio('workers-100', 'rps', 'addon', 'floor', { atLeast: 0.6 }),
+    ratio('workers-100', 'rps', 'addon', 'floor', { atLeast: 0.8 }),
     ratio('workers-100', 'rps', 'matrixai', 'floor', { atLeast: 0.35 }),
     ratio('transfer-1GiB', 'throughput', 'addon', 'quic-go', { atLeast: 1.2 }),
     // 70 MiB/s on a machine on which quic-go reaches 171.
@@ -86,10 +109,10 @@ export const rpcSuite: Suite = {
     ),
   ],
   describe: ({ rounds, seconds, warmupSeconds, settleSeconds, ratePerSecond }) =>
-    `new Node.js processes get ${settleSeconds} s of load (cold: its first second), then ${rounds} interleaved rounds of ` +
-    `${seconds} s after ${warmupSeconds} s of warm-up, median of rounds, ` +
+    `new Node.js processes get ${settleSeconds} s of load (cold: its first second), then ${rounds} rounds of ` +
+    `${seconds} s after ${warmupSeconds} s of warm-up, interleaved except for large deployments, median of rounds, ` +
     `${ratePerSecond === undefined ? 'closed loop' : `open loop at ${ratePerSecond} calls/s`}, ` +
-    'mutual TLS 1.3 (rpcnet: server certificate only)',
+    'mutual TLS 1.3 (rpcnet: server certificate only), grpc-go-tuned: GOMAXPROCS=1 GOGC=400',
   datagrams: ({ datagramBytes = DATAGRAM_BYTES }) =>
     `at most ${datagramBytes} bytes (quic-go: ${DATAGRAM_BYTES}, rpcnet: 1472); TCP keeps the segments of its device`,
   run: runRpc,
@@ -106,8 +129,7 @@ interface Run {
 }
 
 async function runRpc(options: BenchOptions, progress: Progress): Promise<Row[]> {
-  const { datagramBytes = DATAGRAM_BYTES, longPackets } = options;
-  useTransport({ datagramBytesMax: datagramBytes, longPackets: longPackets === 'auto' ? 'off' : longPackets });
+  useTransport({ datagramBytesMax: options.datagramBytes ?? DATAGRAM_BYTES });
   const groups = new Map<Topology, string[]>();
   for (const name of selected(rpcSuite.cases, options.cases)) {
     const { topology } = caseOf(name);
@@ -118,8 +140,12 @@ async function runRpc(options: BenchOptions, progress: Progress): Promise<Row[]>
   const certificates = new CertificateFiles();
   const rows: Row[] = [];
   try {
-    const run: Run = { options, progress, certificates, programs };
-    for (const [topology, names] of groups) rows.push(...(await runTopology(topology, names, run)));
+    for (const [topology, names] of groups) {
+      const isLarge = topology.servers > 1 || topology.connections > 1;
+      for (const together of isLarge ? [...programs].map((one) => new Map([one])) : [programs]) {
+        rows.push(...(await runTopology(topology, names, { options, progress, certificates, programs: together })));
+      }
+    }
   } finally {
     certificates.remove();
   }
@@ -155,6 +181,12 @@ async function runTopology(topology: Topology, names: readonly string[], run: Ru
     for (const [system, program] of run.programs) {
       const own = names.filter((name) => takesPart(system, name));
       if (own.length === 0) continue;
+      // Once their one event loop is saturated, the workers miss their leases and probes, and reconnecting adds to the load.
+      if (system === 'tcp' && sized.servers >= 100 && !options.systems.includes('tcp')) {
+        progress.clear();
+        skip(`tcp in ${own.join(', ')}`, 'it can overload the process; --system tcp runs it');
+        continue;
+      }
       progress.show(`starting and warming up ${system} for ${own.join(', ')}`);
       const deployment = new Deployment(system, program, sized);
       deployments.push(deployment);
@@ -220,7 +252,7 @@ async function runCase(name: string, deployments: readonly Deployment[], run: Ru
       progress.show(`${name} ${each.system} round ${round}/${roundCount}: ${first}`);
     }
   }
-  return [...rounds].flatMap(([system, figures]) => medianRows({ suite: 'rpc', case: name, system }, figures));
+  return [...rounds].flatMap(([system, figures]) => rowsWithSpread({ suite: 'rpc', case: name, system }, figures));
 }
 
 /** Users import the bundled package. A smoke run saves its build. */

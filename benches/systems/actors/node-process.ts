@@ -35,6 +35,12 @@ const counters = implementActor(Counter, {
     pid: () => process.pid,
   },
 });
+const List = defineActor('list', { count: unary<void, number>(), peek: unary<void, number>() });
+const lists = implementActor(List, {
+  state: () => Array.from({ length: 1_000 }, (_, id) => ({ id, text: `item ${id}` })),
+  readOnly: ['peek'],
+  handlers: { count: ({ state }) => state.length, peek: ({ state }) => state.length },
+});
 let client: ClusterClient;
 
 serveRequests({
@@ -43,23 +49,26 @@ serveRequests({
     return formatAddress(director.address);
   },
   startWorker: async ({ id, tls, director }: Member) => {
-    const services = [counters, implement(Plain, { add: ({ input }) => input, bare: (amount) => amount })];
+    const services = [counters, lists, implement(Plain, { add: ({ input }) => input, bare: (amount) => amount })];
     await Worker.start({ id, listen: '127.0.0.1:0', join: [director], tls, transport: benchTransport(), services });
   },
   startClient: async ({ tls, director }: Member) => {
     client = await ClusterClient.connect({ directors: [director], tls, transport: benchTransport() });
-    await grantToWorkers(client.admin, counters.rights);
+    await grantToWorkers(client.admin, [...counters.rights, ...lists.rights]);
   },
   load: ({ system, ...options }: LoadOptions & { system: string }, emit) => {
     const plain = client.service(Plain);
     const keys = Array.from({ length: ACTIVE }, (_, index) => `active-${index}`);
     const actors = keys.map((key) => Counter.at(client, key));
+    const list = List.at(client, 'list');
     let next = 0;
     const actor = () => actors[next++ % ACTIVE] as (typeof actors)[number];
     const calls = {
       plain: () => plain.add({ key: keys[next++ % ACTIVE] as string, input: 1 }),
       bare: () => plain.bare(1),
       flotilla: () => actor().add(1),
+      large: () => list.count(),
+      readOnly: () => list.peek(),
       saving: () => actor().save(1),
     };
     return closedLoop(calls[system as keyof typeof calls], { ...options, onMeasuring: () => emit('measuring') });

@@ -1,7 +1,7 @@
 /** Entry point of each worker and client of a BullMQ pool. Clients add jobs in bulk and receive results from the event stream. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Queue, QueueEvents, Worker } from 'bullmq';
-import { serveRequests } from '../../harness/child.js';
+import { type Job, Queue, QueueEvents, Worker } from 'bullmq';
+import { machineMs, serveRequests } from '../../harness/child.js';
 
 export interface BullMember {
   readonly port: number;
@@ -12,21 +12,25 @@ const NAME = 'jobs';
 const BULK_JOBS = 250;
 /** With the default of 10,000, a client that lags would miss results. */
 const EVENTS_MAX = 1_000_000;
-const waiting = new Map<string, (error?: Error) => void>();
+const waiting = new Map<string, (outcome: unknown) => void>();
 let queue: Queue<number>;
 let nextId = 0;
 
 serveRequests({
   startWorker: async ({ port, concurrency }: BullMember) => {
     const options = { connection: { host: '127.0.0.1', port }, concurrency, removeOnComplete: { count: 0 } };
-    const worker = new Worker<number>(NAME, async ({ data }) => (data === 0 ? null : sleep(data, null)), options);
+    const run = async ({ name, data }: Job<number>): Promise<number | null> => {
+      if (name === 'clock') return machineMs();
+      return data === 0 ? null : sleep(data, null);
+    };
+    const worker = new Worker(NAME, run, options);
     await worker.waitUntilReady();
   },
   startClient: async ({ port }: BullMember) => {
     const connection = { host: '127.0.0.1', port };
     queue = new Queue(NAME, { connection, streams: { events: { maxLen: EVENTS_MAX } } });
     const events = new QueueEvents(NAME, { connection, lastEventId: '0' });
-    events.on('completed', ({ jobId }) => waiting.get(jobId)?.());
+    events.on('completed', ({ jobId, returnvalue }) => waiting.get(jobId)?.(returnvalue));
     events.on('failed', ({ jobId, failedReason }) => waiting.get(jobId)?.(new Error(failedReason)));
     await Promise.all([queue.waitUntilReady(), events.waitUntilReady()]);
   },
@@ -37,8 +41,16 @@ serveRequests({
     await results;
     waiting.clear();
   },
+  startLatencyMs: async () => {
+    const jobId = `${process.pid}-${nextId++}`;
+    const submittedMs = machineMs();
+    const [startedMs] = await Promise.all([resultOf(jobId), queue.add('clock', 0, { jobId })]);
+    return Number(startedMs) - submittedMs;
+  },
 });
 
-function resultOf(jobId: string): Promise<void> {
-  return new Promise((resolve, reject) => waiting.set(jobId, (error) => (error ? reject(error) : resolve())));
+function resultOf(jobId: string): Promise<unknown> {
+  return new Promise((resolve, reject) =>
+    waiting.set(jobId, (outcome) => (outcome instanceof Error ? reject : resolve)(outcome)),
+  );
 }

@@ -1,11 +1,9 @@
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BenchCertificates } from '../../harness/certificates.js';
 import { Child } from '../../harness/child.js';
-import { freeTcpPorts } from '../raft/free-port.js';
 import type { BullMember } from './bullmq-process.js';
 import type { FlotillaMember } from './flotilla-process.js';
+import { startRedis } from './redis.js';
 
 export interface PoolShape {
   readonly workers: number;
@@ -64,21 +62,8 @@ export class Pool {
 
   /** Redis runs without TLS and without persistence, which is its fastest configuration. */
   private async startRedis({ concurrency }: PoolShape): Promise<MemberOf<BullMember>> {
-    const [port = 0] = await freeTcpPorts(1);
-    const args = ['--bind', '127.0.0.1', '--port', String(port), '--save', '', '--appendonly', 'no'];
-    const redis = spawn(process.env.REDIS_SERVER ?? 'redis-server', args, { stdio: ['ignore', 'pipe', 'inherit'] });
-    await new Promise<void>((resolve, reject) => {
-      let log = '';
-      redis.stdout.on('data', (chunk) => {
-        log += chunk;
-        if (log.includes('Ready to accept connections')) resolve();
-      });
-      redis.on('error', () =>
-        reject(new Error('install redis-server, or name it in REDIS_SERVER; or use --system flotilla')),
-      );
-      redis.on('exit', () => reject(new Error(`redis-server ended: ${log}`)));
-    });
-    this.stoppers.push(async () => redis.kill('SIGKILL') && (await once(redis, 'exit')));
+    const { port, stop } = await startRedis();
+    this.stoppers.push(stop);
     return async () => ({ port, concurrency });
   }
 }

@@ -23,6 +23,7 @@ export const isFlotilla = (system: string): boolean => system === 'flotilla' || 
 /** The peers whose server and client are one native program. */
 export const NATIVE_PEERS: Readonly<Record<string, () => Promise<string>>> = {
   'grpc-go': () => goProgram('benches/peers/go'),
+  'grpc-go-tuned': () => goProgram('benches/peers/go'),
   'quic-go': () => goProgram('benches/peers/go'),
   rpcnet: () => rustProgram('benches/peers/rpcnet', 'rpcnet-peer'),
 };
@@ -47,11 +48,12 @@ export class Deployment {
     this.system = system;
     this.topology = topology;
     const isCluster = topology.isCluster === true && isFlotilla(system);
-    const launcher = topology.isVeth === true ? OWN_NAMESPACE : [];
+    const name = system.replace(/-tuned$/, '');
+    const launcher = [...(topology.isVeth === true ? OWN_NAMESPACE : []), ...(name === system ? [] : TUNED_GO)];
     const child = (role: string, module: string): Child => {
       const script = isCluster ? CLUSTER_PROCESS : module;
       const entry = program === undefined ? script : { program };
-      return new Child(`${system} ${role}`, entry, import.meta.url, [system], launcher);
+      return new Child(`${system} ${role}`, entry, import.meta.url, [name], launcher);
     };
     this.server = child('server', '../server-process.js');
     this.client = child('client', './load-process.js');
@@ -90,4 +92,6 @@ export class Deployment {
   }
 }
 
+/** On one thread, a call does not wait for other threads to wake up. */
+const TUNED_GO = ['env', 'GOMAXPROCS=1', 'GOGC=400'];
 const CLUSTER_PROCESS = '../flotilla/cluster-process.js';

@@ -27,6 +27,7 @@ async function expectRows(test: Mocha.Context, cases: readonly string[], systems
   }
   expect(rows.map((row) => row.case)).to.include(`${cases[0]}-cold`);
   for (const row of rows) expect(row).to.have.all.keys('suite', 'case', 'system', 'metric', 'value', 'unit');
+  expect(outcome.stdout).to.match(/load .+ the host stole \d/);
   expect(outcome.stdout).to.match(/machine .+ cores/);
   expect(outcome.stdout).to.contain(`Node.js ${process.version}`);
 }
@@ -35,7 +36,7 @@ describe('npm run bench -- rpc', () => {
   // RpcNet is left out because its build takes minutes. The timeout allows for the first build of the Go peers.
   it('reports every metric for each case on loopback', async function () {
     const cases = Object.keys(RPC_CASES).filter((name) => name !== 'transfer-1GiB');
-    await expectRows(this, cases, ['flotilla', 'floor', 'grpc-go', 'http2', 'nats']);
+    await expectRows(this, cases, ['flotilla', 'floor', 'grpc-go', 'grpc-go-tuned', 'http2', 'nats']);
   }).timeout(600_000);
 
   it('measures a transfer between network namespaces', async function () {

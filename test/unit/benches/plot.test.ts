@@ -1,8 +1,11 @@
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { expect } from 'chai';
-import { drawPlot, drawTimelines } from '../../../benches/harness/plot.js';
+import { barChartsOf } from '../../../benches/harness/bar-charts.js';
+import { drawBarCharts, drawTimelines } from '../../../benches/harness/plot.js';
+import type { Row } from '../../../benches/harness/row.js';
 
 describe('benchmark plots', () => {
-  const row = (system: string, metric: string, value: number) => ({
+  const row = (system: string, metric: string, value: number): Row => ({
     suite: 'rpc',
     case: 'echo',
     system,
@@ -10,14 +13,46 @@ describe('benchmark plots', () => {
     value,
     unit: metric === 'rps' ? 'calls/s' : 'ms',
   });
-  const rows = [row('flotilla', 'rps', 1_234), row('http2', 'rps', 87), row('http2', 'p99Ms', 3), row('http2', 'x', 5)];
+  const rows = [row('addon', 'rps', 1_234), row('http2', 'rps', 87), row('http2', 'p99Ms', 3), row('http2', 'x', 5)];
+  const echo = { case: 'echo', metric: 'rps', title: 'Echo', unit: 'Calls per second', better: 'higher' } as const;
+  const draw = (drawn: readonly Row[], suite: Parameters<typeof barChartsOf>[1] = {}) =>
+    drawBarCharts(barChartsOf(drawn, suite));
 
-  it('is an SVG image with a chart for each metric, and the value at each bar', () => {
-    const svg = drawPlot(rows);
+  it('draws the measured charts of the suite, with names, values and the better direction', () => {
+    const svg = draw(rows, { charts: [echo, { ...echo, case: 'other', title: 'Other' }] });
     expect(svg).to.match(/^<svg xmlns=/);
-    for (const text of ['rps (calls/s)', 'p99Ms (ms)', '>1,230<', '>87<', '>flotilla<', '>echo<'])
-      expect(svg).to.include(text);
-    expect(svg).not.to.include('x (ms)');
+    for (const text of ['Echo', 'Calls per second, higher is better', 'Flotilla (addon)', 'node:http2', '1,230', '87'])
+      expect(svg).to.include(`>${text}<`);
+    expect(svg).not.to.match(/Other|p99Ms/);
+  });
+
+  it('makes a bar six times as long for six times the value', () => {
+    const svg = draw([row('addon', 'rps', 600), row('http2', 'rps', 100)]);
+    const [long = 0, short = 0] = [...svg.matchAll(/<rect [^>]*width="([\d.]+)"/g)].map((match) => Number(match[1]));
+    expect(long / short).to.be.closeTo(6, 0.01);
+  });
+
+  it('explains the line for the range of the rounds only if there is one', () => {
+    expect(draw(rows)).not.to.include('lowest round');
+    expect(draw([{ ...row('addon', 'rps', 2), min: 1, max: 4 }])).to.include('lowest round');
+  });
+
+  it('draws the same bytes from saved results', () => {
+    expect(draw(JSON.parse(JSON.stringify(rows)))).to.equal(draw(rows));
+  });
+
+  it('without charts, draws the chosen metrics, or else the first one and the p99', () => {
+    const headings = (plotted?: string[]) =>
+      barChartsOf(rows, plotted === undefined ? {} : { plotted }).map(({ title, better }) => `${title} ${better}`);
+    expect(headings()).to.deep.equal(['echo: rps higher', 'echo: p99Ms lower']);
+    expect(headings(['x', 'missing'])).to.deep.equal(['echo: x lower']);
+  });
+
+  it('without charts, leaves out no case, even if it has other metrics or no positive value', () => {
+    const more = [...rows, { ...row('flotilla', 'growth', -0.25), case: 'slope' }];
+    expect(draw(more, { plotted: ['rps'] }))
+      .to.include('>slope: growth<')
+      .and.include('>-0.25<');
   });
 
   it('draws timelines with the same title in one chart, whose latency axis starts at 0', () => {
@@ -35,20 +70,13 @@ describe('benchmark plots', () => {
     for (const text of ['>Flotilla<', '>etcd<', '>100<', '>500<']) expect(svg).to.include(text);
   });
 
-  it('leaves out no case, even if it has other metrics or no positive value', () => {
-    const more = [...rows, { ...row('flotilla', 'growth', -0.25), case: 'slope' }];
-    for (const metrics of [undefined, ['rps']])
-      expect(drawPlot(more, metrics)).to.include('>slope<').and.include('>-0.25<');
-  });
-
-  it('gives a case no lines for the systems of other cases', () => {
-    const svg = drawPlot([row('gzip', 'rps', 1), { ...row('lease', 'rps', 2), case: 'reads' }]);
-    expect(svg.match(/<title>rps</g)).to.have.length(2);
-  });
-
-  it('shows the metrics that the suite has chosen', () => {
-    expect(drawPlot(rows, ['x', 'missing']))
-      .to.include('x (ms)')
-      .and.not.to.include('rps');
-  });
+  const saved = existsSync('benches/results') ? readdirSync('benches/results') : [];
+  for (const name of ['rpc', 'raft'].filter((suite) => saved.includes(`${suite}.json`))) {
+    it(`${name}.svg in the book shows the saved results`, async () => {
+      const suite = (await import(`../../../benches/suites/${name}.js`))[`${name}Suite`];
+      const svg = draw(JSON.parse(readFileSync(`benches/results/${name}.json`, 'utf8')), suite);
+      const command = `npm run bench -- ${name} --from benches/results/${name}.json --plot book/src/reference/${name}.svg`;
+      expect(readFileSync(`book/src/reference/${name}.svg`, 'utf8') === svg, `run ${command}`).to.equal(true);
+    });
+  }
 });

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { findValue, median, medianRows } from '../../../benches/harness/row.js';
+import { findValue, median, medianRows, rowsWithSpread } from '../../../benches/harness/row.js';
 
 describe('benchmark rows', () => {
   it('the median is the middle value, and the mean of the middle two of an even count', () => {
@@ -19,7 +19,16 @@ describe('benchmark rows', () => {
     );
   });
 
-  it('rounds fold into one row per metric, each its own median', () => {
+  it('the spread is the range of the first metric relative to its median, and needs two rounds', () => {
+    const spreadOf = (...rates: number[]) => {
+      const rounds = rates.map((rate) => [figure('rps', rate), figure('p50Ms', 1)]);
+      return findValue(rowsWithSpread({ suite: 's', case: 'c', system: 'x' }, rounds), 'c', 'x', 'spread');
+    };
+    expect(spreadOf(18, 23, 20)).to.equal(25);
+    expect(spreadOf(18)).to.equal(undefined);
+  });
+
+  it('rounds fold into one row per metric, each with its own median and range', () => {
     const rounds = [
       [figure('rps', 10), figure('p50Ms', 3)],
       [figure('rps', 30), figure('p50Ms', 1)],
@@ -27,8 +36,8 @@ describe('benchmark rows', () => {
     ];
     const rows = medianRows({ suite: 's', case: 'c', system: 'x' }, rounds);
     expect(rows).to.deep.equal([
-      { suite: 's', case: 'c', system: 'x', metric: 'rps', value: 20, unit: 'u' },
-      { suite: 's', case: 'c', system: 'x', metric: 'p50Ms', value: 2, unit: 'u' },
+      { suite: 's', case: 'c', system: 'x', metric: 'rps', value: 20, min: 10, max: 30, unit: 'u' },
+      { suite: 's', case: 'c', system: 'x', metric: 'p50Ms', value: 2, min: 1, max: 3, unit: 'u' },
     ]);
     expect(findValue(rows, 'c', 'x', 'rps')).to.equal(20);
     expect(findValue(rows, 'c', 'other', 'rps')).to.equal(undefined);
