@@ -1,14 +1,5 @@
 import { includeCode } from './include-code.mjs';
-import {
-  closeCodesTable,
-  errorsPage,
-  fillIn,
-  layersGraph,
-  layersTable,
-  limitsPage,
-  modulesTable,
-  optionsPage,
-} from './pages.mjs';
+import { closeCodesTable, errorsPage, fillIn, layersGraph, limitsPage, modulesTable, optionsPage } from './pages.mjs';
 
 /** Maps the path of each fully or partly generated file to its expected text. */
 export function generatedFiles({ base, config, units, read }) {
@@ -22,11 +13,7 @@ export function generatedFiles({ base, config, units, read }) {
       'close-codes',
       closeCodesTable(base.CLOSE_CODES, read('src/base/errors/close-codes.ts')),
     ),
-    'book/src/internals/layers.md': fillIn(
-      fillIn(read('book/src/internals/layers.md'), 'layers-graph', layersGraph(units)),
-      'layers-table',
-      layersTable(units),
-    ),
+    'book/src/internals/layers.md': fillIn(read('book/src/internals/layers.md'), 'layers-graph', layersGraph(units)),
     'README.md': fillIn(
       read('README.md'),
       'readme-example',

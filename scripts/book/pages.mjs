@@ -92,11 +92,34 @@ ${sections.reverse().join('\n\n')}
 | [Retries](../guide/errors.md) | One call may take down 2 workers, or 50 % of those that serve its method, before retries stop. \`RpcError.attempts\` lists 10 attempts. |
 | [Draining](../guide/deploying.md) | A draining node waits 3 s for its locks to be released; then they expire. |
 | [Connections](../internals/transport.md) | A call or stream that outlasts the packet limit of its connection's keys (about 300 GB in 1,350-byte packets) fails with \`CONNECTION_LOST\`. |
-| [Addresses](../guide/networking.md) | A node bound to a wildcard address replies from up to 64 local addresses. |
 | [Certificates](../guide/security.md) | 4 intermediates per chain. |
 | [etcd API](../guide/etcd.md) | See its page. |
 `;
 }
+
+/** The options that the page lists first, instead of in their groups. */
+const COMMON_OPTIONS = [
+  'rpc.timeoutMs',
+  'rpc.silenceMs',
+  'rpc.messageBytesMax',
+  'rpc.concurrentCallsMax',
+  'rpc.callsPerPeerMax',
+  'rpc.serverStreamsMax',
+  'rpc.queuedCallsMax',
+  'retry.attemptsMax',
+  'balancing.strategy',
+  'balancing.zone',
+  'lease.ttlMs',
+  'transport.protocol',
+  'transport.engine',
+  'network.isolation',
+  'raft.electionTimeoutMs',
+  'raft.read.defaultConsistency',
+  'raft.history.ageMs',
+  'metadata.memoryBytesMax',
+  'metadata.jobBytesMax',
+  'backup.folder',
+];
 
 /** `reference/options.md` from the schema in `src/config`. */
 export function optionsPage({ OPTION_DOCS, PRESET_NAMES, PRESET_TEXTS }) {
@@ -122,7 +145,17 @@ idle_timeout_ms = "10s"
 - An invalid value fails at startup with \`OPTION_INVALID\`, and the message lists the allowed values.
 - One file can serve a whole cluster: each node ignores the options of other roles. Workers and directors apply the
   client options to \`context.client\`.
+- All nodes read an option unless roles are named.
 - Your options override those of a [preset](#presets).
+
+## Common options
+
+Most clusters need only a preset and a few of these ${COMMON_OPTIONS.length}. The other options follow by group.
+
+${table(
+  OPTION_COLUMNS,
+  COMMON_OPTIONS.map((key) => commonOptionRow(key, OPTION_DOCS)),
+)}
 
 ${sections.join('\n\n')}
 
@@ -134,18 +167,36 @@ ${table(['Option', ...PRESET_NAMES], presetRows)}
 `;
 }
 
-/** One group. Roles and descriptions that several options share are stated once. */
+const OPTION_COLUMNS = ['Option', 'Default', 'Allowed', 'Description'];
+const READ_BY_ALL = 'Read by all nodes.';
+
+function commonOptionRow(key, allDocs) {
+  const doc = allDocs.find((each) => each.key === key);
+  if (doc === undefined) throw new Error(`there is no option ${key}`);
+  return [`\`${key}\``, ...optionRow(doc, READ_BY_ALL).slice(1)];
+}
+
+/** One group. It only names the options that are common, or that an earlier group has in the same form. */
 function optionSection(group, allDocs) {
   const docs = allDocs.filter((doc) => groupOf(doc) === group);
-  const roles = docs.map(({ readers }) => (readers.length === 3 ? 'all nodes' : `${readers.join('s and ')}s`));
+  const roles = docs.map(readBy);
   const usual = roles.reduce((best, each) => (count(roles, each) > count(roles, best) ? each : best));
-  const rows = docs.map((doc, index) => {
-    const row = optionRow(doc);
-    const first = allDocs.find(({ what }) => what === doc.what);
-    const description = first === doc ? row[3] : `As in \`${groupOf(first)}\`.`;
-    return [...row.slice(0, 3), roles[index] === usual ? description : `${description} Read by ${roles[index]}.`];
-  });
-  return `## \`${group}\`\n\nRead by ${usual}.\n\n${table(['Option', 'Default', 'Allowed', 'Description'], rows)}`;
+  const places = docs.map((doc) => describedElsewhere(doc, allDocs));
+  const at = (place) => docs.filter((_, index) => places[index] === place);
+  const notes = [...new Set(places.filter(Boolean))].map((place) => `${place}: ${at(place).map(nameOf).join(', ')}.`);
+  const rows = at(undefined).map((doc) => optionRow(doc, usual));
+  const intro = (usual === READ_BY_ALL ? notes : [usual, ...notes]).join(' ');
+  return [`## \`${group}\``, intro, rows.length > 0 && table(OPTION_COLUMNS, rows)].filter(Boolean).join('\n\n');
+}
+
+function describedElsewhere(doc, allDocs) {
+  if (COMMON_OPTIONS.includes(doc.key)) return '[Described above](#common-options)';
+  const first = allDocs.find((each) => each.what === doc.what && optionRow(each).join() === optionRow(doc).join());
+  return first === doc ? undefined : `As in \`${groupOf(first)}\``;
+}
+
+function readBy({ readers }) {
+  return readers.length === 3 ? READ_BY_ALL : `Read by ${readers.join('s and ')}s.`;
 }
 
 function count(items, item) {
@@ -162,22 +213,13 @@ export function closeCodesTable(codes, source) {
 
 /** The module overview of CONTRIBUTING.md, from `.ci/layers/table.cjs`. */
 export function modulesTable(units) {
-  return table(['Module', 'Contains'], units.map(moduleCells));
-}
-
-function moduleCells(unit) {
-  return [`\`${unit.name}\`${unit.pure ? ' (pure)' : ''}`, unit.contains];
-}
-
-/** The same table with the allowed imports, for the book. */
-export function layersTable(units) {
   return table(
-    ['Module', 'Contains', 'May import'],
-    units.map((unit) => [...moduleCells(unit), code(unit.imports)]),
+    ['Module', 'Contains'],
+    units.map((unit) => [`\`${unit.name}\`${unit.pure ? ' (pure)' : ''}`, unit.contains]),
   );
 }
 
-/** The same rules as a mermaid graph of modules: an arrow points at what may be imported; implied arrows are left out. */
+/** The import rules as a mermaid graph of modules: an arrow points at what may be imported; implied arrows are left out. */
 export function layersGraph(units) {
   const modules = modulesOf(units);
   const edges = modules.flatMap((each) =>
@@ -218,14 +260,19 @@ function groupOf({ key }) {
   return key.slice(0, key.lastIndexOf('.'));
 }
 
-function optionRow(doc) {
+function nameOf({ key }) {
+  return `\`${key.slice(key.lastIndexOf('.') + 1)}\``;
+}
+
+function optionRow(doc, usualReaders) {
+  const readers = readBy(doc) === usualReaders ? '' : ` ${readBy(doc)}`;
   const larger = doc.larger === undefined ? '' : ` If larger, ${doc.larger}.`;
   const smaller = doc.smaller === undefined ? '' : ` If smaller, ${doc.smaller}.`;
   return [
-    `\`${doc.key.slice(doc.key.lastIndexOf('.') + 1)}\``,
+    nameOf(doc),
     withUnits(doc.default, doc.kind),
     withUnits(doc.allowed, doc.kind),
-    `${doc.what}${larger}${smaller}`,
+    `${doc.what}${larger}${smaller}${readers}`,
   ];
 }
 
@@ -261,10 +308,6 @@ function anchor(reason) {
 
 function sentence(text) {
   return `${text[0].toUpperCase()}${text.slice(1)}.`;
-}
-
-function code(names) {
-  return names.length === 0 ? 'nothing' : names.map((name) => `\`${name}\``).join(' ');
 }
 
 function table(head, rows) {
