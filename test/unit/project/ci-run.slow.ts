@@ -12,6 +12,7 @@ echo "$command" >> "$LOG"
 if [ -n "$TEST_TOTALS_FILE" ] && [ -n "$TOTALS" ]; then printf '%s\\n' "$TOTALS" > "$TEST_TOTALS_FILE"; fi
 case "$command" in
   "$FAIL_ON") exit 1 ;;
+  "$HANG_ON") sleep 600 ;;
   'tool shellcheck' | 'tool actionlint' | 'tool ruff') echo "$(echo "$1" | tr a-z A-Z)=$1" ;;
   'tool h2spec') echo 'H2SPEC=/a folder/h2spec' ;;
   'tool node-'*) echo "NODE_FOLDER=/$1" ;;
@@ -33,7 +34,7 @@ describe('.ci/run', () => {
   });
   afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
-  function run(steps: readonly string[], { totals = '20 0 0', failOn = 'nothing' } = {}) {
+  function run(steps: readonly string[], { totals = '20 0 0', failOn = 'nothing', variables = {} } = {}) {
     const log = join(folder, 'log');
     writeFileSync(log, '');
     const env = {
@@ -42,6 +43,7 @@ describe('.ci/run', () => {
       TOTALS: totals,
       FAIL_ON: failOn,
       SEED: '1',
+      ...variables,
     };
     const { status, stdout, stderr } = spawnSync('bash', [join(folder, '.ci/run'), ...steps], {
       env,
@@ -129,6 +131,12 @@ describe('.ci/run', () => {
 
   it('fails when the test run did not get to its end', () => {
     expect(run(['lint', 'test'], { totals: '' }).end).to.deep.equal([1, '1 passed, 1 failed, 0 skipped']);
+  });
+
+  it('names and kills a command that hangs, with its child processes, and continues', () => {
+    const { end, stdout } = run(['lint', 'fuzz'], { variables: { HANG_ON: 'npm run lint', STEP_SECONDS_MAX: '5' } });
+    expect(stdout).to.match(/== lint has not ended after 5 s.*sleep 600.*== lint FAILED/s);
+    expect(end).to.deep.equal([1, '1 passed, 1 failed, 0 skipped']);
   });
 
   it('fails when no test ran', () => {
