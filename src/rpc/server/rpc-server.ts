@@ -8,6 +8,7 @@ import { CallSlots } from './call-slots.js';
 import { CallStopper } from './call-stopper.js';
 import { ServerConnection } from './connection.js';
 import { MethodTable } from './method-table.js';
+import { misspeltOptions } from './misspelt-options.js';
 import type { ServerCounters, ServerLimits, ServerOptions } from './options.js';
 import { SlotGrants } from './slot-grants.js';
 
@@ -94,6 +95,7 @@ export class CompleteRpcServer {
     this.clientFor = options.clientFor ?? noClient;
     const host = { clock: this.clock, clientFor: this.clientFor, onFree: () => this.grants.grantFree() };
     this.methods = new MethodTable({ ...options, services }, host);
+    for (const warning of services.flatMap(({ service }) => misspeltOptions(service))) this.logger.warn({}, warning);
     this.compression = typeof options.compression === 'function' ? undefined : options.compression;
     this.announcedMethods = namesThatFit(this.methods.names);
     this.bulkPort = options.bulkPort ?? (() => undefined);
