@@ -180,7 +180,7 @@ function partitionedDirectors({ answering }: Survey, views: readonly GroupView[]
   return view.group.members.filter(isPartitioned).map(({ node, silentMs = 0 }) => ({
     state: 'degraded',
     what: `directors ${leader} and ${node} have had no contact for ${formatDuration(silentMs)}, though both answer here`,
-    todo: 'allow UDP between their addresses in both directions',
+    todo: 'allow UDP and TCP between their addresses in both directions',
   }));
 }
 

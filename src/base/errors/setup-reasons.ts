@@ -101,7 +101,7 @@ export const SETUP_REASONS = {
   }),
   JOIN_FAILED: setup({
     meaning: 'no cluster member responded at any --join address',
-    remedy: 'check that one is running and reachable over UDP, and that both sides use the same CA',
+    remedy: 'check that one is running and reachable, and that both sides use the same CA',
   }),
   EVENTS_MISSED: setup({
     meaning: 'membership events were dropped because the consumer was too slow',

@@ -290,7 +290,7 @@ function linksFrom(from: string, reaches: readonly Reach[]): Finding[] {
   const cut = reaches.flatMap(({ to, problems }) =>
     problems.map(({ trafficClass, address, why }): Finding => {
       const check = `link from ${from} to ${to} (${trafficClass})`;
-      const todo = `allow UDP to and from ${address}; check that ${to} is running and advertises that address`;
+      const todo = `allow UDP and TCP to and from ${address}; check that ${to} is running and advertises that address`;
       return { check, state: 'failed', found: `no answer from ${address}: ${why}`, todo };
     }),
   );

@@ -115,7 +115,8 @@ export class CallAdmission {
   private notConnected(when: CallAwaitingConnection['timeoutReason'] = 'NOT_CONNECTED'): RpcError {
     const last = this.connections.lastFailure;
     const reason = last?.reason === 'UNAUTHENTICATED' ? last.reason : when;
-    const why = last === undefined ? 'no response yet; check the address, and that UDP is not blocked' : last.message;
+    const why =
+      last === undefined ? 'no response yet; check the address, and that no firewall blocks it' : last.message;
     return RpcError.of(reason, `no connection to ${targetName(this.options.target)}: ${why}`, { maybeExecuted: false });
   }
 

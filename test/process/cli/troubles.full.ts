@@ -141,7 +141,9 @@ describe('the first line of flotilla status', () => {
     const pair = new Set(['d1', 'd2']);
     const cut = { path: { lossRate: 1 }, affects: (from: string, to: string) => pair.has(from) && pair.has(to) };
     scene.network.faults.add(cut);
-    await scene.statusSays(/^DEGRADED: .*\b(?:d1 and d2|d2 and d1)\b.*: allow UDP between their addresses/);
+    await scene.statusSays(
+      /^DEGRADED: .*\b(?:d1 and d2|d2 and d1)\b.*: allow UDP (?:and TCP )?between their addresses/,
+    );
     expect(await scene.run('doctor')).to.match(
       /^failed +link from d1 to d2 \(control\): no answer from 127\.0\.0\.1:\d+/m,
     );

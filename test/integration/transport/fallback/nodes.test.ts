@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { connect, createServer } from 'node:net';
+import { type AddressInfo, connect, createServer } from 'node:net';
 import tls from 'node:tls';
 import { expect } from 'chai';
 import { fallbacksOf, formatTransports } from '../../../../src/admin/index.js';
@@ -87,6 +87,20 @@ describe('nodes with the TCP fallback', () => {
     expect(fallbacksOf(reports)).to.deep.equal([
       { what: 'TLS over TCP replaces QUIC on w1', todo: 'transport.protocol is "tcp"' },
     ]);
+  });
+
+  it('do not blame UDP when they use only TCP and get no response', async () => {
+    const silent = kept(createServer((socket) => socket.on('error', () => undefined).resume()).listen(0, '127.0.0.1'));
+    await once(silent, 'listening');
+    const target = {
+      address: { host: '127.0.0.1', port: (silent.address() as AddressInfo).port },
+      role: 'worker',
+    } as const;
+    const endpoint = kept(await tcpEndpoint('client', 'c1'));
+    const parts = { clock: systemClock, random: systemRandom, logger };
+    const channel = kept(new RpcChannel({ endpoint, identity: endpoint.identity, target, ...parts }));
+    const { message } = await failureOf(serviceClient(Echo, channel).echo('', { timeoutMs: 300 }));
+    expect(message).not.to.contain('UDP');
   });
 
   it('open each TCP link when it is first needed, and keep streams off the link of small calls', async () => {
