@@ -15,6 +15,8 @@ import { linkOfProcess, linkOfThread } from './worker-link.js';
 
 const methods = new Map<string, { readonly definition: MethodDefinition; readonly handler: UntypedHandler }>();
 const channels = new Map<number, CallChannel>();
+/** The children of this tick, which had no id yet when Node.js announced them. */
+const spawning = new Set<ChildProcess>();
 const link = isMainThread ? linkOfProcess(receive) : linkOfThread(workerData, receive);
 let lastCall = 0;
 let failure: PackedError | undefined;
@@ -26,7 +28,10 @@ process.on('uncaughtException', (error) => {
   // The module may have its own listener.
   if (process.listenerCount('uncaughtException') === 1) crash(error);
 });
-process.on('exit', () => link.post(['exiting', lastCall, failure]));
+process.on('exit', () => {
+  for (const { pid } of spawning) if (pid !== undefined) link.post(['spawned', pid]);
+  link.post(['exiting', lastCall, failure]);
+});
 subscribe('child_process', (event) => reportChild((event as { process: ChildProcess }).process));
 load(isMainThread ? process.argv[2] : workerData.module).then((implemented) => {
   link.post(['loaded', implemented]);
@@ -118,8 +123,11 @@ function crash(error: unknown): void {
 }
 
 function reportChild(child: ChildProcess): void {
-  child.once('spawn', () => {
-    const pid = child.pid as number;
+  spawning.add(child);
+  process.nextTick(() => {
+    const { pid } = child;
+    spawning.delete(child);
+    if (pid === undefined) return;
     link.post(['spawned', pid]);
     child.once('exit', () => link.post(['reaped', pid]));
   });

@@ -41,7 +41,9 @@ export class Runner {
   constructor(host: RunnerHost) {
     const start = host.settings.kind === 'process' ? startProcess : startThread;
     this.host = host;
-    this.runtime = start(host.settings.module, { onMessage: this.onMessage, onExit: this.onExit }, host.reaper);
+    const events = { onMessage: this.onMessage, onDied: () => this.killChildren(), onExit: this.onExit };
+    this.runtime = start(host.settings.module, events, host.reaper);
+    if (living.add(this).size === 1) process.on('exit', killAllChildren);
     this.listChildren();
   }
 
@@ -60,7 +62,7 @@ export class Runner {
     this.lose(cause, undefined);
   }
 
-  private killChildren(): void {
+  killChildren(): void {
     for (const pid of new Set([...this.reported, ...this.runtime.children()])) killTree(pid);
     for (const pid of [...this.reported, ...this.listed]) this.host.reaper.delete(pid);
     this.reported.clear();
@@ -102,6 +104,7 @@ export class Runner {
     const cause = this.ending?.error ?? exit;
     const isIdle = this.state === 'ready' && ![...this.calls.keys()].some((id) => this.mayHaveBegun(id));
     this.listing?.cancel();
+    if (living.delete(this) && living.size === 0) process.off('exit', killAllChildren);
     this.killChildren();
     if (this.state !== 'lost') this.lose(cause, isIdle ? cause : undefined);
     this.exited.resolve();
@@ -119,4 +122,10 @@ export class Runner {
   }
 }
 
+/** `process.exit()` waits for a thread that is in `execSync`, and the reaper acts only after the exit. */
+function killAllChildren(): void {
+  for (const runner of living) runner.killChildren();
+}
+
+const living = new Set<Runner>();
 const LIST_INTERVAL_MS = 250;

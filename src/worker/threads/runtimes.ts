@@ -18,6 +18,8 @@ export interface Runtime extends Link<ToRunner> {
 
 export interface RuntimeEvents {
   onMessage(message: FromRunner): void;
+  /** The process has died, and its group is about to be killed. Descendants outside the group can still be found. */
+  onDied(): void;
   /** Called once, after the last message. */
   onExit(cause: unknown): void;
 }
@@ -59,7 +61,7 @@ export function startThread(module: string, { onMessage, onExit }: RuntimeEvents
   };
 }
 
-export function startProcess(module: string, { onMessage, onExit }: RuntimeEvents, reaper: Reaper): Runtime {
+export function startProcess(module: string, { onMessage, onDied, onExit }: RuntimeEvents, reaper: Reaper): Runtime {
   const child = spawn(process.execPath, [...inheritedFlags(process.execArgv), fileURLToPath(entryPoint()), module], {
     // Not Node's IPC channel, which works only while the event loop runs.
     stdio: ['ignore', 'inherit', 'inherit', 'pipe', 'pipe'],
@@ -70,7 +72,11 @@ export function startProcess(module: string, { onMessage, onExit }: RuntimeEvent
   const { pid } = child;
   // Without free file descriptors, there is no `stdio`.
   const [input, output] = (child.stdio?.slice(3) ?? []) as Socket[];
-  const frames = new FrameReader(onMessage);
+  const frames = new FrameReader((message: FromRunner) => {
+    // `process.exit()` waits for Node's own threads, which can be blocked or deadlocked.
+    if (message[0] === 'exiting') setTimeout(stop, EXIT_TIMEOUT_MS).unref();
+    onMessage(message);
+  });
   let failure: unknown;
   let isKilled = false;
   const stop = (): void => {
@@ -93,7 +99,8 @@ export function startProcess(module: string, { onMessage, onExit }: RuntimeEvent
   child.on('error', (error) => {
     failure = error;
   });
-  child.on('exit', stop).on('close', (code, signal) => onExit(failure ?? new Error(signal ?? `exit code ${code}`)));
+  child.on('exit', onDied).on('exit', stop);
+  child.on('close', (code, signal) => onExit(failure ?? new Error(signal ?? `exit code ${code}`)));
   return {
     sharesMemory: false,
     post: (message) => void input?.write(encodeFrame(message)),
@@ -118,3 +125,5 @@ function entryPoint(): URL {
 }
 
 const COLLECT_MS = 200;
+/** Leaves time for the module's `exit` listeners. */
+const EXIT_TIMEOUT_MS = 3_000;

@@ -1,5 +1,7 @@
+import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { expect } from 'chai';
 import { defineService, serverStream } from '../../../src/index.js';
 import { inThreads } from '../../../src/worker/index.js';
@@ -55,7 +57,21 @@ describe('a pool of threads or processes', () => {
     await until(() => !isAlive(pid));
   });
 
+  it('replaces a process whose exit never completes', async () => {
+    await pool.addWorker({ processes: 1 });
+    const pid = await pool.run('thread');
+    expect((await errorOf(pool.run('hangInExit'))).reason).to.equal('HANDLER_FAILED');
+    expect(await pool.run('thread')).not.to.equal(pid);
+  });
+
   for (const kind of ['threads', 'processes']) {
+    it(`kills the programs of a handler that exits, in ${kind}`, async () => {
+      await pool.addWorker({ [kind]: 1 });
+      await errorOf(pool.run('abandonPrograms'));
+      const pids = (await pool.sees('pids ')).split(' ').slice(1).map(Number);
+      await until(() => !pids.some(isAlive));
+    });
+
     it(`kills the programs of a handler that it stops, in ${kind}`, async () => {
       await pool.addWorker({ [kind]: 1, graceMs: 0 });
       for (const how of ['sync', 'detached']) {
@@ -200,5 +216,13 @@ describe('a pool of threads or processes', () => {
     await rejects(start(Helper, HANDLERS, one), /does not implement service helper/, 'SERVICE_INVALID');
     const changed = defineService('jobs', { run: serverStream() });
     await rejects(start(changed, HANDLERS, one), /has no serverStream handler for jobs\.run/, 'SERVICE_INVALID');
+  });
+});
+
+describe('a worker whose process exits', () => {
+  it('kills the program that a thread waits for', async () => {
+    const script = fileURLToPath(new URL('./exiting-worker.js', import.meta.url));
+    const pid = Number(execFileSync(process.execPath, [script], { timeout: 120_000, killSignal: 'SIGKILL' }));
+    await until(() => !isAlive(pid));
   });
 });

@@ -220,6 +220,17 @@ const JOBS = {
     else spawn('sh', args, { detached: how === 'detached' });
     await new Promise(() => undefined);
   },
+  /** Reports the ids of a grandchild and of a new child, both outside the process group, and exits. */
+  abandonPrograms: async (): Promise<void> => {
+    const program = `console.log(String(child_process.spawn('sleep', ['600'], { detached: true }).pid))`;
+    const [grandchild] = await once(spawn(process.execPath, ['-e', program]).stdout, 'data');
+    report(`pids ${Number(grandchild)} ${spawn('sleep', ['600'], { detached: true }).pid}`);
+    process.exit(3);
+  },
+  hangInExit: (): void => {
+    process.on('exit', () => block(Number.POSITIVE_INFINITY));
+    process.exit(3);
+  },
   /** Computes in a thread with an addon, until the file exists. */
   native: async (file: unknown): Promise<void> => {
     await import('koffi');
