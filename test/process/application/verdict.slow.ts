@@ -1,4 +1,7 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect } from 'chai';
+import { temporaryDirectory } from '../../support/certs.js';
 import { isAlive, runToVerdict } from '../../support/processes.js';
 import { until } from '../cli/flotilla.js';
 
@@ -14,7 +17,12 @@ describe('a supervised test program', () => {
     });
   }
 
-  it('fails if it is killed before it has a result', async () => {
-    expect(await runToVerdict(process.execPath, ['-e', 'process.kill(process.pid, "SIGKILL")'])).to.equal(1);
+  it('fails with the signal, and leaves no process behind, if it crashes', async () => {
+    const file = join(temporaryDirectory(), 'pid');
+    const reports: string[] = [];
+    const args = ['-c', 'sleep 600 & echo $! >"$0"; kill -KILL $$', file];
+    expect(await runToVerdict('sh', args, 50, (text) => reports.push(text))).to.equal(1);
+    expect(reports.join()).to.include('SIGKILL');
+    await until(() => !isAlive(Number(readFileSync(file, 'utf8'))));
   });
 });
