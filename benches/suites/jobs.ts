@@ -107,11 +107,13 @@ async function measureBacklog(deployment: JobDeployment, options: BenchOptions, 
   const shortRate = await rateWith(0);
   const before = await liveBytes();
   progress.show(`backlog: submitting ${backlog} jobs`);
+  const countWhileFilling = await watchDisruptions(directors);
   const fillStartMs = performance.now();
   await client.request('fill', backlog);
   const submitRate = (1_000 * backlog) / (performance.now() - fillStartMs);
   const rate = await rateWith(backlog);
   const waiting = await client.request<number>('waiting');
+  const filling = await countWhileFilling();
   const after = await liveBytes();
   const added = waiting + options.rounds * jobs;
 
@@ -121,9 +123,11 @@ async function measureBacklog(deployment: JobDeployment, options: BenchOptions, 
   leader.kill();
   await firstThat('isLeader', others);
   const electedMs = performance.now();
+  const countWhileLoading = await watchDisruptions(others);
   await firstThat('hasLoaded', others);
   const loadMs = performance.now() - electedMs;
   const loaded = await client.request<number>('waiting');
+  const loading = await countWhileLoading();
   if (loaded !== waiting) throw new Error(`the new leader has ${loaded} of ${waiting} waiting jobs`);
   return [
     { metric: 'jobsPerSecond', value: rate, unit: 'jobs/s' },
@@ -132,7 +136,25 @@ async function measureBacklog(deployment: JobDeployment, options: BenchOptions, 
     { metric: 'leaderBytesPerJob', value: (after.leader - before.leader) / added, unit: 'B' },
     { metric: 'followerBytesPerJob', value: (after.follower - before.follower) / added, unit: 'B' },
     { metric: 'loadSeconds', value: loadMs / 1_000, unit: 's' },
+    { metric: 'elections', value: filling.elections + loading.elections, unit: 'count' },
+    { metric: 'expiredLeases', value: filling.expiredLeases + loading.expiredLeases, unit: 'count' },
   ];
+}
+
+interface Disruptions {
+  readonly elections: number;
+  readonly expiredLeases: number;
+}
+
+/** Returns a function that counts the elections and the expired leases of workers from now on. */
+async function watchDisruptions(directors: readonly Child[]): Promise<() => Promise<Disruptions>> {
+  const ask = (name: string): Promise<number[]> => Promise.all(directors.map((each) => each.request<number>(name)));
+  const countSince = async (start: Disruptions): Promise<Disruptions> => ({
+    elections: Math.max(...(await ask('term'))) - start.elections,
+    expiredLeases: (await ask('expiredLeases')).reduce((sum, count) => sum + count) - start.expiredLeases,
+  });
+  const start = await countSince({ elections: 0, expiredLeases: 0 });
+  return () => countSince(start);
 }
 
 async function firstThat(condition: 'isLeader' | 'hasLoaded', directors: readonly Child[]): Promise<Child> {

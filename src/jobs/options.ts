@@ -17,7 +17,7 @@ import { JOB_PRIORITIES, JOB_STATES, type JobPriority, type JobSettings, type Jo
 
 /** The options of one job. */
 export interface JobOptions {
-  /** Identifies the job within its method, in at most 256 characters. While it is kept, another submit with this id changes nothing. Default: random. */
+  /** Identifies the job within its method, in at most 256 characters. While it is kept, another submit with this id changes nothing. Default: a time-ordered UUID. */
   readonly id?: string | undefined;
   /** The job starts no earlier than this long after the submit, and no earlier than `startAt`. */
   readonly delayMs?: Duration | undefined;
@@ -86,7 +86,7 @@ export function submissionOf({ name, definition }: MethodRef, message: unknown, 
       maybeExecuted: false,
     });
   }
-  const { id = randomUUID(), startAt, fairnessKey, ...policy } = options;
+  const { id = timeOrderedId(), startAt, fairnessKey, ...policy } = options;
   const submission: Record<string, unknown> = Object.assign(policy, { id, input });
   if (startAt !== undefined) submission.startAtMs = Math.max(0, startAt.getTime());
   if (Number(policy.delayMs) < 0) submission.delayMs = 0;
@@ -98,6 +98,12 @@ export function submissionOf({ name, definition }: MethodRef, message: unknown, 
     });
   }
   return submission as unknown as JobSubmission;
+}
+
+/** A version 7 UUID. Neighbouring keys make a large backlog much cheaper to store and to load than random ones. */
+function timeOrderedId(): string {
+  const time = Date.now().toString(16).padStart(12, '0');
+  return `${time.slice(0, 8)}-${time.slice(8)}-7${randomUUID().slice(15)}`;
 }
 
 const OBJECT = { expected: 'an object', parse: (value: unknown) => (isRecord(value) ? value : undefined) };

@@ -8,7 +8,9 @@ import {
   type DirectorOptions,
   defineService,
   implement,
+  type Logger,
   letHeapGrow,
+  silentLogger,
   unary,
   Worker,
 } from '../../../src/index.js';
@@ -27,13 +29,23 @@ const BULK_JOBS = 250;
 let director: Director;
 let client: ClusterClient;
 let bench: JobClient<ReturnType<typeof define>['methods']>;
+let expiredLeases = 0;
+const logger: Logger = {
+  ...silentLogger,
+  warn(fields, message) {
+    if (message.startsWith('worker removed')) expiredLeases += 1;
+    console.error(message, JSON.stringify(fields));
+  },
+};
 
 serveRequests({
   startDirector: async (options: DirectorOptions) => {
     letHeapGrow();
-    director = await Director.start({ ...options, transport: benchTransport() });
+    director = await Director.start({ ...options, logger, transport: benchTransport() });
   },
   isLeader: () => director.status().groups[0]?.leader === director.id,
+  term: () => director.status().groups[0]?.term,
+  expiredLeases: () => expiredLeases,
   hasLoaded: () => director.metrics().some(({ name }) => name === 'jobs_bytes'),
   liveBytes: async () => {
     setFlagsFromString('--expose-gc');

@@ -1,4 +1,13 @@
-import { type Clock, deferred, LIMITS, messageOf, pause, RpcError, unsupportedFormat } from '../../base/index.js';
+import {
+  type Clock,
+  deferred,
+  LIMITS,
+  messageOf,
+  pause,
+  RpcError,
+  unsupportedFormat,
+  WorkSlices,
+} from '../../base/index.js';
 import {
   type Comparison,
   decodeReply,
@@ -74,10 +83,12 @@ export class Journal {
     }
   }
 
-  /** Visits the stored keys with a prefix, and yields to the event loop between pages. */
+  /** Visits the stored keys with a prefix, within the event-loop budget. */
   async scan(prefix: string, visit: (item: KeyValue) => void): Promise<void> {
     const { to } = prefixRange(prefix);
-    for (let from = prefix; ; await pause(this.clock, 0)) {
+    const slices = new WorkSlices(this.clock);
+    for (let from = prefix; ; ) {
+      if (slices.isOver) await slices.next();
       this.ending.signal.throwIfAborted();
       const { items, more, next } = this.range({ from, to });
       for (const item of items) visit(item);
@@ -223,5 +234,5 @@ class Batch {
 }
 
 const ROUND_BYTES = 256 * 1024;
-const PAGE_KEYS = 2_000;
+const PAGE_KEYS = 200;
 const FULL_RETRY_MS = 20;

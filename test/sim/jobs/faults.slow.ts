@@ -234,6 +234,28 @@ describe('a cluster with jobs', () => {
     expect([...new Set(await cluster.run(burst, 41_000))]).to.deep.equal(['NO_LEADER']);
   });
 
+  it('yields to the event loop at least every 20 ms while a new leader loads a backlog', async () => {
+    const { cluster, work, run, kill, leader } = await jobCluster('slices', 3);
+    for (let part = 0; part < 3; part += 1) await run(work.safe.all(new Array(1_000).fill({ input: {} })));
+    const { index } = JobTable.prototype;
+    const slices: number[] = [];
+    let count = 0;
+    JobTable.prototype.index = function (...args) {
+      if (count++ === 0) {
+        cluster.clock.setTimer(0, () => {
+          slices.push(count);
+          count = 0;
+        });
+      }
+      cluster.clock.standStill(0.02);
+      return index.apply(this, args);
+    };
+    kill(leader()!);
+    await run(work.safe.list()).finally(() => Object.assign(JobTable.prototype, { index }));
+    expect(slices.reduce((sum, jobCount) => sum + jobCount)).to.equal(3_000);
+    expect(0.02 * Math.max(...slices)).to.be.at.most(20);
+  });
+
   it('waits for thousands of results that are requested one by one', async () => {
     const { work, run, start, advance, directors } = await jobCluster();
     const all = await run(Promise.all(Array.from({ length: 3_000 }, () => work.safe({}))));

@@ -27,6 +27,14 @@ describe('a durable job', () => {
     );
   });
 
+  it('has a version 7 UUID by default, which begins with the time', async () => {
+    const { work, run } = await jobCluster();
+    const beforeMs = Date.now();
+    const { id } = await run(work.once({}));
+    expect(id).to.match(/^[\da-f]{8}-[\da-f]{4}-7[\da-f]{3}-[89ab][\da-f]{3}-[\da-f]{12}$/);
+    expect(Number.parseInt(id.replace('-', '').slice(0, 12), 16)).to.be.within(beforeMs, Date.now());
+  });
+
   it('is rejected while a director of an older release is a member, and earlier jobs still run', async () => {
     const { directors, work, run, start } = await jobCluster();
     const earlier = await run(work.once({}));
