@@ -49,16 +49,6 @@ export function medianRows(
   });
 }
 
-/** Like {@link medianRows}. Several rounds add `spread`: the range of the first metric, relative to its median. */
-export function rowsWithSpread(...[where, rounds]: Parameters<typeof medianRows>): Row[] {
-  const rows = medianRows(where, rounds);
-  const [first] = rows;
-  if (first === undefined || first.value === 0 || rounds.length < 2) return rows;
-  const values = rounds.flatMap(([figure]) => figure?.value ?? []);
-  const value = (100 * (Math.max(...values) - Math.min(...values))) / first.value;
-  return [...rows, { ...where, metric: 'spread', value, unit: `% of ${first.metric}` }];
-}
-
 /** The value of one row, or `undefined` when the run has no such row. */
 export function findValue(rows: readonly Row[], caseName: string, system: string, metric: string): number | undefined {
   return rows.find((row) => row.case === caseName && row.system === system && row.metric === metric)?.value;

@@ -17,13 +17,11 @@ export function renderTable(rows: readonly Row[], subject: string): string {
     const ofCase = rows.filter((row) => row.case === caseName);
     let shownCase = caseName;
     for (const metric of unique(ofCase.map((row) => row.metric))) {
-      const values = columns.map((system) => findValue(ofCase, caseName, system, metric));
+      const cells = columns.map((system) => ofCase.find((row) => row.system === system && row.metric === metric));
       const ours = findValue(ofCase, caseName, subject, metric);
-      const ratios = peers.map((peer) =>
-        metric === 'spread' ? '' : ratio(ours, findValue(ofCase, caseName, peer, metric)),
-      );
+      const ratios = peers.map((peer) => ratio(ours, findValue(ofCase, caseName, peer, metric)));
       const unit = ofCase.find((row) => row.metric === metric)?.unit ?? '';
-      lines.push([shownCase, metric, unit, ...values.map(formatValue), ...ratios]);
+      lines.push([shownCase, metric, unit, ...cells.map(formatCell), ...ratios]);
       shownCase = '';
     }
   }
@@ -37,6 +35,12 @@ export function formatValue(value: number | undefined): string {
   if (value === undefined) return '-';
   if (Math.abs(value) >= 100) return Math.round(value).toLocaleString('en-US');
   return String(Number(value.toPrecision(3)));
+}
+
+/** A median of several rounds is followed by their spread: the range, relative to the median. */
+function formatCell(row: Row | undefined): string {
+  if (row?.min === undefined || row.max === undefined || row.value === 0) return formatValue(row?.value);
+  return `${formatValue(row.value)} (${Math.round((100 * (row.max - row.min)) / Math.abs(row.value))}%)`;
 }
 
 function ratio(ours: number | undefined, theirs: number | undefined): string {

@@ -2,7 +2,7 @@ import { rm } from 'node:fs/promises';
 import { type BenchOptions, STARTS_MAX } from '../harness/arguments.js';
 import type { Goal } from '../harness/goal.js';
 import type { Progress } from '../harness/progress.js';
-import { type Figure, median, medianRows, type Row, rowsWithSpread, summaryOf } from '../harness/row.js';
+import { type Figure, median, medianRows, type Row, summaryOf } from '../harness/row.js';
 import { caseOfStart, rowsOfStarts } from '../harness/starts.js';
 import { type Suite, selected } from '../harness/suite.js';
 import { formatValue } from '../harness/table.js';
@@ -207,7 +207,7 @@ async function runCase(
   }
   for (const tested of able) await tested.closeSeparate();
   return able.flatMap((tested) =>
-    rowsWithSpread({ suite: 'raft', case: name, system: tested.name }, rounds.get(tested.name) ?? []),
+    medianRows({ suite: 'raft', case: name, system: tested.name }, rounds.get(tested.name) ?? []),
   );
 }
 

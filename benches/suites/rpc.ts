@@ -4,7 +4,7 @@ import { CertificateFiles } from '../harness/certificates.js';
 import type { Goal } from '../harness/goal.js';
 import { packageEntry } from '../harness/programs.js';
 import type { Progress } from '../harness/progress.js';
-import { type Figure, type Row, rowsWithSpread } from '../harness/row.js';
+import { type Figure, medianRows, type Row } from '../harness/row.js';
 import { type Suite, selected } from '../harness/suite.js';
 import { formatValue } from '../harness/table.js';
 import { runnableSystems } from '../systems/flotilla/engines.js';
@@ -252,7 +252,7 @@ async function runCase(name: string, deployments: readonly Deployment[], run: Ru
       progress.show(`${name} ${each.system} round ${round}/${roundCount}: ${first}`);
     }
   }
-  return [...rounds].flatMap(([system, figures]) => rowsWithSpread({ suite: 'rpc', case: name, system }, figures));
+  return [...rounds].flatMap(([system, figures]) => medianRows({ suite: 'rpc', case: name, system }, figures));
 }
 
 /** Users import the bundled package. A smoke run saves its build. */

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { findValue, median, medianRows, rowsWithSpread } from '../../../benches/harness/row.js';
+import { findValue, median, medianRows } from '../../../benches/harness/row.js';
 
 describe('benchmark rows', () => {
   it('the median is the middle value, and the mean of the middle two of an even count', () => {
@@ -17,15 +17,6 @@ describe('benchmark rows', () => {
         expect(median([...values].reverse())).to.equal(middle);
       }),
     );
-  });
-
-  it('the spread is the range of the first metric relative to its median, and needs two rounds', () => {
-    const spreadOf = (...rates: number[]) => {
-      const rounds = rates.map((rate) => [figure('rps', rate), figure('p50Ms', 1)]);
-      return findValue(rowsWithSpread({ suite: 's', case: 'c', system: 'x' }, rounds), 'c', 'x', 'spread');
-    };
-    expect(spreadOf(18, 23, 20)).to.equal(25);
-    expect(spreadOf(18)).to.equal(undefined);
   });
 
   it('rounds fold into one row per metric, each with its own median and range', () => {

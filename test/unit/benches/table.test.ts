@@ -22,6 +22,12 @@ describe('the benchmark table', () => {
     ]);
   });
 
+  it('shows the range of the rounds relative to their median, unless that is 0', () => {
+    const cellOf = (value: number) => renderTable([{ ...row('c', 'ours', 'm', value, 'u'), min: 0, max: 5 }], 'ours');
+    expect(cellOf(4)).to.match(/ 4 \(125%\)$/);
+    expect(cellOf(0)).to.match(/ 0$/);
+  });
+
   it('has no ratios when our system did not run', () => {
     const peers = ROWS.filter(({ system }) => system === 'peer');
     expect(renderTable(peers, 'ours')).not.to.contain('/ peer');
