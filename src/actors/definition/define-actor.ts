@@ -114,6 +114,8 @@ function keyedResume(resume: Resume): Resume {
 function keyedSchema(schema: StandardSchemaV1): StandardSchemaV1 {
   const validate = (message: unknown): ReturnType<StandardSchemaV1['~standard']['validate']> => {
     const { key, input } = (message ?? {}) as Partial<KeyedInput>;
+    if (typeof key !== 'string')
+      return { issues: [{ message: 'an actor takes { key, input }, with a string as key' }] };
     const wrap = (result: StandardSchemaV1.Result<unknown>): StandardSchemaV1.Result<unknown> =>
       result.issues === undefined ? { value: { key, input: result.value } } : result;
     const result = schema['~standard'].validate(input);
