@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import * as v from 'valibot';
-import { defineActor, implementActor } from '../../../src/actors/index.js';
-import { batched, defineService, implement, unary } from '../../../src/index.js';
-import { jobs } from '../../../src/jobs/index.js';
+import { type Actor, defineActor, implementActor } from '../../../src/actors/index.js';
+import { batched, type CallContext, defineService, implement, unary } from '../../../src/index.js';
+import { jobOf, jobs } from '../../../src/jobs/index.js';
 import type { DirectorDirectory } from '../../../src/registry/index.js';
 import { rejects } from '../../support/rejects.js';
 import { jobCluster, Work } from './job-cluster.js';
@@ -252,6 +252,34 @@ describe('a durable job', () => {
     expect(rung).to.deep.equal([]);
     await advance(3_000);
     expect(rung.toSorted((a, b) => a.charCodeAt(0) - b.charCodeAt(0)).join('')).to.equal('a1a2b1b2c1c2d1d2e1e2f1f2');
+  });
+
+  it('is an alarm that its actor can replace and repeat, also through a failure between submit and save', async () => {
+    const { cluster, client, operator, run, advance } = await jobCluster();
+    await run(operator.admin.setAccess('worker:*', ['read:*', 'write:*', 'watch:*', 'call:*']));
+    const Timer = defineActor('timer', { set: unary<void, void>(), ring: unary<void, void>({ idempotent: true }) });
+    const rungMs: number[] = [];
+    async function set(timer: Actor<string>, input: undefined, context: CallContext) {
+      const { id } = await jobs(context.client).service(Timer).ring({ key: timer.key, input }, { delayMs: '10s' });
+      if (rungMs.length === 1) throw new Error('before the save');
+      await timer.save(id);
+    }
+    const timers = implementActor(Timer, {
+      state: () => '',
+      handlers: {
+        set: (timer, _input, context) => set(timer, undefined, context),
+        async ring(timer, _input, context) {
+          if (jobOf(context)?.id !== timer.state) return;
+          rungMs.push(cluster.clock.nowMs());
+          await set(timer, undefined, context);
+        },
+      },
+    });
+    cluster.worker('w1', [timers]);
+    for (let count = 0; count < 2; count += 1) await advance(3_000).then(() => run(Timer.at(client, 'a').set()));
+    const setMs = cluster.clock.nowMs();
+    await advance(35_000);
+    expect(rungMs.map((atMs) => Math.round((atMs - setMs) / 1_000))).to.deep.equal([10, 11, 21, 31]);
   });
 
   it("of a gateway's user is stored although another user has filled their share", async () => {
