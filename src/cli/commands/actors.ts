@@ -69,7 +69,10 @@ function rowsOf(type: ActorTypeStatus): Row[] {
 
 const COLUMNS: readonly TableColumn<Row>[] = [
   { title: 'TYPE', value: ({ type }) => type.name },
-  { title: 'STORED ACTORS', value: ({ type }) => formatCount(type.storedActors) },
+  {
+    title: 'STORED ACTORS',
+    value: ({ type, owner }) => (owner === type.owners[0] ? formatCount(type.storedActors) : ''),
+  },
   {
     title: 'OWNER',
     value: ({ owner }) => orDash(owner, ({ worker, isDraining }) => (isDraining ? `${worker} (draining)` : worker)),

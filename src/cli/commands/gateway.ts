@@ -29,9 +29,7 @@ export function addGateway(program: Command, finish: Finish): void {
   const list = (text: string): string[] => text.split(',');
   const command = program
     .command('gateway')
-    .description(
-      'Serve the listed methods to browsers and curl over HTTP. It connects as the client gateway by default.',
-    )
+    .description('Serve the listed methods to browsers and curl over HTTP.')
     .argument('[METHOD...]', "what to expose: SERVICE.METHOD or 'SERVICE.*'")
     .option(
       '--listen <HOST:PORT>',
@@ -47,7 +45,7 @@ export function addGateway(program: Command, finish: Finish): void {
     .option('--hosts <NAME,...>', 'host names to serve besides localhost and IP addresses (default: none)', list)
     .option('--origins <ORIGIN,...>', 'other origins whose pages may call (default: none)', list)
     .addOption(drainTimeoutFlag());
-  addConnect(command).action((names: string[], flags: GatewayFlags) => finish(runGateway(names, flags)));
+  addConnect(command, 'gateway').action((names: string[], flags: GatewayFlags) => finish(runGateway(names, flags)));
 }
 
 async function runGateway(names: readonly string[], flags: GatewayFlags): Promise<number> {

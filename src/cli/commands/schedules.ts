@@ -8,13 +8,16 @@ import { print, printJson } from '../output/print.js';
 
 export function addSchedules(program: Command, finish: Finish): void {
   // This command consumes the flags of its subcommands, wherever they stand.
-  const command = addConnect(program.command('schedules').description('List and control the scheduled jobs.'));
+  const command = addConnect(program.command('schedules').description('List and control the schedules.'));
   const list = command
     .command('list', { isDefault: true })
-    .description('List the scheduled jobs with their last run, next run and last error.');
+    .description('List the schedules with their last run, next run and last error.');
   addConnect(list).action(() => finish(runSchedules(command.opts())));
   for (const control of CONTROLS) {
-    const own = command.command(control.verb).description(control.description).argument('<NAME>', 'name of the job');
+    const own = command
+      .command(control.verb)
+      .description(control.description)
+      .argument('<NAME>', 'name of the schedule');
     addConnect(own).action((name: string) => finish(runControl(control, name, command.opts())));
   }
 }
@@ -40,10 +43,18 @@ async function runSchedules(flags: ConnectFlags): Promise<number> {
 }
 
 const CONTROLS = [
-  { verb: 'run', done: 'Requested a run of', description: 'Request one extra run of a job, even if it is paused.' },
-  { verb: 'pause', done: 'Paused', description: 'Start no occurrences of a job until it is resumed.' },
-  { verb: 'resume', done: 'Resumed', description: 'Resume a paused job.' },
-  { verb: 'remove', done: 'Removed', description: 'Delete the state of a job that no worker defines. Takes 12 s.' },
+  {
+    verb: 'run',
+    done: 'Requested a run of',
+    description: 'Request one extra run of a schedule, even if it is paused.',
+  },
+  { verb: 'pause', done: 'Paused', description: 'Start no occurrences of a schedule until it is resumed.' },
+  { verb: 'resume', done: 'Resumed', description: 'Resume a paused schedule.' },
+  {
+    verb: 'remove',
+    done: 'Removed',
+    description: 'Delete the state of a schedule that no worker defines. Takes 12 s.',
+  },
 ] as const;
 
 const COLUMNS: readonly TableColumn<ScheduleStatus>[] = [

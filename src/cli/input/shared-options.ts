@@ -55,7 +55,7 @@ function addNode(command: Command, logLevel: string): Command {
 }
 
 /** Adds the flags of commands that connect to a cluster. */
-export function addConnect(command: Command): Command {
+export function addConnect(command: Command, defaultId = 'operator if it has a certificate, else client'): Command {
   const what =
     'directors of the cluster; one reachable address is enough; also read from the environment variable FLOTILLA_CONNECT';
   const option = new Option('--connect <HOST:PORT,...>', what)
@@ -67,7 +67,7 @@ export function addConnect(command: Command): Command {
     .addOption(option)
     .option(
       '--as <ID>',
-      'id of the client to connect as; its certificate is ID.crt in the --certs directory, issued by the ca.key there if it is missing (default: operator if it has a certificate, else client)',
+      `id of the client to connect as; its certificate is ID.crt in the --certs directory, issued by the ca.key there if it is missing (default: ${defaultId})`,
       identifier,
     );
   return addJson(command);

@@ -19,7 +19,8 @@ describe('flotilla up with an actor type', () => {
     }
     const actors = (...words: string[]) => sandbox.run(['actors', ...words], { env });
     const [all, one, unknown] = await Promise.all([actors(), actors('cart', 'a'), actors('carts', '--json')]);
-    expect(all.stdout).to.match(/^cart +1 +\S+ +128 +1$/m);
+    expect(all.stdout).to.match(/^cart .* 128 +1$/m);
+    expect(all.stdout.match(/^cart +1 /gm), 'rows with the stored actors').to.have.lengthOf(1);
     expect(one.stdout).to.include('version 1').and.include("[ 'tea', 'tea' ]");
     expect(unknown.code).to.equal(1);
   });
