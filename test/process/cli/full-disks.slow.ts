@@ -68,9 +68,10 @@ describe('three directors as processes, each with a small disk', () => {
 
 /** Writes a file that leaves no space on the disk. */
 function fillUp(dir: string): string {
-  const { bavail, bsize } = statfsSync(dir);
+  const { blocks, bsize } = statfsSync(dir);
   const path = join(dir, 'foreign');
-  writeFileSync(path, Buffer.alloc(bavail * bsize));
+  // The free space cannot be measured first, because the director is writing too.
+  expect(() => writeFileSync(path, Buffer.alloc(blocks * bsize))).to.throw('ENOSPC');
   return path;
 }
 

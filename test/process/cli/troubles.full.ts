@@ -120,8 +120,8 @@ describe('the first line of flotilla status', () => {
   it('names a full disk', async function () {
     if (!scene.hasSmallDisk) skip(this, 'mounting a tmpfs failed; it needs root on Linux');
     const file = join(scene.dataOf(SMALL_DISK), 'foreign');
-    const { bavail, bsize } = statfsSync(scene.dataOf(SMALL_DISK));
-    writeFileSync(file, Buffer.alloc(bavail * bsize));
+    const { blocks, bsize } = statfsSync(scene.dataOf(SMALL_DISK));
+    expect(() => writeFileSync(file, Buffer.alloc(blocks * bsize))).to.throw('ENOSPC');
     const tls = await ensureNodeCertificate({ dir: join(scene.sandbox.dir, 'certs'), role: 'client', id: 'client' });
     await using client = await ClusterClient.connect({ directors: scene.addresses, tls });
     let isOver = false;
