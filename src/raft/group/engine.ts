@@ -148,6 +148,7 @@ export class GroupEngine implements ApplierHost {
     const isOutdated = message.type === 'quietRequest' && this.liveness?.isAlive(fromNode, message.epoch) !== true;
     const nowMs = this.clock.nowMs();
     this.core.step(from, isOutdated ? heartbeatOf(message) : message, nowMs);
+    if (message.type === 'installSnapshot') this.snapshotter.received();
     if (isHeartbeatOrReply(message)) this.sendRoundReplies(nowMs);
     else this.wake();
   }

@@ -119,6 +119,24 @@ export class Snapshotter {
     return this.taking;
   }
 
+  /**
+   * A snapshot of the leader is on the disk. Installing it needs a log write, for which a full disk may have no space until
+   * the entries and snapshots that it covers are deleted. A restart begins from it, so they are not needed.
+   */
+  received(): void {
+    if (!this.isDiskFull) return;
+    const { snapshots, store } = this.parts;
+    this.cleaning = this.cleaning
+      .then(async () => {
+        const newest = (await snapshots.latest())?.meta.index ?? 0;
+        const { appliedIndex } = this.applier;
+        // A later snapshot may be waiting to be restored.
+        await snapshots.prune(Math.min(newest, appliedIndex + 1, ...this.sending.keys()) as LogIndex);
+        await store.compact(Math.min(newest, appliedIndex) as LogIndex);
+      })
+      .catch((error: unknown) => this.onCleanUpFailed(error));
+  }
+
   /** The state machine was restored from a snapshot of the leader. */
   restored(meta: SnapshotMeta): void {
     this.host.counters.snapshotsInstalled += 1;
@@ -249,16 +267,21 @@ export class Snapshotter {
 
   /** Removes entries up to `memoryIndex` from memory, and from the disk those that the older snapshot covers. */
   private cleanUp(memoryIndex: number): void {
-    const { host, parts } = this;
+    const { parts } = this;
     this.memoryIndex = Math.max(this.memoryIndex, memoryIndex);
     this.compactSome();
     const oldest = this.kept[0]?.index ?? (0 as LogIndex);
     const needed = Math.min(oldest, ...this.sending.keys()) as LogIndex;
-    const failed = (error: unknown) =>
-      host.logger.warn({ group: parts.id, error: String(error) }, 'old log or snapshot files could not be removed');
     this.cleaning = Promise.all([this.cleaning, parts.store.compact(oldest)])
       .then(() => parts.snapshots.prune(needed))
-      .catch(failed);
+      .catch((error: unknown) => this.onCleanUpFailed(error));
+  }
+
+  private onCleanUpFailed(error: unknown): void {
+    this.host.logger.warn(
+      { group: this.parts.id, error: String(error) },
+      'old log or snapshot files could not be removed',
+    );
   }
 }
 

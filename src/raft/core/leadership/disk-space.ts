@@ -4,6 +4,7 @@ import { isVoter } from '../membership/cluster-config.js';
 import { quorumValue } from '../membership/quorum.js';
 import type { RaftNode } from '../node.js';
 import type { FollowerProgress } from '../replication/progress.js';
+import { sendSnapshot } from '../replication/send-appends.js';
 import type { Leadership } from './leadership.js';
 import { transferLeadership } from './transfer.js';
 
@@ -37,6 +38,39 @@ export function leaveFullDisk(node: RaftNode, leadership: Leadership): void {
   if (transferLeadership(node, target) === undefined) node.outbox.event({ type: 'leavesFullDisk', to: target });
 }
 
+/**
+ * Sends snapshots, with backoff, to a member that is stuck behind on a full disk.
+ *
+ * One disk fills first, and its reserve goes to the writes that the other two accept. A client then deletes its keys. The
+ * member cannot log the deletion, so its own snapshots stay too large to store, and its log is never released. A snapshot
+ * from after the deletion fits, and releases the log.
+ */
+export function relieveFullDisk(
+  node: RaftNode,
+  leadership: Leadership,
+  to: MemberId,
+  progress: FollowerProgress,
+): void {
+  const { nowMs, log, options } = node;
+  const { match, diskStall } = progress;
+  if (progress.spaceLevel === SPACE_LEVEL.ENOUGH || match >= log.commit) {
+    progress.diskStall = undefined;
+    return;
+  }
+  let pauseMs = PAUSE_ELECTIONS * options.electionTimeoutMs;
+  if (diskStall?.match === match) {
+    if (nowMs < diskStall.dueMs || progress.state === 'snapshot') return;
+    diskStall.snapshotIndex ??= log.applied;
+    if ((node.snapshot?.index ?? 0) < diskStall.snapshotIndex) {
+      leadership.isSnapshotWanted = true;
+      return;
+    }
+    if (diskStall.snapshotIndex > match) sendSnapshot(node, leadership, to, progress);
+    pauseMs = Math.min(2 * diskStall.pauseMs, PAUSE_ELECTIONS_MAX * options.electionTimeoutMs);
+  }
+  progress.diskStall = { match, dueMs: nowMs + pauseMs, pauseMs };
+}
+
 /** The voter with the most disk space; the longest log breaks ties. It must have more space than the leader. */
 function voterWithMostSpace(node: RaftNode, leadership: Leadership): MemberId | undefined {
   let best: readonly [MemberId, FollowerProgress] | undefined;
@@ -52,3 +86,4 @@ function voterWithMostSpace(node: RaftNode, leadership: Leadership): MemberId | 
 }
 
 const PAUSE_ELECTIONS = 10;
+const PAUSE_ELECTIONS_MAX = 500;

@@ -1,5 +1,5 @@
 import type { MemberId } from '../../log-entry.js';
-import { updateQuorumSpaceLevel } from '../leadership/disk-space.js';
+import { relieveFullDisk, updateQuorumSpaceLevel } from '../leadership/disk-space.js';
 import type { Leadership } from '../leadership/leadership.js';
 import type { HeartbeatReply } from '../message.js';
 import type { RaftNode } from '../node.js';
@@ -29,5 +29,6 @@ export function onHeartbeatReply(
   }
   if (isBehind && progress.state === 'replicate') progress.becomeProbe();
   progress.answered(round, node.log.lastIndex);
+  relieveFullDisk(node, leadership, from, progress);
   confirmRounds(node, leadership);
 }

@@ -25,6 +25,8 @@ export class FollowerProgress {
   activeMs: number;
   /** The free space on the member's disk; `undefined` until it has answered a heartbeat. */
   spaceLevel: SpaceLevel | undefined;
+  /** Set while its disk is full and it is behind. */
+  diskStall: DiskStall | undefined;
   /** In state `probe`: an append was sent. The next one waits until the member answers it or a heartbeat. */
   isPaused = false;
   /** An append without entries is due, to find out whether earlier ones were lost. */
@@ -245,6 +247,15 @@ class InFlights {
     this.entries = 0;
     this.bytes = 0;
   }
+}
+
+interface DiskStall {
+  readonly match: LogIndex;
+  /** When the member is next sent a snapshot, unless it has advanced from `match`. */
+  readonly dueMs: number;
+  readonly pauseMs: number;
+  /** The entry that this snapshot has to cover, once it is due. */
+  snapshotIndex?: LogIndex;
 }
 
 interface Sent {

@@ -31,7 +31,8 @@ function sendAppend(node: RaftNode, leadership: Leadership, to: MemberId, progre
     sendSnapshot(node, leadership, to, progress);
     return false;
   }
-  const isOpen = progress.state === 'probe' || !progress.inFlights.isFull;
+  // A full disk answers no probe, so the same entries would follow every heartbeat.
+  const isOpen = progress.state === 'probe' ? progress.diskStall === undefined : !progress.inFlights.isFull;
   const entries = isOpen ? log.slice(progress.next, log.lastIndex, options.appendBytesMax) : NOTHING;
   if (entries.length === 0 && !isEmptyAppendDue(node, progress)) return false;
   const previous = { index, term: previousTerm };
@@ -54,7 +55,7 @@ function isEmptyAppendDue(node: RaftNode, progress: FollowerProgress): boolean {
  * When entries after the snapshot are no longer in memory, the member could not continue after it, so a newer one is
  * needed first.
  */
-function sendSnapshot(node: RaftNode, leadership: Leadership, to: MemberId, progress: FollowerProgress): void {
+export function sendSnapshot(node: RaftNode, leadership: Leadership, to: MemberId, progress: FollowerProgress): void {
   const { snapshot, log } = node;
   if (!progress.isAnswering(node.nowMs)) return;
   if (snapshot === undefined || snapshot.index < log.baseIndex) {

@@ -233,7 +233,7 @@ class FileDraft implements SnapshotDraft {
     } catch (error) {
       await this.close().catch(() => undefined);
       const failure = diskError(error, this.store.pathOf(this.name));
-      if (failure.code === 'SNAPSHOT_CORRUPT') await this.store.removeFile(this.name);
+      if (failure.code === 'SNAPSHOT_CORRUPT' || failure.code === 'DISK_FULL') await this.store.removeFile(this.name);
       throw failure;
     }
   }
