@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import { Sandbox, type Started, until } from './flotilla.js';
 import { writeProbeService } from './probe-service.js';
@@ -8,11 +9,16 @@ describe('a director and a worker as processes', () => {
   const sandbox = new Sandbox();
   let director: Started;
   let directorAddress: string;
+  let last: Started | undefined;
 
   before(async () => {
     await sandbox.run(['certs', 'init', '--directors', '1', '--workers', '1']);
     director = sandbox.start(['director', '--id', 'd1', '--listen', '127.0.0.1:0', '--data', 'data/d1', '--http', '0']);
     directorAddress = (await director.sees(READY))[3] ?? '';
+  });
+
+  afterEach(function () {
+    if (this.currentTest?.state !== 'passed') console.log(`the last worker printed:\n${last?.stdout}${last?.stderr}`);
   });
 
   after(async () => {
@@ -21,7 +27,8 @@ describe('a director and a worker as processes', () => {
 
   function startWorker(...flags: string[]): Started {
     const service = ['--service', writeProbeService(sandbox)];
-    return sandbox.start(['worker', '--listen', '127.0.0.1:0', '--join', directorAddress, ...service, ...flags]);
+    last = sandbox.start(['worker', '--listen', '127.0.0.1:0', '--join', directorAddress, ...service, ...flags]);
+    return last;
   }
 
   async function call(...args: string[]) {
@@ -106,13 +113,16 @@ describe('a director and a worker as processes', () => {
   });
 
   it('are not killed by the watchdog after being paused', async () => {
-    const worker = startWorker('--id', 'stopped', '--watchdog', '0.5');
+    const worker = startWorker('--id', 'stopped', '--watchdog', '3');
     await worker.sees(READY);
     worker.child.kill('SIGSTOP');
-    // Its lease expires meanwhile, which takes far longer than the watchdog timeout.
+    await sleep(6_000);
     await until(async () => !(await memberIds()).includes('stopped'));
     worker.child.kill('SIGCONT');
-    await until(async () => (await memberIds()).includes('stopped'));
+    await until(async () => {
+      expect(worker.child.exitCode ?? worker.child.signalCode, worker.stderr).to.equal(null);
+      return (await memberIds()).includes('stopped');
+    });
     expect((await worker.signal('SIGTERM')).code).to.equal(0);
   });
 
