@@ -152,7 +152,11 @@ describe('a snapshot on a QUIC connection that stalls', () => {
   });
   afterEach(() => world.close());
 
-  it('continues on a new connection', async () => {
+  it('continues on a new connection', () => checkStall(false));
+
+  it('does so while its gate waits for the answer to a probe that cannot be sent', () => checkStall(true));
+
+  async function checkStall(isGated: boolean) {
     const snapshot = { stallMs: 600_000, chunkBytes: 65_536 };
     const { a, b, store } = await pair(world, { options: { snapshot } });
     const bytes = content(1_000_000);
@@ -168,6 +172,7 @@ describe('a snapshot on a QUIC connection that stalls', () => {
         // From here on quiche accepts no byte, as if the connection's window were lost.
         for (const connection of connectionsOf(a)) {
           Object.defineProperty((connection as QuicConnection).native, 'streamSend', { value: () => 0 });
+          if (isGated) for (const { gate } of Reflect.get(connection, 'streams').byId.values()) gate?.onSent(2 ** 30);
         }
       }
     };
@@ -177,7 +182,7 @@ describe('a snapshot on a QUIC connection that stalls', () => {
       (a.endpoint.counters.connectionsStalled ?? 0) + (a.bulkEndpoint?.counters.connectionsStalled ?? 0),
     ).to.be.above(0);
     expect(a.network.counters.snapshotsResumed).to.be.above(0);
-  });
+  }
 });
 
 onBothTransports('a snapshot sender', (current) => {

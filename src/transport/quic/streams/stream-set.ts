@@ -147,13 +147,19 @@ export class QuicStreamSet {
     // While congestion control delays earlier notices, more of them would not help.
     if (native.dgramSendQueueLen() === 0) {
       this.aborts.retransmit(native, carrier.heardMs);
-      if (writer.unsentBytes > 0 && !writer.isGated && this.guard.check(writer.sentBytes)) {
+      if (writer.unsentBytes > 0 && !this.waitsForGate() && this.guard.check(writer.sentBytes)) {
         if (supportsNotices(native)) this.notices.add(NOTICE.BLOCKED);
         else writer.isProbeDue = true;
       }
     }
     carrier.requestFlush(false);
   };
+
+  /** A gate opens when its probes are answered. They need a control stream, so it explains nothing if that is stuck too. */
+  private waitsForGate(): boolean {
+    if (!this.writer.isGated) return false;
+    return ![...this.byId.values()].some((stream) => stream.trafficClass === 'control' && stream.flushedBytes > 0);
+  }
 
   /** Forgets a stream if both of its directions have ended. */
   retire(stream: BaseStream): void {
