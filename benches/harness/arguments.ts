@@ -35,8 +35,6 @@ export interface BenchOptions {
   readonly systems: readonly string[];
   /** Calls per second for an open loop; `undefined` for a closed loop. */
   readonly ratePerSecond: number | undefined;
-  /** Number of calls that the `memory` suite makes. */
-  readonly calls: number;
   /** Number of processes that compete for the CPU while the `snapshot` suite measures. */
   readonly busyProcesses: number;
   /** Run one round with tiny sizes, to check that the benchmark works. The figures are meaningless. */
@@ -105,7 +103,6 @@ export function parseBenchArguments(
       (name) => aliases[name] ?? name,
     ),
     ratePerSecond: values.rate === undefined ? undefined : numberFlag('rate', values.rate, 0, 1, 10_000_000),
-    calls: integerFlag('calls', values.calls, smoke ? 5_000 : 10_000_000, 1_000, 10_000_000_000),
     busyProcesses: integerFlag('busy', values.busy, 0, 0, 256),
     smoke,
     check: values.check === true,
@@ -133,7 +130,6 @@ options
   --case NAME    run only this case (repeat it or separate names by commas)
   --system NAME  run only this system (repeat it or separate names by commas)
   --rate N       start N calls per second, and measure latency from the scheduled start (open loop)
-  --calls N      number of calls in the memory suite (default 10000000)
   --busy N       run N CPU-bound processes during the measurements of the snapshot suite (default 0)
   --datagram N   largest datagram that Flotilla sends, in bytes: 1350 as between machines (default: see the header of a run)
   --long-packets auto|off|bulk|directors|all   transport.longPackets (default auto)
@@ -172,7 +168,6 @@ function parse(argv: readonly string[]) {
         case: { type: 'string', multiple: true },
         system: { type: 'string', multiple: true },
         rate: { type: 'string' },
-        calls: { type: 'string' },
         busy: { type: 'string' },
         smoke: { type: 'boolean' },
         check: { type: 'boolean' },

@@ -10,7 +10,6 @@ import { gossipSuite } from './gossip.js';
 import { isolationSuite } from './isolation.js';
 import { jobsSuite } from './jobs.js';
 import { lossSuite } from './loss.js';
-import { memorySuite } from './memory.js';
 import { optionsSuite } from './options.js';
 import { poolSuite } from './pool.js';
 import { quicheSuite } from './quiche.js';
@@ -34,7 +33,6 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   snapshot: snapshotSuite,
   resumption: resumptionSuite,
   loss: lossSuite,
-  memory: memorySuite,
   backup: backupSuite,
   raft: raftSuite,
   quiche: quicheSuite,

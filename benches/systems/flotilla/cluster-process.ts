@@ -37,13 +37,6 @@ export interface ClusterJob extends Omit<LoadOptions, 'onMeasuring'> {
   readonly strategy?: StrategyName;
 }
 
-/** Describes a number of calls to make without measuring them. */
-export interface CountJob {
-  readonly payloadBytes: number;
-  readonly concurrency: number;
-  readonly calls: number;
-}
-
 const clients = new Map<StrategyName, ClusterClient>();
 let calls = 0;
 /** Delay of each answer of this worker. */
@@ -88,14 +81,6 @@ serveRequests({
   },
   measureOutage: (job: ClusterJob, emit): Promise<OutageResult> =>
     measureOutage(echoOf(job.payloadBytes), { ...job, onHalfTime: () => emit('half time') }),
-  makeCalls: async ({ payloadBytes, concurrency, calls: wanted }: CountJob) => {
-    const call = echoOf(payloadBytes);
-    let begun = 0;
-    const caller = async () => {
-      while (begun++ < wanted) await call();
-    };
-    await Promise.all(Array.from({ length: concurrency }, caller));
-  },
 });
 
 function echoOf(payloadBytes: number, strategy: StrategyName = 'leastConnections'): () => Promise<unknown> {

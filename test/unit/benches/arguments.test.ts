@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { parseBenchArguments, UsageError, usage } from '../../../benches/harness/arguments.js';
 
-const SUITES = { rpc: { cases: ['a', 'b', 'c'], systems: ['x', 'y'] }, memory: { cases: [], systems: ['x'] } };
+const SUITES = { rpc: { cases: ['a', 'b', 'c'], systems: ['x', 'y'] }, codec: { cases: [], systems: ['x'] } };
 
 describe('the benchmark command line', () => {
   it('has defaults for everything but the suite', () => {
@@ -24,7 +24,6 @@ describe('the benchmark command line', () => {
       cases: [],
       systems: [],
       ratePerSecond: undefined,
-      calls: 10_000_000,
       busyProcesses: 0,
       smoke: false,
       check: false,
@@ -43,14 +42,14 @@ describe('the benchmark command line', () => {
   });
 
   it('the smoke size is small unless a flag says otherwise', () => {
-    expect(parseBenchArguments(['rpc', '--smoke'], SUITES)).to.include({ seconds: 0.2, rounds: 1, calls: 5_000 });
+    expect(parseBenchArguments(['rpc', '--smoke'], SUITES)).to.include({ seconds: 0.2, rounds: 1 });
     expect(parseBenchArguments(['rpc', '--smoke', '--seconds', '1.5'], SUITES)).to.include({ seconds: 1.5, rounds: 1 });
   });
 
   for (const [argv, text] of [
-    [[], 'give the name of a suite: rpc, memory'],
-    [['toString'], 'unknown suite "toString"; the suites are: rpc, memory'],
-    [['rpc', 'memory'], 'only one suite runs at a time; remove "memory"'],
+    [[], 'give the name of a suite: rpc, codec'],
+    [['toString'], 'unknown suite "toString"; the suites are: rpc, codec'],
+    [['rpc', 'codec'], 'only one suite runs at a time; remove "codec"'],
     [['rpc', '--seconds', 'x'], '--seconds "x" is not a number from 0.05 to 3600'],
     [['rpc', '--seconds', ''], '--seconds "" is not a number from 0.05 to 3600'],
     [['rpc', '--rounds', '1.5'], '--rounds "1.5" is not a whole number'],

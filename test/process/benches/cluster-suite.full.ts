@@ -36,13 +36,3 @@ describe('npm run bench -- cluster', () => {
     expect(values.get('callsPerS')).to.be.above(0);
   });
 });
-
-describe('npm run bench -- memory', () => {
-  it('the smoke size yields the memory of the worker after 10 %, 50 % and 100 % of the calls, and its slope', async () => {
-    const { rows } = await smokeRows('memory');
-    expect(rows.map((row) => row.case)).to.deep.equal(['after-10%', 'after-50%', 'after-100%', 'slope']);
-    for (const row of rows.slice(0, 3)) expect(row).to.include({ metric: 'rssMb' }).and.have.property('value').above(1);
-    expect(rows[3]).to.have.property('metric', 'rssMbPerMillionCalls');
-    expect(rows[3]?.value).to.satisfy(Number.isFinite);
-  });
-});
