@@ -2,7 +2,7 @@ import type { BenchOptions } from '../harness/arguments.js';
 import { BenchCertificates } from '../harness/certificates.js';
 import { Child } from '../harness/child.js';
 import type { Progress } from '../harness/progress.js';
-import { median, type Row } from '../harness/row.js';
+import { median, type Row, summaryOf } from '../harness/row.js';
 import { type Suite, selected } from '../harness/suite.js';
 import { formatValue } from '../harness/table.js';
 import { runnableSystems } from '../systems/flotilla/engines.js';
@@ -61,12 +61,7 @@ async function runResumption(options: BenchOptions, progress: Progress): Promise
         progress.show(`${system} round ${round}/${options.rounds}: ${shown.join(', ')}`);
       }
     }
-    return systems.flatMap(({ system, rounds }) =>
-      rowsOf(
-        system,
-        [...rounds].map(([name, times]) => [name, median(times)]),
-      ),
-    );
+    return systems.flatMap(({ system, rounds }) => rowsOf(system, rounds));
   } finally {
     await Promise.all(
       [proxy, ...systems.flatMap(({ server, client }) => [client, server])].map((child) => child.stop()),
@@ -83,13 +78,13 @@ async function measureRound(client: Child, cases: readonly ResumptionCase[], con
 }
 
 /** The time of each case, and its ratio to the case `full`. */
-function rowsOf(system: string, times: readonly (readonly [string, number])[]): Row[] {
-  const full = times.find(([name]) => name === 'full')?.[1];
-  return times.flatMap(([name, p50Ms]) => {
+function rowsOf(system: string, rounds: ReadonlyMap<string, readonly number[]>): Row[] {
+  const full = rounds.get('full');
+  return [...rounds].flatMap(([name, timesMs]) => {
     const common = { suite: 'resumption', case: name, system };
-    const row: Row = { ...common, metric: 'p50Ms', value: p50Ms, unit: 'ms' };
+    const row: Row = { ...common, metric: 'p50Ms', ...summaryOf(timesMs), unit: 'ms' };
     if (full === undefined) return [row];
-    return [row, { ...common, metric: 'ratioToFull', value: p50Ms / full, unit: 'x' }];
+    return [row, { ...common, metric: 'ratioToFull', value: row.value / median(full), unit: 'x' }];
   });
 }
 
