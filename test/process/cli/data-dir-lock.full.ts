@@ -6,6 +6,7 @@ import { expect } from 'chai';
 import { initCertificates } from '../../../src/certs/index.js';
 import { type Build, buildOf, hasCommit, RELEASES } from '../../compat/releases.js';
 import { temporaryDirectory } from '../../support/certs.js';
+import { OPTIONAL_ADDON } from '../../support/optional-addon.js';
 import { skip } from '../../support/skip.js';
 import { Started, UNDER_TEST } from './flotilla.js';
 
@@ -30,8 +31,9 @@ describe('containers that share a data directory', function () {
   function run(build: Build, host: string, args: readonly string[]): Started {
     const script = `ip link set lo up && echo ${host} > /proc/sys/kernel/hostname && exec "$@"`;
     const command = [...NAMESPACES, 'sh', '-c', script, 'sh', process.execPath, build.main, ...args];
+    const env = { ...process.env, ...OPTIONAL_ADDON };
     const started = new Started(
-      spawn('unshare', command, { cwd: dir }) as ChildProcessByStdio<Writable, Readable, Readable>,
+      spawn('unshare', command, { cwd: dir, env }) as ChildProcessByStdio<Writable, Readable, Readable>,
     );
     containers.push(started);
     return started;

@@ -49,6 +49,8 @@ export class Sandbox {
   main = UNDER_TEST.main;
   /** A command prefix, for example to enter a network namespace. */
   prefix: readonly string[] = [];
+  /** Variables for every command. */
+  env: Readonly<Record<string, string>> = {};
   private readonly running = new Set<Started>();
 
   /** Runs a command to completion. */
@@ -65,7 +67,7 @@ export class Sandbox {
     const child = spawn(program, words, {
       cwd: this.dir,
       // Files that a killed process leaves behind are removed with the sandbox.
-      env: { ...inherited, TMPDIR: this.dir, ...env },
+      env: { ...inherited, TMPDIR: this.dir, ...this.env, ...env },
       // The channel closes when this process ends for any reason. A node with this option then stops.
       stdio: ['pipe', 'pipe', 'pipe', args.includes('--exit-with-parent') ? 'ipc' : 'ignore'],
     }) as ChildProcessByStdio<Writable, Readable, Readable>;

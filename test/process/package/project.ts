@@ -4,6 +4,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, join, relative } from 'node:path';
 import { createInterface } from 'node:readline';
 import { temporaryDirectory } from '../../support/certs.js';
+import { OPTIONAL_ADDON } from '../../support/optional-addon.js';
 import { ROOT } from '../examples/program.js';
 
 /** A program with its first arguments. */
@@ -85,6 +86,7 @@ const ANY_PORT = '127.0.0.1:0';
 /** The environment without the settings and PATH entries that `npm run` adds for the checkout. */
 const USER_ENV: NodeJS.ProcessEnv = {
   ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('npm_'))),
+  ...OPTIONAL_ADDON,
   PATH: process.env.PATH?.split(delimiter)
     .filter((folder) => !folder.startsWith(ROOT))
     .join(delimiter),

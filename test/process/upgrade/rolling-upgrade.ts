@@ -2,6 +2,7 @@ import { fileURLToPath } from 'node:url';
 import { expect } from 'chai';
 import { COMMAND_LEVEL } from '../../../src/metadata/index.js';
 import { type Build, buildOf, hasCommit } from '../../compat/releases.js';
+import { OPTIONAL_ADDON } from '../../support/optional-addon.js';
 import { skip } from '../../support/skip.js';
 import { Directors } from '../cli/directors.js';
 import { Sandbox, type Started, UNDER_TEST, until } from '../cli/flotilla.js';
@@ -27,6 +28,7 @@ export function describeUpgrade([release, commit]: readonly [string, string]): v
       const old = buildOf(commit);
       const sandbox = new Sandbox();
       sandbox.main = old.main;
+      sandbox.env = OPTIONAL_ADDON;
       // Workers of 0.1.0 have no HTTP endpoint.
       const scraped = release === '0.1.0' ? [DIRECTORS] : [DIRECTORS, WORKERS];
       site = new Site(await Directors.prepare(DIRECTORS, sandbox), old, scraped.flat());
