@@ -309,6 +309,8 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
   receiveReset(datagram: Buffer, host: string, port: number): boolean {
     const { native, path } = this;
     if (native === undefined || !path.acceptsReset(host, port)) return false;
+    // During a resumed handshake, quiche still has the token of the session's earlier connection (against RFC 9000, 7.4.1).
+    if (!this.confirmed) return false;
     native.recv(Buffer.from(datagram));
     if (!native.isClosed()) return false;
     this.requestPoll();

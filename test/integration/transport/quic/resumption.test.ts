@@ -22,6 +22,7 @@ import {
   pemFor,
   rogueCa,
   until,
+  vanish,
   WatchedStream,
   write,
 } from './support.js';
@@ -59,6 +60,34 @@ describe('session resumption', () => {
     expect(client.counters).to.include({ handshakesFull: 1, handshakesResumed: 1, handshakesEarlyData: 0 });
     expect(server.counters).to.include({ handshakesFull: 1, handshakesResumed: 1 });
   });
+
+  for (const earlyData of [false, true]) {
+    it(`survives a stateless reset of the session’s earlier connection, ${earlyData ? 'with' : 'without'} early data`, async () => {
+      const tls = await pemFor('worker', 'w1');
+      const sessions = createMemorySessionStore();
+      const killed = await endpoint('worker', 'w1', { tls });
+      const client = await endpoint('client', 'c1', { sessions });
+      listenEcho(killed);
+      const lost = connect(client, killed);
+      const stream = openStream(await lost.open());
+      const key = `worker@${killed.address.host}:${killed.address.port}`;
+      await until('a session to be stored', () => sessions.get(key) !== undefined);
+      await vanish(killed);
+      const restarted = await endpoint('worker', 'w1', { tls, listen: killed.address });
+      listenEcho(restarted);
+      // The reset that this causes arrives before the server's reply to the new handshake.
+      write(stream, 'are you there?');
+      const fresh = connect(client, restarted, { earlyData });
+      expect((await lost.end()).message).to.match(/it was restarted/);
+      expect(await echo(await fresh.open(), 'and you?')).to.equal('and you?');
+
+      // A reset with the new connection's own token still ends it.
+      await vanish(restarted);
+      listenEcho(await endpoint('worker', 'w1', { tls, listen: killed.address }));
+      write(openStream(fresh.connection as Connection), 'again?');
+      expect((await fresh.end()).message).to.match(/it was restarted/);
+    });
+  }
 
   it('lets data travel in the first flight, which the server sees as early until the handshake is done', async () => {
     const sessions = createMemorySessionStore();
