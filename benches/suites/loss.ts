@@ -2,7 +2,7 @@ import { LIMITS } from '../../src/base/index.js';
 import type { BenchOptions } from '../harness/arguments.js';
 import { Child } from '../harness/child.js';
 import type { Progress } from '../harness/progress.js';
-import { median, type Row } from '../harness/row.js';
+import { type Row, summaryOf } from '../harness/row.js';
 import { type Suite, selected } from '../harness/suite.js';
 import { runnableSystems } from '../systems/flotilla/engines.js';
 import type { TransferJob } from '../systems/flotilla/transfer-process.js';
@@ -82,7 +82,7 @@ async function runCase(
     if (hasLink) await link.stop();
   }
   const common = { suite: 'loss', case: name, metric: 'throughput', unit: 'MB/s' };
-  return [...rates].map(([system, values]) => ({ ...common, system, value: median(values) }));
+  return [...rates].map(([system, values]) => ({ ...common, system, ...summaryOf(values) }));
 }
 
 /** Real lossy paths do not carry loopback-sized datagrams, so the default is smaller. */

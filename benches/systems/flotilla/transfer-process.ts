@@ -1,7 +1,7 @@
 /** Entry point of the process of the loss suite, which has both sides of a transfer. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { UdpProxy } from '../../../src/testing/index.js';
-import { type Connection, SILENT_STREAM_HANDLER } from '../../../src/transport/index.js';
+import { type Connection, SILENT_STREAM_HANDLER, type Stream } from '../../../src/transport/index.js';
 import { BenchCertificates } from '../../harness/certificates.js';
 import { serveRequests } from '../../harness/child.js';
 import type { LinkPath } from '../lossy-link/link-process.js';
@@ -29,13 +29,21 @@ serveRequests({
     const client = await benchEndpoint(await certificates.issue('client', 'client'));
     const proxy = proxied && (await UdpProxy.start({ ...proxied, target: server.address, hasExactDelays: false }));
     let receivedBytes = 0;
+    let sentBytes = 0;
+    let stream: Stream | undefined;
+    const refill = (): void => {
+      for (; sentBytes - receivedBytes < BACKLOG_BYTES; sentBytes += CHUNK.length) {
+        stream?.out.append(CHUNK);
+        stream?.flush();
+      }
+    };
     const onData = (data: Buffer): void => {
       receivedBytes += data.length;
+      refill();
     };
     const onOpen = (connection: Connection): void => {
-      const stream = connection.openStream('data', SILENT_STREAM_HANDLER);
-      stream?.out.append(Buffer.alloc(BYTES_PER_SECOND * seconds));
-      stream?.flush();
+      stream = connection.openStream('data', SILENT_STREAM_HANDLER);
+      refill();
     };
     try {
       await new Promise<void>((resolve, reject) => {
@@ -55,5 +63,6 @@ serveRequests({
   },
 });
 
-/** More than such a path can carry, so that there is always something to send. */
-const BYTES_PER_SECOND = 40_000_000;
+/** More than such a path holds, so that there is always something to send, and less than a connection may buffer. */
+const BACKLOG_BYTES = 32 * 2 ** 20;
+const CHUNK = Buffer.alloc(2 ** 20);

@@ -17,4 +17,9 @@ describe('npm run bench -- loss', () => {
     expect(rows.map(({ system }) => system)).to.deep.equal(['reno', 'matrixai-bbr', ...tcp]);
     for (const { value } of rows) expect(value).to.be.above(0);
   });
+
+  it('runs a transfer of several seconds within the buffer limit of a connection', async () => {
+    const { rows } = await smokeRows('loss', '--case', '0', '--system', 'matrixai-cubic', '--seconds', '4');
+    expect(rows[0]?.value).to.be.above(0);
+  });
 });
