@@ -56,7 +56,7 @@ const PATHS: Readonly<Record<string, NarrowPath>> = {
 
 const LOCKS = 'lock-beside-import';
 
-/** Measures values of options against each other: what the tables about persistence, reads and compression in the book say. */
+/** Measures values of options against each other: persistence, reads, priorities and compression. */
 export const optionsSuite: Suite = {
   cases: [...Object.keys(RAFT_CASES), LOCKS, ...Object.keys(PATHS)],
   systems: [...Object.keys(PERSISTENCE), ...Object.keys(READS), ...BESIDE, ...COMPRESSION],
