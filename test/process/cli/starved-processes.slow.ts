@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import { expect } from 'chai';
 import { freePorts } from '../../../src/cli/supervise/free-ports.js';
 import {
@@ -18,16 +19,38 @@ export const work = implement(defineService('work', { slow: unary(), ticks: serv
   ticks: async function* () { for (let tick = 0; ; tick += 1) { yield tick; await sleep(200); } },
 });`;
 
-/** Lets a process run 5 % of the time. Returns a function that stops this. */
-function starve({ child }: Started, periodMs: number): () => void {
+/** Whether a process runs or waits for a core, and its CPU time. Without `/proc`, it counts as idle. */
+function schedulingOf({ child }: Started): { isRunnable: boolean; cpuMs: number } {
+  try {
+    const stat = readFileSync(`/proc/${child.pid}/stat`, 'utf8');
+    const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+    return { isRunnable: fields[0] === 'R', cpuMs: 10 * (Number(fields[11]) + Number(fields[12])) };
+  } catch {
+    return { isRunnable: false, cpuMs: 0 };
+  }
+}
+
+/**
+ * Lets a process run 5 % of the time. On a busy machine it spends most of its turn waiting for a core, so the turn lasts until
+ * the process is idle or has had that much CPU time. Returns a function that stops this.
+ */
+function starve(started: Started, periodMs: number): () => void {
+  const { child } = started;
+  const turnMs = periodMs * 0.05;
   let timer: NodeJS.Timeout;
   const rest = (): void => {
     child.kill('SIGSTOP');
-    timer = setTimeout(run, periodMs * 0.95);
+    timer = setTimeout(run, periodMs - turnMs);
   };
   const run = (): void => {
+    const untilCpuMs = schedulingOf(started).cpuMs + turnMs;
+    const endTurn = (): void => {
+      const { isRunnable, cpuMs } = schedulingOf(started);
+      if (isRunnable && cpuMs < untilCpuMs) timer = setTimeout(endTurn, 5);
+      else rest();
+    };
     child.kill('SIGCONT');
-    timer = setTimeout(rest, periodMs * 0.05);
+    timer = setTimeout(endTurn, turnMs);
   };
   rest();
   return () => {
@@ -37,8 +60,11 @@ function starve({ child }: Started, periodMs: number): () => void {
 }
 
 describe('a process that runs 5 % of the time', () => {
-  const sandbox = new Sandbox();
-  after(async () => {
+  let sandbox: Sandbox;
+  beforeEach(() => {
+    sandbox = new Sandbox();
+  });
+  afterEach(async () => {
     await sandbox.clean();
   });
 
@@ -75,6 +101,6 @@ describe('a process that runs 5 % of the time', () => {
       await Promise.all([calls().catch(note), stream().catch(note)]);
       stop();
     }
-    expect(failures).to.deep.equal([]);
+    expect(failures, [...failures, worker.stderr].join('\n')).to.deep.equal([]);
   }).timeout(240_000);
 });
