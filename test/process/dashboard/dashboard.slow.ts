@@ -70,7 +70,8 @@ describe('the dashboard in a browser', () => {
     await text('#methods th', 'text.count');
     await text('#groups caption', /metadata term \d+/);
     await text('#traffic th', 'control');
-    expect(await page.title()).to.match(/Healthy/);
+    // On a busy machine, the verdict may have changed meanwhile.
+    await page.locator('xpath=//head/title[contains(., "Healthy")]').waitFor({ state: 'attached' });
   });
 
   it('shows the tags of a worker, escaped, and each of its values under its header', async () => {

@@ -1,4 +1,4 @@
-import { writeFileSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { expect } from 'chai';
@@ -35,6 +35,7 @@ describe('the demo, from beginning to end', () => {
   writeFileSync(two, `${'constructor __proto__ 日本 x '.repeat(20_000)}end`);
 
   it('makes certificates, counts two files, loses a worker and the leader under load, and ends with ok and no process left', async () => {
+    rmSync(certs, { recursive: true, force: true }); // A retry has to create them too.
     const demo = new Program('examples/demo/main', ['--certs', certs, one, two]);
     expect(await demo.ended, demo.output).to.deep.equal({ code: 0, signal: null });
     expect(demo.stderr).to.equal('');
