@@ -1,3 +1,4 @@
+import { pause } from '../../base/index.js';
 import type { MetadataUser } from '../../metadata/index.js';
 import type { EtcdContext } from '../context.js';
 import { etcdError } from '../errors.js';
@@ -12,8 +13,21 @@ export function checkWaiting(call: GrpcCall<MetadataUser>): void {
 
 /** Rejects a large reply while the reply budget is exhausted. @throws GrpcError */
 export function checkReplyBudget(context: EtcdContext, user: MetadataUser, bytes: number): void {
+  if (!fitsReplyBudget(context, user, bytes)) throw etcdError('tooManyRequests');
+}
+
+/** Whether a reply may be sent now. The answer holds only until the next `await`, because others share the budget. */
+export function fitsReplyBudget(context: EtcdContext, user: MetadataUser, bytes: number): boolean {
   // Only large replies matter, and the check visits all clients.
-  if (bytes > LARGE_BYTES && context.memoryOf(user).isFull()) throw etcdError('tooManyRequests');
+  return bytes <= LARGE_BYTES || !context.memoryOf(user).isFull();
+}
+
+/** Waits until the reply budget has room, or the call has ended. It reserves nothing. */
+export async function untilReplyBudget(
+  context: EtcdContext,
+  { user, signal }: Pick<GrpcCall<MetadataUser>, 'user' | 'signal'>,
+): Promise<void> {
+  while (!signal.aborted && context.memoryOf(user).isFull()) await pause(context.host.clock, FULL_PAUSE_MS, signal);
 }
 
 /**
@@ -40,6 +54,7 @@ export async function replyOf<Response extends Schema>(
   }
 }
 
+const FULL_PAUSE_MS = 50;
 const LARGE_BYTES = 64 * 1024;
 /** Reads are rejected while a client has more unsent bytes than this. */
 const WAITING_BYTES_MAX = 64 * 1024 * 1024;

@@ -5,6 +5,7 @@ import { etcdError, etcdErrorOf } from '../errors.js';
 import { inSlices } from '../grpc/in-slices.js';
 import { type GrpcMethods, type MessageStream, streaming } from '../grpc/method.js';
 import { STATUS } from '../grpc/status.js';
+import { fitsReplyBudget, untilReplyBudget } from '../kv/large-reply.js';
 import { type WatchCreateMessage, WatchRequest, WatchResponse } from '../messages.js';
 import type { Draft } from '../protobuf/schema.js';
 import { EventEncoder, KeyWatch, watchedRange } from './key-watch.js';
@@ -163,10 +164,8 @@ class WatchStream {
         at = await this.context.schedule(caller, () => this.sendSome(ready, at));
         const next = ready[at];
         if (next !== undefined && next.readBytes > LARGE_BYTES) {
-          // All clients can get the same large value at the same time, and so many copies may not fit into memory.
-          if (this.context.memoryOf(this.stream.user).isFull()) await stream.drained();
-          await this.context.scheduleAlone(caller, () => this.sendOne(next));
-          at += 1;
+          await untilReplyBudget(this.context, stream);
+          if (await this.context.scheduleAlone(caller, () => this.sendLarge(next))) at += 1;
         }
         if (this.isBehind()) await stream.drained();
       }
@@ -191,6 +190,13 @@ class WatchStream {
       bytes += this.sendOne(watch);
     }
     return at;
+  }
+
+  /** Returns false if the reply budget is exhausted, as when all clients get the same large value at the same time. */
+  private sendLarge(watch: KeyWatch): boolean {
+    const fits = fitsReplyBudget(this.context, this.stream.user, watch.readBytes);
+    if (fits) this.sendOne(watch);
+    return fits;
   }
 
   private sendOne(watch: KeyWatch): number {
