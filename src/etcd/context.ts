@@ -35,6 +35,7 @@ import { type EtcdMember, type EtcdMemberChange, idOf } from './members.js';
 import type { ClientMemory, UserMemory } from './memory.js';
 import type { ResponseHeader } from './messages.js';
 import type { Draft } from './protobuf/schema.js';
+import { ReplyWaiters } from './reply-waiters.js';
 import { WatchSlots } from './watch/slots.js';
 
 /** The audit log for administrative actions and denied calls. */
@@ -75,6 +76,7 @@ export class EtcdContext {
   readonly alarms: Alarms;
   readonly leaseIds: LeaseIds;
   readonly leaseShares: LeaseShares;
+  readonly replyWaiters: ReplyWaiters;
   readonly watchSlots = new WatchSlots();
   readonly drain = new Drain();
   /** One per user at a time. Interleaved reads would all hold memory until the first one completes. */
@@ -89,6 +91,7 @@ export class EtcdContext {
 
   constructor(host: EtcdHost, memory: ClientMemory, audit: CallAudit) {
     this.host = host;
+    this.replyWaiters = new ReplyWaiters(host.clock);
     this.memory = memory;
     this.audit = audit;
     this.leaseIds = new LeaseIds(host.store.machine);

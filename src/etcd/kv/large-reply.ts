@@ -1,4 +1,3 @@
-import { pause } from '../../base/index.js';
 import type { MetadataUser } from '../../metadata/index.js';
 import type { EtcdContext } from '../context.js';
 import { etcdError } from '../errors.js';
@@ -22,12 +21,9 @@ export function fitsReplyBudget(context: EtcdContext, user: MetadataUser, bytes:
   return bytes <= LARGE_BYTES || !context.memoryOf(user).isFull();
 }
 
-/** Waits until the reply budget has room, or the call has ended. It reserves nothing. */
-export async function untilReplyBudget(
-  context: EtcdContext,
-  { user, signal }: Pick<GrpcCall<MetadataUser>, 'user' | 'signal'>,
-): Promise<void> {
-  while (!signal.aborted && context.memoryOf(user).isFull()) await pause(context.host.clock, FULL_PAUSE_MS, signal);
+/** Waits until the reply budget has room, or the reply is no longer wanted. It reserves nothing. */
+export function untilReplyBudget(context: EtcdContext, user: MetadataUser, isWanted: () => boolean): Promise<void> {
+  return context.replyWaiters.wait(context.nameOf(user), context.memoryOf(user), isWanted);
 }
 
 /**
@@ -54,7 +50,6 @@ export async function replyOf<Response extends Schema>(
   }
 }
 
-const FULL_PAUSE_MS = 50;
 const LARGE_BYTES = 64 * 1024;
 /** Reads are rejected while a client has more unsent bytes than this. */
 const WAITING_BYTES_MAX = 64 * 1024 * 1024;

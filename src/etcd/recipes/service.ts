@@ -3,7 +3,7 @@ import type { EtcdContext } from '../context.js';
 import { etcdErrorOf } from '../errors.js';
 import { type GrpcMethods, type MessageStream, streaming, unary } from '../grpc/method.js';
 import { GrpcError, STATUS } from '../grpc/status.js';
-import { checkReplyBudget, fitsReplyBudget, untilReplyBudget } from '../kv/large-reply.js';
+import { fitsReplyBudget, replyOf, untilReplyBudget } from '../kv/large-reply.js';
 import { keyValueOf } from '../kv/range-items.js';
 import { checkedLease } from '../lease/service.js';
 import * as pb from '../messages.js';
@@ -56,8 +56,8 @@ export function recipeMethods(context: EtcdContext): GrpcMethods<MetadataUser> {
       await context.barrier(call.timeoutMs);
       const { holder } = await holderOf(context, name, call);
       if (holder === undefined) throw new GrpcError(STATUS.unknown, 'election: no leader');
-      checkReplyBudget(context, call.user, holder.value.length);
-      return { header: context.header(), kv: keyValueOf(holder, context.leaseIds) };
+      const reply = { header: context.header(), kv: keyValueOf(holder, context.leaseIds) };
+      return await replyOf(context, call, holder.value.length, pb.LeaderResponse, reply);
     }),
     '/v3electionpb.Election/Observe': streaming(pb.LeaderRequest, pb.LeaderResponse, async (stream) => {
       stream.begin();
@@ -89,7 +89,7 @@ async function observe(
     const { holder, revision } = await holderOf(context, name, caller);
     if (holder !== undefined && holder.modRevision !== sentRevision) {
       if (!fitsReplyBudget(context, stream.user, holder.value.length)) {
-        await untilReplyBudget(context, stream);
+        await untilReplyBudget(context, stream.user, () => !stream.signal.aborted);
         continue;
       }
       sentRevision = holder.modRevision;

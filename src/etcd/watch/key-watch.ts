@@ -94,7 +94,7 @@ export class KeyWatch {
   /** Approximate size of the events that were read and not sent. */
   get readBytes(): number {
     if (this.read === undefined || this.read.type === 'compacted') return 0;
-    return this.read.events.reduce((sum, event) => sum + sizeOf(event), 0);
+    return this.read.events.reduce((sum, event) => sum + sizeOf(event), this.heldBytes);
   }
 
   /** Returns the next events, if there are any, and whether there are more. */

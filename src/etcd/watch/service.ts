@@ -164,8 +164,8 @@ class WatchStream {
         at = await this.context.schedule(caller, () => this.sendSome(ready, at));
         const next = ready[at];
         if (next !== undefined && next.readBytes > LARGE_BYTES) {
-          await untilReplyBudget(this.context, stream);
           if (await this.context.scheduleAlone(caller, () => this.sendLarge(next))) at += 1;
+          else await untilReplyBudget(this.context, stream.user, () => this.getsEvents(next));
         }
         if (this.isBehind()) await stream.drained();
       }
@@ -194,9 +194,13 @@ class WatchStream {
 
   /** Returns false if the reply budget is exhausted, as when all clients get the same large value at the same time. */
   private sendLarge(watch: KeyWatch): boolean {
-    const fits = fitsReplyBudget(this.context, this.stream.user, watch.readBytes);
+    const fits = !this.getsEvents(watch) || fitsReplyBudget(this.context, this.stream.user, watch.readBytes);
     if (fits) this.sendOne(watch);
     return fits;
+  }
+
+  private getsEvents(watch: KeyWatch): boolean {
+    return this.watches.get(watch.id) === watch && this.stream.user.may(watch.permission);
   }
 
   private sendOne(watch: KeyWatch): number {
