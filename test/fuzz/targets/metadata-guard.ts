@@ -2,7 +2,9 @@ import { ok } from 'node:assert';
 import { AccessControl } from '../../../src/access/index.js';
 import { decodeByteList, encodeByteList, LIMITS, nodeId, Prng } from '../../../src/base/index.js';
 import { KvMachine } from '../../../src/metadata/machine/kv-machine.js';
+import type { KvCommand } from '../../../src/metadata/protocol/command.js';
 import { decodeRequest, encodeRequest } from '../../../src/metadata/protocol/command-codec.js';
+import type { KeyRange } from '../../../src/metadata/protocol/key-value.js';
 import { drawLeaseId, leaseOwner, mayUseLease } from '../../../src/metadata/protocol/lease-id.js';
 import { countPuts } from '../../../src/metadata/protocol/request-bytes.js';
 import { requiredPermissions } from '../../../src/metadata/protocol/required-permissions.js';
@@ -51,7 +53,15 @@ export function fuzz(data: Buffer): void {
     if (request === undefined) continue;
     for (const lease of [request.session?.id ?? 0, ...leasesOf(request.command)])
       ok(mayUseLease(lease, leaseOwner(user)), 'the lease of another identity was admitted');
-    for (const right of requiredPermissions(request.command))
-      ok(user.may(right), 'a command without its right was admitted');
+    for (const right of rightsOf(request.command)) ok(user.may(right), 'a command without its right was admitted');
   }
+}
+
+/** A range that ends at or before its start has no keys, so it needs no right. */
+function rightsOf(command: KvCommand): readonly string[] {
+  const isEmpty = (range?: KeyRange): boolean => range?.to !== undefined && range.to <= range.from;
+  if (command.type !== 'txn') return 'range' in command && isEmpty(command.range) ? [] : requiredPermissions(command);
+  const compare = command.compare.filter(({ range }) => !isEmpty(range));
+  const ofComparisons = requiredPermissions({ ...command, compare, thenOps: [], elseOps: [] });
+  return [...ofComparisons, ...[...command.thenOps, ...command.elseOps].flatMap(rightsOf)];
 }
