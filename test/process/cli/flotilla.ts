@@ -7,6 +7,7 @@ import type { Readable, Writable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import { type Build, CURRENT } from '../../compat/releases.js';
 import { temporaryDirectory } from '../../support/certs.js';
+import { expectExit } from './exit.js';
 
 const ROOT = new URL('../../../../', import.meta.url);
 /** The package is what users run, and starts in a third of the time. If it is outdated, the compiled modules stand in. */
@@ -84,15 +85,19 @@ export class Sandbox {
     return path;
   }
 
-  /** Stops whatever a test left running, gracefully first so that `up` stops its child processes. */
-  async clean(): Promise<void> {
-    const left = [...this.running];
-    for (const started of left) started.child.kill('SIGTERM');
-    const timer = setTimeout(() => {
-      for (const started of left) started.child.kill('SIGKILL');
-    }, 20_000);
-    await Promise.all(left.map((started) => started.ended));
-    clearTimeout(timer);
+  /**
+   * Stops whatever a test left running, gracefully so that `up` stops its child processes.
+   *
+   * @throws Error that names each process that had to be killed; see {@link expectExit}
+   */
+  async clean(timeoutMs?: number): Promise<void> {
+    const stopping = [...this.running].map((started) => {
+      // A paused process cannot handle SIGTERM.
+      if (process.platform !== 'win32') started.child.kill('SIGCONT');
+      return started.signal('SIGTERM', timeoutMs);
+    });
+    const failures = (await Promise.allSettled(stopping)).filter((result) => result.status === 'rejected');
+    if (failures.length > 0) throw new Error(failures.map(({ reason }) => reason.message).join('\n'));
   }
 }
 
@@ -134,10 +139,10 @@ export class Started {
     }
   }
 
-  /** Sends a signal and waits for the process to exit. */
-  async signal(name: NodeJS.Signals): Promise<Outcome> {
+  /** Sends a signal and waits for the process to exit. Fails if it hangs; see {@link expectExit}. */
+  async signal(name: NodeJS.Signals, timeoutMs?: number): Promise<Outcome> {
     this.child.kill(name);
-    return await this.ended;
+    return await expectExit(this.child, this.ended, () => `${this.stdout}\n${this.stderr}`, timeoutMs);
   }
 
   private notify(): void {

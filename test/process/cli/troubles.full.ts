@@ -68,9 +68,12 @@ class Scene {
 
   async close(): Promise<void> {
     this.isClosed = true;
-    await this.sandbox.clean();
-    await this.network.close();
-    if (this.hasSmallDisk) execFileSync('umount', [this.dataOf(SMALL_DISK)]);
+    try {
+      await this.sandbox.clean();
+    } finally {
+      await this.network.close();
+      if (this.hasSmallDisk) execFileSync('umount', [this.dataOf(SMALL_DISK)]);
+    }
   }
 
   private mountSmallDisk(): void {

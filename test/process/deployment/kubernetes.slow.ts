@@ -1,11 +1,10 @@
-import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { ensureNodeCertificate } from '../../../src/index.js';
 import { skip } from '../../support/skip.js';
 import { readProjectFile } from '../../unit/project/project-root.js';
-import { Sandbox } from '../cli/flotilla.js';
+import { Sandbox, type Started } from '../cli/flotilla.js';
 import { Pods } from './pods.js';
 
 const DIRECTORS = ['directors-0', 'directors-1', 'directors-2'];
@@ -16,7 +15,7 @@ const OPERATOR = 'operator';
 class Deployment {
   private readonly sandbox = new Sandbox();
   private readonly pods = new Pods();
-  private readonly running = new Map<string, ChildProcess>();
+  private readonly running = new Map<string, Started>();
 
   async prepare(): Promise<void> {
     const dir = join(this.sandbox.dir, 'certs');
@@ -48,40 +47,21 @@ class Deployment {
       args.filter((arg) => !arg.startsWith('--service')),
     );
     this.running.set(pod, child);
-    await new Promise<void>((resolve, reject) => {
-      let said = '';
-      child.stdout?.on('data', (text: Buffer) => {
-        said += text;
-        if (said.includes('flotilla: ready')) resolve();
-      });
-      child.stderr?.on('data', (text: Buffer) => {
-        said += text;
-      });
-      child.once('exit', () => reject(new Error(`${pod} has ended: ${said}`)));
-    });
+    await child.sees(/flotilla: ready/);
   }
 
   async stop(pod: string): Promise<void> {
     const child = this.running.get(pod);
     this.running.delete(pod);
-    if (child === undefined) return;
-    const ended = new Promise((resolve) => child.once('exit', resolve));
-    child.kill('SIGTERM');
-    await ended;
+    await child?.signal('SIGTERM');
   }
 
   /** The output of a command that an operator runs in the cluster. */
   async output(...args: readonly string[]): Promise<string> {
     const connect = DIRECTORS.map((pod) => `${pod}.directors:7401`).join();
     const child = this.spawn(OPERATOR, [...args, '--connect', connect, '--certs', join(this.sandbox.dir, 'certs')]);
-    let said = '';
-    for (const stream of [child.stdout, child.stderr]) {
-      stream?.on('data', (text: Buffer) => {
-        said += text;
-      });
-    }
-    await new Promise((resolve) => child.once('close', resolve));
-    return said;
+    const { stdout, stderr } = await child.ended;
+    return stdout + stderr;
   }
 
   async statusSays(expected: RegExp): Promise<void> {
@@ -95,18 +75,17 @@ class Deployment {
   }
 
   async close(): Promise<void> {
-    await Promise.all([...this.running.keys()].map((pod) => this.stop(pod)));
-    this.pods.close();
-    await this.sandbox.clean();
+    try {
+      await this.sandbox.clean();
+    } finally {
+      this.pods.close();
+    }
   }
 
-  private spawn(pod: string, args: readonly string[]): ChildProcess {
-    const [command = '', ...before] = this.pods.within(pod);
+  private spawn(pod: string, args: readonly string[]): Started {
     // `ip` execs the command, so signals reach the command.
-    return spawn(command, [...before, process.execPath, this.sandbox.main, ...args], {
-      cwd: this.sandbox.dir,
-      stdio: ['ignore', 'pipe', 'pipe'],
-    });
+    this.sandbox.prefix = this.pods.within(pod);
+    return this.sandbox.start(args);
   }
 }
 

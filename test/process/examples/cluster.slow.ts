@@ -40,8 +40,7 @@ describe('the cluster example', () => {
     expect([...one.output.matchAll(/\((w\d)\)/g)].map(([, id]) => id)).to.deep.equal(['w2', 'w2']);
 
     for (const program of [...workers, director]) {
-      program.kill('SIGTERM');
-      expect(await program.ended, program.output).to.deep.equal(OK);
+      expect(await program.stop(), program.output).to.deep.equal(OK);
     }
   });
 

@@ -2,6 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { expectExit } from '../cli/exit.js';
 
 /** The repository root. */
 export const ROOT = findRoot(dirname(fileURLToPath(import.meta.url)));
@@ -51,6 +52,12 @@ export class Program {
 
   kill(signal: NodeJS.Signals): void {
     this.child.kill(signal);
+  }
+
+  /** Sends SIGTERM and waits for the program to exit. Fails if it hangs. */
+  async stop(): Promise<Ended> {
+    this.kill('SIGTERM');
+    return await expectExit(this.child, this.ended, () => this.output);
   }
 
   /** Resolves to the first match in its output. Rejects with the whole output if it exits without one. */

@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { expect } from 'chai';
 import { temporaryDirectory } from '../../support/certs.js';
 import { readProjectFile } from '../../unit/project/project-root.js';
+import { expectExit } from '../cli/exit.js';
 import { Started, UNDER_TEST } from '../cli/flotilla.js';
 
 const PAGE_ADDRESS = '127.0.0.1:7401';
@@ -66,7 +67,7 @@ class Reader {
   async signal(started: Started, name: NodeJS.Signals): Promise<void> {
     const { pid, stdout } = started.child;
     if (pid !== undefined && !stdout.closed) process.kill(-pid, name);
-    await started.ended;
+    await expectExit(started.child, started.ended, () => started.stdout + started.stderr);
   }
 
   async close(): Promise<void> {

@@ -32,8 +32,7 @@ describe('the typed-service example', () => {
       'deadline exceeded: DEADLINE_EXCEEDED, maybe executed',
       'by name: {"counts":{"by":1,"name":1},"total":2}',
     ]);
-    server.kill('SIGTERM');
-    expect(await server.ended, server.output).to.deep.equal({ code: 0, signal: null });
+    expect(await server.stop(), server.output).to.deep.equal({ code: 0, signal: null });
     expect(server.output).to.match(/text\.count for client: [\d.]+ ms/);
   });
 });

@@ -44,8 +44,11 @@ describe('hosts that drop UDP', () => {
   });
 
   afterEach(async () => {
-    await sandbox?.clean();
-    network?.close();
+    try {
+      await sandbox?.clean();
+    } finally {
+      network?.close();
+    }
   });
 
   it('form a cluster over TCP, report it, detect a crash, and return to QUIC', async function () {

@@ -5,6 +5,7 @@ import { delimiter, join, relative } from 'node:path';
 import { createInterface } from 'node:readline';
 import { temporaryDirectory } from '../../support/certs.js';
 import { OPTIONAL_ADDON } from '../../support/optional-addon.js';
+import { expectExit } from '../cli/exit.js';
 import { ROOT } from '../examples/program.js';
 
 /** A program with its first arguments. */
@@ -76,7 +77,7 @@ export class Project {
     } finally {
       if (up.pid !== undefined && up.exitCode === null) process.kill(-up.pid, 'SIGTERM');
       up.stdout.resume();
-      await closed;
+      await expectExit(up, closed, () => output);
     }
   }
 }
