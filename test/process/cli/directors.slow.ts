@@ -3,7 +3,8 @@ import { join } from 'node:path';
 import { expect } from 'chai';
 import type { GroupMember } from '../../../src/index.js';
 import { Directors, SteadyWriter } from './directors.js';
-import { until } from './flotilla.js';
+import { Sandbox, until } from './flotilla.js';
+import { FAILOVER_TIMEOUTS } from './timeouts.js';
 
 const IDS = ['d1', 'd2', 'd3'];
 
@@ -11,7 +12,7 @@ describe('three directors as processes', () => {
   let directors: Directors;
 
   before(async () => {
-    directors = await Directors.prepare(IDS);
+    directors = await Directors.prepare(IDS, new Sandbox(FAILOVER_TIMEOUTS));
     await Promise.all(IDS.map((id) => directors.start(id, ...directors.peers())));
   });
 

@@ -5,9 +5,12 @@ import { readdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
+import { stringify } from 'smol-toml';
+import type { Options } from '../../../src/config/index.js';
 import { type Build, CURRENT } from '../../compat/releases.js';
 import { temporaryDirectory } from '../../support/certs.js';
 import { expectExit } from './exit.js';
+import { PATIENT_TIMEOUTS } from './timeouts.js';
 
 const ROOT = new URL('../../../../', import.meta.url);
 /** The package is what users run, and starts in a third of the time. If it is outdated, the compiled modules stand in. */
@@ -43,6 +46,9 @@ export interface RunOptions {
   readonly env?: Readonly<Record<string, string>>;
 }
 
+/** The commands that run nodes or call workers. The others have fixed deadlines, or use no network. */
+const CONFIGURED_COMMANDS = new Set(['up', 'director', 'worker', 'gateway', 'call', 'loadtest']);
+
 /** One directory with certificates, and the processes started in it. */
 export class Sandbox {
   readonly dir = temporaryDirectory();
@@ -53,6 +59,13 @@ export class Sandbox {
   /** Variables for every command. */
   env: Readonly<Record<string, string>> = {};
   private readonly running = new Set<Started>();
+  private readonly options: Options;
+  private configFile: string | undefined;
+
+  /** @param options for its nodes and calls. A command with its own `--config` gets none of them. */
+  constructor(options: Options = PATIENT_TIMEOUTS) {
+    this.options = options;
+  }
 
   /** Runs a command to completion. */
   async run(args: readonly string[], { input = '', env = {} }: RunOptions = {}): Promise<Outcome> {
@@ -64,7 +77,7 @@ export class Sandbox {
   /** Starts a long-running command. */
   start(args: readonly string[], env: Readonly<Record<string, string>> = {}): Started {
     const { FLOTILLA_CONNECT: _address, FLOTILLA_LOG: _level, ...inherited } = process.env;
-    const [program = '', ...words] = [...this.prefix, process.execPath, this.main, ...args];
+    const [program = '', ...words] = [...this.prefix, process.execPath, this.main, ...args, ...this.configFlags(args)];
     const child = spawn(program, words, {
       cwd: this.dir,
       // Files that a killed process leaves behind are removed with the sandbox.
@@ -98,6 +111,13 @@ export class Sandbox {
     });
     const failures = (await Promise.allSettled(stopping)).filter((result) => result.status === 'rejected');
     if (failures.length > 0) throw new Error(failures.map(({ reason }) => reason.message).join('\n'));
+  }
+
+  private configFlags(args: readonly string[]): string[] {
+    if (Object.keys(this.options).length === 0 || !CONFIGURED_COMMANDS.has(args[0] ?? '')) return [];
+    if (args.some((arg) => arg.startsWith('--config'))) return [];
+    this.configFile ??= this.file('.sandbox.toml', stringify(this.options));
+    return ['--config', this.configFile];
   }
 }
 

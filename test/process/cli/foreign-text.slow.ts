@@ -13,6 +13,7 @@ import {
   Worker,
 } from '../../../src/index.js';
 import { Sandbox, type Started, until } from './flotilla.js';
+import { PATIENT_CLIENT_TIMEOUTS } from './timeouts.js';
 
 const ODD = 'x\nFORGED\u001b[31m\u009b2J\u202eEND';
 
@@ -49,6 +50,7 @@ describe('untrusted text with control characters', () => {
     const options = { id: 'w1', listen: '127.0.0.1:0', join: address, tls, logger: silentLogger };
     worker = await Worker.start({ ...options, tags: { note: ODD, [ODD]: 'a' }, services: [odd] });
     client = await ClusterClient.connect({
+      ...PATIENT_CLIENT_TIMEOUTS,
       directors: address,
       tls: await ensureNodeCertificate({ dir, role: 'client', id: 'operator' }),
     });

@@ -2,19 +2,22 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
+import { mergeOptions } from '../../../src/config/index.js';
 import type { Metadata } from '../../../src/index.js';
 import { skip } from '../../support/skip.js';
 import { Directors } from './directors.js';
-import { until } from './flotilla.js';
+import { Sandbox, until } from './flotilla.js';
+import { FAILOVER_TIMEOUTS } from './timeouts.js';
 
 const IDS = ['d1', 'd2', 'd3'];
+const OPTIONS = mergeOptions(undefined, FAILOVER_TIMEOUTS, { raft: { persistence: { segmentBytes: '1MiB' } } });
 
 describe('three directors as processes, each with a small disk', () => {
   let directors: Directors;
   const mounted: string[] = [];
 
   before(async function () {
-    directors = await Directors.prepare(IDS);
+    directors = await Directors.prepare(IDS, new Sandbox(OPTIONS));
     for (const id of IDS) {
       const dir = directors.data(id);
       mkdirSync(dir, { recursive: true });
@@ -25,8 +28,7 @@ describe('three directors as processes, each with a small disk', () => {
       }
       mounted.push(dir);
     }
-    const config = directors.sandbox.file('config.toml', '[raft.persistence]\nsegmentBytes = "1MiB"\n');
-    await Promise.all(IDS.map((id) => directors.start(id, ...directors.peers(), '--config', config)));
+    await Promise.all(IDS.map((id) => directors.start(id, ...directors.peers())));
   });
 
   after(async () => {

@@ -14,6 +14,7 @@ import {
 } from '../../../src/index.js';
 import { type JobMethod, jobs } from '../../../src/jobs/index.js';
 import { Sandbox } from './flotilla.js';
+import { PATIENT_CLIENT_TIMEOUTS, PATIENT_TIMEOUTS } from './timeouts.js';
 
 describe('flotilla jobs', () => {
   const sandbox = new Sandbox();
@@ -37,7 +38,11 @@ describe('flotilla jobs', () => {
         return { to };
       },
     });
-    const director = await Director.start({ listen: '127.0.0.1:0', ...(await node('director', 'd1')) });
+    const director = await Director.start({
+      ...PATIENT_TIMEOUTS,
+      listen: '127.0.0.1:0',
+      ...(await node('director', 'd1')),
+    });
     address = formatAddress(director.address);
     const worker = await Worker.start({
       listen: '127.0.0.1:0',
@@ -45,7 +50,11 @@ describe('flotilla jobs', () => {
       services: [mail],
       ...(await node('worker', 'w1')),
     });
-    const client = await ClusterClient.connect({ directors: address, ...(await node('client', 'client')) });
+    const client = await ClusterClient.connect({
+      ...PATIENT_CLIENT_TIMEOUTS,
+      directors: address,
+      ...(await node('client', 'client')),
+    });
     nodes = [client, worker, director];
     send = jobs(client).method('mail.send');
   });

@@ -6,7 +6,8 @@ import {
   type MetadataWatch,
 } from '../../../src/index.js';
 import { Directors } from './directors.js';
-import { until } from './flotilla.js';
+import { Sandbox, until } from './flotilla.js';
+import { PRODUCTION_TIMEOUTS } from './timeouts.js';
 
 const CLIENTS = 20;
 const WATCHES_EACH = 50;
@@ -22,7 +23,7 @@ describe('a thousand watches of twenty clients', function () {
   const told: number[] = [];
 
   before(async () => {
-    directors = await Directors.prepare(['d1']);
+    directors = await Directors.prepare(['d1'], new Sandbox(PRODUCTION_TIMEOUTS));
     await directors.start('d1', ...directors.peers());
     const tls = await ensureNodeCertificate({ dir: `${directors.sandbox.dir}/certs`, role: 'client', id: 'client' });
     for (let number = 0; number < CLIENTS; number += 1) {

@@ -2,11 +2,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import { Sandbox, type Started, until } from './flotilla.js';
 import { writeProbeService } from './probe-service.js';
+import { PRODUCTION_TIMEOUTS } from './timeouts.js';
 
 const READY = /^flotilla: ready role=(\w+) id=(\S+) address=(\S+)(?: http=(\S+))?(?: dashboard=\S+)?$/m;
 
 describe('a director and a worker as processes', () => {
-  const sandbox = new Sandbox();
+  const sandbox = new Sandbox(PRODUCTION_TIMEOUTS);
   let director: Started;
   let directorAddress: string;
   let last: Started | undefined;

@@ -1,7 +1,8 @@
 import { rmSync } from 'node:fs';
 import { expect } from 'chai';
 import { Directors, SteadyWriter } from './directors.js';
-import { until } from './flotilla.js';
+import { Sandbox, until } from './flotilla.js';
+import { PRODUCTION_TIMEOUTS } from './timeouts.js';
 
 const IDS = ['d1', 'd2', 'd3'];
 
@@ -9,7 +10,7 @@ describe('three directors of which two lose their machines under load', () => {
   let directors: Directors;
 
   before(async () => {
-    directors = await Directors.prepare(IDS);
+    directors = await Directors.prepare(IDS, new Sandbox(PRODUCTION_TIMEOUTS));
     await Promise.all(IDS.map((id) => directors.start(id, ...directors.peers())));
   });
 

@@ -1,10 +1,12 @@
 import { expect } from 'chai';
 import { Directors, SteadyWriter } from './directors.js';
+import { Sandbox } from './flotilla.js';
+import { PRODUCTION_TIMEOUTS } from './timeouts.js';
 
 /** The third of three directors is lost, and a fourth one waits. */
 describe('a director that is killed permanently', () => {
   it('is replaced by a waiting learner, without a failed write, and waits itself when it returns', async () => {
-    const directors = await Directors.prepare(['d1', 'd2', 'd3', 'd4']);
+    const directors = await Directors.prepare(['d1', 'd2', 'd3', 'd4'], new Sandbox(PRODUCTION_TIMEOUTS));
     try {
       const config = directors.sandbox.file('keep.toml', '[raft.members]\nvoters = 3\nreplace_after_ms = "5s"\n');
       const founders = ['d1', 'd2', 'd3'];

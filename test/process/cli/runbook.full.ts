@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { expect } from 'chai';
 import { readProjectFile } from '../../unit/project/project-root.js';
 import { Directors } from './directors.js';
-import { type Started, until } from './flotilla.js';
+import { Sandbox, type Started, until } from './flotilla.js';
+import { PRODUCTION_TIMEOUTS } from './timeouts.js';
 
 /** A command of the page, and what it prints according to the page. */
 interface Step {
@@ -42,7 +43,7 @@ class Scene {
   }
 
   static async start(): Promise<Scene> {
-    const directors = await Directors.prepare(['d1', 'd2', 'd3', 'd4']);
+    const directors = await Directors.prepare(['d1', 'd2', 'd3', 'd4'], new Sandbox(PRODUCTION_TIMEOUTS));
     const { sandbox } = directors;
     await sandbox.run(['certs', 'init', '--directors', '4', '--workers', '1']);
     const command = sandbox.file('flotilla', `#!/bin/sh\nexec '${process.execPath}' '${sandbox.main}' "$@"\n`);

@@ -3,6 +3,8 @@ import { join } from 'node:path';
 import { expect } from 'chai';
 import type { ClusterStatus } from '../../../src/index.js';
 import { Directors } from './directors.js';
+import { Sandbox } from './flotilla.js';
+import { FAILOVER_TIMEOUTS } from './timeouts.js';
 
 const IDS = ['d1', 'd2', 'd3'];
 
@@ -10,7 +12,7 @@ describe('scheduled backups of real directors', () => {
   let directors: Directors;
 
   before(async () => {
-    directors = await Directors.prepare(IDS);
+    directors = await Directors.prepare(IDS, new Sandbox(FAILOVER_TIMEOUTS));
   });
   after(async () => {
     await directors.close();

@@ -10,6 +10,7 @@ import {
   unary,
 } from '../../../src/index.js';
 import { PUBLIC_API, Sandbox, type Started } from './flotilla.js';
+import { PRODUCTION_TIMEOUTS } from './timeouts.js';
 
 const Work = defineService('work', { slow: unary<number, string>(), ticks: serverStream<null, number>() });
 const SERVICE = `import { defineService, implement, serverStream, unary } from '${PUBLIC_API}';
@@ -62,7 +63,7 @@ function starve(started: Started, periodMs: number): () => void {
 describe('a process that runs 5 % of the time', () => {
   let sandbox: Sandbox;
   beforeEach(() => {
-    sandbox = new Sandbox();
+    sandbox = new Sandbox(PRODUCTION_TIMEOUTS);
   });
   afterEach(async () => {
     await sandbox.clean();

@@ -11,9 +11,7 @@ describe('flotilla top in a separate process', () => {
 
   before(async () => {
     await sandbox.run(['certs', 'init', '--directors', '1', '--workers', '2']);
-    // A worker that is stopped stays listed for longer than this test takes.
-    const config = sandbox.file('patient.toml', '[lease]\nttl_ms = "60s"\n');
-    const where = ['--listen', '127.0.0.1:0', '--data', 'data/d1', '--config', config];
+    const where = ['--listen', '127.0.0.1:0', '--data', 'data/d1'];
     const director = sandbox.start(['director', '--id', 'd1', ...where]);
     [, connect = ''] = await director.sees(READY);
     const join = (id: string) => sandbox.start(['worker', '--id', id, '--listen', '127.0.0.1:0', '--join', connect]);

@@ -7,6 +7,7 @@ import { ClusterClient, DevelopmentCa, ensureNodeCertificate, Worker } from '../
 import { skip } from '../../support/skip.js';
 import { Network } from '../chaos/network.js';
 import { Sandbox, type Started } from './flotilla.js';
+import { PRODUCTION_TIMEOUTS } from './timeouts.js';
 
 const IDS = ['d1', 'd2', 'd3'];
 const SMALL_DISK = 'd3';
@@ -15,7 +16,7 @@ const SMALL_DISK = 'd3';
  * Three directors that reach each other through proxies, and two workers. They are not informed of the injected faults.
  */
 class Scene {
-  readonly sandbox = new Sandbox();
+  readonly sandbox = new Sandbox(PRODUCTION_TIMEOUTS);
   readonly network = new Network('troubles');
   readonly workers = new Map<string, Started>();
   hasSmallDisk = false;

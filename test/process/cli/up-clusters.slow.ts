@@ -3,12 +3,13 @@ import { join } from 'node:path';
 import { expect } from 'chai';
 import { isRunning, Sandbox, type Started, until } from './flotilla.js';
 import { writeProbeService } from './probe-service.js';
+import { FAILOVER_TIMEOUTS, PRODUCTION_TIMEOUTS } from './timeouts.js';
 
 const CLUSTER =
   /^flotilla: ready role=cluster id=local address=(\S+) directors=1 workers=3 http=\S+ dashboard=http:\S+$/m;
 
 describe('flotilla up with a service', () => {
-  const sandbox = new Sandbox();
+  const sandbox = new Sandbox(PRODUCTION_TIMEOUTS);
   let up: Started;
   let env: { FLOTILLA_CONNECT: string };
 
@@ -99,7 +100,7 @@ describe('flotilla up with a service', () => {
 });
 
 describe('flotilla up with three directors', () => {
-  const sandbox = new Sandbox();
+  const sandbox = new Sandbox(FAILOVER_TIMEOUTS);
   const args = ['up', '--directors', '3', '--workers', '1', '--listen', '127.0.0.1:0', '--data', 'data'];
   const ready = /^flotilla: ready role=cluster id=local address=(\S+) directors=3 workers=1 http=\S+ dashboard=\S+$/m;
   const put = ['kv', 'put', 'kept', 'yes'];

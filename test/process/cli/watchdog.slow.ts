@@ -5,11 +5,12 @@ import { CURRENT } from '../../compat/releases.js';
 import { skip } from '../../support/skip.js';
 import { Sandbox, Started } from './flotilla.js';
 import { writeProbeService } from './probe-service.js';
+import { PRODUCTION_TIMEOUTS } from './timeouts.js';
 
 const READY = /^flotilla: ready .* address=(\S+)/m;
 
 describe('the watchdog of a worker', () => {
-  const sandbox = new Sandbox();
+  const sandbox = new Sandbox(PRODUCTION_TIMEOUTS);
   sandbox.main = CURRENT.main;
   let env: Record<string, string>;
 

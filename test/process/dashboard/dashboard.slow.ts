@@ -4,7 +4,8 @@ import { ClusterClient, ensureNodeCertificate } from '../../../src/index.js';
 import { jobs } from '../../../src/jobs/index.js';
 import { skip } from '../../support/skip.js';
 import { Directors } from '../cli/directors.js';
-import { PUBLIC_API, type Started } from '../cli/flotilla.js';
+import { PUBLIC_API, Sandbox, type Started } from '../cli/flotilla.js';
+import { PRODUCTION_TIMEOUTS } from '../cli/timeouts.js';
 import { TestBrowser } from './browser.js';
 
 const IDS = ['d1', 'd2', 'd3'];
@@ -27,7 +28,7 @@ describe('the dashboard in a browser', () => {
     const started = await TestBrowser.start();
     if (started === undefined) skip(this, 'Chromium is neither on PATH nor in CHROME_PATH');
     browser = started;
-    directors = await Directors.prepare(IDS);
+    directors = await Directors.prepare(IDS, new Sandbox(PRODUCTION_TIMEOUTS));
     await Promise.all(
       IDS.map(async (id) => {
         const director = await directors.start(id, ...directors.peers(), '--http-metadata', 'write');

@@ -5,6 +5,7 @@ import { ensureNodeCertificate } from '../../../src/index.js';
 import { skip } from '../../support/skip.js';
 import { readProjectFile } from '../../unit/project/project-root.js';
 import { Sandbox, type Started } from '../cli/flotilla.js';
+import { PRODUCTION_TIMEOUTS } from '../cli/timeouts.js';
 import { Pods } from './pods.js';
 
 const DIRECTORS = ['directors-0', 'directors-1', 'directors-2'];
@@ -13,7 +14,7 @@ const OPERATOR = 'operator';
 
 /** Runs the containers of `examples/kubernetes` as processes, with the arguments that are written there. */
 class Deployment {
-  private readonly sandbox = new Sandbox();
+  private readonly sandbox = new Sandbox(PRODUCTION_TIMEOUTS);
   private readonly pods = new Pods();
   private readonly running = new Map<string, Started>();
 

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { freePorts } from '../../../src/cli/supervise/free-ports.js';
 import { Directors } from '../cli/directors.js';
 import { type Outcome, Sandbox, until } from '../cli/flotilla.js';
+import { FAILOVER_TIMEOUTS } from '../cli/timeouts.js';
 import { ETCD, startEtcd } from './real-etcd.js';
 import { etcdctl, lacksEtcdctl, versionOf } from './up.js';
 
@@ -14,7 +15,7 @@ export function lacksEtcd(): string | undefined {
 }
 
 export class Migration {
-  readonly sandbox = new Sandbox();
+  readonly sandbox = new Sandbox(FAILOVER_TIMEOUTS);
   /** The file that {@link save} writes, and the database of the etcd. */
   readonly snapshot = join(this.sandbox.dir, 'etcd.db');
   readonly database = join(this.sandbox.dir, 'etcd/member/snap/db');

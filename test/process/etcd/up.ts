@@ -5,6 +5,7 @@ import { promisify } from 'node:util';
 import { freePorts } from '../../../src/cli/supervise/free-ports.js';
 import { EtcdClient } from '../../integration/etcd/etcd-client.js';
 import { Sandbox, type Started, until } from '../cli/flotilla.js';
+import { FAILOVER_TIMEOUTS } from '../cli/timeouts.js';
 
 /** Built by `.ci/tool etcd`. */
 export const ETCDCTL = process.env.ETCDCTL ?? 'etcdctl';
@@ -53,7 +54,7 @@ export function startEtcdctl(endpoints: readonly string[], ...args: readonly str
 
 /** Three directors that serve etcd clients. */
 export class EtcdUp {
-  readonly sandbox = new Sandbox();
+  readonly sandbox = new Sandbox(FAILOVER_TIMEOUTS);
   endpoints: readonly string[] = [];
   private up: Started | undefined;
 

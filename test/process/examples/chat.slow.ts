@@ -8,6 +8,7 @@ import { Cluster } from '../../../src/index.js';
 import { post } from '../../integration/http/support.js';
 import { skip } from '../../support/skip.js';
 import { until } from '../cli/flotilla.js';
+import { PATIENT_TIMEOUTS } from '../cli/timeouts.js';
 import { TestBrowser } from '../dashboard/browser.js';
 import { endPrograms, Program, ROOT } from './program.js';
 
@@ -71,7 +72,7 @@ describe('the chat example', () => {
   });
 
   it('stores a retried post once, and prunes old messages', async () => {
-    await using cluster = await Cluster.local({ workers: 1, services: [rooms('w1')] });
+    await using cluster = await Cluster.local({ ...PATIENT_TIMEOUTS, workers: 1, services: [rooms('w1')] });
     const room = Room.at(await cluster.client(), 'lobby');
     const old = { id: 'a', text: 'old' };
     expect([await room.post(old), await room.post(old)]).to.deep.equal([1, 1]);

@@ -6,7 +6,8 @@ import { Images } from '../../../examples/image-service/service.js';
 import { ClusterClient, ensureNodeCertificate, silentLogger } from '../../../src/index.js';
 import { jobs } from '../../../src/jobs/index.js';
 import { Directors } from '../cli/directors.js';
-import { until } from '../cli/flotilla.js';
+import { Sandbox, until } from '../cli/flotilla.js';
+import { PRODUCTION_TIMEOUTS } from '../cli/timeouts.js';
 import { endPrograms, Program } from './program.js';
 
 const IDS = ['d1', 'd2', 'd3'];
@@ -52,8 +53,8 @@ describe('the durable jobs of the image service', () => {
     return await ClusterClient.connect({ directors: to, tls, logger: silentLogger });
   }
 
-  async function submitTo(ids: readonly string[]): Promise<void> {
-    directors = await Directors.prepare(ids);
+  async function submitTo(ids: readonly string[], sandbox = new Sandbox()): Promise<void> {
+    directors = await Directors.prepare(ids, sandbox);
     address = ids.map((id) => directors.address(id)).join(',');
     await start(ids);
     await batch('submit');
@@ -66,7 +67,7 @@ describe('the durable jobs of the image service', () => {
   });
 
   it('survive their submitter, and SIGKILL of all workers and directors', async () => {
-    await submitTo(IDS);
+    await submitTo(IDS, new Sandbox(PRODUCTION_TIMEOUTS));
     await using client = await connect(address);
     const counts = async () => (await jobs(client).queues())[0]!.counts;
     const worker = example('worker', address);

@@ -8,6 +8,7 @@ import { initCertificates } from '../../../src/certs/index.js';
 import { ClusterClient, Director, ensureNodeCertificate, formatAddress } from '../../../src/index.js';
 import { temporaryDirectory } from '../../support/certs.js';
 import { Sandbox } from '../cli/flotilla.js';
+import { PATIENT_CLIENT_TIMEOUTS, PATIENT_TIMEOUTS } from '../cli/timeouts.js';
 import { endPrograms, Program, ROOT } from './program.js';
 
 describe('the image service', () => {
@@ -42,9 +43,10 @@ describe('the image service', () => {
       const dir = join(sandbox.dir, 'certs');
       await initCertificates({ dir });
       const tls = await ensureNodeCertificate({ dir, role: 'director', id: 'd1' });
-      director = await Director.start({ listen: '127.0.0.1:0', tls });
+      director = await Director.start({ ...PATIENT_TIMEOUTS, listen: '127.0.0.1:0', tls });
       address = formatAddress(director.address);
       client = await ClusterClient.connect({
+        ...PATIENT_CLIENT_TIMEOUTS,
         directors: address,
         tls: await ensureNodeCertificate({ dir, role: 'client', id: 'client' }),
       });

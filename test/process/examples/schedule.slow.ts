@@ -3,6 +3,7 @@ import { expect } from 'chai';
 import { Cluster } from '../../../src/index.js';
 import { type ScheduleStatus, schedule } from '../../../src/schedule/index.js';
 import { Sandbox, until } from '../cli/flotilla.js';
+import { PATIENT_TIMEOUTS } from '../cli/timeouts.js';
 
 describe('the schedule example', () => {
   const sandbox = new Sandbox();
@@ -33,7 +34,7 @@ describe('the schedule example', () => {
   it('runs in Cluster.local without set-up', async () => {
     const tokens: number[] = [];
     const job = schedule('job', { every: 100 }, ({ fencingToken }) => tokens.push(fencingToken));
-    await using _cluster = await Cluster.local({ workers: 2, services: [job] });
+    await using _cluster = await Cluster.local({ ...PATIENT_TIMEOUTS, workers: 2, services: [job] });
     await until(() => tokens.length >= 2);
     expect(tokens[1]).to.be.above(tokens[0] as number);
   });

@@ -3,6 +3,7 @@ import { expect } from 'chai';
 import { Namespaces } from '../../support/namespaces.js';
 import { skip } from '../../support/skip.js';
 import { Sandbox, type Started, until } from '../cli/flotilla.js';
+import { PRODUCTION_TIMEOUTS } from '../cli/timeouts.js';
 
 const DIRECTOR = '10.88.0.1:7401';
 
@@ -39,7 +40,7 @@ describe('hosts that drop UDP', () => {
   beforeEach(function () {
     if (!Namespaces.areAvailable) skip(this, 'only root can create network namespaces');
     network = new Namespaces();
-    sandbox = new Sandbox();
+    sandbox = new Sandbox(PRODUCTION_TIMEOUTS);
     network.add(1);
   });
 

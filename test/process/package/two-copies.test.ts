@@ -11,6 +11,7 @@ import * as browser from '../../../src/entries/browser.js';
 import * as first from '../../../src/index.js';
 import { tracing } from '../../../src/tracing/index.js';
 import { temporaryDirectory } from '../../support/certs.js';
+import { PATIENT_TIMEOUTS } from '../cli/timeouts.js';
 import { ROOT } from '../examples/program.js';
 
 let folder: string;
@@ -43,7 +44,7 @@ describe('two copies of the package in one process', () => {
     cpSync(join(ROOT, 'dist/package.json'), join(folder, 'package.json'));
     symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'), 'junction');
     second = await fromSecond('index.js');
-    cluster = await first.Cluster.local({ workers: 0, services: [] });
+    cluster = await first.Cluster.local({ ...PATIENT_TIMEOUTS, workers: 0, services: [] });
   });
 
   after(() => cluster.close());

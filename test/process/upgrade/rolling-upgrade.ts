@@ -6,6 +6,7 @@ import { OPTIONAL_ADDON } from '../../support/optional-addon.js';
 import { skip } from '../../support/skip.js';
 import { Directors } from '../cli/directors.js';
 import { Sandbox, type Started, UNDER_TEST, until } from '../cli/flotilla.js';
+import { FAILOVER_TIMEOUTS } from '../cli/timeouts.js';
 
 const DIRECTORS = ['d1', 'd2', 'd3'];
 const WORKERS = ['w1', 'w2'];
@@ -26,7 +27,7 @@ export function describeUpgrade([release, commit]: readonly [string, string]): v
     it('keeps the certificates, programs, scripts and metric names of that release working', async function () {
       if (!hasCommit(commit)) skip(this, `the git history lacks commit ${commit}`);
       const old = buildOf(commit);
-      const sandbox = new Sandbox();
+      const sandbox = new Sandbox(FAILOVER_TIMEOUTS);
       sandbox.main = old.main;
       sandbox.env = OPTIONAL_ADDON;
       // Workers of 0.1.0 have no HTTP endpoint.
