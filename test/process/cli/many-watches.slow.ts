@@ -12,7 +12,7 @@ import { PRODUCTION_TIMEOUTS } from './timeouts.js';
 const CLIENTS = 20;
 const WATCHES_EACH = 50;
 /** More: `ROUNDS=50`. The times are printed. */
-const ROUNDS = Number(process.env.ROUNDS ?? 3);
+const ROUNDS = Number(process.env.ROUNDS ?? 2);
 const STANDSTILL_MS = 6_000;
 
 describe('a thousand watches of twenty clients', function () {

@@ -114,10 +114,10 @@ describe('a director and a worker as processes', () => {
   });
 
   it('are not killed by the watchdog after being paused', async () => {
-    const worker = startWorker('--id', 'stopped', '--watchdog', '3');
+    const worker = startWorker('--id', 'stopped', '--watchdog', '2');
     await worker.sees(READY);
     worker.child.kill('SIGSTOP');
-    await sleep(6_000);
+    await sleep(4_000);
     await until(async () => !(await memberIds()).includes('stopped'));
     worker.child.kill('SIGCONT');
     await until(async () => {

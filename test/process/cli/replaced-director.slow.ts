@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { Directors, SteadyWriter } from './directors.js';
-import { Sandbox } from './flotilla.js';
+import { Sandbox, until } from './flotilla.js';
 import { PRODUCTION_TIMEOUTS } from './timeouts.js';
 
 /** The third of three directors is lost, and a fourth one waits. */
@@ -15,13 +15,12 @@ describe('a director that is killed permanently', () => {
       await directors.output(['member', 'add', 'd4'], founders);
       await start('d4', '--join', directors.address('d1'));
 
-      const rolesUntil = async (wanted: Readonly<Record<string, string>>): Promise<void> => {
-        for (;;) {
+      const rolesUntil = (wanted: Readonly<Record<string, string>>): Promise<void> =>
+        until(async () => {
           const group = await directors.led();
           const roles = Object.fromEntries((group?.members ?? []).map(({ node, role }) => [node, role]));
-          if (Object.entries(wanted).every(([id, role]) => roles[id] === role)) return;
-        }
-      };
+          return Object.entries(wanted).every(([id, role]) => roles[id] === role);
+        });
       await rolesUntil({ d1: 'voter', d2: 'voter', d3: 'voter', d4: 'learner' });
       const writer = new SteadyWriter((await directors.client()).metadata);
       await directors.kill('d3');

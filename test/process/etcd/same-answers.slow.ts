@@ -70,7 +70,7 @@ async function untilAtRest(client: EtcdClient): Promise<void> {
     const { header } = await client.call<{ header: { revision: number } }>('KV.Range', { key: Buffer.from('first') });
     rests = header.revision === last ? rests + 1 : 0;
     last = header.revision;
-    await sleep(1_000);
+    if (rests < 3) await sleep(1_000);
   }
 }
 
