@@ -11,6 +11,7 @@ export const RELEASES: Readonly<Record<string, string>> = {
   '0.1.0': '6f84e689',
   '0.2.0': 'cd42dca0',
   '0.3.0': 'b18a4fde',
+  '0.4.0': '4d692bc8',
 };
 
 /** The public API of a build. Earlier builds have only part of it. */
