@@ -9,6 +9,7 @@ import { systemMemoryBytes } from '../../../src/system/index.js';
 import type { TlsPem } from '../../../src/transport/index.js';
 import type { QuicEndpoint } from '../../../src/transport/quic/index.js';
 import { BUILTIN_SERVICES, PUBLIC_API, Sandbox, type Started } from '../cli/flotilla.js';
+import { PRODUCTION_TIMEOUTS } from '../cli/timeouts.js';
 
 /** Small enough that the nodes get the minimum budget. */
 const SHARE = 0.001;
@@ -47,7 +48,7 @@ export interface Victim {
 
 /** A cluster of real processes on loopback: the director `d1` and the workers `w1` and `w2`. */
 export class Target {
-  readonly sandbox = new Sandbox();
+  readonly sandbox = new Sandbox(PRODUCTION_TIMEOUTS);
   /** Where the director serves etcd clients. */
   etcd: SocketAddress = { host: '', port: 0 };
   /** Where the director serves its dashboard and its metrics. */
