@@ -7,6 +7,7 @@ import { losePower } from './disk/lose-power.js';
 import type { Health, Touches } from './health.js';
 import { CLIENTS } from './network.js';
 import type { ChaosNode } from './node.js';
+import type { FaultTarget } from './schedule.js';
 
 /**
  * The kinds of faults. A process is killed, terminated, paused or starved of CPU. One director loses power, or all do
@@ -30,64 +31,53 @@ export const FAULT_KINDS = [
 
 export type FaultKind = (typeof FAULT_KINDS)[number];
 
-/** Injects faults for a while, determined by the seed of `random`. */
-export class Faults {
+/** Injects faults into a cluster, and ends them. */
+export class Faults implements FaultTarget<FaultKind> {
   readonly counts = new Map<FaultKind, number>();
-  private readonly kinds: readonly FaultKind[];
   private readonly cluster: ChaosCluster;
   private readonly health: Health;
-  private readonly random: Prng;
   /** Nodes whose process or disk has a fault. They do not get another one. */
   private readonly busy = new Set<ChaosNode>();
   private readonly running = new Set<Promise<void>>();
   private outageEndMs = 0;
   private ending = new AbortController();
 
-  constructor(cluster: ChaosCluster, health: Health, kinds: readonly FaultKind[], random: Prng) {
-    this.kinds = kinds;
+  constructor(cluster: ChaosCluster, health: Health) {
     this.cluster = cluster;
     this.health = health;
-    this.random = random;
   }
 
   get total(): number {
     return [...this.counts.values()].reduce((sum, count) => sum + count, 0);
   }
 
-  /** Starts one fault after another for the given time. Some may still be active afterwards. */
-  async storm(round: number, forMs: number): Promise<void> {
-    const random = this.random.fork(`storm ${round}`);
-    // Each storm omits some kinds of faults, because they could mask the effects of others.
-    const kinds = random.shuffle([...this.kinds]).slice(random.int((this.kinds.length >> 1) + 1));
-    this.ending = new AbortController();
-    setMaxListeners(0, this.ending.signal);
-    const endMs = performance.now() + forMs;
-    for (let number = 0; ; number += 1) {
-      const own = random.fork(`fault ${number}`);
-      const waitMs = own.float() * 4_000;
-      await sleep(Math.min(waitMs, endMs - performance.now()));
-      if (performance.now() >= endMs) return;
-      this.begin(kinds[own.int(kinds.length)] ?? 'kill', own);
-    }
+  nowMs(): number {
+    return performance.now();
+  }
+
+  sleep(ms: number): Promise<void> {
+    return sleep(ms);
   }
 
   /** Ends all faults. Resolves when the processes run again, which they may never do. */
   async heal(): Promise<void> {
     this.ending.abort();
+    this.ending = new AbortController();
     this.outageEndMs = 0;
     await Promise.all(this.running);
   }
 
-  private begin(kind: FaultKind, random: Prng): void {
+  begin(kind: FaultKind, random: Prng, lastsMsMin: number): boolean {
     const fault = this.faultOf(kind, random);
     const { nodes = [], touches, begin, end } = fault;
-    if (nodes.some((node) => this.busy.has(node) || !node.isReady)) return;
+    if (nodes.some((node) => this.busy.has(node) || !node.isReady)) return false;
     // Overlapping outages would last for the whole storm.
-    if (fault.lastsMs !== undefined && performance.now() < this.outageEndMs) return;
+    if (fault.lastsMs !== undefined && performance.now() < this.outageEndMs) return false;
     if (fault.lastsMs !== undefined) this.outageEndMs = performance.now() + fault.lastsMs;
     this.counts.set(kind, (this.counts.get(kind) ?? 0) + 1);
-    const lastsMs = fault.lastsMs ?? 300 + random.float() ** 2 * 12_000;
+    const lastsMs = Math.max(lastsMsMin, fault.lastsMs ?? 300 + random.float() ** 2 * 12_000);
     const { signal } = this.ending;
+    setMaxListeners(0, signal);
     const run = async (): Promise<void> => {
       for (const node of nodes) this.busy.add(node);
       const isOver = this.health.begin(touches ?? ((names) => nodes.some(({ id }) => names.includes(id))));
@@ -99,6 +89,7 @@ export class Faults {
     };
     const running = run().finally(() => this.running.delete(running));
     this.running.add(running);
+    return true;
   }
 
   private faultOf(kind: FaultKind, random: Prng): Fault {

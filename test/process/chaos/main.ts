@@ -1,6 +1,7 @@
 /**
- * * `npm run chaos -- [--seed S] [--minutes M] [--faults KIND,...] [--transport NAME] [--json]`: a cluster of real
- * processes under faults. Exits with 1 when a guarantee was violated, and prints how to reproduce the run.
+ * `npm run chaos -- [--seed S] [--minutes M] [--faults KIND,...] [--transport NAME] [--json]`: a cluster of real
+ * processes under faults. Each selected kind is applied at least once, even if that takes longer than M minutes.
+ * Exits with 1 when a guarantee was violated, and prints how to reproduce the run.
  */
 import { parseArgs } from 'node:util';
 import { FAULT_KINDS, type FaultKind } from './faults.js';

@@ -9,6 +9,7 @@ import { Health } from './health.js';
 import { CLIENTS } from './network.js';
 import type { DirectorState } from './node-process.js';
 import { PatientClock } from './patient-clock.js';
+import { FaultSchedule } from './schedule.js';
 import { type ChaosTransport, transportOptions } from './transports.js';
 import { CallUse, type EndedCall, PATIENT_MS } from './use/calls.js';
 import { EtcdUser } from './use/etcd-user.js';
@@ -27,7 +28,7 @@ export interface ChaosOptions {
   readonly etcdClients: number;
   /** Default: `auto`. */
   readonly transport?: ChaosTransport;
-  /** The faults that may happen. Default: all kinds. */
+  /** The run continues beyond `minutes` until each of these faults has been applied. Default: all kinds. */
   readonly kinds?: readonly FaultKind[];
   /** The directors' disks report writes as durable when they are not. The run must detect that. */
   readonly hasLyingDisks?: boolean;
@@ -89,6 +90,7 @@ class ChaosRun {
   private readonly locks = new LockUse(this.failures, (message) => this.fail(message));
   private readonly watches = new WatchUse((message) => this.fail(message));
   private readonly watching = new AbortController();
+  private readonly failing = new AbortController();
   private readonly startedMs = performance.now();
   private cluster: ChaosCluster | undefined;
   private rounds = 0;
@@ -119,13 +121,14 @@ class ChaosRun {
       { length: options.etcdClients },
       (_, index) => new EtcdUser(`e${index + 1}`, cluster.etcdAddresses),
     );
-    const faults = new Faults(cluster, health, kinds, random.fork('faults'));
+    const faults = new Faults(cluster, health);
+    const schedule = new FaultSchedule(kinds, faults, random.fork('faults'));
     const looking = setInterval(() => this.lookForLostWrites(), LOOK_MS);
     const progress = setInterval(() => options.onProgress(this.progress(faults)), PROGRESS_MS);
     // On a busy machine the start may take longer than a short run.
     const endMs = performance.now() + minutes * 60_000;
     try {
-      while (this.violation === undefined && performance.now() < endMs) {
+      while (this.violation === undefined && (performance.now() < endMs || !schedule.hasAppliedAll)) {
         this.rounds += 1;
         this.use = new AbortController();
         this.useSinceMs = this.clock.nowMs;
@@ -136,10 +139,8 @@ class ChaosRun {
           this.repeat(`${name} locks`, (own) => this.locks.use(client, own));
         }
         for (const user of etcdUsers) this.startKeyUse(user);
-        await faults.storm(
-          this.rounds,
-          Math.min(STORM_MS, Math.max(STORM_MS_MIN, endMs - performance.now() - CALM_MS)),
-        );
+        const stormMs = Math.max(STORM_MS_MIN, endMs - performance.now() - CALM_MS);
+        await schedule.storm(this.rounds, stormMs, this.failing.signal);
         await this.recover(faults, clients);
         await this.check(clients[0] as ClusterClient);
         health.clear();
@@ -183,6 +184,7 @@ class ChaosRun {
   private fail(message: string): void {
     const seconds = ((performance.now() - this.startedMs) / 1_000).toFixed(1);
     this.violation ??= `after ${seconds} s, in round ${this.rounds}: ${message}`;
+    this.failing.abort();
   }
 
   private startKeyUse(user: KeyUser): void {
@@ -334,7 +336,6 @@ function pause(ms: number): Promise<void> {
 const ATTEMPTS_MAX = 3;
 /** Deadlines travel in whole milliseconds, and timers are rounded. */
 const TIMER_SLACK_MS = 50;
-const STORM_MS = 25_000;
 const STORM_MS_MIN = 5_000;
 const CALM_MS = 3_000;
 const PROGRESS_MS = 10_000;
