@@ -1,7 +1,7 @@
 /**
  * One director or worker in a separate process, for fault injection. Its argument is a `NodePlan` as JSON. It runs like
  * `flotilla director` and `flotilla worker`, except that others reach it through proxies and a director can have a disk
- * that loses power. Once it is ready, it sends `ready` to its parent and answers one request at a time.
+ * that loses power. Once it is ready, it sends `Ready` to its parent and answers one request at a time.
  */
 import { openSync, writeSync } from 'node:fs';
 import { createLogger } from '../../../src/cli/serving/logging.js';
@@ -30,6 +30,12 @@ export interface NodePlan {
   readonly hasLyingDisk?: boolean | undefined;
   /** The file to which a worker writes the calls that it executes. */
   readonly executedFile: string;
+}
+
+export interface Ready {
+  readonly type: 'ready';
+  /** Identifies a worker's process in the registry. */
+  readonly instance: string | undefined;
 }
 
 export type Question = { readonly type: 'state' } | { readonly type: 'freeSpace'; readonly bytes: number | undefined };
@@ -99,7 +105,7 @@ function answer(director: Director, question: Question): DirectorState | 'done' 
 const flags = { certs: '', logLevel: 'info', watchdog: 10, drainTimeout: 10_000, exitWithParent: true };
 const start = async (): Promise<Director | Worker> => {
   const node = await (role === 'director' ? startDirector() : startWorker());
-  process.send?.('ready');
+  process.send?.({ type: 'ready', instance: node instanceof Worker ? node.instance : undefined } satisfies Ready);
   return node;
 };
 try {

@@ -2,7 +2,7 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { openSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import type { NodePlan, Question } from './node-process.js';
+import type { NodePlan, Question, Ready } from './node-process.js';
 
 /** A director or worker process into which faults can be injected. It is restarted when it exits on its own. */
 export class ChaosNode {
@@ -11,6 +11,12 @@ export class ChaosNode {
   isReady = false;
   /** When its processes were killed or terminated, by `performance.now()`. */
   readonly stoppedMs: number[] = [];
+  /**
+   * The worker instances that a client may have seen draining: the last one that was terminated, and all earlier ones,
+   * because their stale records lead to the same address.
+   */
+  drainedInstances: readonly string[] = [];
+  private readonly instances: string[] = [];
   private plan: NodePlan;
   private readonly logFile: string;
   private readonly onWrong: (message: string) => void;
@@ -40,7 +46,9 @@ export class ChaosNode {
     const child = fork(PROGRAM, [JSON.stringify(this.plan)], { stdio: ['ignore', 'ignore', log, 'ipc'] });
     this.child = child;
     child.on('message', (message) => {
-      if (message !== 'ready' || this.child !== child) return;
+      const { type, instance } = message as Partial<Ready>;
+      if (type !== 'ready' || this.child !== child) return;
+      if (instance !== undefined) this.instances.push(instance);
       this.isReady = true;
       for (const resolve of this.becomesReady.splice(0)) resolve();
     });
@@ -78,6 +86,7 @@ export class ChaosNode {
       this.onWrong(`${this.id} has not ended ${TERMINATE_MS} ms after SIGTERM; see ${this.logFile}`);
       child.kill('SIGKILL');
     }, TERMINATE_MS);
+    this.drainedInstances = [...this.instances];
     child.kill('SIGTERM');
     await ended;
     clearTimeout(timer);

@@ -2,8 +2,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Prng } from '../../../src/base/index.js';
-import type { ClusterClient, RpcError } from '../../../src/index.js';
+import type { ClusterClient } from '../../../src/index.js';
 import { ChaosCluster } from './chaos-cluster.js';
+import { mayFailEarly } from './early-failures.js';
 import { FAULT_KINDS, type FaultKind, Faults } from './faults.js';
 import { Health } from './health.js';
 import { CLIENTS } from './network.js';
@@ -210,28 +211,19 @@ class ChaosRun {
    * a majority are healthy and connected.
    */
   private callFailed(call: EndedCall): void {
-    const { id, method, startedMs, timeoutMs, mayBeRepeated, error, leftMs = 0 } = call;
+    const { id, method, startedMs, timeoutMs, mayBeRepeated, error, leftMs = 0, activeInstances = [] } = call;
     if (mayBeRepeated !== true || error === undefined) return;
     const why = `${error.reason}: ${error.message}`;
-    if (leftMs > TIMER_SLACK_MS && !this.mayFailEarly(call, error)) {
+    const { workers = [] } = this.cluster ?? {};
+    const drainedInstances = workers.flatMap((node) => node.drainedInstances);
+    const endedWorkers = this.endedWorkers(timeoutMs);
+    if (leftMs > TIMER_SLACK_MS && !mayFailEarly({ error, activeInstances, drainedInstances, endedWorkers })) {
       this.fail(`the idempotent call ${id} (${method}) failed with ${Math.round(leftMs)} ms left: ${why}`);
     }
     if (leftMs <= TIMER_SLACK_MS && (timeoutMs < PATIENT_MS || this.clock.nowMs - startedMs < timeoutMs * 0.9)) return;
-    const { workers = [] } = this.cluster ?? {};
     const worker = workers.find(({ id: one }) => this.majoritySinceMs(one) < startedMs - SETTLED_MS);
     if (worker === undefined) return;
     this.fail(`the idempotent call ${id} (${method}) failed although ${worker.id} was healthy: ${why}`);
-  }
-
-  /** No worker was registered, all attempts may have run, or two processes have ended while they ran the call. */
-  private mayFailEarly({ activeWorkers, timeoutMs }: EndedCall, { reason, attempts = [] }: RpcError): boolean {
-    if (reason === 'NO_WORKER' || reason === 'DRAINING') {
-      // Without a leader, the record of a worker that has drained stays active for any length of time.
-      const hadWorkers = this.cluster?.workers.some(({ id, isReady }) => isReady && activeWorkers?.includes(id));
-      return !hadWorkers || this.endedWorkers(timeoutMs) > 0;
-    }
-    const executed = attempts.filter(({ maybeExecuted }) => maybeExecuted).length;
-    return executed >= ATTEMPTS_MAX || (executed >= 2 && this.endedWorkers(timeoutMs) >= 2);
   }
 
   /** How many worker processes have ended recently enough for a call with this timeout to have been sent to them. */
@@ -332,8 +324,6 @@ function pause(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
-/** The default of `retry.attemptsMax`. */
-const ATTEMPTS_MAX = 3;
 /** Deadlines travel in whole milliseconds, and timers are rounded. */
 const TIMER_SLACK_MS = 50;
 const STORM_MS_MIN = 5_000;

@@ -14,10 +14,10 @@ export interface EndedCall {
   /** A stream that has delivered a message is not retried at another worker. */
   readonly mayBeRepeated?: boolean;
   readonly error?: RpcError;
-  /** The time that a failed call had left, and whether its client knew a worker that was not draining. */
+  /** The time that a failed call had left. */
   readonly leftMs?: number;
-  /** The workers that the client's registry listed as active when the call failed. */
-  readonly activeWorkers?: readonly string[];
+  /** The worker instances that the client listed as active both when the call began and when it failed. */
+  readonly activeInstances?: readonly string[];
 }
 
 /** Calls of several clients to the workers. */
@@ -45,6 +45,7 @@ export class CallUse {
     const jobs = client.service(Jobs);
     const numbers: number[] = [];
     const endMs = performance.now() + timeoutMs;
+    const activeAtStart = activeInstances(client);
     this.pendingCount += 1;
     try {
       if (method !== 'count') await jobs[method](job, { timeoutMs });
@@ -59,7 +60,7 @@ export class CallUse {
         mayBeRepeated: method !== 'write' && numbers.length === 0,
         error: this.failures.add(thrown),
         leftMs: endMs - performance.now(),
-        activeWorkers: client.workers().flatMap(({ id: worker, state }) => (state === 'active' ? [worker] : [])),
+        activeInstances: activeInstances(client).filter((instance) => activeAtStart.includes(instance)),
       };
       this.ended.push(failed);
       this.onFailed(failed);
@@ -92,6 +93,10 @@ export class CallUse {
     this.ended = this.ended.filter(({ error }) => error?.maybeExecuted === false);
     return undefined;
   }
+}
+
+function activeInstances(client: ClusterClient): string[] {
+  return client.workers().flatMap(({ instance, state }) => (state === 'active' ? [instance] : []));
 }
 
 const SMALL = new Uint8Array(0);

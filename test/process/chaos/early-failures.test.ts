@@ -1,0 +1,46 @@
+import { expect } from 'chai';
+import { type EarlyFailure, mayFailEarly } from './early-failures.js';
+
+type Reason = EarlyFailure['error']['reason'];
+
+/** The verdict on a call whose attempts have failed for these reasons, just after a worker's exit. */
+function isExcused(reasons: Reason[], facts: Partial<EarlyFailure> = {}): boolean {
+  const attempts = reasons.map((reason) => ({
+    node: 'w1',
+    reason,
+    message: '',
+    maybeExecuted: reason === 'CONNECTION_LOST',
+  }));
+  const error = { reason: reasons.at(-1)!, attempts };
+  return mayFailEarly({ error, activeInstances: ['a', 'b'], drainedInstances: [], endedWorkers: 1, ...facts });
+}
+
+describe('the chaos verdict on an idempotent call that fails before its deadline', () => {
+  for (const reason of ['NO_WORKER', 'DRAINING'] as const) {
+    it(`rejects ${reason} while the client lists a worker that has not drained, even if others have exited`, () => {
+      expect(isExcused([reason])).to.equal(false);
+      expect(isExcused([reason], { drainedInstances: ['a'], endedWorkers: 2 })).to.equal(false);
+    });
+
+    it(`accepts ${reason} if the client lists no worker, or only drained ones`, () => {
+      expect(isExcused([reason], { activeInstances: [] })).to.equal(true);
+      expect(isExcused([reason], { drainedInstances: ['a', 'b'], endedWorkers: 0 })).to.equal(true);
+    });
+
+    it(`rejects ${reason} after a connection error, even if the client lists no worker`, () => {
+      expect(isExcused(['CONNECTION_LOST', reason], { activeInstances: [] })).to.equal(false);
+    });
+  }
+
+  it('accepts DRAINING if no attempt is left', () => {
+    expect(isExcused(['DRAINING', 'DRAINING', 'DRAINING'])).to.equal(true);
+  });
+
+  it('accepts a lost connection only after three attempts, or after two whose workers have ended', () => {
+    const lost = 'CONNECTION_LOST';
+    expect(isExcused([lost], { activeInstances: [], endedWorkers: 2 })).to.equal(false);
+    expect(isExcused([lost, lost])).to.equal(false);
+    expect(isExcused([lost, lost], { endedWorkers: 2 })).to.equal(true);
+    expect(isExcused([lost, lost, lost])).to.equal(true);
+  });
+});

@@ -1,0 +1,34 @@
+import type { RpcError } from '../../../src/index.js';
+
+/** An idempotent call that has failed before its deadline. */
+export interface EarlyFailure {
+  readonly error: Pick<RpcError, 'reason' | 'attempts'>;
+  /** The worker instances that the client listed as active both when the call began and when it failed. */
+  readonly activeInstances: readonly string[];
+  /** The instances whose address has served a draining process. Without a leader, their records stay active. */
+  readonly drainedInstances: readonly string[];
+  /** How many worker processes have ended recently enough to have received the call. */
+  readonly endedWorkers: number;
+}
+
+/**
+ * Whether the client was allowed to give up: all attempts may have run, two processes have ended while they ran the
+ * call, or there was no worker to wait for. A listed worker that was killed is no excuse, because the client cannot
+ * distinguish it from an interrupted network.
+ */
+export function mayFailEarly(failure: EarlyFailure): boolean {
+  const { error, activeInstances, drainedInstances, endedWorkers } = failure;
+  const { reason, attempts = [] } = error;
+  const executed = attempts.filter(({ maybeExecuted }) => maybeExecuted).length;
+  if (executed >= ATTEMPTS_MAX || (executed >= 2 && endedWorkers >= 2)) return true;
+  if (reason !== 'NO_WORKER' && reason !== 'DRAINING') return false;
+  // After a connection error, a call waits a minute for a worker to register, which is longer than any timeout here.
+  if (attempts.some((attempt) => CONNECTION_ERRORS.includes(attempt.reason))) return false;
+  // Without a connection error, rejections use up attempts too.
+  if (reason === 'DRAINING' && attempts.length >= ATTEMPTS_MAX) return true;
+  return activeInstances.every((instance) => drainedInstances.includes(instance));
+}
+
+const CONNECTION_ERRORS = ['CONNECTION_LOST', 'NOT_CONNECTED', 'CONNECT_FAILED'];
+/** The default of `retry.attemptsMax`. */
+const ATTEMPTS_MAX = 3;
