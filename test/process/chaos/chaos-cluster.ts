@@ -15,8 +15,6 @@ export interface ChaosClusterOptions {
   readonly transport: ChaosTransport;
   /** The directory for data, logs and the lists of executed calls. */
   readonly dir: string;
-  /** The directors' disks report writes as durable when they are not. */
-  readonly hasLyingDisks?: boolean | undefined;
   readonly onWrong: (message: string) => void;
 }
 
@@ -50,7 +48,7 @@ export class ChaosCluster {
 
   /** Resolves when all nodes are ready. */
   static async start(options: ChaosClusterOptions): Promise<ChaosCluster> {
-    const { directors, workers, seed, transport, dir, hasLyingDisks: hasLyingDisk, onWrong } = options;
+    const { directors, workers, seed, transport, dir, onWrong } = options;
     const ca = await DevelopmentCa.ephemeral();
     const tls = async (role: 'director' | 'worker' | 'client', id: string): Promise<DirectorOptions['tls']> => {
       const { certPem, keyPem } = await ca.issue({ role, id });
@@ -85,7 +83,6 @@ export class ChaosCluster {
         id,
         bulkProxyPort,
         executedFile,
-        hasLyingDisk,
         options: { ...common, ...own, transport: { ...TRANSPORT, ...transportOptions(transport, nodes.length) } },
       };
       nodes.push(new ChaosNode(plan, join(dir, 'logs', `${id}.log`), onWrong));

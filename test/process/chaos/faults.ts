@@ -187,7 +187,8 @@ type Affects = (from: string, to: string) => boolean;
 
 async function cutPower(directors: readonly ChaosNode[], random: Prng): Promise<void> {
   await Promise.all(directors.map((director) => director.kill()));
-  for (const director of directors) losePower(director.dataDir, random);
+  // If a lying disk kept random pages, it might lose nothing, or leave a damaged log that the director rejects.
+  for (const { dataDir, hasLyingDisk } of directors) losePower(dataDir, hasLyingDisk ? undefined : random);
 }
 
 function pick<T>(items: readonly T[], random: Prng): T {

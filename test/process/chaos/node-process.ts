@@ -26,8 +26,6 @@ export interface NodePlan {
   readonly options: DirectorOptions | Omit<WorkerOptions, 'services'>;
   /** How many bytes the files of a director may still grow by. */
   readonly freeBytes?: number | undefined;
-  /** The disk reports writes as durable when they are not. */
-  readonly hasLyingDisk?: boolean | undefined;
   /** The file to which a worker writes the calls that it executes. */
   readonly executedFile: string;
 }
@@ -38,7 +36,10 @@ export interface Ready {
   readonly instance: string | undefined;
 }
 
-export type Question = { readonly type: 'state' } | { readonly type: 'freeSpace'; readonly bytes: number | undefined };
+export type Question =
+  | { readonly type: 'state' }
+  | { readonly type: 'lie' }
+  | { readonly type: 'freeSpace'; readonly bytes: number | undefined };
 
 /** The status that a director reports. */
 export interface DirectorState {
@@ -57,7 +58,7 @@ async function startDirector(): Promise<Director> {
   const { dataDir = '' } = options;
   const checked = checkDirector({ ...options, logger });
   const runtime = await openSockets(checked.node);
-  const opened = new TestDisk(dataDir, plan.hasLyingDisk);
+  const opened = new TestDisk(dataDir);
   disk = opened;
   opened.setFreeSpace(plan.freeBytes);
   const directory = (name: string) => opened.directory(name);
@@ -95,6 +96,10 @@ async function openSockets(options: NodeOptions): Promise<NodeRuntime> {
 }
 
 function answer(director: Director, question: Question): DirectorState | 'done' {
+  if (question.type === 'lie') {
+    disk?.startLying();
+    return 'done';
+  }
   if (question.type === 'freeSpace') {
     disk?.setFreeSpace(question.bytes);
     return 'done';

@@ -9,6 +9,7 @@ export class ChaosNode {
   readonly id: string;
   readonly role: NodePlan['role'];
   isReady = false;
+  hasLyingDisk = false;
   /** When its processes were killed or terminated, by `performance.now()`. */
   readonly stoppedMs: number[] = [];
   /**
@@ -118,6 +119,12 @@ export class ChaosNode {
   async setFreeSpace(freeBytes: number | undefined): Promise<void> {
     this.plan = { ...this.plan, freeBytes };
     if (this.isReady) await this.ask({ type: 'freeSpace', bytes: freeBytes });
+  }
+
+  /** Makes the disk of a director fake durable writes until its process ends. */
+  async makeDiskLie(): Promise<void> {
+    this.hasLyingDisk = true;
+    await this.ask({ type: 'lie' });
   }
 
   /** The reply of the process, or `undefined` if it exits first. Send one request at a time. */

@@ -23,6 +23,7 @@ export interface ChaosOptions {
   readonly seed: string;
   readonly minutes: number;
   readonly directors: number;
+  /** With 0, the clients use only the metadata store. */
   readonly workers: number;
   readonly clients: number;
   /** etcd clients that use the same keys. */
@@ -86,7 +87,7 @@ class ChaosRun {
   private readonly clock = new PatientClock();
   private readonly health = new Health(this.clock);
   private readonly failures = new Failures();
-  private readonly keys = new KeyUse(this.clock, this.failures);
+  private readonly keys = new KeyUse(this.clock, this.failures, (message) => this.fail(message));
   private readonly calls = new CallUse(this.clock, this.failures, (call) => this.callFailed(call));
   private readonly locks = new LockUse(this.failures, (message) => this.fail(message));
   private readonly watches = new WatchUse((message) => this.fail(message));
@@ -111,7 +112,7 @@ class ChaosRun {
     const { options, dir, random, health } = this;
     const { directors, workers, seed, minutes, hasLyingDisks, kinds = FAULT_KINDS, transport = 'auto' } = options;
     const onWrong = (message: string): void => this.fail(message);
-    const cluster = await ChaosCluster.start({ directors, workers, seed, transport, dir, hasLyingDisks, onWrong });
+    const cluster = await ChaosCluster.start({ directors, workers, seed, transport, dir, onWrong });
     this.cluster = cluster;
     const names = Array.from({ length: options.clients }, (_, index) => `c${index + 1}`);
     const clients = await Promise.all(names.map((name, at) => cluster.client(name, transportOptions(transport, at))));
@@ -122,6 +123,7 @@ class ChaosRun {
       { length: options.etcdClients },
       (_, index) => new EtcdUser(`e${index + 1}`, cluster.etcdAddresses),
     );
+    if (hasLyingDisks) await Promise.all(cluster.directors.map((director) => director.makeDiskLie()));
     const faults = new Faults(cluster, health);
     const schedule = new FaultSchedule(kinds, faults, random.fork('faults'));
     const looking = setInterval(() => this.lookForLostWrites(), LOOK_MS);
@@ -136,10 +138,11 @@ class ChaosRun {
         for (const [index, client] of clients.entries()) {
           const name = names[index] ?? '';
           this.startKeyUse(keyUserOf(client, name));
-          this.repeat(`${name} calls`, (own) => this.calls.use(client, own));
+          if (workers > 0) this.repeat(`${name} calls`, (own) => this.calls.use(client, own));
           this.repeat(`${name} locks`, (own) => this.locks.use(client, own));
         }
         for (const user of etcdUsers) this.startKeyUse(user);
+        if (this.rounds === 1) await this.demandSuccesses();
         const stormMs = Math.max(STORM_MS_MIN, endMs - performance.now() - CALM_MS);
         await schedule.storm(this.rounds, stormMs, this.failing.signal);
         await this.recover(faults, clients);
@@ -267,7 +270,17 @@ class ChaosRun {
       return states.every((state) => state?.workers.length === workers.length);
     });
     this.backAfterMs = Math.max(this.backAfterMs, this.clock.nowMs - healedMs);
-    await pause(CALM_MS);
+    if (this.violation === undefined) await Promise.all([pause(CALM_MS), this.demandSuccesses()]);
+  }
+
+  /** A history in which nothing succeeds would pass every check, and leave the faults nothing to destroy. */
+  private async demandSuccesses(): Promise<void> {
+    const { keys, calls } = this;
+    const operationsMin = keys.succeeded + SUCCESSES_MIN;
+    const callsMin = calls.succeeded + SUCCESSES_MIN;
+    await this.demand(BACK_MS, `${SUCCESSES_MIN} operations succeed`, () => keys.succeeded >= operationsMin);
+    if (this.options.workers === 0) return;
+    await this.demand(BACK_MS, `${SUCCESSES_MIN} calls succeed`, () => calls.succeeded >= callsMin);
   }
 
   private async check(client: ClusterClient): Promise<void> {
@@ -327,6 +340,7 @@ function pause(ms: number): Promise<void> {
 /** Deadlines travel in whole milliseconds, and timers are rounded. */
 const TIMER_SLACK_MS = 50;
 const STORM_MS_MIN = 5_000;
+const SUCCESSES_MIN = 100;
 const CALM_MS = 3_000;
 const PROGRESS_MS = 10_000;
 const LOOK_MS = 50;

@@ -6,14 +6,16 @@ import { directoryOf, imageOf, type Names, namesIn } from './durable-image.js';
 /**
  * Reduces a data directory to what a power failure would leave: everything that was synced, and a random part of the
  * rest. The process that used it through a `TestDisk` must have exited.
+ *
+ * @param random without it, nothing survives that was not synced
  */
-export function losePower(dataDir: string, random: Prng): void {
+export function losePower(dataDir: string, random?: Prng): void {
   const image = imageOf(dataDir);
   const left = `${dataDir}.left`;
   for (const file of readdirSync(join(image, 'names'))) {
     const directory = directoryOf(file);
     const synced = JSON.parse(readFileSync(join(image, 'names', file), 'utf8')) as Names;
-    const names = random.chance(0.5) ? synced : namesIn(join(dataDir, directory));
+    const names = random === undefined || random.chance(0.5) ? synced : namesIn(join(dataDir, directory));
     mkdirSync(join(left, directory), { recursive: true });
     for (const [name, inode] of Object.entries(names)) {
       if (existsSync(join(image, 'pins', inode))) {
@@ -28,9 +30,9 @@ export function losePower(dataDir: string, random: Prng): void {
 }
 
 /** The kernel may have written any of the pages that were not synced. */
-function contentLeft(image: string, inode: string, random: Prng): Buffer {
+function contentLeft(image: string, inode: string, random: Prng | undefined): Buffer {
   const synced = readFileSync(join(image, 'bytes', inode));
-  if (random.chance(0.5)) return synced;
+  if (random === undefined || random.chance(0.5)) return synced;
   const written = readFileSync(join(image, 'pins', inode));
   const left = Buffer.alloc(random.chance(0.5) ? synced.length : written.length);
   for (let at = 0; at < left.length; at += PAGE_BYTES) {

@@ -7,8 +7,6 @@ import { temporaryDirectory } from '../../../support/certs.js';
 import { losePower } from './lose-power.js';
 import { TestDisk } from './test-disk.js';
 
-/** Nothing that was not synced survives. */
-const strict = Object.assign(new Prng(1), { chance: () => true });
 /** Everything that was written survives. */
 const lucky = Object.assign(new Prng(1), { chance: () => false });
 
@@ -47,7 +45,7 @@ describe('the disk of a director under test', () => {
     const unnamed = await keep(files.create('unnamed'));
     await ended((done) => unnamed.writeDurably(Buffer.from('without a name'), 0, done));
     await files.rename('flushed', 'renamed');
-    losePower(dataDir, strict);
+    losePower(dataDir);
     expect(['synced', 'flushed', 'unnamed', 'renamed'].map(contentOf)).to.deep.equal([
       'kept',
       'flushed',
@@ -70,13 +68,13 @@ describe('the disk of a director under test', () => {
     await write(file, 'by the first process');
     const second = await new TestDisk(dataDir).directory('log');
     await keep(second.open('a'));
-    losePower(dataDir, strict);
+    losePower(dataDir);
     expect(contentOf('a')).to.equal('');
     const third = await new TestDisk(dataDir).directory('log');
     await write(await keep(third.open('a')), 'third');
     const fourth = await keep((await new TestDisk(dataDir).directory('log')).open('a'));
     await ended((done) => fourth.sync(done));
-    losePower(dataDir, strict);
+    losePower(dataDir);
     expect(contentOf('a')).to.equal('third');
   });
 

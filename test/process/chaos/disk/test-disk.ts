@@ -17,18 +17,24 @@ export class TestDisk {
   readonly image: DurableImage;
   private readonly dataDir: string;
   private capacityBytes = Number.POSITIVE_INFINITY;
-  private readonly lies: boolean;
+  private lies = false;
 
-  /** @param lies whether it reports writes as durable when they are not, as some real disks do */
-  constructor(dataDir: string, lies = false) {
+  constructor(dataDir: string) {
     this.dataDir = dataDir;
-    this.lies = lies;
     this.image = new DurableImage(dataDir);
+  }
+
+  /**
+   * From now on, reports appends as durable when they are not, as some real disks do. Writes at the start of a file stay
+   * durable, because a director would detect a missing header and not start.
+   */
+  startLying(): void {
+    this.lies = true;
   }
 
   /** Records a completed write. */
   wrote(inode: string, bytes: Uint8Array, position: number, isDurable: boolean): void {
-    if (isDurable && !this.lies) this.image.wroteDurably(inode, bytes, position);
+    if (isDurable && (!this.lies || position === 0)) this.image.wroteDurably(inode, bytes, position);
     else this.image.wrote(inode, position, bytes.length);
   }
 

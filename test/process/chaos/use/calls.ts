@@ -23,6 +23,7 @@ export interface EndedCall {
 /** Calls of several clients to the workers. */
 export class CallUse {
   begun = 0;
+  succeeded = 0;
   pendingCount = 0;
   private ended: EndedCall[] = [];
   private readonly clock: PatientClock;
@@ -53,6 +54,7 @@ export class CallUse {
         for await (const { number } of jobs.count(job, { timeoutMs })) numbers.push(number);
         if (numbers.join() !== '1,2,3,4,5') throw new Error(`the stream ${job.id} brought ${numbers.join()} and ended`);
       }
+      this.succeeded += 1;
       this.ended.push(call);
     } catch (thrown) {
       const failed = {

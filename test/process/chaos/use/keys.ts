@@ -25,6 +25,7 @@ export function keyUserOf(client: ClusterClient, name: string): KeyUser {
  */
 export class KeyUse {
   begun = 0;
+  succeeded = 0;
   /** The time of the last write by a client of each system. */
   readonly lastWriteMs = { flotilla: 0, etcd: 0 };
   /** The last revision at which a key was certainly changed. */
@@ -36,10 +37,12 @@ export class KeyUse {
   private readonly waiting = new Set<string>();
   private readonly clock: PatientClock;
   private readonly failures: Failures;
+  private readonly onWrong: (message: string) => void;
 
-  constructor(clock: PatientClock, failures: Failures) {
+  constructor(clock: PatientClock, failures: Failures, onWrong: (message: string) => void) {
     this.clock = clock;
     this.failures = failures;
+    this.onWrong = onWrong;
   }
 
   /**
@@ -58,15 +61,22 @@ export class KeyUse {
     const operation = { client: name, key, input, invokedAt: performance.now(), isAlive: () => true };
     const pending = chapter.history.begin(operation);
     const timeoutMs = 300 + random.float() ** 2 * 8_000;
+    const acknowledgedRevision = this.lastRevision;
     try {
       const answer = await user.execute(random, { key, input, timeoutMs });
       chapter.history.end(pending, answer, performance.now());
-      const { output } = answer;
+      this.succeeded += 1;
+      const { output, revision } = answer;
       if (output.type === 'got') chapter.known.set(key, output.value);
       else {
         this.lastWriteMs[system] = this.clock.nowMs;
         const hasChanged = output.type === 'written' || output.type === 'swapped';
-        if (hasChanged) this.lastRevision = Math.max(this.lastRevision, answer.revision);
+        if (hasChanged) this.lastRevision = Math.max(this.lastRevision, revision);
+        if (hasChanged && revision <= acknowledgedRevision) {
+          this.onWrong(
+            `acknowledged writes were lost: ${name} wrote revision ${revision} after ${acknowledgedRevision}`,
+          );
+        }
       }
     } catch (error) {
       chapter.history.failed(pending, this.failures.add(error));
