@@ -11,10 +11,16 @@ export function isAlive(pid: number): boolean {
   }
 }
 
+/** Lists the threads of a process and what each waits for, to diagnose a hang. */
+export function threadsOf(pid: number | undefined, scope: 'pid' | 'sid' = 'pid'): string {
+  return (
+    spawnSync('ps', ['-L', '-o', 'pid,stat,wchan,comm', `--${scope}`, `${pid}`], { encoding: 'utf8' }).stdout ?? ''
+  );
+}
+
 /**
- * Runs a test program that sends its exit code as a message before it exits, and resolves to that code. A program that is
- * still there `exitMs` later is reported and killed, because `process.exit` can deadlock with V8's background threads
- * (https://github.com/nodejs/node/issues/54918). The processes that it leaves behind are killed too.
+ * Runs a test program that sends a message when it has its result, and resolves to its exit code. A program that is still
+ * there `exitMs` later is reported and killed, and fails with 1. The processes that it leaves behind are killed too.
  */
 export function runToVerdict(
   command: string,
@@ -43,11 +49,10 @@ export function runToVerdict(
       if (signal !== null) report(`process ${pid} has ended with ${signal}`);
       end(code ?? 1);
     });
-    child.once('message', (code: number) => {
+    child.once('message', () => {
       timer = setTimeout(() => {
-        const { stdout } = spawnSync('ps', ['-L', '-o', 'pid,stat,wchan,comm', '--sid', `${pid}`]);
-        report(`process ${pid} has not exited ${exitMs} ms after its result, and is killed:\n${stdout}`);
-        end(code);
+        report(`process ${pid} has not exited ${exitMs} ms after its result, and is killed:\n${threadsOf(pid, 'sid')}`);
+        end(1);
       }, exitMs);
     });
   });

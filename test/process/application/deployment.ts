@@ -1,10 +1,12 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { ClusterClient, ensureNodeCertificate, silentLogger } from '../../../src/index.js';
 import { CURRENT } from '../../compat/releases.js';
 import { Namespaces } from '../../support/namespaces.js';
+import { threadsOf } from '../../support/processes.js';
 import { type ChaosTransport, transportOptions } from '../chaos/transports.js';
 import { Sandbox, type Started, until } from '../cli/flotilla.js';
 
@@ -13,6 +15,8 @@ export const CLIENT_HOST = 1;
 const DIRECTOR_HOST = 2;
 export const PROXY_URL = 'http://127.0.0.1:8000';
 const GATEWAY_PORTS = [8001, 8002];
+/** The default drain timeout, plus a margin for a busy machine. */
+const EXIT_MS = 60_000;
 
 /**
  * The test application as users deploy it: `flotilla` processes with default options on separate hosts, and two gateways
@@ -101,7 +105,7 @@ export class Deployment {
   }
 
   async stopWorker(host: number, signal: NodeJS.Signals): Promise<void> {
-    await this.workers.get(host)!.signal(signal);
+    await stop(`w${host}`, this.workers.get(host)!, signal);
     this.workers.delete(host);
   }
 
@@ -111,6 +115,11 @@ export class Deployment {
       port,
       await this.run(`gateway-${port}`, CLIENT_HOST, ['gateway', 'work.*', 'ledger.*', ...flags]),
     );
+  }
+
+  async stopGateway(port: number): Promise<void> {
+    await stop(`gateway-${port}`, this.gateways.get(port)!, 'SIGTERM');
+    this.gateways.delete(port);
   }
 
   /** What the handlers have recorded, in order. */
@@ -164,5 +173,17 @@ export class Deployment {
     const args = ['-p', sandbox.dir, '-e', 'stderr', '-c', sandbox.file('nginx.conf', config)];
     this.nginx = spawn(process.env.NGINX_PATH ?? 'nginx', args, { stdio: 'inherit' });
     await until(async () => (await fetch(PROXY_URL).catch(() => undefined))?.ok === true);
+  }
+}
+
+/** Throws if the process does not exit in time, or fails instead of draining. */
+async function stop(name: string, started: Started, signal: NodeJS.Signals): Promise<void> {
+  const { child } = started;
+  const outcome = await Promise.race([started.signal(signal), sleep(EXIT_MS, undefined, { ref: false })]);
+  if (outcome === undefined) {
+    throw new Error(`${name} has not exited ${EXIT_MS} ms after ${signal}:\n${threadsOf(child.pid)}`);
+  }
+  if (signal !== 'SIGKILL' && outcome.code !== 0) {
+    throw new Error(`${name} ended with ${child.signalCode ?? outcome.code} after ${signal}`);
   }
 }

@@ -28,8 +28,8 @@ export const EVENTS = {
     await Promise.all([deployment.addWorker(), deployment.addWorker()]);
   },
   async 'deploy-gateways'(deployment) {
-    for (const [port, gateway] of [...deployment.gateways]) {
-      await gateway.signal('SIGTERM');
+    for (const port of [...deployment.gateways.keys()]) {
+      await deployment.stopGateway(port);
       await deployment.startGateway(port);
     }
   },

@@ -6,5 +6,12 @@
 import { fileURLToPath } from 'node:url';
 import { runToVerdict } from '../../support/processes.js';
 
+/**
+ * `process.exit` can deadlock with a background compilation that waits for a garbage collection
+ * (https://github.com/nodejs/node/issues/54918). The `flotilla` processes do not inherit these flags.
+ */
+const V8_FLAGS = ['--no-concurrent-recompilation', '--no-concurrent-sparkplug'];
+
 const script = fileURLToPath(new URL('run.js', import.meta.url));
-process.exitCode = await runToVerdict('unshare', ['--net', process.execPath, script, ...process.argv.slice(2)]);
+const command = [process.execPath, ...V8_FLAGS, script, ...process.argv.slice(2)];
+process.exitCode = await runToVerdict('unshare', ['--net', ...command]);

@@ -1,5 +1,6 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { destination, pino } from 'pino';
 import { freePorts } from '../../../src/cli/supervise/free-ports.js';
 import { ClusterClient, DevelopmentCa, type DirectorOptions, type Options } from '../../../src/index.js';
@@ -116,8 +117,14 @@ export class ChaosCluster {
     return client;
   }
 
+  /** Resolves to false if a client has not closed in time. */
+  async closeClients(): Promise<boolean> {
+    const closed = Promise.all(this.clients.splice(0).map((client) => client.close())).then(() => true);
+    return await Promise.race([closed, sleep(CLOSE_MS, false, { ref: false })]);
+  }
+
   async close(): Promise<void> {
-    await Promise.all(this.clients.map((client) => client.close()));
+    await this.closeClients();
     await Promise.all(this.nodes.map((node) => node.kill()));
     await this.network.close();
   }
@@ -134,6 +141,8 @@ interface Place {
 function idsOf(prefix: string, count: number): string[] {
   return Array.from({ length: count }, (_, index) => `${prefix}${index + 1}`);
 }
+
+const CLOSE_MS = 30_000;
 
 /** Small, so that segment rollover, snapshots and compaction are exercised. */
 const DIRECTOR: Options = {

@@ -2,6 +2,7 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { openSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { threadsOf } from '../../support/processes.js';
 import type { NodePlan, Question, Ready } from './node-process.js';
 
 /** A director or worker process into which faults can be injected. It is restarted when it exits on its own. */
@@ -84,13 +85,17 @@ export class ChaosNode {
     if (child === undefined || hasEnded(child)) return;
     const ended = once(child, 'exit');
     const timer = setTimeout(() => {
-      this.onWrong(`${this.id} has not ended ${TERMINATE_MS} ms after SIGTERM; see ${this.logFile}`);
+      this.onWrong(
+        `${this.id} has not ended ${TERMINATE_MS} ms after SIGTERM; see ${this.logFile}\n${threadsOf(child.pid)}`,
+      );
       child.kill('SIGKILL');
     }, TERMINATE_MS);
     this.drainedInstances = [...this.instances];
     child.kill('SIGTERM');
-    await ended;
+    const [, signal] = await ended;
     clearTimeout(timer);
+    // The watchdog may kill a process that hangs before the timer fires.
+    if (signal !== null) this.onWrong(`${this.id} ended with ${signal} instead of draining; see ${this.logFile}`);
   }
 
   pause(): void {

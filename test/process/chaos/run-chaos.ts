@@ -156,6 +156,7 @@ class ChaosRun {
       this.watching.abort();
       for (const user of etcdUsers) user.close();
     }
+    if (!(await cluster.closeClients())) this.fail('a client hangs in close()');
     return this.report(faults, cluster);
   }
 
