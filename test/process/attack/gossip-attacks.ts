@@ -65,7 +65,7 @@ export const inventedMembers: Attack = {
     const envelope = new ClusterEnvelope(clusterId);
     const lastAlive = {
       type: 'alive',
-      address: { host: '127.0.0.1', port: 9 },
+      address: target.silentAddress,
       tags: memberTags({}, 'worker'),
     } as const;
     for (let incarnation = 1; incarnation <= 20; incarnation += 1) {

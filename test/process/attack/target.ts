@@ -1,3 +1,4 @@
+import dgram from 'node:dgram';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type NodeId, type NodeRole, nodeId, parseAddress, type SocketAddress } from '../../../src/base/index.js';
@@ -60,10 +61,12 @@ export class Target {
   );
   private readonly services = this.sandbox.file('services.mjs', SERVICES);
   private readonly endpoints: QuicEndpoint[] = [];
+  private readonly silentSocket = dgram.createSocket('udp4');
 
   static async start(): Promise<Target> {
     const target = new Target();
     const { sandbox } = target;
+    await new Promise<void>((resolve) => target.silentSocket.bind(0, '127.0.0.1', resolve));
     await sandbox.run(['certs', 'init', '--directors', '1', '--workers', '2']);
     const doors = ['--etcd', '0', '--http', '127.0.0.1:0'];
     const director = await target.add('d1', ['director', '--id', 'd1', '--data', 'data', ...doors]);
@@ -82,6 +85,11 @@ export class Target {
 
   get directors(): string {
     return formatted(this.node('d1').address);
+  }
+
+  /** An address that receives datagrams and never answers. */
+  get silentAddress(): SocketAddress {
+    return { host: '127.0.0.1', port: this.silentSocket.address().port };
   }
 
   get certificates(): string {
@@ -162,6 +170,7 @@ export class Target {
   async close(): Promise<void> {
     await this.endAttack();
     await this.sandbox.clean();
+    this.silentSocket.close();
   }
 
   private async add(id: string, args: readonly string[]): Promise<Victim> {
