@@ -1,10 +1,11 @@
 /**
  * `npm run soak -- [--minutes 60] [--report soak.html] [--json]`: a cluster of real processes under a steady load. Exits with
- * 1 when something still grows after the first third of the time.
+ * 1 when the verdict fails. Runs of less than 4 minutes may fail because the processes are still warming up.
  */
 import { parseArgs } from 'node:util';
 import { formatBytes, formatTable, type TableColumn } from '../../../src/cli/output/format.js';
-import { runSoak, type Series } from './run-soak.js';
+import { runSoak } from './run-soak.js';
+import type { Series } from './verdict.js';
 import { writeReport } from './write-report.js';
 
 const { values } = parseArgs({
@@ -21,9 +22,9 @@ if (!(minutes > 0)) {
 }
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(signal, () => process.exit(1));
 const say = (line: string): void => void process.stderr.write(`soak: ${line}\n`);
-const report = await runSoak({ minutes, intervalMs: Math.min(10_000, minutes * 1_000), onProgress: say });
+const report = await runSoak({ minutes, onProgress: say });
 writeReport(values.report, report);
-const { series, done, failed, lastError } = report;
+const { series, done, faults } = report;
 const amount = ({ measure }: Series, value: number): string =>
   measure.endsWith('Bytes') ? formatBytes(Math.max(0, Math.round(value))) : value.toFixed(1);
 const columns: TableColumn<Series>[] = [
@@ -35,10 +36,6 @@ const columns: TableColumn<Series>[] = [
 ];
 process.stdout.write(values.json ? `${JSON.stringify(report)}\n` : `${formatTable(columns, series)}\n`);
 say('the trend is the rise of the line that fits the last two thirds best, in percent of the mean');
-say('it is flat up to 5 %, or one file, timer or segment of the log, beyond what noise explains');
-say(`${done} done, ${failed} failed${lastError === undefined ? '' : `, the last with ${lastError}`}`);
-const growing = series.filter(({ isFlat }) => !isFlat).length;
-say(
-  `${growing === 0 ? 'ok: everything is flat' : `FAILED: ${growing} of ${series.length} grow`}; see ${values.report}`,
-);
-process.exit(growing === 0 ? 0 : 1);
+for (const fault of faults) say(fault);
+say(`${faults.length === 0 ? 'ok' : 'FAILED'} after ${done} operations; see ${values.report}`);
+process.exit(faults.length === 0 ? 0 : 1);

@@ -4,44 +4,33 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { freePorts } from '../../../src/cli/supervise/free-ports.js';
-import { Sandbox } from '../cli/flotilla.js';
+import { ensureNodeCertificate } from '../../../src/index.js';
+import { Sandbox, type Started } from '../cli/flotilla.js';
 import type { LoadCounts } from './load-process.js';
 import type { MeasuringPlan, Sample } from './measuring.js';
-import { isFlat, medians, type Point, peaks, type Trend, trendOf } from './trend.js';
+import { judge, SEGMENT_BYTES, type Verdict } from './verdict.js';
 
 export interface SoakOptions {
   readonly minutes: number;
-  /** Time between two samples of each process. */
-  readonly intervalMs: number;
+  /** A third worker, and the source of a module with which it serves `text.count`. */
+  readonly extraWorker?: { readonly id: string; readonly source: string };
   /** Called periodically with the state of the run. */
-  readonly onProgress: (line: string) => void;
+  readonly onProgress?: (line: string) => void;
 }
 
-export type Measure = Exclude<keyof Sample, 'atMs'>;
-
-/** One metric of one process over the whole run. */
-export interface Series {
-  readonly process: string;
-  readonly measure: Measure;
-  readonly points: readonly Point[];
-  /** The trend after the first third of the run. */
-  readonly trend: Trend;
-  readonly isFlat: boolean;
-}
-
-export interface SoakReport extends LoadCounts {
+export interface SoakReport extends LoadCounts, Verdict {
   readonly minutes: number;
-  readonly series: readonly Series[];
   /** The warnings of all nodes. */
   readonly log: string;
 }
 
 /**
- * * Runs `flotilla director` and `flotilla worker` as processes under a steady load, and measures them and the client
- * process. After the first third of the run, nothing may grow any more.
+ * Runs `flotilla director` and `flotilla worker` as processes under a steady load, and measures them and the client
+ * process. The run fails if `judge` finds a fault, a node exits or an operation fails.
  */
-export async function runSoak({ minutes, intervalMs, onProgress }: SoakOptions): Promise<SoakReport> {
+export async function runSoak({ minutes, extraWorker, onProgress }: SoakOptions): Promise<SoakReport> {
   const sandbox = new Sandbox();
+  const intervalMs = Math.min(10_000, minutes * 250);
   const files = new Map<string, string>();
   const measured = (name: string, dataDir?: string): Record<string, string> => {
     const plan: MeasuringPlan = { file: join(sandbox.dir, `${name}.samples`), intervalMs, dataDir };
@@ -53,64 +42,82 @@ export async function runSoak({ minutes, intervalMs, onProgress }: SoakOptions):
     const common = ['--log-level', 'warn', '--config', sandbox.file('soak.toml', CONFIG)];
     const addresses = (await freePorts('127.0.0.1', 3)).map((port) => `127.0.0.1:${port}`);
     const peers = addresses.map((address, index) => `d${index + 1}=${address}`).join();
-    const directors = addresses.map((listen, index) => {
+    const certificates = join(sandbox.dir, 'certs');
+    const nodes = new Map<string, Started>();
+    // They must not outlive this process, however it ends.
+    process.once('exit', () => {
+      for (const { child } of nodes.values()) child.kill('SIGKILL');
+    });
+    for (const [index, listen] of addresses.entries()) {
       const id = `d${index + 1}`;
       const args = ['director', '--id', id, '--listen', listen, '--data', id, '--peers', peers, ...common];
-      return sandbox.start(args, measured(id, join(sandbox.dir, id)));
-    });
-    const workers = ['w1', 'w2'].map((id) => {
-      const args = ['worker', '--id', id, '--listen', '127.0.0.1:0', '--join', addresses.join(), ...common];
-      return sandbox.start(args, measured(id));
-    });
-    const nodes = [...directors, ...workers];
-    // They must not outlive this process, however it ends.
-    process.once('exit', () => nodes.map(({ child }) => child.kill('SIGKILL')));
-    await Promise.all(nodes.map((node) => node.sees(/^flotilla: ready/m)));
-    const load = fork(LOAD, [join(sandbox.dir, 'certs'), addresses.join()], {
+      nodes.set(id, sandbox.start(args, measured(id, join(sandbox.dir, id))));
+    }
+    const worker = ['worker', '--listen', '127.0.0.1:0', '--join', addresses.join(), ...common];
+    for (const id of ['w1', 'w2']) nodes.set(id, sandbox.start([...worker, '--id', id], measured(id)));
+    if (extraWorker !== undefined) {
+      const { id, source } = extraWorker;
+      await ensureNodeCertificate({ dir: certificates, role: 'worker', id });
+      const service = sandbox.file(`${id}.mjs`, source);
+      nodes.set(id, sandbox.start([...worker, '--id', id, '--service', service], measured(id)));
+    }
+    await Promise.all([...nodes.values()].map((node) => node.sees(/^flotilla: ready/m)));
+    const load = fork(LOAD, [certificates, addresses.join()], {
       env: { ...process.env, ...measured('clients') },
     });
     await once(load, 'message');
-    const endMs = Date.now() + minutes * 60_000;
+    const startMs = Date.now();
+    const endMs = startMs + minutes * 60_000;
     let counts: LoadCounts = { done: 0, failed: 0, lastError: undefined };
     while (Date.now() < endMs) {
       await new Promise((resolve) => setTimeout(resolve, Math.min(PROGRESS_MS, endMs - Date.now())));
       load.send('count');
       [counts] = (await once(load, 'message')) as [LoadCounts];
-      onProgress(`${Math.ceil((endMs - Date.now()) / 1_000)} s left, ${counts.done} done, ${counts.failed} failed`);
+      onProgress?.(`${Math.ceil((endMs - Date.now()) / 1_000)} s left, ${counts.done} done, ${counts.failed} failed`);
     }
     load.disconnect();
-    const log = nodes.map(({ stderr }) => stderr).join('');
-    return { minutes, ...counts, series: [...files].flatMap(([name, file]) => seriesOf(name, file)), log };
+    const verdicts = [...files].map(([name, file]) => judge(name, readSamples(file, startMs)));
+    const faults = verdicts.flatMap((verdict) => verdict.faults);
+    for (const [id, { child }] of nodes) {
+      const exit = child.exitCode ?? child.signalCode;
+      if (exit !== null) faults.push(`${id}: exited with ${exit}`);
+    }
+    if (counts.failed > 0)
+      faults.push(`clients: ${counts.failed} operations failed, the last with ${counts.lastError}`);
+    const log = [...nodes.values()].map(({ stderr }) => stderr).join('');
+    return { minutes, ...counts, series: verdicts.flatMap(({ series }) => series), faults, log };
   } finally {
     await sandbox.clean();
   }
 }
 
-function seriesOf(name: string, file: string): Series[] {
-  const lines = existsSync(file) ? readFileSync(file, 'utf8').trimEnd().split('\n') : [];
-  const samples = lines.map((line) => JSON.parse(line) as Sample);
-  return MEASURES.flatMap((measure) => {
-    const points = samples.flatMap(({ atMs, [measure]: value }) => (value === undefined ? [] : [{ atMs, value }]));
-    if (points.length === 0) return [];
-    const parts = medians(points, 18);
-    const trend = trendOf((measure === 'memoryBytes' ? peaks(parts) : parts).slice(Math.floor(parts.length / 3)));
-    const unit = measure === 'logBytes' || measure === 'diskBytes' ? SEGMENT_BYTES : 1;
-    return [{ process: name, measure, points, trend, isFlat: isFlat(trend, unit) }];
-  });
+/** The samples since the load began, so that a slow start does not shorten the warm-up. */
+function readSamples(file: string, startMs: number): Sample[] {
+  // The process may be writing the last line.
+  const lines = existsSync(file) ? readFileSync(file, 'utf8').split('\n').slice(0, -1) : [];
+  return lines.map((line) => JSON.parse(line) as Sample).filter(({ atMs }) => atMs >= startMs);
 }
 
-export const MEASURES: readonly Measure[] = ['memoryBytes', 'heapBytes', 'handles', 'timers', 'logBytes', 'diskBytes'];
 const MEASURING = new URL('./measuring.js', import.meta.url).href;
 const LOAD = fileURLToPath(new URL('./load-process.js', import.meta.url));
 const PROGRESS_MS = 30_000;
-const SEGMENT_BYTES = 2 ** 20;
-/** Snapshots, compaction and new segments happen often, so that they do not look like a trend. */
+/**
+ * Timeouts are patient, because failure detection is not the subject. Snapshots, compaction and new segments happen
+ * often, so that they reach a steady state during the warm-up and do not look like a trend.
+ */
 const CONFIG = `
+[lease]
+ttlMs = 30000
+[rpc]
+silenceMs = 30000
+[raft]
+electionTimeoutMs = 5000
+diskStallMs = 30000
 [raft.persistence]
 segmentBytes = ${SEGMENT_BYTES}
 [raft.snapshot]
-logEntries = 5000
-keepEntries = 1000
+logEntries = 200
+keepEntries = 100
 [raft.history]
-ageMs = 30000
+ageMs = 3000
 `;

@@ -1,6 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { MEASURES, type SoakReport } from './run-soak.js';
+import type { SoakReport } from './run-soak.js';
+import { MEASURES } from './verdict.js';
 
 /**
  * Writes an HTML page with one chart for each metric, which has a line for each process. The page is self-contained.
@@ -71,6 +72,7 @@ declare const document: { readonly body: unknown };
 const TITLES = {
   memoryBytes: 'Resident memory',
   heapBytes: 'JavaScript heap after a garbage collection',
+  bufferBytes: 'Buffers after a garbage collection',
   handles: 'Open files and sockets',
   timers: 'Timers',
   logBytes: 'Raft log',
