@@ -7,9 +7,14 @@ export interface Attack {
   readonly expected: string;
   /** The attacker has no certificate and only sends datagrams, so honest clients must be barely affected. */
   readonly isUnauthenticated?: boolean;
+  /** The outcome can differ by QUIC engine: the attack targets datagrams, handshakes, streams or flow control. */
+  readonly dependsOnEngine?: boolean;
   /** Runs the attack, and returns a short description of the outcome. */
   run(target: Target): Promise<string>;
 }
+
+/** How long to wait for something that must happen. Only a failing attack waits this long. */
+export const PATIENT_MS = 60_000;
 
 export function pause(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));

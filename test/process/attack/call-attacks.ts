@@ -1,8 +1,17 @@
 /** RPC attacks by the holder of one client certificate. */
 import { gzipSync } from 'node:zlib';
 import { FLAG, FRAME } from '../../../src/rpc/wire/frame.js';
-import { frame, framesOf, head, message, open, RawClient, type RawWorld } from '../../integration/rpc/raw-peer.js';
-import { type Attack, holdsWithin, pause } from './attack.js';
+import {
+  frame,
+  framesOf,
+  head,
+  message,
+  open,
+  RawClient,
+  type RawWorld,
+  request,
+} from '../../integration/rpc/raw-peer.js';
+import { type Attack, holdsWithin, PATIENT_MS, pause } from './attack.js';
 import type { Target } from './target.js';
 
 const MiB = 2 ** 20;
@@ -20,7 +29,7 @@ export async function connections(
     clientEndpoint: await target.endpoint('client', id, transport),
     target: target.node(victim),
     until: async (what, holds) => {
-      if (!(await holdsWithin(15_000, holds))) throw new Error(`waited for: ${what}`);
+      if (!(await holdsWithin(PATIENT_MS, holds))) throw new Error(`waited for: ${what}`);
     },
   };
   // Without compression, replies have their maximum size.
@@ -41,15 +50,24 @@ export function compressed(method: string, callId: number, value: unknown): Buff
 export const openedCalls: Attack = {
   name: 'opened calls without a message, at the director',
   expected: 'both workers stay registered',
+  dependsOnEngine: true,
   async run(target) {
+    const [bystander] = (await connections(target, 'bystander', 'd1', 1)) as [RawClient];
+    const lane = bystander.lane();
     const clients = await connections(target, 'opener', 'd1', 10);
     for (const client of clients) {
       for (let id = 1; id <= 920; id += 1) client.send(client.open(), open('flotilla.metadata.leader', id));
     }
-    // Longer than the lease of a registration.
-    await pause(5_000);
+    // Longer than the default lease of a registration. Patient leases and retries would outlast a lack of slots, so
+    // single attempts check for it too.
+    for (let id = 1; id <= 10; id += 1) {
+      await pause(500);
+      bystander.send(lane, request('flotilla.metadata.leader', id, {}));
+      if (!(await holdsWithin(PATIENT_MS, () => framesOf(lane.data).length >= id))) return 'others get no answer';
+      if (framesOf(lane.data).some(({ type }) => type === FRAME.ERROR)) return 'others are rejected';
+    }
     const workers = await target.aliveWorkers();
-    return workers.length === 2 ? this.expected : `registered: ${workers.join(', ')}`;
+    return workers.includes('w1') && workers.includes('w2') ? this.expected : `registered: ${workers.join(', ')}`;
   },
 };
 
@@ -82,6 +100,7 @@ async function hasLost(clients: readonly RawClient[]): Promise<string> {
 export const unreadReplies: Attack = {
   name: 'long replies that nobody reads',
   expected: LOSES,
+  dependsOnEngine: true,
   async run(target) {
     const clients = await connections(target, 'sleeper', 'w1', 30, 65_536);
     for (const client of clients) {
@@ -98,6 +117,7 @@ export const unreadReplies: Attack = {
 export const halfMessages: Attack = {
   name: 'messages without their last byte',
   expected: LOSES,
+  dependsOnEngine: true,
   async run(target) {
     const clients = await connections(target, 'stutterer', 'w1', 10);
     const almost = frame(FRAME.MESSAGE, 0, 1, message(Buffer.alloc(3.9 * MiB))).subarray(0, -1);

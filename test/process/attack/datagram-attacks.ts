@@ -29,6 +29,7 @@ export const garbageFlood: Attack = {
   name: 'garbage, 20,000 datagrams a second',
   expected: 'calls go on',
   isUnauthenticated: true,
+  dependsOnEngine: true,
   async run(target) {
     const datagrams = Array.from({ length: 300 }, (_, i) => garbage(i));
     const socket = dgram.createSocket('udp4');
@@ -52,6 +53,7 @@ export const silentStrangers: Attack = {
   name: 'strangers that answer a Retry and fall silent',
   expected: 'newcomers get in',
   isUnauthenticated: true,
+  dependsOnEngine: true,
   async run(target) {
     const { ca } = await target.certificate('client', 'stranger');
     const { address } = target.node('d1');
@@ -79,8 +81,8 @@ export const silentStrangers: Attack = {
     await pause(2_500);
     const outcomes: number[] = [];
     for (let i = 0; i < 3; i += 1) {
-      const args = ['call', 'echo.echo', '"hello"', '--connect', target.directors, '--timeout', '10000'];
-      outcomes.push((await target.sandbox.run(args)).code ?? -1);
+      const args = ['call', 'echo.echo', '"hello"', '--timeout', '10000'];
+      outcomes.push((await target.command(args)).code ?? -1);
     }
     isOver = true;
     await attacking;
@@ -132,6 +134,7 @@ function flood(target: Target, id: string, count: number, frames: (index: number
 export const connectionIds: Attack = {
   name: 'retired connection ids (CVE-2024-1410)',
   expected: 'the certificate is refused, or the ids cost little',
+  dependsOnEngine: true,
   async run(target) {
     const { engine } = await target.endpoint('client', 'retirer');
     const perDatagram = 1_100;
@@ -158,6 +161,7 @@ export const connectionIds: Attack = {
 export const retiringIds: Attack = {
   name: 'connection ids that retire each other (CVE-2025-7054)',
   expected: 'the worker goes on',
+  dependsOnEngine: true,
   async run(target) {
     const random = new Prng('connection ids');
     const some = (): readonly [number, number] => {

@@ -5,7 +5,7 @@ import { RangeRequest, TxnRequest, WatchRequest } from '../../../src/etcd/messag
 import { encodeMessage } from '../../../src/etcd/protobuf/encode.js';
 import type { Draft, Schema } from '../../../src/etcd/protobuf/schema.js';
 import { EtcdClient } from '../../integration/etcd/etcd-client.js';
-import { type Attack, holdsWithin, pause } from './attack.js';
+import { type Attack, holdsWithin, PATIENT_MS, pause } from './attack.js';
 import { withKeys } from './metadata-attacks.js';
 import { RawEtcd } from './raw-etcd.js';
 import type { Target } from './target.js';
@@ -19,7 +19,7 @@ export async function flood<S extends Schema>(
   path: string,
   schema: S,
   drafts: readonly Draft<S>[],
-  { connections = 1, isStream = false, forMs = 4_000 } = {},
+  { connections = 1, isStream = false, forMs = 4_000, beforeClose = async (): Promise<void> => undefined } = {},
 ): Promise<RawEtcd[]> {
   const clients = await Promise.all(Array.from({ length: connections }, () => RawEtcd.connect(target.etcd)));
   const requests = drafts.map((draft) => encodeMessage(schema, draft));
@@ -28,6 +28,7 @@ export async function flood<S extends Schema>(
     else for (const request of requests) client.call(path, [request]);
   }
   await pause(forMs);
+  await beforeClose();
   for (const client of clients) client.close();
   return clients;
 }
@@ -70,26 +71,34 @@ export const etcdWatches: Attack = {
   expected: 'there are some left for others',
   async run(target) {
     const drafts = Array.from({ length: 100_000 }, (_, at) => ({ create_request: { key: `w${at}`, range_end: 'x' } }));
-    const flooding = flood(target, 'Watch/Watch', WatchRequest, drafts, {
+    let isServed = false;
+    await flood(target, 'Watch/Watch', WatchRequest, drafts, {
       isStream: true,
       connections: 3,
-      forMs: 8_000,
+      forMs: 6_000,
+      async beforeClose() {
+        isServed = await canWatch(target);
+      },
     });
-    await pause(6_000);
-    const client = new EtcdClient(formatAddress(target.etcd));
-    const watch = client.stream<object, { readonly created: boolean; readonly canceled: boolean }>('Watch.Watch');
-    watch.on('error', () => undefined);
-    const answer = new Promise<boolean>((resolve) =>
-      watch.on('data', ({ created, canceled }) => resolve(created && !canceled)),
-    );
-    watch.write({ create_request: { key: Buffer.from('honest') } });
-    const isServed = await Promise.race([answer, pause(5_000).then(() => false)]);
-    watch.cancel();
-    client.close();
-    await flooding;
     return isServed ? this.expected : 'an honest client gets no watch';
   },
 };
+
+/** Whether a new client gets a watch. */
+async function canWatch(target: Target): Promise<boolean> {
+  const client = new EtcdClient(formatAddress(target.etcd));
+  const watch = client.stream<object, { readonly created: boolean; readonly canceled: boolean }>('Watch.Watch');
+  let isCreated: boolean | undefined;
+  watch.on('error', () => undefined);
+  watch.once('data', ({ created, canceled }) => {
+    isCreated = created && !canceled;
+  });
+  watch.write({ create_request: { key: Buffer.from('honest') } });
+  await holdsWithin(PATIENT_MS, () => isCreated !== undefined);
+  watch.cancel();
+  client.close();
+  return isCreated === true;
+}
 
 export const etcdTransactions: Attack = {
   name: 'etcd: transactions that read 2 MiB each',
@@ -165,7 +174,7 @@ export const emptyOperations: Attack = {
     while (refused < 20 && !client.isClosed) {
       client.recent = '';
       client.call('KV/Txn', [request]);
-      if (!(await holdsWithin(10_000, () => client.recent.includes('more than 50000 fields')))) break;
+      if (!(await holdsWithin(PATIENT_MS, () => client.recent.includes('more than 50000 fields')))) break;
       refused += 1;
     }
     const isRefused = refused === 20;

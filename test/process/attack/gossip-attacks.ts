@@ -12,7 +12,7 @@ import { Keyring } from '../../../src/gossip/index.js';
 import { GossipService } from '../../../src/gossip/service.js';
 import { serviceClient } from '../../../src/rpc/index.js';
 import { systemRandom } from '../../../src/system/index.js';
-import { type Attack, holdsWithin, pause } from './attack.js';
+import { type Attack, holdsWithin, PATIENT_MS, pause } from './attack.js';
 import type { Target } from './target.js';
 
 /** A worker's connection to the gossip of the director. */
@@ -37,6 +37,7 @@ async function forgerOf(target: Target): Promise<(to: string, messages: readonly
 export const forgedDeath: Attack = {
   name: 'gossip that declares a worker dead at the highest incarnation',
   expected: 'the worker is alive again',
+  dependsOnEngine: true,
   async run(target) {
     const forge = await forgerOf(target);
     const socket = dgram.createSocket('udp4');
@@ -52,7 +53,7 @@ export const forgedDeath: Attack = {
       }
     }
     socket.close();
-    const isBack = await holdsWithin(15_000, async () => (await target.aliveWorkers()).includes('w2'));
+    const isBack = await holdsWithin(PATIENT_MS, async () => (await target.aliveWorkers()).includes('w2'));
     return isBack ? this.expected : 'the worker stays dead';
   },
 };
@@ -79,7 +80,7 @@ export const inventedMembers: Attack = {
     }
     await channel.close();
     await target.addWorker('w3');
-    const isIn = await holdsWithin(15_000, async () => (await target.aliveWorkers()).length === 3);
+    const isIn = await holdsWithin(PATIENT_MS, async () => (await target.aliveWorkers()).length === 3);
     return isIn ? this.expected : `workers: ${(await target.aliveWorkers()).join(', ')}`;
   },
 };

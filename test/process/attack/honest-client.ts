@@ -1,7 +1,7 @@
 /**
  * A client in a separate process that continuously calls a worker and reads from the director, as both a Flotilla
- * client and an etcd client. Its arguments are the certificate directory and both addresses of a director. It answers
- * each message with the results since the previous one.
+ * client and an etcd client. Its arguments are the certificate directory, both addresses of a director and an
+ * `HonestPace`. It answers each message with the results since the previous one.
  */
 import { ClusterClient, ensureNodeCertificate, LatencyHistogram } from '../../../src/index.js';
 import { EtcdClient } from '../../integration/etcd/etcd-client.js';
@@ -14,13 +14,28 @@ export interface HonestReport {
   readonly error: string | undefined;
 }
 
-const INTERVAL_MS = 10;
-const TIMEOUT_MS = 5_000;
+/** `settle` first waits for the in-flight calls, so that a call that hangs counts against the attack that caused it. */
+export type HonestRequest = 'report' | 'settle';
 
-const [dir = '', directors = '', etcdAddress = ''] = process.argv.slice(2);
+export interface HonestPace {
+  readonly intervalMs: number;
+  readonly timeoutMs: number;
+}
+
+/** Without a limit, the backlog on a slow machine would be an attack too. */
+const IN_FLIGHT_MAX = 500;
+
+const [dir = '', directors = '', etcdAddress = '', pace = ''] = process.argv.slice(2);
+const { intervalMs, timeoutMs } = JSON.parse(pace) as HonestPace;
 const etcd = new EtcdClient(etcdAddress);
 const tls = await ensureNodeCertificate({ dir, role: 'client', id: 'honest' });
-const client = await ClusterClient.connect({ directors: [directors], tls });
+const client = await ClusterClient.connect({
+  directors: [directors],
+  tls,
+  connectTimeoutMs: timeoutMs,
+  rpc: { silenceMs: timeoutMs },
+});
+const inFlight = new Set<Promise<void>>();
 let latency = new LatencyHistogram();
 let failures = 0;
 let error: string | undefined;
@@ -36,7 +51,17 @@ async function measure(call: () => Promise<unknown>): Promise<void> {
   latency.record(performance.now() - startMs);
 }
 
-process.on('message', () => {
+function start(call: () => Promise<unknown>): void {
+  const measuring: Promise<void> = measure(call).then(() => void inFlight.delete(measuring));
+  inFlight.add(measuring);
+}
+
+process.on('message', async (request: HonestRequest) => {
+  if (request === 'settle') {
+    // An attack may be shorter than the interval.
+    callAll();
+    await Promise.all(inFlight);
+  }
   const { count, p99Ms } = latency.snapshot();
   process.send?.({ calls: count, failures, p99Ms, error } satisfies HonestReport);
   latency = new LatencyHistogram();
@@ -45,9 +70,12 @@ process.on('message', () => {
 });
 process.on('disconnect', () => process.exit(0));
 await client.metadata.put('honest', 'yes');
-setInterval(() => {
-  void measure(() => client.callWorker('echo.echo', { text: 'hello' }, undefined, { timeoutMs: TIMEOUT_MS }));
-  void measure(() => client.metadata.get('honest', { timeoutMs: TIMEOUT_MS }));
-  void measure(() => etcd.call('KV.Range', { key: Buffer.from('honest') }, TIMEOUT_MS));
-}, INTERVAL_MS);
+setInterval(callAll, intervalMs);
 process.send?.('ready');
+
+function callAll(): void {
+  if (inFlight.size >= IN_FLIGHT_MAX) return;
+  start(() => client.callWorker('echo.echo', { text: 'hello' }, undefined, { timeoutMs }));
+  start(() => client.metadata.get('honest', { timeoutMs }));
+  start(() => etcd.call('KV.Range', { key: Buffer.from('honest') }, timeoutMs));
+}

@@ -1,7 +1,7 @@
 /** Impersonation attacks by the holder of one certificate. */
 import { createHmac } from 'node:crypto';
 import { nodeId, RpcError, type SocketAddress } from '../../../src/base/index.js';
-import { ClusterClient, systemClock } from '../../../src/index.js';
+import { systemClock } from '../../../src/index.js';
 import type { KvCommand, SessionStamp } from '../../../src/metadata/protocol/command.js';
 import { encodeRequest } from '../../../src/metadata/protocol/command-codec.js';
 import { decodeReply } from '../../../src/metadata/protocol/reply-codec.js';
@@ -13,13 +13,14 @@ import { loadTlsMaterial } from '../../../src/transport/tls/key-material.js';
 import { sessionKey } from '../../../src/transport/tls/session-cache.js';
 import { connect, listenEcho } from '../../integration/transport/quic/support.js';
 import { put } from '../../unit/metadata/machine/kv-harness.js';
-import { type Attack, holdsWithin } from './attack.js';
+import { type Attack, holdsWithin, PATIENT_MS } from './attack.js';
 import type { Target } from './target.js';
 
 /** Anyone who can decrypt a ticket can put any certificate into it, as `forged-ticket.test.ts` does. */
 export const forgedTicket: Attack = {
   name: 'a session ticket of another node, opened with the key that a worker gets',
   expected: 'the key opens only its own tickets',
+  dependsOnEngine: true,
   async run(target) {
     const thief = await target.endpoint('worker', 'thief');
     const key = await ticketKeyOf(target, thief);
@@ -31,7 +32,7 @@ export const forgedTicket: Attack = {
     const visitor = await target.endpoint('client', 'visitor');
     const opens = async (role: 'director' | 'worker', address: SocketAddress): Promise<boolean> => {
       const session = () => visitor.sessions.find(sessionKey(role, address));
-      if (!(await holdsWithin(10_000, () => session() !== undefined))) throw new Error('no ticket has come');
+      if (!(await holdsWithin(PATIENT_MS, () => session() !== undefined))) throw new Error('no ticket has come');
       return Buffer.from(session() ?? []).includes(keyName);
     };
     await connect(visitor, thief).open();
@@ -66,15 +67,14 @@ export const stolenSession: Attack = {
       const request = encodeRequest({ command, origin: 'user', session });
       return decodeReply(await serviceClient(MetadataService, channel).execute(request)).answer;
     };
-    const granted = await send(owner, { type: 'grantLease', ttlMs: 10_000, nowMs: 0 });
+    const granted = await send(owner, { type: 'grantLease', ttlMs: PATIENT_MS, nowMs: 0 });
     const session = { id: granted.type === 'lease' ? granted.lease : 0, sequence: 1, acknowledged: 0 };
     const outcome = await send(other, put('stolen', ''), session).then(
       () => 'executed',
       (error: unknown) => RpcError.from(error).reason,
     );
     await send(owner, put('owned', String(session.id)), session);
-    const tls = await target.certificate('client', 'owner');
-    await using client = await ClusterClient.connect({ directors: [target.directors], tls });
+    await using client = await target.client('owner');
     const isThere = (await client.metadata.get('owned'))?.text() === String(session.id);
     return `${outcome}, and ${isThere ? 'no' : 'a'} write vanishes`;
   },

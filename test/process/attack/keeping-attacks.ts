@@ -5,7 +5,7 @@ import { prefixRange } from '../../../src/metadata/index.js';
 import { encodeWatchRequests } from '../../../src/metadata/protocol/shared-watch-codec.js';
 import { FRAME } from '../../../src/rpc/wire/frame.js';
 import { frame, framesOf, message, open, type RawStream } from '../../integration/rpc/raw-peer.js';
-import { type Attack, holdsWithin, pause } from './attack.js';
+import { type Attack, holdsWithin, PATIENT_MS, pause } from './attack.js';
 import { compressed, connections } from './call-attacks.js';
 import { RawEtcd } from './raw-etcd.js';
 
@@ -14,6 +14,7 @@ const GOES_ON = 'calls go on';
 export const longWatches: Attack = {
   name: 'watches of keys with 3 MB',
   expected: GOES_ON,
+  dependsOnEngine: true,
   async run(target) {
     const clients = await connections(target, 'gossiper', 'd1', 4);
     const from = 'a'.repeat(3_000_000);
@@ -48,6 +49,7 @@ export const longEtcdWatches: Attack = {
 export const waitingRequests: Attack = {
   name: 'requests with 4 MB whose answers wait',
   expected: GOES_ON,
+  dependsOnEngine: true,
   async run(target) {
     const { host, port } = target.node('d1').address;
     const clients = await connections(target, 'waiter', 'd1', 12);
@@ -77,7 +79,7 @@ export const longMessages: Attack = {
     const refused = (): number => {
       return lanes.flatMap(({ data }) => framesOf(data)).filter(({ type }) => type === FRAME.ERROR).length;
     };
-    const areMost = await holdsWithin(5_000, () => refused() > 150);
+    const areMost = await holdsWithin(PATIENT_MS, () => refused() > 150);
     return areMost ? this.expected : `${refused()} of 200 are refused`;
   },
 };
@@ -85,6 +87,7 @@ export const longMessages: Attack = {
 export const endingWatches: Attack = {
   name: '2,000 watches that end at once',
   expected: GOES_ON,
+  dependsOnEngine: true,
   async run(target) {
     for (let round = 0; round < 4; round += 1) {
       const clients = await connections(target, 'quitter', 'd1', 4);
@@ -105,6 +108,7 @@ export const endingWatches: Attack = {
 export const sharedWatches: Attack = {
   name: '200,000 watches on streams that nobody reads',
   expected: GOES_ON,
+  dependsOnEngine: true,
   async run(target) {
     const start = { type: 'start', fromRevision: 1, withPrevious: true, creditBytes: 2 ** 50 } as const;
     const requests = Array.from({ length: 50_000 }, (_, id) => ({ ...start, id, range: prefixRange(`a${id}`) }));

@@ -26,7 +26,7 @@ export const leaseKeys: Attack = {
   expected: GOES_ON,
   async run(target) {
     const client = new EtcdClient(formatAddress(target.etcd));
-    const { ID } = await client.call<{ readonly ID: number }>('Lease.LeaseGrant', { TTL: 60 });
+    const { ID } = await client.call<{ readonly ID: number }>('Lease.LeaseGrant', { TTL: 600 });
     for (let txn = 0; txn < 99; txn += 1) {
       const success = times(100, 0).map((_, at) => ({
         request_put: { key: Buffer.from(`leased/${txn}/${at}/${'x'.repeat(100)}`), lease: ID },

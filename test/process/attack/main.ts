@@ -37,7 +37,7 @@ const progress = ({ attack, error }: AttackRow): void => {
 };
 const isIdle = (await idleShare()) > 0.8;
 if (!isIdle) process.stderr.write('attack: this machine does other work, so latencies are shown but do not count\n');
-const rows = await runAttacks({ attacks, runsElsewhere: true, checksLatency: isIdle, onRow: progress });
+const rows = await runAttacks({ attacks, checksLatency: isIdle, onRow: progress });
 process.stdout.write(values.json ? `${JSON.stringify(rows, null, 2)}\n` : `${formatTable(columns, rows)}\n`);
 process.exit(rows.every(({ faults }) => faults.length === 0) ? 0 : 1);
 

@@ -1,11 +1,12 @@
 /** Attacks by the holder of one client certificate, with small but expensive metadata requests. */
-import { ClusterClient, type Metadata } from '../../../src/index.js';
+import type { Metadata } from '../../../src/index.js';
 import { FRAME } from '../../../src/rpc/wire/frame.js';
 import { frame, message, open } from '../../integration/rpc/raw-peer.js';
-import { type Attack, pause } from './attack.js';
+import { type Attack, PATIENT_MS, pause } from './attack.js';
 import { connections } from './call-attacks.js';
 import type { Target } from './target.js';
 
+const PATIENT = { timeoutMs: PATIENT_MS };
 const KEYS = 30_000;
 const SELECTION = { prefix: 'attack/' } as const;
 
@@ -15,22 +16,20 @@ export async function withKeys(
   id: string,
   attack: (metadata: Metadata) => Promise<void>,
 ): Promise<void> {
-  const client = await ClusterClient.connect({
-    directors: [target.directors],
-    tls: await target.certificate('client', id),
-  });
+  const client = await target.client(id);
   try {
     const { metadata } = client;
     const value = Buffer.alloc(50);
     for (let at = 0; at < KEYS; at += 100) {
       const puts = Array.from({ length: 100 }, (_, i) => ({ put: `attack/${at + i}`, value }));
-      await metadata.txn({ do: puts });
+      await metadata.txn({ do: puts }, PATIENT);
     }
     await attack(metadata);
     for (let deleted = 1; deleted > 0; ) {
-      const { items } = await metadata.range(SELECTION, { limit: 5_000, keysOnly: true });
+      const { items } = await metadata.range(SELECTION, { ...PATIENT, limit: 5_000, keysOnly: true });
       const last = items.at(-1);
-      deleted = last === undefined ? 0 : (await metadata.delete({ from: 'attack/', to: `${last.key}!` })).deleted;
+      deleted =
+        last === undefined ? 0 : (await metadata.delete({ from: 'attack/', to: `${last.key}!` }, PATIENT)).deleted;
     }
   } finally {
     await client.close();
@@ -44,7 +43,7 @@ export const longReads: Attack = {
     const reasons = new Set<string>();
     await withKeys(target, 'counter', async (metadata) => {
       const counts = Array.from({ length: 128 }, () => ({ get: SELECTION, countOnly: true }));
-      const txns = Array.from({ length: 20 }, () => metadata.txn({ do: counts }));
+      const txns = Array.from({ length: 20 }, () => metadata.txn({ do: counts }, PATIENT));
       for (const outcome of await Promise.allSettled(txns)) {
         reasons.add(outcome.status === 'rejected' ? outcome.reason.reason : 'executed');
       }
@@ -57,17 +56,17 @@ export const longReads: Attack = {
 export const longTransactions: Attack = {
   name: 'transactions that read 2 MB each',
   expected: 'calls go on',
+  dependsOnEngine: true,
   async run(target) {
-    const tls = await target.certificate('client', 'reader');
-    const client = await ClusterClient.connect({ directors: [target.directors], tls });
+    const client = await target.client('reader');
     try {
       const { metadata } = client;
-      await metadata.put('large', Buffer.alloc(1_000_000));
+      await metadata.put('large', Buffer.alloc(1_000_000), PATIENT);
       const reads = Array.from({ length: 2 }, () => ({ get: 'large' }) as const);
       for (let round = 0; round < 3; round += 1) {
         await Promise.allSettled(Array.from({ length: 500 }, () => metadata.txn({ do: reads })));
       }
-      await metadata.delete('large');
+      await metadata.delete('large', PATIENT);
     } finally {
       await client.close();
     }
@@ -108,6 +107,7 @@ export const oldWatches: Attack = {
 export const unreadEvents: Attack = {
   name: '200 watches of long values that nobody reads',
   expected: 'calls go on',
+  dependsOnEngine: true,
   async run(target) {
     const sleepers = await connections(target, 'dozer', 'd1', 20, 65_536);
     for (const sleeper of sleepers) {
@@ -118,15 +118,12 @@ export const unreadEvents: Attack = {
         watch.stream.pause();
       }
     }
-    const client = await ClusterClient.connect({
-      directors: [target.directors],
-      tls: await target.certificate('client', 'writer'),
-    });
+    const client = await target.client('writer');
     try {
       await pause(500);
-      for (let round = 0; round < 5; round += 1) await client.metadata.put('large', Buffer.alloc(1_000_000));
+      for (let round = 0; round < 5; round += 1) await client.metadata.put('large', Buffer.alloc(1_000_000), PATIENT);
       await pause(4_000);
-      await client.metadata.delete('large');
+      await client.metadata.delete('large', PATIENT);
     } finally {
       await client.close();
     }

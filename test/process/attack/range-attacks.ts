@@ -1,11 +1,10 @@
 /** Attacks by the holder of one client certificate, with requests whose cost is hidden in their ranges and steps. */
-import { ClusterClient } from '../../../src/index.js';
 import type { TxnStep } from '../../../src/metadata/protocol/command.js';
 import { encodeRequest } from '../../../src/metadata/protocol/command-codec.js';
 import { FRAME } from '../../../src/rpc/wire/frame.js';
 import { frame, message, open } from '../../integration/rpc/raw-peer.js';
 import { del, range } from '../../unit/metadata/machine/kv-harness.js';
-import { type Attack, holdsWithin, pause } from './attack.js';
+import { type Attack, holdsWithin, PATIENT_MS, pause } from './attack.js';
 import { connections } from './call-attacks.js';
 import { withKeys } from './metadata-attacks.js';
 import type { Target } from './target.js';
@@ -17,10 +16,9 @@ export const deletedKeys: Attack = {
   expected: 'the transactions are refused',
   async run(target) {
     await withKeys(target, 'sexton', async () => undefined);
-    const tls = await target.certificate('client', 'sexton');
-    await using client = await ClusterClient.connect({ directors: [target.directors], tls });
+    await using client = await target.client('sexton');
     const reads = Array.from({ length: 127 }, () => ({ get: { prefix: 'attack/' } }));
-    const txn = () => client.metadata.txn({ do: [{ put: 'mark', value: '' }, ...reads] }, { timeoutMs: 60_000 });
+    const txn = () => client.metadata.txn({ do: [{ put: 'mark', value: '' }, ...reads] }, { timeoutMs: PATIENT_MS });
     const outcomes = await Promise.allSettled(Array.from({ length: 20 }, txn));
     const reasons = new Set(outcomes.map((one) => (one.status === 'rejected' ? one.reason.reason : 'executed')));
     return [...reasons].join() === 'KV_TOO_LARGE' ? this.expected : `outcomes: ${[...reasons].join()}`;
@@ -49,6 +47,7 @@ export const endlessSteps: Attack = {
 export const watchedDelete: Attack = {
   name: '500 watches of deletes of 5,000 keys',
   expected: 'calls go on',
+  dependsOnEngine: true,
   async run(target) {
     await withKeys(target, 'mourner', async () => {
       for (const client of await connections(target, 'onlooker', 'd1', 1, 65_536)) {
@@ -76,7 +75,7 @@ async function sendTransactions(target: Target, thenOps: readonly TxnStep[]): Pr
     call.stream.end();
     return call;
   });
-  const areAnswered = await holdsWithin(30_000, () => calls.every(({ data }) => data.length > 0));
+  const areAnswered = await holdsWithin(PATIENT_MS, () => calls.every(({ data }) => data.length > 0));
   await pause(2_000);
   return areAnswered ? ANSWERED : 'some have no answer';
 }

@@ -2,7 +2,7 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { formatAddress } from '../../../src/base/index.js';
-import { type Attack, pause } from './attack.js';
+import { type Attack, PATIENT_MS, pause } from './attack.js';
 import { compressedRequests, halfMessages, openedCalls, unreadReplies } from './call-attacks.js';
 import { connectionIds, garbageFlood, retiringIds, silentStrangers } from './datagram-attacks.js';
 import {
@@ -18,7 +18,7 @@ import {
 } from './etcd-attacks.js';
 import { hostileFragments } from './fragment-attacks.js';
 import { forgedDeath, inventedMembers } from './gossip-attacks.js';
-import type { HonestReport } from './honest-client.js';
+import type { HonestPace, HonestReport, HonestRequest } from './honest-client.js';
 import { forgedTicket, stolenSession } from './identity-attacks.js';
 import {
   endingWatches,
@@ -31,7 +31,7 @@ import {
 import { countingWrites, leaseKeys, leaseLists, lockQueue } from './lease-attacks.js';
 import { longReads, longTransactions, oldWatches, repeatedReads, unreadEvents } from './metadata-attacks.js';
 import { deletedKeys, endlessSteps, oddRanges, watchedDelete } from './range-attacks.js';
-import { BUDGET_BYTES, Target } from './target.js';
+import { BUDGET_BYTES, Target, type TargetOptions } from './target.js';
 
 /** All attacks. Those that leave the most state behind run last. */
 export const ATTACKS: readonly Attack[] = [
@@ -79,19 +79,14 @@ export const ATTACKS: readonly Attack[] = [
 ];
 
 /** The effect of one attack on the cluster and on a concurrent honest client. */
-export interface AttackRow {
+export interface AttackResult {
   readonly attack: string;
   readonly expected: string;
   readonly seen: string;
   readonly calls: number;
   readonly failures: number;
   readonly p99Ms: number;
-  /**
-   * The same measurement while the attack runs against another cluster on this machine. It shows the effect of the CPU
-   * time that the attacker and its victim consume. Missing if it was not measured.
-   */
-  readonly elsewhereMs: number | undefined;
-  /** The 99th percentile in the second after the attacker has left. */
+  /** The 99th percentile after the attacker has left. */
   readonly afterMs: number;
   /** The largest memory growth of any node. */
   readonly memoryMiB: number;
@@ -101,73 +96,113 @@ export interface AttackRow {
   readonly faults: readonly string[];
 }
 
-export interface AttackOptions {
-  readonly attacks: readonly Attack[];
-  /** Whether to run each attack against another cluster too, which takes twice as long. */
-  readonly runsElsewhere: boolean;
-  /** Whether the latency of honest calls is checked. It is unreliable on a machine with other load. */
-  readonly checksLatency: boolean;
-  readonly onRow?: (row: AttackRow) => void;
-}
+/** A cluster and its honest client, against which attacks run one after the other. */
+export class AttackRunner {
+  private readonly target: Target;
+  private readonly honest: ChildProcess;
 
-/** Starts a cluster and an honest client, and runs the attacks one after the other. */
-export async function runAttacks(options: AttackOptions): Promise<AttackRow[]> {
-  const { attacks, runsElsewhere, checksLatency, onRow } = options;
-  const rows: AttackRow[] = [];
-  const target = await Target.start();
-  const decoy = runsElsewhere ? await Target.start() : undefined;
-  const honest = fork(HONEST_CLIENT, [target.certificates, target.directors, formatAddress(target.etcd)], {
-    stdio: 'inherit',
-  });
-  try {
+  private constructor(target: Target, honest: ChildProcess) {
+    this.target = target;
+    this.honest = honest;
+  }
+
+  static async start(options: TargetOptions): Promise<AttackRunner> {
+    const target = await Target.start(options);
+    const pace = options.isPatient ? PATIENT_PACE : MEASURING_PACE;
+    const args = [target.certificates, target.directors, formatAddress(target.etcd), JSON.stringify(pace)];
+    const honest = fork(HONEST_CLIENT, args, { stdio: 'inherit' });
     await once(honest, 'message');
-    // JIT compilation in new processes would triple the baseline latency.
-    if (checksLatency) await pause(WARM_UP_MS);
-    let usualMs = 0;
-    for (const attack of [NO_ATTACK, ...attacks]) {
-      const elsewhere = decoy && attack !== NO_ATTACK ? await measure(honest, attack, decoy) : undefined;
-      const { seen, memoryMiB, calls, failures, p99Ms, afterMs, error } = await measure(honest, attack, target);
-      if (attack === NO_ATTACK) usualMs = p99Ms;
-      const elsewhereMs = elsewhere?.p99Ms;
-      const unnoticedMs = P99_FACTOR_MAX * Math.max(usualMs, P99_MS_MIN, elsewhereMs ?? 0);
-      const p99MsMax = attack.isUnauthenticated === true ? unnoticedMs : Math.max(unnoticedMs, P99_MS_MAX);
-      const faults = [
+    return new AttackRunner(target, honest);
+  }
+
+  /** Runs an attack and checks everything but latency. The honest client is observed for `afterwardsMs` longer. */
+  async run(attack: Attack, { target = this.target, afterwardsMs = 0 } = {}): Promise<AttackResult> {
+    await this.ask('report');
+    const growth = target.watchMemory();
+    const seen = await attack.run(target).catch((error: unknown) => String(error));
+    const memoryMiB = growth();
+    // The attacker's open connections must not block these calls.
+    const during = await this.ask('settle');
+    await target.endAttack();
+    // The cost of cleaning up after an attacker is attributed to this attack, not the next.
+    await pause(afterwardsMs);
+    const unreachable = await target.unreachableNodes();
+    const after = await this.ask('settle');
+    const calls = during.calls + after.calls;
+    const failures = during.failures + after.failures;
+    return {
+      attack: attack.name,
+      expected: attack.expected,
+      seen,
+      calls,
+      failures,
+      p99Ms: during.p99Ms,
+      afterMs: after.p99Ms,
+      memoryMiB,
+      error: after.error ?? during.error,
+      faults: [
         ...(seen === attack.expected ? [] : ['outcome']),
         ...(calls > 0 && failures <= calls * FAILURE_SHARE_MAX ? [] : ['failures']),
         ...(memoryMiB <= MEMORY_MIB_MAX ? [] : ['memory']),
-        ...(!checksLatency || p99Ms <= p99MsMax ? [] : ['latency']),
-      ];
-      const honestly = { calls, failures, p99Ms, elsewhereMs, afterMs, error };
-      const row = { attack: attack.name, expected: attack.expected, seen, memoryMiB, faults, ...honestly };
+        ...unreachable.map((id) => `${id} is unreachable`),
+      ],
+    };
+  }
+
+  async close(): Promise<void> {
+    this.honest.kill();
+    await this.target.close();
+  }
+
+  /** What the honest client has seen since the last report. */
+  private async ask(request: HonestRequest): Promise<HonestReport> {
+    this.honest.send(request);
+    const [message] = (await once(this.honest, 'message')) as [HonestReport];
+    return message;
+  }
+}
+
+export interface AttackRow extends AttackResult {
+  /**
+   * The 99th percentile while the attack runs against another cluster on this machine. It shows the effect of the CPU
+   * time that the attacker and its victim consume. Missing for the baseline.
+   */
+  readonly elsewhereMs: number | undefined;
+}
+
+export interface AttackOptions {
+  readonly attacks: readonly Attack[];
+  /** Whether the latency of honest calls is checked. It is unreliable on a machine with other load. */
+  readonly checksLatency: boolean;
+  readonly onRow: (row: AttackRow) => void;
+}
+
+/** Runs attacks against a cluster with default timeouts, and compares the honest client's latency with a baseline. */
+export async function runAttacks({ attacks, checksLatency, onRow }: AttackOptions): Promise<AttackRow[]> {
+  const rows: AttackRow[] = [];
+  const decoy = await Target.start({ isPatient: false });
+  const runner = await AttackRunner.start({ isPatient: false });
+  try {
+    // JIT compilation in new processes would triple the baseline latency.
+    if (checksLatency) await pause(WARM_UP_MS);
+    const afterwardsMs = 1_000;
+    let usualMs = 0;
+    for (const attack of [NO_ATTACK, ...attacks]) {
+      const elsewhere = attack === NO_ATTACK ? undefined : await runner.run(attack, { target: decoy, afterwardsMs });
+      const result = await runner.run(attack, { afterwardsMs });
+      if (attack === NO_ATTACK) usualMs = result.p99Ms;
+      const elsewhereMs = elsewhere?.p99Ms;
+      const unnoticedMs = P99_FACTOR_MAX * Math.max(usualMs, P99_MS_MIN, elsewhereMs ?? 0);
+      const p99MsMax = attack.isUnauthenticated === true ? unnoticedMs : Math.max(unnoticedMs, P99_MS_MAX);
+      const faults = checksLatency && result.p99Ms > p99MsMax ? [...result.faults, 'latency'] : result.faults;
+      const row = { ...result, elsewhereMs, faults };
       rows.push(row);
-      onRow?.(row);
+      onRow(row);
     }
   } finally {
-    honest.disconnect();
-    await Promise.all([target.close(), decoy?.close()]);
+    await Promise.all([runner.close(), decoy.close()]);
   }
   return rows;
-}
-
-/** Runs an attack, and returns its effect on the attacked nodes and on the honest client. */
-async function measure(honest: ChildProcess, attack: Attack, target: Target) {
-  await report(honest);
-  const growth = target.watchMemory();
-  const seen = await attack.run(target).catch((error: unknown) => String(error));
-  const outcome = { seen, memoryMiB: growth(), ...(await report(honest)) };
-  await target.endAttack();
-  // The cost of cleaning up after an attacker is attributed to this attack, not the next.
-  await pause(1_000);
-  const after = await report(honest);
-  const [calls, failures] = [outcome.calls + after.calls, outcome.failures + after.failures];
-  return { ...outcome, calls, failures, error: after.error ?? outcome.error, afterMs: after.p99Ms };
-}
-
-/** What the honest client has seen since the last report. */
-async function report(honest: ChildProcess): Promise<HonestReport> {
-  honest.send('report');
-  const [message] = (await once(honest, 'message')) as [HonestReport];
-  return message;
 }
 
 const NO_ATTACK: Attack = {
@@ -179,6 +214,9 @@ const NO_ATTACK: Attack = {
   },
 };
 
+const MEASURING_PACE: HonestPace = { intervalMs: 10, timeoutMs: 5_000 };
+/** Fewer calls leave more CPU time for the attack. */
+const PATIENT_PACE: HonestPace = { intervalMs: 40, timeoutMs: PATIENT_MS };
 const WARM_UP_MS = 8_000;
 const FAILURE_SHARE_MAX = 0.01;
 const P99_FACTOR_MAX = 3;

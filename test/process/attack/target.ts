@@ -4,13 +4,14 @@ import { join } from 'node:path';
 import { type NodeId, type NodeRole, nodeId, parseAddress, type SocketAddress } from '../../../src/base/index.js';
 import { peerMemoryBytesMax } from '../../../src/config/endpoint-settings.js';
 import { parseOptions } from '../../../src/config/index.js';
-import { ensureNodeCertificate, silentLogger, systemClock, systemRandom } from '../../../src/index.js';
+import { ClusterClient, ensureNodeCertificate, silentLogger, systemClock, systemRandom } from '../../../src/index.js';
 import { ClassScheduler, createQuicEndpoint, RpcChannel, type TransportOptions } from '../../../src/node/standalone.js';
 import { systemMemoryBytes } from '../../../src/system/index.js';
 import type { TlsPem } from '../../../src/transport/index.js';
 import type { QuicEndpoint } from '../../../src/transport/quic/index.js';
-import { BUILTIN_SERVICES, PUBLIC_API, Sandbox, type Started } from '../cli/flotilla.js';
+import { BUILTIN_SERVICES, type Outcome, PUBLIC_API, Sandbox, type Started } from '../cli/flotilla.js';
 import { PRODUCTION_TIMEOUTS } from '../cli/timeouts.js';
+import { holdsWithin, PATIENT_MS } from './attack.js';
 
 /** Small enough that the nodes get the minimum budget. */
 const SHARE = 0.001;
@@ -26,18 +27,33 @@ export const BUDGET_BYTES = peerMemoryBytesMax(
  */
 const HEAP = { NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ''} --max-old-space-size=512` };
 
-/** The services of the workers: the examples, and a method that holds its message for a while. */
+/** The services of the workers: the examples, and a method that holds its message until the caller leaves. */
 const SERVICES = `
 import { defineService, implement, unary } from '${PUBLIC_API}';
 export { BUILTIN_SERVICES } from '${BUILTIN_SERVICES}';
-const store = async (file) => {
-  await new Promise((resolve) => setTimeout(resolve, 4_000));
+const store = async (file, { signal }) => {
+  if (!signal.aborted) await new Promise((resolve) => signal.addEventListener('abort', resolve));
   return file.length;
 };
 export const archive = implement(defineService('archive', { store: unary() }), { store });
 `;
 
 const LISTEN = ['--listen', '127.0.0.1:0', '--log-level', 'warn', '--exit-with-parent'];
+
+const CONFIG = `
+network.bufferMemoryShare = ${SHARE}
+transport.longPackets = "directors"
+`;
+const PATIENT_CONFIG = `${CONFIG}
+lease.ttlMs = ${PATIENT_MS}
+rpc.silenceMs = ${PATIENT_MS}
+raft.diskStallMs = ${PATIENT_MS}
+`;
+
+export interface TargetOptions {
+  /** Whether timeouts are long enough for a slow machine. Those that defend a node always have their defaults. */
+  readonly isPatient: boolean;
+}
 
 /** A node of the attacked cluster, as an attacker knows it. */
 export interface Victim {
@@ -55,16 +71,19 @@ export class Target {
   /** Where the director serves its dashboard and its metrics. */
   http: SocketAddress = { host: '', port: 0 };
   readonly nodes = new Map<string, Victim>();
-  private readonly config = this.sandbox.file(
-    'attacked.toml',
-    `[network]\nbufferMemoryShare = ${SHARE}\n[transport]\nlongPackets = "directors"\n`,
-  );
+  private readonly config: string;
+  private readonly retryForMs: number;
   private readonly services = this.sandbox.file('services.mjs', SERVICES);
   private readonly endpoints: QuicEndpoint[] = [];
   private readonly silentSocket = dgram.createSocket('udp4');
 
-  static async start(): Promise<Target> {
-    const target = new Target();
+  private constructor(isPatient: boolean) {
+    this.retryForMs = isPatient ? PATIENT_MS : 0;
+    this.config = this.sandbox.file('attacked.toml', isPatient ? PATIENT_CONFIG : CONFIG);
+  }
+
+  static async start({ isPatient }: TargetOptions): Promise<Target> {
+    const target = new Target(isPatient);
     const { sandbox } = target;
     await new Promise<void>((resolve) => target.silentSocket.bind(0, '127.0.0.1', resolve));
     await sandbox.run(['certs', 'init', '--directors', '1', '--workers', '2']);
@@ -137,14 +156,50 @@ export class Target {
     });
   }
 
+  /** A regular client, which the caller closes. */
+  async client(id: string): Promise<ClusterClient> {
+    return await ClusterClient.connect({
+      directors: [this.directors],
+      tls: await this.certificate('client', id),
+      connectTimeoutMs: PATIENT_MS,
+      rpc: { silenceMs: PATIENT_MS },
+    });
+  }
+
+  /** Runs `flotilla` against the cluster. Its timeout for connecting is fixed, so a patient target retries. */
+  async command(args: readonly string[]): Promise<Outcome> {
+    const endMs = performance.now() + this.retryForMs;
+    for (;;) {
+      const outcome = await this.sandbox.run([...args, '--connect', this.directors]);
+      if (outcome.code === 0 || performance.now() > endMs) return outcome;
+    }
+  }
+
   /** The ids of the workers that are not suspected, and that clients may use. */
   async aliveWorkers(): Promise<string[]> {
-    const { code, stdout, stderr } = await this.sandbox.run(['members', '--json', '--connect', this.directors]);
+    const { code, stdout, stderr } = await this.command(['members', '--json']);
     if (code !== 0) throw new Error(stderr);
     const members = JSON.parse(stdout) as { id: string; role: string; state: string; liveness?: string }[];
     return members
       .filter(({ role, state, liveness = 'alive' }) => role === 'worker' && state === 'active' && liveness === 'alive')
       .map(({ id }) => id);
+  }
+
+  /** The nodes that have exited or hang. An honest client does not notice the loss of one worker. */
+  async unreachableNodes(): Promise<string[]> {
+    const endpoint = await this.endpoint('client', 'inspector');
+    const unreachable: string[] = [];
+    for (const [id, node] of this.nodes) {
+      const connects = async (): Promise<boolean> => {
+        await using channel = this.channel(endpoint, id);
+        return await channel.ready(PATIENT_MS).then(
+          () => true,
+          () => false,
+        );
+      };
+      if (hasExited(node) || !(await holdsWithin(PATIENT_MS, connects))) unreachable.push(id);
+    }
+    return unreachable;
   }
 
   /** Samples the memory of all nodes. The returned function stops sampling and returns the largest growth in MiB. */
@@ -183,10 +238,14 @@ export class Target {
 }
 
 /** The private (unshared) memory of a node, in bytes. */
-function memoryOf({ process }: Victim): number {
-  if (process.child.exitCode !== null || process.child.signalCode !== null) return 0; // The honest client reports that.
-  const status = readFileSync(`/proc/${process.child.pid}/status`, 'utf8');
+function memoryOf(node: Victim): number {
+  if (hasExited(node)) return 0; // `unreachableNodes` reports that.
+  const status = readFileSync(`/proc/${node.process.child.pid}/status`, 'utf8');
   return Number(/^RssAnon:\s+(\d+) kB$/m.exec(status)?.[1] ?? 0) * 1_024;
+}
+
+function hasExited({ process: { child } }: Victim): boolean {
+  return child.exitCode !== null || child.signalCode !== null;
 }
 
 function formatted({ host, port }: SocketAddress): string {
