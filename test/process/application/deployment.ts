@@ -1,22 +1,19 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { ClusterClient, ensureNodeCertificate, silentLogger } from '../../../src/index.js';
 import { CURRENT } from '../../compat/releases.js';
 import { Namespaces } from '../../support/namespaces.js';
-import { threadsOf } from '../../support/processes.js';
 import { type ChaosTransport, transportOptions } from '../chaos/transports.js';
 import { Sandbox, type Started, until } from '../cli/flotilla.js';
+import { PRODUCTION_TIMEOUTS } from '../cli/timeouts.js';
 
 /** This process, with the gateways, nginx and the browser. */
 export const CLIENT_HOST = 1;
 const DIRECTOR_HOST = 2;
 export const PROXY_URL = 'http://127.0.0.1:8000';
 const GATEWAY_PORTS = [8001, 8002];
-/** The default drain timeout, plus a margin for a busy machine. */
-const EXIT_MS = 60_000;
 
 /**
  * The test application as users deploy it: `flotilla` processes with default options on separate hosts, and two gateways
@@ -31,7 +28,7 @@ export class Deployment {
   directors: Started[] = [];
   /** The highest version of the code that a worker has registered with. */
   codeVersion = 1;
-  private readonly sandbox = new Sandbox();
+  private readonly sandbox = new Sandbox(PRODUCTION_TIMEOUTS);
   private readonly started: [name: string, process: Started][] = [];
   private readonly addresses: string[];
   private readonly transport: ReturnType<typeof transportOptions>;
@@ -179,10 +176,7 @@ export class Deployment {
 /** Throws if the process does not exit in time, or fails instead of draining. */
 async function stop(name: string, started: Started, signal: NodeJS.Signals): Promise<void> {
   const { child } = started;
-  const outcome = await Promise.race([started.signal(signal), sleep(EXIT_MS, undefined, { ref: false })]);
-  if (outcome === undefined) {
-    throw new Error(`${name} has not exited ${EXIT_MS} ms after ${signal}:\n${threadsOf(child.pid)}`);
-  }
+  const outcome = await started.signal(signal);
   if (signal !== 'SIGKILL' && outcome.code !== 0) {
     throw new Error(`${name} ended with ${child.signalCode ?? outcome.code} after ${signal}`);
   }
