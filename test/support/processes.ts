@@ -1,6 +1,12 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 
+/**
+ * Variables for a child process that downloads nothing. With additional certificate authorities, which machines behind a proxy
+ * have, Node.js parses all root certificates at startup. That can take longer than the program itself.
+ */
+export const WITHOUT_EXTRA_AUTHORITIES = { NODE_EXTRA_CA_CERTS: undefined };
+
 /** False also for a zombie, which remains in a container whose init process collects none. */
 export function isAlive(pid: number): boolean {
   if (process.platform !== 'linux') return spawnSync('ps', ['-p', String(pid)]).status === 0;

@@ -9,6 +9,7 @@ import { stringify } from 'smol-toml';
 import type { Options } from '../../../src/config/index.js';
 import { type Build, CURRENT } from '../../compat/releases.js';
 import { temporaryDirectory } from '../../support/certs.js';
+import { WITHOUT_EXTRA_AUTHORITIES } from '../../support/processes.js';
 import { expectExit } from './exit.js';
 import { PATIENT_TIMEOUTS } from './timeouts.js';
 
@@ -81,7 +82,7 @@ export class Sandbox {
     const child = spawn(program, words, {
       cwd: this.dir,
       // Files that a killed process leaves behind are removed with the sandbox.
-      env: { ...inherited, TMPDIR: this.dir, ...this.env, ...env },
+      env: { ...inherited, ...WITHOUT_EXTRA_AUTHORITIES, TMPDIR: this.dir, ...this.env, ...env },
       // The channel closes when this process ends for any reason. A node with this option then stops.
       stdio: ['pipe', 'pipe', 'pipe', args.includes('--exit-with-parent') ? 'ipc' : 'ignore'],
     }) as ChildProcessByStdio<Writable, Readable, Readable>;

@@ -42,7 +42,8 @@ describe('the embeddings example', () => {
       skip(this, 'EMBEDDINGS_MODULES is not set: export $(.ci/tool embeddings)');
     const folder = temporaryDirectory();
     installEmbeddings(folder);
-    program = new Program(join(folder, 'main'), ['0']);
+    // It may download the model, so it needs all certificate authorities.
+    program = new Program(join(folder, 'main'), ['0'], { env: process.env });
     [url] = await program.until(/http:\/\/127\.0\.0\.1:\d+(?=\/embeddings)/);
     cat = await embed(CAT);
   });

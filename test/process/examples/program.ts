@@ -2,6 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { WITHOUT_EXTRA_AUTHORITIES } from '../../support/processes.js';
 import { expectExit } from '../cli/exit.js';
 
 /** The repository root. */
@@ -31,7 +32,7 @@ export class Program {
     if (!existsSync(file)) throw new Error(`${file} is missing: build first`);
     this.child = spawn(process.execPath, [file, ...args], {
       cwd: options.cwd ?? ROOT,
-      env: { ...process.env, ...options.env },
+      env: { ...process.env, ...WITHOUT_EXTRA_AUTHORITIES, ...options.env },
       stdio: ['ignore', 'pipe', 'pipe'],
     });
     running.add(this);
