@@ -1,4 +1,4 @@
-import { spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 
 /**
@@ -6,6 +6,18 @@ import { readFileSync } from 'node:fs';
  * have, Node.js parses all root certificates at startup. That can take longer than the program itself.
  */
 export const WITHOUT_EXTRA_AUTHORITIES = { NODE_EXTRA_CA_CERTS: undefined };
+
+/** The next message of a child process. Rejects if it exits first. */
+export function nextMessage<T>(child: ChildProcess): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const fail = (): void => reject(new Error(`${child.spawnargs.join(' ')} has exited`));
+    if (!child.connected) fail();
+    child.once('disconnect', fail).once('message', (message) => {
+      child.off('disconnect', fail);
+      resolve(message as T);
+    });
+  });
+}
 
 /** False also for a zombie, which remains in a container whose init process collects none. */
 export function isAlive(pid: number): boolean {

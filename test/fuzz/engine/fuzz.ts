@@ -4,7 +4,7 @@ import { pathToFileURL } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { PROJECT_ROOT } from '../../unit/project/project-root.js';
 import { instrument } from './instrument.js';
-import { AT, type RunResult, type Status } from './run.js';
+import { AT, busyMs, type RunResult, type Status } from './run.js';
 import { INPUT_BYTES_MAX } from './target.js';
 import type { WorkerJob } from './worker.js';
 
@@ -61,7 +61,7 @@ function work(job: WorkerJob, hangMs: number, onSecond: () => void): Promise<Run
   });
   return new Promise((resolve, reject) => {
     let lastRuns = -1;
-    let waitedMs = 0;
+    let progressMs = 0;
     const stop = (settle: () => void): void => {
       clearInterval(timer);
       void worker.terminate().then(settle);
@@ -72,7 +72,10 @@ function work(job: WorkerJob, hangMs: number, onSecond: () => void): Promise<Run
     };
     const timer = setInterval(() => {
       const runs = numbers[AT.runs] ?? 0;
-      waitedMs = runs === lastRuns ? waitedMs + SECOND_MS : 0;
+      // At low priority the thread may wait long for a core, so only the time counts in which it runs or has nothing to do.
+      const nowMs = busyMs() + worker.performance.eventLoopUtilization().idle;
+      if (runs !== lastRuns) progressMs = nowMs;
+      const waitedMs = Math.round(nowMs - progressMs);
       lastRuns = runs;
       if (runs > 0 && waitedMs >= hangMs) fail(`the decoder has not returned for ${waitedMs} ms`);
       else if (process.memoryUsage.rss() > RSS_BYTES_MAX) fail('the process needs too much memory');

@@ -128,7 +128,7 @@ export class Run {
 }
 
 /** CPU time of this process, because wall time also passes while other processes run. Reading it is slow. */
-function busyMs(): number {
+export function busyMs(): number {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1_000;
 }

@@ -1,7 +1,7 @@
 import { type ChildProcess, fork } from 'node:child_process';
-import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { formatAddress } from '../../../src/base/index.js';
+import { nextMessage } from '../../support/processes.js';
 import { type Attack, PATIENT_MS, pause } from './attack.js';
 import { compressedRequests, halfMessages, openedCalls, unreadReplies } from './call-attacks.js';
 import { connectionIds, garbageFlood, retiringIds, silentStrangers } from './datagram-attacks.js';
@@ -111,7 +111,10 @@ export class AttackRunner {
     const pace = options.isPatient ? PATIENT_PACE : MEASURING_PACE;
     const args = [target.certificates, target.directors, formatAddress(target.etcd), JSON.stringify(pace)];
     const honest = fork(HONEST_CLIENT, args, { stdio: 'inherit' });
-    await once(honest, 'message');
+    await nextMessage(honest).catch(async (error: unknown) => {
+      await target.close();
+      throw error;
+    });
     return new AttackRunner(target, honest);
   }
 
@@ -157,8 +160,7 @@ export class AttackRunner {
   /** What the honest client has seen since the last report. */
   private async ask(request: HonestRequest): Promise<HonestReport> {
     this.honest.send(request);
-    const [message] = (await once(this.honest, 'message')) as [HonestReport];
-    return message;
+    return await nextMessage<HonestReport>(this.honest);
   }
 }
 

@@ -92,10 +92,10 @@ export class ChaosNode {
     }, TERMINATE_MS);
     this.drainedInstances = [...this.instances];
     child.kill('SIGTERM');
-    const [, signal] = await ended;
+    const [code, signal] = await ended;
     clearTimeout(timer);
     // The watchdog may kill a process that hangs before the timer fires.
-    if (signal !== null) this.onWrong(`${this.id} ended with ${signal} instead of draining; see ${this.logFile}`);
+    if (code !== 0) this.onWrong(`${this.id} ended with ${signal ?? code} instead of draining; see ${this.logFile}`);
   }
 
   pause(): void {

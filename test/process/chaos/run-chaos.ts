@@ -116,7 +116,9 @@ class ChaosRun {
     this.cluster = cluster;
     const names = Array.from({ length: options.clients }, (_, index) => `c${index + 1}`);
     const clients = await Promise.all(names.map((name, at) => cluster.client(name, transportOptions(transport, at))));
-    for (const [index, client] of clients.entries()) {
+    // A watch could fail before a write shows what a lying disk has lost, and only the first violation is reported.
+    const watchers = hasLyingDisks ? [] : clients;
+    for (const [index, client] of watchers.entries()) {
       this.watches.start(client, names[index] ?? '', PREFIX, this.watching.signal);
     }
     const etcdUsers = Array.from(

@@ -1,10 +1,10 @@
 import { fork } from 'node:child_process';
-import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { freePorts } from '../../../src/cli/supervise/free-ports.js';
 import { ensureNodeCertificate } from '../../../src/index.js';
+import { nextMessage } from '../../support/processes.js';
 import { Sandbox, type Started } from '../cli/flotilla.js';
 import type { LoadCounts } from './load-process.js';
 import type { MeasuringPlan, Sample } from './measuring.js';
@@ -65,14 +65,14 @@ export async function runSoak({ minutes, extraWorker, onProgress }: SoakOptions)
     const load = fork(LOAD, [certificates, addresses.join()], {
       env: { ...process.env, ...measured('clients') },
     });
-    await once(load, 'message');
+    await nextMessage(load);
     const startMs = Date.now();
     const endMs = startMs + minutes * 60_000;
     let counts: LoadCounts = { done: 0, failed: 0, lastError: undefined };
     while (Date.now() < endMs) {
       await new Promise((resolve) => setTimeout(resolve, Math.min(PROGRESS_MS, endMs - Date.now())));
       load.send('count');
-      [counts] = (await once(load, 'message')) as [LoadCounts];
+      counts = await nextMessage<LoadCounts>(load);
       onProgress?.(`${Math.ceil((endMs - Date.now()) / 1_000)} s left, ${counts.done} done, ${counts.failed} failed`);
     }
     load.disconnect();
