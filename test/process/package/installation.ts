@@ -1,5 +1,5 @@
 /** What must hold after an installation with any package manager. */
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { transform } from 'esbuild';
@@ -9,6 +9,7 @@ import type { Command, Project } from './project.js';
 /** An installation from git installs the development dependencies and builds. */
 export const INSTALL_TIMEOUT_MS = 900_000;
 export const NODE: Command = [process.execPath];
+export const NPX: Command = ['npx', '--no', '--', 'flotilla'];
 
 /** Runs the README's program, `flotilla up` and `flotilla call`. */
 export async function expectWorking(project: Project, node: Command, flotilla: Command): Promise<void> {
@@ -51,6 +52,19 @@ export async function expectSeparateMsgpackr(project: Project, node: Command, bu
   const [before, after, echoed] = (await project.run(...node, 'msgpackr.mjs')).split('\n');
   expect(after, build).to.equal(before);
   expect(echoed, build).to.equal('[ 1970-01-01T00:00:00.000Z, Map(1) { 1 => 2 } ]');
+}
+
+/** Scanners read the same tree as `npm ls`. */
+export async function expectListed(project: Project): Promise<void> {
+  const tree = JSON.parse(await project.run('npm', 'ls', 'msgpackr', 'tweetnacl', '--json'));
+  const { dependencies } = tree.dependencies['flotilla-rpc'];
+  expect(dependencies).to.have.all.keys('msgpackr', 'tweetnacl');
+  expect(`msgpackr@${dependencies.msgpackr.version}`).to.equal(locked('msgpackr'));
+  expect(readdirSync(join(project.folder, 'node_modules/flotilla-rpc/node_modules'))).to.deep.equal(['msgpackr']);
+  // The application's `npm ci` fails if the lockfile lacks a dependency of the bundled package.
+  const { packages } = JSON.parse(readFileSync(join(project.folder, 'package-lock.json'), 'utf8'));
+  const bundled = packages['node_modules/flotilla-rpc/node_modules/msgpackr'];
+  expect(bundled).to.include({ inBundle: true }).and.to.not.have.any.keys('dependencies', 'optionalDependencies');
 }
 
 export function read(path: string): string {

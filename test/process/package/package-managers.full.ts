@@ -1,5 +1,15 @@
 import { join } from 'node:path';
-import { expectSeparateMsgpackr, expectWorking, INSTALL_TIMEOUT_MS, locked, NODE, read } from './installation.js';
+import { expect } from 'chai';
+import {
+  expectListed,
+  expectSeparateMsgpackr,
+  expectWorking,
+  INSTALL_TIMEOUT_MS,
+  locked,
+  NODE,
+  NPX,
+  read,
+} from './installation.js';
 import { type Command, Project } from './project.js';
 import { makeSources, type Sources } from './sources.js';
 
@@ -32,6 +42,19 @@ describe("the README's program, flotilla up and flotilla call work after an inst
     };
   });
 
+  it('npm from git, which gives the same files as the tarball', async () => {
+    const [project, fromTarball] = [new Project(), new Project()];
+    await project.run('npm', 'install', sources.gitUrl);
+    await fromTarball.run('npm', 'install', sources.tarball);
+    const [files, packed] = [project.packageFiles(), fromTarball.packageFiles()];
+    expect([...files.keys()]).to.deep.equal([...packed.keys()]);
+    // The source maps contain the paths of dependencies, which are links in the folder that was packed.
+    const different = [...files].filter(([path, bytes]) => !path.endsWith('.map') && !packed.get(path)?.equals(bytes));
+    expect(different.map(([path]) => path)).to.deep.equal([]);
+    await expectWorking(project, NODE, NPX);
+    await expectListed(project);
+  });
+
   it('pnpm from the tarball', async () => {
     const project = new Project();
     await project.run(...pnpm, 'add', sources.tarball);
@@ -44,17 +67,15 @@ describe("the README's program, flotilla up and flotilla call work after an inst
     await expectWorking(project, NODE, [...pnpm, 'exec', 'flotilla']);
   });
 
-  for (const source of ['tarball', 'git'] as const) {
-    it(`Yarn 1 from ${source === 'git' ? 'git' : 'the tarball'}`, async () => {
-      const project = yarnProject();
-      // Yarn 1 would build a git dependency without package-lock.json, so the documented line lets npm build it.
-      const packed = async () =>
-        `flotilla-rpc@file:${(await project.run('npm', 'pack', '--silent', sources.gitUrl)).trim()}`;
-      await project.run(...yarn1, 'add', source === 'git' ? await packed() : sources.tarball, locked('msgpackr'));
-      await expectWorking(project, NODE, [...yarn1, '--silent', 'flotilla']);
-      await expectSeparateMsgpackr(project, NODE, 'msgpackr');
-    });
+  // Yarn 1 would build a git dependency without package-lock.json, so its users let npm pack it, and install that file.
+  it('Yarn 1 from the tarball', async () => {
+    const project = yarnProject();
+    await project.run(...yarn1, 'add', `flotilla-rpc@file:${sources.tarball}`, locked('msgpackr'));
+    await expectWorking(project, NODE, [...yarn1, '--silent', 'flotilla']);
+    await expectSeparateMsgpackr(project, NODE, 'msgpackr');
+  });
 
+  for (const source of ['tarball', 'git'] as const) {
     it(`Yarn 4 from ${source === 'git' ? 'git' : 'the tarball'}`, async () => {
       const project = yarnProject();
       const url = sources.servedGitUrl;

@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, renameSync } from 'node:fs';
+import { readdirSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { expect } from 'chai';
@@ -6,15 +6,23 @@ import { build } from 'esbuild';
 import { PRINT_LOADED_ETCD } from '../etcd/loaded-code.js';
 import { ROOT } from '../examples/program.js';
 import { deprecatedNames } from './deprecated-names.js';
-import { expectSeparateMsgpackr, expectWorking, INSTALL_TIMEOUT_MS, locked, NODE, read } from './installation.js';
-import { type Command, Project } from './project.js';
+import {
+  expectListed,
+  expectSeparateMsgpackr,
+  expectWorking,
+  INSTALL_TIMEOUT_MS,
+  locked,
+  NODE,
+  NPX,
+  read,
+} from './installation.js';
+import { Project } from './project.js';
 import { makeSources } from './sources.js';
 
 const JEST = 'jest@30.5.2';
 
 const SUBPATHS = ['admin', 'balancing', 'certs', 'config', 'system', 'transport'];
 const PAGE = 'src/dashboard/page';
-const NPX: Command = ['npx', '--no', '--', 'flotilla'];
 
 /** Runs a cluster of one worker, in a module or in CommonJS. */
 const BODY = `
@@ -75,25 +83,13 @@ const JEST_TEST = `
 
 /** A project into which npm has installed the tarball. */
 let installed: Project;
-/** A project with nothing but the package, which npm installs from git while the other tests run. */
-let fromGit: Promise<Project>;
 
 describe('the npm package', () => {
   before(async function () {
     this.timeout(INSTALL_TIMEOUT_MS);
-    const { tarball } = await makeSources((gitUrl) => {
-      const project = new Project();
-      fromGit = project.run('npm', 'install', gitUrl).then(() => project);
-      // The test that awaits it reports the failure.
-      fromGit.catch(() => undefined);
-    });
+    const { tarball } = await makeSources();
     installed = new Project();
     await installed.run('npm', 'install', tarball, JEST, locked('@types/node'), locked('msgpackr'));
-  });
-
-  after(async function () {
-    this.timeout(INSTALL_TIMEOUT_MS);
-    await Promise.allSettled([fromGit]);
   });
 
   it('has few files, the package.json of the repository, and no scripts that run when it is installed', () => {
@@ -387,32 +383,7 @@ describe('the npm package', () => {
     await expectWorking(installed, NODE, NPX);
     await expectListed(installed);
   });
-
-  it('has the same files and does the same when npm installs it from git', async function () {
-    this.timeout(INSTALL_TIMEOUT_MS);
-    const project = await fromGit;
-    const [files, packed] = [project.packageFiles(), installed.packageFiles()];
-    expect([...files.keys()]).to.deep.equal([...packed.keys()]);
-    // The source maps contain the paths of dependencies, which are links in the folder that was packed.
-    const different = [...files].filter(([path, bytes]) => !path.endsWith('.map') && !packed.get(path)?.equals(bytes));
-    expect(different.map(([path]) => path)).to.deep.equal([]);
-    await expectWorking(project, NODE, NPX);
-    await expectListed(project);
-  });
 });
-
-/** Scanners read the same tree as `npm ls`. */
-async function expectListed(project: Project): Promise<void> {
-  const tree = JSON.parse(await project.run('npm', 'ls', 'msgpackr', 'tweetnacl', '--json'));
-  const { dependencies } = tree.dependencies['flotilla-rpc'];
-  expect(dependencies).to.have.all.keys('msgpackr', 'tweetnacl');
-  expect(`msgpackr@${dependencies.msgpackr.version}`).to.equal(locked('msgpackr'));
-  expect(readdirSync(join(project.folder, 'node_modules/flotilla-rpc/node_modules'))).to.deep.equal(['msgpackr']);
-  // The application's `npm ci` fails if the lockfile lacks a dependency of the bundled package.
-  const { packages } = JSON.parse(readFileSync(join(project.folder, 'package-lock.json'), 'utf8'));
-  const bundled = packages['node_modules/flotilla-rpc/node_modules/msgpackr'];
-  expect(bundled).to.include({ inBundle: true }).and.to.not.have.any.keys('dependencies', 'optionalDependencies');
-}
 
 function exportedNames(path: string): string[] {
   return [...read(path).matchAll(/^export (?:type )?\{([^}]*)\}/gm)].flatMap(

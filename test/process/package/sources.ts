@@ -15,8 +15,7 @@ export interface Sources {
   readonly servedGitUrl: string;
 }
 
-/** @param onCommitted receives `gitUrl` before the tarball is built, so that an installation from git can run meanwhile */
-export async function makeSources(onCommitted?: (gitUrl: string) => void): Promise<Sources> {
+export async function makeSources(): Promise<Sources> {
   const clone = new Project();
   const { folder } = clone;
   const listed = execFileSync('git', ['ls-files', '-z', '--cached', '--others', '--exclude-standard'], { cwd: ROOT });
@@ -29,7 +28,6 @@ export async function makeSources(onCommitted?: (gitUrl: string) => void): Promi
   await clone.run('git', ...settings.flatMap((setting) => ['-c', setting]), 'commit', '--message', 'working tree');
 
   const gitUrl = `git+${pathToFileURL(folder)}`;
-  onCommitted?.(gitUrl);
 
   linkDependencies(join(folder, 'node_modules'));
   // With the checkout's output, the compiler has nothing to do. An installation from git builds from nothing.

@@ -21,7 +21,7 @@ while (!process.stdin.readableEnded) {
   // With 0.1.0 on either side, a Map arrives as an object.
   deepStrictEqual(result instanceof Map ? Object.fromEntries(result) : { ...(result as object) }, { key });
   process.stdout.write('round\n');
-  await setTimeout(25);
+  await setTimeout(100);
 }
 const stored: string[] = [];
 for await (const entry of client.metadata.entries({ prefix: `${name}/` })) stored.push(entry.text());

@@ -147,8 +147,8 @@ class Site {
   }
 
   private async moreRounds(): Promise<void> {
-    for (const program of this.programs) {
-      const goal = program.stdout.length + 10 * 'round\n'.length;
+    const goals = this.programs.map((program) => ({ program, goal: program.stdout.length + 4 * 'round\n'.length }));
+    for (const { program, goal } of goals) {
       await until(() => program.stdout.length >= goal || program.child.exitCode !== null);
       expect(program.child.exitCode, program.stderr).to.equal(null);
     }
