@@ -8,6 +8,10 @@ on:
         description: The arguments of .ci/run
         type: string
         default: ""
+      seed:
+        description: The seed of the steps that try new inputs
+        type: string
+        default: ""
 
 permissions:
   contents: read
@@ -19,7 +23,7 @@ defaults:
 jobs:
   run:
     runs-on: ubuntu-24.04
-    timeout-minutes: 360
+    timeout-minutes: 120
     container:
       image: node:20.20.2-bookworm
       # Tests mount small file systems and create network namespaces. The init process reaps the processes that they kill.
@@ -43,8 +47,10 @@ jobs:
       - uses: actions/cache@v5
         with:
           path: ~/.cache/flotilla
-          key: tools-${{ hashFiles('.ci/tool', 'test/process/etcd/go/recipes.go', 'test/compat/releases.ts', 'src/engine/Cargo.lock') }}
+          # Each step installs only its own tools, and a cache entry cannot be extended.
+          key: tools-${{ inputs.steps }}-${{ hashFiles('.ci/tool', 'test/process/etcd/go/recipes.go', 'test/compat/releases.ts', 'src/engine/Cargo.lock') }}
       - run: npm install --global npm@11.19.1
       - run: xargs .ci/run <<<"$STEPS"
         env:
           STEPS: ${{ inputs.steps }}
+          SEED: ${{ inputs.seed }}

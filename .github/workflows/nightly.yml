@@ -11,6 +11,9 @@ permissions:
 
 jobs:
   full:
+    uses: ./.github/workflows/gate.yml
+
+  benches:
     uses: ./.github/workflows/linux.yml
     with:
-      steps: full
+      steps: benches

@@ -79,9 +79,7 @@ jobs:
           path: src/engine/build
 
   full:
-    uses: ./.github/workflows/linux.yml
-    with:
-      steps: full
+    uses: ./.github/workflows/gate.yml
 
   pack:
     needs: [full, linux, others]

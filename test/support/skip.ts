@@ -1,10 +1,10 @@
 /**
  * Skips the running test, or from a `before` hook the whole suite. The end of the run lists the reason, so say what is missing
- * and how to get it. Under `.ci/run` a skip is a failure unless `.ci/test-exceptions.cjs` allows it.
+ * and how to get it. Under `.ci/run` a skip is a failure unless `test/runner/allowed-skips.ts` allows it.
  */
 export function skip(context: Mocha.Context, reason: string): never {
   const running = context.runnable() as Mocha.Test | Mocha.Hook;
-  // `err` is the only free field of a test that mocha's parallel mode passes to the main process.
+  // Mocha has no field for the reason, so the test runner reads it from `err`.
   const explain = (test: Mocha.Test): void => {
     test.err = new Error(reason);
   };

@@ -1,4 +1,4 @@
-/** The process of one host in `paths.slow.ts`. Each message names one of `commands` and its arguments, and gets `{ value }` or `{ error }`. */
+/** The process of one host in `paths.full.ts`. Each message names one of `commands` and its arguments, and gets `{ value }` or `{ error }`. */
 import { execSync } from 'node:child_process';
 import { messageOf, type SocketAddress } from '../../../src/base/index.js';
 import type { TlsPem } from '../../../src/transport/index.js';

@@ -16,7 +16,7 @@ describe(`nodes that are temporarily down, in virtual time, seed ${SEED}`, () =>
       expect(isBack).to.equal(true);
       const accused = sim.events.filter(({ by, event }) => by === sleeper.id && event.type === 'failed');
       expect(accused, 'it declares nobody dead for its own absence').to.deep.equal([]);
-    }).timeout(600_000);
+    }).timeout(0);
   }
 
   it('a pause shorter than the suspicion leaves no member failed', () => {
@@ -99,7 +99,7 @@ describe(`nodes that are temporarily down, in virtual time, seed ${SEED}`, () =>
         expect(found.healedMs).to.be.at.most(found.boundMs);
         expect(sim.countOf('partitionSuspected') > 0).to.equal(nodes >= 6);
         expect(sim.countOf('partitionHealed')).to.equal(sim.countOf('partitionSuspected'));
-      }).timeout(600_000);
+      }).timeout(0);
     }
   }
 

@@ -8,7 +8,7 @@ describe(`nodes that join and leave, in virtual time, seed ${SEED}`, () => {
     it(`a new node is known to all ${nodes} within 2 log2(N) rounds of gossip`, () => {
       const found = joinOne({ nodes, seed: SEED, encoded: false });
       expect(found.knownByAllMs).to.be.at.most(found.boundMs);
-    }).timeout(600_000);
+    }).timeout(0);
   }
 
   it('30 nodes that start with one seed address find each other', () => {

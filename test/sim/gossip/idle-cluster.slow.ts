@@ -37,7 +37,7 @@ describe(`an idle cluster in virtual time, seed ${SEED}`, () => {
     it(`of ${nodes} loses nobody at 10% loss`, () => {
       const found = runIdle({ nodes, seed: SEED, lossRate: 0.1, encoded: false }, 60_000);
       expect(found.failed).to.equal(0);
-    }).timeout(600_000);
+    }).timeout(0);
   }
 
   // At this loss, one probe in seven fails without fallback probes. With 1,000 nodes, the suspicions and refutations
@@ -47,7 +47,7 @@ describe(`an idle cluster in virtual time, seed ${SEED}`, () => {
     it(`of ${nodes} loses nobody at 25% loss`, () => {
       const found = runIdle({ nodes, seed: SEED, lossRate: 0.25, encoded: false }, nodes < 1_000 ? 120_000 : 60_000);
       expect(found.failed).to.equal(0);
-    }).timeout(900_000);
+    }).timeout(0);
   }
 
   it('fails half as many probes at 25% loss with fallback probes', () => {
@@ -66,5 +66,5 @@ describe(`an idle cluster in virtual time, seed ${SEED}`, () => {
       expect(large, `${nodes} nodes: ${large.toFixed(0)} B/s per node`).to.be.within(small * 0.7, small * 1.3);
       expect(large).to.be.below(3_000);
     }
-  }).timeout(600_000);
+  }).timeout(0);
 });

@@ -173,7 +173,9 @@ describe('a gossip node', () => {
     const slow = director.node.events({ queueMax: 2 });
     const abort = new AbortController();
     const aborted = director.node.events({ signal: abort.signal });
-    for (let i = 1; i <= 3; i += 1) void world.host('worker', `w${i}`).node.join([director.address]);
+    await world.run(
+      Promise.all(['w1', 'w2', 'w3'].map((id) => world.host('worker', id).node.join([director.address]))),
+    );
     await world.until('all are there', () => director.node.liveCount === 4);
     expect(await failureOf(slow.next())).to.have.property('code', 'EVENTS_MISSED');
     expect(await slow.next()).to.deep.equal({ done: true, value: undefined });

@@ -8,7 +8,7 @@ import { filesBelow } from './tracked-files.js';
 describe('a test that cannot run', () => {
   it('uses skip(this, reason) in every test file', () => {
     const files = filesBelow(join(PROJECT_ROOT, 'test')).filter((path) =>
-      /\.(?:test|slow|full|engine)\.ts$/.test(path),
+      /\.(?:test|slow|full|engine|smoke)\.ts$/.test(path),
     );
     expect(files).to.include('test/unit/project/silent-skips.slow.ts');
     const found = files.flatMap((path) => silentSkips(readProjectFile(path)).map((finding) => `${path}:${finding}`));

@@ -47,10 +47,10 @@ describe('the tests', () => {
 
   it('are filed under a kind and an area: test/KIND/AREA/NAME.TIER.ts', () => {
     const place =
-      /^test\/(?:unit|sim|fuzz|integration|process)\/[a-z0-9-]+\/(?:[a-z0-9-]+\/)*[a-z0-9.-]+\.(?:test|slow|full|engine)\.ts$/;
-    expect(tests.filter((path) => /\.(?:test|slow|full|engine)\.ts$/.test(path) && !place.test(path))).to.deep.equal(
-      [],
-    );
+      /^test\/(?:unit|sim|fuzz|integration|process)\/[a-z0-9-]+\/(?:[a-z0-9-]+\/)*[a-z0-9.-]+\.(?:test|slow|full|engine|smoke)\.ts$/;
+    expect(
+      tests.filter((path) => /\.(?:test|slow|full|engine|smoke)\.ts$/.test(path) && !place.test(path)),
+    ).to.deep.equal([]);
   });
 });
 

@@ -1,4 +1,4 @@
-/** Builds databases as etcd writes them. `test/process/etcd/import.slow.ts` imports those of a real etcd. */
+/** Builds databases as etcd writes them. `test/process/etcd/import.full.ts` imports those of a real etcd. */
 import { createHash } from 'node:crypto';
 import type { FileBytes } from '../../../../src/etcd/index.js';
 import { type BoltEntry, BoltFile } from '../../../../src/etcd/maintenance/bolt-file.js';

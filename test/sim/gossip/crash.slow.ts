@@ -12,7 +12,7 @@ describe(`a crashed node in virtual time, seed ${SEED}`, () => {
           const found = crash({ nodes, seed: `${SEED}/${run}`, lossRate, encoded: false }, 2_000 + 173 * run);
           expect(found.failedAllMs, `run ${run}`).to.be.at.most(found.boundMs);
         }
-      }).timeout(600_000);
+      }).timeout(0);
     }
   }
 

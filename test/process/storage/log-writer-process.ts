@@ -1,9 +1,9 @@
 /** Appends to a log until it is killed; prints to stdout which index is durable. */
 
-import { silentLogger } from '../../../../src/base/index.js';
-import { DiskLogStore, NodeFileSystem } from '../../../../src/storage/disk/index.js';
-import { systemClock, systemRandom } from '../../../../src/system/index.js';
-import { batchOf, entryOf } from './log/log-harness.js';
+import { silentLogger } from '../../../src/base/index.js';
+import { DiskLogStore, NodeFileSystem } from '../../../src/storage/disk/index.js';
+import { systemClock, systemRandom } from '../../../src/system/index.js';
+import { batchOf, entryOf } from '../../unit/storage/disk/log/log-harness.js';
 
 const directory = process.argv[2] as string;
 const files = await NodeFileSystem.at(directory);

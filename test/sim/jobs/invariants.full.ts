@@ -57,7 +57,8 @@ const MUTANTS: readonly [name: string, breaks: RegExp, target: object, method: s
 
 describe('the guarantees of jobs', () => {
   const seeds = Number(process.env.JOB_SEEDS ?? 2);
-  for (let seed = 1; seed <= seeds; seed += 1) it(`hold for seed ${seed}`, () => simulateJobs(seed));
+  const first = Number(process.env.FIRST ?? 1);
+  for (let seed = first; seed < first + seeds; seed += 1) it(`hold for seed ${seed}`, () => simulateJobs(seed));
 
   for (const [name, breaks, target, method, mutate] of MUTANTS) {
     it(`fail for a cluster that ${name}`, async () => {

@@ -36,7 +36,8 @@ describe('the invariants of schedules', () => {
   afterEach(() => Object.assign(Metadata.prototype, { txn, range }));
 
   const seeds = Number(process.env.SCHEDULE_SEEDS ?? 2);
-  for (let seed = 1; seed <= seeds; seed += 1) it(`hold for seed ${seed}`, () => simulateSchedule(seed));
+  const first = Number(process.env.FIRST ?? 1);
+  for (let seed = first; seed < first + seeds; seed += 1) it(`hold for seed ${seed}`, () => simulateSchedule(seed));
 
   for (const { name, breaks, ...methods } of MUTANTS) {
     it(`fail for a job that ${name}`, async () => {

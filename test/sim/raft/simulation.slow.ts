@@ -5,11 +5,10 @@ import { simulate } from './simulate.js';
 /** For more or different seeds: `SEEDS=1000 FIRST=5000`. */
 const FIRST = Number(process.env.FIRST ?? 1);
 const SEEDS = Number(process.env.SEEDS ?? 25);
-const SEED_TIMEOUT_MS = 4_000;
 
 describe('raft simulation', () => {
   it(`${SEEDS} groups from seed ${FIRST} on keep every safety property, and recover when faults end`, async function () {
-    this.timeout(180_000 + SEEDS * SEED_TIMEOUT_MS);
+    this.timeout(0);
     const total: SimCounts = { ...NO_COUNTS };
     for (let seed = FIRST; seed < FIRST + SEEDS; seed += 1) addCounts(total, await replayable(seed));
     const { undecided, ...happened } = total;

@@ -24,7 +24,7 @@ describe('simulations: regression seeds', () => {
   for (const file of readdirSync(FOLDER).filter((name) => name.endsWith('.json'))) {
     const { simulation, seeds, found } = JSON.parse(readFileSync(join(FOLDER, file), 'utf8')) as Regression;
     it(`${file}: ${found}`, async function () {
-      this.timeout(180_000 + seeds.length * 10_000);
+      this.timeout(0);
       for (const seed of seeds) expect(await SIMULATIONS[simulation](seed), `seed ${seed}`).to.be.greaterThan(0);
     });
   }

@@ -5,12 +5,12 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { expect } from 'chai';
-import { type FlotillaError, silentLogger } from '../../../../src/base/index.js';
-import type { LogIndex, Term } from '../../../../src/raft/index.js';
-import { ReadOnlyDirectory } from '../../../../src/storage/disk/files/node-file-system.js';
-import { DiskLogStore, DiskSnapshotStore, NodeFileSystem } from '../../../../src/storage/disk/index.js';
-import { systemClock, systemRandom } from '../../../../src/system/index.js';
-import { batchOf, entryOf, indices } from './log/log-harness.js';
+import { type FlotillaError, silentLogger } from '../../../src/base/index.js';
+import type { LogIndex, Term } from '../../../src/raft/index.js';
+import { ReadOnlyDirectory } from '../../../src/storage/disk/files/node-file-system.js';
+import { DiskLogStore, DiskSnapshotStore, NodeFileSystem } from '../../../src/storage/disk/index.js';
+import { systemClock, systemRandom } from '../../../src/system/index.js';
+import { batchOf, entryOf, indices } from '../../unit/storage/disk/log/log-harness.js';
 
 /** `.ts` when the tests run without a build. */
 const WRITER = fileURLToPath(new URL(`./log-writer-process${import.meta.url.slice(-3)}`, import.meta.url));

@@ -182,7 +182,7 @@ describe('etcd and Flotilla', function () {
 
   it(`give the same answers to ${COUNT} random operations`, async function () {
     if (versionOf(ETCD) < FIRST_VERSION) skip(this, 'etcd 3.6 or newer is missing: export $(.ci/tool etcd)');
-    const seed = process.env.SEED ?? String(Date.now());
+    const seed = process.env.SEED ?? '1';
     console.log(`      SEED=${seed}`);
     data = temporaryDirectory();
     const started = await startEtcd(data);
