@@ -15,13 +15,13 @@ onBothTransports('messages between directors', (current) => {
   it('stay in order within each class once both sides use the same links', async () => {
     const world = current();
     const [a, b] = [await world.director('d1'), await world.director('d2')];
-    // Until then, messages may overtake those on a link that has not answered yet.
-    for (let n = 1; n <= 5; n += 1) {
-      for (const message of [heartbeat(0), append(1, 1)]) {
-        say(a, b, message);
-        say(b, a, message);
-      }
-      await world.until('the answers', () => [a, b].every(({ group }) => group.received.length === 2 * n));
+    // If both dialed, they would change to the links of d1 once those are ready, and a change may reorder messages.
+    for (const [from, to] of [
+      [a, b],
+      [b, a],
+    ] as const) {
+      for (const message of [heartbeat(0), append(1, 1)]) say(from, to, message);
+      await world.until('a message of each class', () => to.group.received.length === 2);
     }
     for (const { group } of [a, b]) group.received.length = 0;
     for (let n = 1; n <= 300; n += 1) {
