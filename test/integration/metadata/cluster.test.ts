@@ -1,10 +1,11 @@
 import { expect } from 'chai';
 import { Cluster, type Director, type Metadata } from '../../../src/index.js';
+import { PATIENT_TIMEOUTS } from '../../process/cli/timeouts.js';
 
 describe('metadata of three directors', () => {
   let cluster: Cluster;
   before(async () => {
-    cluster = await Cluster.local({ directors: 3, workers: 0, services: [] });
+    cluster = await Cluster.local({ directors: 3, workers: 0, services: [], ...PATIENT_TIMEOUTS });
   });
   after(() => cluster.close());
 
