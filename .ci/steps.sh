@@ -172,8 +172,11 @@ step_chaos() {
 
 step_versions() {
   local tests=(test/integration/transport "${CONTRACT_TESTS[@]}" "${HTTP_AND_POOL_TESTS[@]}" test/process/package/two-copies.slow.ts)
-  # Packing and installing takes minutes, so only the oldest and the newest version do it. The others run the built package.
-  if contains "${VERSIONS%% *} ${VERSIONS##* }" "versions-$1"; then tests+=(test/process/package/package.slow.ts); fi
+  # Packing and installing takes minutes, so only the oldest and the newest version do it, unless `slow` runs on that major
+  # version. The others run the built package.
+  if contains "${VERSIONS%% *} ${VERSIONS##* }" "versions-$1" && [[ $(node --version) != "v$1".* ]]; then
+    tests+=(test/process/package/package.slow.ts)
+  fi
   tools "node-$1" promtool || return
   PATH=$NODE_FOLDER:$PATH run_tests "${RUNNER[@]}" "${DEFAULT_ENGINE[@]}" "${tests[@]}"
 }
