@@ -14,8 +14,11 @@ const PROGRAM = fileURLToPath(new URL('client-program.js', import.meta.url));
 /** The command level of each release. */
 const LEVELS: Readonly<Record<string, number>> = { '0.1.0': 1, '0.2.0': 4, '0.3.0': 5, '0.4.0': 5 };
 
-export function describeUpgrade([release, commit]: readonly [string, string]): void {
-  describe(`a rolling upgrade from ${release}, back, and forward again`, function () {
+export function describeUpgrade(
+  [release, commit]: readonly [string, string],
+  { withRollback }: { readonly withRollback: boolean },
+): void {
+  describe(`a rolling upgrade from ${release}${withRollback ? ', back, and forward again' : ''}`, function () {
     this.timeout(1_200_000);
     let site: Site | undefined;
 
@@ -37,11 +40,13 @@ export function describeUpgrade([release, commit]: readonly [string, string]): v
       const served: string[][] = [];
       for (const ids of scraped) served.push(await site.metricNames(ids));
 
-      // A higher feature level cannot be rolled back, and the cluster adopts it once its last director supports it.
-      const onTrial = LEVELS[release] === COMMAND_LEVEL ? DIRECTORS : DIRECTORS.slice(1);
-      for (const id of [...onTrial, ...WORKERS]) await site.replace(id, UNDER_TEST);
-      for (const id of onTrial) expect(await site.clientMayBackUp(id), id).to.equal(release === '0.1.0');
-      for (const id of [...onTrial, ...WORKERS]) await site.replace(id, old);
+      if (withRollback) {
+        // A higher feature level cannot be rolled back, and the cluster adopts it once its last director supports it.
+        const onTrial = LEVELS[release] === COMMAND_LEVEL ? DIRECTORS : DIRECTORS.slice(1);
+        for (const id of [...onTrial, ...WORKERS]) await site.replace(id, UNDER_TEST);
+        for (const id of onTrial) expect(await site.clientMayBackUp(id), id).to.equal(release === '0.1.0');
+        for (const id of [...onTrial, ...WORKERS]) await site.replace(id, old);
+      }
       for (const id of [...DIRECTORS, ...WORKERS]) await site.replace(id, UNDER_TEST);
 
       await site.oldCommand('keys', 'rotate');

@@ -1,4 +1,4 @@
 import { RELEASES } from '../../compat/releases.js';
 import { describeUpgrade } from './rolling-upgrade.js';
 
-for (const release of Object.entries(RELEASES).slice(0, -1)) describeUpgrade(release);
+for (const release of Object.entries(RELEASES)) describeUpgrade(release, { withRollback: true });
