@@ -19,9 +19,13 @@ const { bin, dependencies } = JSON.parse(readFileSync(join(root, 'package.json')
 
 // npm runs `prepare` twice for an installation from git, and for `npm ci && npm pack`.
 const stamp = join(root, 'dist/lib.sha256');
-const state = () =>
-  fingerprint(root, ['dist/src', 'scripts/package', 'package.json', 'package-lock.json', 'src/index.ts', 'lib']);
-if (existsSync(stamp) && readFileSync(stamp, 'utf8') === state()) process.exit();
+const stamped = ['dist/src', 'scripts/package', 'package.json', 'package-lock.json', 'src/index.ts', 'lib'];
+// The commit is read at run time, so a new one needs no new bundles.
+const state = () => fingerprint(root, stamped, 'commit.txt');
+if (existsSync(stamp) && readFileSync(stamp, 'utf8') === state()) {
+  copyCommit();
+  process.exit();
+}
 
 rmSync(lib, { recursive: true, force: true });
 const types = new Worker(new URL('./types.mjs', import.meta.url), { workerData: root });
@@ -35,8 +39,7 @@ const inputs = [...modules, ...commonJs].flatMap(({ moduleIds }) => moduleIds);
 writeFileSync(join(lib, 'LICENSES.txt'), `${noticesOf(inputs)}\n`);
 copyFileSync(join(root, 'scripts/package/tweetnacl.cjs'), join(lib, 'tweetnacl.cjs'));
 chmodSync(join(root, bin.flotilla), 0o755);
-const commit = join(source, 'node/commit.txt');
-if (existsSync(commit)) copyFileSync(commit, join(lib, 'commit.txt'));
+copyCommit();
 // Directors serve the page from a folder next to their code.
 cpSync(join(source, 'dashboard/page'), join(lib, 'page'), { recursive: true });
 // The source for `flotilla engine build`.
@@ -45,3 +48,9 @@ cpSync(join(source, 'cli/engine/crate'), join(lib, 'crate'), { recursive: true }
 const addons = join(source, 'transport/quic/engine');
 if (existsSync(addons)) cpSync(addons, join(lib, 'engine'), { recursive: true });
 writeFileSync(stamp, state());
+
+function copyCommit() {
+  const [from, to] = [join(source, 'node/commit.txt'), join(lib, 'commit.txt')];
+  if (existsSync(from)) copyFileSync(from, to);
+  else rmSync(to, { force: true });
+}

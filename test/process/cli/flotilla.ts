@@ -33,7 +33,8 @@ function isPackageCurrent(): boolean {
   const changedMs = (...path: string[]) => statSync(join(root, ...path), { throwIfNoEntry: false })?.mtimeMs ?? 0;
   const sources = readdirSync(join(root, 'src'), { recursive: true, encoding: 'utf8' });
   const builtMs = changedMs('lib/flotilla.js');
-  return changedMs('dist/src/commit.txt') < builtMs && sources.every((file) => changedMs('src', file) < builtMs);
+  const hasCommit = changedMs('dist/src/node/commit.txt') <= changedMs('lib/commit.txt');
+  return hasCommit && sources.every((file) => changedMs('src', file) < builtMs);
 }
 
 export interface Outcome {

@@ -17,7 +17,7 @@ import {
   read,
 } from './installation.js';
 import { Project } from './project.js';
-import { makeSources } from './sources.js';
+import { makeSources, type Sources } from './sources.js';
 
 const JEST = 'jest@30.5.2';
 
@@ -83,13 +83,14 @@ const JEST_TEST = `
 
 /** A project into which npm has installed the tarball. */
 let installed: Project;
+let sources: Sources;
 
 describe('the npm package', () => {
   before(async function () {
     this.timeout(INSTALL_TIMEOUT_MS);
-    const { tarball } = await makeSources();
+    sources = await makeSources();
     installed = new Project();
-    await installed.run('npm', 'install', tarball, JEST, locked('@types/node'), locked('msgpackr'));
+    await installed.run('npm', 'install', sources.tarball, JEST, locked('@types/node'), locked('msgpackr'));
   });
 
   it('has few files, the package.json of the repository, and no scripts that run when it is installed', () => {
@@ -98,6 +99,10 @@ describe('the npm package', () => {
     expect(`${files.get('package.json')}`).to.equal(read('package.json'));
     const { scripts } = JSON.parse(read('package.json'));
     expect(scripts).to.not.have.any.keys('preinstall', 'install', 'postinstall');
+  });
+
+  it('names the commit that was packed, even if its bundles were built before', () => {
+    expect(`${installed.packageFiles().get('lib/commit.txt')}`).to.equal(sources.commit);
   });
 
   it('keeps the code of directors out of the commands that only connect to a cluster', () => {

@@ -10,6 +10,8 @@ import { Project } from './project.js';
 /** The sources that users install from. Both contain the working tree, committed or not. */
 export interface Sources {
   readonly tarball: string;
+  /** The abbreviated hash of the repository's only commit. */
+  readonly commit: string;
   readonly gitUrl: string;
   /** The same repository with a host in its URL, which Yarn 4 requires. */
   readonly servedGitUrl: string;
@@ -30,8 +32,10 @@ export async function makeSources(): Promise<Sources> {
   const gitUrl = `git+${pathToFileURL(folder)}`;
 
   linkDependencies(join(folder, 'node_modules'));
-  // With the checkout's output, the compiler has nothing to do. An installation from git builds from nothing.
-  cpSync(join(ROOT, 'dist'), join(folder, 'dist'), { recursive: true });
+  // With the checkout's output, the compiler and the bundler have nothing to do. An installation from git builds from nothing.
+  for (const output of ['dist', 'lib']) {
+    if (existsSync(join(ROOT, output))) cpSync(join(ROOT, output), join(folder, output), { recursive: true });
+  }
   const tarball = (await clone.run('npm', 'pack', '--silent')).trim();
   // Fails if packing has changed package.json or another file.
   await clone.run('git', 'diff', '--exit-code');
@@ -50,6 +54,7 @@ export async function makeSources(): Promise<Sources> {
   await once(server.listen(0, '127.0.0.1').unref(), 'listening');
   return {
     tarball: join(folder, tarball),
+    commit: (await clone.run('git', 'rev-parse', '--short=7', 'HEAD')).trim(),
     gitUrl,
     servedGitUrl: `git://127.0.0.1:${(server.address() as AddressInfo).port}/${basename(folder)}/.git`,
   };
