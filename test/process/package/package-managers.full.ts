@@ -10,7 +10,7 @@ import {
   NPX,
   read,
 } from './installation.js';
-import { type Command, Project } from './project.js';
+import { type Command, Project, removeProjects } from './project.js';
 import { makeSources, type Sources } from './sources.js';
 
 const TOOLS = ['pnpm@12.26.0', 'yarn@1.22.22', '@yarnpkg/cli-dist@4.18.1'];
@@ -41,6 +41,8 @@ describe("the README's program, flotilla up and flotilla call work after an inst
       return project;
     };
   });
+
+  after(removeProjects);
 
   it('npm from git, which gives the same files as the tarball', async () => {
     const [project, fromTarball] = [new Project(), new Project()];

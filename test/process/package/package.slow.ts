@@ -16,7 +16,7 @@ import {
   NPX,
   read,
 } from './installation.js';
-import { Project } from './project.js';
+import { Project, removeProjects } from './project.js';
 import { makeSources, type Sources } from './sources.js';
 
 const JEST = 'jest@30.5.2';
@@ -92,6 +92,8 @@ describe('the npm package', () => {
     installed = new Project();
     await installed.run('npm', 'install', sources.tarball, JEST, locked('@types/node'), locked('msgpackr'));
   });
+
+  after(removeProjects);
 
   it('has few files, the package.json of the repository, and no scripts that run when it is installed', () => {
     const files = installed.packageFiles();

@@ -1,6 +1,7 @@
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { delimiter, join, relative } from 'node:path';
 import { createInterface } from 'node:readline';
 import { temporaryDirectory } from '../../support/certs.js';
@@ -17,6 +18,7 @@ export class Project {
   private readonly env: NodeJS.ProcessEnv;
 
   constructor(env: NodeJS.ProcessEnv = {}) {
+    folders.push(this.folder);
     this.env = { ...USER_ENV, ...env };
     this.write('package.json', JSON.stringify({ name: 'application', private: true }));
   }
@@ -81,6 +83,17 @@ export class Project {
     }
   }
 }
+
+/**
+ * For `after`: removes the folders of all projects. Deleting installations can take minutes on a slow disk, which would look like
+ * a hang if it were left to the exit of the process.
+ */
+export async function removeProjects(this: Mocha.Context): Promise<void> {
+  this.timeout(900_000);
+  await Promise.all(folders.splice(0).map((folder) => rm(folder, { recursive: true, force: true })));
+}
+
+const folders: string[] = [];
 
 const ANY_PORT = '127.0.0.1:0';
 
