@@ -137,7 +137,8 @@ export class CurrentDirector implements DirectorCaller {
     const pauseMs = attempts.retryDelayMs(error, isIdempotent, clock.nowMs());
     if (pauseMs === undefined) throw error;
     await new Promise<void>((resolve, reject) => {
-      const wait = { pauseMs, deadlineMs: attempts.deadlineMs, signal };
+      // The pause ends before the deadline. A timer for the deadline could still fire first, and would hide `error`.
+      const wait = { pauseMs, deadlineMs: Number.POSITIVE_INFINITY, signal };
       waiting.wait(wait, (ended) => (ended === undefined ? resolve() : reject(ended)));
     });
   }

@@ -1,5 +1,7 @@
 import { expect } from 'chai';
 import { nodeId, RpcError } from '../../../src/base/index.js';
+import { JobService } from '../../../src/jobs/protocol/index.js';
+import { serviceClient } from '../../../src/rpc/index.js';
 import { settle } from '../../support/settle.js';
 import { errorOf, type FakeChannel, FakeCluster } from './fake-cluster.js';
 
@@ -137,6 +139,22 @@ describe('calls to the director that a client follows', () => {
     expect(error).to.include({ reason: 'NOT_CONNECTED', maybeExecuted: false });
     expect(error.message).to.include('no leader for some time');
     expect(clock.nowMs()).to.be.within(4_900, 5_000);
+    await client.close();
+  });
+
+  it('fail for the same reason when their last pause ends in the millisecond of the deadline', async () => {
+    const { clock, client } = new Followed(true).cluster;
+    // Node.js truncates delays to whole milliseconds.
+    const setTimer = clock.setTimer.bind(clock);
+    clock.setTimer = (delayMs, ...rest) => setTimer(Math.trunc(delayMs), ...rest);
+    // The first pause takes 50 ms.
+    const options = { timeoutMs: 50.5 };
+    const calls = [
+      client.admin.addDirector('d4', undefined, options),
+      serviceClient(JobService, client).queues({}, options),
+    ];
+    const errors = await settle(clock, Promise.all(calls.map(errorOf)));
+    expect(errors.map(({ reason }) => reason)).to.deep.equal(['NOT_CONNECTED', 'NO_LEADER']);
     await client.close();
   });
 
