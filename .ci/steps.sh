@@ -50,7 +50,7 @@ The release gate adds these, and needs root and Rust:
   seeds        simulations and the property-based unit tests from a new seed
   fuzz         gives the decoders random inputs from a new seed
   fallback     the demo without native addons, and so over TCP
-  long         the socket tests of the full tier: attacks, the soak test, networks, older releases, installations from git
+  long         the socket tests of the full tier: attacks, the soak test, networks, rollbacks, installations from git
   chaos        all faults from a new seed: $CHAOS
   versions     transport, HTTP, pools and the package on other Node.js versions: $VERSIONS
   addon        networks, HTTP, pools, attacks and the package on the addon

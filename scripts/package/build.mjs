@@ -3,7 +3,7 @@
  * the one script that npm, pnpm and Yarn all run for an installation from git, and `npm pack` runs it too.
  */
 import { once } from 'node:events';
-import { chmodSync, copyFileSync, cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, copyFileSync, cpSync, existsSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
@@ -20,10 +20,14 @@ const { bin, dependencies } = JSON.parse(readFileSync(join(root, 'package.json')
 // npm runs `prepare` twice for an installation from git, and for `npm ci && npm pack`.
 const stamp = join(root, 'dist/lib.sha256');
 const stamped = ['dist/src', 'scripts/package', 'package.json', 'package-lock.json', 'src/index.ts', 'lib'];
+// The installed versions of the bundled addon loaders may lag behind the lockfile.
+stamped.push('node_modules/koffi/package.json', 'node_modules/@matrixai/quic/package.json');
 // The commit is read at run time, so a new one needs no new bundles.
-const state = () => fingerprint(root, stamped, 'commit.txt');
+const state = () => `${process.version} ${fingerprint(root, stamped, 'commit.txt')}`;
 if (existsSync(stamp) && readFileSync(stamp, 'utf8') === state()) {
   copyCommit();
+  // Process tests compare this time with that of the sources.
+  utimesSync(join(root, bin.flotilla), new Date(), new Date());
   process.exit();
 }
 
