@@ -48,15 +48,11 @@ export class CurrentDirector implements DirectorCaller {
         } catch (thrown) {
           const error = RpcError.from(thrown);
           attempts.failed(error);
-          const { maybeExecuted } = attempts;
           const isOver = context?.signal.aborted === true || context?.remainingMs() === 0;
-          if (isOver || !idempotent || !isTransient(error, LEADER_RETRY.exceptions))
-            throw maybeExecuted ? error.asMaybeExecuted() : error;
-          await this.pauseAfter(error, true, attempts, options).catch((cause: unknown) => {
-            throw cause === error
-              ? RpcError.of('NO_LEADER', `no leader has answered: ${error.message}`, { maybeExecuted, cause })
-              : cause;
-          });
+          if (isOver || !idempotent || !isTransient(error, LEADER_RETRY.exceptions)) throw finalError(error, attempts);
+          if (await this.pauseForRetry(error, true, attempts, options)) continue;
+          const { maybeExecuted } = attempts;
+          throw RpcError.of('NO_LEADER', `no leader has answered: ${error.message}`, { maybeExecuted, cause: error });
         }
       }
     } finally {
@@ -89,9 +85,9 @@ export class CurrentDirector implements DirectorCaller {
           yield message;
         }
         return;
-      } catch (error) {
-        if (delivered) throw RpcError.from(error);
-        await this.pauseAfter(RpcError.from(error), false, attempts, options);
+      } catch (thrown) {
+        const error = RpcError.from(thrown);
+        if (delivered || !(await this.pauseForRetry(error, false, attempts, options))) throw error;
       }
     }
   }
@@ -106,8 +102,10 @@ export class CurrentDirector implements DirectorCaller {
     for (;;) {
       try {
         return await this.director().unary(method, input, this.withTimeLeft(attempts, options));
-      } catch (error) {
-        await this.pauseAfter(RpcError.from(error), isIdempotent, attempts, options);
+      } catch (thrown) {
+        const error = RpcError.from(thrown);
+        attempts.failed(error);
+        if (!(await this.pauseForRetry(error, isIdempotent, attempts, options))) throw finalError(error, attempts);
       }
     }
   }
@@ -123,23 +121,23 @@ export class CurrentDirector implements DirectorCaller {
   }
 
   /**
-   * Resolves when the call may be sent again.
+   * Resolves to true when the call may be sent again, or immediately to false if it is not retried.
    *
-   * @throws RpcError `error` when the call is not retried; `CANCELLED_BY_CALLER`, `CLOSED`
+   * @throws RpcError `CANCELLED_BY_CALLER`, `CLOSED`
    */
-  private async pauseAfter(
+  private async pauseForRetry(
     error: RpcError,
     isIdempotent: boolean,
     attempts: Attempts,
     { signal }: CallOptions,
-  ): Promise<void> {
+  ): Promise<boolean> {
     const { clock, waiting } = this.env;
     const pauseMs = attempts.retryDelayMs(error, isIdempotent, clock.nowMs());
-    if (pauseMs === undefined) throw error;
-    await new Promise<void>((resolve, reject) => {
+    if (pauseMs === undefined) return false;
+    return await new Promise<boolean>((resolve, reject) => {
       // The pause ends before the deadline. A timer for the deadline could still fire first, and would hide `error`.
       const wait = { pauseMs, deadlineMs: Number.POSITIVE_INFINITY, signal };
-      waiting.wait(wait, (ended) => (ended === undefined ? resolve() : reject(ended)));
+      waiting.wait(wait, (ended) => (ended === undefined ? resolve(true) : reject(finalError(ended, attempts))));
     });
   }
 
@@ -155,6 +153,11 @@ export class CurrentDirector implements DirectorCaller {
     if (options.timeoutMs === undefined || options.timeoutMs === 0) return options;
     return { ...options, timeoutMs: Math.max(1, deadlineMs - this.env.clock.nowMs()) };
   }
+}
+
+/** An earlier attempt may have been executed, even if the last one was not. */
+function finalError(error: RpcError, attempts: Attempts): RpcError {
+  return attempts.maybeExecuted ? error.asMaybeExecuted() : error;
 }
 
 /**

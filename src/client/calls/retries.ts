@@ -147,14 +147,16 @@ export class CallRetries implements PlacedCall {
     const { clock, random } = this.env;
     this.failedAt = undefined;
     const pauseMs = this.attempts.pauseMs(error, clock.nowMs(), random.float());
+    // The timer of the deadline can fire before that of a slightly shorter pause, and must not hide the cause.
+    const timeoutError = (): RpcError => error;
     if (pauseMs === undefined) this.giveUp(error);
-    else this.pause(pauseMs);
+    else this.pause(pauseMs, () => this.begin(), timeoutError);
   }
 
-  pause(pauseMs: number, next = () => this.begin()): void {
+  pause(pauseMs: number, next = () => this.begin(), timeoutError?: () => RpcError): void {
     const { options, deadlineMs } = this;
     const signal = watchSignals(options);
-    this.env.waiting.wait({ pauseMs, deadlineMs, signal }, (error) =>
+    this.env.waiting.wait({ pauseMs, deadlineMs, signal, timeoutError }, (error) =>
       error === undefined ? next() : this.giveUp(error),
     );
   }

@@ -5,6 +5,8 @@ export interface PauseOptions {
   /** The call's deadline on the clock; `Infinity` for none. */
   readonly deadlineMs: number;
   readonly signal: AbortSource | undefined;
+  /** Returns the error for the deadline. Default: `DEADLINE`. */
+  readonly timeoutError?: (() => RpcError) | undefined;
 }
 
 /**
@@ -30,8 +32,9 @@ export class WaitingCalls {
    *
    * @param done called once: with `undefined` if the call may continue, otherwise with the error that ends it
    */
-  wait({ pauseMs, deadlineMs, signal }: PauseOptions, done: (error: RpcError | undefined) => void): void {
-    const stop = this.watch(deadlineMs, signal, pauseTimeout, (error) => {
+  wait(options: PauseOptions, done: (error: RpcError | undefined) => void): void {
+    const { pauseMs, deadlineMs, signal, timeoutError = pauseTimeout } = options;
+    const stop = this.watch(deadlineMs, signal, timeoutError, (error) => {
       timer?.cancel();
       done(error);
     });

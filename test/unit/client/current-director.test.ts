@@ -158,6 +158,37 @@ describe('calls to the director that a client follows', () => {
     await client.close();
   });
 
+  for (const [ending, reasons] of [
+    ['their timeout', ['NOT_CONNECTED', 'NO_LEADER']],
+    ['a cancellation', ['CANCELLED_BY_CALLER', 'CANCELLED_BY_CALLER']],
+    ['closing', ['CLOSED', 'CLOSED']],
+  ] as const) {
+    it(`report that a lost attempt may have been executed when ${ending} ends their retries`, async () => {
+      const followed = new Followed();
+      await followed.untilFed();
+      const { clock, client } = followed.cluster;
+      const caller = new AbortController();
+      const options = { timeoutMs: 20_000, signal: caller.signal };
+      const calls = [
+        errorOf(client.admin.addDirector('d4', undefined, options)),
+        errorOf(serviceClient(JobService, client).queues({}, options)),
+      ];
+      const director = followed.present;
+      await followed.until(() => director.calls.length === 2);
+      followed.hasNoLeader = true;
+      await followed.leave();
+      director.fail('CONNECTION_LOST');
+      director.fail('CONNECTION_LOST');
+      await clock.advance(1_000);
+      if (ending === 'a cancellation') caller.abort();
+      if (ending === 'closing') await client.close();
+      const errors = await settle(clock, Promise.all(calls));
+      expect(errors.map(({ reason }) => reason)).to.deep.equal(reasons);
+      expect(errors.map(({ maybeExecuted }) => maybeExecuted)).to.deep.equal([true, true]);
+      await client.close();
+    });
+  }
+
   it('are retried only when they definitely were not executed', async () => {
     const followed = new Followed();
     await followed.untilFed();

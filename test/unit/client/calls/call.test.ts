@@ -281,6 +281,21 @@ describe('a call of a cluster client', () => {
     expect(cluster.clock.nowMs()).to.equal(0);
   });
 
+  it('fails with the last error when its pause ends in the millisecond of the deadline', async () => {
+    const cluster = new FakeCluster({ workers: 1 });
+    const { clock } = cluster;
+    // Node.js truncates delays to whole milliseconds.
+    const setTimer = clock.setTimer.bind(clock);
+    clock.setTimer = (delayMs, ...rest) => setTimer(Math.trunc(delayMs), ...rest);
+    const result = errorOf(cluster.client.unary(GET, {}, { timeoutMs: 700.5 }));
+    cluster
+      .holder()
+      .calls.shift()
+      ?.settle.reject(RpcError.of('OVERLOADED', 'busy', { retryAfterMs: 700 }));
+    await clock.advance(701);
+    expect(await result).to.include({ reason: 'OVERLOADED', retryable: true, maybeExecuted: false });
+  });
+
   it('ends when its caller cancels between two attempts', async () => {
     const cluster = new FakeCluster({ workers: 1 });
     const abort = new AbortController();
