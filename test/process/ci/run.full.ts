@@ -90,6 +90,12 @@ describe('.ci/run', () => {
     expect(run(['--resume', ...steps]).commands).to.have.members([BUILD, chaos, 'npm run lint']);
   });
 
+  it('repeats a step that has passed when it is resumed with another seed', () => {
+    run(['fuzz'], { SEED: '4' });
+    expect(run(['--resume', 'fuzz'], { SEED: '4' }).commands).to.deep.equal([BUILD]);
+    expect(run(['--resume', 'fuzz'], { SEED: '5' }).commands.at(-1)).to.include('--seed 5 ');
+  });
+
   it('takes a new seed for each run, and prints how to repeat it', () => {
     const { stdout, commands } = run(['chaos-tcp']);
     const [, seed] = /SEED=(\d+) \.ci\/run chaos-tcp/.exec(stdout)!;
