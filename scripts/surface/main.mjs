@@ -7,6 +7,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
+import { RELEASES } from '../../dist/test/compat/releases.js';
 import { ENTRIES, subpathOf } from '../package/entries.mjs';
 import { compareTypes, readDeclarations } from './compare-types.mjs';
 import { reportNames } from './report-names.mjs';
@@ -16,6 +17,10 @@ const REPORTS = fileURLToPath(new URL('../../test/compat/reports', import.meta.u
 const { values } = parseArgs({ options: { write: { type: 'boolean' }, root: { type: 'string' } } });
 const root = resolve(values.root ?? join(REPORTS, '../../..'));
 const { version, exports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+if (values.write && version in RELEASES) {
+  console.error(`surface: ${version} is released, so its report never changes; raise the version first`);
+  process.exit(2);
+}
 
 // Within `dist`, so that the declarations find the packages that they import.
 const build = mkdtempSync(join(root, 'dist/surface-'));

@@ -54,3 +54,14 @@ describe('the public API check, on a build with missing parts', () => {
     });
   }
 });
+
+describe('the report of a released version', () => {
+  it('cannot be overwritten', () => {
+    const root = temporaryDirectory();
+    writeFileSync(join(root, 'package.json'), JSON.stringify({ version: '0.1.0' }));
+    const args = [join(PROJECT_ROOT, 'scripts/surface/main.mjs'), '--root', root, '--write'];
+    const { status, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });
+    expect(stderr).to.include('0.1.0 is released');
+    expect(status).to.equal(2);
+  });
+});
