@@ -2,7 +2,7 @@ import { type Attempts, backoffMs, type RpcError } from '../../base/index.js';
 import { watchSignals } from '../../rpc/index.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
 import { ABSENCE_MS_MAX, LostWorkers, mayRiskAnother } from './lost-workers.js';
-import type { CallPlacement, PlacedCall } from './placement.js';
+import { type CallPlacement, isStarting, type PlacedCall } from './placement.js';
 
 /**
  * Carries an idempotent call through an interruption of the network. The call waits until its deadline for a worker
@@ -40,7 +40,7 @@ export class Interruption {
    */
   handles(error: RpcError): boolean {
     const isRejected = !error.maybeExecuted && (error.reason === 'OVERLOADED' || error.reason === 'DRAINING');
-    return isRejected || isConnectionError(error);
+    return isRejected || isUnreachable(error);
   }
 
   /**
@@ -179,9 +179,10 @@ export class Interruption {
   }
 }
 
-/** Whether an attempt has failed because its connection broke or could not be made. */
-export function isConnectionError({ reason }: RpcError): boolean {
-  return reason === 'CONNECTION_LOST' || reason === 'NOT_CONNECTED' || reason === 'CONNECT_FAILED';
+/** Whether an attempt has failed because its connection broke or could not be made, or its worker is still restarting. */
+export function isUnreachable(error: RpcError): boolean {
+  const { reason } = error;
+  return reason === 'CONNECTION_LOST' || reason === 'NOT_CONNECTED' || reason === 'CONNECT_FAILED' || isStarting(error);
 }
 
 interface InterruptedCall extends Omit<PlacedCall, 'attempts' | 'failedAt'> {

@@ -116,10 +116,15 @@ export interface PlacedCall {
 
 /**
  * Whether the failed attempt put no load on a worker, so that the retry needs no budget: the call was not sent, or a
- * draining worker rejected it. An overloaded worker also rejects calls, but needs the budget's protection.
+ * starting or draining worker rejected it. An overloaded worker also rejects calls, but needs the budget's protection.
  */
-export function causedNoLoad({ reason }: RpcError): boolean {
-  return REASONS[reason].arrived === 'no' || reason === 'DRAINING';
+export function causedNoLoad(error: RpcError): boolean {
+  return REASONS[error.reason].arrived === 'no' || error.reason === 'DRAINING' || isStarting(error);
+}
+
+/** Whether a worker has rejected a call because it has restarted at a registered address, and has no access rules yet. */
+export function isStarting({ reason, maybeExecuted }: RpcError): boolean {
+  return reason === 'STARTING' && !maybeExecuted;
 }
 
 /** Whether a worker has rejected a call because all slots of the method's `concurrency` are taken. */

@@ -4,7 +4,7 @@ import { noWorker } from '../balancing/no-worker.js';
 import type { WorkerRoute } from '../balancing/router.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
 import type { CallEnvironment } from './environment.js';
-import { Interruption, isConnectionError } from './interruption.js';
+import { Interruption, isUnreachable } from './interruption.js';
 import { mayRiskAnother } from './lost-workers.js';
 import { type CallPlacement, causedNoLoad, lacksSlot, type PlacedCall, type Placement } from './placement.js';
 
@@ -35,7 +35,7 @@ export class CallRetries implements PlacedCall {
   private hasStarted = false;
   /** Until then, no worker of `failedAt` gets an extra attempt. */
   private avoidFailedUntilMs = 0;
-  /** Set when an attempt of an idempotent call has failed because of its connection. */
+  /** Set when an attempt of an idempotent call has found its worker unreachable. */
   private interruption: Interruption | undefined = undefined;
   /** The errors recorded by {@link failedWhileOthersRun}. One may be reported again as the last attempt's error. */
   private recorded: readonly RpcError[] = [];
@@ -176,7 +176,7 @@ export class CallRetries implements PlacedCall {
     this.attempts.failed(error, worker?.record.id);
     if (worker === undefined) return;
     this.failedAt = [...(this.failedAt ?? []), worker];
-    if (!isConnectionError(error) || !isIdempotent(this.method, this.options)) return;
+    if (!isUnreachable(error) || !isIdempotent(this.method, this.options)) return;
     this.interruption ??= new Interruption(this, error);
     if (error.maybeExecuted) this.interruption.lost.add(worker);
   }
