@@ -36,6 +36,13 @@ describe('the chaos verdict on an idempotent call that fails before its deadline
     expect(isExcused(['DRAINING', 'DRAINING', 'DRAINING'])).to.equal(true);
   });
 
+  it('accepts a truncated list of attempts only if the last one may have run', () => {
+    const rejections = Array<Reason>(9).fill('STARTING');
+    expect(isExcused([...rejections, 'CONNECTION_LOST'])).to.equal(true);
+    expect(isExcused([...rejections, 'STARTING'])).to.equal(false);
+    expect(isExcused([...rejections.slice(1), 'CONNECTION_LOST'])).to.equal(false);
+  });
+
   it('accepts a lost connection only after three attempts, or after two whose workers have ended', () => {
     const lost = 'CONNECTION_LOST';
     expect(isExcused([lost], { activeInstances: [], endedWorkers: 2 })).to.equal(false);

@@ -21,6 +21,8 @@ export function mayFailEarly(failure: EarlyFailure): boolean {
   const { reason, attempts = [] } = error;
   const executed = attempts.filter(({ maybeExecuted }) => maybeExecuted).length;
   if (executed >= ATTEMPTS_MAX || (executed >= 2 && endedWorkers >= 2)) return true;
+  // A full list omits attempts, so the last one may have been the third that ran.
+  if (attempts.length >= LISTED_MAX && attempts.at(-1)?.maybeExecuted === true) return true;
   if (reason !== 'NO_WORKER' && reason !== 'DRAINING') return false;
   // After a connection error, a call waits a minute for a worker to register, which is longer than any timeout here.
   if (attempts.some((attempt) => CONNECTION_ERRORS.includes(attempt.reason))) return false;
@@ -32,3 +34,5 @@ export function mayFailEarly(failure: EarlyFailure): boolean {
 const CONNECTION_ERRORS = ['CONNECTION_LOST', 'NOT_CONNECTED', 'CONNECT_FAILED'];
 /** The default of `retry.attemptsMax`. */
 const ATTEMPTS_MAX = 3;
+/** How many attempts an error lists. */
+const LISTED_MAX = 10;
