@@ -38,6 +38,8 @@ export class Attempts {
   /** Attempts that were started alongside another one. */
   private extras = 0;
   private failures = 0;
+  /** Failed attempts that may have been executed. */
+  private executions = 0;
   private readonly failedAttempts: FailedAttempt[] = [];
 
   /** @param deadlineMs the clock time after which no attempt starts */
@@ -50,6 +52,7 @@ export class Attempts {
   failed({ reason, message, maybeExecuted }: RpcError, node?: string): void {
     this.maybeExecuted ||= maybeExecuted;
     this.failures += 1;
+    if (maybeExecuted) this.executions += 1;
     // The first ones and the latest are kept.
     this.failedAttempts[Math.min(this.failedAttempts.length, LISTED_MAX - 1)] = {
       node,
@@ -118,6 +121,17 @@ export class Attempts {
   /** Stops counting the attempts so far towards `attemptsMax`. Their failures stay recorded. */
   resetCount(): void {
     this.retries = 0;
+    this.extras = 0;
+  }
+
+  /**
+   * Stops counting the earlier attempts that were certainly not executed. No attempt may be running.
+   *
+   * @param latest the error of the latest attempt, which {@link failed} has recorded
+   */
+  countOnlyExecuted(latest: RpcError): void {
+    const earlier = this.executions - (latest.maybeExecuted ? 1 : 0);
+    this.retries = Math.min(this.retries + this.extras, earlier);
     this.extras = 0;
   }
 

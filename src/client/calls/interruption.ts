@@ -53,6 +53,7 @@ export class Interruption {
     this.error = error;
     this.sinceMs = env.clock.nowMs();
     this.servedMs = this.sinceMs;
+    attempts.countOnlyExecuted(error);
     if (attempts.retry(error, true, error.maybeExecuted ? 'free' : 'uncounted') === 'no') {
       this.isExhausted = true;
       this.proceed();

@@ -6,7 +6,14 @@ import type { RemoteWorker } from '../workers/remote-worker.js';
 import type { CallEnvironment } from './environment.js';
 import { Interruption, isUnreachable } from './interruption.js';
 import { mayRiskAnother } from './lost-workers.js';
-import { type CallPlacement, causedNoLoad, lacksSlot, type PlacedCall, type Placement } from './placement.js';
+import {
+  type CallPlacement,
+  causedNoLoad,
+  isStarting,
+  lacksSlot,
+  type PlacedCall,
+  type Placement,
+} from './placement.js';
 
 /**
  * Executes the decisions of {@link CallRetries}. Every `begin` and `retry` leads to exactly one of the two callbacks.
@@ -183,7 +190,9 @@ export class CallRetries implements PlacedCall {
 
   /** An extra attempt has failed. */
   extraFailed(error: RpcError, worker: RemoteWorker): void {
-    if (causedNoLoad(connectionLost(error, worker.record.id)) || lacksSlot(error)) this.attempts.countExtra(-1);
+    const isFree = causedNoLoad(connectionLost(error, worker.record.id)) || lacksSlot(error);
+    // A starting worker stays usable, so uncounted rescues would return to it until the retry budget is empty.
+    if (isFree && !isStarting(error)) this.attempts.countExtra(-1);
     this.failedWhileOthersRun(error, worker);
   }
 

@@ -146,6 +146,21 @@ describe('an idempotent call at a silent worker', () => {
     expect(await result).to.equal('last');
   });
 
+  it('is rescued only twice at a starting worker, and still retried when its connection is lost', async () => {
+    const { cluster, result, first, holders, besides, silence } = calling(2);
+    await silence(first);
+    const starting = besides(first);
+    for (let round = 0; round < 10; round++) {
+      if (holders().includes(starting)) starting.fail('STARTING');
+      await cluster.clock.advance(100);
+    }
+    expect(cluster.client.stats().rescues).to.equal(2);
+    first.lose();
+    await cluster.clock.advance(2_000);
+    starting.answer('ready');
+    expect(await result).to.equal('ready');
+  });
+
   for (const reason of ['APPLICATION', 'INPUT_INVALID', 'METHOD_UNKNOWN', 'CANCELLED_BY_CALLER'] as const) {
     it(`ends with ${reason} of the second attempt, and may have been executed by the first`, async () => {
       for (const isFirstClosed of [false, true]) {
@@ -224,6 +239,18 @@ describe('an idempotent call whose connection was lost', () => {
     await cluster.clock.advance(2);
     cluster.holder().answer('at last');
     expect(await result).to.equal('at last');
+  });
+
+  it('may run exactly three times, even if workers have rejected it before', async () => {
+    const { cluster, result, holders } = calling(8);
+    const failure = errorOf(result);
+    const reasons = ['DRAINING', 'DRAINING', 'CONNECTION_LOST', 'CONNECTION_LOST', 'CONNECTION_LOST'] as const;
+    for (const reason of reasons) {
+      cluster.holder().fail(reason);
+      await cluster.clock.advance(200);
+    }
+    expect(holders()).to.deep.equal([]);
+    expect((await failure).attempts?.map(({ reason }) => reason)).to.deep.equal(reasons);
   });
 
   it('goes to an ejected worker when the others are unreachable', async () => {
