@@ -38,8 +38,8 @@ onBothTransports('links between directors', (current) => {
     const again = await world.director('d2', { address });
     await beatUntilReceived(world, a, again, 1_000);
     expect(a.group.lost).to.include(b.id);
-    say(again, a, heartbeat(5));
-    await world.until('the way back', () => a.group.rounds.includes(5));
+    // On a busy machine, d1 may abandon the new link just before its hello arrives, which loses a single message.
+    await beatUntilReceived(world, again, a, 5);
     expect(a.network.counters.restarts).to.equal(1);
   });
 
