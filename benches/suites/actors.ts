@@ -8,12 +8,12 @@ import type { Member } from '../systems/actors/node-process.js';
 
 /**
  * Measures actors with their default lease. `plain` is an ordinary method on the same worker that gets the same message, a key and
- * a number; `bare` gets only the number. `saving` is an actor's method that saves in each call. `large` reads a state of
- * 1,000 objects, and `readOnly` does so without a checkpoint.
+ * a number; `bare` gets only the number. `saving` is an actor's method that saves in each call. `map` changes one of 20,000
+ * entries of a `Map`. `large` reads an array of 1,000 objects, and `readOnly` does so without a checkpoint.
  */
 export const actorsSuite: Suite = {
   cases: ['calls', 'idle', 'kill'],
-  systems: ['flotilla', 'plain', 'bare', 'saving', 'large', 'readOnly'],
+  systems: ['flotilla', 'plain', 'bare', 'saving', 'map', 'large', 'readOnly'],
   goals: [
     { case: 'calls', system: 'flotilla', metric: 'rps', against: { system: 'plain' }, atLeast: 0.7 },
     { case: 'idle', system: 'flotilla', metric: 'bytesPerActor', atMost: 1_000 },

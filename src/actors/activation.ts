@@ -1,13 +1,12 @@
 import { deferred, FlotillaError, isPermanentRejection, RpcError } from '../base/index.js';
 import type { ChainedContext } from '../client/index.js';
-import { asRejection, isThenable } from '../rpc/index.js';
+import { asRejection, type CallContext, isThenable } from '../rpc/index.js';
 import type { WorkerHost } from '../worker/index.js';
 import { ActorHandle } from './actor-handle.js';
-import { ActorState, type NextState } from './actor-state.js';
 import type { ActorMethod, ActorSettings } from './api.js';
-import { Checkpoint, isObject } from './checkpoint.js';
 import { abortReasonOf, chainOf, type MailboxCall, type Mailboxes } from './mailboxes.js';
 import type { ShardNeed } from './owners.js';
+import { ActorState, copyOf, type NextState, type StateWarnings } from './state/index.js';
 import { type ActorStore, decodeState, encodeState } from './store.js';
 
 /** What the activations of one actor type on one worker share. */
@@ -17,7 +16,10 @@ export interface ActivationHost {
   /** The activations that wait for their state or for a handler, and since when. */
   readonly busy: Map<Activation, number>;
   readonly mailboxes: Mailboxes;
+  readonly warnings: StateWarnings;
   readonly deadlocks: { arm(): void };
+  /** The methods of which a stream has run to its end. */
+  readonly finiteMethods: Set<ActorMethod>;
   /** The number of calls so far. */
   turns: number;
   /** When a backlog last yielded to the event loop. */
@@ -34,11 +36,20 @@ export interface ActivationShard {
   readonly isHeld: boolean;
   readonly isOpen: boolean;
   require(need: ShardNeed): boolean;
-  countStream(by: 1 | -1): void;
+  hold(stream: HoldingStream): void;
+  letGo(stream: HoldingStream): void;
+  isTooUrgentToWait(context: CallContext): boolean;
   forget(actor: Activation): void;
   countBusy(by: 1 | -1): void;
   taint(): void;
   drop(why: string): void;
+}
+
+/** A stream that cannot resume, so that its shard waits for it before it moves. */
+export interface HoldingStream {
+  readonly openedAtMs: number;
+  /** Whether it follows `changes()`, and no stream of its method has ever completed on this worker. */
+  readonly isSubscription: boolean;
 }
 
 export interface StateSubscriber {
@@ -54,7 +65,7 @@ export class Activation {
   readonly shard: ActivationShard;
   /** The fingerprint of the certificate whose call activated it. */
   readonly activatedBy: string;
-  readonly memory = new ActorState();
+  readonly memory: ActorState;
   /** Exists until the state is loaded. */
   loading: MailboxCall['answer'] | undefined = undefined;
   subscribers: Set<StateSubscriber> | undefined = undefined;
@@ -62,7 +73,7 @@ export class Activation {
   usedAt = 0;
   /** Why the actor was deactivated. */
   endedBecause: string | undefined = undefined;
-  /** What handlers get. It is replaced when a call fails. */
+  /** What handlers get. It is replaced when a call fails that may have left work running. */
   handle: ActorHandle = new ActorHandle(this);
   private isBusy = false;
   /** The number of the running call; 0 without one. */
@@ -70,12 +81,15 @@ export class Activation {
   private running: MailboxCall['answer'] | undefined = undefined;
   /** Whether the last save of the running call has not succeeded. */
   private isUnsaved = false;
+  /** Whether a failure of the running call must stop its remaining work from saving. */
+  private revokesOnFailure = false;
   private saving: Promise<void> | undefined = undefined;
 
   constructor(shard: ActivationShard, key: string, activatedBy: string) {
     this.activatedBy = activatedBy;
     this.shard = shard;
     this.key = key;
+    this.memory = new ActorState(shard.host);
   }
 
   get fencingToken(): number {
@@ -150,6 +164,7 @@ export class Activation {
     if (this.endedBecause !== undefined) return;
     this.endedBecause = why;
     this.shard.forget(this);
+    this.memory.release();
     this.running?.reject(this.lost());
     this.loading?.reject(rejection ?? this.moved(why));
     this.rejectWaiting(why, rejection);
@@ -187,17 +202,21 @@ export class Activation {
     return call.answer.promise;
   }
 
-  private begin({ handler, isReadOnly }: ActorMethod, input: unknown, context: ChainedContext): unknown {
+  private begin(method: ActorMethod, input: unknown, context: ChainedContext): unknown {
     const { host } = this.shard;
     host.turns += 1;
     this.turn = host.turns;
     this.usedAt = host.sweeps;
     this.isUnsaved = false;
-    if (!isReadOnly) this.memory.begin();
+    this.revokesOnFailure = this.memory.isIsolated;
+    this.memory.begin(method);
     context.holder = this;
     try {
+      const { handler, changes } = method;
       const output = handler(this.handle, input, context);
-      return isThenable(output) ? output : replyOf(output);
+      if (!isThenable(output)) return replyOf(output);
+      this.revokesOnFailure ||= changes !== 'kept';
+      return output;
     } catch (error) {
       return Promise.reject(error);
     }
@@ -228,7 +247,8 @@ export class Activation {
       [hasFailed, outcome] = [true, error];
     }
     if (!this.confirmOwnership()) [hasFailed, outcome] = [true, this.lost()];
-    if (hasFailed) this.handle = new ActorHandle(this);
+    // JavaScript handlers keep properties, such as a timer, on the handle.
+    if (hasFailed && this.revokesOnFailure) this.handle = Object.assign(new ActorHandle(this), this.handle);
     this.memory.end(hasFailed || this.isUnsaved);
     this.running = undefined;
     if (hasFailed) answer.reject(afterHandler(outcome));
@@ -358,7 +378,7 @@ export class Activation {
 
 /** A copy, because the next call may change the state while an interceptor or an output schema still holds the reply. */
 function replyOf(output: unknown): unknown {
-  return isObject(output) ? new Checkpoint(output).copy() : output;
+  return copyOf(output);
 }
 
 /** The error of a save or nested call may report that nothing was executed, but the handler may have saved earlier. */

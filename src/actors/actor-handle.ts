@@ -1,6 +1,6 @@
 import { RpcError } from '../base/index.js';
-import type { ActorState } from './actor-state.js';
 import type { Actor } from './api.js';
+import type { ActorState } from './state/index.js';
 
 /** The part of an `Activation` that its handle uses. */
 interface HandleOwner extends Omit<Actor<unknown>, 'state'> {
@@ -12,7 +12,8 @@ interface HandleOwner extends Omit<Actor<unknown>, 'state'> {
 
 /**
  * An actor, as its unary handlers see it. A failed handler may leave work running, such as the other branches of a
- * `Promise.all`. That work keeps a replaced handle, which reads only copies and cannot save.
+ * `Promise.all`. That work keeps a replaced handle, which cannot save. Timers of earlier calls have the same handle, so it
+ * still reaches the state, unless that is isolated.
  */
 export class ActorHandle implements Actor<unknown> {
   private readonly actor: HandleOwner;
@@ -30,12 +31,12 @@ export class ActorHandle implements Actor<unknown> {
   }
 
   get state(): unknown {
-    return this.isReplaced ? this.actor.memory.copy() : this.actor.memory.read();
+    return this.isDetached ? this.actor.memory.copy() : this.actor.memory.read();
   }
 
   /** The type forbids this, but JavaScript handlers replace the state without saving it. */
   set state(value: unknown) {
-    if (!this.isReplaced) this.actor.memory.replace(value);
+    if (!this.isDetached) this.actor.memory.replace(value);
   }
 
   /** The type requires a state, but JavaScript handlers call `save()` after a change in place. */
@@ -51,6 +52,10 @@ export class ActorHandle implements Actor<unknown> {
   /** A deactivated actor rejects saves itself, with the cause. */
   private get isReplaced(): boolean {
     return this.actor.handle !== this && this.actor.endedBecause === undefined;
+  }
+
+  private get isDetached(): boolean {
+    return this.isReplaced && this.actor.memory.isIsolated;
   }
 
   private rejectSave(): Promise<never> {

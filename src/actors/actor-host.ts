@@ -7,18 +7,18 @@ import {
   RpcError,
   type Timer,
 } from '../base/index.js';
-import { CHAIN_HEADER } from '../client/index.js';
 import { asRejection, type CallContext, type Implementation, type Service, type UntypedHandler } from '../rpc/index.js';
 import { type Attachment, grantCommand, type WorkerHost } from '../worker/index.js';
 import type { Activation } from './activation.js';
 import { ActiveActors } from './active-actors.js';
-import type { ActorHandler, ActorSettings } from './api.js';
+import type { ActorHandler, ActorMethod, ActorSettings } from './api.js';
 import { DeadlockDetector } from './deadlocks.js';
 import { type KeyedInput, shardOfKey } from './definition/index.js';
 import { Mailboxes } from './mailboxes.js';
 import { meets } from './owners.js';
-import type { ShardHost } from './shard.js';
+import { HANDOVER_MS, type ShardHost } from './shard.js';
 import { ShardMembership } from './shard-membership.js';
+import { StateWarnings } from './state/index.js';
 import { subscribe } from './subscription.js';
 
 /** One actor type on one worker. It dispatches calls to their actors, and starts a new `ShardMembership` whenever one ends. */
@@ -29,6 +29,8 @@ export class ActorHost implements Attachment, ShardHost {
   readonly settings: ActorSettings;
   readonly busy = new Map<Activation, number>();
   readonly mailboxes: Mailboxes;
+  readonly warnings: StateWarnings;
+  readonly finiteMethods = new Set<ActorMethod>();
   readonly deadlocks: DeadlockDetector;
   readonly internalService: Implementation;
   turns = 0;
@@ -49,19 +51,19 @@ export class ActorHost implements Attachment, ShardHost {
     this.worker = worker;
     this.settings = settings;
     this.mailboxes = new Mailboxes(settings.mailboxMax);
+    this.warnings = new StateWarnings(worker.logger, settings.name);
     this.deadlocks = new DeadlockDetector(worker, settings.name, this.mailboxes);
     this.internalService = this.deadlocks.service;
     for (const [name, handler] of Object.entries(handlers)) {
-      const method = { handler, isReadOnly: settings.readOnly.includes(name), isOfStream: false };
+      const isUnary = service.methods[name]?.kind === 'unary';
+      const method = { name, handler, changes: changesOf(settings, name), isOfStream: !isUnary };
       const holdsShard = service.methods[name]?.resume === undefined;
-      this.handlers[name] =
-        service.methods[name]?.kind === 'unary'
-          ? (message, context) =>
-              this.find(message, context, false).call(method, (message as KeyedInput).input, context)
-          : (message, context) => {
-              const actor = this.find(message, context, holdsShard);
-              return subscribe(actor, handler, (message as KeyedInput).input, context, holdsShard);
-            };
+      this.handlers[name] = isUnary
+        ? (message, context) => this.find(message, context, false).call(method, (message as KeyedInput).input, context)
+        : (message, context) => {
+            const actor = this.find(message, context, holdsShard);
+            return subscribe(actor, method, (message as KeyedInput).input, context, holdsShard);
+          };
     }
   }
 
@@ -80,6 +82,7 @@ export class ActorHost implements Attachment, ShardHost {
     const { membership } = this;
     this.stopping.abort();
     if (membership === undefined) return;
+    // The end of a drain is reserved for releasing the last shards, so that no call is on its way when the worker closes.
     membership.leave(timeoutMs - Math.min(timeoutMs / 20, HANDOVER_MS));
     await Promise.race([this.released, membership.handedOver.promise]);
   }
@@ -101,14 +104,7 @@ export class ActorHost implements Attachment, ShardHost {
     if (typeof key !== 'string') throw badKey(context);
     const number = shardOfKey(key);
     const shard = this.membership?.shards[number];
-    if (shard === undefined || !shard.isHeld) throw this.redirection(number, context);
-    if (!shard.isOpen && (context.headers[CHAIN_HEADER] === undefined || !shard.acceptsNested(key))) {
-      throw this.redirection(number, context);
-    }
-    // New streams would hold the shard for ever. Those that this worker opens may be what the running ones wait for.
-    if (holdsShard && shard.isLingering && !(context.peer.role === 'worker' && context.peer.id === this.worker.id)) {
-      throw this.redirection(number, context);
-    }
+    if (shard?.accepts(key, context, holdsShard) !== true) throw this.redirection(number, context);
     const active = shard.actors.get(key);
     if (active !== undefined) return active;
     // Keys with lone surrogates would share their UTF-8 form, and so their state.
@@ -233,6 +229,11 @@ export class ActorHost implements Attachment, ShardHost {
   }
 }
 
+function changesOf({ readOnly, keepChanges }: ActorSettings, method: string): ActorMethod['changes'] {
+  if (readOnly.includes(method)) return 'none';
+  return keepChanges.includes(method) ? 'kept' : 'undone';
+}
+
 function badKey({ method }: CallContext): RpcError {
   const form = `{ key, input }, where key is well-formed text of 1 to ${KEY_CHARS_MAX} characters`;
   return RpcError.of('INPUT_INVALID', `${method} belongs to an actor type and takes ${form}`);
@@ -243,5 +244,3 @@ const TICK_MS_MAX = 1_000;
 const RETRY_MS = 100;
 const REJECTED_RETRY_MS = 1_000;
 const REVOKE_MS = 1_000;
-/** The end of a drain is reserved for releasing the last shards, so that no call is on its way when the worker closes. */
-const HANDOVER_MS = 500;

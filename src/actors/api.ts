@@ -8,14 +8,14 @@ export interface Actor<State> {
   readonly key: string;
   /**
    * The state that was last saved, or the initial one. Unsaved changes in place are undone if the handler throws or its
-   * last save is rejected. Otherwise they stay in memory, and are lost with the activation.
+   * last save is rejected, unless the method is in `keepChanges`. Otherwise they stay in memory, and are lost with the activation.
    */
   readonly state: State;
   /** Higher than that of every earlier owner of the key. Pass it to other systems that the actor writes to. */
   readonly fencingToken: number;
   /**
-   * Stores `state`, which may be any value that a message can hold, and then makes it the actor's state, in the form that a
-   * reload would give. The call is answered only after that.
+   * Stores `state`, which may be any value that a message can hold, and then makes it the actor's state. The call is answered
+   * only after that. A class instance keeps its methods until the state is reloaded, or with `toJSON` until the call ends.
    *
    * @throws RpcError `ACTOR_LOST` when the actor has another owner or the outcome is unknown; the actor is deactivated. After any
    * other error, such as `KV_TOO_LARGE` or `KV_FULL`, nothing has changed.
@@ -69,9 +69,27 @@ export interface ActorOptions<M extends ActorMethods, State> {
   migrate?(stored: unknown, fromVersion: number, key: string): NoInfer<State> | Promise<NoInfer<State>>;
   /**
    * Unary methods that never change the state in place. They skip the checkpoint that undoes a failed call, which takes
-   * time in proportion to the size of the state. Default: none.
+   * time in proportion to the arrays and plain objects that the call reads. Default: none.
    */
   readonly readOnly?: readonly NoInfer<keyof M & string>[] | undefined;
+  /**
+   * Methods whose changes in place stay in memory when they fail, such as a count of failed logins, or `true` for all. They
+   * take no checkpoint. Default: none.
+   */
+  readonly keepChanges?: boolean | readonly NoInfer<keyof M & string>[] | undefined;
+  /**
+   * When objects of the state are replaced by copies, which earlier references do not reach.
+   *
+   * - `onSave`, the default: the objects that `save` has added to the state, when the call ends.
+   * - `never`: the state is the very value that was saved, and streams see the changes of running calls.
+   * - `always`: the whole state, also when a call fails or follows a stream. Saved class instances become plain data.
+   */
+  readonly copyState?: 'never' | 'onSave' | 'always' | undefined;
+  /**
+   * How long streams without `resume` may delay the move of their actors, before they fail with `ACTOR_LOST`. Set it if such
+   * streams are endless. Default: until the drain timeout, and without limit when a worker joins.
+   */
+  readonly streamGraceMs?: Duration | undefined;
   /** Where the state is saved. Default: the metadata store, one value per actor. */
   readonly store?: ActorStore | undefined;
   /**
@@ -107,6 +125,9 @@ export interface ActorSettings {
   readonly migrate: ActorOptions<ActorMethods, unknown>['migrate'];
   readonly methods: readonly string[];
   readonly readOnly: readonly string[];
+  readonly keepChanges: readonly string[];
+  readonly copyState: 'never' | 'onSave' | 'always';
+  readonly streamGraceMs: number;
   /** Whether `leaseMs` is long only to allow for a debugger. */
   readonly isEvictable: boolean;
   readonly leaseMs: number;
@@ -116,10 +137,12 @@ export interface ActorSettings {
   readonly actorsMax: number;
 }
 
-/** What runs in one turn of an actor: a unary method, or the `update` of a stream. */
+/** A method of an actor, or the `update` of a stream. */
 export interface ActorMethod {
+  readonly name: string;
   readonly handler: ActorHandler;
-  readonly isReadOnly: boolean;
+  /** What becomes of its changes in place when it fails. A read-only method makes none. */
+  readonly changes: 'undone' | 'kept' | 'none';
   readonly isOfStream: boolean;
 }
 

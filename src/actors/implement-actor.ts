@@ -58,7 +58,7 @@ function settingsOf(
     throw invalid('the options need state, a function that returns the initial state, and handlers');
   }
   rejectUnknownOptions(options, OPTION_NAMES, `actor type ${name}`);
-  const { state, store, version = 1, migrate, readOnly = [] } = options;
+  const { state, store, version = 1, migrate, readOnly = [], keepChanges = false, copyState = 'onSave' } = options;
   if (!Number.isInteger(version) || version < 1 || version > VERSION_MAX) {
     throw invalid(`option version is ${String(version)}; allowed: integers in 1..${VERSION_MAX}`);
   }
@@ -67,6 +67,16 @@ function settingsOf(
   }
   if (!Array.isArray(readOnly) || readOnly.some((method) => methods[method]?.kind !== 'unary')) {
     throw invalid(`option readOnly is ${JSON.stringify(readOnly)}; allowed: a list of its unary methods`);
+  }
+  const names = Object.keys(methods);
+  const keeping = keepChanges === true ? names : keepChanges || [];
+  if (!Array.isArray(keeping) || keeping.some((method) => !names.includes(method))) {
+    throw invalid(
+      `option keepChanges is ${JSON.stringify(keepChanges)}; allowed: true, false or a list of its methods`,
+    );
+  }
+  if (!COPY_MODES.includes(copyState)) {
+    throw invalid(`option copyState is ${JSON.stringify(copyState)}; allowed: ${COPY_MODES.join(', ')}`);
   }
   if (store !== undefined && (typeof store?.load !== 'function' || typeof store.save !== 'function')) {
     throw invalid('option store needs the methods load and save');
@@ -88,8 +98,11 @@ function settingsOf(
     store,
     version,
     migrate,
-    methods: Object.keys(methods),
+    methods: names,
     readOnly,
+    keepChanges: keeping,
+    copyState,
+    streamGraceMs: number('streamGraceMs'),
     isEvictable: breakpointMs !== undefined && options.leaseMs === undefined,
     leaseMs: number('leaseMs', breakpointMs),
     idleMs: number('idleMs'),
@@ -104,10 +117,22 @@ const NUMBERS = {
   leaseMs: [5_000, 500, 600_000],
   idleMs: [60_000, 100, Number.POSITIVE_INFINITY],
   handlerTimeoutMs: [20_000, 100, 86_400_000],
+  streamGraceMs: [Number.POSITIVE_INFINITY, 0, Number.POSITIVE_INFINITY],
   mailboxMax: [1_000, 1, 1_000_000],
   actorsMax: [1_000_000, 1, 1_000_000_000],
 } as const;
-const OPTION_NAMES = ['state', 'handlers', 'store', 'version', 'migrate', 'readOnly', ...Object.keys(NUMBERS)];
+const OPTION_NAMES = [
+  'state',
+  'handlers',
+  'store',
+  'version',
+  'migrate',
+  'readOnly',
+  'keepChanges',
+  'copyState',
+  ...Object.keys(NUMBERS),
+];
+const COPY_MODES = ['never', 'onSave', 'always'];
 const VERSION_MAX = 0xffff_ffff;
 /** A worker that may pause this long is configured for a debugger, as by the `development` preset. */
 const BREAKPOINT_MS_MIN = 300_000;

@@ -231,10 +231,18 @@ export class ShardMembership {
     }
     const owners = shards.map((shard) => this.owners.claims.get(shard)?.lease);
     const { share, claims, isSettled } = planFor(this.lease.id, members, owners);
-    for (const shard of own) shard.stay();
-    // Balance is no reason to cut a stream. Idle shards move first, because a running call delays its whole shard.
+    // By default, balance is no reason to cut a stream. Shards that already linger come last, and so keep their deadlines.
+    const held = own
+      .filter(({ streamCount }) => streamCount > 0)
+      .sort((a, b) => Number(a.isLingering) - Number(b.isLingering));
+    const leaving = new Set(Number.isFinite(settings.streamGraceMs) ? held.slice(share) : []);
+    for (const shard of own) {
+      if (leaving.has(shard)) shard.leave(settings.streamGraceMs);
+      else shard.stay();
+    }
+    // Idle shards move first, because a running call delays its whole shard.
     const movable = own.filter(({ streamCount }) => streamCount === 0).sort((a, b) => b.busyCount - a.busyCount);
-    const kept = share - (own.length - movable.length);
+    const kept = share - held.length;
     for (const shard of movable.slice(Math.max(0, kept))) shard.close();
     if (kept < 0) this.hasSurplus = true;
     return { claims: claims.map((index) => shards[index] as number), isSettled };

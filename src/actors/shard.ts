@@ -1,5 +1,7 @@
 import type { Timer } from '../base/index.js';
-import { Activation, type ActivationHost, type ActivationShard } from './activation.js';
+import { CHAIN_HEADER } from '../client/index.js';
+import type { CallContext } from '../rpc/index.js';
+import { Activation, type ActivationHost, type ActivationShard, type HoldingStream } from './activation.js';
 import type { ActiveActors } from './active-actors.js';
 import type { ShardNeed } from './owners.js';
 import type { ActorStore } from './store.js';
@@ -22,7 +24,7 @@ export interface ShardHolder {
 
 /**
  * The active actors of one claim on a shard. The shard is open, then closing until its running calls end, then released.
- * Streams that cannot resume hold it: if it has to move, it lingers, which means that it stays open for all but new such streams.
+ * Streams that cannot resume hold it: if it has to move, it lingers, which means that it stays open until they end.
  */
 export class Shard implements ActivationShard {
   readonly host: ShardHost;
@@ -33,13 +35,13 @@ export class Shard implements ActivationShard {
   isOpen = true;
   isReleased = false;
   busyCount = 0;
-  /** The number of streams that hold the shard. */
-  streamCount = 0;
   /** When the streams of a lingering shard are cut. */
   lingersUntilMs = 0;
   private readonly holder: ShardHolder;
   /** The timers that close a lingering shard and end its streams. */
   private lingering: readonly Timer[] | undefined;
+  private graceMs = 0;
+  private readonly streams = new Set<HoldingStream>();
   private waitsForStreams = true;
   private closedAtMs = 0;
   /** Whether a save with this token may still arrive at the store. */
@@ -61,6 +63,11 @@ export class Shard implements ActivationShard {
     return !this.isReleased && this.holder.lease.isHeld;
   }
 
+  /** The number of streams that hold the shard. */
+  get streamCount(): number {
+    return this.streams.size;
+  }
+
   get isLingering(): boolean {
     return this.lingering !== undefined;
   }
@@ -70,14 +77,26 @@ export class Shard implements ActivationShard {
     return this.holder.require(this.number, need);
   }
 
-  /**
-   * Whether a closing shard accepts a nested call, one that an actor is waiting for. The shard's running calls may
-   * depend on it, and would deadlock otherwise. Nested calls are accepted only in alternate intervals, so that a steady
-   * stream of them cannot block the handover.
-   */
-  acceptsNested(key: string): boolean {
-    const interval = Math.floor((this.host.worker.clock.nowMs() - this.closedAtMs) / NESTED_INTERVAL_MS);
-    return interval % 2 === 1 && (!this.isTainted || this.actors.has(key));
+  /** Whether a call runs here, instead of waiting for the next owner. */
+  accepts(key: string, context: CallContext, holdsShard: boolean): boolean {
+    if (!this.isHeld) return false;
+    if (this.isTooUrgentToWait(context)) return true;
+    if (!this.isOpen && (context.headers[CHAIN_HEADER] === undefined || !this.acceptsNested(key))) return false;
+    if (!holdsShard || !this.isLingering) return true;
+    // The running streams may wait for one that this worker opens.
+    if (context.peer.role === 'worker' && context.peer.id === this.host.worker.id) return true;
+    // A new stream could be cut here, so it waits for the others, unless they will not end.
+    return this.hasEndlessStream();
+  }
+
+  /** Whether a call would miss its deadline if it waited for the end of the grace period and for the next owner. */
+  isTooUrgentToWait(context: CallContext): boolean {
+    if (!this.isLingering || !this.waitsForStreams || this.streamCount === 0) return false;
+    const untilMoveMs = this.lingersUntilMs - this.host.worker.clock.nowMs();
+    // Without a limit, overlapping streams could hold the shard for ever.
+    return (
+      Number.isFinite(untilMoveMs) && (context.remainingMs() ?? Number.POSITIVE_INFINITY) < untilMoveMs + HANDOVER_MS
+    );
   }
 
   activate(key: string, certificate: string): Activation {
@@ -97,24 +116,30 @@ export class Shard implements ActivationShard {
     this.releaseIfUnused();
   }
 
-  countStream(by: 1 | -1): void {
-    this.streamCount += by;
-    if (by === 1 && !this.isOpen) {
+  hold(stream: HoldingStream): void {
+    this.streams.add(stream);
+    if (!this.isOpen) {
       // A closing shard has accepted the stream as a nested call.
       this.lingering ??= [
         this.host.worker.clock.setTimer(this.host.settings.handlerTimeoutMs, () => this.endStreams()),
       ];
     }
+  }
+
+  letGo(stream: HoldingStream): void {
+    this.streams.delete(stream);
     if (this.streamCount > 0) return;
     if (this.isLingering || !this.isOpen) this.close();
     else this.holder.onMovable();
   }
 
-  /** Closes the shard when its streams have ended, and ends them after `graceMs`. */
-  leave(graceMs: number): void {
+  /** Closes the shard when its streams have ended, and ends them after `limitMs` or `streamGraceMs`. */
+  leave(limitMs: number): void {
     if (this.streamCount === 0) this.close();
     if (!this.isOpen || this.isLingering) return;
     const { clock } = this.host.worker;
+    const graceMs = Math.min(limitMs, this.host.settings.streamGraceMs);
+    this.graceMs = graceMs;
     this.lingersUntilMs = clock.nowMs() + graceMs;
     // The last calls need time to finish too.
     const openMs = graceMs - Math.min(graceMs / 10, LAST_CALLS_MS_MAX);
@@ -158,6 +183,23 @@ export class Shard implements ActivationShard {
     this.holder.wake();
   }
 
+  /**
+   * Whether a closing shard accepts a nested call, one that an actor is waiting for. The shard's running calls may
+   * depend on it, and would deadlock otherwise. Nested calls are accepted only in alternate intervals, so that a steady
+   * stream of them cannot block the handover.
+   */
+  private acceptsNested(key: string): boolean {
+    const interval = Math.floor((this.host.worker.clock.nowMs() - this.closedAtMs) / NESTED_INTERVAL_MS);
+    return interval % 2 === 1 && (!this.isTainted || this.actors.has(key));
+  }
+
+  private hasEndlessStream(): boolean {
+    const longAgoMs = this.host.worker.clock.nowMs() - this.graceMs;
+    for (const { isSubscription, openedAtMs } of this.streams)
+      if (isSubscription || openedAtMs < longAgoMs) return true;
+    return false;
+  }
+
   private releaseIfUnused(): void {
     if (this.isOpen || this.busyCount > 0 || (this.waitsForStreams && this.streamCount > 0)) return;
     this.drop('it has moved to another worker');
@@ -166,8 +208,10 @@ export class Shard implements ActivationShard {
   private endStreams(): void {
     const { worker, settings } = this.host;
     const fields = { type: settings.name, shard: this.number, streams: this.streamCount };
-    if (this.streamCount > 0)
-      worker.logger.warn(fields, 'streams without resume are cut, because their actors must move');
+    const message = 'streams without resume are cut, because their actors must move';
+    if (this.streamCount > 0 && Number.isFinite(settings.streamGraceMs)) worker.logger.info(fields, message);
+    else if (this.streamCount > 0)
+      worker.logger.warn(fields, `${message}; if they are endless, add resume or set streamGraceMs`);
     this.waitsForStreams = false;
     this.close();
   }
@@ -175,9 +219,12 @@ export class Shard implements ActivationShard {
   private stopLingering(): void {
     for (const timer of this.lingering ?? []) timer.cancel();
     this.lingering = undefined;
+    this.lingersUntilMs = 0;
   }
 }
 
 /** Longer than a client's maximum backoff. */
 const NESTED_INTERVAL_MS = 250;
 const LAST_CALLS_MS_MAX = 5_000;
+/** The time that is allowed for releasing a shard, and for its calls to find the next owner. */
+export const HANDOVER_MS = 500;

@@ -1,8 +1,9 @@
 import { deferred, offAbort, onAbort, RpcError } from '../base/index.js';
 import { CHAIN_HEADER } from '../client/index.js';
 import type { CallContext } from '../rpc/index.js';
-import type { Activation, StateSubscriber } from './activation.js';
-import type { ActorHandler, StreamingActor } from './api.js';
+import type { Activation, HoldingStream, StateSubscriber } from './activation.js';
+import type { ActorMethod, StreamingActor } from './api.js';
+import { copyOf } from './state/index.js';
 
 /**
  * Runs a server stream of an actor. It ends with the activation, whatever its handler waits for.
@@ -11,7 +12,7 @@ import type { ActorHandler, StreamingActor } from './api.js';
  */
 export async function* subscribe(
   actor: Activation,
-  handler: ActorHandler,
+  method: ActorMethod,
   input: unknown,
   context: CallContext,
   holdsShard: boolean,
@@ -19,63 +20,77 @@ export async function* subscribe(
   await actor.loading?.promise;
   if (!actor.confirmOwnership()) throw actor.moved(String(actor.endedBecause));
   // The shard has closed during the load.
-  if (!actor.shard.isOpen && context.headers[CHAIN_HEADER] === undefined)
+  if (!actor.shard.isOpen && context.headers[CHAIN_HEADER] === undefined && !actor.shard.isTooUrgentToWait(context))
     throw actor.moved('it is moving to another worker');
-  const subscription = new Subscription(actor, context, holdsShard);
+  const { handler } = method;
+  const subscription = new Subscription(actor, method, context, holdsShard);
   const cancel = (): void => subscription.end(RpcError.from(context.signal.reason));
   const messages = (async function* (): AsyncGenerator<unknown, void, undefined> {
     try {
       yield* handler(subscription, input, context) as AsyncIterable<unknown>;
     } catch (error) {
-      actor.memory.endLoan(subscription, !context.signal.aborted);
+      actor.memory.endLoan(subscription, method, !context.signal.aborted);
       throw error;
     }
   })();
   actor.subscribers ??= new Set();
   actor.subscribers.add(subscription);
-  if (holdsShard) actor.shard.countStream(1);
+  if (holdsShard) actor.shard.hold(subscription);
   onAbort(context.signal, cancel);
   try {
     while (!context.signal.aborted) {
       const { done, value } = await subscription.next(messages);
       if (!actor.confirmOwnership()) throw actor.lost();
-      if (done === true) return;
-      yield value;
+      if (done === true) {
+        actor.shard.host.finiteMethods.add(method);
+        return;
+      }
+      // A call may change the live state before the message is encoded.
+      yield subscription.hasReadState ? copyOf(value) : value;
     }
   } finally {
     offAbort(context.signal, cancel);
     subscription.end(RpcError.of('CANCELLED_BY_CALLER', 'the stream has ended'));
-    actor.memory.endLoan(subscription, false);
+    actor.memory.endLoan(subscription, method, false);
     actor.subscribers?.delete(subscription);
     if (actor.subscribers?.size === 0) actor.subscribers = undefined;
     actor.usedAt = actor.shard.host.sweeps;
     const returned = messages.return().catch(() => undefined);
-    if (holdsShard) void releaseShard(actor, returned);
+    if (holdsShard) void releaseShard(actor, subscription, returned);
   }
 }
 
 /** Waits first for the `finally` block of a cancelled handler, which may save, but not for a handler that hangs. */
-async function releaseShard({ shard }: Activation, returned: Promise<unknown>): Promise<void> {
+async function releaseShard({ shard }: Activation, stream: HoldingStream, returned: Promise<unknown>): Promise<void> {
   const late = deferred<void>();
   const timer = shard.host.worker.clock.setTimer(RETURN_MS, () => late.resolve(), { unref: true });
   await Promise.race([returned, late.promise]);
   timer.cancel();
-  shard.countStream(-1);
+  shard.letGo(stream);
 }
 
-class Subscription implements StreamingActor<unknown>, StateSubscriber {
+class Subscription implements StreamingActor<unknown>, StateSubscriber, HoldingStream {
+  readonly openedAtMs: number;
+  hasReadState = false;
   private readonly actor: Activation;
+  private readonly method: ActorMethod;
   private readonly context: CallContext;
   private readonly holdsShard: boolean;
-  private hasReadState = false;
+  private followsChanges = false;
   private changed = deferred<void>();
   private error: RpcError | undefined;
   private interrupt: ((error: RpcError) => void) | undefined;
 
-  constructor(actor: Activation, context: CallContext, holdsShard: boolean) {
+  constructor(actor: Activation, method: ActorMethod, context: CallContext, holdsShard: boolean) {
+    this.openedAtMs = actor.shard.host.worker.clock.nowMs();
+    this.method = method;
     this.actor = actor;
     this.context = context;
     this.holdsShard = holdsShard;
+  }
+
+  get isSubscription(): boolean {
+    return this.followsChanges && !this.actor.shard.host.finiteMethods.has(this.method);
   }
 
   get key(): string {
@@ -85,7 +100,7 @@ class Subscription implements StreamingActor<unknown>, StateSubscriber {
   get state(): unknown {
     const isFirstRead = !this.hasReadState;
     this.hasReadState = true;
-    return this.actor.memory.lend(this, isFirstRead);
+    return this.actor.memory.lend(this, this.method, isFirstRead);
   }
 
   async update(change: (state: unknown) => unknown): Promise<unknown> {
@@ -102,10 +117,13 @@ class Subscription implements StreamingActor<unknown>, StateSubscriber {
       await actor.save(next === undefined ? actor.memory.read() : next);
       return actor.memory.read();
     };
-    return await actor.call({ handler, isReadOnly: false, isOfStream: true }, undefined, this.context);
+    const { name, changes } = this.method;
+    return await actor.call({ name, handler, changes, isOfStream: true }, undefined, this.context);
   }
 
   async *changes(): AsyncGenerator<unknown, void, undefined> {
+    this.followsChanges = true;
+    this.actor.memory.refresh();
     while (this.error === undefined) {
       const { promise } = this.changed;
       yield this.actor.memory.committed();

@@ -41,6 +41,15 @@ const lists = implementActor(List, {
   readOnly: ['peek'],
   handlers: { count: ({ state }) => state.length, peek: ({ state }) => state.length },
 });
+const Index = defineActor('index', { raise: unary<number, void>() });
+const indexes = implementActor(Index, {
+  state: () => new Map(Array.from({ length: INDEXED }, (_, id) => [id, { score: 0 }])),
+  handlers: {
+    raise({ state }, id) {
+      (state.get(id) as { score: number }).score += 1;
+    },
+  },
+});
 let client: ClusterClient;
 
 serveRequests({
@@ -49,24 +58,31 @@ serveRequests({
     return formatAddress(director.address);
   },
   startWorker: async ({ id, tls, director }: Member) => {
-    const services = [counters, lists, implement(Plain, { add: ({ input }) => input, bare: (amount) => amount })];
+    const services = [
+      counters,
+      lists,
+      indexes,
+      implement(Plain, { add: ({ input }) => input, bare: (amount) => amount }),
+    ];
     await Worker.start({ id, listen: '127.0.0.1:0', join: [director], tls, transport: benchTransport(), services });
   },
   startClient: async ({ tls, director }: Member) => {
     client = await ClusterClient.connect({ directors: [director], tls, transport: benchTransport() });
-    await grantToWorkers(client.admin, [...counters.rights, ...lists.rights]);
+    await grantToWorkers(client.admin, [...counters.rights, ...lists.rights, ...indexes.rights]);
   },
   load: ({ system, ...options }: LoadOptions & { system: string }, emit) => {
     const plain = client.service(Plain);
     const keys = Array.from({ length: ACTIVE }, (_, index) => `active-${index}`);
     const actors = keys.map((key) => Counter.at(client, key));
     const list = List.at(client, 'list');
+    const index = Index.at(client, 'index');
     let next = 0;
     const actor = () => actors[next++ % ACTIVE] as (typeof actors)[number];
     const calls = {
       plain: () => plain.add({ key: keys[next++ % ACTIVE] as string, input: 1 }),
       bare: () => plain.bare(1),
       flotilla: () => actor().add(1),
+      map: () => index.raise(next++ % INDEXED),
       large: () => list.count(),
       readOnly: () => list.peek(),
       saving: () => actor().save(1),
@@ -91,3 +107,4 @@ serveRequests({
 });
 
 const ACTIVE = 1_000;
+const INDEXED = 20_000;

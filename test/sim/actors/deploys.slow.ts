@@ -112,6 +112,58 @@ describe('actors in a rolling deploy', () => {
     expect(cluster.clock.nowMs() - startMs).to.be.within(4_700, 5_500);
   });
 
+  for (const [holder, ageMs, timeoutMs] of [
+    ['a subscription', 100, undefined],
+    ['a stream that is older than the drain timeout', 6_000, undefined],
+    ['any stream, if the new one cannot wait', 100, 2_000],
+  ] as const) {
+    it(`serve a new stream in a drain that waits for ${holder}`, async () => {
+      await start(1);
+      cluster
+        .read('a', holder === 'a subscription' ? (actor) => actor.changes() : answer(1_000))
+        .catch(() => undefined);
+      await cluster.pass(ageMs);
+      cluster.worker('w2', [cluster.actors(OLD)]);
+      void cluster.workers[0]!.drain({ timeoutMs: 5_000 });
+      await cluster.pass(500);
+      const stream = cluster.open('a', (actor) => actor.changes(), timeoutMs)[Symbol.asyncIterator]();
+      expect(await cluster.run(stream.next(), 500)).to.include({ value: 0 });
+    });
+  }
+
+  it('answer calls with a short deadline until the end of a drain', async () => {
+    await start(1);
+    cluster.read('a', (actor) => actor.changes()).catch(() => undefined);
+    await cluster.pass(100);
+    cluster.worker('w2', [cluster.actors(OLD)]);
+    void cluster.workers[0]!.drain({ timeoutMs: 30_000 });
+    await cluster.pass(26_000);
+    const calls: Promise<unknown>[] = [];
+    for (let index = 0; index < 100; index += 1) {
+      calls.push(cluster.call('a', () => 'answered', 1_000).catch(String));
+      await cluster.pass(50);
+    }
+    expect(new Set(await cluster.run(Promise.all(calls)))).to.deep.equal(new Set(['answered']));
+  });
+
+  it('wait for streams only for streamGraceMs, when a worker joins and when one drains', async () => {
+    const options = { ...OLD, streamGraceMs: '2s' } as const;
+    cluster = await new ScriptedCluster<number>('grace').start(1, options);
+    const endless = Array.from({ length: 250 }, (_, index) =>
+      cluster.read(`k${index}`, (actor) => actor.changes()).catch((error) => error.reason),
+    );
+    await cluster.pass(500);
+    cluster.worker('w2', [cluster.actors(options)]);
+    await cluster.pass(1_000);
+    expect(await sharesOf('w2')).to.be.below(128);
+    await cluster.pass(2_000);
+    expect(await sharesOf('w2')).to.equal(128);
+    const ending = KEYS.map((key) => cluster.read(key, answer(1)));
+    await cluster.pass(100);
+    await cluster.run(Promise.all([cluster.workers[0]!.drain(), ...ending]), 3_000);
+    expect(new Set(await cluster.run(Promise.all(endless)))).to.deep.equal(new Set(['ACTOR_LOST']));
+  });
+
   it('cut no stream when a worker joins, which gets its share as they end', async () => {
     await start(1);
     const streams = Array.from({ length: 300 }, (_, index) =>

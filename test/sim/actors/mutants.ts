@@ -1,8 +1,8 @@
 import { Activation } from '../../../src/actors/activation.js';
-import { ActorState } from '../../../src/actors/actor-state.js';
 import { DeadlockDetector } from '../../../src/actors/deadlocks.js';
 import { Shard } from '../../../src/actors/shard.js';
 import { ShardMembership } from '../../../src/actors/shard-membership.js';
+import { ActorState } from '../../../src/actors/state/actor-state.js';
 import { Metadata, MetadataLease } from '../../../src/metadata/index.js';
 import { ServerCall } from '../../../src/rpc/server/connection-calls.js';
 import type { Mutant } from '../whole/mutants.js';
@@ -74,7 +74,7 @@ export const MUTANTS: readonly ActorMutant[] = [
     name: 'move without waiting for their streams',
     seeds: every(5, 5),
     violation: /was deactivated: it has moved/,
-    install: () => replace(Shard.prototype, 'countStream', { value: () => undefined }),
+    install: () => replace(Shard.prototype, 'hold', { value: () => undefined }),
   },
   {
     name: 'hold a slot for each waiting call',

@@ -6,7 +6,7 @@ import {
   implementActor,
   type StreamingActor,
 } from '../../../src/actors/index.js';
-import { RpcError } from '../../../src/base/index.js';
+import { type Logger, RpcError, silentLogger } from '../../../src/base/index.js';
 import { type CallContext, type Implementation, serverStream, unary } from '../../../src/rpc/index.js';
 import type { Worker } from '../../../src/worker/index.js';
 import { ActorCluster } from './actor-cluster.js';
@@ -25,6 +25,11 @@ export type ScriptedOptions<State> = Omit<ActorOptions<typeof METHODS, State>, '
 /** A cluster whose actors run the handler that a test passes with each call. */
 export class ScriptedCluster<State> extends ActorCluster {
   workers: Worker[] = [];
+  override logger: Logger = {
+    ...silentLogger,
+    warn: (fields: unknown, message?: string) => void this.warnings.push({ fields, message }),
+  };
+  private readonly warnings: { fields: unknown; message: string | undefined }[] = [];
   private readonly scripts: unknown[] = [];
 
   async start(workers: number, options: ScriptedOptions<State>, others: Implementation[] = []): Promise<this> {
@@ -59,8 +64,8 @@ export class ScriptedCluster<State> extends ActorCluster {
     return Scripted.at(this.operator, key).run(this.input(script), { timeoutMs });
   }
 
-  open(key: string, script: StreamScript<State>): AsyncIterable<unknown> {
-    return Scripted.at(this.operator, key).stream(this.scripts.push(script) - 1);
+  open(key: string, script: StreamScript<State>, timeoutMs?: number): AsyncIterable<unknown> {
+    return Scripted.at(this.operator, key).stream(this.scripts.push(script) - 1, { timeoutMs });
   }
 
   async read(key: string, script: StreamScript<State>, into: unknown[] = []): Promise<unknown[]> {
@@ -70,6 +75,11 @@ export class ScriptedCluster<State> extends ActorCluster {
 
   stateOf(key: string, timeoutMs = 30_000): Promise<unknown> {
     return this.run(Scripted.at(this.operator, key).get(undefined, { timeoutMs }));
+  }
+
+  /** The fields of each warning whose message contains `text`. */
+  warningsWith(text: string): unknown[] {
+    return this.warnings.filter(({ message }) => message?.includes(text)).map(({ fields }) => fields);
   }
 
   failure(promise: Promise<unknown>): Promise<RpcError> {

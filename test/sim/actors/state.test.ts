@@ -12,7 +12,10 @@ interface Wallet {
 
 const rejected = (): RpcError => new RpcError('FAILED_PRECONDITION', 'not enough money');
 
-describe('the state of an actor', () => {
+describe('the state of an actor', () => describeState(undefined));
+describe('the state of an actor with copyState: always', () => describeState('always'));
+
+function describeState(copyState: 'always' | undefined): void {
   let cluster: ScriptedCluster<Wallet>;
   let key = '';
   const call = (script: Script<Wallet>) => cluster.run(cluster.call(key, script));
@@ -21,7 +24,12 @@ describe('the state of an actor', () => {
 
   before(async () => {
     const state = () => ({ cents: 100, notes: [] });
-    cluster = await new ScriptedCluster<Wallet>('state').start(1, { state, idleMs: 1_000, readOnly: ['get'] });
+    cluster = await new ScriptedCluster<Wallet>('state').start(1, {
+      state,
+      idleMs: 1_000,
+      readOnly: ['get'],
+      copyState,
+    });
   });
   beforeEach(() => {
     key += 'k';
@@ -46,22 +54,6 @@ describe('the state of an actor', () => {
     expect(await reloaded()).to.deep.equal({ cents: 100, notes: ['tea'] });
   });
 
-  it('is out of reach for work that a failed call has left running', async () => {
-    let late: Promise<unknown> | undefined;
-    await fail((wallet) => {
-      const { notes } = wallet.state;
-      late = cluster.sleep(100).then(() => {
-        notes.push('late');
-        wallet.state.cents -= 150;
-        return wallet.save({ cents: 0, notes });
-      });
-      return Promise.all([late, Promise.reject(rejected())]);
-    });
-    await call(() => cluster.sleep(200));
-    expect((await cluster.failure(late!)).message).to.include('a call that has ended');
-    expect(await cluster.stateOf(key)).to.deep.equal({ cents: 100, notes: [] });
-  });
-
   it('includes a saved object until the call ends, and does not convert its fields', async () => {
     const link = { url: new URL('http://a.test/') };
     await call(async (wallet) => {
@@ -72,22 +64,6 @@ describe('the state of an actor', () => {
     });
     expect(link.url).to.be.instanceOf(URL);
     expect(await reloaded()).to.deep.include({ notes: [{ text: 'filled in' }, { url: 'http://a.test/' }] });
-  });
-
-  it('keeps the change of a stream, whose references show nothing of a later call', async () => {
-    const seen = cluster.read(key, async function* ({ state }) {
-      state.notes.push('stream');
-      await cluster.sleep(200);
-      yield* state.notes;
-    });
-    await cluster.pass(100);
-    await fail(async ({ state }) => {
-      state.notes.push('call');
-      await cluster.sleep(300);
-      throw rejected();
-    });
-    expect(await cluster.run(seen)).to.deep.equal(['stream']);
-    expect(await cluster.stateOf(key)).to.deep.include({ notes: ['stream'] });
   });
 
   it('returns to the last save of a failed call', async () => {
@@ -109,29 +85,6 @@ describe('the state of an actor', () => {
       await cluster.run(cluster.call(key, (wallet, context) => void add(wallet, context)).catch(() => undefined));
       expect(await cluster.stateOf(key)).to.deep.equal({ cents: 100, notes: [] });
     }
-  });
-
-  it('reads the same after a save as after a reload', async () => {
-    const shared = { n: 1 };
-    await call((wallet) => {
-      wallet.state.notes.push(
-        new URL('http://a.test/'),
-        new (class Note {
-          text = 'a';
-        })(),
-        Uint8Array.of(1),
-        shared,
-        shared,
-      );
-      return wallet.save(wallet.state);
-    });
-    const describe: Script<Wallet> = ({ state: { notes } }) => [
-      ...notes.map((note) => note?.constructor.name),
-      notes[3] === notes[4],
-    ];
-    const before = await call(describe);
-    await reloaded();
-    expect(await call(describe)).to.deep.equal(before);
   });
 
   it('holds typed arrays, in a format that 0.3.0 rejects', async () => {
@@ -221,7 +174,64 @@ describe('the state of an actor', () => {
     await cluster.run(stream.next().then(() => stream.return?.()));
     expect(await reloaded()).to.deep.include({ notes: ['partial'] });
   });
-});
+
+  if (copyState !== 'always') return;
+
+  it('is out of reach for work that a failed call has left running', async () => {
+    let late: Promise<unknown> | undefined;
+    await fail((wallet) => {
+      const { notes } = wallet.state;
+      late = cluster.sleep(100).then(() => {
+        notes.push('late');
+        wallet.state.cents -= 150;
+        return wallet.save({ cents: 0, notes });
+      });
+      return Promise.all([late, Promise.reject(rejected())]);
+    });
+    await call(() => cluster.sleep(200));
+    expect((await cluster.failure(late!)).message).to.include('a call that has ended');
+    expect(await cluster.stateOf(key)).to.deep.equal({ cents: 100, notes: [] });
+  });
+
+  it('keeps the change of a stream, whose references show nothing of a later call', async () => {
+    const seen = cluster.read(key, async function* ({ state }) {
+      state.notes.push('stream');
+      await cluster.sleep(200);
+      yield* state.notes;
+    });
+    await cluster.pass(100);
+    await fail(async ({ state }) => {
+      state.notes.push('call');
+      await cluster.sleep(300);
+      throw rejected();
+    });
+    expect(await cluster.run(seen)).to.deep.equal(['stream']);
+    expect(await cluster.stateOf(key)).to.deep.include({ notes: ['stream'] });
+  });
+
+  it('reads the same after a save as after a reload', async () => {
+    const shared = { n: 1 };
+    await call((wallet) => {
+      wallet.state.notes.push(
+        new URL('http://a.test/'),
+        new (class Note {
+          text = 'a';
+        })(),
+        Uint8Array.of(1),
+        shared,
+        shared,
+      );
+      return wallet.save(wallet.state);
+    });
+    const describe: Script<Wallet> = ({ state: { notes } }) => [
+      ...notes.map((note) => note?.constructor.name),
+      notes[3] === notes[4],
+    ];
+    const before = await call(describe);
+    await reloaded();
+    expect(await call(describe)).to.deep.equal(before);
+  });
+}
 
 describe('the reply of an actor', () => {
   it('shows nothing of the next call, however long an interceptor holds it', async () => {
@@ -326,9 +336,13 @@ describe('the stored state of an actor', () => {
       { version: 0 },
       { migrate: 1 },
       { readOnly: ['stream'] },
+      { keepChanges: ['absent'] },
+      { keepChanges: 'run' },
+      { copyState: true },
+      { streamGraceMs: -1 },
     ]) {
       expect(() => cluster.actors({ state: () => 0, ...(options as object) })).to.throw(
-        /option (version|migrate|readOnly)/,
+        /option (version|migrate|readOnly|keepChanges|copyState|streamGraceMs)/,
       );
     }
   });

@@ -49,6 +49,8 @@ function directorAddress(number: number): SocketAddress {
  * built as in production. Only their sockets, their clock and their storage differ.
  */
 export class SimulatedCluster {
+  /** The logger of the nodes that start from now on. */
+  logger = silentLogger;
   readonly clock = new SimulatedClock();
   readonly network;
   private readonly random: Prng;
@@ -243,7 +245,7 @@ export class SimulatedCluster {
     const options = { identity, process, ...(address === undefined ? {} : { address }) };
     const endpoint = this.network.createEndpoint(options);
     this.processes.set(endpoint, process);
-    return { identity, endpoint, bulkEndpoint: undefined, clock: process, random: this.random, logger: silentLogger };
+    return { identity, endpoint, bulkEndpoint: undefined, clock: process, random: this.random, logger: this.logger };
   }
 }
 

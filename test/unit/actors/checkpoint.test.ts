@@ -2,7 +2,8 @@ import { deepStrictEqual } from 'node:assert';
 import { inspect } from 'node:util';
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { Checkpoint } from '../../../src/actors/checkpoint.js';
+import { Adoption } from '../../../src/actors/state/adoption.js';
+import { Checkpoint } from '../../../src/actors/state/checkpoint.js';
 import { decodeState, encodeState } from '../../../src/actors/store.js';
 
 const KINDS = { withMap: true, withSet: true, withNullPrototype: true, maxDepth: 3 };
@@ -28,7 +29,8 @@ describe('a checkpoint', () => {
         const [before, checkpoint] = [textOf(value), new Checkpoint(value)];
         damage(value);
         const copy = checkpoint.copy();
-        expect(textOf(checkpoint.restore())).to.equal(before);
+        checkpoint.restore();
+        expect(textOf(value)).to.equal(before);
         damage(value);
         expect(textOf(copy)).to.equal(before);
       }),
@@ -40,7 +42,7 @@ describe('a checkpoint', () => {
       fc.property(fc.anything({ ...KINDS, key }), (part) => {
         const value = [part, part];
         const stored = encodeState(value);
-        expect(new Checkpoint(value).adopt(value, decodeState(stored).state)).to.equal(value);
+        expect(new Adoption(true).adopt(new Checkpoint(value), value, decodeState(stored).state)).to.equal(value);
         deepStrictEqual(value, decodeState(stored).state);
       }),
     );
@@ -53,7 +55,7 @@ describe('a checkpoint', () => {
         return this.items.length;
       },
     };
-    expect(new Checkpoint(cart).adopt(cart, decodeState(encodeState(cart)).state)).to.equal(cart);
+    expect(new Adoption(true).adopt(new Checkpoint(cart), cart, decodeState(encodeState(cart)).state)).to.equal(cart);
     cart.items.push('milk');
     expect(cart.count).to.equal(1);
   });
@@ -81,7 +83,8 @@ describe('a checkpoint', () => {
     ]);
     const seen: string[] = [];
     for (const [name] of state) {
-      if (seen.push(name) < 5) new Checkpoint(state).adopt(state, decodeState(encodeState(state)).state);
+      if (seen.push(name) < 5)
+        new Adoption(true).adopt(new Checkpoint(state), state, decodeState(encodeState(state)).state);
     }
     expect(seen).to.deep.equal(['a', 'b']);
   });
