@@ -8,6 +8,7 @@ import { abortReasonOf, chainOf, type MailboxCall, type Mailboxes } from './mail
 import type { ShardNeed } from './owners.js';
 import { ActorState, copyOf, type NextState, type StateWarnings } from './state/index.js';
 import { type ActorStore, decodeState, encodeState } from './store.js';
+import type { HoldingStream, StreamDurations } from './stream-durations.js';
 
 /** What the activations of one actor type on one worker share. */
 export interface ActivationHost {
@@ -18,8 +19,7 @@ export interface ActivationHost {
   readonly mailboxes: Mailboxes;
   readonly warnings: StateWarnings;
   readonly deadlocks: { arm(): void };
-  /** The methods of which a stream has run to its end. */
-  readonly finiteMethods: Set<ActorMethod>;
+  readonly streamDurations: StreamDurations;
   /** The number of calls so far. */
   turns: number;
   /** When a backlog last yielded to the event loop. */
@@ -43,13 +43,6 @@ export interface ActivationShard {
   countBusy(by: 1 | -1): void;
   taint(): void;
   drop(why: string): void;
-}
-
-/** A stream that cannot resume, so that its shard waits for it before it moves. */
-export interface HoldingStream {
-  readonly openedAtMs: number;
-  /** Whether it follows `changes()`, and no stream of its method has ever completed on this worker. */
-  readonly isSubscription: boolean;
 }
 
 export interface StateSubscriber {
@@ -208,7 +201,7 @@ export class Activation {
     this.turn = host.turns;
     this.usedAt = host.sweeps;
     this.isUnsaved = false;
-    this.revokesOnFailure = this.memory.isIsolated;
+    this.revokesOnFailure = this.memory.isIsolated && method.changes !== 'kept';
     this.memory.begin(method);
     context.holder = this;
     try {
@@ -247,8 +240,7 @@ export class Activation {
       [hasFailed, outcome] = [true, error];
     }
     if (!this.confirmOwnership()) [hasFailed, outcome] = [true, this.lost()];
-    // JavaScript handlers keep properties, such as a timer, on the handle.
-    if (hasFailed && this.revokesOnFailure) this.handle = Object.assign(new ActorHandle(this), this.handle);
+    if (hasFailed && this.revokesOnFailure) this.handle = new ActorHandle(this, this.handle);
     this.memory.end(hasFailed || this.isUnsaved);
     this.running = undefined;
     if (hasFailed) answer.reject(afterHandler(outcome));

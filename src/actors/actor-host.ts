@@ -19,6 +19,7 @@ import { meets } from './owners.js';
 import { HANDOVER_MS, type ShardHost } from './shard.js';
 import { ShardMembership } from './shard-membership.js';
 import { StateWarnings } from './state/index.js';
+import { StreamDurations } from './stream-durations.js';
 import { subscribe } from './subscription.js';
 
 /** One actor type on one worker. It dispatches calls to their actors, and starts a new `ShardMembership` whenever one ends. */
@@ -30,7 +31,7 @@ export class ActorHost implements Attachment, ShardHost {
   readonly busy = new Map<Activation, number>();
   readonly mailboxes: Mailboxes;
   readonly warnings: StateWarnings;
-  readonly finiteMethods = new Set<ActorMethod>();
+  readonly streamDurations = new StreamDurations();
   readonly deadlocks: DeadlockDetector;
   readonly internalService: Implementation;
   turns = 0;
@@ -59,9 +60,9 @@ export class ActorHost implements Attachment, ShardHost {
       const method = { name, handler, changes: changesOf(settings, name), isOfStream: !isUnary };
       const holdsShard = service.methods[name]?.resume === undefined;
       this.handlers[name] = isUnary
-        ? (message, context) => this.find(message, context, false).call(method, (message as KeyedInput).input, context)
+        ? (message, context) => this.find(message, context).call(method, (message as KeyedInput).input, context)
         : (message, context) => {
-            const actor = this.find(message, context, holdsShard);
+            const actor = this.find(message, context, holdsShard ? method : undefined);
             return subscribe(actor, method, (message as KeyedInput).input, context, holdsShard);
           };
     }
@@ -99,12 +100,12 @@ export class ActorHost implements Attachment, ShardHost {
   }
 
   /** Returns the actor of a call, and activates it if needed. @throws RpcError `ACTOR_MOVED`, `INPUT_INVALID`, `OVERLOADED` */
-  private find(message: unknown, context: CallContext, holdsShard: boolean): Activation {
+  private find(message: unknown, context: CallContext, holdingMethod?: ActorMethod): Activation {
     const key = (message as Partial<KeyedInput> | undefined)?.key;
     if (typeof key !== 'string') throw badKey(context);
     const number = shardOfKey(key);
     const shard = this.membership?.shards[number];
-    if (shard?.accepts(key, context, holdsShard) !== true) throw this.redirection(number, context);
+    if (shard?.accepts(key, context, holdingMethod) !== true) throw this.redirection(number, context);
     const active = shard.actors.get(key);
     if (active !== undefined) return active;
     // Keys with lone surrogates would share their UTF-8 form, and so their state.

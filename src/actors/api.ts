@@ -80,9 +80,9 @@ export interface ActorOptions<M extends ActorMethods, State> {
   /**
    * When objects of the state are replaced by copies, which earlier references do not reach.
    *
-   * - `onSave`, the default: the objects that `save` has added to the state, when the call ends.
+   * - `onSave`, the default: the state, at the end of a call that has saved a new object.
    * - `never`: the state is the very value that was saved, and streams see the changes of running calls.
-   * - `always`: the whole state, also when a call fails or follows a stream. Saved class instances become plain data.
+   * - `always`: also when a call fails or follows a stream. Saved class instances become plain data.
    */
   readonly copyState?: 'never' | 'onSave' | 'always' | undefined;
   /**

@@ -1,10 +1,12 @@
 import type { Timer } from '../base/index.js';
 import { CHAIN_HEADER } from '../client/index.js';
 import type { CallContext } from '../rpc/index.js';
-import { Activation, type ActivationHost, type ActivationShard, type HoldingStream } from './activation.js';
+import { Activation, type ActivationHost, type ActivationShard } from './activation.js';
 import type { ActiveActors } from './active-actors.js';
+import type { ActorMethod } from './api.js';
 import type { ShardNeed } from './owners.js';
 import type { ActorStore } from './store.js';
+import type { HoldingStream } from './stream-durations.js';
 
 export interface ShardHost extends ActivationHost {
   /** The active actors of all shards. */
@@ -77,16 +79,17 @@ export class Shard implements ActivationShard {
     return this.holder.require(this.number, need);
   }
 
-  /** Whether a call runs here, instead of waiting for the next owner. */
-  accepts(key: string, context: CallContext, holdsShard: boolean): boolean {
+  /**
+   * Whether a call runs here, instead of waiting for the next owner.
+   *
+   * @param holdingMethod the call's method, if it is a stream that cannot resume
+   */
+  accepts(key: string, context: CallContext, holdingMethod: ActorMethod | undefined): boolean {
     if (!this.isHeld) return false;
-    if (this.isTooUrgentToWait(context)) return true;
-    if (!this.isOpen && (context.headers[CHAIN_HEADER] === undefined || !this.acceptsNested(key))) return false;
-    if (!holdsShard || !this.isLingering) return true;
-    // The running streams may wait for one that this worker opens.
-    if (context.peer.role === 'worker' && context.peer.id === this.host.worker.id) return true;
-    // A new stream could be cut here, so it waits for the others, unless they will not end.
-    return this.hasEndlessStream();
+    if (!this.isOpen && !this.isTooUrgentToWait(context)) {
+      if (context.headers[CHAIN_HEADER] === undefined || !this.acceptsNested(key)) return false;
+    }
+    return holdingMethod === undefined || !this.isLingering || this.acceptsLateStream(holdingMethod, context);
   }
 
   /** Whether a call would miss its deadline if it waited for the end of the grace period and for the next owner. */
@@ -136,9 +139,11 @@ export class Shard implements ActivationShard {
   /** Closes the shard when its streams have ended, and ends them after `limitMs` or `streamGraceMs`. */
   leave(limitMs: number): void {
     if (this.streamCount === 0) this.close();
-    if (!this.isOpen || this.isLingering) return;
     const { clock } = this.host.worker;
     const graceMs = Math.min(limitMs, this.host.settings.streamGraceMs);
+    const endsInTime = this.isLingering && this.lingersUntilMs <= Math.ceil(clock.nowMs() + graceMs);
+    if (!this.isOpen || endsInTime) return;
+    this.stopLingering();
     this.graceMs = graceMs;
     this.lingersUntilMs = clock.nowMs() + graceMs;
     // The last calls need time to finish too.
@@ -193,10 +198,19 @@ export class Shard implements ActivationShard {
     return interval % 2 === 1 && (!this.isTainted || this.actors.has(key));
   }
 
-  private hasEndlessStream(): boolean {
-    const longAgoMs = this.host.worker.clock.nowMs() - this.graceMs;
-    for (const { isSubscription, openedAtMs } of this.streams)
-      if (isSubscription || openedAtMs < longAgoMs) return true;
+  /** A new stream delays a lingering shard and may be cut, so it waits if the running ones are likely to end in time. */
+  private acceptsLateStream(method: ActorMethod, context: CallContext): boolean {
+    const { worker, streamDurations } = this.host;
+    // The running streams may wait for one that this worker opens.
+    if (context.peer.role === 'worker' && context.peer.id === worker.id) return true;
+    const nowMs = worker.clock.nowMs();
+    const isUrgent = this.isTooUrgentToWait(context);
+    const remainingMs = context.remainingMs() ?? 0;
+    const fits = streamDurations.fits(method, this.lingersUntilMs - nowMs);
+    for (const stream of this.streams) {
+      if (isUrgent && !streamDurations.endsWithin(stream, remainingMs, nowMs)) return true;
+      if ((fits || stream.method === method) && streamDurations.seemsEndless(stream, this.graceMs, nowMs)) return true;
+    }
     return false;
   }
 

@@ -1,9 +1,10 @@
 import { deferred, offAbort, onAbort, RpcError } from '../base/index.js';
 import { CHAIN_HEADER } from '../client/index.js';
 import type { CallContext } from '../rpc/index.js';
-import type { Activation, HoldingStream, StateSubscriber } from './activation.js';
+import type { Activation, StateSubscriber } from './activation.js';
 import type { ActorMethod, StreamingActor } from './api.js';
 import { copyOf } from './state/index.js';
+import type { HoldingStream } from './stream-durations.js';
 
 /**
  * Runs a server stream of an actor. It ends with the activation, whatever its handler waits for.
@@ -42,7 +43,8 @@ export async function* subscribe(
       const { done, value } = await subscription.next(messages);
       if (!actor.confirmOwnership()) throw actor.lost();
       if (done === true) {
-        actor.shard.host.finiteMethods.add(method);
+        const { streamDurations, worker } = actor.shard.host;
+        streamDurations.onCompleted(subscription, worker.clock.nowMs());
         return;
       }
       // A call may change the live state before the message is encoded.
@@ -71,12 +73,12 @@ async function releaseShard({ shard }: Activation, stream: HoldingStream, return
 
 class Subscription implements StreamingActor<unknown>, StateSubscriber, HoldingStream {
   readonly openedAtMs: number;
+  readonly method: ActorMethod;
   hasReadState = false;
+  followsChanges = false;
   private readonly actor: Activation;
-  private readonly method: ActorMethod;
   private readonly context: CallContext;
   private readonly holdsShard: boolean;
-  private followsChanges = false;
   private changed = deferred<void>();
   private error: RpcError | undefined;
   private interrupt: ((error: RpcError) => void) | undefined;
@@ -87,10 +89,6 @@ class Subscription implements StreamingActor<unknown>, StateSubscriber, HoldingS
     this.actor = actor;
     this.context = context;
     this.holdsShard = holdsShard;
-  }
-
-  get isSubscription(): boolean {
-    return this.followsChanges && !this.actor.shard.host.finiteMethods.has(this.method);
   }
 
   get key(): string {

@@ -39,7 +39,7 @@ export class ActorState {
     this.host = host;
   }
 
-  /** Whether references into the state end when a call fails, saves, or follows a stream. */
+  /** Whether references into the state end when a call fails or follows a stream. */
   get isIsolated(): boolean {
     return this.host.settings.copyState === 'always';
   }
@@ -73,7 +73,7 @@ export class ActorState {
   /** Undoes the changes in place of a stream that has failed, unless others have used the value since. */
   endLoan(stream: object, method: ActorMethod, hasFailed: boolean): void {
     if (this.loan?.stream !== stream) return;
-    if (hasFailed && this.loan.checkpoint?.restore()) this.host.warnings.onUndone(method);
+    if (hasFailed && this.loan.checkpoint !== undefined) this.undo(this.loan.checkpoint, method);
     this.commitLoan();
     if (!this.isUndoable) this.discardCheckpoint();
   }
@@ -85,6 +85,7 @@ export class ActorState {
 
   replace(value: unknown): void {
     this.read();
+    this.recallLoan();
     if (this.isUndoable) this.checkpoint ??= new Checkpoint(this.value);
     this.value = value;
   }
@@ -129,15 +130,13 @@ export class ActorState {
       host.warnings.onCheckpoint(method, checkpoint.cost);
     }
     const isUndone = hasFailed && checkpoint !== undefined;
-    if (isUndone) {
-      if (checkpoint.restore() || !Object.is(this.value, checkpoint.root)) host.warnings.onUndone(method);
-      this.value = checkpoint.root;
-    } else adoption?.updateStoredForms();
+    if (isUndone) this.undo(checkpoint, method);
+    else adoption?.updateStoredForms();
     if (method.changes !== 'none' || adoption !== undefined) this.discardCheckpoint();
     this.method = undefined;
     this.adoption = undefined;
-    if (this.isIsolated && (isUndone || adoption?.hasBorrowed)) this.detach();
-    else if (adoption !== undefined) this.value = adoption.finish(this.value);
+    if ((isUndone && this.isIsolated) || adoption?.hasBorrowed) this.detach();
+    if (adoption !== undefined) this.value = adoption.applyStoredForms(this.value);
   }
 
   /** Closes all checkpoints. */
@@ -149,6 +148,12 @@ export class ActorState {
   /** Whether a call is running whose changes are undone if it fails. */
   private get isUndoable(): boolean {
     return this.method?.changes === 'undone';
+  }
+
+  private undo(checkpoint: Checkpoint, method: ActorMethod): void {
+    const earlier = checkpoint.canRestoreInPlace() ? checkpoint.root : checkpoint.copy();
+    if (checkpoint.restore() || !Object.is(this.value, checkpoint.root)) this.host.warnings.onUndone(method);
+    this.value = earlier;
   }
 
   private takeCheckpoint(): Checkpoint {

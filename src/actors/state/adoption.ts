@@ -1,6 +1,16 @@
 import { decodeState, encodeState } from '../store.js';
-import type { Checkpoint } from './checkpoint.js';
-import { blankOf, contentsOf, type Fields, fieldOf, fill, isInstance, isObject, mapContents } from './contents.js';
+import { type Checkpoint, copyOf } from './checkpoint.js';
+import {
+  contentsOf,
+  type Fields,
+  fieldOf,
+  fill,
+  isInstance,
+  isObject,
+  mapContents,
+  markAsData,
+  restoreContents,
+} from './contents.js';
 
 /**
  * Makes the values that one call saves part of the state. During the call, the state consists of the saved objects, so that
@@ -8,22 +18,18 @@ import { blankOf, contentsOf, type Fields, fieldOf, fill, isInstance, isObject, 
  * many actors save.
  */
 export class Adoption {
+  /** Whether a saved object was not part of the state before. */
+  hasBorrowed = false;
   /** The class of a saved instance, if there was one. */
   className: string | undefined;
   /** The stored form of each instance with `toJSON`. Later calls get that form, which they must expect after a reload. */
   readonly storedForms = new Map<object, unknown>();
   /** The same for a save that may still be rejected. */
   private readonly pendingForms = new Map<object, unknown>();
-  /** The saved objects that were not part of the state before. */
-  private readonly borrowed = new Set<object>();
   private readonly keepsInstances: boolean;
 
   constructor(keepsInstances: boolean) {
     this.keepsInstances = keepsInstances;
-  }
-
-  get hasBorrowed(): boolean {
-    return this.borrowed.size > 0;
   }
 
   /**
@@ -51,7 +57,7 @@ export class Adoption {
       return next;
     });
     const target = (isOwn || isSame) && Object.isExtensible(saved) ? saved : decoded;
-    if (target === saved && !isOwn) this.borrowed.add(saved);
+    if (target === saved && !isOwn) this.hasBorrowed = true;
     else if (target === decoded || !isSame) fill(target, adopted);
     return target;
   }
@@ -72,35 +78,27 @@ export class Adoption {
     }
   }
 
-  /** Returns the state for later calls. Borrowed objects are replaced by copies, and all others keep their identity. */
-  finish(state: unknown): unknown {
-    if (!this.hasBorrowed && this.storedForms.size === 0) return state;
-    const replacements = new Map<unknown, unknown>(this.storedForms);
-    for (const object of this.borrowed) replacements.set(object, blankOf(object));
-    let replacedCount = 0;
-    const replace = (item: unknown): unknown => {
-      if (!isObject(item) || !replacements.has(item)) return item;
-      replacedCount += 1;
-      return replacements.get(item);
-    };
-    const seen = new Set(isObject(state) ? [state] : []);
-    for (const object of seen) {
+  /** Replaces the instances with `toJSON` by their stored forms, in place, and returns the state. */
+  applyStoredForms(state: unknown): unknown {
+    const { storedForms } = this;
+    if (storedForms.size === 0) return state;
+    const reached = new Set<object>();
+    const convert = (item: unknown): unknown => {
+      if (!isObject(item)) return item;
+      if (storedForms.has(item)) return copyOf(storedForms.get(item));
       // The methods of an instance rely on its fields.
-      if (isInstance(object)) continue;
-      replacedCount = 0;
-      const contents = mapContents(contentsOf(object), (item) => {
-        if (isObject(item)) seen.add(item);
-        return replace(item);
-      });
-      const target = replace(object) as object;
-      if (replacedCount > 0) fill(target, contents);
-    }
-    return replace(state);
+      if (!isInstance(item)) reached.add(item);
+      return item;
+    };
+    const root = convert(state);
+    for (const object of reached) restoreContents(object, mapContents(contentsOf(object), convert));
+    return root;
   }
 
   private keepInstance(instance: object, decoded: unknown): object {
     this.className ??= instance.constructor?.name;
     if (typeof (instance as Fields).toJSON === 'function') this.pendingForms.set(instance, decoded);
+    else markAsData(instance);
     return instance;
   }
 }

@@ -30,6 +30,8 @@ export class Checkpoint {
   private logs: Map<object, CollectionLog> | undefined;
   private readonly barriers: FieldBarrier[] = [];
   private readonly pending: object[] = [];
+  /** The objects that were already frozen or sealed. */
+  private locked: Set<object> | undefined;
   private isRecording = false;
 
   constructor(root: unknown, mode: 'eager' | 'lazy' = 'eager') {
@@ -44,12 +46,20 @@ export class Checkpoint {
     for (const { listeners } of this.barriers) listeners.delete(this.add);
   }
 
+  /** False if an object has been frozen or sealed since then, which cannot be undone. */
+  canRestoreInPlace(): boolean {
+    const objects = [...this.contents.keys(), ...(this.logs?.keys() ?? [])];
+    return !objects.some((object) => this.isNewlyLocked(object));
+  }
+
   /** Undoes all changes since then, and closes the checkpoint. Returns whether there were any. */
   restore(): boolean {
     this.close();
     let hasChanged = false;
     for (const log of this.logs?.values() ?? []) if (log.undo()) hasChanged = true;
-    for (const [object, contents] of this.contents) if (restoreContents(object, contents)) hasChanged = true;
+    for (const [object, contents] of this.contents) {
+      if (!this.isNewlyLocked(object) && restoreContents(object, contents)) hasChanged = true;
+    }
     return hasChanged;
   }
 
@@ -89,7 +99,8 @@ export class Checkpoint {
     for (const { value } of this.barriers) this.add(value);
   }
 
-  private readonly add = (value: unknown): void => {
+  /** Records a value that is about to be read. */
+  readonly add = (value: unknown): void => {
     if (!isObject(value)) return;
     this.pending.push(value);
     // Recording runs getters, which may read through a barrier.
@@ -102,6 +113,10 @@ export class Checkpoint {
     }
   };
 
+  private isNewlyLocked(object: object): boolean {
+    return !Object.isExtensible(object) && this.locked?.has(object) !== true;
+  }
+
   private record(object: object, depth: number): void {
     if (this.contents.has(object) || this.logs?.has(object)) return;
     if (depth > DEPTH_MAX) {
@@ -110,7 +125,11 @@ export class Checkpoint {
     }
     const kind = kindOf(object);
     if (isHandle(object, kind)) return;
-    const log = this.isLazy && (kind === 'Map' || kind === 'Set') ? CollectionLog.open(object, this.add) : undefined;
+    if (!Object.isExtensible(object)) {
+      this.locked ??= new Set();
+      this.locked.add(object);
+    }
+    const log = this.isLazy && (kind === 'Map' || kind === 'Set') ? CollectionLog.open(object, this) : undefined;
     if (log !== undefined) {
       this.logs ??= new Map();
       this.logs.set(object, log);

@@ -3,30 +3,38 @@ import { isObject, restoreContents } from './contents.js';
 
 type Collection = Map<unknown, unknown> | Set<unknown>;
 
+/** The part of a `Checkpoint` that its logs use. */
+interface LogOwner {
+  add(item: unknown): void;
+  complete(): void;
+}
+
 /**
  * Records the changes of a `Map` or `Set` from now on, and reports each item that is read from it. The collection gets
  * non-enumerable methods that hide those of its prototype, and keeps its identity and class.
  */
 export class CollectionLog {
   readonly collection: Collection;
-  readonly onRead: (item: unknown) => void;
+  readonly owner: LogOwner;
   /** The earlier value of each key that was written, or `ABSENT`. */
   private readonly overwritten = new Map<unknown, unknown>();
   /** The earlier rank of each key that was removed, because a key that is added again comes last. */
   private readonly removed = new Map<unknown, number>();
+  private writesLeft: number;
 
   /** Returns `undefined` for a collection that has to be copied instead. */
-  static open(object: object, onRead: (item: unknown) => void): CollectionLog | undefined {
+  static open(object: object, owner: LogOwner): CollectionLog | undefined {
     const logs = openLogs.get(object) ?? installBarrier(object);
     if (logs === undefined || setsOfObjects.has(object)) return undefined;
-    const log = new CollectionLog(object as Collection, onRead);
+    const log = new CollectionLog(object as Collection, owner);
     logs.add(log);
     return log;
   }
 
-  private constructor(collection: Collection, onRead: (item: unknown) => void) {
+  private constructor(collection: Collection, owner: LogOwner) {
     this.collection = collection;
-    this.onRead = onRead;
+    this.owner = owner;
+    this.writesLeft = collection.size + EXTRA_WRITES_MAX;
   }
 
   close(): void {
@@ -35,6 +43,9 @@ export class CollectionLog {
 
   beforeWrite(key: unknown): void {
     if (!this.overwritten.has(key)) this.overwritten.set(key, this.presentValue(key));
+    // A stream's log stays open while timers write. A complete checkpoint no longer grows.
+    this.writesLeft -= 1;
+    if (this.writesLeft === 0) this.owner.complete();
   }
 
   beforeRemoval(key: unknown): void {
@@ -129,7 +140,7 @@ function reportWrite(collection: Collection, key: unknown): void {
 }
 
 function reportRead(map: Collection, item: unknown): void {
-  if (isObject(item)) for (const log of logsOf(map)) log.onRead(item);
+  if (isObject(item)) for (const log of logsOf(map)) log.owner.add(item);
 }
 
 function reportEntry(map: Collection, [key, value]: [unknown, unknown]): void {
@@ -216,3 +227,4 @@ const setsOfObjects = new WeakSet<object>();
 const ITERATOR_PROTOTYPE: object = Object.getPrototypeOf(Object.getPrototypeOf([].values()));
 const ABSENT = Symbol('absent');
 const ENTRIES_MIN = 32;
+const EXTRA_WRITES_MAX = 1_000;

@@ -58,6 +58,11 @@ export function isHandle(object: object, kind: string): boolean {
   }
 }
 
+/** Notes that an instance has been saved, although it may have held a function earlier. */
+export function markAsData(instance: object): void {
+  handles.delete(instance);
+}
+
 function isScalar(value: unknown): boolean {
   return !isObject(value) && typeof value !== 'function' && typeof value !== 'symbol';
 }
@@ -121,16 +126,29 @@ function fillItems(object: object, items: readonly unknown[]): void {
   } else if (kind === 'Date') (object as Date).setTime(items[0] as number);
   else if (kind === 'Set') {
     const set = object as Set<unknown>;
-    if (!keepsKeys(set, items, 1)) set.clear();
+    if (!keepsKeys(set, items, 1)) removeMisplaced(set, items);
     for (const item of items) set.add(item);
   } else {
     const map = object as Map<unknown, unknown>;
-    if (!keepsKeys(map.keys(), items, 2)) map.clear();
+    if (!keepsKeys(map.keys(), items, 2))
+      removeMisplaced(
+        map,
+        items.filter((_, at) => at % 2 === 0),
+      );
     for (let at = 0; at < items.length; at += 2) map.set(items[at], items[at + 1]);
   }
 }
 
-/** Whether `items` begins with the present keys. Clearing a collection needlessly would restart the loops over it. */
+/** Leaves the longest possible prefix of `keys`. A running loop over the collection visits each re-added key again. */
+function removeMisplaced(collection: Map<unknown, unknown> | Set<unknown>, keys: readonly unknown[]): void {
+  let kept = 0;
+  for (const key of collection.keys()) {
+    if (kept < keys.length && Object.is(key, keys[kept])) kept += 1;
+    else collection.delete(key);
+  }
+}
+
+/** Whether `items` begins with the present keys. */
 function keepsKeys(present: Iterable<unknown>, items: readonly unknown[], step: number): boolean {
   let at = 0;
   for (const key of present) {

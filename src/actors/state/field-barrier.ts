@@ -22,6 +22,7 @@ export function installFieldBarrier(owner: object, key: string): boolean {
     return value;
   }
   function set(this: object, next: unknown): void {
+    if (Object.isFrozen(this)) throw new TypeError(`Cannot assign to read only property '${key}' of a frozen object`);
     // The accessor stays if its object has been sealed.
     if (!Reflect.defineProperty(this, key, fieldOf(next))) value = next;
   }

@@ -131,6 +131,24 @@ describe('actors in a rolling deploy', () => {
     });
   }
 
+  it('do not let overlapping short streams prolong a drain', async () => {
+    await start(1);
+    const streams: Promise<unknown>[] = [];
+    let isDrained = false;
+    for (let step = 0; step < 10; step += 1) {
+      if (step === 4) {
+        cluster.worker('w2', [cluster.actors(OLD)]);
+        void cluster.workers[0]!.drain().then(() => {
+          isDrained = true;
+        });
+      }
+      streams.push(cluster.open('a', answer(1), 5_000)[Symbol.asyncIterator]().next());
+      await cluster.pass(500);
+    }
+    expect(isDrained).to.equal(true);
+    await cluster.run(Promise.all(streams));
+  });
+
   it('answer calls with a short deadline until the end of a drain', async () => {
     await start(1);
     cluster.read('a', (actor) => actor.changes()).catch(() => undefined);

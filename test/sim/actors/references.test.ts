@@ -56,7 +56,7 @@ describe('the objects in the state of an actor', () => {
     const events = [
       () => fail(spoil),
       () => fail(spoilLater),
-      () => call((game) => game.save({ ...game.state, items: [] })),
+      () => call((game) => game.save(game.state)),
       () => fail((game, context) => game.save(game.state).then(() => spoil(game, context))),
       failStream,
       follow,
@@ -68,6 +68,37 @@ describe('the objects in the state of an actor', () => {
       expect(await follow()).to.deep.equal([expected]);
       expect(await cluster.stateOf('a')).to.deep.equal(expected);
     }
+  });
+
+  it('are not shared with other actors once a new state has been saved', async () => {
+    const defaults = state();
+    await start({ state: () => ({ ...defaults }) });
+    await call((game) => game.save({ ...game.state }));
+    await call((game) => game.state.items.push('secret'));
+    expect(await cluster.stateOf('b')).to.deep.equal(state());
+  });
+
+  it('are restored after a failed call has frozen them', async () => {
+    await start();
+    await fail((game, context) => {
+      game.state.items.push('frozen');
+      Object.freeze(game.state.items);
+      return spoil(game, context);
+    });
+    expect(await call((game) => game.state.items.push('tea'))).to.equal(1);
+  });
+
+  it('leave the properties of the actor shared between a timer and later calls', async () => {
+    await start();
+    let expire = (): unknown => undefined;
+    await call((game) => {
+      Object.assign(game, { timer: 'set' });
+      expire = () => Object.assign(game, { timer: 'expired' });
+    });
+    await fail(spoilLater);
+    await fail(spoilLater);
+    expire();
+    expect(await call((game) => Reflect.get(game, 'timer'))).to.equal('expired');
   });
 
   it('cannot be saved by work that a failed call has left running', async () => {

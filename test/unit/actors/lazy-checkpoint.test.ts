@@ -109,6 +109,30 @@ describe('a lazy checkpoint', () => {
     }
   });
 
+  it('stops growing while entries come and go', () => {
+    const { users } = createState();
+    const checkpoint = new Checkpoint(users, 'lazy');
+    for (const id of range(10_000)) {
+      raise(users.set(id, { score: 0 }).get(id));
+      users.delete(id);
+    }
+    expect(checkpoint.contents.size).to.be.below(1_000);
+    checkpoint.restore();
+    expect(textOf(users)).to.equal(textOf(createState().users));
+  });
+
+  it('does not restart a loop when it undoes changes ahead of it', () => {
+    for (const size of [3, 40]) {
+      const set = new Set(range(size));
+      const loop = set.values();
+      loop.next();
+      const checkpoint = new Checkpoint(set, 'lazy');
+      set.add(-1).delete(1);
+      checkpoint.restore();
+      expect([...loop]).to.deep.equal(range(size).slice(1));
+    }
+  });
+
   it('restores the end of a long linked list', () => {
     const last = { score: 0 };
     const checkpoint = new Checkpoint(
