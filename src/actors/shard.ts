@@ -209,7 +209,9 @@ export class Shard implements ActivationShard {
     const fits = streamDurations.fits(method, this.lingersUntilMs - nowMs);
     for (const stream of this.streams) {
       if (isUrgent && !streamDurations.endsWithin(stream, remainingMs, nowMs)) return true;
-      if ((fits || stream.method === method) && streamDurations.seemsEndless(stream, this.graceMs, nowMs)) return true;
+      const isLongLived = nowMs - stream.openedAtMs > this.graceMs;
+      if (isLongLived && fits) return true;
+      if (stream.method === method && (isLongLived || streamDurations.isSubscription(stream))) return true;
     }
     return false;
   }

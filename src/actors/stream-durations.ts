@@ -29,9 +29,9 @@ export class StreamDurations {
     return !followsChanges && SAFETY_FACTOR * (nowMs - openedAtMs) < ms && this.fits(method, ms);
   }
 
-  /** Whether a running stream is likely to outlast a grace period. */
-  seemsEndless({ method, openedAtMs, followsChanges }: HoldingStream, graceMs: number, nowMs: number): boolean {
-    return nowMs - openedAtMs > graceMs || (followsChanges && !this.longestMs.has(method));
+  /** Whether a stream is likely to follow the state for ever. */
+  isSubscription({ method, followsChanges }: HoldingStream): boolean {
+    return followsChanges && !this.longestMs.has(method);
   }
 }
 
