@@ -40,6 +40,11 @@ export interface GatewayOptions {
   readonly messageBytesMax?: Size | undefined;
   /** Maximum size of the body that feeds a client stream. Default 64 MiB. */
   readonly uploadBytesMax?: Size | undefined;
+  /**
+   * Rejects requests with an integer that would be rounded, an impossible date, or a key with two different values. With `false`,
+   * they are read as `JSON.parse` and `Date` read them. Default `true`.
+   */
+  readonly strictJson?: boolean | undefined;
   /** The longest silence on a stream of events or of the browser client. Keep it below the proxy's timeout. Default 15 s. */
   readonly keepAliveMs?: Duration | undefined;
   /**
@@ -74,6 +79,7 @@ export function readSettings(given: GatewayOptions) {
     responseHeaders: options.responseHeaders ?? [],
     messageBytesMax: Number(options.messageBytesMax ?? 2 ** 20),
     uploadBytesMax: Number(options.uploadBytesMax ?? 64 * 2 ** 20),
+    strictJson: options.strictJson ?? true,
     keepAliveMs: Number(options.keepAliveMs ?? 15_000),
     stallTimeoutMs: Number(options.stallTimeoutMs ?? 60_000),
     drainSignal: options.drainSignal,
@@ -128,6 +134,7 @@ const RULES = {
   responseHeaders: HEADER_NAMES,
   messageBytesMax: SIZE,
   uploadBytesMax: SIZE,
+  strictJson: OPTION.flag,
   keepAliveMs: DURATION,
   stallTimeoutMs: DURATION,
   drainSignal: OPTION.signal,

@@ -3,6 +3,7 @@ import type { MethodDefinition } from '../rpc/index.js';
 import { ENVELOPES_TYPE, readEnvelopes } from './browser/envelope.js';
 import { Rejection } from './errors.js';
 import type { HttpExchange } from './exchange.js';
+import type { GatewaySettings } from './options.js';
 import { decodeText, parseRequestJson } from './request-json.js';
 
 /** How a request carries its messages. A server stream responds to `json` and `query` with server-sent events. */
@@ -61,16 +62,16 @@ function checkEncoding(headers: Headers): void {
 
 /** Reads the input of a unary call or a server stream. A missing one is `{}`, as for `flotilla call`. */
 export async function readInput(exchange: HttpExchange, format: Format): Promise<unknown> {
-  const { messageBytesMax } = exchange.settings;
+  const { settings } = exchange;
   try {
-    if (format === 'query') return queryInput(new URL(exchange.request.url), messageBytesMax);
+    if (format === 'query') return queryInput(new URL(exchange.request.url), settings);
     if (format === 'json') {
       const chunks: Uint8Array[] = [];
-      for await (const chunk of readUpToLimit(exchange, messageBytesMax, 'message')) chunks.push(chunk);
-      return parseRequestJson(decodeText(Buffer.concat(chunks)) || '{}');
+      for await (const chunk of readUpToLimit(exchange, settings.messageBytesMax, 'message')) chunks.push(chunk);
+      return parseRequestJson(decodeText(Buffer.concat(chunks)) || '{}', settings.strictJson);
     }
     const messages: unknown[] = [];
-    for await (const message of decodeEnvelopes(exchange.body(), messageBytesMax)) {
+    for await (const message of decodeEnvelopes(exchange.body(), settings)) {
       if (messages.push(message) > 1) break;
     }
     // Connect and gRPC report a wrong number of messages as unimplemented.
@@ -83,23 +84,24 @@ export async function readInput(exchange: HttpExchange, format: Format): Promise
 
 /** The inputs of a client stream. The body is read only as fast as the worker consumes them. */
 export async function* readInputs(exchange: HttpExchange, format: Format): AsyncGenerator<unknown> {
-  const { messageBytesMax, uploadBytesMax } = exchange.settings;
-  const chunks = readUpToLimit(exchange, uploadBytesMax, 'upload');
+  const { settings } = exchange;
+  const chunks = readUpToLimit(exchange, settings.uploadBytesMax, 'upload');
   try {
-    if (format === 'connect') yield* decodeEnvelopes(chunks, messageBytesMax);
-    else if (format === 'lines') yield* lines(chunks, messageBytesMax);
+    if (format === 'connect') yield* decodeEnvelopes(chunks, settings);
+    else if (format === 'lines') yield* lines(chunks, settings);
     else yield* splitChunks(chunks);
   } catch (error) {
     throw undecodable(error, 'the request');
   }
 }
 
-function queryInput({ search, searchParams }: URL, bytesMax: number): unknown {
+function queryInput({ search, searchParams }: URL, settings: GatewaySettings): unknown {
   const text = searchParams.get('message') || '{}';
-  checkSize(Buffer.byteLength(text), bytesMax, 'message');
+  checkSize(Buffer.byteLength(text), settings.messageBytesMax, 'message');
   // `URLSearchParams` replaces invalid bytes.
-  if (text.includes('\ufffd') && !/%ef%bf%bd/i.test(search)) throw new TypeError('the query is not valid UTF-8');
-  return parseRequestJson(text);
+  const isReplaced = text.includes('\ufffd') && !/%ef%bf%bd/i.test(search);
+  if (isReplaced && settings.strictJson) throw new TypeError('the query is not valid UTF-8');
+  return parseRequestJson(text, settings.strictJson);
 }
 
 async function* readUpToLimit(exchange: HttpExchange, bytesMax: number, what: Limited): AsyncGenerator<Uint8Array> {
@@ -112,12 +114,14 @@ async function* readUpToLimit(exchange: HttpExchange, bytesMax: number, what: Li
   }
 }
 
-async function* decodeEnvelopes(chunks: AsyncIterable<Uint8Array>, bytesMax: number): AsyncGenerator<unknown> {
+async function* decodeEnvelopes(chunks: AsyncIterable<Uint8Array>, settings: GatewaySettings): AsyncGenerator<unknown> {
   let number = 1;
   try {
-    for await (const { flags, text } of readEnvelopes(chunks, (bytes) => checkSize(bytes, bytesMax, 'message'))) {
+    for await (const { flags, text } of readEnvelopes(chunks, (bytes) =>
+      checkSize(bytes, settings.messageBytesMax, 'message'),
+    )) {
       if (flags !== 0) throw new TypeError(`its envelope has the flags ${flags} instead of 0`);
-      yield parseRequestJson(text);
+      yield parseRequestJson(text, settings.strictJson);
       number += 1;
     }
   } catch (error) {
@@ -125,7 +129,7 @@ async function* decodeEnvelopes(chunks: AsyncIterable<Uint8Array>, bytesMax: num
   }
 }
 
-async function* lines(chunks: AsyncIterable<Uint8Array>, bytesMax: number): AsyncGenerator<unknown> {
+async function* lines(chunks: AsyncIterable<Uint8Array>, settings: GatewaySettings): AsyncGenerator<unknown> {
   let parts: Uint8Array[] = [];
   let bytes = 0;
   let number = 1;
@@ -134,14 +138,14 @@ async function* lines(chunks: AsyncIterable<Uint8Array>, bytesMax: number): Asyn
       const text = decodeText(Buffer.concat(parts)).trim();
       parts = [];
       bytes = 0;
-      return text === '' ? [] : [parseRequestJson(text)];
+      return text === '' ? [] : [parseRequestJson(text, settings.strictJson)];
     } catch (error) {
       throw undecodable(error, `line ${number}`);
     }
   };
   const append = (part: Uint8Array): void => {
     bytes += part.length;
-    checkSize(bytes, bytesMax, 'message', `line ${number}`);
+    checkSize(bytes, settings.messageBytesMax, 'message', `line ${number}`);
     parts.push(part);
   };
   for await (const chunk of chunks) {

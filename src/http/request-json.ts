@@ -1,15 +1,16 @@
 import { fromJsonForm, invalidAt, type Path } from './browser/json-form.js';
 
 /**
- * Parses a message that any program may have written. Values that `JSON.parse` would change silently are rejected.
+ * Parses a message that any program may have written. Fractions and times get JavaScript's precision.
  *
+ * @param isStrict whether to reject rounded integers, impossible dates, and keys with two different values
  * @throws SyntaxError, TypeError
  */
-export function parseRequestJson(source: Uint8Array | string): unknown {
+export function parseRequestJson(source: Uint8Array | string, isStrict = true): unknown {
   const text = typeof source === 'string' ? source : decodeText(source);
   const json: unknown = JSON.parse(text);
-  const message = fromJsonForm(json);
-  rejectLosses(text);
+  const message = fromJsonForm(json, isStrict);
+  if (isStrict) rejectLosses(text);
   return message;
 }
 
@@ -23,11 +24,19 @@ export function decodeText(bytes: Uint8Array): string {
   }
 }
 
-/** Scans valid JSON for rounded numbers and repeated keys. A reviver sees neither in Node.js 20. */
+/** An object whose end the scan has not reached. */
+interface OpenObject {
+  /** The JSON text of each key's value. */
+  readonly fields: Map<string, string>;
+  /** Where the value of the current field begins; `undefined` before the first. */
+  valueStart: number | undefined;
+}
+
+/** Scans valid JSON for rounded integers and conflicting keys. A reviver sees neither in Node.js 20. */
 function rejectLosses(text: string): void {
   const path: Path = [];
-  /** The keys of each open object; `undefined` for an array. */
-  const open: (Set<string> | undefined)[] = [];
+  /** `undefined` stands for an array. */
+  const open: (OpenObject | undefined)[] = [];
   let stringStart = 0;
   for (let at = 0; at < text.length; at++) {
     const char = text[at] as string;
@@ -35,13 +44,17 @@ function rejectLosses(text: string): void {
     if (char === '"') {
       stringStart = at;
       at = endOfString(text, at);
-    } else if (char === ':') enterField(text.slice(stringStart, at), open[top] as Set<string>, path);
-    else if (char === ',' && open[top] === undefined) (path[top] as number)++;
-    else if (char === '{' || char === '[') {
-      open.push(char === '{' ? new Set() : undefined);
+    } else if (char === ':') {
+      path[top] = keyOf(text.slice(stringStart, at));
+      (open[top] as OpenObject).valueStart = at + 1;
+    } else if (char === ',') {
+      if (open[top] === undefined) (path[top] as number)++;
+      else endField(open[top], text, at, path);
+    } else if (char === '{' || char === '[') {
+      open.push(char === '{' ? { fields: new Map(), valueStart: undefined } : undefined);
       path.push(0);
     } else if (char === '}' || char === ']') {
-      open.pop();
+      endField(open.pop(), text, at, path);
       path.pop();
     } else if (char >= '-' && char <= '9') at += checkNumber(text, at, path) - 1;
   }
@@ -53,11 +66,24 @@ function endOfString(text: string, start: number): number {
   return at;
 }
 
-function enterField(keyJson: string, keys: Set<string>, path: Path): void {
-  const key: string = keyJson.includes('\\') ? JSON.parse(keyJson) : keyJson.trimEnd().slice(1, -1);
-  path[path.length - 1] = key;
-  if (keys.has(key)) throw invalidAt(path, 'the key occurs twice');
-  keys.add(key);
+function keyOf(json: string): string {
+  return json.includes('\\') ? JSON.parse(json) : json.trimEnd().slice(1, -1);
+}
+
+function endField(object: OpenObject | undefined, text: string, end: number, path: Path): void {
+  if (object?.valueStart === undefined) return;
+  const key = path.at(-1) as string;
+  const value = text.slice(object.valueStart, end);
+  const earlier = object.fields.get(key);
+  if (earlier !== undefined && !isSameValue(earlier, value)) {
+    throw invalidAt(path, 'the key occurs twice with different values');
+  }
+  object.fields.set(key, value);
+}
+
+/** Objects and arrays must have the same text, because parsing them again at each level would take quadratic time. */
+function isSameValue(first: string, second: string): boolean {
+  return first.trim() === second.trim() || JSON.parse(first) === JSON.parse(second);
 }
 
 /** Returns the length of the number at `start`. */
@@ -70,13 +96,15 @@ function checkNumber(text: string, start: number, path: Path): number {
   throw invalidAt(path, `the number would change to ${Number(literal)}; send it as ${form}`);
 }
 
-/** Whether a literal is a way to print its nearest double. An integer must also be printed the same in a reply. */
+/**
+ * Among the safe integers, only a fraction can be rounded. Beyond them, a literal must be a way to print its nearest double,
+ * and an integer must also be printed the same in a reply.
+ */
 function isKept(literal: string): boolean {
   const value = Math.abs(Number(literal));
+  if (value <= Number.MAX_SAFE_INTEGER) return true;
+  if (value === Number.POSITIVE_INFINITY) return false;
   const digits = significantDigits(literal);
-  if (value === 0 || value === Number.POSITIVE_INFINITY) return digits === '';
-  // Languages differ in the 17th digit that they print for a double, and some print more.
-  if (digits.length === 17 && !Number.isInteger(value)) return true;
   if (digits === significantDigits(String(value))) return true;
   return /[.e]/i.test(literal) && digits === significantDigits(value.toPrecision(Math.min(100, digits.length)));
 }

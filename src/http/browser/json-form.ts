@@ -45,18 +45,21 @@ export function toJsonForm(value: unknown, depth = 0): unknown {
 /** The keys and indexes that lead to a value. */
 export type Path = (string | number)[];
 
-/** @throws TypeError that names the path of an invalid value */
-export function fromJsonForm(json: unknown): unknown {
+/**
+ * @param isStrict if false, `Date` may complete or move a day, and the last value of a repeated `$map` key applies
+ * @throws TypeError that names the path of an invalid value
+ */
+export function fromJsonForm(json: unknown, isStrict = true): unknown {
   const path: Path = [];
   const convert: Convert = (item, key) => {
     checkDepth(path.length);
     path.push(key);
-    const value = fromJsonValue(item, convert);
+    const value = fromJsonValue(item, convert, isStrict);
     path.pop();
     return value;
   };
   try {
-    return fromJsonValue(json, convert);
+    return fromJsonValue(json, convert, isStrict);
   } catch (error) {
     throw invalidAt(path, (error as Error).message);
   }
@@ -70,7 +73,7 @@ export function invalidAt(path: Path, why: string): TypeError {
 type Convert = (item: unknown, key: string | number) => unknown;
 type Entries = readonly (readonly [string, unknown])[];
 
-function fromJsonValue(json: unknown, convert: Convert): unknown {
+function fromJsonValue(json: unknown, convert: Convert, isStrict: boolean): unknown {
   if (typeof json !== 'object' || json === null) return json;
   if (Array.isArray(json)) return json.map(convert);
   const entries = Object.entries(json);
@@ -78,8 +81,8 @@ function fromJsonValue(json: unknown, convert: Convert): unknown {
   if (tag === undefined) return convertFields(entries, convert);
   const content: unknown = entries[0]?.[1];
   if (tag === '$undefined' && content === true) return undefined;
-  if (tag === '$date') return dateOf(content);
-  const value = typeof content === 'string' ? fromText(tag, content) : fromCollection(tag, content, convert);
+  if (tag === '$date') return dateOf(content, isStrict);
+  const value = typeof content === 'string' ? fromText(tag, content) : fromCollection(tag, content, convert, isStrict);
   if (value === undefined) throw new TypeError(`the value of ${tag} is invalid`);
   return value;
 }
@@ -102,25 +105,39 @@ function bigintOf(text: string): bigint {
   return value;
 }
 
-/** `Date` would move 30 February into March, drop microseconds, and read a time without an offset in the local zone. */
-function dateOf(content: unknown): Date {
-  const [, day = '', time, hours = '+00', minutes = '00'] = (typeof content === 'string' && DATE.exec(content)) || [];
-  const date = new Date(`${day}T${time}${hours}:${minutes}`);
-  if (day !== '' && date.toJSON() !== null && new Date(`${day}T00:00Z`).toJSON()?.startsWith(day)) return date;
-  throw new TypeError(
-    '$date must be a time that exists, with an offset, in whole milliseconds, such as 2026-01-31T12:00:00.000Z',
-  );
+/** `Date` would move 30 February into March, and read a time without an offset in the local zone. */
+function dateOf(content: unknown, isStrict: boolean): Date {
+  const match = typeof content === 'string' ? DATE.exec(content) : null;
+  if (match !== null) {
+    const [, day, dayOfMonth, time, milliseconds = '', hours = '+00', minutes = '00'] = match;
+    const date = new Date(`${day}T${time}${milliseconds}${hours}:${minutes}`);
+    const dayExists = new Date(`${day}T00:00Z`).getUTCDate() === Number(dayOfMonth);
+    if (date.toJSON() !== null && (dayExists || !isStrict)) return date;
+  }
+  throw new TypeError('$date must be a time that exists, with an offset, such as 2026-01-31T12:00:00.000Z');
 }
 
-function fromCollection(tag: string, content: unknown, convert: Convert): unknown {
+function fromCollection(tag: string, content: unknown, convert: Convert, isStrict: boolean): unknown {
   if (typeof content !== 'object' || content === null) return undefined;
   if (!Array.isArray(content)) return tag === '$object' ? convertFields(Object.entries(content), convert) : undefined;
   if (tag === '$set') return new Set(checkKeys(content.map(convert)));
   if (tag !== '$map' || !content.every((entry) => Array.isArray(entry) && entry.length === 2)) return undefined;
   const keys = checkKeys(content.map(([key], index) => convert(key, index)));
   const map = new Map(keys.map((key, index) => [key, convert(content[index][1], index)]));
-  if (map.size < keys.length) throw new TypeError('a key of $map occurs twice');
+  if (isStrict && map.size < keys.length) rejectConflicts(keys, content);
   return map;
+}
+
+function rejectConflicts(keys: readonly unknown[], entries: readonly (readonly unknown[])[]): void {
+  const indexes = new Map<unknown, number>();
+  const textAt = (index: number): string => JSON.stringify(entries[index]?.[1]);
+  for (const [index, key] of keys.entries()) {
+    const earlier = indexes.get(key);
+    if (earlier !== undefined && textAt(earlier) !== textAt(index)) {
+      throw new TypeError('a key of $map occurs twice with different values');
+    }
+    indexes.set(key, index);
+  }
 }
 
 /** The hash of a number has no secret seed, so a sender could choose keys that all collide. */
@@ -164,5 +181,6 @@ function fromBase64(base64: string): Uint8Array<ArrayBuffer> {
 
 const TAG = /^\$(?:bytes|date|bigint|number|undefined|set|map|object)$/;
 const TYPED_ARRAY = /^\$(?:Int8|Uint8Clamped|(?:Int|Uint|Float)(?:16|32)|(?:Float|BigInt|BigUint)64)Array$/;
-const DATE = /^([-+]?\d+-\d\d-\d\d)[T ]([\d:]+(?:\.\d{1,3}0*)?)(?:Z|([-+]\d\d)(?::?(\d\d))?)$/i;
+/** Captures 3 digits of the fraction, because V8 misreads one of more than 9 digits that begins with 0. */
+const DATE = /^([-+]?\d+(?:-\d\d(?:-(\d\d))?)?)[T ]([\d:]+)(?:(\.\d{1,3})\d*)?(?:Z|([-+]\d\d)(?::?(\d\d))?)$/i;
 const ARGUMENTS_MAX = 8_192;

@@ -6,7 +6,7 @@ import { Readable } from 'node:stream';
 import { setTimeout as wait } from 'node:timers/promises';
 import { expect } from 'chai';
 import { createClient, GatewayError } from '../../../src/entries/browser.js';
-import { encodeEnvelope } from '../../../src/http/browser/envelope.js';
+import { ENVELOPES_TYPE, encodeEnvelope } from '../../../src/http/browser/envelope.js';
 import { createGateway, type GatewayOptions } from '../../../src/http/index.js';
 import {
   type CallOptions,
@@ -303,6 +303,23 @@ describe('the HTTP gateway', () => {
       expect(await latin.text()).to.include('must be utf-8');
       const query = await fetch(`${base}/count?message="%E4"`, { headers: EVENTS });
       expect(await query.text()).to.include('not valid UTF-8');
+    });
+
+    it('rounds an integer in every format of request if strictJson is off', async () => {
+      const json = '{"to":1,"id":9007199254740993}';
+      const envelope = { headers: { 'content-type': ENVELOPES_TYPE }, body: encodeEnvelope(0, json) };
+      const send = async (service: string): Promise<string[]> => {
+        const responses = [
+          await post(`${service}/echo`, json),
+          await post(`${service}/collect`, json, LINES),
+          await fetch(`${service}/collect`, { method: 'POST', ...envelope }),
+          await fetch(`${service}/count?message=${json}`, { headers: EVENTS }),
+        ];
+        return await Promise.all(responses.map((response) => response.text()));
+      };
+      for (const text of await send(base)) expect(text).to.include('the number would change');
+      const lenient = `${await site.gateway({ strictJson: false })}/test.web`;
+      for (const text of await send(lenient)) expect(text).to.match(/"id":9007199254740992|event: end\ndata: \{\}/);
     });
 
     it('ends a Connect stream with its error even if no call was made', async () => {

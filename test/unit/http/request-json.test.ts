@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
+import { parseMessage } from '../../../src/http/browser/index.js';
 import { parseRequestJson } from '../../../src/http/request-json.js';
 
 describe('the JSON of a request', () => {
@@ -7,20 +8,21 @@ describe('the JSON of a request', () => {
     ['1234567890123456789', '{"$bigint":"1234567890123456789"}'],
     ['-9007199254740993', 'would change to -9007199254740992'],
     ['9007199254740993.0', 'would change'],
-    ['12345678901.123456789', 'send it as a string'],
-    ['99999999999999.99', 'would change'],
-    ['9007199254740990.5', 'would change'],
+    ['9007199254740993.5', 'send it as a string'],
+    ['1152921504606846976', 'would change to 1152921504606847000'],
     ['1E400', 'would change to Infinity'],
-    ['1e-400', 'would change to 0'],
     ['{"$date":"2026-02-30T00:00:00Z"}', 'a time that exists'],
     ['{"$date":"2026-04-31T23:00:00-05:00"}', 'a time that exists'],
     ['{"$date":"2026-02T12:00Z"}', 'a time that exists'],
-    ['{"$date":"2026-01-01T00:00:00.123456Z"}', 'whole milliseconds'],
+    ['{"$date":"2026-02-29T00:00:00.123456Z"}', 'a time that exists'],
     ['{"$map":[[1,2],[1,3]]}', 'occurs twice'],
     ['{"$bigint":"18446744073709551616"}', '64 bits'],
     ['{"$date":"2026-01-01 00:00:00"}', 'with an offset'],
     ['{"$bytes":"*"}', 'base64'],
     ['1,"\\u0069d" :2', 'occurs twice'],
+    ['1,"id":1,"id":"1","b":2', 'occurs twice'],
+    ['{"a":[1]},"id":{"a":[2]}', 'occurs twice'],
+    ['9007199254740993,"id":9007199254740992', 'would change'],
   ];
   for (const [json, why] of changed) {
     it(`rejects ${json} with its path`, () => {
@@ -31,6 +33,34 @@ describe('the JSON of a request', () => {
         .that.includes(why);
     });
   }
+
+  const accepted: readonly (readonly [string, unknown])[] = [
+    ['0.33333333333333333333', 1 / 3],
+    ['-0.99999999999999999999', -1],
+    ['3.14159265358979323846264338327950288E0', Math.PI],
+    ['1e-400', 0],
+    ['{"$date":"2026-01-02T03:04:05.123456+00:00"}', new Date('2026-01-02T03:04:05.123Z')],
+    ['{"$date":"2026-12-31T23:59:59.999999999Z"}', new Date('2026-12-31T23:59:59.999Z')],
+    ['{"$date":"2026-01-02T03:04:05.012345678901Z"}', new Date('2026-01-02T03:04:05.012Z')],
+    ['{"$date":"+002026-01-02T24:00Z"}', new Date('2026-01-03T00:00:00Z')],
+    ['{"a":1,"b":{},"a": 1.0 }', { a: 1, b: {} }],
+    ['{"a":{"b":[1,"},"]}, "a": {"b":[1,"},"]}}', { a: { b: [1, '},'] } }],
+    ['{"$map":[[1,[2]],[1,[2]]]}', new Map([[1, [2]]])],
+  ];
+  for (const [json, value] of accepted) {
+    it(`reads ${json} at JavaScript's precision, also in a browser`, () => {
+      expect([parseRequestJson(json), parseMessage(json)]).to.deep.equal([value, value]);
+    });
+  }
+
+  it('is read as by JSON.parse and Date unless it is strict, but never in the local time zone', () => {
+    const parse = (json: string): unknown => parseRequestJson(json, false);
+    expect(parse('[9007199254740993,1e400]')).to.deep.equal([2 ** 53, Number.POSITIVE_INFINITY]);
+    expect(parse('{"a":1,"a":{"$map":[[1,2],[1,3]]}}')).to.deep.equal({ a: new Map([[1, 3]]) });
+    expect(parse('[{"$date":"2026-02-30T00:00Z"}]')).to.deep.equal([new Date('2026-03-02T00:00Z')]);
+    expect(parse('{"$date":"2026-02T12:00Z"}')).to.deep.equal(new Date('2026-02-01T12:00Z'));
+    expect(() => parse('{"$date":"2026-01-01T00:00:00"}')).to.throw('with an offset');
+  });
 
   it('accepts every double, however many digits are printed', () => {
     const doubles = fc.double({ noNaN: true, noDefaultInfinity: true }).filter((value) => value !== 0);
