@@ -51,6 +51,7 @@ describe('schedule', () => {
     [{ cron: '0  12 ?\t* MON *' }, 'Amazon EventBridge expression'],
     [{ cron: '0 12 * * * 2027' }, 'Amazon EventBridge expression'],
     [{ cron: 'cron(0 12 * * ? *)' }, 'Amazon EventBridge expression'],
+    [{ cron: '0 0 ? * * *' }, 'if it begins with the seconds, write * for ?'],
     [{ cron: 'rate(5 minutes)' }, 'use the option every'],
     [{ cron: '@every 5m' }, 'use the option every'],
     [{ cron: 'CRON_TZ=UTC 0 1 * * *' }, 'use the option timeZone'],
@@ -75,6 +76,19 @@ describe('schedule', () => {
       '@daily',
     ]) {
       expect(checkJob('job', { cron }, () => {}).warning, cron).to.equal(undefined);
+    }
+  });
+
+  it('reads ? as a wildcard in six fields that EventBridge would reject', () => {
+    for (const [cron, first] of [
+      ['0 30 6 * ? *', '1970-01-01T06:30Z'],
+      ['0 0 0 * ? *', '1970-01-02T00:00Z'],
+      ['0 0 6 15 ? *', '1970-01-15T06:00Z'],
+      ['0 0 6 * ? MON', '1970-01-05T06:00Z'],
+      ['0 0 ? * 12 *', '1970-12-01T00:00Z'],
+      ['0 5 ? * ? *', '1970-01-01T00:05Z'],
+    ] as const) {
+      expect(cronTimetable(cron, 'UTC').next(0), cron).to.equal(Date.parse(first));
     }
   });
 
