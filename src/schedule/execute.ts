@@ -32,6 +32,9 @@ export async function execute(
     else if (!(await waitAtMost(clock, timeoutMs, work))) {
       timeout.abort(RpcError.of('DEADLINE', `the run took more than ${timeoutMs} ms`));
       if (!(await waitAtMost(clock, CLEANUP_MS, work))) {
+        logger.warn({ ...fields, timeoutMs }, MAY_OVERLAP);
+        const logEnd = (): void => logger.warn(fields, 'an abandoned run of a scheduled job has ended');
+        work.then(logEnd, logEnd);
         throw RpcError.of('DEADLINE', `the run ignored its signal after ${timeoutMs} ms, and was abandoned`);
       }
     }
@@ -46,6 +49,9 @@ export async function execute(
   }
 }
 
+const MAY_OVERLAP =
+  'a scheduled job is still running after its timeout and loses its claim, so the next run may overlap it: ' +
+  'stop when the signal is aborted, or remove timeoutMs';
 /** How long a handler that has timed out keeps its claim in order to clean up. */
 const CLEANUP_MS = 5_000;
 const OVERDUE_MS_MIN = 60_000;

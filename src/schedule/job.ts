@@ -26,7 +26,7 @@ export interface ScheduleOptions {
   readonly interrupted?: 'skip' | 'retry' | undefined;
   /**
    * Aborts the signal of a run after this time. A run that has not ended 5 s later fails and loses its claim, so that the next
-   * one can start. Default: no limit.
+   * one can start and may overlap it. Default: no limit.
    */
   readonly timeoutMs?: Duration | undefined;
   /** How long a claim outlives its worker, from 1 s. A job must not block the event loop for more than half of it. Default 10 s. */

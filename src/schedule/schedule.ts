@@ -6,7 +6,8 @@ import { SCHEDULE_PERMISSIONS } from './state.js';
 
 /**
  * Defines a job that runs once per cluster. Put the result among the `services` of any number of workers: exactly one of them claims
- * each occurrence, and no run starts while another holds its claim.
+ * each occurrence, and no run starts while another holds its claim. A run that continues after its signal is aborted can lose its
+ * claim, and then overlap the next.
  *
  * ```ts
  * const report = schedule('report', { cron: '0 6 * * MON', timeZone: 'Europe/Berlin' }, ({ signal }) => sendReport(signal));
