@@ -1,6 +1,12 @@
 import { linkSignals, messageOf, type NodeId, RpcError, type Timer, waitAtMost } from '../base/index.js';
 import type { BrokerDependencies, JobBroker } from '../jobs/broker/index.js';
-import { type JobOperation, type JobRequest, JobService } from '../jobs/protocol/index.js';
+import {
+  explainOldDirector,
+  type JobOperation,
+  type JobRequest,
+  JobService,
+  upgradeNeeded,
+} from '../jobs/protocol/index.js';
 import { JOB_KEYS, singleKey } from '../metadata/index.js';
 import type { Metric } from '../observability/index.js';
 import type { DirectorDirectory } from '../registry/index.js';
@@ -74,7 +80,7 @@ export class DirectorJobs {
     try {
       return await calls.unary(leader, isWork ? FORWARD_WORK : FORWARD, forwarded, { signal, timeoutMs: TIMEOUT_MS });
     } catch (error) {
-      throw term.aborted ? term.reason : error;
+      throw term.aborted ? term.reason : explainOldDirector(error);
     } finally {
       unlink();
     }
@@ -119,9 +125,7 @@ export class DirectorJobs {
   /** An older director would run no jobs as the leader, and omit them from its backups. */
   private rejectOldDirectors(): void {
     const old = this.deps.directory.list().find(({ version = '0.1.' }) => /^0\.[123]\./.test(version));
-    if (old === undefined) return;
-    const message = `jobs need Flotilla 0.4.0 on all directors: upgrade ${old.id}`;
-    throw new RpcError('FAILED_PRECONDITION', message, { maybeExecuted: false });
+    if (old !== undefined) throw upgradeNeeded(old.id);
   }
 
   private open(): Promise<JobBroker> {

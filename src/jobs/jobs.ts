@@ -22,6 +22,7 @@ import {
   submissionOf,
 } from './options.js';
 import { JOB_HEADER, JobService } from './protocol/messages.js';
+import { explainOldDirector } from './protocol/old-directors.js';
 import type { JobQueueStatus, JobSettings, JobStatus } from './protocol/status.js';
 import { type JobServiceClient, JobUpdates } from './updates.js';
 
@@ -44,7 +45,7 @@ export function jobs(client: JobCaller): Jobs {
     throw RpcError.of('INPUT_INVALID', 'jobs() takes a ClusterClient or context.client');
   const known = BY_CLIENT.get(client);
   if (known !== undefined) return known;
-  const directors = serviceClient(JobService, client);
+  const directors = directorsOf(client);
   const updates = new JobUpdates(directors);
   const own: Jobs = {
     service: <M extends Methods>(service: Service<M>) => {
@@ -110,6 +111,18 @@ export interface JobMethod<In = unknown, Out = unknown> {
 
 export interface JobItem<In> extends JobOptions {
   readonly input: In;
+}
+
+function directorsOf(client: JobCaller): JobServiceClient {
+  const unary: JobCaller['unary'] = async (method, input, options) => {
+    try {
+      return await client.unary(method, input, options);
+    } catch (error) {
+      throw explainOldDirector(error);
+    }
+  };
+  // The service has only unary methods.
+  return serviceClient(JobService, { unary } as JobCaller);
 }
 
 function jobMethod(ref: MethodRef, directors: JobServiceClient, updates: JobUpdates): JobMethod {

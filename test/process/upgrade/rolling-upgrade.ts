@@ -43,6 +43,7 @@ export function describeUpgrade(
       if (withRollback) {
         // A higher feature level cannot be rolled back, and the cluster adopts it once its last director supports it.
         const onTrial = LEVELS[release] === COMMAND_LEVEL ? DIRECTORS : DIRECTORS.slice(1);
+        if (release === '0.3.0') expect(await site.errorOfJobs()).to.match(/on all directors: upgrade d\d/);
         for (const id of [...onTrial, ...WORKERS]) await site.replace(id, UNDER_TEST);
         for (const id of onTrial) expect(await site.clientMayBackUp(id), id).to.equal(release === '0.1.0');
         for (const id of [...onTrial, ...WORKERS]) await site.replace(id, old);
@@ -108,6 +109,12 @@ class Site {
   async oldCommand(...args: readonly string[]): Promise<string> {
     this.directors.sandbox.main = this.old.main;
     return await this.directors.output(args);
+  }
+
+  /** What `flotilla jobs` of this version prints on stderr. */
+  async errorOfJobs(): Promise<string> {
+    this.directors.sandbox.main = UNDER_TEST.main;
+    return (await this.directors.run(['jobs'])).stderr;
   }
 
   /** Whether this director serves a backup to `client.crt`. The CLI would choose the leader. */

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import * as v from 'valibot';
 import { type Actor, defineActor, implementActor } from '../../../src/actors/index.js';
-import { batched, type CallContext, defineService, implement, unary } from '../../../src/index.js';
-import { jobOf, jobs } from '../../../src/jobs/index.js';
+import { batched, type CallContext, defineService, implement, RpcError, unary } from '../../../src/index.js';
+import { type JobCaller, jobOf, jobs } from '../../../src/jobs/index.js';
 import type { DirectorDirectory } from '../../../src/registry/index.js';
 import { rejects } from '../../support/rejects.js';
 import { jobCluster, Work } from './job-cluster.js';
@@ -46,6 +46,24 @@ describe('a durable job', () => {
     expect(await run(earlier.result())).to.equal('0');
     await run(directory.publish(record));
     await run(work.once({}));
+  });
+
+  it('names the director to upgrade in every call that reaches one without jobs', async () => {
+    const answer = RpcError.of('METHOD_UNKNOWN', 'd2 serves no method "flotilla.jobs.submit"');
+    const all = jobs({ unary: () => Promise.reject(answer) } as unknown as JobCaller);
+    const { once } = all.service(Work);
+    const job = once.get('a');
+    const calls = [once({}), once.list(), once.configure({}), all.queues(), job.status(), job.result(), job.cancel()];
+    for (const error of await Promise.all(calls.map((call) => call.catch((thrown: unknown) => thrown)))) {
+      const message = 'jobs need Flotilla 0.4.0 on all directors: upgrade d2';
+      expect(error).to.include({ code: 'FAILED_PRECONDITION', message, maybeExecuted: false });
+    }
+  });
+
+  it('names a leader without jobs whose error a 0.4.0 follower has passed on', async () => {
+    const answer = new RpcError('UNIMPLEMENTED', 'd3 serves no method "flotilla.jobs.forward"');
+    const all = jobs({ unary: () => Promise.reject(answer) } as unknown as JobCaller);
+    await rejects(all.queues(), /on all directors: upgrade d3/);
   });
 
   it('starts by priority, then round-robin by key, and not before its time or on another worker than its filter allows', async () => {
