@@ -36,6 +36,7 @@ export {
 export { Cluster, type LocalClusterOptions } from './local-cluster.js';
 export { Director, type DirectorOptions, type Peers, type UserGroup } from './director/index.js';
 export {
+  type AttachedImplementation,
   inProcesses,
   inThreads,
   type ProcessOptions,

@@ -20,7 +20,7 @@ async function bundleTypes(root) {
     external: (id) => /^[@\w]/.test(id) && !/^[A-Za-z]:/.test(id),
     plugins: [dts()],
     onwarn: (warning) => {
-      // Types that the API mentions without exporting them are intentionally unexported.
+      // Types that the API mentions without exporting them get their names from `exportAll`.
       if (!warning.message.includes('private shared type exports')) console.warn(warning.message);
     },
   });
@@ -39,10 +39,28 @@ async function bundleTypes(root) {
   const [values] = await once(parentPort, 'message');
   for (const { name, fileName, code, isEntry } of output) {
     const file = join(root, 'lib', fileName);
-    const text = isEntry ? annotate(code, values.get(name), name === 'index' ? deprecations(root) : new Map()) : code;
+    const text = isEntry
+      ? annotate(code, values.get(name), name === 'index' ? deprecations(root) : new Map())
+      : exportAll(code);
     writeFileSync(file, text);
     writeFileSync(file.replace(/\.ts$/, '.cts'), text.replaceAll(/(['"])(\.\/\w+)\.js\1/g, '$1$2.cjs$1'));
   }
+}
+
+/**
+ * A project with `declaration: true` must name each type that it infers, also one that no entry point exports. So the shared file
+ * exports all its declarations, and package.json exports that file to compilers. They choose the loaded module with the fewest path
+ * segments, so the file loads the root, and its own path is longer than that of any entry point.
+ */
+function exportAll(code) {
+  const lists = [...code.matchAll(/^export (?:type )?\{([^}]*)\}/gm)];
+  const exported = lists.flatMap(([, list]) => specifiersOf(list));
+  const localNames = new Set(exported.map((specifier) => specifier.split(' ')[0]));
+  const takenNames = new Set(exported.map(exportedName));
+  const declarations = code.matchAll(/^(?:declare )?(?:abstract )?(?:class|interface|type|const|function) ([\w$]+)/gm);
+  const missing = [...new Set([...declarations].map(([, name]) => name))].filter((name) => !localNames.has(name));
+  const specifiers = missing.map((name) => (takenNames.has(name) ? `${name} as Internal${name}` : name));
+  return `import './index.js';\n${code}export type { ${specifiers.join(', ')} };\n`;
 }
 
 /** The deprecated names of the root export, each with the comment of its statement. */

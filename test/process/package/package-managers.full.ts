@@ -12,10 +12,11 @@ import {
 } from './installation.js';
 import { type Command, Project, removeProjects } from './project.js';
 import { makeSources, type Sources } from './sources.js';
+import { unnameableTypes } from './unnameable-types.js';
 
 const TOOLS = ['pnpm@12.26.0', 'yarn@1.22.22', '@yarnpkg/cli-dist@4.18.1'];
 
-describe("the README's program, flotilla up and flotilla call work after an installation with", function () {
+describe('the package works after an installation with', function () {
   this.timeout(INSTALL_TIMEOUT_MS);
   let sources: Sources;
   let pnpm: Command;
@@ -55,6 +56,15 @@ describe("the README's program, flotilla up and flotilla call work after an inst
     expect(different.map(([path]) => path)).to.deep.equal([]);
     await expectWorking(project, NODE, NPX);
     await expectListed(project);
+  });
+
+  it('npm from the tarball, where a project that emits declarations can export every result', async () => {
+    const project = new Project();
+    await project.run('npm', 'install', sources.tarball, locked('@types/node'));
+    const subpaths = Object.keys(JSON.parse(read('package.json')).typesVersions['*']);
+    // The root comes last, because it exports the most names.
+    const entries = [...subpaths.map((name) => `flotilla-rpc/${name}`), 'flotilla-rpc'];
+    expect(unnameableTypes(project.folder, entries)).to.deep.equal([]);
   });
 
   it('pnpm from the tarball', async () => {

@@ -302,15 +302,25 @@ describe('the npm package', () => {
       export const cluster: Promise<Cluster> = Cluster.local({ services: [s] });
       export const worker = cluster.then((each) => each.addWorker({ interceptors: [tracing()] }));
       export const client = cluster.then((each) => each.client({ interceptors: [tracing()] }));
+      export const carts = implementActor(defineActor('cart', {}), { state: () => 0, handlers: {} });
+      export const tls = cluster.then((each) => each.tls('client', 'c1'));
       export const clock: Clock = new SimulatedClock();
       export const rules: Promise<admin.AccessRules> = client.then((each) => each.admin.accessRules());
     `;
     const names = '{ Cluster, defineService, implement, type Clock, unary }';
     const imports = `import ${names} from 'flotilla-rpc';import { SimulatedClock } from 'flotilla-rpc/testing';
       import { tracing } from 'flotilla-rpc/tracing';
+      import { defineActor, implementActor } from 'flotilla-rpc/actors';
       ${SUBPATHS.map((name) => `import * as ${name} from 'flotilla-rpc/${name}';`).join('')}`;
     for (const file of ['types.mts', 'types.cts']) installed.write(file, `${imports}${use}`);
-    const options = { module: 'nodenext', target: 'es2023', strict: true, noEmit: true, types: ['node'] };
+    const options = {
+      module: 'nodenext',
+      target: 'es2023',
+      strict: true,
+      declaration: true,
+      noEmit: true,
+      types: ['node'],
+    };
     installed.write('tsconfig.json', JSON.stringify({ compilerOptions: options, files: ['types.mts', 'types.cts'] }));
     expect(await installed.node(join(ROOT, 'node_modules/@typescript/native/bin/tsc'), '-p', '.')).to.equal('');
   });

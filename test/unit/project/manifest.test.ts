@@ -26,6 +26,8 @@ describe('package.json', () => {
     expect(manifest.exports).to.deep.equal({
       '.': conditions('index'),
       ...Object.fromEntries(subpaths.map((name) => [`./${name}`, conditions(name)])),
+      './lib/types.js': { types: './lib/types.d.ts' },
+      './lib/types.cjs': { types: './lib/types.d.cts' },
       './package.json': './package.json',
     });
     expect(manifest.typesVersions['*']).to.deep.equal(
