@@ -9,6 +9,7 @@ import { handlerContext } from './handler-context.js';
 import { importModule } from './import-module.js';
 import { exportedImplementations, isThreaded, RUNNER_MODULE } from './in-threads.js';
 import { type CallStart, handlerKind, type Implemented, type ToRunner } from './messages.js';
+import { prepareThreadExit } from './thread-exit.js';
 import { withinTrace } from './trace.js';
 import { type PackedError, packError, Transferred } from './values.js';
 import { linkOfProcess, linkOfThread } from './worker-link.js';
@@ -22,7 +23,8 @@ let lastCall = 0;
 let failure: PackedError | undefined;
 /** The running handlers, and at first the loading of the module. */
 let tasks = 1;
-let mustExit = false;
+/** A process is killed instead. */
+const exitThread = isMainThread ? undefined : prepareThreadExit(workerData, () => tasks > 0);
 
 process.on('uncaughtException', (error) => {
   // The module may have its own listener.
@@ -35,7 +37,7 @@ process.on('exit', () => {
 subscribe('child_process', (event) => reportChild((event as { process: ChildProcess }).process));
 load(isMainThread ? process.argv[2] : workerData.module).then((implemented) => {
   link.post(['loaded', implemented]);
-  endTask();
+  tasks -= 1;
 }, crash);
 
 async function load(module: string): Promise<Implemented> {
@@ -56,10 +58,8 @@ async function load(module: string): Promise<Implemented> {
 
 function receive(message: ToRunner): void {
   if (message[0] === 'call') void run(message);
-  else if (message[0] === 'exit') {
-    mustExit = true;
-    exitIfIdle();
-  } else {
+  else if (message[0] === 'exit') exitThread?.();
+  else {
     channels.get(message[1])?.receive(message);
     if (message[0] === 'close') channels.delete(message[1]);
   }
@@ -87,7 +87,7 @@ async function run([, id, method, packed, trace, facts, remainingMs]: CallStart)
     channel.finish('reject', error);
   }
   if (channel.isClosed) channels.delete(id);
-  endTask();
+  tasks -= 1;
 }
 
 /** A generator counts as running only while it computes its next message, because the worker may never resume it. */
@@ -95,7 +95,7 @@ async function* stream(outputs: AsyncIterable<unknown>): AsyncGenerator<Transfer
   tasks += 1;
   try {
     for await (const output of outputs) {
-      endTask();
+      tasks -= 1;
       try {
         yield new Transferred(output);
       } finally {
@@ -103,18 +103,8 @@ async function* stream(outputs: AsyncIterable<unknown>): AsyncGenerator<Transfer
       }
     }
   } finally {
-    endTask();
+    tasks -= 1;
   }
-}
-
-function endTask(): void {
-  tasks -= 1;
-  exitIfIdle();
-}
-
-function exitIfIdle(): void {
-  // An addon may be on the stack, resolving the handler's promise.
-  if (mustExit && tasks === 0) setImmediate(() => process.exit());
 }
 
 function crash(error: unknown): void {

@@ -53,7 +53,10 @@ export interface Link<Message> {
 }
 
 /** The indexes of the integers that a worker shares with a thread. */
-export const SHARED = { posted: 0, hasAddon: 1, systemThreadId: 2 } as const;
+export const SHARED = { posted: 0, hasAddon: 1, systemThreadId: 2, exitChecks: 3 } as const;
+
+/** The key of the global symbol under which a thread offers `AddonActivity.canInterrupt` to its worker's inspector. */
+export const CAN_INTERRUPT = 'flotilla-rpc.can-interrupt';
 
 export function postToPort(
   port: { postMessage(message: unknown, transfer?: ArrayBuffer[]): void },

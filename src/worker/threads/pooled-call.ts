@@ -192,36 +192,49 @@ export class PooledCall implements RunningCall {
   }
 
   private readonly onCancel = (): void => {
-    const { running, pool, method } = this;
+    const { running, pool } = this;
     const { reason } = this.context.signal;
     if (running === undefined) {
       this.fail(reason);
       pool.remove(this);
       return;
     }
-    const { runner, channel } = running;
-    const { graceMs, kind } = pool.settings;
-    const replace = (): void => {
-      if ([...runner.calls.values()].some(({ isAwaited }) => isAwaited)) {
-        this.grace = stallTolerantTimer(pool.clock, RECHECK_MS, replace);
-        return;
-      }
-      const advice = 'check context.signal in the handler';
-      pool.logger.warn(
-        { method, graceMs },
-        `replacing a ${kind} that is still busy after its call has ended: ${advice}`,
-      );
-      runner.stop(new Error(`it was stopped, because ${method} ignored a cancellation`));
-    };
-    channel.abort(CALL_ID, reason);
-    this.grace = stallTolerantTimer(pool.clock, graceMs, () => {
-      if (runner.runtime.canInterrupt()) return replace();
-      pool.logger.warn({ method }, 'a thread with a native addon cannot be interrupted safely: use inProcesses');
-      this.grace = stallTolerantTimer(pool.clock, graceMs * (ADDON_GRACE_FACTOR - 1), replace);
-    });
+    running.channel.abort(CALL_ID, reason);
+    this.grace = stallTolerantTimer(pool.clock, pool.settings.graceMs, () => void this.onOverdue(running.runner));
   };
+
+  /** Replaces the runner as soon as it can be interrupted, or else after a longer grace period. */
+  private async onOverdue(runner: Runner): Promise<void> {
+    const { clock, logger, settings } = this.pool;
+    const addonGraceMs = Math.max(settings.graceMs * (ADDON_GRACE_FACTOR - 1), ADDON_GRACE_MIN_MS);
+    const lastResort = stallTolerantTimer(clock, addonGraceMs, () => {
+      const { method } = this;
+      logger.warn({ method }, 'a thread with a native addon cannot be interrupted safely: use inProcesses');
+      this.replace(runner);
+    });
+    this.grace = lastResort;
+    const isOverdue = (): boolean => this.runner?.state === 'ready' && this.grace === lastResort;
+    while (isOverdue()) {
+      if ((await runner.runtime.canInterrupt()) && isOverdue()) this.replace(runner);
+    }
+  }
+
+  private replace(runner: Runner): void {
+    const { pool, method } = this;
+    const { graceMs, kind } = pool.settings;
+    this.grace?.cancel();
+    if ([...runner.calls.values()].some(({ isAwaited }) => isAwaited)) {
+      this.grace = stallTolerantTimer(pool.clock, RECHECK_MS, () => this.replace(runner));
+      return;
+    }
+    const advice = 'check context.signal in the handler';
+    pool.logger.warn({ method, graceMs }, `replacing a ${kind} that is still busy after its call has ended: ${advice}`);
+    runner.stop(new Error(`it was stopped, because ${method} ignored a cancellation`));
+  }
 }
 
 /** The replacement of a thread that keeps running doubles its memory and CPU use, so it is the last resort. */
 const ADDON_GRACE_FACTOR = 15;
+/** Leaves a thread time to answer whether it can be interrupted. */
+const ADDON_GRACE_MIN_MS = 500;
 const RECHECK_MS = 100;

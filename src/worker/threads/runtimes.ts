@@ -6,11 +6,12 @@ import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_thread
 import { encodeFrame, FrameReader, type FromRunner, type Link, postToPort, SHARED, type ToRunner } from './messages.js';
 import { childrenOf, killTree } from './process-tree.js';
 import type { Reaper } from './reaper.js';
+import { ThreadStopper } from './thread-stopper.js';
 import type { ThreadData } from './worker-link.js';
 
 export interface Runtime extends Link<ToRunner> {
-  /** Whether {@link stop} interrupts a running handler. Otherwise it takes effect when the handler has returned. */
-  canInterrupt(): boolean;
+  /** Whether {@link stop} would interrupt a running handler now. Otherwise it waits for a native addon. */
+  canInterrupt(): Promise<boolean>;
   /** Child processes that would survive {@link stop}, including those that the runner cannot report (`execSync`). */
   children(): readonly number[];
   stop(): void;
@@ -29,6 +30,7 @@ export function startThread(module: string, { onMessage, onExit }: RuntimeEvents
   const shared = new Int32Array(new SharedArrayBuffer(Object.keys(SHARED).length * Int32Array.BYTES_PER_ELEMENT));
   const workerData: ThreadData = { module, port: port2, shared };
   const thread = new Worker(entryPoint(), { workerData, transferList: [port2] });
+  const stopper = new ThreadStopper(thread, shared);
   let failure: unknown;
   port.on('message', onMessage).unref();
   thread.on('error', (error) => {
@@ -45,8 +47,7 @@ export function startThread(module: string, { onMessage, onExit }: RuntimeEvents
       Atomics.add(shared, SHARED.posted, 1);
       Atomics.notify(shared, SHARED.posted);
     },
-    // In a terminated thread every Node-API call fails, and many addons then abort the whole process.
-    canInterrupt: () => Atomics.load(shared, SHARED.hasAddon) === 0,
+    canInterrupt: () => stopper.canInterrupt(),
     children: () => childrenOf(process.pid, Atomics.load(shared, SHARED.systemThreadId)),
     stop() {
       this.post(['exit']);
@@ -54,8 +55,7 @@ export function startThread(module: string, { onMessage, onExit }: RuntimeEvents
       const delayMs = this.children().length > 0 ? COLLECT_MS : 0;
       setTimeout(() => {
         for (const pid of this.children()) killTree(pid);
-        if (this.canInterrupt()) void thread.terminate();
-        else thread.unref();
+        void stopper.stop();
       }, delayMs);
     },
   };
@@ -104,7 +104,7 @@ export function startProcess(module: string, { onMessage, onDied, onExit }: Runt
   return {
     sharesMemory: false,
     post: (message) => void input?.write(encodeFrame(message)),
-    canInterrupt: () => true,
+    canInterrupt: async () => true,
     children: () => [],
     stop,
   };

@@ -14,11 +14,6 @@ export interface ThreadData {
 }
 
 export function linkOfThread({ port, shared }: ThreadData, receive: (message: ToRunner) => void): Link<FromRunner> {
-  const { dlopen } = process;
-  process.dlopen = (...args) => {
-    Atomics.store(shared, SHARED.hasAddon, 1);
-    dlopen(...args);
-  };
   try {
     Atomics.store(shared, SHARED.systemThreadId, Number(basename(readlinkSync('/proc/thread-self'))));
   } catch {

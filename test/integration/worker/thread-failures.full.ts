@@ -1,7 +1,9 @@
 import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import type { Worker } from 'node:worker_threads';
 import { expect } from 'chai';
 import { defineService, serverStream } from '../../../src/index.js';
 import { inThreads } from '../../../src/worker/index.js';
@@ -14,6 +16,11 @@ import { Helper, Jobs, type NestedCall } from './thread-handlers.js';
 
 describe('a pool of threads or processes', () => {
   let pool: ThreadCluster;
+  const threads: Worker[] = [];
+  const onThread = (thread: Worker): void => void threads.push(thread);
+
+  before(() => process.on('worker', onThread));
+  after(() => process.off('worker', onThread));
 
   beforeEach(async () => {
     pool = await ThreadCluster.start();
@@ -85,7 +92,36 @@ describe('a pool of threads or processes', () => {
     });
   }
 
-  it('replaces stuck threads that have an addon without terminating them, and reports when it cannot', async () => {
+  it('terminates any number of threads that have an addon and hang in JavaScript', async () => {
+    await pool.addWorker({ threads: 1, graceMs: 0 });
+    for (const how of ['wait', 'regex', 'calls', 'work', 'promise']) {
+      const cancel = new AbortController();
+      const call = errorOf(pool.run('hangWithAddon', how, { signal: cancel.signal }));
+      await pool.sees('hanging');
+      const thread = threads.at(-1)!;
+      cancel.abort();
+      await Promise.all([call, once(thread, 'exit')]);
+    }
+    expect(await pool.run('echo', 1)).to.equal(1);
+  });
+
+  it('ends a replaced thread only after the asynchronous work of its addon', async () => {
+    await pool.addWorker({ threads: 1, graceMs: 0 });
+    const exited = once(threads.at(-1)!, 'exit');
+    const pipe = join(temporaryDirectory(), 'pipe');
+    execFileSync('mkfifo', [pipe]);
+    const cancel = new AbortController();
+    const call = errorOf(pool.run('nativeWork', pipe, { signal: cancel.signal }));
+    await pool.sees('native');
+    cancel.abort();
+    await call;
+    expect(await pool.run('echo', 1)).to.equal(1);
+    writeFileSync(pipe, '');
+    await exited;
+    expect(pool.events).to.include('opened');
+  });
+
+  it('replaces threads that are stuck inside an addon without terminating them, and reports when it cannot', async () => {
     await pool.addWorker({ threads: 1, graceMs: 10 }, { http: '127.0.0.1:0' });
     const isLive = async () => (await fetch(`http://${pool.cluster.workers[1]?.httpAddress}/livez`)).ok;
     const file = join(temporaryDirectory(), 'done');

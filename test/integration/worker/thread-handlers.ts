@@ -231,12 +231,31 @@ const JOBS = {
     process.on('exit', () => block(Number.POSITIVE_INFINITY));
     process.exit(3);
   },
-  /** Computes in a thread with an addon, until the file exists. */
+  /** Computes in the callback of an addon, until the file exists. */
   native: async (file: unknown): Promise<void> => {
-    await import('koffi');
+    const { callBack } = await import('./native-calls.js');
+    callBack(() => {
+      report('native');
+      while (!existsSync(file as string)) block(10);
+      report('returned');
+    });
+  },
+  /** Waits for asynchronous work of an addon, which ends when the test opens the named pipe. */
+  nativeWork: async (pipe: unknown): Promise<void> => {
+    const { openAsync } = await import('./native-calls.js');
+    openAsync(pipe as string, () => report('opened'));
     report('native');
-    while (!existsSync(file as string)) block(10);
-    report('returned');
+    await new Promise(() => setInterval(() => undefined, 1_000));
+  },
+  hangWithAddon: async (how: unknown): Promise<void> => {
+    const { abs, openAsync } = await import('./native-calls.js');
+    await new Promise<void>((resolve) => openAsync('', resolve));
+    report('hanging');
+    if (how === 'wait') block(Number.POSITIVE_INFINITY);
+    if (how === 'regex') /^(a+)+$/.test(`${'a'.repeat(100)}b`);
+    while (how === 'calls') abs(-1);
+    while (how === 'work') await new Promise<void>((resolve) => openAsync('', resolve));
+    await new Promise(() => setInterval(() => undefined, 1_000));
   },
   blockLater: (): void => {
     const channel = new BroadcastChannel(EVENTS);

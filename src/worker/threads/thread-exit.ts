@@ -1,0 +1,33 @@
+import { AddonActivity } from './addon-activity.js';
+import { CAN_INTERRUPT, SHARED } from './messages.js';
+import type { ThreadData } from './worker-link.js';
+
+/**
+ * Prepares this thread to end without harm to its addons, and returns the function that ends it at the next safe moment.
+ * That needs the event loop; `ThreadStopper` ends a thread that blocks it.
+ *
+ * @param isBusy whether a handler is running
+ */
+export function prepareThreadExit({ port, shared }: ThreadData, isBusy: () => boolean): () => void {
+  const addons = new AddonActivity(() => Atomics.store(shared, SHARED.hasAddon, 1));
+  Reflect.set(globalThis, Symbol.for(CAN_INTERRUPT), () => addons.canInterrupt());
+
+  const check = (): void => {
+    Atomics.add(shared, SHARED.exitChecks, 1);
+    const mustWait = isBusy() ? addons.mayCallBack : addons.hasWork;
+    if (!mustWait) process.exit();
+    setTimeout(check, CHECK_MS).unref();
+  };
+  return () => {
+    // An event loop that ends by itself has no native work left.
+    port.unref();
+    addons.onResult = () => {
+      if (addons.canInterrupt()) process.exit();
+    };
+    // A busy thread first collects its killed children, which would otherwise remain as zombies.
+    if (isBusy()) setTimeout(check, CHECK_MS);
+    else setImmediate(check);
+  };
+}
+
+const CHECK_MS = 25;

@@ -1,0 +1,66 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Worker } from 'node:worker_threads';
+import { CAN_INTERRUPT, SHARED } from './messages.js';
+import { ThreadInspector } from './thread-inspector.js';
+
+/** Terminates a thread at a moment when none of its addons is active, because that could abort the process. */
+export class ThreadStopper {
+  private readonly thread: Worker;
+  private readonly shared: Int32Array;
+  private hasExited = false;
+
+  constructor(thread: Worker, shared: Int32Array) {
+    this.thread = thread;
+    this.shared = shared;
+    thread.once('exit', () => {
+      this.hasExited = true;
+    });
+  }
+
+  /** A thread that is inside an addon answers when that returns. */
+  async canInterrupt(): Promise<boolean> {
+    if (!this.hasAddon) return true;
+    const isSafe = await ThreadInspector.with(this.thread, (inspector) => inspector.isTrue(IS_SAFE));
+    // A handler whose native call has just returned can still finish, and keep its thread.
+    await sleep(RETRY_MS, undefined, { ref: false });
+    return isSafe;
+  }
+
+  /** Call it after the message `exit`, on which a thread ends by itself unless its event loop is blocked. */
+  async stop(): Promise<void> {
+    const { thread, shared } = this;
+    if (!this.hasAddon) {
+      await thread.terminate();
+      return;
+    }
+    thread.unref();
+    for (let delayMs = RETRY_MS; !this.hasExited; delayMs = Math.min(delayMs + RETRY_MS, RETRY_MAX_MS)) {
+      const checks = Atomics.load(shared, SHARED.exitChecks);
+      await sleep(delayMs, undefined, { ref: false });
+      const isBlocked = !this.hasExited && Atomics.load(shared, SHARED.exitChecks) === checks;
+      if (isBlocked && (await ThreadInspector.with(thread, this.terminateIfSafe))) return;
+    }
+  }
+
+  private get hasAddon(): boolean {
+    return Atomics.load(this.shared, SHARED.hasAddon) === 1;
+  }
+
+  private readonly terminateIfSafe = async (inspector: ThreadInspector): Promise<boolean> => {
+    await inspector.pause();
+    // A loop that passes a callback to an addon is mostly paused in that callback.
+    for (let steps = 0; !(await inspector.isTrue(IS_SAFE)); steps++) {
+      if (steps === STEPS_MAX) return false;
+      await inspector.step('stepOut');
+    }
+    void this.thread.terminate();
+    // A thread that simply resumes could call an addon before it notices the termination. A step notices it first.
+    await inspector.step('stepInto');
+    return true;
+  };
+}
+
+const IS_SAFE = `globalThis[Symbol.for('${CAN_INTERRUPT}')]()`;
+const RETRY_MS = 100;
+const RETRY_MAX_MS = 5_000;
+const STEPS_MAX = 5;
