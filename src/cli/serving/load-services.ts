@@ -9,6 +9,7 @@ import {
   inThreads,
   isAttached,
   isThreaded,
+  type ThreadOptions,
 } from '../../worker/index.js';
 import { CommandFailure, UsageError } from '../failure.js';
 import type { ServiceFlags } from '../input/service-flags.js';
@@ -38,17 +39,17 @@ export async function loadServices({
     );
   }
   const count = size === 'auto' ? undefined : size;
-  const inPool = ({ service }: Implementation, module: URL | string, graceMs?: number) =>
+  const inPool = ({ service }: Implementation, module: URL | string, options?: Omit<ThreadOptions, 'threads'>) =>
     processes === undefined
-      ? inThreads(service, module, { threads: count, graceMs })
-      : inProcesses(service, module, { processes: count, graceMs });
+      ? inThreads(service, module, { threads: count, ...options })
+      : inProcesses(service, module, { processes: count, ...options });
   const declared = new Set(found.filter(isThreaded).map(({ service }) => service.name));
   return found.flatMap((item) => {
     // Its state belongs to the worker, so it stays in the main thread.
     if (isAttached(item)) return item;
     if (isThreaded(item)) {
-      const { module, graceMs } = item.inThreads;
-      return size === undefined ? item : inPool(item, module, graceMs);
+      const { module, graceMs, killPrograms } = item.inThreads;
+      return size === undefined ? item : inPool(item, module, { graceMs, killPrograms });
     }
     // A module that uses `inThreads` for its own handlers exports both the threaded and the plain implementation.
     if (declared.has(item.service.name)) return [];

@@ -1,4 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process';
+import type { Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { deferred, messageOf } from '../../base/index.js';
@@ -187,6 +188,14 @@ class ManagedProcess {
       child.once('exit', () => killTree(child.pid as number));
       // `close` comes after all output has been read; `exit` may come earlier.
       child.once('close', (code, signal) => onEnd(signal ?? `exit code ${code}`, code));
+      // A detached program can keep the output open for as long as it runs.
+      child.once('exit', (code, signal) => {
+        const stopWaiting = (): void => {
+          if (!child.stdout.destroyed) (child.stdout as Socket).unref();
+          onEnd(signal ?? `exit code ${code}`, code);
+        };
+        setTimeout(stopWaiting, OUTPUT_TIMEOUT_MS).unref();
+      });
     });
   }
 
@@ -207,6 +216,8 @@ export class EndedEarly extends Error {
     this.exitCode = exitCode;
   }
 }
+
+const OUTPUT_TIMEOUT_MS = 1_000;
 
 function spawnFlotilla(args: readonly string[]): ChildProcess & { readonly stdout: Readable } {
   const [, main = ''] = process.argv; // this command

@@ -1,5 +1,5 @@
 /** The entry point of a runner: a thread or child process that loads a module and runs its handlers. */
-import type { ChildProcess } from 'node:child_process';
+import type { ChildProcess, SpawnOptions } from 'node:child_process';
 import { subscribe } from 'node:diagnostics_channel';
 import { isMainThread, workerData } from 'node:worker_threads';
 import { FlotillaError, isError, messageOf } from '../../base/index.js';
@@ -9,6 +9,7 @@ import { handlerContext } from './handler-context.js';
 import { importModule } from './import-module.js';
 import { exportedImplementations, isThreaded, RUNNER_MODULE } from './in-threads.js';
 import { type CallStart, handlerKind, type Implemented, type ToRunner } from './messages.js';
+import type { KillScope } from './process-tree.js';
 import { prepareThreadExit } from './thread-exit.js';
 import { withinTrace } from './trace.js';
 import { type PackedError, packError, Transferred } from './values.js';
@@ -16,9 +17,7 @@ import { linkOfProcess, linkOfThread } from './worker-link.js';
 
 const methods = new Map<string, { readonly definition: MethodDefinition; readonly handler: UntypedHandler }>();
 const channels = new Map<number, CallChannel>();
-/** The children of this tick, which had no id yet when Node.js announced them. */
-const spawning = new Set<ChildProcess>();
-const link = isMainThread ? linkOfProcess(receive) : linkOfThread(workerData, receive);
+const link = isMainThread ? linkOfProcess(process.argv[3] as KillScope, receive) : linkOfThread(workerData, receive);
 let lastCall = 0;
 let failure: PackedError | undefined;
 /** The running handlers, and at first the loading of the module. */
@@ -31,10 +30,9 @@ process.on('uncaughtException', (error) => {
   if (process.listenerCount('uncaughtException') === 1) crash(error);
 });
 process.on('exit', () => {
-  for (const { pid } of spawning) if (pid !== undefined) link.post(['spawned', pid]);
   link.post(['exiting', lastCall, failure]);
 });
-subscribe('child_process', (event) => reportChild((event as { process: ChildProcess }).process));
+subscribe('child_process', (event) => reportChild((event as { process: NewChild }).process));
 load(isMainThread ? process.argv[2] : workerData.module).then((implemented) => {
   link.post(['loaded', implemented]);
   tasks -= 1;
@@ -112,13 +110,18 @@ function crash(error: unknown): void {
   process.exit(1);
 }
 
-function reportChild(child: ChildProcess): void {
-  spawning.add(child);
-  process.nextTick(() => {
+/** Node.js announces a child before it calls `spawn`, so the child has neither an id nor options yet. */
+type NewChild = ChildProcess & { spawn(options: SpawnOptions): unknown };
+
+function reportChild(child: NewChild): void {
+  const { spawn } = child;
+  child.spawn = (options) => {
+    const result = spawn.call(child, options);
     const { pid } = child;
-    spawning.delete(child);
-    if (pid === undefined) return;
-    link.post(['spawned', pid]);
-    child.once('exit', () => link.post(['reaped', pid]));
-  });
+    if (pid !== undefined) {
+      link.post(['spawned', pid, options.detached === true]);
+      child.once('exit', () => link.post(['reaped', pid]));
+    }
+    return result;
+  };
 }

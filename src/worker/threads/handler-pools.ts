@@ -7,7 +7,7 @@ import {
   type Service,
   type UntypedHandler,
 } from '../../rpc/index.js';
-import { isThreaded, RUNNER_MODULE } from './in-threads.js';
+import { isThreaded, poolSettings, RUNNER_MODULE } from './in-threads.js';
 import { handlerKind, type Implemented } from './messages.js';
 import { Pool } from './pool.js';
 import { PooledCall } from './pooled-call.js';
@@ -38,7 +38,8 @@ export class HandlerPools {
         served.push(implementation);
         continue;
       }
-      const { service, inThreads: settings } = implementation;
+      const { service } = implementation;
+      const settings = poolSettings(implementation);
       if (Reflect.get(globalThis, RUNNER_MODULE) === settings.module) {
         throw new FlotillaError(
           'SERVICE_INVALID',
@@ -48,8 +49,7 @@ export class HandlerPools {
       const key = JSON.stringify(settings);
       let entry = this.pools.find((other) => other.key === key);
       if (entry === undefined) {
-        // Earlier releases of the package declare no kind.
-        const pool = new Pool({ ...settings, kind: settings.kind ?? 'thread' }, this.runtime);
+        const pool = new Pool(settings, this.runtime);
         entry = { key, pool, started: pool.start() };
         this.pools.push(entry);
       }

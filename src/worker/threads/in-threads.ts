@@ -10,6 +10,7 @@ import {
   rejectUnknownOptions,
 } from '../../base/index.js';
 import type { Implementation, Service } from '../../rpc/index.js';
+import type { KillScope } from './process-tree.js';
 
 export interface ThreadOptions {
   /**
@@ -19,6 +20,11 @@ export interface ThreadOptions {
   readonly threads?: number | undefined;
   /** Time for a handler to return after its call is cancelled, before its thread is replaced. Default 2 s. */
   readonly graceMs?: Duration | undefined;
+  /**
+   * Which of the programs that a thread has started are killed when it ends. Default `attached`: all except those started
+   * with `detached: true`.
+   */
+  readonly killPrograms?: 'all' | 'attached' | 'none' | undefined;
 }
 
 export interface ProcessOptions {
@@ -26,6 +32,8 @@ export interface ProcessOptions {
   readonly processes?: number | undefined;
   /** Time for a handler to return after its call is cancelled, before its process is killed. Default 2 s. */
   readonly graceMs?: Duration | undefined;
+  /** As `ThreadOptions.killPrograms`, but the default is `all`. */
+  readonly killPrograms?: ThreadOptions['killPrograms'];
 }
 
 /** Where and how the handlers of a service run. */
@@ -36,10 +44,17 @@ export interface PoolSettings {
   /** The size of a pool of either kind. Other copies of the package read this name. */
   readonly threads: number | undefined;
   readonly graceMs: number;
+  readonly killPrograms: KillScope;
+}
+
+/** Earlier releases of the package declare no `kind`, and the command line can change it, and with it a default. */
+interface DeclaredSettings extends Omit<PoolSettings, 'kind' | 'killPrograms'> {
+  readonly kind?: PoolSettings['kind'];
+  readonly killPrograms?: KillScope | undefined;
 }
 
 export interface ThreadedImplementation extends Implementation {
-  readonly inThreads: PoolSettings;
+  readonly inThreads: DeclaredSettings;
 }
 
 /**
@@ -83,7 +98,7 @@ function inPool(
       `the first argument of ${names.caller} must be the result of defineService`,
     );
   }
-  const settings: PoolSettings = { kind, module: moduleUrl(module, names), ...checkedOptions(options, names) };
+  const settings: DeclaredSettings = { kind, module: moduleUrl(module, names), ...checkedOptions(options, names) };
   const unattachedHandler = (): never => {
     throw new FlotillaError(
       'SERVICE_INVALID',
@@ -97,6 +112,12 @@ function inPool(
 
 export function isThreaded(implementation: Implementation): implementation is ThreadedImplementation {
   return 'inThreads' in implementation;
+}
+
+export function poolSettings({ inThreads: declared }: ThreadedImplementation): PoolSettings {
+  const { module, kind = 'thread', threads, graceMs } = declared;
+  const killPrograms = declared.killPrograms ?? (kind === 'thread' ? 'attached' : 'all');
+  return { module, kind, threads, graceMs, killPrograms };
 }
 
 /** Returns the implementations that a module exports. They may have any names, and may be in arrays. */
@@ -123,19 +144,22 @@ function moduleUrl(module: URL | string, { caller }: Names): string {
   );
 }
 
-function checkedOptions(options: PoolOptions, { caller, size }: Names): Pick<PoolSettings, 'threads' | 'graceMs'> {
+function checkedOptions(options: PoolOptions, { caller, size }: Names): Omit<DeclaredSettings, 'module'> {
   const invalid = (message: string) => new FlotillaError('OPTION_INVALID', message);
   if (!isRecord(options as unknown))
     throw invalid(`the options of ${caller} must be an object, such as { ${size}: 4 }`);
-  rejectUnknownOptions(options, [size, 'graceMs'], caller);
-  const { [size]: givenThreads, graceMs: givenGrace = GRACE_MS } = options;
+  rejectUnknownOptions(options, [size, 'graceMs', 'killPrograms'], caller);
+  const { [size]: givenThreads, graceMs: givenGrace = GRACE_MS, killPrograms } = options;
   const threads = givenThreads === undefined ? undefined : parseNumber(givenThreads);
   const graceMs = parseDuration(givenGrace);
   if (threads !== undefined && !(Number.isInteger(threads) && threads >= 1 && threads <= THREADS_MAX)) {
     throw invalid(`option ${size} is ${String(givenThreads)}; allowed: 1..${THREADS_MAX}`);
   }
   if (!(graceMs >= 0)) throw invalid(`option graceMs is ${String(givenGrace)}; allowed: ${DURATION_FORMS}`);
-  return { threads, graceMs };
+  if (killPrograms !== undefined && !KILL_SCOPES.includes(killPrograms)) {
+    throw invalid(`option killPrograms is ${String(killPrograms)}; allowed: ${KILL_SCOPES.join(', ')}`);
+  }
+  return { threads, graceMs, killPrograms };
 }
 
 type PoolOptions = ThreadOptions & ProcessOptions;
@@ -148,4 +172,5 @@ const NAMES = {
 /** The global in which a runner stores the URL of its module. */
 export const RUNNER_MODULE = Symbol.for('flotilla-rpc.runner');
 export const THREADS_MAX = 1_024;
+const KILL_SCOPES: readonly KillScope[] = ['all', 'attached', 'none'];
 const GRACE_MS = 2_000;

@@ -11,7 +11,8 @@ export type ToRunner = CallStart | CallMessage | readonly [type: 'exit'];
 export type FromRunner =
   | CallMessage
   | readonly [type: 'loaded', implemented: Implemented]
-  | readonly [type: 'spawned' | 'reaped', pid: number]
+  | readonly [type: 'spawned', pid: number, isDetached: boolean]
+  | readonly [type: 'reaped', pid: number]
   | readonly [type: 'exiting', lastCall: number, error: PackedError | undefined];
 
 export type CallStart = readonly [

@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import type { Logger } from '../../base/index.js';
+import type { KillScope } from './process-tree.js';
 
 /**
  * Kills the processes of handlers when the worker has died. They cannot notice that themselves while they compute, so
@@ -8,7 +9,7 @@ import type { Logger } from '../../base/index.js';
  */
 export class Reaper {
   private readonly logger: Logger;
-  private readonly pids = new Set<number>();
+  private readonly scopes = new Map<number, KillScope>();
   private child: ChildProcess | undefined;
   /** On Windows, Node.js puts children in a job that ends with their parent. */
   private isOff = process.platform === 'win32';
@@ -17,15 +18,15 @@ export class Reaper {
     this.logger = logger;
   }
 
-  add(pid: number): void {
-    this.pids.add(pid);
+  add(pid: number, scope: KillScope): void {
+    this.scopes.set(pid, scope);
     if (this.child === undefined) this.start();
-    else this.child.stdin?.write(`+${pid}\n`);
+    else this.child.stdin?.write(`+${pid} ${scope}\n`);
   }
 
   /** Call it when the process has exited, because its id can be reused. */
   delete(pid: number): void {
-    if (this.pids.delete(pid)) this.child?.stdin?.write(`-${pid}\n`);
+    if (this.scopes.delete(pid)) this.child?.stdin?.write(`-${pid}\n`);
   }
 
   close(): void {
@@ -48,6 +49,8 @@ export class Reaper {
     };
     this.child = child.on('error', onEnd).on('exit', onEnd);
     child.unref();
-    child.stdin?.on('error', () => undefined).write([...this.pids].map((pid) => `+${pid}\n`).join(''));
+    child.stdin
+      ?.on('error', () => undefined)
+      .write([...this.scopes].map(([pid, scope]) => `+${pid} ${scope}\n`).join(''));
   }
 }

@@ -1,7 +1,7 @@
 import { type Clock, deferred, type Timer } from '../../base/index.js';
 import type { PoolSettings } from './in-threads.js';
 import type { CallMessage, FromRunner, Implemented } from './messages.js';
-import { killTree } from './process-tree.js';
+import { isInScope, killTree } from './process-tree.js';
 import type { Reaper } from './reaper.js';
 import { type Runtime, startProcess, startThread } from './runtimes.js';
 import { unpackError } from './values.js';
@@ -42,7 +42,7 @@ export class Runner {
     const start = host.settings.kind === 'process' ? startProcess : startThread;
     this.host = host;
     const events = { onMessage: this.onMessage, onDied: () => this.killChildren(), onExit: this.onExit };
-    this.runtime = start(host.settings.module, events, host.reaper);
+    this.runtime = start(host.settings, events, host.reaper);
     if (living.add(this).size === 1) process.on('exit', killAllChildren);
     this.listChildren();
   }
@@ -63,17 +63,18 @@ export class Runner {
   }
 
   killChildren(): void {
-    for (const pid of new Set([...this.reported, ...this.runtime.children()])) killTree(pid);
+    const { killPrograms } = this.host.settings;
+    for (const pid of new Set([...this.reported, ...this.runtime.children()])) killTree(pid, killPrograms);
     for (const pid of [...this.reported, ...this.listed]) this.host.reaper.delete(pid);
     this.reported.clear();
   }
 
   private listChildren(): void {
-    const { clock, reaper } = this.host;
+    const { clock, reaper, settings } = this.host;
     const before = this.listed;
     this.listed = this.state === 'ready' && this.calls.size === 0 ? [] : this.runtime.children();
     for (const pid of before) if (!this.listed.includes(pid) && !this.reported.has(pid)) reaper.delete(pid);
-    for (const pid of this.listed) if (!before.includes(pid)) reaper.add(pid);
+    for (const pid of this.listed) if (!before.includes(pid)) reaper.add(pid, settings.killPrograms);
     this.listing = clock.setTimer(LIST_INTERVAL_MS, () => this.listChildren(), { unref: true });
   }
 
@@ -84,8 +85,9 @@ export class Runner {
         this.loaded.resolve(message[1]);
         break;
       case 'spawned':
+        if (!isInScope(this.host.settings.killPrograms, message[2])) break;
         this.reported.add(message[1]);
-        this.host.reaper.add(message[1]);
+        this.host.reaper.add(message[1], this.host.settings.killPrograms);
         if (this.state === 'lost') this.killChildren();
         break;
       case 'reaped':

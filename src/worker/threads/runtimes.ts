@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_threads';
+import type { PoolSettings } from './in-threads.js';
 import { encodeFrame, FrameReader, type FromRunner, type Link, postToPort, SHARED, type ToRunner } from './messages.js';
 import { childrenOf, killTree } from './process-tree.js';
 import type { Reaper } from './reaper.js';
@@ -12,7 +13,7 @@ import type { ThreadData } from './worker-link.js';
 export interface Runtime extends Link<ToRunner> {
   /** Whether {@link stop} would interrupt a running handler now. Otherwise it waits for a native addon. */
   canInterrupt(): Promise<boolean>;
-  /** Child processes that would survive {@link stop}, including those that the runner cannot report (`execSync`). */
+  /** Child processes to kill with the runner, including those that the runner cannot report (`execSync`). */
   children(): readonly number[];
   stop(): void;
 }
@@ -25,7 +26,7 @@ export interface RuntimeEvents {
   onExit(cause: unknown): void;
 }
 
-export function startThread(module: string, { onMessage, onExit }: RuntimeEvents): Runtime {
+export function startThread({ module, killPrograms }: PoolSettings, { onMessage, onExit }: RuntimeEvents): Runtime {
   const { port1: port, port2 } = new MessageChannel();
   const shared = new Int32Array(new SharedArrayBuffer(Object.keys(SHARED).length * Int32Array.BYTES_PER_ELEMENT));
   const workerData: ThreadData = { module, port: port2, shared };
@@ -48,21 +49,26 @@ export function startThread(module: string, { onMessage, onExit }: RuntimeEvents
       Atomics.notify(shared, SHARED.posted);
     },
     canInterrupt: () => stopper.canInterrupt(),
-    children: () => childrenOf(process.pid, Atomics.load(shared, SHARED.systemThreadId)),
+    children: () => childrenOf(process.pid, Atomics.load(shared, SHARED.systemThreadId), killPrograms),
     stop() {
       this.post(['exit']);
       // The thread first collects its killed children, which would otherwise remain as zombies.
       const delayMs = this.children().length > 0 ? COLLECT_MS : 0;
       setTimeout(() => {
-        for (const pid of this.children()) killTree(pid);
+        for (const pid of this.children()) killTree(pid, killPrograms);
         void stopper.stop();
       }, delayMs);
     },
   };
 }
 
-export function startProcess(module: string, { onMessage, onDied, onExit }: RuntimeEvents, reaper: Reaper): Runtime {
-  const child = spawn(process.execPath, [...inheritedFlags(process.execArgv), fileURLToPath(entryPoint()), module], {
+export function startProcess(
+  { module, killPrograms }: PoolSettings,
+  { onMessage, onDied, onExit }: RuntimeEvents,
+  reaper: Reaper,
+): Runtime {
+  const args = [...inheritedFlags(process.execArgv), fileURLToPath(entryPoint()), module, killPrograms];
+  const child = spawn(process.execPath, args, {
     // Not Node's IPC channel, which works only while the event loop runs.
     stdio: ['ignore', 'inherit', 'inherit', 'pipe', 'pipe'],
     // A process group holds all that the handlers start, and does not receive the worker's Ctrl-C.
@@ -82,10 +88,10 @@ export function startProcess(module: string, { onMessage, onDied, onExit }: Runt
   const stop = (): void => {
     if (pid === undefined || isKilled) return;
     isKilled = true;
-    killTree(pid);
+    killTree(pid, killPrograms);
     reaper.delete(pid);
   };
-  if (pid !== undefined) reaper.add(pid);
+  if (pid !== undefined) reaper.add(pid, killPrograms);
   input?.on('error', () => undefined);
   output?.on('error', stop).on('data', (chunk: Buffer) => {
     try {

@@ -4,7 +4,7 @@ import { Socket, type SocketConstructorOpts } from 'node:net';
 import { basename } from 'node:path';
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
 import { encodeFrame, FrameReader, type FromRunner, type Link, postToPort, SHARED, type ToRunner } from './messages.js';
-import { killTree } from './process-tree.js';
+import { type KillScope, killTree } from './process-tree.js';
 
 export interface ThreadData {
   readonly module: string;
@@ -34,10 +34,10 @@ export function linkOfThread({ port, shared }: ThreadData, receive: (message: To
   };
 }
 
-export function linkOfProcess(receive: (message: ToRunner) => void): Link<FromRunner> {
+export function linkOfProcess(scope: KillScope, receive: (message: ToRunner) => void): Link<FromRunner> {
   // A service manager signals all processes of a unit, and the worker needs this one until it has drained.
   for (const signal of ['SIGTERM', 'SIGINT']) process.on(signal, () => undefined);
-  const onWorkerGone = (): void => killTree(process.pid);
+  const onWorkerGone = (): void => killTree(process.pid, scope);
   const frames = new FrameReader(receive);
   const buffer = Buffer.allocUnsafe(READ_BYTES);
   const callback = (sizeBytes: number): void => frames.push(Buffer.from(buffer.subarray(0, sizeBytes)));

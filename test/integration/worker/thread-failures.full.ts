@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import type { Worker } from 'node:worker_threads';
 import { expect } from 'chai';
 import { defineService, serverStream } from '../../../src/index.js';
-import { inThreads } from '../../../src/worker/index.js';
+import { inThreads, type ThreadOptions } from '../../../src/worker/index.js';
 import { temporaryDirectory } from '../../support/certs.js';
 import { isAlive } from '../../support/processes.js';
 import { rejects } from '../../support/rejects.js';
@@ -72,15 +72,30 @@ describe('a pool of threads or processes', () => {
   });
 
   for (const kind of ['threads', 'processes']) {
+    const killsAll: ThreadOptions = kind === 'threads' ? { killPrograms: 'all' } : {};
+    const killsAttached: ThreadOptions = kind === 'threads' ? {} : { killPrograms: 'attached' };
+
+    it(`spares detached programs, or all if told so, in ${kind}`, async () => {
+      for (const options of [killsAttached, { killPrograms: 'none' } as const]) {
+        await pool.addWorker({ [kind]: 1, ...options });
+        const [plain, detached] = (await pool.run('leavePrograms')) as [number, number];
+        await pool.cluster.workers.at(-1)?.drain();
+        if (options === killsAttached) await until(() => !isAlive(plain));
+        const survivors = [plain, detached].filter(isAlive);
+        for (const pid of survivors) process.kill(pid);
+        expect(survivors).to.deep.equal(options === killsAttached ? [detached] : [plain, detached]);
+      }
+    });
+
     it(`kills the programs of a handler that exits, in ${kind}`, async () => {
-      await pool.addWorker({ [kind]: 1 });
+      await pool.addWorker({ [kind]: 1, ...killsAll });
       await errorOf(pool.run('abandonPrograms'));
       const pids = (await pool.sees('pids ')).split(' ').slice(1).map(Number);
       await until(() => !pids.some(isAlive));
     });
 
     it(`kills the programs of a handler that it stops, in ${kind}`, async () => {
-      await pool.addWorker({ [kind]: 1, graceMs: 0 });
+      await pool.addWorker({ [kind]: 1, graceMs: 0, ...killsAll });
       for (const how of ['sync', 'detached']) {
         const cancel = new AbortController();
         const call = errorOf(pool.run('startProgram', how, { signal: cancel.signal }));

@@ -227,6 +227,7 @@ const JOBS = {
     report(`pids ${Number(grandchild)} ${spawn('sleep', ['600'], { detached: true }).pid}`);
     process.exit(3);
   },
+  leavePrograms: () => [false, true].map((detached) => spawn('sleep', ['600'], { detached, stdio: 'ignore' }).pid),
   hangInExit: (): void => {
     process.on('exit', () => block(Number.POSITIVE_INFINITY));
     process.exit(3);

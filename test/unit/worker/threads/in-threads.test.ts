@@ -24,6 +24,7 @@ describe('inThreads', () => {
       expect(() => inThreads(Jobs, module, { threads })).to.throw(/option threads is/);
     }
     expect(() => inThreads(Jobs, module, { graceMs: -1 })).to.throw(/option graceMs is -1/);
+    expect(() => inThreads(Jobs, module, { killPrograms: true as never })).to.throw(/allowed: all, attached, none/);
     expect(() => inThreads(Jobs, module, { size: 2 } as never)).to.throw(/unknown option size/);
     expect(() => inThreads(Jobs, module, 4 as never)).to.throw(/threads: 4/);
   });
