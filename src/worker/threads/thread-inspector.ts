@@ -1,4 +1,4 @@
-import type { Session } from 'node:inspector';
+import type { Debugger, Session } from 'node:inspector';
 import { setImmediate as nextIteration, setTimeout as sleep } from 'node:timers/promises';
 import { isMainThread, type Worker } from 'node:worker_threads';
 import { deferred } from '../../base/index.js';
@@ -13,7 +13,8 @@ export class ThreadInspector {
   private sessionId: string | undefined;
   /** The index is the id of the request. */
   private readonly onReply: ((reply: Reply) => void)[] = [];
-  private paused = deferred<void>();
+  private paused = deferred<readonly CallFrame[]>();
+  private readonly nodeScripts = new Set<string>();
 
   /** Runs `use` with a session. Resolves with false if the thread exits first, or the runtime provides no inspector. */
   static async with(thread: Worker, use: (inspector: ThreadInspector) => Promise<boolean>): Promise<boolean> {
@@ -47,7 +48,8 @@ export class ThreadInspector {
     session.on('NodeWorker.receivedMessageFromWorker', ({ params }) => {
       const message = JSON.parse(params.message) as Reply;
       if (message.id !== undefined) this.onReply[message.id]?.(message);
-      else if (message.method === 'Debugger.paused') this.paused.resolve();
+      else if (message.method === 'Debugger.paused') this.paused.resolve(message.params?.callFrames ?? []);
+      else if (message.params?.url?.startsWith('node:')) this.nodeScripts.add(message.params.scriptId);
     });
     session.post('NodeWorker.enable', { waitForDebuggerOnStart: false });
     if (open.add(this).size === 1) process.on('exit', closeAll);
@@ -65,13 +67,30 @@ export class ThreadInspector {
     await Promise.all([this.request('Debugger.enable'), this.request('Debugger.pause'), this.paused.promise]);
   }
 
-  /** Resumes the thread for one step, and resolves when it is paused again. */
-  async step(kind: 'stepInto' | 'stepOut'): Promise<void> {
+  /**
+   * Whether native code outside Node.js has called the paused code; undefined if an async function or generator hides that.
+   * V8 can restart all frames above the first that calls native code or is such a function.
+   */
+  async hasNativeCaller(): Promise<boolean | undefined> {
+    const frames = await this.paused.promise;
+    const start = frames.find(({ canBeRestarted }) => !canBeRestarted)?.functionLocation;
+    if (start === undefined || this.nodeScripts.has(start.scriptId)) return false;
+    const { result } = await this.request('Debugger.getScriptSource', { scriptId: start.scriptId });
+    const line = result?.scriptSource?.split('\n')[start.lineNumber];
+    const isTopLevel = start.lineNumber === 0 && start.columnNumber === 0;
+    // WebAssembly has no source.
+    return !line || isTopLevel || /\basync\b|\*/.test(line) ? undefined : true;
+  }
+
+  /** Resumes the thread for one step, and resolves when it is paused again: with false if the step has not ended. */
+  async step(kind: 'stepInto' | 'stepOut'): Promise<boolean> {
     this.paused = deferred();
     await this.request(`Debugger.${kind}`);
     // A step can be endless.
     const timeout = sleep(STEP_TIMEOUT_MS, 'timeout', { ref: false });
-    if ((await Promise.race([this.paused.promise, timeout])) === 'timeout') await this.pause();
+    if ((await Promise.race([this.paused.promise, timeout])) !== 'timeout') return true;
+    await this.pause();
+    return false;
   }
 
   close(): void {
@@ -100,9 +119,12 @@ function closeAll(): void {
 const open = new Set<ThreadInspector>();
 const STEP_TIMEOUT_MS = 100;
 
+type CallFrame = Debugger.CallFrame & { readonly canBeRestarted?: boolean };
+
 interface Reply {
   readonly id?: number;
   /** Set in notifications. */
   readonly method?: string;
-  readonly result?: { readonly result?: { readonly value?: unknown } };
+  readonly params?: { readonly callFrames?: readonly CallFrame[]; readonly url?: string; readonly scriptId: string };
+  readonly result?: { readonly scriptSource?: string; readonly result?: { readonly value?: unknown } };
 }

@@ -48,11 +48,7 @@ export class ThreadStopper {
 
   private readonly terminateIfSafe = async (inspector: ThreadInspector): Promise<boolean> => {
     await inspector.pause();
-    // A loop that passes a callback to an addon is mostly paused in that callback.
-    for (let steps = 0; !(await inspector.isTrue(IS_SAFE)); steps++) {
-      if (steps === STEPS_MAX) return false;
-      await inspector.step('stepOut');
-    }
+    if (!(await stepToSafety(inspector))) return false;
     void this.thread.terminate();
     // A thread that simply resumes could call an addon before it notices the termination. A step notices it first.
     await inspector.step('stepInto');
@@ -60,7 +56,30 @@ export class ThreadStopper {
   };
 }
 
+/** A loop that passes a callback to an addon is mostly paused in that callback, so this steps out of it. */
+async function stepToSafety(inspector: ThreadInspector): Promise<boolean> {
+  for (let steps = 0; steps < STEPS_OUT_MAX; steps++) {
+    const isHiddenCallback = HIDES_OPTIMIZED_CALLS && (await findNativeCaller(inspector));
+    if (!isHiddenCallback && (await inspector.isTrue(IS_SAFE))) return true;
+    await inspector.step('stepOut');
+  }
+  return false;
+}
+
+/** In doubt, this steps far enough to leave a short callback. Stepping out of an endless loop could lose the thread. */
+async function findNativeCaller(inspector: ThreadInspector): Promise<boolean> {
+  for (let steps = 0; steps < STEPS_IN_DOUBT; steps++) {
+    const hasNativeCaller = await inspector.hasNativeCaller();
+    if (hasNativeCaller !== undefined) return hasNativeCaller;
+    if (!(await inspector.step('stepInto'))) break;
+  }
+  return false;
+}
+
+/** In these versions of Node.js, a stack trace never shows an addon that optimized code has called. */
+const HIDES_OPTIMIZED_CALLS = /^2[1-3]\./.test(process.versions.node);
 const IS_SAFE = `globalThis[Symbol.for('${CAN_INTERRUPT}')]()`;
 const RETRY_MS = 100;
 const RETRY_MAX_MS = 5_000;
-const STEPS_MAX = 5;
+const STEPS_OUT_MAX = 5;
+const STEPS_IN_DOUBT = 30;
