@@ -72,7 +72,7 @@ function settingsOf(
   const keeping = keepChanges === true ? names : keepChanges || [];
   if (!Array.isArray(keeping) || keeping.some((method) => !names.includes(method))) {
     throw invalid(
-      `option keepChanges is ${JSON.stringify(keepChanges)}; allowed: true, false or a list of its methods`,
+      `option keepChanges is ${JSON.stringify(keepChanges)}; allowed: true, false or a list of its methods (${names.join(', ')})`,
     );
   }
   if (!COPY_MODES.includes(copyState)) {

@@ -206,12 +206,10 @@ export class Shard implements ActivationShard {
     const nowMs = worker.clock.nowMs();
     const isUrgent = this.isTooUrgentToWait(context);
     const remainingMs = context.remainingMs() ?? 0;
-    const fits = streamDurations.fits(method, this.lingersUntilMs - nowMs);
     for (const stream of this.streams) {
       if (isUrgent && !streamDurations.endsWithin(stream, remainingMs, nowMs)) return true;
-      const isLongLived = nowMs - stream.openedAtMs > this.graceMs;
-      if (isLongLived && fits) return true;
-      if (stream.method === method && (isLongLived || streamDurations.isSubscription(stream))) return true;
+      if (nowMs - stream.openedAtMs > this.graceMs) return true;
+      if (stream.method === method && streamDurations.isSubscription(stream)) return true;
     }
     return false;
   }
@@ -223,7 +221,8 @@ export class Shard implements ActivationShard {
 
   private endStreams(): void {
     const { worker, settings } = this.host;
-    const fields = { type: settings.name, shard: this.number, streams: this.streamCount };
+    const methods = [...new Set([...this.streams].map(({ method }) => method.name))];
+    const fields = { type: settings.name, shard: this.number, streams: this.streamCount, methods };
     const message = 'streams without resume are cut, because their actors must move';
     if (this.streamCount > 0 && Number.isFinite(settings.streamGraceMs)) worker.logger.info(fields, message);
     else if (this.streamCount > 0)

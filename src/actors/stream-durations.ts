@@ -19,14 +19,11 @@ export class StreamDurations {
     this.longestMs.set(method, Math.max(nowMs - openedAtMs, this.longestMs.get(method) ?? 0));
   }
 
-  /** Whether a new stream is likely to complete within `ms`. */
-  fits(method: ActorMethod, ms: number): boolean {
-    return SAFETY_FACTOR * (this.longestMs.get(method) ?? Number.POSITIVE_INFINITY) < ms;
-  }
-
   /** Whether a running stream is likely to complete within `ms`. */
   endsWithin({ method, openedAtMs, followsChanges }: HoldingStream, ms: number, nowMs: number): boolean {
-    return !followsChanges && SAFETY_FACTOR * (nowMs - openedAtMs) < ms && this.fits(method, ms);
+    const longestMs = this.longestMs.get(method);
+    if (followsChanges || longestMs === undefined) return false;
+    return SAFETY_FACTOR * Math.max(longestMs, nowMs - openedAtMs) < ms;
   }
 
   /** Whether a stream is likely to follow the state for ever. */
