@@ -107,6 +107,19 @@ describe('a pool of threads or processes', () => {
     });
   }
 
+  it('spares the detached program of a thread that it replaces after a missed deadline', async () => {
+    await pool.addWorker({ threads: 1, graceMs: 0 });
+    const [plain, detached] = (await pool.run('leavePrograms')) as [number, number];
+    const thread = threads.at(-1)!;
+    // On a busy machine, the deadline can pass before the handler begins.
+    await until(async () => {
+      await errorOf(pool.run('startProgram', 'sync', { timeoutMs: 100 }));
+      return thread.threadId === -1 && !isAlive(plain);
+    });
+    expect(isAlive(detached)).to.equal(true);
+    process.kill(detached);
+  });
+
   it('terminates any number of threads that have an addon and hang in JavaScript', async () => {
     await pool.addWorker({ threads: 1, graceMs: 0 });
     for (const how of ['wait', 'regex', 'calls', 'work', 'promise']) {
