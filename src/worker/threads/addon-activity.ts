@@ -1,6 +1,5 @@
 import * as asyncHooks from 'node:async_hooks';
 import { readFileSync } from 'node:fs';
-import { setFlagsFromString } from 'node:v8';
 
 /**
  * Tracks what the native addons of this thread are doing. In a thread that is ending, every call from an addon to JavaScript
@@ -47,12 +46,15 @@ export class AddonActivity {
     return [...this.operations.values()].some(({ type }) => this.workTypes.has(type));
   }
 
-  /** Whether the thread can end in the middle of the JavaScript that is running. */
+  /** Whether the asynchronous operations allow the thread to end in the middle of the JavaScript that is running. */
   canInterrupt(): boolean {
     if (this.mayHaveHiddenWork()) return false;
     // Only the event loop reports the end of an operation, so a single callback counts as its result.
-    const areFinished = [...this.operations.values()].every(({ callbacks }) => callbacks === 1);
-    return areFinished && !this.operations.has(asyncHooks.executionAsyncId()) && !isAddonOnStack();
+    const operations = [...this.operations.values()];
+    if (operations.some(({ callbacks }) => callbacks !== 1)) return false;
+    if (this.operations.has(asyncHooks.executionAsyncId())) return false;
+    // It can also be the first of many calls of a thread-safe function.
+    return operations.every(({ type }) => this.workTypes.has(type)) || !hasThreadSafeFunction();
   }
 
   private mayHaveHiddenWork(): boolean {
@@ -99,32 +101,21 @@ function queuesHiddenWork(file: string): boolean {
   }
 }
 
+/** A thread-safe function keeps the event loop alive with an async handle. In Node.js itself, only ports do that. */
+function hasThreadSafeFunction(): boolean {
+  // Otherwise the report looks up the host name of each socket.
+  const excludeNetwork: unknown = Reflect.get(process.report, 'excludeNetwork');
+  Reflect.set(process.report, 'excludeNetwork', true);
+  const { libuv } = process.report.getReport() as { libuv: Record<string, unknown>[] };
+  Reflect.set(process.report, 'excludeNetwork', excludeNetwork);
+  const handles = libuv.filter((handle) => handle.type === 'async' && handle.is_active && handle.is_referenced);
+  return handles.length > process.getActiveResourcesInfo().filter((type) => type === 'MessagePort').length;
+}
+
 function createHook(callbacks: asyncHooks.HookCallbacks): asyncHooks.AsyncHook {
   // Older versions of Node.js ignore this option.
   const options = { trackPromises: false, ...callbacks };
   return asyncHooks.createHook(options);
-}
-
-/** Whether the running JavaScript was called by a native function that is not part of Node.js. */
-function isAddonOnStack(): boolean {
-  const visible = countNativeCalls();
-  // V8 omits the functions of addons from stack traces, but not its own, such as `Array.map`.
-  setFlagsFromString('--experimental-stack-trace-frames');
-  try {
-    return countNativeCalls() > visible;
-  } finally {
-    setFlagsFromString('--no-experimental-stack-trace-frames');
-  }
-}
-
-function countNativeCalls(): number {
-  const { prepareStackTrace, stackTraceLimit } = Error;
-  Error.prepareStackTrace = (_, frames) => frames;
-  Error.stackTraceLimit = Number.POSITIVE_INFINITY;
-  const frames = new Error('stack probe').stack as unknown as NodeJS.CallSite[];
-  Object.assign(Error, { prepareStackTrace, stackTraceLimit });
-  const isCalledByNode = (at: number): boolean => frames[at + 1]?.getFileName()?.startsWith('node:') === true;
-  return frames.filter((frame, at) => frame.getLineNumber() === null && !isCalledByNode(at)).length;
 }
 
 const NODE_TYPES: ReadonlySet<string> = new Set([

@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_threads';
+import { releaseFlagLock } from './addon-stack.js';
 import type { PoolSettings } from './in-threads.js';
 import { encodeFrame, FrameReader, type FromRunner, type Link, postToPort, SHARED, type ToRunner } from './messages.js';
 import { childrenOf, killTree } from './process-tree.js';
@@ -29,8 +30,9 @@ export interface RuntimeEvents {
 export function startThread({ module, killPrograms }: PoolSettings, { onMessage, onExit }: RuntimeEvents): Runtime {
   const { port1: port, port2 } = new MessageChannel();
   const shared = new Int32Array(new SharedArrayBuffer(Object.keys(SHARED).length * Int32Array.BYTES_PER_ELEMENT));
-  const workerData: ThreadData = { module, port: port2, shared };
+  const workerData: ThreadData = { module, port: port2, shared, flagLock };
   const thread = new Worker(entryPoint(), { workerData, transferList: [port2] });
+  const { threadId } = thread;
   const stopper = new ThreadStopper(thread, shared);
   let failure: unknown;
   port.on('message', onMessage).unref();
@@ -38,6 +40,7 @@ export function startThread({ module, killPrograms }: PoolSettings, { onMessage,
     failure = error;
   });
   thread.on('exit', (code) => {
+    releaseFlagLock(flagLock, threadId);
     for (let next = receiveMessageOnPort(port); next; next = receiveMessageOnPort(port)) onMessage(next.message);
     onExit(failure ?? new Error(`exit code ${code}`));
   });
@@ -130,6 +133,7 @@ function entryPoint(): URL {
   return new URL('./handler-main.js', import.meta.url);
 }
 
+const flagLock = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
 const COLLECT_MS = 200;
 /** Leaves time for the module's `exit` listeners. */
 const EXIT_TIMEOUT_MS = 3_000;

@@ -1,4 +1,5 @@
 import { AddonActivity } from './addon-activity.js';
+import { mayBeInsideAddon, prepareStackProbe } from './addon-stack.js';
 import { CAN_INTERRUPT, SHARED } from './messages.js';
 import type { ThreadData } from './worker-link.js';
 
@@ -8,9 +9,11 @@ import type { ThreadData } from './worker-link.js';
  *
  * @param isBusy whether a handler is running
  */
-export function prepareThreadExit({ port, shared }: ThreadData, isBusy: () => boolean): () => void {
+export function prepareThreadExit({ port, shared, flagLock }: ThreadData, isBusy: () => boolean): () => void {
   const addons = new AddonActivity(() => Atomics.store(shared, SHARED.hasAddon, 1));
-  Reflect.set(globalThis, Symbol.for(CAN_INTERRUPT), () => addons.canInterrupt());
+  prepareStackProbe();
+  const canInterrupt = (): boolean => addons.canInterrupt() && !mayBeInsideAddon(flagLock);
+  Reflect.set(globalThis, Symbol.for(CAN_INTERRUPT), canInterrupt);
 
   const check = (): void => {
     Atomics.add(shared, SHARED.exitChecks, 1);
@@ -22,7 +25,7 @@ export function prepareThreadExit({ port, shared }: ThreadData, isBusy: () => bo
     // An event loop that ends by itself has no native work left.
     port.unref();
     addons.onResult = () => {
-      if (addons.canInterrupt()) process.exit();
+      if (canInterrupt()) process.exit();
     };
     // A busy thread first collects its killed children, which would otherwise remain as zombies.
     if (isBusy()) setTimeout(check, CHECK_MS);

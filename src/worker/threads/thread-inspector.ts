@@ -14,7 +14,6 @@ export class ThreadInspector {
   /** The index is the id of the request. */
   private readonly onReply: ((reply: Reply) => void)[] = [];
   private paused = deferred<readonly CallFrame[]>();
-  private readonly nodeScripts = new Set<string>();
 
   /** Runs `use` with a session. Resolves with false if the thread exits first, or the runtime provides no inspector. */
   static async with(thread: Worker, use: (inspector: ThreadInspector) => Promise<boolean>): Promise<boolean> {
@@ -49,7 +48,6 @@ export class ThreadInspector {
       const message = JSON.parse(params.message) as Reply;
       if (message.id !== undefined) this.onReply[message.id]?.(message);
       else if (message.method === 'Debugger.paused') this.paused.resolve(message.params?.callFrames ?? []);
-      else if (message.params?.url?.startsWith('node:')) this.nodeScripts.add(message.params.scriptId);
     });
     session.post('NodeWorker.enable', { waitForDebuggerOnStart: false });
     if (open.add(this).size === 1) process.on('exit', closeAll);
@@ -68,29 +66,26 @@ export class ThreadInspector {
   }
 
   /**
-   * Whether native code outside Node.js has called the paused code; undefined if an async function or generator hides that.
-   * V8 can restart all frames above the first that calls native code or is such a function.
+   * Whether native code may have called the paused code during a property access. V8 can restart all frames above the first
+   * that calls native code, or is an async function or generator.
    */
-  async hasNativeCaller(): Promise<boolean | undefined> {
+  async mayBeInNativeAccessor(): Promise<boolean> {
     const frames = await this.paused.promise;
-    const start = frames.find(({ canBeRestarted }) => !canBeRestarted)?.functionLocation;
-    if (start === undefined || this.nodeScripts.has(start.scriptId)) return false;
-    const { result } = await this.request('Debugger.getScriptSource', { scriptId: start.scriptId });
-    const line = result?.scriptSource?.split('\n')[start.lineNumber];
-    const isTopLevel = start.lineNumber === 0 && start.columnNumber === 0;
-    // WebAssembly has no source.
-    return !line || isTopLevel || /\basync\b|\*/.test(line) ? undefined : true;
+    const caller = frames.find(({ canBeRestarted }) => !canBeRestarted);
+    if (caller === undefined || caller === frames[0]) return false;
+    const start = caller.location;
+    const end = { ...start, columnNumber: (start.columnNumber ?? 0) + 1 };
+    const { result } = await this.request('Debugger.getPossibleBreakpoints', { start, end });
+    return result?.locations?.[0]?.type !== 'call';
   }
 
-  /** Resumes the thread for one step, and resolves when it is paused again: with false if the step has not ended. */
-  async step(kind: 'stepInto' | 'stepOut'): Promise<boolean> {
+  /** Resumes the thread for one step, and resolves when it is paused again. */
+  async step(kind: 'stepInto' | 'stepOut'): Promise<void> {
     this.paused = deferred();
     await this.request(`Debugger.${kind}`);
     // A step can be endless.
     const timeout = sleep(STEP_TIMEOUT_MS, 'timeout', { ref: false });
-    if ((await Promise.race([this.paused.promise, timeout])) !== 'timeout') return true;
-    await this.pause();
-    return false;
+    if ((await Promise.race([this.paused.promise, timeout])) === 'timeout') await this.pause();
   }
 
   close(): void {
@@ -125,6 +120,9 @@ interface Reply {
   readonly id?: number;
   /** Set in notifications. */
   readonly method?: string;
-  readonly params?: { readonly callFrames?: readonly CallFrame[]; readonly url?: string; readonly scriptId: string };
-  readonly result?: { readonly scriptSource?: string; readonly result?: { readonly value?: unknown } };
+  readonly params?: { readonly callFrames?: readonly CallFrame[] };
+  readonly result?: {
+    readonly locations?: readonly Debugger.BreakLocation[];
+    readonly result?: { readonly value?: unknown };
+  };
 }

@@ -59,27 +59,16 @@ export class ThreadStopper {
 /** A loop that passes a callback to an addon is mostly paused in that callback, so this steps out of it. */
 async function stepToSafety(inspector: ThreadInspector): Promise<boolean> {
   for (let steps = 0; steps < STEPS_OUT_MAX; steps++) {
-    const isHiddenCallback = HIDES_OPTIMIZED_CALLS && (await findNativeCaller(inspector));
+    const isHiddenCallback = HIDES_ACCESSORS && (await inspector.mayBeInNativeAccessor());
     if (!isHiddenCallback && (await inspector.isTrue(IS_SAFE))) return true;
     await inspector.step('stepOut');
   }
   return false;
 }
 
-/** In doubt, this steps far enough to leave a short callback. Stepping out of an endless loop could lose the thread. */
-async function findNativeCaller(inspector: ThreadInspector): Promise<boolean> {
-  for (let steps = 0; steps < STEPS_IN_DOUBT; steps++) {
-    const hasNativeCaller = await inspector.hasNativeCaller();
-    if (hasNativeCaller !== undefined) return hasNativeCaller;
-    if (!(await inspector.step('stepInto'))) break;
-  }
-  return false;
-}
-
-/** In these versions of Node.js, a stack trace never shows an addon that optimized code has called. */
-const HIDES_OPTIMIZED_CALLS = /^2[1-3]\./.test(process.versions.node);
+/** In this version of Node.js, a stack trace omits a getter or setter of an addon once it has been used a few times. */
+const HIDES_ACCESSORS = process.versions.node.startsWith('20.');
 const IS_SAFE = `globalThis[Symbol.for('${CAN_INTERRUPT}')]()`;
 const RETRY_MS = 100;
 const RETRY_MAX_MS = 5_000;
 const STEPS_OUT_MAX = 5;
-const STEPS_IN_DOUBT = 30;

@@ -11,6 +11,8 @@ export interface ThreadData {
   readonly port: MessagePort;
   /** Indexed by `SHARED`. */
   readonly shared: Int32Array;
+  /** Shared by the threads of all pools; see `mayBeInsideAddon`. */
+  readonly flagLock: Int32Array;
 }
 
 export function linkOfThread({ port, shared }: ThreadData, receive: (message: ToRunner) => void): Link<FromRunner> {

@@ -1,4 +1,5 @@
 /** Calls to the C library through a real addon. */
+import { EventEmitter } from 'node:events';
 import koffi from 'koffi';
 
 const libc = koffi.load(process.platform === 'darwin' ? 'libSystem.dylib' : 'libc.so.6');
@@ -8,9 +9,9 @@ const open = libc.func('int open(const char *, int)');
 
 export const abs: (value: number) => number = libc.func('int abs(int)');
 
-/** Runs `callback` with the addon on the stack. */
+/** Runs `callback` with the addon on the stack. Node.js calls the addon, which must not pass for a part of Node.js. */
 export function callBack(callback: () => void): void {
-  qsort(Buffer.alloc(2), 2, 1, () => {
+  new EventEmitter().on('sort', qsort).emit('sort', Buffer.alloc(2), 2, 1, () => {
     callback();
     return 0;
   });
