@@ -4,28 +4,33 @@ import { runInNewContext } from 'node:vm';
 import { threadId } from 'node:worker_threads';
 
 /**
- * Whether an addon may have called the running JavaScript; true in any doubt. V8 shows such calls only with certain flags,
+ * `unsafe` if an addon has called the running JavaScript, and in any doubt. V8 shows such calls only with certain flags,
  * so each probe makes a native call of its own, and counts only if it finds that call.
  *
  * @param flagLock holds the id of the thread that is changing V8's flags, which all threads of a process share
  */
-export function mayBeInsideAddon(flagLock: Int32Array): boolean {
-  if (!acquire(flagLock)) return true;
+export function probeStack(flagLock: Int32Array): Verdict {
+  if (!acquire(flagLock)) return 'busy';
   try {
-    // Functions of V8 itself, such as `Array.map`, appear in both traces.
-    const plain = withFlag('experimental-stack-trace-frames', false, captureStack);
-    const full = withFlag('experimental-stack-trace-frames', true, captureStack);
-    if (showsOwnCall(plain) || !showsOwnCall(full)) return true;
-    if (countForeignCalls(full) > countForeignCalls(plain)) return true;
-    return (
-      HIDES_OPTIMIZED_CALLS && (full.length > PROFILE_FRAMES_MAX || countOptimizedCalls() > countMicrotaskRuns(full))
-    );
+    return mayBeInsideAddon() ? 'unsafe' : 'safe';
   } catch {
     // For example, the stack is full, or the runtime has no inspector.
-    return true;
+    return 'unsafe';
   } finally {
     releaseFlagLock(flagLock, threadId);
   }
+}
+
+export type Verdict = 'safe' | 'unsafe' | 'busy';
+
+function mayBeInsideAddon(): boolean {
+  // Functions of V8 itself, such as `Array.map`, appear in both traces.
+  const plain = withFlag('experimental-stack-trace-frames', false, captureStack);
+  const full = withFlag('experimental-stack-trace-frames', true, captureStack);
+  if (showsOwnCall(plain) || !showsOwnCall(full)) return true;
+  if (countForeignCalls(full) > countForeignCalls(plain)) return true;
+  if (!HIDES_OPTIMIZED_CALLS) return false;
+  return full.length > PROFILE_FRAMES_MAX || countOptimizedCalls() > countMicrotaskRuns(full);
 }
 
 /** Call it when the thread starts. */

@@ -1,5 +1,5 @@
 import { AddonActivity } from './addon-activity.js';
-import { mayBeInsideAddon, prepareStackProbe } from './addon-stack.js';
+import { prepareStackProbe, probeStack, type Verdict } from './addon-stack.js';
 import { CAN_INTERRUPT, SHARED } from './messages.js';
 import type { ThreadData } from './worker-link.js';
 
@@ -12,8 +12,8 @@ import type { ThreadData } from './worker-link.js';
 export function prepareThreadExit({ port, shared, flagLock }: ThreadData, isBusy: () => boolean): () => void {
   const addons = new AddonActivity(() => Atomics.store(shared, SHARED.hasAddon, 1));
   prepareStackProbe();
-  const canInterrupt = (): boolean => addons.canInterrupt() && !mayBeInsideAddon(flagLock);
-  Reflect.set(globalThis, Symbol.for(CAN_INTERRUPT), canInterrupt);
+  const assess = (): Verdict => (addons.canInterrupt() ? probeStack(flagLock) : 'unsafe');
+  Reflect.set(globalThis, Symbol.for(CAN_INTERRUPT), assess);
 
   const check = (): void => {
     Atomics.add(shared, SHARED.exitChecks, 1);
@@ -25,7 +25,7 @@ export function prepareThreadExit({ port, shared, flagLock }: ThreadData, isBusy
     // An event loop that ends by itself has no native work left.
     port.unref();
     addons.onResult = () => {
-      if (canInterrupt()) process.exit();
+      if (assess() === 'safe') process.exit();
     };
     // A busy thread first collects its killed children, which would otherwise remain as zombies.
     if (isBusy()) setTimeout(check, CHECK_MS);

@@ -1,29 +1,36 @@
-import type { Debugger, Session } from 'node:inspector';
+import type { Debugger } from 'node:inspector';
 import { setImmediate as nextIteration, setTimeout as sleep } from 'node:timers/promises';
-import { isMainThread, type Worker } from 'node:worker_threads';
+import type { Worker } from 'node:worker_threads';
 import { deferred } from '../../base/index.js';
+import { ThreadSessions } from './thread-sessions.js';
 
 /**
  * An inspector session with a thread of this process; it opens no port. The thread answers even in an endless loop, a
  * regular expression or `Atomics.wait`, but not while it runs native code.
  */
 export class ThreadInspector {
-  private readonly session: Session;
-  private readonly attached = deferred<void>();
-  private sessionId: string | undefined;
-  /** The index is the id of the request. */
-  private readonly onReply: ((reply: Reply) => void)[] = [];
+  private readonly sessions: ThreadSessions;
+  private readonly sessionId: string;
+  private readonly onReply = new Map<number, (reply: Reply) => void>();
+  private isDebugging = false;
   private paused = deferred<readonly CallFrame[]>();
 
   /** Runs `use` with a session. Resolves with false if the thread exits first, or the runtime provides no inspector. */
   static async with(thread: Worker, use: (inspector: ThreadInspector) => Promise<boolean>): Promise<boolean> {
     const exited = deferred<boolean>();
-    const onExit = (): void => exited.resolve(false);
+    const search = new AbortController();
+    const onExit = (): void => {
+      search.abort();
+      exited.resolve(false);
+    };
     let inspector: ThreadInspector | undefined;
     thread.once('exit', onExit);
     try {
-      const { Session } = await import('node:inspector');
-      inspector = new ThreadInspector(new Session(), thread.threadId);
+      if (shared === undefined) {
+        shared = new ThreadSessions();
+        process.on('exit', closeAll);
+      }
+      inspector = new ThreadInspector(shared, await shared.find(thread.threadId, search.signal));
       return await Promise.race([use(inspector), exited.promise]);
     } catch {
       return false;
@@ -35,32 +42,28 @@ export class ThreadInspector {
     }
   }
 
-  private constructor(session: Session, threadId: number) {
-    this.session = session;
-    if (isMainThread) session.connect();
-    else session.connectToMainThread();
-    session.on('NodeWorker.attachedToWorker', ({ params: { sessionId, workerInfo } }) => {
-      if (!workerInfo.title.startsWith(`[worker ${threadId}]`)) return;
-      this.sessionId = sessionId;
-      this.attached.resolve();
-    });
-    session.on('NodeWorker.receivedMessageFromWorker', ({ params }) => {
-      const message = JSON.parse(params.message) as Reply;
-      if (message.id !== undefined) this.onReply[message.id]?.(message);
-      else if (message.method === 'Debugger.paused') this.paused.resolve(message.params?.callFrames ?? []);
-    });
-    session.post('NodeWorker.enable', { waitForDebuggerOnStart: false });
-    if (open.add(this).size === 1) process.on('exit', closeAll);
+  private constructor(sessions: ThreadSessions, sessionId: string) {
+    this.sessions = sessions;
+    this.sessionId = sessionId;
+    sessions.messages.on(sessionId, this.onMessage);
+    open.add(this);
   }
 
+  private readonly onMessage = (text: string): void => {
+    const message = JSON.parse(text) as Reply;
+    if (message.id !== undefined) this.onReply.get(message.id)?.(message);
+    else if (message.method === 'Debugger.paused') this.paused.resolve(message.params?.callFrames ?? []);
+  };
+
   /** Evaluates `expression` on top of the code that the thread is running. */
-  async isTrue(expression: string): Promise<boolean> {
+  async evaluate(expression: string): Promise<unknown> {
     const { result } = await this.request('Runtime.evaluate', { expression, silent: true, disableBreaks: true });
-    return result?.result?.value === true;
+    return result?.result?.value;
   }
 
   /** Resolves when the thread is paused. The end of the session resumes it. */
   async pause(): Promise<void> {
+    this.isDebugging = true;
     // Sent together, because a loop of slow native calls rarely checks for requests.
     await Promise.all([this.request('Debugger.enable'), this.request('Debugger.pause'), this.paused.promise]);
   }
@@ -89,19 +92,16 @@ export class ThreadInspector {
   }
 
   close(): void {
-    if (open.delete(this) && open.size === 0) process.off('exit', closeAll);
-    // Disconnecting alone can leave the thread paused.
-    void this.request('Debugger.disable');
-    this.session.disconnect();
+    open.delete(this);
+    this.sessions.messages.off(this.sessionId, this.onMessage);
+    if (this.isDebugging) void this.request('Debugger.disable');
   }
 
-  private async request(method: string, params?: object): Promise<Reply> {
-    while (this.sessionId === undefined) await this.attached.promise;
-    const { sessionId } = this;
-    return await new Promise((resolve) => {
-      const message = JSON.stringify({ id: this.onReply.length, method, params });
-      this.onReply.push(resolve);
-      this.session.post('NodeWorker.sendMessageToWorker', { sessionId, message });
+  private request(method: string, params?: object): Promise<Reply> {
+    return new Promise((resolve) => {
+      lastRequest += 1;
+      this.onReply.set(lastRequest, resolve);
+      this.sessions.send(this.sessionId, JSON.stringify({ id: lastRequest, method, params }));
     });
   }
 }
@@ -109,8 +109,11 @@ export class ThreadInspector {
 /** `process.exit()` would wait for a paused thread forever. */
 function closeAll(): void {
   for (const inspector of open) inspector.close();
+  shared?.close();
 }
 
+let shared: ThreadSessions | undefined;
+let lastRequest = 0;
 const open = new Set<ThreadInspector>();
 const STEP_TIMEOUT_MS = 100;
 

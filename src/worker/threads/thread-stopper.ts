@@ -8,6 +8,7 @@ export class ThreadStopper {
   private readonly thread: Worker;
   private readonly shared: Int32Array;
   private hasExited = false;
+  private lastInspection: Promise<boolean> = Promise.resolve(false);
 
   constructor(thread: Worker, shared: Int32Array) {
     this.thread = thread;
@@ -20,7 +21,7 @@ export class ThreadStopper {
   /** A thread that is inside an addon answers when that returns. */
   async canInterrupt(): Promise<boolean> {
     if (!this.hasAddon) return true;
-    const isSafe = await ThreadInspector.with(this.thread, (inspector) => inspector.isTrue(IS_SAFE));
+    const isSafe = await this.inspect(askIsSafe);
     // A handler whose native call has just returned can still finish, and keep its thread.
     await sleep(RETRY_MS, undefined, { ref: false });
     return isSafe;
@@ -38,8 +39,14 @@ export class ThreadStopper {
       const checks = Atomics.load(shared, SHARED.exitChecks);
       await sleep(delayMs, undefined, { ref: false });
       const isBlocked = !this.hasExited && Atomics.load(shared, SHARED.exitChecks) === checks;
-      if (isBlocked && (await ThreadInspector.with(thread, this.terminateIfSafe))) return;
+      if (isBlocked && (await this.inspect(this.terminateIfSafe))) return;
     }
+  }
+
+  /** Inspections run in turn, because V8 drops a request to pause that coincides with an evaluation. */
+  private inspect(use: (inspector: ThreadInspector) => Promise<boolean>): Promise<boolean> {
+    this.lastInspection = this.lastInspection.then(() => !this.hasExited && ThreadInspector.with(this.thread, use));
+    return this.lastInspection;
   }
 
   private get hasAddon(): boolean {
@@ -60,10 +67,21 @@ export class ThreadStopper {
 async function stepToSafety(inspector: ThreadInspector): Promise<boolean> {
   for (let steps = 0; steps < STEPS_OUT_MAX; steps++) {
     const isHiddenCallback = HIDES_ACCESSORS && (await inspector.mayBeInNativeAccessor());
-    if (!isHiddenCallback && (await inspector.isTrue(IS_SAFE))) return true;
+    if (!isHiddenCallback && (await askIsSafe(inspector))) return true;
     await inspector.step('stepOut');
   }
   return false;
+}
+
+/** Threads examine their stacks one at a time. A retry is safer than a step, which can lose a thread in an endless loop. */
+async function askIsSafe(inspector: ThreadInspector): Promise<boolean> {
+  for (let attempts = 0; attempts < BUSY_ATTEMPTS_MAX; attempts++) {
+    const verdict = await inspector.evaluate(IS_SAFE);
+    if (verdict !== 'busy') return verdict === 'safe';
+    await sleep(RETRY_MS, undefined, { ref: false });
+  }
+  // This ends the session, and so resumes a thread that was paused while it had the lock itself.
+  throw new Error('the flags of V8 are locked');
 }
 
 /** In this version of Node.js, a stack trace omits a getter or setter of an addon once it has been used a few times. */
@@ -71,4 +89,5 @@ const HIDES_ACCESSORS = process.versions.node.startsWith('20.');
 const IS_SAFE = `globalThis[Symbol.for('${CAN_INTERRUPT}')]()`;
 const RETRY_MS = 100;
 const RETRY_MAX_MS = 5_000;
+const BUSY_ATTEMPTS_MAX = 10;
 const STEPS_OUT_MAX = 5;

@@ -11,7 +11,7 @@ export interface ThreadData {
   readonly port: MessagePort;
   /** Indexed by `SHARED`. */
   readonly shared: Int32Array;
-  /** Shared by the threads of all pools; see `mayBeInsideAddon`. */
+  /** Shared by the threads of all pools; see `probeStack`. */
   readonly flagLock: Int32Array;
 }
 
