@@ -2,7 +2,7 @@
  * The components of a node, for programs that use them without a cluster. Unset options have the same defaults as in a
  * cluster.
  */
-import { OPTION, OptionReader, type PeerIdentity, parseSize, SIZE_FORMS } from '../base/index.js';
+import { FlotillaError, OPTION, OptionReader, type PeerIdentity, parseSize, SIZE_FORMS } from '../base/index.js';
 import {
   bufferBytesMax,
   channelSettings,
@@ -140,13 +140,22 @@ export class RpcServer extends CompleteRpcServer {
   }
 }
 
+/** Unlike the `network` options of a node, these may have any size with which the scheduler works. */
 function schedulerOptions(given: Partial<SchedulerOptions>): SchedulerOptions {
-  const network = {
-    control: { reserveBytes: given.controlReserveBytes },
-    data: { quantumBytes: given.streamQuantumBytes },
-    bulk: { quantumBytes: given.bulkQuantumBytes },
+  const read = (name: keyof SchedulerOptions, min: number): number => {
+    const value = given[name] ?? SCHEDULING[name];
+    const bytes = parseSize(value);
+    if (bytes >= min) return bytes;
+    throw new FlotillaError(
+      'OPTION_INVALID',
+      `${name} is ${value}; it must be a whole number of bytes, ${min} or more`,
+    );
   };
-  return schedulerSettings(parseOptions({ network }));
+  return {
+    controlReserveBytes: read('controlReserveBytes', 0),
+    streamQuantumBytes: read('streamQuantumBytes', 1),
+    bulkQuantumBytes: read('bulkQuantumBytes', 1),
+  };
 }
 
 function channelOptions(options: ChannelOptions): CompleteChannelOptions {
