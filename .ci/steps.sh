@@ -7,12 +7,12 @@ OUTAGES='outages-matrixai outages-tcp outages-addon'
 
 QUICK='types lint surface test'
 DEFAULT="install $QUICK scripts book simulations slow demo engine transports application"
-ONLY_FULL="mutants seeds fuzz fallback $CHAOS $OUTAGES addon $VERSIONS long"
+ONLY_FULL="mutants seeds fuzz behaviour fallback $CHAOS $OUTAGES addon $VERSIONS long"
 
 # Each step is in one of these three lists, in the order in which they start. The others need the preparation to pass.
 PREPARATION='install build'
 # Steps with sockets and processes depend on timing, so they run one at a time. So do the quick checks, to report early.
-FOREGROUND="types lint surface test slow demo engine transports application fallback $CHAOS $OUTAGES addon $VERSIONS long benches portable"
+FOREGROUND="types lint surface test slow demo engine transports application behaviour fallback $CHAOS $OUTAGES addon $VERSIONS long benches portable"
 # Deterministic steps run meanwhile, at the lowest priority. They must not write to `dist` or read `lib`.
 BACKGROUND='scripts book simulations mutants seeds fuzz'
 STEPS="$PREPARATION $FOREGROUND $BACKGROUND"
@@ -49,6 +49,7 @@ The release gate adds these, and needs root and Rust:
   mutants      the simulations and unit tests of the full tier, most of which prove that a check can fail
   seeds        simulations and the property-based unit tests from a new seed
   fuzz         gives the decoders random inputs from a new seed
+  behaviour    the examples and public-API tests of each release, against the current package
   fallback     the demo without native addons, and so over TCP
   long         the socket tests of the full tier: attacks, the soak test, networks, rollbacks, installations from git
   chaos        all faults from a new seed: $CHAOS
@@ -154,6 +155,11 @@ step_seeds() {
 step_fuzz() {
   take_seed
   check node dist/test/fuzz/main.js --seed "$seed" --runs 20000
+}
+
+step_behaviour() {
+  tools system python chromium embeddings
+  FLOTILLA_ENGINE=matrixai run_tests node dist/test/compat/behaviour/main.js
 }
 
 step_fallback() { NODE_OPTIONS=--no-addons check node --no-addons dist/examples/demo/main.js; }

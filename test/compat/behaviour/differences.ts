@@ -1,3 +1,4 @@
+import { stripVTControlCharacters } from 'node:util';
 import type { FileResult, Outcome } from '../../runner/messages.js';
 
 export interface Difference {
@@ -10,13 +11,16 @@ export interface ExpectedFailure {
   readonly file: string;
   /** A part of the test's full title. */
   readonly title: string;
-  /** A part of the error, so that another failure of the same test is not accepted. */
-  readonly error: string;
+  /**
+   * A part of the error, so that another failure of the same test is not accepted. `null` omits a test that fails only
+   * sometimes.
+   */
+  readonly error: string | null;
 }
 
 /** Removes the expected failures from a result, and adds a failure for each one that did not occur. */
 export function applyDifferences(result: FileResult, differences: readonly Difference[]): FileResult {
-  const expected = differences.flatMap(({ tests }) => tests).filter(({ file }) => file === result.file);
+  const expected = listedIn(result.file, differences).filter(({ error }) => error !== null);
   const unexpected = result.failed.filter((outcome) => !expected.some((test) => matches(test, outcome)));
   const outdated = expected
     .filter((test) => !result.failed.some((outcome) => matches(test, outcome)))
@@ -24,6 +28,16 @@ export function applyDifferences(result: FileResult, differences: readonly Diffe
   return { ...result, failed: [...unexpected, ...outdated] };
 }
 
+export function omittedTitles(file: string, differences: readonly Difference[]): string[] {
+  return listedIn(file, differences)
+    .filter(({ error }) => error === null)
+    .map(({ title }) => title);
+}
+
+function listedIn(file: string, differences: readonly Difference[]): ExpectedFailure[] {
+  return differences.flatMap(({ tests }) => tests).filter((test) => test.file === file);
+}
+
 function matches({ title, error }: ExpectedFailure, outcome: Outcome): boolean {
-  return outcome.title.includes(title) && outcome.detail.includes(error);
+  return outcome.title.includes(title) && error !== null && stripVTControlCharacters(outcome.detail).includes(error);
 }

@@ -5,11 +5,11 @@
 export { shardOfKey } from '../../../src/actors/definition/index.js';
 export { deferred, Prng, pause } from '../../../src/base/index.js';
 export { dnsName, nodeNames } from '../../../src/certs/subject-names.js';
+export { freePorts } from '../../../src/cli/supervise/free-ports.js';
+export { loadJobBroker } from '../../../src/director/jobs.js';
 export { directorMetrics } from '../../../src/director/metrics.js';
 export { chunksOf, END_STREAM, encodeEnvelope, KEEP_ALIVE } from '../../../src/http/browser/envelope.js';
+export { publicError } from '../../../src/http/errors.js';
 export { SCHEDULE_PERMISSIONS, SCHEDULE_PERMISSIONS as SCHEDULE_RIGHTS } from '../../../src/schedule/state.js';
 export { grantToWorkers, requiredPermissions, requiredPermissions as neededRights } from '../../../src/worker/index.js';
-export { loadJobBroker } from '../../../src/director/jobs.js';
 export { loadJobRunner } from '../../../src/worker/jobs.js';
-export { freePorts } from '../../../src/cli/supervise/free-ports.js';
-export { publicError } from '../../../src/http/errors.js';

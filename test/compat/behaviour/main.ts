@@ -25,7 +25,8 @@ async function main(): Promise<number> {
   const qualifying = selectTests();
   const matching = applyFilters(qualifying, filters);
   if (values.list) {
-    for (const { id, coveredBy } of matching) console.log(coveredBy === undefined ? id : `${id}: covered by ${coveredBy}`);
+    for (const { id, coveredBy } of matching)
+      console.log(coveredBy === undefined ? id : `${id}: covered by ${coveredBy}`);
     return 0;
   }
 
@@ -36,7 +37,9 @@ async function main(): Promise<number> {
     report.add(fileFailure(file, 'accepted-differences.ts lists this file, but it is not selected'));
   }
   const tests = matching.filter(({ id, coveredBy }) => values.all || coveredBy === undefined || differing.has(id));
-  console.log(`Running ${tests.length} files. Newer files cover ${matching.length - tests.length} more, which --all runs.`);
+  console.log(
+    `Running ${tests.length} files. Newer files cover ${matching.length - tests.length} more, which --all runs.`,
+  );
   await runTests(tests, report);
   return report.finish() ? 0 : 1;
 }

@@ -7,13 +7,13 @@ import { mayRetry, testTimeoutMs } from '../../runner/test-files.js';
 import { TestProcess } from '../../runner/test-process.js';
 import { WITHOUT_EXTRA_AUTHORITIES } from '../../support/processes.js';
 import { ACCEPTED_DIFFERENCES } from './accepted-differences.js';
-import { applyDifferences } from './differences.js';
+import { applyDifferences, omittedTitles } from './differences.js';
 import type { ReleasedTest } from './select.js';
 import { stageRelease, type Target } from './stage.js';
 
 const JOBS = 3;
 /** Each of the demo's tests runs it again. One whole run is enough, because the others test its own checks and clean-up. */
-const DEMO = { folder: 'test/process/demo/', grep: '^(?!.*leaves no process behind)' };
+const DEMO = { folder: 'test/process/demo/', omittedTitle: 'leaves no process behind' };
 
 /** Runs each file in its own process. As in `npm test`, a socket test file that fails runs again at the end, alone. */
 export async function runTests(tests: readonly ReleasedTest[], report: Report): Promise<void> {
@@ -49,14 +49,21 @@ function targetOf({ file }: ReleasedTest): Target {
 }
 
 async function runFile({ id, file: { path } }: ReleasedTest, stage: string): Promise<FileResult> {
+  const omitted = omittedTitles(id, ACCEPTED_DIFFERENCES);
+  if (path.startsWith(DEMO.folder)) omitted.push(DEMO.omittedTitle);
   // Only the embeddings example downloads something.
   const env = path.includes('/embeddings.') ? process.env : { ...process.env, ...WITHOUT_EXTRA_AUTHORITIES };
   const child = new TestProcess('normal', { cwd: stage, env });
-  const result = await child.run({ file: path, grep: path.startsWith(DEMO.folder) ? DEMO.grep : undefined });
+  const result = await child.run({ file: path, grep: patternWithout(omitted) });
   const problem = await child.close(testTimeoutMs());
   if (result.failed.length === 0) {
     if (problem !== undefined) return fileFailure(id, problem);
     if (result.passed + result.skipped.length === 0) return fileFailure(id, 'it ran no test');
   }
   return applyDifferences({ ...result, file: id }, ACCEPTED_DIFFERENCES);
+}
+
+function patternWithout(titles: readonly string[]): string {
+  const escaped = titles.map((title) => title.replace(/[^\w ]/g, '\\$&'));
+  return `^${escaped.map((title) => `(?!.*${title})`).join('')}`;
 }

@@ -41,8 +41,9 @@ export function selectTests(): ReleasedTest[] {
     if (examples.length === files.length) throw new Error(`no test of ${version} was selected`);
     for (const file of files) {
       const coveredBy =
-        currentPaths.find((path) => nameOf(path) === nameOf(file.path) && new TestFile(CURRENT.dir, path).covers(file)) ??
-        selected.find((newer) => newer.file.covers(file))?.id;
+        currentPaths.find(
+          (path) => nameOf(path) === nameOf(file.path) && new TestFile(CURRENT.dir, path).covers(file),
+        ) ?? selected.find((newer) => newer.file.covers(file))?.id;
       selected.push({ id: `${version}/${file.path}`, release, file, coveredBy });
     }
   }

@@ -72,5 +72,9 @@ function assertCurrentCode(stage: string, { version }: Release, target: Target):
       assert((await import(specifier)).Worker === Worker, specifier + ' is not the current code in the tests of ${version}');
     }
     assert.equal(realpathSync('../src/cli/main.js'), ${JSON.stringify(join(CURRENT.dir, MANIFEST.bin.flotilla))});`;
-  execFileSync(process.execPath, ['--input-type=module'], { input: probe, cwd: join(stage, 'dist/examples'), stdio: 'pipe' });
+  execFileSync(process.execPath, ['--input-type=module'], {
+    input: probe,
+    cwd: join(stage, 'dist/examples'),
+    stdio: 'pipe',
+  });
 }
