@@ -63,7 +63,7 @@ export class CollectionLog {
     for (const key of keys) {
       const value = overwritten.has(key) ? overwritten.get(key) : this.presentValue(key);
       if (value === ABSENT) continue;
-      if (collection instanceof Map) items.push(key, value);
+      if (types.isMap(collection)) items.push(key, value);
       else items.push(key);
     }
     return items;
@@ -76,7 +76,7 @@ export class CollectionLog {
     const changes = [...this.overwritten].filter(([key, value]) => !Object.is(this.presentValue(key), value));
     for (const [key, value] of changes) {
       if (value === ABSENT) collection.delete(key);
-      else if (collection instanceof Map) collection.set(key, value);
+      else if (types.isMap(collection)) collection.set(key, value);
     }
     return changes.length > 0;
   }
@@ -84,7 +84,7 @@ export class CollectionLog {
   private presentValue(key: unknown): unknown {
     const { collection } = this;
     if (!collection.has(key)) return ABSENT;
-    return collection instanceof Map ? Map.prototype.get.call(collection, key) : key;
+    return types.isMap(collection) ? Map.prototype.get.call(collection, key) : key;
   }
 }
 
