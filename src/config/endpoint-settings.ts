@@ -122,6 +122,7 @@ export function serverLimits(settings: Pick<Settings, 'network' | 'rpc'>) {
     classStreamsMax: definedOnly({ control: control.streamsMax, data: data.streamsMax, bulk: bulk.streamsMax }),
     callsPerPeerMax: settings.rpc.callsPerPeerMax ?? Math.max(64, Math.floor(concurrentCallsMax / 4)),
     serverStreamsMax: serverStreamsMaxOf(settings),
+    slotOrder: settings.rpc.slotOrder ?? 'fair',
     retryAfterMs: 100,
     helloTimeoutMs: 5_000,
   };

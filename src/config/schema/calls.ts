@@ -50,6 +50,12 @@ export const rpcSchema = v.strictObject({
       },
     ),
   ),
+  slotOrder: v.optional(
+    choice(['fair', 'priority'], {
+      what: 'Which queued call gets a free slot. `fair` gives certificates equal shares. `priority` applies priority and arrival order across certificates, so one client can starve the others.',
+      defaultText: 'fair',
+    }),
+  ),
   queuedCallsMax: v.optional(
     integer(
       { min: 1, max: 10_000_000 },

@@ -22,6 +22,8 @@ export interface ServerLimits {
    * as calls.
    */
   readonly serverStreamsMax?: number | undefined;
+  /** Whether queued calls get slots in equal shares per certificate (the default), or by priority and age alone. */
+  readonly slotOrder?: 'fair' | 'priority' | undefined;
   /**
    * Maximum number of in-flight application calls on one connection. Default: no limit.
    *

@@ -90,7 +90,12 @@ export class CompleteRpcServer {
     this.access.onChange?.(() => {
       for (const connection of this.open) connection.stopForbidden();
     });
-    this.grants = new SlotGrants(options.clock, this.slots, (method) => this.methods.find(method, 0));
+    this.grants = new SlotGrants(
+      options.clock,
+      this.slots,
+      (method) => this.methods.find(method, 0),
+      options.limits.slotOrder,
+    );
     const services = options.identity.role === 'worker' ? [...options.services, this.grants.service] : options.services;
     this.clientFor = options.clientFor ?? noClient;
     const host = { clock: this.clock, clientFor: this.clientFor, onFree: () => this.grants.grantFree() };

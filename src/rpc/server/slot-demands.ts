@@ -4,6 +4,7 @@ import { NO_KEY } from '../fairness-key.js';
 import type { PeerCalls } from './call-slots.js';
 import type { SlotPool } from './method-slots.js';
 import type { ServedMethod } from './method-table.js';
+import type { ServerLimits } from './options.js';
 
 /**
  * The demands that wait for slots, and the order in which they are served. A pool's next slot goes to the certificate
@@ -12,15 +13,19 @@ import type { ServedMethod } from './method-table.js';
  *
  * A certificate is ranked no better than its next key. So a key gains nothing from many certificates, and a certificate
  * nothing from many keys.
+ *
+ * With the order `priority`, the claims are trusted, and also order the demands of different certificates.
  */
 export class SlotDemands<Demand extends WaitingDemand> {
   /** No map and no set is empty. */
   private readonly pools = new Map<Pool, Waiters<Demand>>();
   private readonly limits: DemandLimits<Demand>;
+  private readonly isFair: boolean;
   private lastPosition = 0;
 
-  constructor(limits: DemandLimits<Demand>) {
+  constructor(limits: DemandLimits<Demand>, order: ServerLimits['slotOrder'] = 'fair') {
     this.limits = limits;
+    this.isFair = order === 'fair';
   }
 
   get isEmpty(): boolean {
@@ -72,6 +77,7 @@ export class SlotDemands<Demand extends WaitingDemand> {
 
   /** Whether a certificate holds at least 2 slots more than another one that waits for the pool. */
   exceedsShare(pool: SlotPool, fingerprint: string): boolean {
+    if (!this.isFair) return false;
     const held = pool.byCertificate.of(fingerprint);
     const waiting = [...(this.pools.get(pool)?.byPeer.keys() ?? [])];
     return waiting.some((other) => pool.byCertificate.of(other.fingerprint) + 1 < held);
@@ -79,11 +85,12 @@ export class SlotDemands<Demand extends WaitingDemand> {
 
   /** Chooses the demand that gets the next slot, and moves its certificate and its key to the back. */
   next(): Demand | undefined {
+    const precedes = this.isFair ? precedesAtNode : precedesByClaims;
     let first: Choice<Demand> | undefined;
     for (const [pool, { byPeer }] of this.pools) {
       if (pool?.isFull === true) continue;
       const choice = this.firstOf(pool, byPeer);
-      if (choice !== undefined && (first === undefined || precedesAtNode(choice, first))) first = choice;
+      if (choice !== undefined && (first === undefined || precedes(choice, first))) first = choice;
     }
     if (first !== undefined) this.markServed(first);
     return first?.demand;
@@ -102,16 +109,18 @@ export class SlotDemands<Demand extends WaitingDemand> {
   }
 
   private firstOf(pool: Pool, waiters: ReadonlyMap<PeerCalls, Waiter<Demand>>): Choice<Demand> | undefined {
+    const precedes = this.isFair ? precedesInPool : precedesByClaims;
     let first: Choice<Demand> | undefined;
     for (const [peer, waiter] of waiters) {
       const ownHeld = pool?.byCertificate.of(peer.fingerprint) ?? peer.users;
-      if (first !== undefined && (ownHeld - first.held || waiter.position - first.position) > 0) continue;
+      const isBehind = first !== undefined && (ownHeld - first.held || waiter.position - first.position) > 0;
+      if (isBehind && this.isFair) continue;
       const demand = this.nextOf(peer, waiter);
       if (demand === undefined) continue;
       const held = Math.max(ownHeld, demand.served.capacity?.byKey.of(demand.key) ?? 0);
       const position = Math.max(waiter.position, waiter.keys[demand.priority]?.get(demand.key)?.position ?? 0);
       const choice = { demand, waiter, held, position };
-      if (first === undefined || precedesInPool(choice, first)) first = choice;
+      if (first === undefined || precedes(choice, first)) first = choice;
     }
     return first;
   }
@@ -188,10 +197,14 @@ function precedesInPool(a: Choice<WaitingDemand>, b: Choice<WaitingDemand>): boo
 }
 
 /** Orders the first demands of two pools, which matters when the node has fewer free slots than they do. */
-function precedesAtNode({ demand: a, waiter }: Choice<WaitingDemand>, other: Choice<WaitingDemand>): boolean {
+function precedesAtNode(a: Choice<WaitingDemand>, b: Choice<WaitingDemand>): boolean {
+  if (a.demand.peer === b.demand.peer) return precedesByClaims(a, b);
+  return (a.demand.peer.users - b.demand.peer.users || a.waiter.position - b.waiter.position) < 0;
+}
+
+function precedesByClaims({ demand: a, waiter }: Choice<WaitingDemand>, other: Choice<WaitingDemand>): boolean {
   const b = other.demand;
   const byTurn = waiter.position - other.waiter.position;
-  if (a.peer !== b.peer) return (a.peer.users - b.peer.users || byTurn) < 0;
   const byPriority = TRAFFIC_CLASSES.indexOf(a.priority) - TRAFFIC_CLASSES.indexOf(b.priority);
   return (byPriority || (a.key === b.key ? a.sinceMs - b.sinceMs : byTurn)) < 0;
 }

@@ -12,7 +12,8 @@ import {
 import type { CallSlots, PeerCalls } from './call-slots.js';
 import type { SlotPool } from './method-slots.js';
 import type { ServedMethod } from './method-table.js';
-import { SlotDemands, type WaitingDemand } from './slot-demands.js';
+import type { ServerLimits } from './options.js';
+import { type DemandLimits, SlotDemands, type WaitingDemand } from './slot-demands.js';
 
 /**
  * The worker's side of the queue. It keeps the clients' requests for slots, and reserves each free slot for one of them,
@@ -24,12 +25,7 @@ export class SlotGrants {
   private readonly slots: CallSlots;
   private readonly find: (method: string) => ServedMethod | undefined;
   private readonly clients = new Set<SlotClient>();
-  private readonly demands = new SlotDemands<SlotDemand>({
-    allowsPeer: (peer, priority) => this.slots.reached(peer, 'users', priority) === undefined,
-    allows: ({ request, served: { name, capacity }, key }) =>
-      (capacity === undefined || (capacity.isFreeFor(request.client.context.peer.role) && capacity.allowsKey(key))) &&
-      request.client.outbox.get(name)?.slots.length !== SLOTS_PER_MESSAGE_MAX,
-  });
+  private readonly demands: SlotDemands<SlotDemand>;
   /** By id, the oldest first. */
   private readonly reservations = new Map<number, Reservation>();
   private lastId = NO_SLOT;
@@ -37,10 +33,22 @@ export class SlotGrants {
   private ticks = 0;
   private timer: Timer | undefined;
 
-  constructor(clock: Clock, slots: CallSlots, find: (method: string) => ServedMethod | undefined) {
+  constructor(
+    clock: Clock,
+    slots: CallSlots,
+    find: (method: string) => ServedMethod | undefined,
+    order: ServerLimits['slotOrder'],
+  ) {
     this.clock = clock;
     this.slots = slots;
     this.find = find;
+    const limits: DemandLimits<SlotDemand> = {
+      allowsPeer: (peer, priority) => slots.reached(peer, 'users', priority) === undefined,
+      allows: ({ request, served: { name, capacity }, key }) =>
+        (capacity === undefined || (capacity.isFreeFor(request.client.context.peer.role) && capacity.allowsKey(key))) &&
+        request.client.outbox.get(name)?.slots.length !== SLOTS_PER_MESSAGE_MAX,
+    };
+    this.demands = new SlotDemands(limits, order);
     this.service = implement(SlotService, { exchange: (requests, context) => this.exchange(requests, context) });
   }
 

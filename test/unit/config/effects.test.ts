@@ -75,7 +75,7 @@ function candidates({ allowed, default: normal }: OptionDoc): unknown[] {
   const number = Number(normal);
   const numbers = Number.isFinite(number) && normal !== '' ? [number / 2, number * 2, number + 1] : [];
   const ends = min === undefined ? [] : [Number(min), Number(max), Math.ceil((Number(min) + Number(max)) / 2)];
-  const words = allowed.split(/,\s*| or /).filter((word) => /^[a-zA-Z-]+$/.test(word));
+  const words = allowed.split(/,\s*| or /).filter((word) => /^[a-zA-Z-]+$/.test(word) && word !== normal);
   return [...numbers, ...ends, ...words, true, false, 'zone-b'];
 }
 

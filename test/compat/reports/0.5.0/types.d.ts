@@ -3977,6 +3977,14 @@ const optionsSchema: v.StrictObjectSchema<{
             kind: "duration" | "integer" | "ratio" | "size";
             allowed: string;
         }>]>, undefined>;
+        readonly slotOrder: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"fair" | "priority", v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<"fair" | "priority", {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "choice";
+            allowed: string;
+        }>]>, undefined>;
         readonly queuedCallsMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
             what: string;
             larger?: string;
@@ -6422,6 +6430,7 @@ interface ServerLimits {
     readonly messageBytesMax: number;
     readonly retryAfterMs: number;
     readonly serverStreamsMax?: number | undefined;
+    readonly slotOrder?: 'fair' | 'priority' | undefined;
 }
 
 interface ServerOptions {
