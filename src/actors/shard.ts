@@ -42,7 +42,6 @@ export class Shard implements ActivationShard {
   private readonly holder: ShardHolder;
   /** The timers that close a lingering shard and end its streams. */
   private lingering: readonly Timer[] | undefined;
-  private graceMs = 0;
   private readonly streams = new Set<HoldingStream>();
   private waitsForStreams = true;
   private closedAtMs = 0;
@@ -144,7 +143,6 @@ export class Shard implements ActivationShard {
     const endsInTime = this.isLingering && this.lingersUntilMs <= Math.ceil(clock.nowMs() + graceMs);
     if (!this.isOpen || endsInTime) return;
     this.stopLingering();
-    this.graceMs = graceMs;
     this.lingersUntilMs = clock.nowMs() + graceMs;
     // The last calls need time to finish too.
     const openMs = graceMs - Math.min(graceMs / 10, LAST_CALLS_MS_MAX);
@@ -198,7 +196,7 @@ export class Shard implements ActivationShard {
     return interval % 2 === 1 && (!this.isTainted || this.actors.has(key));
   }
 
-  /** A new stream delays a lingering shard and may be cut, so it waits if the running ones are likely to end in time. */
+  /** A new stream delays a lingering shard and may be cut, so it waits for the next owner if it can. */
   private acceptsLateStream(method: ActorMethod, context: CallContext): boolean {
     const { worker, streamDurations } = this.host;
     // The running streams may wait for one that this worker opens.
@@ -208,7 +206,6 @@ export class Shard implements ActivationShard {
     const remainingMs = context.remainingMs() ?? 0;
     for (const stream of this.streams) {
       if (isUrgent && !streamDurations.endsWithin(stream, remainingMs, nowMs)) return true;
-      if (nowMs - stream.openedAtMs > this.graceMs) return true;
       if (stream.method === method && streamDurations.isSubscription(stream)) return true;
     }
     return false;
@@ -226,7 +223,10 @@ export class Shard implements ActivationShard {
     const message = 'streams without resume are cut, because their actors must move';
     if (this.streamCount > 0 && Number.isFinite(settings.streamGraceMs)) worker.logger.info(fields, message);
     else if (this.streamCount > 0)
-      worker.logger.warn(fields, `${message}; if they are endless, add resume or set streamGraceMs`);
+      worker.logger.warn(
+        fields,
+        `${message}; if they are endless, give defineActor resume, or implementActor streamGraceMs`,
+      );
     this.waitsForStreams = false;
     this.close();
   }

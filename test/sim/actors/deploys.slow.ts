@@ -112,17 +112,27 @@ describe('actors in a rolling deploy', () => {
     expect(cluster.clock.nowMs() - startMs).to.be.within(4_700, 5_500);
   });
 
-  for (const [holder, ageMs, timeoutMs] of [
-    ['a subscription', 100, undefined],
-    ['a stream that is older than the drain timeout', 6_000, undefined],
-    ['any stream, if the new one cannot wait', 100, 2_000],
+  it('cut no new stream in a drain that waits for one older than its timeout', async () => {
+    await start(1);
+    const old = cluster.read('a', answer(7));
+    await cluster.pass(6_000);
+    cluster.worker('w2', [cluster.actors(OLD)]);
+    void cluster.workers[0]!.drain({ timeoutMs: 5_000 });
+    await cluster.pass(500);
+    const [first, second] = await cluster.run(Promise.all([old, cluster.read('a', answer(7))]));
+    expect(second).to.deep.equal(first);
+  });
+
+  for (const [holder, timeoutMs] of [
+    ['a subscription', undefined],
+    ['any stream, if the new one cannot wait', 2_000],
   ] as const) {
     it(`serve a new stream in a drain that waits for ${holder}`, async () => {
       await start(1);
       cluster
         .read('a', holder === 'a subscription' ? (actor) => actor.changes() : answer(1_000))
         .catch(() => undefined);
-      await cluster.pass(ageMs);
+      await cluster.pass(100);
       cluster.worker('w2', [cluster.actors(OLD)]);
       void cluster.workers[0]!.drain({ timeoutMs: 5_000 });
       await cluster.pass(500);
