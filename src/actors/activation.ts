@@ -240,7 +240,9 @@ export class Activation {
       [hasFailed, outcome] = [true, error];
     }
     if (!this.confirmOwnership()) [hasFailed, outcome] = [true, this.lost()];
-    if (hasFailed && this.revokesOnFailure) this.handle = new ActorHandle(this, this.handle);
+    if (hasFailed && this.revokesOnFailure && ActorHandle.isReplaceable(this.handle)) {
+      this.handle = new ActorHandle(this);
+    }
     this.memory.end(hasFailed || this.isUnsaved);
     this.running = undefined;
     if (hasFailed) answer.reject(afterHandler(outcome));

@@ -18,9 +18,13 @@ interface HandleOwner extends Omit<Actor<unknown>, 'state'> {
 export class ActorHandle implements Actor<unknown> {
   private readonly actor: HandleOwner;
 
-  constructor(actor: HandleOwner, replaced?: ActorHandle) {
+  constructor(actor: HandleOwner) {
     this.actor = actor;
-    if (replaced !== undefined && !actor.memory.isIsolated) shareProperties(replaced, this);
+  }
+
+  /** JavaScript handlers may keep a timer or a helper that saves on the handle. A new handle would lack them. */
+  static isReplaceable(handle: ActorHandle): boolean {
+    return handle.actor.memory.isIsolated || Reflect.ownKeys(handle).every((name) => name === 'actor');
   }
 
   get key(): string {
@@ -63,15 +67,5 @@ export class ActorHandle implements Actor<unknown> {
     return Promise.reject(
       new RpcError('FAILED_PRECONDITION', `${this.actor.title} cannot save for a call that has ended`),
     );
-  }
-}
-
-/** JavaScript handlers keep properties, such as a timer, on the handle. Both handles must see their changes. */
-function shareProperties(from: object, to: object): void {
-  for (const [name, property] of Object.entries(Object.getOwnPropertyDescriptors(from))) {
-    if (Object.hasOwn(to, name)) continue;
-    const get = property.get ?? ((): unknown => Reflect.get(from, name));
-    const set = property.set ?? ((value: unknown): boolean => Reflect.set(from, name, value));
-    Object.defineProperty(to, name, { get, set, enumerable: true, configurable: true });
   }
 }

@@ -85,9 +85,12 @@ function settingsOf(
   const number = (option: keyof typeof NUMBERS, preset?: number): number => {
     const [usual, min, max] = NUMBERS[option];
     const given = options[option] ?? preset ?? usual;
-    const value = option.endsWith('Ms') ? parseDuration(given) : parseNumber(given);
+    const isDuration = option.endsWith('Ms');
+    const value = isDuration ? parseDuration(given) : parseNumber(given);
     if (value >= min && value <= max) return Math.ceil(value);
-    throw invalid(`option ${option} is ${String(given)}; allowed: ${min}..${max}`);
+    throw invalid(
+      `option ${option} is ${String(given)}; allowed: ${min}..${max}${isDuration ? " ms, or a duration such as '2s'" : ''}`,
+    );
   };
   const prefix = `${ACTORS_PREFIX}${name}/`;
   return {

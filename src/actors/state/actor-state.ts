@@ -1,7 +1,7 @@
 import type { ActorMethod, ActorSettings } from '../api.js';
 import { decodeState } from '../store.js';
 import { Adoption } from './adoption.js';
-import { Checkpoint, copyOf } from './checkpoint.js';
+import { Checkpoint } from './checkpoint.js';
 import { isObject } from './contents.js';
 import type { StateWarnings } from './warnings.js';
 
@@ -49,8 +49,10 @@ export class ActorState {
     if (method.changes !== 'none') this.discardCheckpoint();
   }
 
-  /** The value for the running call. */
+  /** The value for the running call, or for a timer between calls. */
   read(): unknown {
+    // A stream that fails later must not undo all that the timer has done since it opened.
+    if (this.method === undefined && !this.isIsolated) this.commitLoan();
     if (this.method === undefined || this.method.changes === 'none' || !isObject(this.value)) return this.value;
     if (this.loan !== undefined && this.isIsolated) this.detach();
     this.recallLoan();
@@ -119,7 +121,7 @@ export class ActorState {
     this.value = value;
     this.checkpoint = checkpoint;
     this.adoption?.onSaved();
-    if (this.adoption?.className !== undefined) this.host.warnings.onInstanceSaved(this.adoption.className);
+    for (const className of this.adoption?.classNames ?? []) this.host.warnings.onInstanceSaved(className);
   }
 
   end(hasFailed: boolean): void {
@@ -127,7 +129,7 @@ export class ActorState {
     if (method === undefined) return;
     const checkpoint = this.isUndoable ? this.checkpoint : undefined;
     if (checkpoint !== undefined && adoption === undefined && this.sharedCopy === undefined) {
-      host.warnings.onCheckpoint(method, checkpoint.cost);
+      host.warnings.onCheckpoint(method, checkpoint.cost, this.isIsolated);
     }
     const isUndone = hasFailed && checkpoint !== undefined;
     if (isUndone) this.undo(checkpoint, method);
@@ -135,8 +137,8 @@ export class ActorState {
     if (method.changes !== 'none' || adoption !== undefined) this.discardCheckpoint();
     this.method = undefined;
     this.adoption = undefined;
-    if ((isUndone && this.isIsolated) || adoption?.hasBorrowed) this.detach();
-    if (adoption !== undefined) this.value = adoption.applyStoredForms(this.value);
+    if ((isUndone && this.isIsolated) || adoption?.hasBorrowed) this.detach(adoption?.storedForms);
+    else if (adoption !== undefined) this.value = adoption.applyStoredForms(this.value);
   }
 
   /** Closes all checkpoints. */
@@ -161,9 +163,9 @@ export class ActorState {
   }
 
   /** Continues with a copy, which no earlier reference reaches. */
-  private detach(): void {
+  private detach(replacements?: ReadonlyMap<object, unknown>): void {
     this.release();
-    this.value = copyOf(this.value);
+    this.value = new Checkpoint(this.value).copy(replacements);
   }
 
   private commitLoan(): void {

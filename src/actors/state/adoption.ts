@@ -20,9 +20,12 @@ import {
 export class Adoption {
   /** Whether a saved object was not part of the state before. */
   hasBorrowed = false;
-  /** The class of a saved instance, if there was one. */
-  className: string | undefined;
-  /** The stored form of each instance with `toJSON`. Later calls get that form, which they must expect after a reload. */
+  /** The classes of the saved instances. */
+  readonly classNames = new Set<string>();
+  /**
+   * The stored form of each instance with `toJSON`, and the `Buffer` for each `Uint8Array`. Later calls get that form, which
+   * they must expect after a reload.
+   */
   readonly storedForms = new Map<object, unknown>();
   /** The same for a save that may still be rejected. */
   private readonly pendingForms = new Map<object, unknown>();
@@ -38,8 +41,8 @@ export class Adoption {
    */
   adopt(state: Checkpoint, saved: unknown, decoded: unknown, used = new Set<object>()): unknown {
     if (!isObject(saved) || used.has(saved)) return decoded;
-    if (!isObject(decoded) || Object.getPrototypeOf(saved) !== Object.getPrototypeOf(decoded)) {
-      return this.keepsInstances && isInstance(saved) ? this.keepInstance(saved, decoded) : decoded;
+    if (!isObject(decoded) || !this.isSameType(saved, decoded)) {
+      return this.keepsInstances ? this.keep(saved, decoded) : decoded;
     }
     used.add(saved);
     const isOwn = state.contents.has(saved);
@@ -56,7 +59,8 @@ export class Adoption {
       }
       return next;
     });
-    const target = (isOwn || isSame) && Object.isExtensible(saved) ? saved : decoded;
+    const isWritable = Object.isExtensible(saved) || (this.keepsInstances && isSame && !Object.isFrozen(saved));
+    const target = (isOwn || isSame) && isWritable ? saved : decoded;
     if (target === saved && !isOwn) this.hasBorrowed = true;
     else if (target === decoded || !isSame) fill(target, adopted);
     return target;
@@ -78,7 +82,7 @@ export class Adoption {
     }
   }
 
-  /** Replaces the instances with `toJSON` by their stored forms, in place, and returns the state. */
+  /** Replaces the objects in {@link storedForms}, in place, and returns the state. */
   applyStoredForms(state: unknown): unknown {
     const { storedForms } = this;
     if (storedForms.size === 0) return state;
@@ -95,10 +99,22 @@ export class Adoption {
     return root;
   }
 
-  private keepInstance(instance: object, decoded: unknown): object {
-    this.className ??= instance.constructor?.name;
-    if (typeof (instance as Fields).toJSON === 'function') this.pendingForms.set(instance, decoded);
-    else markAsData(instance);
-    return instance;
+  /** A dictionary without a prototype is stored as a plain object. */
+  private isSameType(saved: object, decoded: object): boolean {
+    const prototype = Object.getPrototypeOf(saved) ?? (this.keepsInstances ? Object.prototype : null);
+    return prototype === Object.getPrototypeOf(decoded);
+  }
+
+  /** Returns what the state holds for an object whose stored form has another type. */
+  private keep(saved: object, decoded: unknown): unknown {
+    if (ArrayBuffer.isView(saved)) {
+      this.pendingForms.set(saved, decoded);
+      return saved;
+    }
+    if (!isInstance(saved)) return decoded;
+    this.classNames.add(saved.constructor?.name);
+    if (typeof (saved as Fields).toJSON === 'function') this.pendingForms.set(saved, decoded);
+    else markAsData(saved);
+    return saved;
   }
 }

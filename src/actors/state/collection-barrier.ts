@@ -116,12 +116,13 @@ function logsOf(collection: Collection): Iterable<CollectionLog> {
   return openLogs.get(collection) ?? [];
 }
 
-function prototypeOf(collection: Collection): Set<unknown> {
+/** A program may set another prototype later, to restore a class after a reload. */
+function prototypeOf<T extends Collection>(collection: T): T {
   return Object.getPrototypeOf(collection);
 }
 
 function keysOf(collection: Collection): unknown[] {
-  return [...prototypeOf(collection).keys.call(collection)];
+  return [...prototypeOf(collection as Set<unknown>).keys.call(collection)];
 }
 
 /** A number that grows with a key's position. A collection's ranks are kept from its first removal on. */
@@ -179,20 +180,20 @@ const SET_METHODS = {
   add(this: Set<unknown>, item: unknown): Set<unknown> {
     if (isObject(item)) setsOfObjects.add(this);
     reportWrite(this, item);
-    return Set.prototype.add.call(this, item);
+    return prototypeOf(this).add.call(this, item);
   },
 };
 
 const MAP_METHODS: Record<PropertyKey, unknown> & ThisType<Map<unknown, unknown>> = {
   ...REMOVAL_METHODS,
   get(key: unknown): unknown {
-    const value: unknown = Map.prototype.get.call(this, key);
+    const value: unknown = prototypeOf(this).get.call(this, key);
     reportRead(this, value);
     return value;
   },
   set(key: unknown, value: unknown): Map<unknown, unknown> {
     reportWrite(this, key);
-    return Map.prototype.set.call(this, key, value);
+    return prototypeOf(this).set.call(this, key, value);
   },
   getOrInsert(key: unknown, value: unknown): unknown {
     if (!this.has(key)) this.set(key, value);
@@ -206,13 +207,13 @@ const MAP_METHODS: Record<PropertyKey, unknown> & ThisType<Map<unknown, unknown>
     for (const [key, value] of this.entries()) visit.call(thisArg, value, key, this);
   },
   keys(): Iterator<unknown> {
-    return reporting(this, Map.prototype.keys.call(this), reportRead);
+    return reporting(this, prototypeOf(this).keys.call(this), reportRead);
   },
   values(): Iterator<unknown> {
-    return reporting(this, Map.prototype.values.call(this), reportRead);
+    return reporting(this, prototypeOf(this).values.call(this), reportRead);
   },
   entries(): Iterator<[unknown, unknown]> {
-    return reporting(this, Map.prototype.entries.call(this), reportEntry);
+    return reporting(this, prototypeOf(this).entries.call(this), reportEntry);
   },
   [Symbol.iterator](): Iterator<[unknown, unknown]> {
     return this.entries();

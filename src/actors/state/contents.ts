@@ -67,7 +67,7 @@ function isScalar(value: unknown): boolean {
   return !isObject(value) && typeof value !== 'function' && typeof value !== 'symbol';
 }
 
-/** Whether an object still has these contents. Getters are ignored, because they may return a new value each time. */
+/** Whether an object still has these contents. A getter without a setter is ignored, because it cannot be restored. */
 export function hasContents(object: object, contents: Contents): boolean {
   if (contents instanceof Uint8Array) return Buffer.compare(bytesOf(object), contents) === 0;
   if (Array.isArray(contents)) return areSame(contentsOf(object) as unknown[], contents);
@@ -88,7 +88,12 @@ function areSame(a: readonly unknown[], b: readonly unknown[]): boolean {
 
 function hasField(object: object, key: string, value: unknown): boolean {
   const field = Object.getOwnPropertyDescriptor(object, key);
-  return field !== undefined && (field.get !== undefined || Object.is(field.value, value));
+  if (field?.get === undefined) return field !== undefined && Object.is(field.value, value);
+  try {
+    return field.set === undefined || Object.is(Reflect.get(object, key), value);
+  } catch {
+    return false;
+  }
 }
 
 export function mapContents(contents: Contents, map: (item: unknown, key: string | number) => unknown): Contents {
@@ -127,15 +132,19 @@ function fillItems(object: object, items: readonly unknown[]): void {
   else if (kind === 'Set') {
     const set = object as Set<unknown>;
     if (!keepsKeys(set, items, 1)) removeMisplaced(set, items);
-    for (const item of items) set.add(item);
-  } else {
-    const map = object as Map<unknown, unknown>;
-    if (!keepsKeys(map.keys(), items, 2))
-      removeMisplaced(
-        map,
-        items.filter((_, at) => at % 2 === 0),
-      );
-    for (let at = 0; at < items.length; at += 2) map.set(items[at], items[at + 1]);
+    for (const item of items) if (!set.has(item)) set.add(item);
+  } else fillMap(object as Map<unknown, unknown>, items);
+}
+
+function fillMap(map: Map<unknown, unknown>, items: readonly unknown[]): void {
+  if (!keepsKeys(map.keys(), items, 2)) {
+    const keys = items.filter((_, at) => at % 2 === 0);
+    removeMisplaced(map, keys);
+  }
+  for (let at = 0; at < items.length; at += 2) {
+    const [key, value] = [items[at], items[at + 1]];
+    // The `set` of a subclass may have side effects, such as adding to a total.
+    if (!map.has(key) || !Object.is(Map.prototype.get.call(map, key), value)) map.set(key, value);
   }
 }
 
@@ -159,20 +168,37 @@ function keepsKeys(present: Iterable<unknown>, items: readonly unknown[], step: 
 }
 
 function fillFields(object: Fields, fields: Fields): void {
-  const [present, keys] = [Object.keys(object), Object.keys(fields)];
-  if (!keepsKeys(present, keys, 1)) {
-    // The order of keys is that of their creation.
-    const descriptors = new Map(present.map((key) => [key, Object.getOwnPropertyDescriptor(object, key)]));
-    const isExtensible = Object.isExtensible(object);
-    for (const key of present) if (isExtensible || !Object.hasOwn(fields, key)) Reflect.deleteProperty(object, key);
-    for (const key of keys) Reflect.defineProperty(object, key, descriptors.get(key) ?? fieldOf(fields[key]));
-  }
+  const keys = Object.keys(fields);
+  if (!keepsKeys(Object.keys(object), keys, 1)) recreateKeys(object, fields);
+  const accessors: string[] = [];
   for (const key of keys) {
     const value = fields[key];
     // An assignment to `__proto__` would change the prototype.
     if (!(key in object) && Object.isExtensible(object)) object[key] = value;
     else if (!Object.hasOwn(object, key)) Reflect.defineProperty(object, key, fieldOf(value));
+    else if (Object.getOwnPropertyDescriptor(object, key)?.get !== undefined) accessors.push(key);
     else if (!hasField(object, key, value)) Reflect.defineProperty(object, key, { value });
+  }
+  // Last, because most accessors depend only on the other fields.
+  for (const key of accessors) restoreAccessor(object, key, fields[key]);
+}
+
+/** The order of keys is that of their creation. */
+function recreateKeys(object: Fields, fields: Fields): void {
+  const present = Object.keys(object);
+  const descriptors = new Map(present.map((key) => [key, Object.getOwnPropertyDescriptor(object, key)]));
+  const isExtensible = Object.isExtensible(object);
+  for (const key of present) if (isExtensible || !Object.hasOwn(fields, key)) Reflect.deleteProperty(object, key);
+  for (const key of Object.keys(fields)) {
+    Reflect.defineProperty(object, key, descriptors.get(key) ?? fieldOf(fields[key]));
+  }
+}
+
+function restoreAccessor(object: Fields, key: string, value: unknown): void {
+  try {
+    if (!hasField(object, key, value)) object[key] = value;
+  } catch {
+    // A setter that rejects the earlier value must not stop the rest of the undo.
   }
 }
 

@@ -16,17 +16,21 @@ export class StateWarnings {
     this.warnOnce(
       `undone ${name}`,
       { method: name },
-      "a failed call's changes to the actor's state were undone; to keep them, save before throwing or list the method in keepChanges",
+      "a failed call's changes to the actor's state were undone; to keep them, save before throwing or list the method in implementActor's keepChanges",
     );
   }
 
-  /** @param values the number of values that a call without a save has recorded */
-  onCheckpoint({ name }: ActorMethod, values: number): void {
+  /**
+   * @param values the number of values that a call without a save has recorded
+   * @param isWhole whether checkpoints ignore read barriers
+   */
+  onCheckpoint({ name }: ActorMethod, values: number, isWhole: boolean): void {
     if (values < COSTLY_VALUES) return;
+    const remedy = isWhole ? "remove copyState: 'always'" : 'use a Map for look-ups';
     this.warnOnce(
       `costly ${name}`,
       { method: name, values },
-      "a call copied a large part of the actor's state in case it fails; use a Map for look-ups, or list the method in readOnly or keepChanges",
+      `a call copied a large part of the actor's state in case it fails; ${remedy}, or list the method in implementActor's readOnly or keepChanges`,
     );
   }
 

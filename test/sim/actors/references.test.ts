@@ -101,6 +101,113 @@ describe('the objects in the state of an actor', () => {
     expect(await call((game) => Reflect.get(game, 'timer'))).to.equal('expired');
   });
 
+  it('can be saved by a helper on the actor after a failed call', async () => {
+    await start();
+    const add: Script<Game> = async (game) => {
+      const kept = game as typeof game & { persist?: () => Promise<void> };
+      kept.persist ??= () => game.save(game.state);
+      game.state.items.push('tea');
+      await kept.persist();
+      return game.state.items.length;
+    };
+    await call(add);
+    await fail(spoilLater);
+    expect(await call(add)).to.equal(2);
+  });
+
+  for (const [kind, create] of Object.entries({
+    'a Uint8Array': () => new Uint8Array(2),
+    'an object without a prototype': () => Object.assign(Object.create(null), [0, 0]),
+    'a sealed object': () => Object.seal({ 0: 0, 1: 0 }),
+  })) {
+    it(`stay valid between two saves of a call, for ${kind}`, async () => {
+      await start({ idleMs: 1_000 });
+      await call(async (game) => {
+        const board = create();
+        await game.save({ ...game.state, items: [board] });
+        board[0] = 1;
+        await game.save(game.state);
+        board[1] = 2;
+        await game.save(game.state);
+      });
+      const read: Script<Game> = ({ state: { items } }) => [Buffer.isBuffer(items[0]), { ...(items[0] as object) }];
+      const expected = [kind === 'a Uint8Array', { 0: 1, 1: 2 }];
+      expect(await call(read)).to.deep.equal(expected);
+      await cluster.pass(2_000);
+      expect(await call(read)).to.deep.equal(expected);
+    });
+  }
+
+  it("keep a timer's changes when a stream that has read them fails", async () => {
+    await start();
+    let tick = (): unknown => undefined;
+    await call((game) => {
+      tick = () => game.state.clock.ticks++;
+    });
+    await cluster.failure(
+      cluster.read('a', async function* (game) {
+        yield game.state.clock.ticks;
+        tick();
+        throw new RpcError('ABORTED', 'the feed has ended');
+      }),
+    );
+    expect(await call((game) => game.state.clock.ticks)).to.equal(1);
+  });
+
+  it('are restored through their setters', async () => {
+    await start();
+    let ticks = 5;
+    const clock = {
+      get ticks() {
+        return ticks;
+      },
+      set ticks(next) {
+        ticks = next;
+      },
+    };
+    await call((game) => void Object.assign(game.state, { clock }));
+    await fail((game, context) => {
+      game.state.clock.ticks = -1;
+      return spoil(game, context);
+    });
+    expect(ticks).to.equal(5);
+  });
+
+  it('keep the behaviour of a subclass of Map, also of one that is set later', async () => {
+    class Ledger extends Map<string, { cents: number }> {
+      total = 0;
+
+      override set(key: string, entry: { cents: number }): this {
+        this.total += entry.cents;
+        return super.set(key, entry);
+      }
+
+      override delete(key: string): boolean {
+        this.total -= this.get(key)?.cents ?? 0;
+        return super.delete(key);
+      }
+    }
+    const reloaded = new Map([['a', { cents: 10 }]]);
+    await start({ state: () => ({ ...state(), items: [new Ledger().set('a', { cents: 10 }), reloaded] }) });
+    await fail((game, context) => {
+      (game.state.items[0] as Ledger).set('b', { cents: 1 });
+      return spoil(game, context);
+    });
+    const totals = await call(({ state: { items } }) => {
+      Object.assign(Object.setPrototypeOf(items[1], Ledger.prototype), { total: 10 });
+      return (items as Ledger[]).map((ledger) => ledger.set('c', { cents: 5 }).total);
+    });
+    expect(totals).to.deep.equal([15, 15]);
+  });
+
+  it('cause a warning for each class that is saved', async () => {
+    await start();
+    await call((game) => game.save({ ...game.state, items: [new Cart(), new URL('http://a.test/'), new Cart()] }));
+    expect(cluster.warningsWith('reload')).to.deep.equal(
+      ['Cart', 'URL'].map((name) => ({ type: 'scripted', class: name })),
+    );
+  });
+
   it('cannot be saved by work that a failed call has left running', async () => {
     await start();
     let save = (): Promise<void> => Promise.resolve();

@@ -37,13 +37,14 @@ describe('a checkpoint', () => {
     );
   });
 
-  it('adopts a saved value in the form that a reload gives', () => {
+  it('adopts a saved value in the form that a reload gives, apart from prototypes that it keeps', () => {
     fc.assert(
-      fc.property(fc.anything({ ...KINDS, key }), (part) => {
+      fc.property(fc.anything({ ...KINDS, key }), fc.boolean(), (part, keepsInstances) => {
         const value = [part, part];
         const stored = encodeState(value);
-        expect(new Adoption(true).adopt(new Checkpoint(value), value, decodeState(stored).state)).to.equal(value);
-        deepStrictEqual(value, decodeState(stored).state);
+        const adoption = new Adoption(keepsInstances);
+        expect(adoption.adopt(new Checkpoint(value), value, decodeState(stored).state)).to.equal(value);
+        deepStrictEqual(keepsInstances ? structuredClone(value) : value, decodeState(stored).state);
       }),
     );
   });
