@@ -13,7 +13,7 @@ export interface ExpectedFailure {
   readonly title: string;
   /**
    * A part of the error, so that another failure of the same test is not accepted. `null` omits a test that fails only
-   * sometimes.
+   * sometimes, or only at its timeout.
    */
   readonly error: string | null;
 }
