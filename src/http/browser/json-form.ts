@@ -114,7 +114,7 @@ function dateOf(content: unknown, isStrict: boolean): Date {
     const dayExists = new Date(`${day}T00:00Z`).getUTCDate() === Number(dayOfMonth);
     if (date.toJSON() !== null && (dayExists || !isStrict)) return date;
   }
-  throw new TypeError('$date must be a time that exists, with an offset, such as 2026-01-31T12:00:00.000Z');
+  throw new TypeError('$date must be a time that exists, with an offset, such as 2026-01-31T12:00:00.000Z (ISO 8601)');
 }
 
 function fromCollection(tag: string, content: unknown, convert: Convert, isStrict: boolean): unknown {
