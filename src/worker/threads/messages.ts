@@ -54,7 +54,13 @@ export interface Link<Message> {
 }
 
 /** The indexes of the integers that a worker shares with a thread. */
-export const SHARED = { posted: 0, hasAddon: 1, systemThreadId: 2, exitChecks: 3 } as const;
+export const SHARED = { posted: 0, hasAddon: 1, systemThreadId: 2, exitChecks: 3, phase: 4 } as const;
+
+/**
+ * The values of `SHARED.phase`. An inspection and the thread's exit exclude each other, because Node.js still runs the
+ * inspector's requests in a thread that it has half destroyed, and then crashes.
+ */
+export const PHASE = { running: 0, inspected: 1, exiting: 2 } as const;
 
 /** The key of the global symbol under which a thread offers `AddonActivity.canInterrupt` to its worker's inspector. */
 export const CAN_INTERRUPT = 'flotilla-rpc.can-interrupt';

@@ -1,6 +1,6 @@
 import { AddonActivity } from './addon-activity.js';
 import { prepareStackProbe, probeStack, type Verdict } from './addon-stack.js';
-import { CAN_INTERRUPT, SHARED } from './messages.js';
+import { CAN_INTERRUPT, PHASE, SHARED } from './messages.js';
 import type { ThreadData } from './worker-link.js';
 
 /**
@@ -14,6 +14,7 @@ export function prepareThreadExit({ port, shared, flagLock }: ThreadData, isBusy
   prepareStackProbe();
   const assess = (): Verdict => (addons.canInterrupt() ? probeStack(flagLock) : 'unsafe');
   Reflect.set(globalThis, Symbol.for(CAN_INTERRUPT), assess);
+  afterExitListeners(() => endInspections(shared));
 
   const check = (): void => {
     Atomics.add(shared, SHARED.exitChecks, 1);
@@ -31,6 +32,25 @@ export function prepareThreadExit({ port, shared, flagLock }: ThreadData, isBusy
     if (isBusy()) setTimeout(check, CHECK_MS);
     else setImmediate(check);
   };
+}
+
+/** A listener would run before those of the module, which can hang, and must then be interrupted. */
+function afterExitListeners(callback: () => void): void {
+  const { emit } = process;
+  process.emit = ((...args: unknown[]) => {
+    try {
+      return Reflect.apply(emit, process, args);
+    } finally {
+      if (args[0] === 'exit') callback();
+    }
+  }) as typeof emit;
+}
+
+/** Waits for a running inspection, which the thread answers meanwhile, and prevents further ones. */
+function endInspections(shared: Int32Array): void {
+  while (Atomics.compareExchange(shared, SHARED.phase, PHASE.running, PHASE.exiting) === PHASE.inspected) {
+    Atomics.wait(shared, SHARED.phase, PHASE.inspected);
+  }
 }
 
 const CHECK_MS = 25;

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Worker } from 'node:worker_threads';
-import { CAN_INTERRUPT, SHARED } from './messages.js';
+import { CAN_INTERRUPT, PHASE, SHARED } from './messages.js';
 import { ThreadInspector } from './thread-inspector.js';
 
 /** Terminates a thread at a moment when none of its addons is active, because that could abort the process. */
@@ -45,7 +45,15 @@ export class ThreadStopper {
 
   /** Inspections run in turn, because V8 drops a request to pause that coincides with an evaluation. */
   private inspect(use: (inspector: ThreadInspector) => Promise<boolean>): Promise<boolean> {
-    this.lastInspection = this.lastInspection.then(() => !this.hasExited && ThreadInspector.with(this.thread, use));
+    const { thread, shared } = this;
+    this.lastInspection = this.lastInspection.then(async () => {
+      if (this.hasExited) return false;
+      if (Atomics.compareExchange(shared, SHARED.phase, PHASE.running, PHASE.inspected) !== PHASE.running) return false;
+      const result = await ThreadInspector.with(thread, use);
+      Atomics.store(shared, SHARED.phase, PHASE.running);
+      Atomics.notify(shared, SHARED.phase);
+      return result;
+    });
     return this.lastInspection;
   }
 

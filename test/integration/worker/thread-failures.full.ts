@@ -30,6 +30,16 @@ describe('a pool of threads or processes', () => {
     await pool.close();
   });
 
+  /** Resolves when a thread with an addon has hung and been terminated, in a pool with one thread. */
+  async function terminateHungThread(how: string): Promise<void> {
+    const cancel = new AbortController();
+    const call = errorOf(pool.run('hangWithAddon', how, { signal: cancel.signal }));
+    await pool.sees('hanging');
+    const thread = threads.at(-1)!;
+    cancel.abort();
+    await Promise.all([call, once(thread, 'exit')]);
+  }
+
   it('fails only the call of a crashed thread, releases its lock, and replaces the thread', async () => {
     await pool.addWorker({ threads: 2, graceMs: 600_000 });
     const cancel = new AbortController();
@@ -122,22 +132,28 @@ describe('a pool of threads or processes', () => {
 
   it('terminates any number of threads that have an addon and hang in JavaScript', async () => {
     await pool.addWorker({ threads: 1, graceMs: 0 });
-    for (const how of ['wait', 'regex', 'calls', 'work', 'promise']) {
-      const cancel = new AbortController();
-      const call = errorOf(pool.run('hangWithAddon', how, { signal: cancel.signal }));
-      await pool.sees('hanging');
-      const thread = threads.at(-1)!;
-      cancel.abort();
-      await Promise.all([call, once(thread, 'exit')]);
-    }
+    for (const how of ['wait', 'regex', 'calls', 'work', 'promise', 'exit']) await terminateHungThread(how);
     expect(await pool.run('echo', 1)).to.equal(1);
+  });
+
+  it('survives a drain while the addon of an idle thread is still working', async () => {
+    await pool.addWorker({ threads: 1 });
+    const exited = once(threads.at(-1)!, 'exit');
+    const pipe = namedPipe();
+    await pool.run('leaveNativeWork', pipe);
+    const drained = pool.cluster.workers[1]?.drain();
+    await pool.sees('exiting');
+    await pool.addWorker({ threads: 1, graceMs: 0 });
+    // This takes longer than the first pool needs to examine a thread that does not answer.
+    for (const how of ['wait', 'wait']) await terminateHungThread(how);
+    writeFileSync(pipe, '');
+    await Promise.all([exited, drained]);
   });
 
   it('ends a replaced thread only after the asynchronous work of its addon', async () => {
     await pool.addWorker({ threads: 1, graceMs: 0 });
     const exited = once(threads.at(-1)!, 'exit');
-    const pipe = join(temporaryDirectory(), 'pipe');
-    execFileSync('mkfifo', [pipe]);
+    const pipe = namedPipe();
     const cancel = new AbortController();
     const call = errorOf(pool.run('nativeWork', pipe, { signal: cancel.signal }));
     await pool.sees('native');
@@ -290,3 +306,9 @@ describe('a worker whose process exits', () => {
     await until(() => !isAlive(pid));
   });
 });
+
+function namedPipe(): string {
+  const pipe = join(temporaryDirectory(), 'pipe');
+  execFileSync('mkfifo', [pipe]);
+  return pipe;
+}

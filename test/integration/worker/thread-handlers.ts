@@ -248,11 +248,18 @@ const JOBS = {
     report('native');
     await new Promise(() => setInterval(() => undefined, 1_000));
   },
+  /** Returns before that work has ended. */
+  leaveNativeWork: async (pipe: unknown): Promise<void> => {
+    const { openAsync } = await import('./native-calls.js');
+    openAsync(pipe as string, () => undefined);
+    process.on('exit', () => report('exiting'));
+  },
   hangWithAddon: async (how: unknown): Promise<void> => {
     const { abs, openAsync } = await import('./native-calls.js');
     await new Promise<void>((resolve) => openAsync('', resolve));
     report('hanging');
     if (how === 'wait') block(Number.POSITIVE_INFINITY);
+    if (how === 'exit') JOBS.hangInExit();
     if (how === 'regex') /^(a+)+$/.test(`${'a'.repeat(100)}b`);
     while (how === 'calls') abs(-1);
     while (how === 'work') await new Promise<void>((resolve) => openAsync('', resolve));
