@@ -38,7 +38,7 @@ export class AddonActivity {
   }
 
   get mayCallBack(): boolean {
-    return this.operations.size > 0 || this.mayHaveHiddenWork();
+    return this.operations.size > 0 || this.mayHaveHiddenWork() || hasAddonHandle();
   }
 
   /** Whether an operation is running that is known to end without help. */
@@ -53,8 +53,8 @@ export class AddonActivity {
     const operations = [...this.operations.values()];
     if (operations.some(({ callbacks }) => callbacks !== 1)) return false;
     if (this.operations.has(asyncHooks.executionAsyncId())) return false;
-    // It can also be the first of many calls of a thread-safe function.
-    return operations.every(({ type }) => this.workTypes.has(type)) || !hasThreadSafeFunction();
+    // That callback can also be the first of many calls of a thread-safe function, which has a handle.
+    return !hasAddonHandle();
   }
 
   private mayHaveHiddenWork(): boolean {
@@ -101,15 +101,23 @@ function queuesHiddenWork(file: string): boolean {
   }
 }
 
-/** A thread-safe function keeps the event loop alive with an async handle. In Node.js itself, only ports do that. */
-function hasThreadSafeFunction(): boolean {
+/**
+ * Whether an addon keeps the event loop alive with a libuv handle: that of a thread-safe function, or its own, which is
+ * invisible to `async_hooks`. Node.js aborts if a thread ends with an open handle.
+ */
+function hasAddonHandle(): boolean {
   // Otherwise the report looks up the host name of each socket.
   const excludeNetwork: unknown = Reflect.get(process.report, 'excludeNetwork');
   Reflect.set(process.report, 'excludeNetwork', true);
   const { libuv } = process.report.getReport() as { libuv: Record<string, unknown>[] };
   Reflect.set(process.report, 'excludeNetwork', excludeNetwork);
-  const handles = libuv.filter((handle) => handle.type === 'async' && handle.is_active && handle.is_referenced);
-  return handles.length > process.getActiveResourcesInfo().filter((type) => type === 'MessagePort').length;
+  // Handles are listed in order of creation, and Node.js creates the one for all its timers before its first check handle.
+  const handles = libuv.slice(libuv.findIndex(({ type }) => type === 'check'));
+  const types = handles.filter((handle) => handle.is_active && handle.is_referenced).map(({ type }) => type);
+  const ports = process.getActiveResourcesInfo().filter((type) => type === 'MessagePort');
+  // Node.js has an async handle for each port. Its handles for `dns.resolve` count as an addon's, and so does that for
+  // nested threads, whose addons are unknown.
+  return types.filter((type) => type === 'async' || type === 'poll' || type === 'timer').length > ports.length;
 }
 
 function createHook(callbacks: asyncHooks.HookCallbacks): asyncHooks.AsyncHook {

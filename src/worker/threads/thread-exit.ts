@@ -16,11 +16,14 @@ export function prepareThreadExit({ port, shared, flagLock }: ThreadData, isBusy
   Reflect.set(globalThis, Symbol.for(CAN_INTERRUPT), assess);
   afterExitListeners(() => endInspections(shared));
 
+  let delayMs = 0;
   const check = (): void => {
     Atomics.add(shared, SHARED.exitChecks, 1);
     const mustWait = isBusy() ? addons.mayCallBack : addons.hasWork;
     if (!mustWait) process.exit();
-    setTimeout(check, CHECK_MS).unref();
+    // Listing the handles takes milliseconds, and an addon can keep one forever.
+    delayMs = Math.min(delayMs + CHECK_MS, CHECK_MAX_MS);
+    setTimeout(check, delayMs).unref();
   };
   return () => {
     // An event loop that ends by itself has no native work left.
@@ -54,3 +57,4 @@ function endInspections(shared: Int32Array): void {
 }
 
 const CHECK_MS = 25;
+const CHECK_MAX_MS = 1_000;

@@ -150,6 +150,25 @@ describe('a pool of threads or processes', () => {
     await Promise.all([exited, drained]);
   });
 
+  for (const type of ['async', 'poll', 'timer']) {
+    it(`ends a replaced thread only after its addon has closed a libuv ${type} handle`, async () => {
+      await pool.addWorker({ threads: 1, graceMs: 0 });
+      for (const blocks of [false, true]) {
+        const exited = once(threads.at(-1)!, 'exit');
+        const gate = join(temporaryDirectory(), 'gate');
+        const cancel = new AbortController();
+        const input = { type, pipe: namedPipe(), gate, blocks };
+        const call = errorOf(pool.run('holdHandle', input, { signal: cancel.signal }));
+        await pool.sees('native');
+        cancel.abort();
+        await call;
+        expect(await pool.run('echo', 1)).to.equal(1);
+        writeFileSync(gate, '');
+        await Promise.all([exited, pool.sees('closing')]);
+      }
+    });
+  }
+
   it('ends a replaced thread only after the asynchronous work of its addon', async () => {
     await pool.addWorker({ threads: 1, graceMs: 0 });
     const exited = once(threads.at(-1)!, 'exit');

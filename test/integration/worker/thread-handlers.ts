@@ -254,6 +254,16 @@ const JOBS = {
     openAsync(pipe as string, () => undefined);
     process.on('exit', () => report('exiting'));
   },
+  /** Keeps a libuv handle open until the file `gate` exists, and never returns. */
+  holdHandle: async (input: unknown): Promise<void> => {
+    const { type, pipe, gate, blocks } = input as { type: string; pipe: string; gate: string; blocks: boolean };
+    const close = (await import('./native-calls.js')).openHandle(type, pipe);
+    report('native');
+    while (!existsSync(gate)) await (blocks ? block(10) : sleep(10));
+    report('closing');
+    close();
+    await new Promise(() => setInterval(() => undefined, 1_000));
+  },
   hangWithAddon: async (how: unknown): Promise<void> => {
     const { abs, openAsync } = await import('./native-calls.js');
     await new Promise<void>((resolve) => openAsync('', resolve));
