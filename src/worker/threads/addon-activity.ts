@@ -1,5 +1,6 @@
 import * as asyncHooks from 'node:async_hooks';
 import { readFileSync } from 'node:fs';
+import { KoffiCallbacks } from './koffi-callbacks.js';
 
 /**
  * Tracks what the native addons of this thread are doing. In a thread that is ending, every call from an addon to JavaScript
@@ -12,6 +13,7 @@ export class AddonActivity {
   /** Types of operations that have ended after one callback. Node.js does not tell work from subscriptions. */
   private readonly workTypes = new Set<string>();
   private readonly unreadFiles: string[] = [];
+  private readonly koffi = new KoffiCallbacks();
   private hidesWork = false;
   private isLoading = false;
   private readonly startHook = createHook({ init: (id, type, _, resource) => this.onStart(id, type, resource) });
@@ -31,6 +33,7 @@ export class AddonActivity {
       try {
         dlopen(...args);
         this.unreadFiles.push(args[1]);
+        this.koffi.watch(Reflect.get(args[0], 'exports'));
       } finally {
         this.isLoading = false;
       }
@@ -38,7 +41,7 @@ export class AddonActivity {
   }
 
   get mayCallBack(): boolean {
-    return this.operations.size > 0 || this.mayHaveHiddenWork() || hasAddonHandle();
+    return this.operations.size > 0 || this.koffi.mayCallBack || this.mayHaveHiddenWork() || hasAddonHandle();
   }
 
   /** Whether an operation is running that is known to end without help. */
@@ -48,7 +51,7 @@ export class AddonActivity {
 
   /** Whether the asynchronous operations allow the thread to end in the middle of the JavaScript that is running. */
   canInterrupt(): boolean {
-    if (this.mayHaveHiddenWork()) return false;
+    if (this.koffi.mayCallBack || this.mayHaveHiddenWork()) return false;
     // Only the event loop reports the end of an operation, so a single callback counts as its result.
     const operations = [...this.operations.values()];
     if (operations.some(({ callbacks }) => callbacks !== 1)) return false;
@@ -65,6 +68,7 @@ export class AddonActivity {
   private onStart(id: number, type: string, resource: object): void {
     // While they load, addons made with napi-rs or Neon create a callback that lasts as long as the thread.
     if (NODE_TYPES.has(type) || resource instanceof asyncHooks.AsyncResource || this.isLoading) return;
+    if (this.koffi.adopt(id, type)) return;
     if (this.operations.set(id, { type, callbacks: 0 }).size === 1) this.progressHook.enable();
   }
 

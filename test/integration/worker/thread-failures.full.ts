@@ -169,6 +169,11 @@ describe('a pool of threads or processes', () => {
     });
   }
 
+  it('terminates a thread that hangs after it has passed a callback to a synchronous call', async () => {
+    await pool.addWorker({ threads: 1, graceMs: 0 });
+    await terminateHungThread('after callback');
+  });
+
   it('ends a replaced thread only after the asynchronous work of its addon', async () => {
     await pool.addWorker({ threads: 1, graceMs: 0 });
     const exited = once(threads.at(-1)!, 'exit');

@@ -265,10 +265,11 @@ const JOBS = {
     await new Promise(() => setInterval(() => undefined, 1_000));
   },
   hangWithAddon: async (how: unknown): Promise<void> => {
-    const { abs, openAsync } = await import('./native-calls.js');
+    const { abs, callBack, openAsync } = await import('./native-calls.js');
     await new Promise<void>((resolve) => openAsync('', resolve));
+    if (how === 'after callback') callBack(() => undefined);
     report('hanging');
-    if (how === 'wait') block(Number.POSITIVE_INFINITY);
+    if (how === 'wait' || how === 'after callback') block(Number.POSITIVE_INFINITY);
     if (how === 'exit') JOBS.hangInExit();
     if (how === 'regex') /^(a+)+$/.test(`${'a'.repeat(100)}b`);
     while (how === 'calls') abs(-1);
