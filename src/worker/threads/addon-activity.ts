@@ -41,7 +41,12 @@ export class AddonActivity {
   }
 
   get mayCallBack(): boolean {
-    return this.operations.size > 0 || this.koffi.mayCallBack || this.mayHaveHiddenWork() || hasAddonHandle();
+    return this.hasOperations || this.mayHaveHiddenWork() || hasAddonHandle();
+  }
+
+  /** Includes functions that native threads can call, which need not keep the event loop alive. */
+  get hasOperations(): boolean {
+    return this.operations.size > 0 || this.koffi.mayCallBack;
   }
 
   /** Whether an operation is running that is known to end without help. */

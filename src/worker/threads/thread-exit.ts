@@ -26,8 +26,11 @@ export function prepareThreadExit({ port, shared, flagLock }: ThreadData, isBusy
     setTimeout(check, delayMs).unref();
   };
   return () => {
-    // An event loop that ends by itself has no native work left.
+    // An event loop that ends by itself has no native work left, but a handler may still wait for a native thread.
     port.unref();
+    process.on('beforeExit', () => {
+      if (isBusy() && addons.hasOperations) port.ref();
+    });
     addons.onResult = () => {
       if (assess() === 'safe') process.exit();
     };

@@ -23,6 +23,12 @@ export function openAsync(path: string, onDone: () => void): void {
   open.async(path, 0, onDone);
 }
 
+/** Registers a callback, which any native thread may call until the returned function has been called. */
+export function registerCallback(): () => void {
+  const callback = koffi.register(() => 0, Compare);
+  return () => koffi.unregister(callback);
+}
+
 /**
  * Starts a libuv handle that Node.js does not know and that never fires, and returns the function that closes it.
  *

@@ -174,6 +174,22 @@ describe('a pool of threads or processes', () => {
     await terminateHungThread('after callback');
   });
 
+  it('ends a replaced thread only when native threads can no longer call it', async () => {
+    await pool.addWorker({ threads: 1, graceMs: 0 });
+    const thread = threads.at(-1)!;
+    const gate = join(temporaryDirectory(), 'gate');
+    const cancel = new AbortController();
+    const call = errorOf(pool.run('holdCallback', gate, { signal: cancel.signal }));
+    await pool.sees('native');
+    cancel.abort();
+    await call;
+    expect(await pool.run('echo', 1)).to.equal(1);
+    expect(thread.threadId).not.to.equal(-1);
+    writeFileSync(gate, '');
+    await once(thread, 'exit');
+    expect(pool.events).to.include('unregistering');
+  });
+
   it('ends a replaced thread only after the asynchronous work of its addon', async () => {
     await pool.addWorker({ threads: 1, graceMs: 0 });
     const exited = once(threads.at(-1)!, 'exit');

@@ -264,6 +264,15 @@ const JOBS = {
     close();
     await new Promise(() => setInterval(() => undefined, 1_000));
   },
+  /** Keeps a callback registered until the file exists, without keeping the event loop alive, and never returns. */
+  holdCallback: async (gate: unknown): Promise<void> => {
+    const unregister = (await import('./native-calls.js')).registerCallback();
+    report('native');
+    while (!existsSync(gate as string)) await sleep(10, undefined, { ref: false });
+    report('unregistering');
+    unregister();
+    block(Number.POSITIVE_INFINITY);
+  },
   hangWithAddon: async (how: unknown): Promise<void> => {
     const { abs, callBack, openAsync } = await import('./native-calls.js');
     await new Promise<void>((resolve) => openAsync('', resolve));
