@@ -62,7 +62,7 @@ export const SHARED = { posted: 0, hasAddon: 1, systemThreadId: 2, exitChecks: 3
  */
 export const PHASE = { running: 0, inspected: 1, exiting: 2 } as const;
 
-/** The key of the global symbol under which a thread offers `AddonActivity.canInterrupt` to its worker's inspector. */
+/** The key of the global symbol under which a thread offers `assess` of `prepareThreadExit` to its worker's inspector. */
 export const CAN_INTERRUPT = 'flotilla-rpc.can-interrupt';
 
 export function postToPort(
