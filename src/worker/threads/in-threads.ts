@@ -157,7 +157,8 @@ function checkedOptions(options: PoolOptions, { caller, size }: Names): Omit<Dec
   }
   if (!(graceMs >= 0)) throw invalid(`option graceMs is ${String(givenGrace)}; allowed: ${DURATION_FORMS}`);
   if (killPrograms !== undefined && !KILL_SCOPES.includes(killPrograms)) {
-    throw invalid(`option killPrograms is ${String(killPrograms)}; allowed: ${KILL_SCOPES.join(', ')}`);
+    const given = typeof killPrograms === 'string' ? JSON.stringify(killPrograms) : String(killPrograms);
+    throw invalid(`option killPrograms of ${caller} is ${given}; allowed: ${KILL_SCOPES.join(', ')}`);
   }
   return { threads, graceMs, killPrograms };
 }

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { defineService, implement, unary } from '../../../../src/rpc/index.js';
-import { inThreads } from '../../../../src/worker/index.js';
+import { inProcesses, inThreads } from '../../../../src/worker/index.js';
 
 describe('inThreads', () => {
   const Jobs = defineService('jobs', { run: unary() });
@@ -25,6 +25,9 @@ describe('inThreads', () => {
     }
     expect(() => inThreads(Jobs, module, { graceMs: -1 })).to.throw(/option graceMs is -1/);
     expect(() => inThreads(Jobs, module, { killPrograms: true as never })).to.throw(/allowed: all, attached, none/);
+    expect(() => inProcesses(Jobs, module, { killPrograms: 'all ' as never })).to.throw(
+      'option killPrograms of inProcesses is "all "; allowed: all, attached, none',
+    );
     expect(() => inThreads(Jobs, module, { size: 2 } as never)).to.throw(/unknown option size/);
     expect(() => inThreads(Jobs, module, 4 as never)).to.throw(/threads: 4/);
   });
