@@ -47,7 +47,7 @@ const READERS: Readonly<Record<string, readonly OptionRole[]>> = {
   'rpc.concurrentCallsMax': SERVERS,
   'rpc.callsPerPeerMax': SERVERS,
   'rpc.serverStreamsMax': SERVERS,
-  'rpc.slotOrder': ['worker'],
+  'rpc.slotOrder': SERVERS,
   'rpc.connectionsPerPeerMax': SERVERS,
   retry: ALL,
   reconnect: ALL,

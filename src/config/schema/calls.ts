@@ -52,7 +52,7 @@ export const rpcSchema = v.strictObject({
   ),
   slotOrder: v.optional(
     choice(['fair', 'priority'], {
-      what: 'Which queued call gets a free slot. `fair` gives certificates equal shares. `priority` applies priority and arrival order across certificates, so one client can starve the others.',
+      what: 'Which queued call gets a free slot of a worker. `fair` gives certificates equal shares. `priority` applies priority and arrival order across certificates, so one client can starve the others.',
       defaultText: 'fair',
     }),
   ),
