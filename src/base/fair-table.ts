@@ -1,47 +1,68 @@
 /**
- * A bounded map whose entries have owners, such as certificates. At capacity, the owner with the most entries loses its
- * oldest, so that none can crowd out the others.
+ * A bounded map whose entries have owners, such as certificates. At capacity, the owner with the largest share loses
+ * its oldest entry, so that none can crowd out the others.
  */
 export class FairTable<Key, Value> {
   private readonly sizeMax: number;
+  private readonly sizeOf: (value: Value) => number;
   private readonly all = new Map<Key, { readonly owner: string; readonly value: Value }>();
-  /** No set is empty. */
-  private readonly byOwner = new Map<string, Set<Key>>();
+  /** No share is empty. */
+  private readonly byOwner = new Map<string, Share<Key>>();
+  private size = 0;
 
-  constructor(sizeMax: number) {
+  /** @param sizeOf how much of `sizeMax` a value takes, which must not change; default 1 */
+  constructor(sizeMax: number, sizeOf: (value: Value) => number = () => 1) {
     this.sizeMax = sizeMax;
+    this.sizeOf = sizeOf;
   }
 
   get(key: Key): Value | undefined {
     return this.all.get(key)?.value;
   }
 
-  /** Adds or replaces an entry, which becomes the newest. Returns the key that was evicted for it, in O(owners). */
+  /** Adds or replaces an entry, which becomes the newest. Returns the last key that was evicted for it, in O(owners). */
   set(owner: string, key: Key, value: Value): Key | undefined {
     this.delete(key);
     this.all.set(key, { owner, value });
-    this.byOwner.set(owner, (this.byOwner.get(owner) ?? new Set<Key>()).add(key));
-    if (this.all.size <= this.sizeMax) return undefined;
-    let largest = new Set<Key>();
-    for (const keys of this.byOwner.values()) if (keys.size > largest.size) largest = keys;
-    const [oldest] = largest;
-    this.delete(oldest as Key);
-    return oldest;
+    const share = this.byOwner.get(owner) ?? { keys: new Set<Key>(), size: 0 };
+    this.byOwner.set(owner, share);
+    share.keys.add(key);
+    share.size += this.sizeOf(value);
+    this.size += this.sizeOf(value);
+    let evicted: Key | undefined;
+    while (this.size > this.sizeMax) evicted = this.evict();
+    return evicted;
   }
 
   delete(key: Key): void {
     const entry = this.all.get(key);
     if (entry === undefined) return;
     this.all.delete(key);
-    const keys = this.byOwner.get(entry.owner);
-    keys?.delete(key);
-    if (keys?.size === 0) this.byOwner.delete(entry.owner);
+    const share = this.byOwner.get(entry.owner) as Share<Key>;
+    share.keys.delete(key);
+    share.size -= this.sizeOf(entry.value);
+    this.size -= this.sizeOf(entry.value);
+    if (share.keys.size === 0) this.byOwner.delete(entry.owner);
   }
 
   /** The oldest first. */
   entries(): [Key, Value][] {
     return Array.from(this.all, ([key, { value }]) => [key, value]);
   }
+
+  private evict(): Key {
+    let largest: Share<Key> = { keys: new Set(), size: 0 };
+    for (const share of this.byOwner.values()) if (share.size > largest.size) largest = share;
+    const [oldest] = largest.keys;
+    this.delete(oldest as Key);
+    return oldest as Key;
+  }
+}
+
+/** The entries of one owner, the oldest first. */
+interface Share<Key> {
+  readonly keys: Set<Key>;
+  size: number;
 }
 
 /** Yields the first item of each owner, then the second of each, and so on. Any prefix is thus a fair selection. */
