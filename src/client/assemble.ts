@@ -91,10 +91,13 @@ export function assembleClient(
   const watcher = registryWatcher(options, channels, table, () => workersToAsk(table, workers.list()));
   const reporter = new ClientReporter(watcher, clock);
   const waiting = new WaitingCalls(clock);
-  const router = new Router<RemoteWorker>(strategyOf(options), random, () => workers.list());
+  const router = new Router<RemoteWorker>(strategyOf(options), random, () => workers.list(), {
+    seek: (route) => workers.seek(route),
+  });
   const queue = new CallQueue({ router, waiting, clock, reporter, callsMax: settings.rpc.queuedCallsMax });
   const workers: WorkerSet = new WorkerSet({
     table,
+    isRegistryCurrent: () => watcher.isConnected,
     open: ({ address, id }) => open({ address, role: 'worker', id }),
     outliers: new OutlierDetector(settings.outlier),
     clock,

@@ -147,8 +147,9 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   }
 
   /**
-   * Calls a unary method once at every worker that serves it and matches. Draining workers are left out. Resolves to
-   * one result per worker, sorted by worker id; the list is empty when no worker matches. A worker's failure is part of
+   * Calls a unary method once at every worker that serves it and matches. Draining workers are left out, and so are
+   * workers whose leases have expired, unless they answer a ping. Resolves to one result per worker,
+   * sorted by worker id; the list is empty when no worker matches. A worker's failure is part of
    * its result and does not reject the promise.
    *
    * @throws RpcError `METHOD_UNKNOWN`, `KIND_MISMATCH`, `CLOSED`, `INPUT_INVALID` (options); FlotillaError `FILTER_INVALID`
@@ -169,10 +170,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
       return [];
     }
     if (ref.definition.kind !== 'unary') throw kindMismatch(ref);
-    const workers = router
-      .route(method, checked.filter)
-      .workers.filter((worker) => worker.record.state === 'active')
-      .sort((a, b) => (a.record.id < b.record.id ? -1 : 1));
+    const { workers } = router.route(method, checked.filter);
     return await broadcast(this.env, workers, { method: ref, input, options: checked }, this.deps.interceptors);
   }
 

@@ -31,7 +31,7 @@ export interface WorkerStats {
   readonly latencyMs: number;
   /** Whether the worker is temporarily ejected after consecutive failed calls. */
   readonly ejected: boolean;
-  /** Whether the worker has not answered a health ping, or the cluster's failure detector suspects it. */
+  /** Whether the worker has not answered a health ping, the cluster's failure detector suspects it, or its lease has expired. */
   readonly suspected: boolean;
   /** Whether the connection was resumed with a TLS session ticket. */
   readonly resumed: boolean;
@@ -43,6 +43,7 @@ export interface WorkerStats {
 export function clientStats({ counters, workers, waiting }: CallEnvironment, directorConnected: boolean): ClientStats {
   const sorted = workers
     .list()
+    .filter(({ isMissing }) => !isMissing)
     .map(statsOf)
     .sort((a, b) => (a.id < b.id ? -1 : 1));
   return {
@@ -64,14 +65,16 @@ function statsOf(worker: RemoteWorker): WorkerStats {
     calls,
     latencyMs: channel.latencyEwmaMs,
     ejected: outlier.ejectedUntilMs !== 0,
-    suspected: worker.suspected || liveness !== 'alive',
+    suspected: worker.suspected || worker.isDemoted || liveness !== 'alive',
     resumed: channel.resumed,
     earlyData: channel.earlyData,
   };
 }
 
 /** Returns a client's metrics: unary calls, including all attempts, and known workers. */
-export function clientMetrics({ counters }: CallEnvironment, methods: CalledMethods, stats: ClientStats): Metric[] {
+export function clientMetrics(env: CallEnvironment, methods: CalledMethods, stats: ClientStats): Metric[] {
+  const { counters } = env;
+  const lapsed = env.workers.list().filter(({ lapse, isMissing }) => lapse !== undefined && !isMissing);
   const calls = [...methods.byName.values()].flatMap((method) => method.calls?.latencies() ?? []);
   const workers = (matches: (worker: WorkerStats) => boolean): number => stats.workers.filter(matches).length;
   return [
@@ -79,6 +82,7 @@ export function clientMetrics({ counters }: CallEnvironment, methods: CalledMeth
     ...countersOf(counters, 'client_'),
     single('gauge', 'client_waiting_calls', 'Calls waiting for a worker or their next attempt.', stats.waiting),
     single('gauge', 'client_director_connected', '1 while a director updates the registry.', +stats.directorConnected),
+    single('gauge', 'client_lapsed_workers', 'Workers in use although their leases have expired.', lapsed.length),
     {
       name: 'client_workers',
       type: 'gauge',

@@ -336,6 +336,7 @@ export class ClusterRuntime {
         ticketKeys,
         directors: this.directory,
         liveness: this.liveness,
+        lost: this.lostWorkers,
         gossipKeys: this.gossipKeys,
         contact: this.contact,
         reports: this.reports,

@@ -2,6 +2,7 @@ export { DirectorLocator } from './client/director-locator.js';
 export { Registration, type RegistrationCounters } from './client/registration.js';
 export { RegistryWatcher } from './client/watcher.js';
 export { type Liveness, type WorkerChange, WorkerTable } from './client/worker-table.js';
+export { recordBytes } from './record-bytes.js';
 export { ClientReports } from './server/client-reports.js';
 export { DirectorDirectory, type DirectorRecord, removalOf } from './server/director-directory.js';
 export type { TicketKey, WorkerTicketKeys } from './server/handlers.js';

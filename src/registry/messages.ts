@@ -149,6 +149,8 @@ const watchStartEntries = {
 
 const workersSchema = v.pipe(v.array(workerSchema), v.readonly());
 
+const lapsedSchema = v.pipe(v.array(v.object({ worker: workerSchema, agoMs: durationSchema })), v.readonly());
+
 const busyWorkerSchema = v.object({
   id: nodeIdSchema,
   methods: v.pipe(v.array(countSchema), v.maxLength(LIMITS.workerMethodsMax), v.readonly()),
@@ -156,7 +158,14 @@ const busyWorkerSchema = v.object({
 
 const watchMessageSchema = v.variant('type', [
   /** The whole registry at `revision`, in one or more messages. All but the last have `more`. */
-  v.object({ type: v.literal('snapshot'), ...watchStartEntries, workers: workersSchema, more: v.boolean() }),
+  v.object({
+    type: v.literal('snapshot'),
+    ...watchStartEntries,
+    workers: workersSchema,
+    /** Workers whose leases have expired recently, and that have not registered again. Missing before 0.5.0. */
+    lapsed: v.exactOptional(lapsedSchema),
+    more: v.boolean(),
+  }),
   /** The director continues from the requested position: the changes after it follow. */
   v.object({ type: v.literal('resumed'), ...watchStartEntries }),
   /** Changes in revision order. All changes of one revision are in the same message. */

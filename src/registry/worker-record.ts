@@ -49,6 +49,14 @@ export interface WorkerRecord extends WorkerRegistration {
   readonly revision: number;
 }
 
+/** A worker whose lease has expired. It may still be running. */
+export interface LapsedWorker {
+  /** Its last record. */
+  readonly worker: WorkerRecord;
+  /** Time since the expiry. */
+  readonly agoMs: number;
+}
+
 export interface RegistrySnapshot {
   readonly epoch: string;
   readonly revision: number;

@@ -2,11 +2,15 @@ import type { Random } from '../../base/index.js';
 import type { WorkerRecord } from '../../registry/index.js';
 import type { ClusterCallOptions, MethodRef } from '../../rpc/index.js';
 import { type Filter, parseFilter } from './filter.js';
-import { type Candidate, type PickContext, type Strategy, USABILITY } from './strategy.js';
+import { type Candidate, type PickContext, type Strategy, USABILITY, type Usability } from './strategy.js';
 
 /** A worker that a router can choose. Methods and filters are compared with its registry record. */
 export interface RoutedWorker extends Candidate {
   readonly record: WorkerRecord;
+  /** Whether the worker's lease has expired or gossip has declared it failed. A change must invalidate the router. */
+  readonly isDemoted?: boolean;
+  /** Whether the worker is demoted, but responds to this client and can take calls. */
+  readonly isConfirmed?: boolean;
 }
 
 /** The workers that serve a method and match a filter. Routes are cached; `Router.route` brings `workers` up to date. */
@@ -19,8 +23,16 @@ export interface WorkerRoute<L extends RoutedWorker = RoutedWorker> {
   workers: readonly L[];
   /** Whether one of `workers` advertises a `concurrency` for the method. */
   isLimited: boolean;
+  /** How many of `workers` are demoted. */
+  demotedCount: number;
   /** Until this time, {@link Router.pickAlive} assumes that none of `workers` is healthy. */
   noneAliveUntilMs: number;
+}
+
+/** Workers that get no calls at the moment, but could. */
+export interface Reserve<L extends RoutedWorker> {
+  /** Tries to make more workers of a route usable, now or later. */
+  seek(route: WorkerRoute<L>): void;
 }
 
 /**
@@ -32,14 +44,19 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
   private readonly context: PickContext;
   private readonly routes = new Map<string, MethodRoutes<L>>();
   private readonly source: () => readonly L[];
+  private readonly reserve: Reserve<L> | undefined;
   private workers: readonly L[] = [];
   private workersVersion = 0;
   private version = 1;
 
-  /** @param source returns the workers to choose from; called by the first call after `invalidate` */
-  constructor(strategy: Strategy, random: Random, source: () => readonly L[]) {
+  /**
+   * @param source returns the workers to choose from; called by the first call after `invalidate`
+   * @param reserve asked when a route needs more workers than those that are alive
+   */
+  constructor(strategy: Strategy, random: Random, source: () => readonly L[], reserve?: Reserve<L>) {
     this.strategy = strategy;
     this.source = source;
+    this.reserve = reserve;
     this.context = { random, hashKey: undefined, excluded: undefined, usabilityMin: USABILITY.alive, zone: undefined };
   }
 
@@ -79,17 +96,25 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
   }
 
   /**
-   * Picks the worker for a call, a suspected one only when no other is left. Returns `undefined` when none can be used.
+   * Picks the worker for a call: an alive one, otherwise a demoted one that responds, otherwise a suspected one. Returns
+   * `undefined` when none can be used.
+   *
+   * When most workers of a route are demoted, the fault is probably not theirs, and the others could not carry the load.
+   * Those that respond are then equal to the alive ones, like the hosts of a cluster in Envoy's panic mode.
    */
   pick(route: WorkerRoute<L>, options: ClusterCallOptions | undefined, excluded?: readonly L[]): L | undefined {
-    const { context, strategy } = this;
-    context.hashKey = options?.hashKey;
-    context.excluded = excluded;
-    context.usabilityMin = USABILITY.alive;
-    const worker = strategy.pick(route.workers, context);
-    if (worker !== undefined) return worker;
-    context.usabilityMin = USABILITY.suspected;
-    return strategy.pick(route.workers, context);
+    if (2 * route.demotedCount <= route.workers.length) {
+      const alive = this.pickAmong(route.workers, USABILITY.alive, options, excluded);
+      if (alive !== undefined) return alive;
+    }
+    this.reportShortage(route);
+    const healthy = this.pickAmong(route.workers.filter(isHealthy), USABILITY.suspected, options, excluded);
+    return healthy ?? this.pickAmong(route.workers, USABILITY.suspected, options, excluded);
+  }
+
+  /** Lets the client look for more workers for a route. */
+  reportShortage(route: WorkerRoute<L>): void {
+    this.reserve?.seek(route);
   }
 
   /**
@@ -104,9 +129,8 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
   ): L | undefined {
     if (nowMs < route.noneAliveUntilMs) return undefined;
     const worker = this.pick(route, options, excluded);
-    if (worker?.usability === USABILITY.alive) return worker;
-    if (!route.workers.some(({ usability }) => usability === USABILITY.alive))
-      route.noneAliveUntilMs = nowMs + NONE_ALIVE_MS;
+    if (worker !== undefined && isHealthy(worker)) return worker;
+    if (!route.workers.some(isHealthy)) route.noneAliveUntilMs = nowMs + NONE_ALIVE_MS;
     return undefined;
   }
 
@@ -122,22 +146,42 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
     return routes.ref;
   }
 
+  private pickAmong(
+    workers: readonly L[],
+    usabilityMin: Usability,
+    options: ClusterCallOptions | undefined,
+    excluded: readonly L[] | undefined,
+  ): L | undefined {
+    const { context } = this;
+    context.hashKey = options?.hashKey;
+    context.excluded = excluded;
+    context.usabilityMin = usabilityMin;
+    return this.strategy.pick(workers, context);
+  }
+
   private renew(route: WorkerRoute<L>): void {
     if (this.workersVersion !== this.version) {
       this.workers = this.source();
       this.workersVersion = this.version;
     }
-    route.workers = this.workers.filter(
-      ({ record }) =>
-        route.filter(record.tags) &&
-        (route.method === '' || record.methods.some((method) => method.name === route.method)),
-    );
+    route.workers = this.workers.filter(({ record }) => matchesRoute(record, route));
+    route.demotedCount = route.workers.filter(({ isDemoted }) => isDemoted === true).length;
     route.isLimited = route.workers.some(({ record }) =>
       record.methods.some(({ name, concurrency }) => concurrency !== undefined && name === route.method),
     );
     route.noneAliveUntilMs = 0;
     route.version = this.version;
   }
+}
+
+/** Whether a worker serves the method of a route and matches its filter. */
+export function matchesRoute({ tags, methods }: WorkerRecord, { filter, method }: WorkerRoute): boolean {
+  return filter(tags) && (method === '' || methods.some(({ name }) => name === method));
+}
+
+/** Whether a worker can take calls, and this client has no reason to suspect it. */
+export function isHealthy({ usability, isConfirmed }: RoutedWorker): boolean {
+  return usability === USABILITY.alive || isConfirmed === true;
 }
 
 interface MethodRoutes<L extends RoutedWorker> {
@@ -156,6 +200,7 @@ function newRoute<L extends RoutedWorker>(method: string, filterText: string | u
     version: -1,
     workers: [],
     isLimited: false,
+    demotedCount: 0,
     noneAliveUntilMs: 0,
   };
 }

@@ -27,7 +27,8 @@ export type Usability = 0 | 1 | 2;
 
 /**
  * The levels of {@link Usability}, named after the states of the failure detector. A worker that is not connected
- * counts as suspected. A worker that is draining, ejected or gone counts as failed.
+ * counts as suspected, and so does one that the cluster has given up on but that responds to this client. A worker that
+ * is draining, ejected or gone counts as failed.
  */
 export const USABILITY = { failed: 0, suspected: 1, alive: 2 } as const satisfies Record<Liveness, Usability>;
 

@@ -15,16 +15,23 @@ export type WorkerResult<T = unknown> =
   | { readonly worker: NodeId; readonly ok: true; readonly value: T }
   | { readonly worker: NodeId; readonly ok: false; readonly error: RpcError };
 
-/** Calls every worker in `workers` once. Resolves when all calls have ended, and never rejects. */
-export function broadcast(
+/**
+ * Calls every candidate once, unless it is draining, or has lapsed and does not respond. Resolves when all calls have
+ * ended, and never rejects. The results are sorted by worker id.
+ */
+export async function broadcast(
   env: CallEnvironment,
-  workers: readonly RemoteWorker[],
+  candidates: readonly RemoteWorker[],
   request: ClientRequest<ClusterCallOptions>,
   interceptors: readonly ClientInterceptor<ClusterCallOptions>[],
 ): Promise<WorkerResult[]> {
   const shared = interceptors.length > 0 ? request : encodedOnce(request);
-  return Promise.all(
-    workers.map(async (worker): Promise<WorkerResult> => {
+  const workers = candidates
+    .filter(({ record }) => record.state === 'active')
+    .sort((a, b) => (a.record.id < b.record.id ? -1 : 1));
+  const results = await Promise.all(
+    workers.map(async (worker): Promise<WorkerResult | undefined> => {
+      if (worker.isMissing && !(await answersPing(env, worker))) return undefined;
       const id = worker.record.id;
       const invoke = capturingChain<ClusterCallOptions>(interceptors, (passed) => callOne(env, worker, passed));
       try {
@@ -34,6 +41,13 @@ export function broadcast(
       }
     }),
   );
+  return results.filter((result) => result !== undefined);
+}
+
+/** A ping that fails because a certificate is denied counts as answered elsewhere, so the evidence decides. */
+async function answersPing({ workers }: CallEnvironment, worker: RemoteWorker): Promise<boolean> {
+  await new Promise((resolve) => workers.probe(worker, resolve));
+  return !worker.isMissing;
 }
 
 function encodedOnce(request: ClientRequest<ClusterCallOptions>): ClientRequest<ClusterCallOptions> {

@@ -24,10 +24,10 @@ export class LostWorkers {
     this.losses = [...others, { record, atMs: nowMs, registeredMs: nowMs }];
   }
 
-  /** Pings the workers that are still registered, so that those that are alive leave the list. */
+  /** Pings the workers that the client still knows, so that those that are alive leave the list. */
   probe(): void {
     for (const loss of this.losses) {
-      const worker = this.registered(loss);
+      const worker = this.known(loss);
       if (worker !== undefined) this.env.workers.probe(worker);
     }
   }
@@ -38,14 +38,14 @@ export class LostWorkers {
    * @param running workers that count too, because they are running the call
    */
   countSilent(running: readonly RemoteWorker[] = []): number {
-    this.losses = this.losses.filter((loss) => this.registered(loss)?.hasRespondedSince(loss.atMs) !== true);
+    this.losses = this.losses.filter((loss) => this.known(loss)?.hasRespondedSince(loss.atMs) !== true);
     const others = running.filter((worker) => !this.losses.some(({ record }) => isSameProcess(record, worker.record)));
     return this.losses.length + others.length;
   }
 
   /** Counts the silent workers whose process is not registered. */
   countUnregistered(): number {
-    return this.losses.filter((loss) => this.registered(loss) === undefined).length;
+    return this.losses.filter((loss) => !this.isRegistered(loss)).length;
   }
 
   /** Counts the silent workers that were restarted, have left, or have been unregistered for {@link ABSENCE_MS_MAX}. */
@@ -55,14 +55,20 @@ export class LostWorkers {
     let count = 0;
     for (const loss of this.losses) {
       const { id, state } = loss.record;
-      if (this.registered(loss) !== undefined) loss.registeredMs = nowMs;
-      else if (workers.get(id) !== undefined || state === 'draining') count += 1;
+      const isRestarted = workers.get(id) !== undefined && this.known(loss) === undefined;
+      if (this.isRegistered(loss)) loss.registeredMs = nowMs;
+      else if (isRestarted || state === 'draining') count += 1;
       else if (nowMs - loss.registeredMs >= ABSENCE_MS_MAX) count += 1;
     }
     return count;
   }
 
-  private registered({ record }: Loss): RemoteWorker | undefined {
+  /** A lapsed worker that responds counts as registered. */
+  private isRegistered(loss: Loss): boolean {
+    return this.known(loss)?.isMissing === false;
+  }
+
+  private known({ record }: Loss): RemoteWorker | undefined {
     const worker = this.env.workers.get(record.id);
     return worker !== undefined && isSameProcess(worker.record, record) ? worker : undefined;
   }

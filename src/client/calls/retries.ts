@@ -1,4 +1,4 @@
-import { Attempts, FlotillaError, RpcError } from '../../base/index.js';
+import { Attempts, backoffMs, FlotillaError, RpcError } from '../../base/index.js';
 import { type ClusterCallOptions, isIdempotent, type MethodRef, watchSignals } from '../../rpc/index.js';
 import { noWorker } from '../balancing/no-worker.js';
 import type { WorkerRoute } from '../balancing/router.js';
@@ -46,6 +46,8 @@ export class CallRetries implements PlacedCall {
   private interruption: Interruption | undefined = undefined;
   /** The errors recorded by {@link failedWhileOthersRun}. One may be reported again as the last attempt's error. */
   private recorded: readonly RpcError[] = [];
+  /** How often the call has paused for demoted workers to respond. */
+  private awaitPauses = 0;
 
   /** @param defaultTimeoutMs the timeout of a call that has none in its options; 0 for no timeout */
   constructor(
@@ -104,12 +106,29 @@ export class CallRetries implements PlacedCall {
 
   onNoWorker(route: WorkerRoute<RemoteWorker>): void {
     const error = noWorker(route, this.env.router.known);
-    if (isIdempotent(this.method, this.options) && route.workers.some(({ isDraining }) => !isDraining)) {
+    if (isIdempotent(this.method, this.options) && this.expectsWorker(route)) {
       this.interruption ??= new Interruption(this, error);
     }
     if (this.interruption !== undefined) this.interruption.onNoWorker(error);
+    else if (route.workers.some(({ isAwaited }) => isAwaited)) this.awaitDemoted(error);
     else if (this.attempts.hasRetried) this.retry(error, undefined, true);
     else this.giveUp(error);
+  }
+
+  /** Whether the route has a worker that is only temporarily unusable. */
+  private expectsWorker(route: WorkerRoute<RemoteWorker>): boolean {
+    const isRegistered = route.workers.some(({ isDraining, lapse }) => !isDraining && lapse === undefined);
+    return isRegistered || this.env.workers.hasJustLapsed(route);
+  }
+
+  /**
+   * Pauses while the client finds out whether a demoted worker is alive. Sending the call there instead would turn a
+   * certain "not executed" into an unknown outcome whenever the worker is dead.
+   */
+  private awaitDemoted(error: RpcError): void {
+    const pauseMs = backoffMs(AWAIT_BACKOFF, this.awaitPauses++, this.env.random.float());
+    const timeoutError = (): RpcError => error;
+    this.pause(pauseMs, () => this.begin(), timeoutError);
   }
 
   giveUp(error: RpcError): void {
@@ -239,6 +258,9 @@ export class CallRetries implements PlacedCall {
 }
 
 export type ExtraKind = 'rescues' | 'hedges';
+
+/** A ping usually takes one round trip, but a silent worker is awaited for `rpc.silenceMs`. */
+const AWAIT_BACKOFF = { baseMs: 2, maxMs: 100 };
 
 /** Returns a connection error for a call whose channel was closed while the client is still open. */
 function connectionLost(error: RpcError, workerId: string): RpcError {

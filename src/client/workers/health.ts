@@ -8,8 +8,8 @@ import type { RemoteWorker } from './remote-worker.js';
  * Detects a worker that has stopped responding although its connection is open. When calls are in flight and none is
  * answered for a while, the worker is pinged on the control lane. If the ping times out, it is `suspected`: new calls
  * prefer other workers, and in-flight idempotent calls are also sent to another worker. If it stays silent it has
- * `failed`, unless packets still arrive from it (CPU starvation) or the directors report it as busy. This class also
- * expires the load that a worker has reported.
+ * `failed`, unless packets still arrive from it (CPU starvation) or the directors report it as busy. A demoted worker is
+ * checked without calls too. This class also expires the load that a worker has reported.
  */
 export class WorkerHealth implements Settle {
   private readonly worker: RemoteWorker;
@@ -36,10 +36,42 @@ export class WorkerHealth implements Settle {
 
   /** Must be called about every 100 ms. */
   check(nowMs: number): Liveness {
-    const { worker } = this;
     // A long step means that this process was paused. Answers that arrived meanwhile have not been read yet.
     const stepMs = Math.min(nowMs - this.checkedAtMs, STEP_MAX_MS);
     this.checkedAtMs = nowMs;
+    const liveness = this.checkCalls(stepMs);
+    const { demotion } = this.worker;
+    if (demotion === undefined) return liveness;
+    demotion.advance(stepMs);
+    if (demotion.needsPing && !this.isPinging) this.ping();
+    return demotion.hasTimedOut ? 'failed' : liveness;
+  }
+
+  /** Pings the worker, unless a ping is in flight, and reports the outcome. */
+  probe(done: ProbeCallback | undefined): void {
+    if (done !== undefined) this.probes.push(done);
+    if (!this.isPinging) this.ping();
+  }
+
+  /** The worker has answered the ping. */
+  resolve(): void {
+    this.isPinging = false;
+    this.markAlive();
+    this.worker.demotion?.onResponse();
+    this.report(true);
+  }
+
+  /** The ping has failed. An error sent by the worker also proves that it is alive. */
+  reject(error: RpcError): void {
+    this.isPinging = false;
+    if (isAnswer(error)) this.markAlive();
+    else if (error.reason === 'DEADLINE') this.worker.setSuspected(true);
+    // Waiting does not help against a rejected certificate, so the call itself should get that error.
+    this.report(isAnswer(error) || error.reason === 'UNAUTHENTICATED');
+  }
+
+  private checkCalls(stepMs: number): Liveness {
+    const { worker } = this;
     if (worker.answers !== this.answersSeen) {
       this.loadAgeMs = 0;
       this.markAlive();
@@ -59,28 +91,6 @@ export class WorkerHealth implements Settle {
     if (this.unansweredMs >= PING_AFTER_MS && !this.isPinging) this.ping();
     if (!worker.suspected) return 'alive';
     return this.silentMs >= this.silenceMs ? 'failed' : 'suspected';
-  }
-
-  /** Pings the worker, unless a ping is in flight, and reports the outcome. */
-  probe(done: ProbeCallback | undefined): void {
-    if (done !== undefined) this.probes.push(done);
-    if (!this.isPinging) this.ping();
-  }
-
-  /** The worker has answered the ping. */
-  resolve(): void {
-    this.isPinging = false;
-    this.markAlive();
-    this.report(true);
-  }
-
-  /** The ping has failed. An error sent by the worker also proves that it is alive. */
-  reject(error: RpcError): void {
-    this.isPinging = false;
-    if (isAnswer(error)) this.markAlive();
-    else if (error.reason === 'DEADLINE') this.worker.setSuspected(true);
-    // Waiting does not help against a rejected certificate, so the call itself should get that error.
-    this.report(isAnswer(error) || error.reason === 'UNAUTHENTICATED');
   }
 
   private report(hasResponded: boolean): void {

@@ -1,6 +1,7 @@
 import { type Liveness, type WorkerRecord, workerWeight } from '../../registry/index.js';
 import type { NodeChannel } from '../../rpc/index.js';
 import { type Candidate, hash32, USABILITY, type Usability } from '../balancing/strategy.js';
+import type { Demotion } from './demotion.js';
 import { newOutlierRecord, type OutlierRecord } from './outlier-detection.js';
 
 /** An in-flight attempt of a unary call. */
@@ -9,6 +10,14 @@ export interface UnaryAttempt {
   listIndex: number;
   /** Called periodically while the worker is unresponsive. */
   rescue(): void;
+}
+
+/** The expiry of a worker's lease. */
+export interface Lapse {
+  /** The clock time of the expiry. */
+  readonly atMs: number;
+  /** The time since then that counts towards `LIMITS.lapsedWorkerMsMax`. */
+  ageMs: number;
 }
 
 /**
@@ -38,6 +47,10 @@ export class RemoteWorker implements Candidate {
   suspected = false;
   /** The verdict of the cluster's failure detector. */
   liveness: Liveness = 'alive';
+  /** Set while the worker is not in the registry because its lease has expired. */
+  lapse: Lapse | undefined = undefined;
+  /** Set while the worker has lapsed or its `liveness` is `failed`. */
+  demotion: Demotion | undefined = undefined;
   /** The methods that have a running handler while one of them blocks the worker's event loop; otherwise `undefined`. */
   busyWith: readonly string[] | undefined = undefined;
   /** When the worker appeared, for its slow start; `-Infinity` if it was there before this client connected. */
@@ -63,9 +76,34 @@ export class RemoteWorker implements Candidate {
     return this.channel.latencyEwmaMs;
   }
 
-  /** Whether the worker does not answer this client's pings, or the cluster considers it failed. */
+  /** Whether the worker does not answer this client's pings, or has not responded since it was demoted. */
   get isSilent(): boolean {
-    return this.suspected || this.liveness === 'failed';
+    return this.suspected || (this.demotion !== undefined && this.demotion.evidence !== 'responds');
+  }
+
+  get isDemoted(): boolean {
+    return this.demotion !== undefined;
+  }
+
+  get isConfirmed(): boolean {
+    return this.isDemoted && this.usability !== USABILITY.failed && !this.suspected;
+  }
+
+  /** Whether the worker is demoted, and the client is still finding out if it can take calls. */
+  get isAwaited(): boolean {
+    const { demotion, channel } = this;
+    if (demotion === undefined || demotion.evidence === 'silent' || this.isDraining) return false;
+    return channel.state !== 'unavailable' && (demotion.evidence === 'none' || channel.state !== 'ready');
+  }
+
+  /** Whether the worker has lapsed and has not responded since, so that nothing shows that its process still runs. */
+  get isMissing(): boolean {
+    return this.lapse !== undefined && this.demotion?.evidence !== 'responds';
+  }
+
+  /** Whether the worker has lapsed and stayed silent. It is then in no route. */
+  get isDropped(): boolean {
+    return this.lapse !== undefined && this.demotion?.evidence === 'silent';
   }
 
   get isDraining(): boolean {
@@ -131,17 +169,6 @@ export class RemoteWorker implements Candidate {
     this.rescueCalls();
   }
 
-  /**
-   * Sets the verdict of the cluster's failure detector. Calls are rescued from a worker that has failed. When the
-   * cluster only suspects it, this client's own pings decide.
-   */
-  setLiveness(liveness: Liveness): void {
-    if (this.liveness === liveness) return;
-    this.liveness = liveness;
-    this.refreshUsability();
-    this.rescueCalls();
-  }
-
   /** Lets the calls of an unresponsive worker look for another one. */
   rescueCalls(): void {
     if (!this.isSilent) return;
@@ -151,7 +178,10 @@ export class RemoteWorker implements Candidate {
   private currentUsability(): Usability {
     const { state } = this.channel;
     if (this.retired || this.isDraining || state === 'closed') return USABILITY.failed;
-    if (this.outlier.ejectedUntilMs !== 0 || this.liveness === 'failed') return USABILITY.failed;
+    if (this.outlier.ejectedUntilMs !== 0) return USABILITY.failed;
+    if (this.demotion !== undefined) {
+      return this.demotion.evidence === 'responds' && state === 'ready' ? USABILITY.suspected : USABILITY.failed;
+    }
     // An idle channel counts as connected, because it connects with its first call and would never get one otherwise.
     if (this.suspected || state === 'connecting' || state === 'unavailable') return USABILITY.suspected;
     return USABILITY[this.liveness];

@@ -1,13 +1,17 @@
 import { type Clock, type Logger, type NodeId, sameAddress, type Timer } from '../../base/index.js';
 import type { WorkerChange, WorkerRecord, WorkerTable } from '../../registry/index.js';
 import { ClassLatency, type NodeChannel } from '../../rpc/index.js';
-import { USABILITY } from '../balancing/strategy.js';
+import { isHealthy, type WorkerRoute } from '../balancing/router.js';
+import { DemotedWorkers } from './demoted-workers.js';
+import type { Evidence } from './demotion.js';
 import { type ProbeCallback, pingWorker, WorkerHealth } from './health.js';
 import type { OutlierDetector } from './outlier-detection.js';
-import { RemoteWorker } from './remote-worker.js';
+import { type Lapse, RemoteWorker } from './remote-worker.js';
 
 export interface WorkerSetDependencies {
   readonly table: WorkerTable;
+  /** Whether a director is keeping the table up to date. */
+  readonly isRegistryCurrent: () => boolean;
   readonly open: (record: WorkerRecord) => NodeChannel;
   readonly outliers: OutlierDetector;
   readonly clock: Clock;
@@ -18,7 +22,7 @@ export interface WorkerSetDependencies {
   readonly silenceMs: number;
   /** Duration of a new worker's slow start. */
   readonly slowStartMs: number;
-  /** Called when a worker was added or removed, or its registry record has changed. */
+  /** Called when a worker was added, removed or demoted, or its registry record has changed. */
   readonly onWorkersChanged: () => void;
   /** Called when a worker is temporarily ejected after consecutive failures. */
   readonly onEjected?: ((id: NodeId) => void) | undefined;
@@ -28,12 +32,14 @@ export interface WorkerSetDependencies {
 
 /**
  * Keeps a channel to every worker in the registry's table. Workers are added and retired as the table changes. A timer
- * raises the weight of new workers, readmits ejected ones and checks the health of all.
+ * raises the weight of new workers, readmits ejected ones and checks the health of all. A worker whose lease expires
+ * stays here, as one of the {@link DemotedWorkers}.
  */
 export class WorkerSet {
   private readonly deps: WorkerSetDependencies;
   private readonly byId = new Map<NodeId, RemoteWorker>();
-  /** Workers that were removed from the table. Each stays here until its last call has ended. */
+  private readonly demoted: DemotedWorkers;
+  /** Workers that have left or were replaced. Each stays here until its last call has ended. */
   private readonly retired = new Set<RemoteWorker>();
   /** The latencies that closed channels have measured. */
   private readonly pastLatency = new ClassLatency();
@@ -46,17 +52,24 @@ export class WorkerSet {
 
   constructor(deps: WorkerSetDependencies) {
     this.deps = deps;
-    const { table } = deps;
+    const { table, clock } = deps;
+    this.demoted = new DemotedWorkers({ ...deps, ping: (worker) => this.probe(worker) });
     this.stopListening = [
       table.onChange((change) => {
         this.applyChange(change);
-        this.readmitIfNoneUsable();
+        this.readmitIfNoneHealthy();
       }),
-      table.onLiveness((id, liveness) => {
+      table.onLapsed((record, ageMs) => {
+        if (this.byId.has(record.id)) return;
+        this.add(record, { atMs: clock.nowMs() - ageMs, ageMs });
+        deps.onWorkersChanged();
+      }),
+      table.onLiveness((id) => {
         const worker = this.byId.get(id);
-        if (worker !== undefined) this.keepOpenIfBusy(worker);
-        worker?.setLiveness(liveness);
-        this.readmitIfNoneUsable();
+        if (worker === undefined) return;
+        this.keepOpenIfBusy(worker);
+        this.setStanding(worker, undefined);
+        this.readmitIfNoneHealthy();
       }),
     ];
     for (const record of deps.table.list()) this.add(record);
@@ -72,8 +85,20 @@ export class WorkerSet {
     return id === undefined ? undefined : this.byId.get(id);
   }
 
+  /** All workers except dropped ones. */
   list(): readonly RemoteWorker[] {
-    return [...this.byId.values()];
+    return [...this.byId.values()].filter(({ isDropped }) => !isDropped);
+  }
+
+  /** Looks for more workers for a route, among the ejected and the demoted ones. */
+  seek(route: WorkerRoute<RemoteWorker>): void {
+    this.readmitIfNoneHealthy(route.workers);
+    this.demoted.seek(route);
+  }
+
+  /** See {@link DemotedWorkers.hasJustLapsed}. */
+  hasJustLapsed(route: WorkerRoute): boolean {
+    return this.demoted.hasJustLapsed(route);
   }
 
   /** The number of in-flight calls, including those at workers that were removed. */
@@ -96,9 +121,9 @@ export class WorkerSet {
   /** Counts a failure that is the worker's fault, and ejects the worker after too many in a row. */
   countFailure(worker: RemoteWorker): void {
     const { outliers, clock, logger } = this.deps;
-    if (worker.retired || !outliers.countFailure(worker.outlier, this.byId.size, clock.nowMs())) return;
+    if (worker.retired || !outliers.countFailure(worker.outlier, this.list().length, clock.nowMs())) return;
     worker.refreshUsability();
-    this.readmitIfNoneUsable();
+    this.readmitIfNoneHealthy();
     if (worker.outlier.ejectedUntilMs === 0) return;
     this.deps.onEjected?.(worker.record.id);
     logger.warn(
@@ -123,6 +148,7 @@ export class WorkerSet {
     this.retired.clear();
     for (const worker of workers) {
       worker.retired = true;
+      this.demoted.forget(worker);
       this.pastLatency.merge(worker.channel.latency);
     }
     await Promise.all(workers.map((worker) => worker.channel.close()));
@@ -130,33 +156,54 @@ export class WorkerSet {
 
   private applyChange(change: WorkerChange): void {
     const { worker: record } = change;
-    if (change.type === 'added') this.add(record);
-    else if (change.type === 'removed') this.retire(record.id, change.cause === 'replaced');
-    else if (sameProcess(record, change.previous)) this.update(record);
-    else {
-      this.retire(record.id, !sameAddress(record.address, change.previous.address));
-      this.add(record);
-    }
+    const known = this.byId.get(record.id);
+    if (change.type !== 'removed') this.put(record, known);
+    else if (change.cause !== 'expired' || known === undefined || known.isDraining) {
+      this.retire(record.id, change.cause === 'replaced');
+    } else this.setStanding(known, { atMs: this.deps.clock.nowMs(), ageMs: 0 });
     this.deps.onWorkersChanged();
   }
 
-  private update(record: WorkerRecord): void {
-    const worker = this.byId.get(record.id);
-    if (worker === undefined) return;
-    worker.update(record);
-    this.setWeight(worker, this.deps.clock.nowMs());
+  private put(record: WorkerRecord, known: RemoteWorker | undefined): void {
+    if (known !== undefined && sameProcess(record, known.record)) {
+      known.update(record);
+      this.setStanding(known, undefined);
+      this.setWeight(known, this.deps.clock.nowMs());
+      return;
+    }
+    if (known !== undefined) this.retire(record.id, !sameAddress(record.address, known.record.address));
+    this.add(record);
   }
 
-  private add(record: WorkerRecord): void {
-    const { clock, open, onUsable, table, warmMax, silenceMs } = this.deps;
+  /** @param evidence what is known about the worker, if it is demoted */
+  private add(record: WorkerRecord, lapse?: Lapse, evidence?: Evidence): void {
+    const { clock, open, onUsable, table, silenceMs } = this.deps;
     for (const worker of this.retired) if (isSuccessor(record, worker.record)) this.dropIfReplaced(worker, record);
     const knownSinceMs = this.slowStarts ? clock.nowMs() : Number.NEGATIVE_INFINITY;
     const worker = new RemoteWorker(record, open(record), knownSinceMs, onUsable);
-    worker.setLiveness(table.livenessOf(record.id));
+    worker.liveness = table.livenessOf(record.id);
+    worker.lapse = lapse;
     this.byId.set(record.id, worker);
     this.health.set(worker, new WorkerHealth(worker, clock.nowMs(), silenceMs));
     this.setWeight(worker, clock.nowMs());
-    if (this.byId.size <= warmMax) worker.channel.connect();
+    this.demoted.update(worker, evidence);
+    this.warmUp(worker);
+  }
+
+  private warmUp({ channel, isDemoted }: RemoteWorker): void {
+    const { table, warmMax } = this.deps;
+    if (!isDemoted && table.size <= warmMax) channel.connect();
+  }
+
+  /** Applies a change of the cluster's view of a worker. */
+  private setStanding(worker: RemoteWorker, lapse: Lapse | undefined): void {
+    const wasDemoted = worker.isDemoted;
+    worker.lapse = lapse;
+    worker.liveness = this.deps.table.livenessOf(worker.record.id);
+    this.demoted.update(worker);
+    if (worker.isDemoted === wasDemoted) return;
+    this.warmUp(worker);
+    this.deps.onWorkersChanged();
   }
 
   /**
@@ -169,6 +216,7 @@ export class WorkerSet {
     const worker = this.byId.get(id);
     if (worker === undefined) return;
     this.byId.delete(id);
+    this.demoted.forget(worker);
     worker.retired = true;
     worker.refreshUsability();
     this.deps.outliers.forget(worker.outlier);
@@ -208,9 +256,12 @@ export class WorkerSet {
     if (this.closed) return;
     const nowMs = this.deps.clock.nowMs();
     this.deps.table.removeUnconfirmed(nowMs);
+    const ended = this.demoted.check(nowMs);
+    for (const { record } of ended) this.retire(record.id, false);
+    if (ended.length > 0) this.deps.onWorkersChanged();
     for (const worker of this.byId.values()) this.check(worker, nowMs);
     for (const worker of this.retired) this.checkRetired(worker, nowMs);
-    this.readmitIfNoneUsable();
+    this.readmitIfNoneHealthy();
     this.rescueCalls();
     this.setTimer();
   }
@@ -221,11 +272,11 @@ export class WorkerSet {
   }
 
   /** When all other workers have failed, left or are unreachable, an ejected one is better than none. */
-  private readmitIfNoneUsable(): void {
+  private readmitIfNoneHealthy(among?: readonly RemoteWorker[]): void {
     const { outliers, clock } = this.deps;
     if (outliers.ejectedCount === 0) return;
-    const workers = this.list();
-    if (workers.some(({ usability }) => usability === USABILITY.alive)) return;
+    const workers = among ?? this.list();
+    if (workers.some(isHealthy)) return;
     for (const worker of workers) {
       outliers.readmit(worker.outlier, clock.nowMs());
       worker.refreshUsability();
@@ -246,22 +297,21 @@ export class WorkerSet {
     if (this.health.get(worker)?.check(nowMs) !== 'failed') return;
     const { logger, silenceMs } = this.deps;
     const what = `nothing received from the worker for ${silenceMs} ms (rpc.silenceMs): its calls fail, reconnecting`;
-    logger.warn({ worker: worker.record.id }, what);
+    if (worker.outstanding > 0 || !worker.isDemoted) logger.warn({ worker: worker.record.id }, what);
     this.reconnect(worker);
   }
 
   private checkRetired(worker: RemoteWorker, nowMs: number): void {
     this.keepOpenIfBusy(worker);
-    // The lease of a CPU-starved worker may expire while its replies still arrive.
     const liveness = this.health.get(worker)?.check(nowMs);
     if (worker.outstanding === 0 || liveness === 'failed') this.drop(worker);
   }
 
   /** Fails the in-flight calls of an unresponsive worker, and opens a new channel to it. */
   private reconnect(worker: RemoteWorker): void {
-    const { record } = worker;
+    const { record, lapse } = worker;
     this.retire(record.id, true);
-    this.add(record);
+    this.add(record, lapse, 'silent');
     this.deps.onWorkersChanged();
   }
 

@@ -184,6 +184,7 @@ export class RegistryWatcher {
         idle.setTimeoutMs(silenceLimitMs(message.heartbeatMs));
         this.learn(message.directors);
         snapshot.push(...message.workers);
+        table.announceLapsed(message.lapsed ?? []);
         if (message.more) return;
         const { epoch, revision, settledInMs } = message;
         const nowMs = clock.nowMs();

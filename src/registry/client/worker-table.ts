@@ -1,5 +1,5 @@
 import { Listeners, type NodeId } from '../../base/index.js';
-import type { RegistryChange, RegistrySnapshot, RemovalCause, WorkerRecord } from '../worker-record.js';
+import type { LapsedWorker, RegistryChange, RegistrySnapshot, RemovalCause, WorkerRecord } from '../worker-record.js';
 
 export type WorkerChange =
   | { readonly type: 'added'; readonly worker: WorkerRecord }
@@ -9,7 +9,7 @@ export type WorkerChange =
 
 /**
  * The failure detector's view of a worker, independent of its lease. A `suspected` worker is used only when no better
- * one is left, a `failed` one never.
+ * one is left, a `failed` one only if it also responds to the client.
  */
 export type Liveness = 'alive' | 'suspected' | 'failed';
 
@@ -34,6 +34,7 @@ export class WorkerTable {
   private readonly unhealthy = new Map<NodeId, Exclude<Liveness, 'alive'>>();
   private busy = new Map<NodeId, { readonly instance: string; readonly methods: readonly string[] }>();
   private readonly livenessListeners = new Listeners<[id: NodeId, liveness: Liveness]>();
+  private readonly lapsedListeners = new Listeners<[worker: WorkerRecord, agoMs: number]>();
 
   get size(): number {
     return this.workersById.size;
@@ -97,6 +98,16 @@ export class WorkerTable {
   /** Calls `listener` whenever the liveness of a worker changes. Returns a function that removes it. */
   onLiveness(listener: (id: NodeId, liveness: Liveness) => void): () => void {
     return this.livenessListeners.add(listener);
+  }
+
+  /** Passes on the lapsed workers of a snapshot. They are not part of the table. */
+  announceLapsed(lapsed: readonly LapsedWorker[]): void {
+    for (const { worker, agoMs } of lapsed) this.lapsedListeners.emit(worker, agoMs);
+  }
+
+  /** Calls `listener` for each lapsed worker of a snapshot. Returns a function that removes it. */
+  onLapsed(listener: (worker: WorkerRecord, agoMs: number) => void): () => void {
+    return this.lapsedListeners.add(listener);
   }
 
   /**

@@ -1,6 +1,6 @@
 import { certifies, LIMITS, type PeerIdentity, RpcError } from '../../base/index.js';
+import { recordBytes } from '../record-bytes.js';
 import type { WorkerKey, WorkerRegistration } from '../worker-record.js';
-import { recordBytes } from './worker-codec.js';
 
 type WorkerDescription = Pick<WorkerRegistration, 'id' | 'methods' | 'tags'>;
 

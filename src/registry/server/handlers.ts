@@ -18,13 +18,13 @@ import type {
   WatchRequest,
   WorkerKeyRequest,
 } from '../messages.js';
+import { recordBytes } from '../record-bytes.js';
 import { RegistryService } from '../service.js';
 import type { WorkerKey, WorkerRegistration } from '../worker-record.js';
 import { checkShare } from './certificate-share.js';
 import type { ClientReports } from './client-reports.js';
 import type { WorkerCertificates } from './lost-workers.js';
 import { changeBytes, checkContact, directorsField, type WatchSource, watchRegistry } from './watch-stream.js';
-import { recordBytes } from './worker-codec.js';
 
 export interface RegistryHandlersDependencies extends WatchSource {
   readonly ticketKeys: WorkerTicketKeys;
@@ -121,7 +121,10 @@ async function* watch(
 
 /** Approximate size of the records in a message. */
 function bytesOf(message: WatchMessage): number {
-  if (message.type === 'snapshot') return message.workers.reduce((sum, worker) => sum + recordBytes(worker), 0);
+  if (message.type === 'snapshot') {
+    const records = [...message.workers, ...(message.lapsed ?? []).map(({ worker }) => worker)];
+    return records.reduce((sum, worker) => sum + recordBytes(worker), 0);
+  }
   return message.type === 'changes' ? message.changes.reduce((sum, change) => sum + changeBytes(change), 0) : 0;
 }
 

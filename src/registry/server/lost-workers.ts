@@ -1,5 +1,14 @@
-import { type Clock, FairTable, formatAddress, type NodeId, type PeerIdentity } from '../../base/index.js';
-import type { WorkerRecord } from '../worker-record.js';
+import {
+  type Clock,
+  FairTable,
+  formatAddress,
+  LIMITS,
+  type NodeId,
+  type PeerIdentity,
+  roundRobin,
+} from '../../base/index.js';
+import { recordBytes } from '../record-bytes.js';
+import type { LapsedWorker, WorkerRecord } from '../worker-record.js';
 import type { RegistryStore } from './registry-store.js';
 
 /** A worker that has not renewed its lease, so that it was removed. */
@@ -11,13 +20,16 @@ export interface LostWorker {
 }
 
 /**
- * Remembers for ten minutes which workers exited or hung without deregistering. Once their leases expire, the registry
- * has no other trace of them.
+ * Remembers the workers whose leases have expired, for as long as clients may use them. The registry has no other trace of
+ * them. They have exited or hung without deregistering, or cannot reach the directors.
  */
 export class LostWorkers {
   private readonly clock: Pick<Clock, 'nowMs'>;
   private readonly records = new Map<NodeId, WorkerRecord>();
-  private readonly lost = new FairTable<NodeId, { readonly address: string; readonly sinceMs: number }>(WORKERS_MAX);
+  private readonly lost = new FairTable<NodeId, { readonly worker: WorkerRecord; readonly sinceMs: number }>(
+    LIMITS.lapsedWorkersBytesMax,
+    ({ worker }) => recordBytes(worker),
+  );
 
   constructor(registry: Pick<RegistryStore, 'snapshot' | 'revision' | 'watch'>, clock: Pick<Clock, 'nowMs'>) {
     this.clock = clock;
@@ -30,22 +42,38 @@ export class LostWorkers {
     });
   }
 
-  /** The workers that did not come back, the last one at the end. */
+  /** A fair selection of the latest workers that did not come back, the last one at the end. */
   list(): LostWorker[] {
+    const all = this.all();
+    const newestFirst = [...roundRobin(all.toReversed(), ({ worker }) => ownerOf(worker))];
+    const shown = new Set(newestFirst.slice(0, SHOWN_MAX));
+    return all
+      .filter((lapsed) => shown.has(lapsed))
+      .map(({ worker, agoMs }) => ({ id: worker.id, address: formatAddress(worker.address), agoMs }));
+  }
+
+  /** The workers that may still accept calls. */
+  lapsed(): LapsedWorker[] {
+    return this.all().filter(({ worker }) => worker.state === 'active');
+  }
+
+  private all(): LapsedWorker[] {
     const nowMs = this.clock.nowMs();
-    for (const [id, { sinceMs }] of this.lost.entries()) if (nowMs - sinceMs > SHOWN_MS) this.lost.delete(id);
-    return this.lost.entries().map(([id, { address, sinceMs }]) => ({ id, address, agoMs: nowMs - sinceMs }));
+    for (const [id, { sinceMs }] of this.lost.entries()) {
+      if (nowMs - sinceMs > LIMITS.lapsedWorkerMsMax) this.lost.delete(id);
+    }
+    return this.lost.entries().map(([, { worker, sinceMs }]) => ({ worker, agoMs: nowMs - sinceMs }));
   }
 
   private removed(id: NodeId, isLost: boolean): void {
-    const record = this.records.get(id);
+    const worker = this.records.get(id);
     this.records.delete(id);
-    if (!isLost || record === undefined) return;
-    this.lost.set(record.certificate ?? id, id, {
-      address: formatAddress(record.address),
-      sinceMs: this.clock.nowMs(),
-    });
+    if (isLost && worker !== undefined) this.lost.set(ownerOf(worker), id, { worker, sinceMs: this.clock.nowMs() });
   }
+}
+
+function ownerOf({ certificate, id }: WorkerRecord): NodeId {
+  return certificate ?? id;
 }
 
 /**
@@ -82,7 +110,6 @@ export class WorkerCertificates {
   }
 }
 
-const SHOWN_MS = 600_000;
-const WORKERS_MAX = 100;
+const SHOWN_MAX = 100;
 const CERTIFICATES_MAX = 10_000;
 const EXPIRY_SHOWN_MS = 24 * 3_600_000;

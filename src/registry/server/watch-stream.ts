@@ -1,10 +1,11 @@
 import { type Clock, pause, RpcError } from '../../base/index.js';
 import type { WatchMessage, WatchRequest } from '../messages.js';
+import { recordBytes } from '../record-bytes.js';
 import type { RegistryChange } from '../worker-record.js';
 import type { DirectorDirectory } from './director-directory.js';
 import type { LeaderContact } from './leader-contact.js';
+import type { LostWorkers } from './lost-workers.js';
 import type { RegistryStore, RegistryWatch } from './registry-store.js';
-import { recordBytes } from './worker-codec.js';
 import type { WorkerLiveness } from './worker-liveness.js';
 
 /** What all watches of a director share. */
@@ -19,6 +20,8 @@ export interface WatchSource {
   readonly directors?: Pick<DirectorDirectory, 'addresses' | 'onChange'> | undefined;
   /** The workers that gossip considers suspected or failed. Default: none. */
   readonly liveness?: Pick<WorkerLiveness, 'unhealthy' | 'onChange'> | undefined;
+  /** The workers whose leases have expired. Default: none. */
+  readonly lost?: Pick<LostWorkers, 'lapsed'> | undefined;
   /** Whether this director is in contact with the leader. Default: always. */
   readonly contact?: Pick<LeaderContact, 'lost' | 'onLost' | 'graceMs'> | undefined;
 }
@@ -52,8 +55,7 @@ export async function* watchRegistry(options: RegistryWatchOptions): AsyncGenera
   watchers.count += 1;
   try {
     const rejection = await catchUp(options);
-    if (rejection !== undefined && (request.epoch !== undefined || store.snapshot().workers.length === 0))
-      throw rejection;
+    if (rejection !== undefined && (request.epoch !== undefined || knowsNoWorker(options))) throw rejection;
     if (request.revision !== undefined && request.revision < store.revision) await options.waitForReadSlice();
     if (request.epoch === store.epoch && request.revision !== undefined && feed.follow(request.revision)) {
       yield { type: 'resumed', ...startOf(options, request.revision) };
@@ -85,6 +87,10 @@ export function directorsField(directors: Pick<DirectorDirectory, 'addresses'> |
 } {
   if (directors === undefined || directors.addresses.length === 0) return {};
   return { directors: directors.addresses.slice(0, DIRECTORS_MAX) };
+}
+
+function knowsNoWorker({ store, lost }: WatchSource): boolean {
+  return store.snapshot().workers.length === 0 && (lost?.lapsed().length ?? 0) === 0;
 }
 
 /** Brings this director's copy up to date. Returns the error if that is impossible. */
@@ -138,12 +144,18 @@ class ChangeFeed {
     return this.watch.type === 'watching';
   }
 
-  /** The whole registry in messages of limited size. Changes after it are collected from then on. */
+  /** The lapsed workers and the whole registry, in messages of limited size. Later changes are collected from then on. */
   *snapshot(): Generator<WatchMessage, void, undefined> {
     const { workers, revision } = this.options.store.snapshot();
     this.overflowed = false;
     this.follow(revision);
     const start = startOf(this.options, revision);
+    const lapsed = this.options.lost?.lapsed() ?? [];
+    for (let at = 0; at < lapsed.length; ) {
+      const part = firstPart(lapsed.slice(at, at + SNAPSHOT_WORKERS_MAX), ({ worker }) => recordBytes(worker));
+      at += part.length;
+      yield { type: 'snapshot', ...start, workers: [], lapsed: part, more: true };
+    }
     let at = 0;
     do {
       const part = firstPart(workers.slice(at, at + SNAPSHOT_WORKERS_MAX), recordBytes);

@@ -1,6 +1,6 @@
 import type { NodeId } from '../../base/index.js';
 import { type KeyRange, type KeyValue, prefixRange, RESERVED_PREFIX } from '../../metadata/index.js';
-import type { WorkerRecord, WorkerRegistration } from '../worker-record.js';
+import type { WorkerRecord } from '../worker-record.js';
 
 /**
  * How workers are stored in the metadata: the key `\0registry/<id>` has the record as JSON, and belongs to the lease of
@@ -35,21 +35,3 @@ export function decodeWorker(item: KeyValue): LeasedWorker | undefined {
     return undefined;
   }
 }
-
-type MethodsAndTags = Pick<WorkerRegistration, 'methods' | 'tags'>;
-
-/** Approximate size of a worker's record in a message, rounded up. Methods and tags are what makes it large. */
-export function recordBytes(worker: MethodsAndTags): number {
-  let bytes = known.get(worker);
-  if (bytes === undefined) {
-    const texts = [...worker.methods.map(({ name }) => name), ...Object.entries(worker.tags).flat()];
-    bytes = texts.reduce((sum, text) => sum + Buffer.byteLength(text) + TEXT_BYTES, RECORD_BYTES);
-    known.set(worker, bytes);
-  }
-  return bytes;
-}
-
-/** Records never change, and each is sent to all clients. */
-const known = new WeakMap<MethodsAndTags, number>();
-const RECORD_BYTES = 512;
-const TEXT_BYTES = 40;

@@ -98,17 +98,16 @@ describe('idempotent calls during an interruption of the network, in virtual tim
     });
   }
 
-  it('succeed when the workers also lose their leases, while new calls fail fast', async () => {
-    const { cluster, client, calls, workers, load, failure } = await start(3);
+  it('succeed when the workers also lose their leases, and so do new ones', async () => {
+    const { cluster, client, calls, workers, load } = await start(3);
     const failures = load(2_000);
     await cluster.pass(1_010);
     const heals = workers.map((worker) => cluster.isolate(worker, [client, ...cluster.nodes]));
     await cluster.until(() => client.workers().length === 0);
-    const nowMs = cluster.clock.nowMs();
-    expect((await failure(calls.read(0))).reason).to.equal('NO_WORKER');
-    expect(cluster.clock.nowMs() - nowMs).to.be.below(10);
+    const late = calls.read(0);
     await cluster.pass(10_000);
     for (const heal of heals) heal();
+    expect(await cluster.run(late)).to.equal(0);
     expect(await cluster.run(failures)).to.deep.equal([]);
   });
 

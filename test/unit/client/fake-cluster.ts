@@ -6,6 +6,7 @@ import { type Options, parseClientOptions } from '../../../src/config/index.js';
 import type { RegistryWatcher } from '../../../src/registry/client/watcher.js';
 import type { WorkerTable } from '../../../src/registry/client/worker-table.js';
 import type { WorkerRecord } from '../../../src/registry/index.js';
+import type { RemovalCause } from '../../../src/registry/worker-record.js';
 import type { ChannelTarget, NodeChannel, NodeChannelState } from '../../../src/rpc/caller.js';
 import {
   type CallOptions,
@@ -174,7 +175,7 @@ export class FakeCluster {
   /** Every channel ever opened. */
   readonly everyChannel: FakeChannel[] = [];
   private readonly put: (worker: WorkerRecord) => void;
-  private readonly drop: (id: string) => void;
+  private readonly drop: (id: string, cause: RemovalCause) => void;
   private revision = 0;
 
   constructor(options: {
@@ -211,12 +212,12 @@ export class FakeCluster {
     this.table = table;
     table.reset({ epoch: 'e', revision: 0, workers: [] }, 0, 0);
     this.put = (worker) => table.apply([{ type: 'put', revision: worker.revision, worker }]);
-    this.drop = (id) => {
+    this.drop = (id, cause) => {
       const worker = table.get(nodeId(id));
       if (worker === undefined) return;
       this.revision += 1;
       const { instance } = worker;
-      table.apply([{ type: 'removed', revision: this.revision, id: worker.id, instance, cause: 'expired' }]);
+      table.apply([{ type: 'removed', revision: this.revision, id: worker.id, instance, cause }]);
     };
     for (let index = 1; index <= options.workers; index += 1) this.add(`w${index}`);
   }
@@ -240,8 +241,14 @@ export class FakeCluster {
     });
   }
 
+  /** The worker deregisters. */
   remove(id: string): void {
-    this.drop(id);
+    this.drop(id, 'deregistered');
+  }
+
+  /** The worker's lease expires. */
+  expire(id: string): void {
+    this.drop(id, 'expired');
   }
 
   channel(id: string): FakeChannel {

@@ -140,7 +140,8 @@ class ShardedPlacement extends CallPlacement {
     const { random, router } = this.call.env;
     const owner = this.usableOwner();
     if (owner !== undefined) return owner;
-    const others = route.workers.filter(isReachable);
+    // A demoted worker is unlikely to get the lease of a shard.
+    const others = route.workers.filter((worker) => isReachable(worker) && !worker.isDemoted);
     if (others.length > 0) return others[random.int(others.length)];
     const mayOwn = (worker: RemoteWorker): boolean => worker.isDraining && !worker.isSilent;
     return router.pick(route, undefined) ?? (this.misses === 0 ? route.workers.find(mayOwn) : undefined);

@@ -177,7 +177,9 @@ describe('an idempotent call at a silent worker', () => {
 
   it('waits for the second worker when the connection to the first one is given up', async () => {
     const { cluster, result, first, besides } = calling(2, { retry: { attemptsMax: 2 } });
+    first.silent = true;
     cluster.table.setLiveness(nodeId(String(first.target.id)), 'failed');
+    await cluster.clock.advance(100);
     const second = besides(first);
     await first.close();
     second.answer('second');

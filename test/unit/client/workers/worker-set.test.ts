@@ -1,13 +1,13 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { nodeId, RpcError } from '../../../../src/base/index.js';
-import { errorOf, FakeCluster, GET, PUT } from '../fake-cluster.js';
+import { errorOf, type FakeChannel, FakeCluster, GET, PUT } from '../fake-cluster.js';
 
 describe('the workers of a cluster client', () => {
   it('count no calls once all calls have ended, whatever happened to them', async () => {
     const step = fc.record({
       type: fc.constantFrom(
-        ...(['call', 'call', 'call', 'answer', 'fail', 'lose', 'back', 'remove', 'restart', 'wait'] as const),
+        ...(['call', 'call', 'call', 'answer', 'fail', 'lose', 'back', 'remove', 'expire', 'restart', 'wait'] as const),
         ...(['fall silent', 'miss a ping', 'speak again'] as const),
       ),
       worker: fc.constantFrom('w1', 'w2', 'w3'),
@@ -23,7 +23,8 @@ describe('the workers of a cluster client', () => {
     } as const);
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 60 }), fc.integer(), async (steps, seed) => {
-        const cluster = new FakeCluster({ workers: 3, seed });
+        let auto: FakeChannel['auto'];
+        const cluster = new FakeCluster({ workers: 3, seed, onChannel: (channel) => Object.assign(channel, { auto }) });
         const calls: Promise<unknown>[] = [];
         let instance = 0;
         for (const { type, worker, reason, ms } of steps) {
@@ -36,6 +37,7 @@ describe('the workers of a cluster client', () => {
           else if (type === 'lose') channel.lose();
           else if (type === 'back' && channel.state === 'unavailable') channel.setState('ready');
           else if (type === 'remove') cluster.remove(worker);
+          else if (type === 'expire') cluster.expire(worker);
           else if (type === 'fall silent' || type === 'speak again') channel.silent = type === 'fall silent';
           else if (type === 'miss a ping') channel.pings.shift()?.settle.reject(RpcError.of('DEADLINE', 'no answer'));
           else if (type === 'restart') {
@@ -46,7 +48,9 @@ describe('the workers of a cluster client', () => {
           expect(cluster.env.workers.outstanding()).to.equal(held);
         }
         for (const channel of cluster.everyChannel) channel.silent = false;
-        for (const channel of cluster.everyChannel) channel.auto = ({ settle }) => settle.resolve('end');
+        for (const { pings } of cluster.everyChannel) for (const { settle } of pings.splice(0)) settle.resolve({});
+        auto = ({ settle }) => settle.resolve('end');
+        for (const channel of cluster.everyChannel) channel.auto = auto;
         for (const channel of cluster.everyChannel) while (channel.calls.length > 0) channel.answer();
         await cluster.clock.advance(20_000);
         await Promise.all(calls);
@@ -139,11 +143,20 @@ describe('the workers of a cluster client', () => {
     cluster.channel('w2').auto = ({ settle }) => settle.resolve('well');
     for (let n = 0; n < 100; n += 1) await cluster.client.unary(GET, {}).catch(() => undefined);
     sick.auto = ({ settle }) => settle.resolve('better');
+    cluster.channel('w2').silent = true;
     cluster.table.setLiveness(nodeId('w2'), 'failed');
     expect(await cluster.client.unary(GET, {})).to.equal('better');
     sick.auto = ({ settle }) => settle.reject(RpcError.of('HANDLER_FAILED', 'sick again'));
     for (let n = 0; n < 10; n += 1) {
       expect((await errorOf(cluster.client.unary(GET, {}))).reason, 'the last one stays').to.equal('HANDLER_FAILED');
+    }
+  });
+
+  it('are readmitted immediately for a call that no other one can serve', async () => {
+    const cluster = new FakeCluster({ workers: 2, settings: { retry: { attemptsMax: 1 } } });
+    cluster.channel('w1').auto = ({ settle }) => settle.reject(RpcError.of('HANDLER_FAILED', 'sick'));
+    for (let n = 0; n < 20; n += 1) {
+      expect((await errorOf(cluster.client.unary(PUT, {}, { filter: 'name=w1' }))).reason).to.equal('HANDLER_FAILED');
     }
   });
 
@@ -248,29 +261,45 @@ describe('the workers of a cluster client', () => {
     expect(cluster.client.stats().workers[0]?.suspected).to.equal(false);
   });
 
-  it('get no calls once the cluster reports that they have failed, and their idempotent calls go elsewhere', async () => {
-    const cluster = new FakeCluster({ workers: 1 });
+  it('get no calls while the cluster reports that they have failed and they are silent', async () => {
+    const onChannel = (channel: FakeChannel): void => {
+      channel.silent = channel.target.id === 'w1';
+    };
+    const cluster = new FakeCluster({ workers: 1, onChannel });
     const get = cluster.client.unary(GET, 'get');
-    const put = cluster.client.unary(PUT, 'put');
     cluster.add('w2');
     cluster.table.setLiveness(nodeId('w1'), 'failed');
-    expect(cluster.channel('w2').calls.map(({ input }) => input)).to.deep.equal(['get']);
+    await cluster.clock.advance(100);
     cluster.channel('w2').answer('rescued');
     expect(await get).to.equal('rescued');
     cluster.remove('w2');
-    expect((await errorOf(cluster.client.unary(PUT, {}))).reason).to.equal('NO_WORKER');
+    const put = errorOf(cluster.client.unary(PUT, 'put'));
     const interrupted = cluster.client.unary(GET, 'waits');
     const waiting = cluster.client.unary(GET, 'waits', { waitForReady: true });
-    cluster.channel('w1').answer();
-    cluster.channel('w1').answer('only cut off');
-    expect(await put).to.equal('only cut off');
+    await cluster.clock.advance(4_000);
+    expect(cluster.channel('w1').calls.map(({ input }) => input)).to.deep.equal(['get']);
+    await cluster.clock.advance(1_300);
+    expect(await put).to.include({ reason: 'NO_WORKER', maybeExecuted: false });
+    cluster.channel('w1').auto = ({ settle }) => settle.resolve('back');
+    cluster.channel('w1').silent = false;
+    cluster.channel('w1').pings.shift()?.settle.resolve({});
     cluster.table.setLiveness(nodeId('w1'), 'alive');
-    cluster.channel('w1').answer('back');
-    expect(await waiting).to.equal('back');
-    await cluster.clock.advance(100);
-    cluster.channel('w1').answer('back too');
-    expect(await interrupted).to.equal('back too');
+    await cluster.clock.advance(5_000);
+    expect(await Promise.all([waiting, interrupted])).to.deep.equal(['back', 'back']);
     expect(cluster.outstanding()).to.deep.equal([0]);
+  });
+
+  it('keep their calls when the cluster reports that they have failed, and are a last resort, if they respond', async () => {
+    const cluster = new FakeCluster({ workers: 1 });
+    void cluster.client.unary(GET, 'first');
+    cluster.add('w2');
+    cluster.table.setLiveness(nodeId('w1'), 'failed');
+    await cluster.clock.advance(10_000);
+    for (let n = 0; n < 5; n += 1) void cluster.client.unary(PUT, n);
+    expect(cluster.outstanding()).to.deep.equal([1, 5]);
+    cluster.remove('w2');
+    void cluster.client.unary(PUT, 'last');
+    expect(cluster.channel('w1').calls.map(({ input }) => input)).to.deep.equal(['first', 'last']);
   });
 
   it('are not suspected any more when they restart', () => {

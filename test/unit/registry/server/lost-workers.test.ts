@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { nodeId } from '../../../../src/base/index.js';
+import { LIMITS, nodeId } from '../../../../src/base/index.js';
 import { LostWorkers, type WorkerRecord } from '../../../../src/registry/index.js';
 import type { RegistryChange } from '../../../../src/registry/worker-record.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
@@ -7,7 +7,13 @@ import { SimulatedClock } from '../../../../src/testing/index.js';
 const MINUTE_MS = 60_000;
 
 describe('the workers that were lost', () => {
-  const worker = { id: nodeId('w1'), address: { host: 'h', port: 1 } } as WorkerRecord;
+  const worker = {
+    id: nodeId('w1'),
+    address: { host: 'h', port: 1 },
+    tags: {},
+    methods: [],
+    state: 'active',
+  } as unknown as WorkerRecord;
   let clock: SimulatedClock;
   let change: (change: unknown) => void;
   let lost: LostWorkers;
@@ -44,6 +50,18 @@ describe('the workers that were lost', () => {
     expect(lost.list().map(({ id }) => id))
       .to.have.length(100)
       .and.to.include('w1');
+  });
+
+  it('are announced to clients up to a total size, of which one certificate cannot take all', () => {
+    change({ type: 'removed', id: worker.id, cause: 'expired' });
+    const tags = { large: 'x'.repeat(LIMITS.lapsedWorkersBytesMax / 10) };
+    for (let at = 0; at < 20; at += 1) {
+      change({ type: 'put', worker: { ...worker, id: `large-${at}`, certificate: 'large', tags } });
+      change({ type: 'removed', id: `large-${at}`, cause: 'expired' });
+    }
+    expect(lost.lapsed().map(({ worker: { id } }) => id))
+      .to.have.length(10)
+      .and.to.include.members(['w1', 'large-19']);
   });
 
   it('are not those that left, were replaced, or came back', () => {

@@ -415,6 +415,7 @@ export class MethodQueue {
     this.timer = this.setTimer();
     if (subqueues.some(isStranded)) this.wake();
     for (const subqueue of this.subqueues.values()) {
+      this.deps.router.reportShortage(this.route(subqueue.first?.call.options?.filter));
       if (!subqueue.isBacklog && nowMs - subqueue.sinceMs() >= intervalMs) this.requestFromAll(subqueue);
       else if (subqueue.isBacklog && this.hasAdvanced) this.refreshRequests(subqueue);
     }

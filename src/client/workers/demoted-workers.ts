@@ -1,0 +1,124 @@
+import { type Clock, LIMITS, type Logger } from '../../base/index.js';
+import { recordBytes } from '../../registry/index.js';
+import { isHealthy, matchesRoute, type WorkerRoute } from '../balancing/router.js';
+import { Demotion, type Evidence } from './demotion.js';
+import type { RemoteWorker } from './remote-worker.js';
+
+export interface DemotedWorkersDependencies {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** The option `rpc.silenceMs`. */
+  readonly silenceMs: number;
+  /** Whether a director is keeping the client's registry up to date. */
+  readonly isRegistryCurrent: () => boolean;
+  /** Pings a worker, and connects first if necessary. */
+  readonly ping: (worker: RemoteWorker) => void;
+  /** Called when a dropped worker may have to return to its routes. */
+  readonly onWorkersChanged: () => void;
+}
+
+/**
+ * The workers that a client keeps although the cluster has given up on them, so that calls do not depend on directors and
+ * gossip being on time.
+ *
+ * A worker is *demoted* when gossip declares it failed, or when it has *lapsed*: its lease has expired, and it has left
+ * the registry. It gets calls only after it has responded to this client. A lapsed worker that stays silent is *dropped*.
+ * The client then stops connecting to it, until a call finds no healthy worker.
+ */
+export class DemotedWorkers {
+  private readonly deps: DemotedWorkersDependencies;
+  private readonly workers = new Set<RemoteWorker>();
+  private checkedAtMs: number;
+  /** How many more workers {@link seek} may connect to before the next {@link check}. */
+  private connectsLeft = CONNECTS_PER_CHECK;
+
+  constructor(deps: DemotedWorkersDependencies) {
+    this.deps = deps;
+    this.checkedAtMs = deps.clock.nowMs();
+  }
+
+  /**
+   * Demotes a worker or ends its demotion. Must be called when its `lapse` or `liveness` has changed.
+   *
+   * @param evidence what is known about the worker, if this demotes it
+   */
+  update(worker: RemoteWorker, evidence: Evidence = 'none'): void {
+    const { clock, silenceMs, ping } = this.deps;
+    if (worker.lapse === undefined && worker.liveness !== 'failed') this.forget(worker);
+    else if (worker.demotion === undefined) {
+      const onConfirmed = (): void => this.onConfirmed(worker);
+      worker.demotion = new Demotion(worker.channel, evidence, clock.nowMs(), silenceMs, onConfirmed);
+      this.workers.add(worker);
+      if (worker.demotion.needsPing) ping(worker);
+    }
+    worker.refreshUsability();
+  }
+
+  forget(worker: RemoteWorker): void {
+    worker.demotion = undefined;
+    this.workers.delete(worker);
+  }
+
+  /** Connects to workers of a route about which nothing is known. If the route has no healthy one, also to silent ones. */
+  seek(route: WorkerRoute): void {
+    if (this.workers.size === 0) return;
+    const triesSilent = !route.workers.some(isHealthy);
+    for (const worker of this.workers) {
+      if (this.connectsLeft === 0) return;
+      const isWanted = worker.channel.state === 'idle' && (triesSilent || worker.isAwaited);
+      if (!isWanted || !matchesRoute(worker.record, route)) continue;
+      this.connectsLeft -= 1;
+      this.deps.ping(worker);
+    }
+  }
+
+  /** Whether a worker of the route has lapsed so recently that it is likely to register again, or to be restarted. */
+  hasJustLapsed(route: WorkerRoute): boolean {
+    const sinceMs = this.deps.clock.nowMs() - JUST_LAPSED_MS;
+    for (const { lapse, record, isDraining } of this.workers) {
+      if (lapse !== undefined && lapse.atMs > sinceMs && !isDraining && matchesRoute(record, route)) return true;
+    }
+    return false;
+  }
+
+  /**
+   * Must be called about every 100 ms. Returns the lapsed workers that the client has to retire.
+   *
+   * A lapsed worker may be missing changes of the access rules, so it is used for a limited time. Time in which this client
+   * reaches no director does not count, because the worker may have registered again.
+   */
+  check(nowMs: number): RemoteWorker[] {
+    const { isRegistryCurrent, logger } = this.deps;
+    const elapsedMs = isRegistryCurrent() ? nowMs - this.checkedAtMs : 0;
+    this.checkedAtMs = nowMs;
+    this.connectsLeft = CONNECTS_PER_CHECK;
+    const ended: RemoteWorker[] = [];
+    let unusedBytes = 0;
+    for (const worker of this.workers) {
+      const { lapse, record, channel } = worker;
+      if (lapse === undefined) continue;
+      lapse.ageMs += elapsedMs;
+      const isUnused = channel.state === 'idle';
+      if (isUnused) unusedBytes += recordBytes(record);
+      const isSurplus = isUnused && unusedBytes > LIMITS.lapsedWorkersBytesMax;
+      if (lapse.ageMs < LIMITS.lapsedWorkerMsMax && !isSurplus) continue;
+      ended.push(worker);
+      const what = `the worker has had no lease for ${LIMITS.lapsedWorkerMsMax / 1_000} s, and gets no more calls`;
+      if (!worker.isMissing) logger.warn({ worker: record.id }, what);
+    }
+    return ended;
+  }
+
+  private onConfirmed(worker: RemoteWorker): void {
+    const { logger, onWorkersChanged } = this.deps;
+    const why = worker.lapse === undefined ? 'gossip has declared the worker failed' : "the worker's lease has expired";
+    logger.warn({ worker: worker.record.id }, `${why}, but it responds to this client and stays in use`);
+    onWorkersChanged();
+    worker.refreshUsability();
+  }
+}
+
+/** Thousands of workers may lapse together, and must not get a handshake from every client at the same moment. */
+const CONNECTS_PER_CHECK = 4;
+/** Long enough for a supervisor to restart a worker, or for slow directors to accept its registration. */
+const JUST_LAPSED_MS = 10_000;

@@ -1,0 +1,19 @@
+import type { WorkerRegistration } from './worker-record.js';
+
+type MethodsAndTags = Pick<WorkerRegistration, 'methods' | 'tags'>;
+
+/** Approximate size of a worker's record in a message, rounded up. Methods and tags are what makes it large. */
+export function recordBytes(worker: MethodsAndTags): number {
+  let bytes = known.get(worker);
+  if (bytes === undefined) {
+    const texts = [...worker.methods.map(({ name }) => name), ...Object.entries(worker.tags).flat()];
+    bytes = texts.reduce((sum, text) => sum + Buffer.byteLength(text) + TEXT_BYTES, RECORD_BYTES);
+    known.set(worker, bytes);
+  }
+  return bytes;
+}
+
+/** Records never change, and each is sent to all clients. */
+const known = new WeakMap<MethodsAndTags, number>();
+const RECORD_BYTES = 512;
+const TEXT_BYTES = 40;
