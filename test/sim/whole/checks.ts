@@ -1,7 +1,7 @@
 import type { RpcError } from '../../../src/base/index.js';
 import type { ClientMachine } from './client-machine.js';
 import type { DirectorMachine } from './director-machine.js';
-import { workerFor } from './failed-calls.js';
+import { reachableWorker, workerFor } from './failed-calls.js';
 import { Followers } from './followers.js';
 import { WRITE_GAP_MS } from './limits.js';
 import { bestMajority, type Majority, settledSinceMs, togetherSinceMs } from './majority.js';
@@ -54,10 +54,15 @@ export class Checks {
   }
 
   callFailed(call: CallRecord): void {
-    const worker = workerFor(this.world, call);
-    if (worker === undefined || call.error === undefined) return;
     const { id, method, client, error } = call;
+    if (error === undefined) return;
     const why = `${error.reason}: ${error.message}`;
+    const reachable = error.reason === 'NO_WORKER' ? reachableWorker(this.world, call) : undefined;
+    if (reachable !== undefined) {
+      this.fail(`the call ${id} (${method}) of ${client} failed although it could reach ${reachable.id}: ${why}`);
+    }
+    const worker = workerFor(this.world, call);
+    if (worker === undefined) return;
     this.fail(`the idempotent call ${id} (${method}) of ${client} failed although ${worker.id} is well: ${why}`);
   }
 

@@ -1,6 +1,7 @@
 import { assembleClient, commonParts } from '../../../src/client/assemble.js';
 import { ClusterClient } from '../../../src/client/cluster-client.js';
 import { checkOptions } from '../../../src/client/options.js';
+import type { WorkerChange } from '../../../src/registry/index.js';
 import { Machine, NO_TLS } from './machine.js';
 import { startCalls } from './use/calls.js';
 import { startKeys } from './use/keys.js';
@@ -13,6 +14,8 @@ export class ClientMachine extends Machine {
   client: ClusterClient | undefined;
   /** When the client was ready for use; `Infinity` until then. */
   joinedMs = Number.POSITIVE_INFINITY;
+  /** The latest process of each worker that the client has learned of, and when. An expired lease does not remove it. */
+  readonly known = new Map<string, { readonly instance: string; readonly sinceMs: number }>();
 
   get hasJoined(): boolean {
     return this.joinedMs < Number.POSITIVE_INFINITY;
@@ -28,7 +31,10 @@ export class ClientMachine extends Machine {
       directors: world.someDirectors(this.random),
     });
     const parts = { ...commonParts(checked, runtime), interceptors: [], warmMax: 16, slowStartMs: SLOW_START_MS };
-    const client = ClusterClient.assemble(assembleClient(parts));
+    const deps = assembleClient(parts);
+    deps.table.onChange((change) => this.note(change));
+    deps.table.onLapsed((worker) => this.note({ type: 'added', worker }));
+    const client = ClusterClient.assemble(deps);
     this.client = client;
     const isAlive = (): boolean => this.lives === life && this.isUp;
     client.begin(CONNECT_TIMEOUT_MS).then(
@@ -57,6 +63,14 @@ export class ClientMachine extends Machine {
   protected ended(): void {
     this.client = undefined;
     this.joinedMs = Number.POSITIVE_INFINITY;
+    this.known.clear();
+  }
+
+  private note(change: WorkerChange): void {
+    const { id, instance } = change.worker;
+    if (change.type === 'removed') {
+      if (change.cause !== 'expired') this.known.delete(id);
+    } else if (this.known.get(id)?.instance !== instance) this.known.set(id, { instance, sinceMs: this.world.nowMs });
   }
 }
 

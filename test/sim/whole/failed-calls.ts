@@ -35,6 +35,20 @@ export function workerFor(world: World, call: CallRecord): WorkerMachine | undef
   return present.length - healthy.length < attempts ? healthy[0] : undefined;
 }
 
+/**
+ * Finds a worker that the client knew and could reach during a call of any kind, however slow it was, and whatever the
+ * directors thought of it.
+ */
+export function reachableWorker(world: World, { client, startedMs }: CallRecord): WorkerMachine | undefined {
+  const machine = world.clients.find(({ id }) => id === client) as ClientMachine;
+  return world.workers.find((worker) => {
+    const known = machine.known.get(worker.id);
+    if (known === undefined || known.instance !== worker.worker?.instance || known.sinceMs > startedMs) return false;
+    const sinceMs = Math.max(worker.runningSinceMs, machine.runningSinceMs, world.connectedSinceMs(worker, machine));
+    return sinceMs <= known.sinceMs || sinceMs < startedMs - CONNECTED_MS;
+  });
+}
+
 /** The time in which a client reconnects to a worker: `reconnect.maxMs` and a handshake. */
 const CONNECTED_MS = 5_500;
 /** The time in which a worker registers, and a client is notified of it. */

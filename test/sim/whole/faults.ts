@@ -2,14 +2,14 @@ import type { Prng } from '../../../src/base/index.js';
 import type { DirectorMachine } from './director-machine.js';
 import { KNOWN_MS } from './limits.js';
 import type { Machine } from './machine.js';
-import type { FaultKind } from './options.js';
+import type { FaultKind, SlowdownKind } from './options.js';
 import { WorkerMachine } from './worker-machine.js';
 import type { World } from './world.js';
 
 /** One fault and its duration. The faults of a run are generated in advance, so that the list can be shrunk. */
 export interface Fault {
   readonly atMs: number;
-  readonly kind: FaultKind;
+  readonly kind: FaultKind | SlowdownKind;
   readonly forMs: number;
   /** Determines its target and details. */
   readonly choice: string;
@@ -28,6 +28,11 @@ export function drawFaults(random: Prng, kinds: ReadonlySet<FaultKind>, fromMs: 
     faults.push({ atMs: Math.round(atMs), kind, forMs: Math.round(forMs), choice: `${faults.length}` });
   }
   return faults;
+}
+
+/** A slowdown begins early, and lasts longer than a lease. */
+export function drawSlowdown(random: Prng, kind: SlowdownKind, choice: string): Fault {
+  return { atMs: random.int(3_000), kind, forMs: 5_000 + random.int(7_000), choice };
 }
 
 /** Injects faults and ends them. */
@@ -124,6 +129,32 @@ export class Faults {
         return;
       case 'rot':
         this.rot(director, random, forMs);
+        return;
+      default:
+        this.slowDown(kind, random, forMs);
+    }
+  }
+
+  /** Nothing dies, but the directors learn late or never that the workers are alive. */
+  private slowDown(kind: SlowdownKind, random: Prng, forMs: number): void {
+    const { world } = this;
+    const { directors, workers } = world;
+    if (kind === 'workersCutOff') {
+      for (const worker of workers) {
+        for (const director of directors) this.until(forMs, world.cut(worker, director));
+      }
+    } else if (kind === 'slowDisks') {
+      // An operation takes half of `diskMsMax` on average.
+      const slowness = (2 * (100 + random.float() * 600)) / world.options.diskMsMax;
+      for (const director of directors) {
+        director.setDisk({ slowness });
+        this.until(forMs, () => director.setDisk({}));
+      }
+    } else {
+      for (const node of kind === 'slowNodes' ? [...directors, ...workers] : directors) {
+        node.starve(0.1, 500 + random.float() * 2_500);
+        this.until(forMs, () => node.starve(1));
+      }
     }
   }
 

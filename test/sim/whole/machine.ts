@@ -22,6 +22,8 @@ export abstract class Machine {
   lives = 0;
   /** The time since which the machine has been healthy; `Infinity` while it has a fault. */
   healthySinceMs = Number.POSITIVE_INFINITY;
+  /** The time since which its process has run, if only slowly, and has not drained; otherwise `Infinity`. */
+  runningSinceMs = Number.POSITIVE_INFINITY;
   /** The time since which it has had a fault; `Infinity` while it is healthy. */
   illSinceMs = Number.POSITIVE_INFINITY;
   /** When the last process ended. */
@@ -57,6 +59,8 @@ export abstract class Machine {
   /** Whether the process was ever paused or starved. */
   wasLate = false;
   private isDraining = false;
+  /** Whether the process is paused by a fault. A starved process pauses too. */
+  private isStopped = false;
   /** The node has left the cluster permanently and is not restarted. */
   private isRetired = false;
 
@@ -77,6 +81,7 @@ export abstract class Machine {
     this.healthySinceMs = Number.POSITIVE_INFINITY;
     this.starvedShare = 1;
     this.isDraining = false;
+    this.isStopped = false;
     this.noteHealth();
     this.process.kill();
     for (const endpoint of this.endpoints) endpoint.vanish();
@@ -113,6 +118,7 @@ export abstract class Machine {
   pause(): void {
     if (!this.isUp || this.process.isPaused) return;
     this.process.pause();
+    this.isStopped = true;
     this.noteHealth();
     for (const endpoint of this.endpoints) endpoint.standStill();
   }
@@ -121,14 +127,15 @@ export abstract class Machine {
     if (!this.isUp || !this.process.isPaused) return;
     for (const endpoint of this.endpoints) endpoint.goOn();
     this.process.resume();
+    this.isStopped = false;
     this.noteHealth();
   }
 
-  /** Limits the process to a share of the CPU. 1 removes the limit. */
-  starve(share: number): void {
+  /** Limits the process to a share of each period. 1 removes the limit. */
+  starve(share: number, periodMs?: number): void {
     if (!this.isUp) return;
     this.starvedShare = share;
-    this.process.starve(share);
+    this.process.starve(share, periodMs);
     this.noteHealth();
   }
 
@@ -154,6 +161,8 @@ export abstract class Machine {
 
   /** Call this after every change to the machine's health. */
   protected noteHealth(): void {
+    const isRunning = this.isUp && !this.isDraining && !this.isStopped;
+    this.runningSinceMs = isRunning ? Math.min(this.runningSinceMs, this.world.nowMs) : Number.POSITIVE_INFINITY;
     this.wasLate ||= this.process.isPaused || this.starvedShare < 1;
     if (!this.isHealthy) this.healthySinceMs = Number.POSITIVE_INFINITY;
     else if (this.healthySinceMs === Number.POSITIVE_INFINITY) this.healthySinceMs = this.world.clock.nowMs();

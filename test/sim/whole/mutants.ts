@@ -1,4 +1,6 @@
 import { type Clock, FlotillaError, RpcError } from '../../../src/base/index.js';
+import { DemotedWorkers } from '../../../src/client/workers/demoted-workers.js';
+import type { RemoteWorker } from '../../../src/client/workers/remote-worker.js';
 import { DirectorSearch } from '../../../src/director/members/director-search.js';
 import { ClusterTime } from '../../../src/metadata/machine/cluster-time.js';
 import type { RaftNode } from '../../../src/raft/core/node.js';
@@ -124,6 +126,13 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'lets two workers with one id take turns',
     install: () => replace(IdGuard, 'check', async () => undefined),
+  },
+  {
+    name: 'stops calling a worker whose lease has expired',
+    install: () =>
+      replace(DemotedWorkers, 'check', function endAll(this: { readonly workers: Set<RemoteWorker> }) {
+        return [...this.workers].filter(({ lapse }) => lapse !== undefined);
+      }),
   },
 ];
 

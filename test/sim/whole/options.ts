@@ -37,6 +37,8 @@ export interface WorldOptions {
   readonly oldLevel: number | undefined;
   /** The kinds of fault that happen in this run (swarm testing: Groce et al., ISSTA 2012). */
   readonly faults: ReadonlySet<FaultKind>;
+  /** A slowdown that affects many machines together, in addition to `faults`. */
+  readonly slowdown: SlowdownKind | undefined;
   /** The options of all nodes, as users give them. */
   readonly settings: Options;
 }
@@ -60,6 +62,9 @@ export const FAULT_KINDS = [
   'restart',
 ] as const;
 export type FaultKind = (typeof FAULT_KINDS)[number];
+
+export const SLOWDOWN_KINDS = ['slowDirectors', 'slowNodes', 'slowDisks', 'workersCutOff'] as const;
+export type SlowdownKind = (typeof SLOWDOWN_KINDS)[number];
 
 export function drawOptions(random: Prng): WorldOptions {
   const isFar = random.chance(0.3);
@@ -92,6 +97,7 @@ export function drawOptions(random: Prng): WorldOptions {
     hasNames: random.chance(0.5),
     hasResets: random.fork('resets').chance(0.5),
     faults,
+    slowdown: isMemoryFirst ? undefined : drawSlowdown(random.fork('slowdown')),
     isMemoryFirst,
     pauseFactor,
     hasList: random.chance(0.3),
@@ -105,6 +111,10 @@ export function drawOptions(random: Prng): WorldOptions {
       },
     },
   };
+}
+
+function drawSlowdown(random: Prng): SlowdownKind | undefined {
+  return random.chance(0.3) ? SLOWDOWN_KINDS[random.int(SLOWDOWN_KINDS.length)] : undefined;
 }
 
 /** A low-latency network and fast disks, for runs that examine one fault. */
@@ -124,5 +134,6 @@ export const GOOD_WEATHER = {
   hasList: false,
   isListIdle: false,
   oldLevel: undefined,
+  slowdown: undefined,
   settings: { raft: { persistence: { segmentBytes: 64 * 1_024 } } },
 } as const;

@@ -1,6 +1,6 @@
 import { checkKvHistory } from '../../../src/testing/index.js';
 import { Violation } from './checks.js';
-import { drawFaults, type Fault, Faults } from './faults.js';
+import { drawFaults, drawSlowdown, type Fault, Faults } from './faults.js';
 import { LONGEST_LEASE_MS } from './limits.js';
 import type { WorldOptions } from './options.js';
 import { usePlainSignals } from './plain-signals.js';
@@ -112,7 +112,10 @@ function startWorker(world: World, id: string): WorkerMachine {
 
 /** The faults that the seed of a world generates. */
 export function faultsOf(world: World): Fault[] {
-  return drawFaults(world.random.fork('faults'), world.options.faults, 0, FAULTY_MS);
+  const { random, options } = world;
+  const faults = drawFaults(random.fork('faults'), options.faults, 0, FAULTY_MS);
+  if (options.slowdown === undefined) return faults;
+  return [...faults, drawSlowdown(random.fork('slowdown'), options.slowdown, `${faults.length}`)];
 }
 
 function checkHistory(world: World): void {
