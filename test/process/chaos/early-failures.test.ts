@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { type EarlyFailure, mayFailEarly } from './early-failures.js';
+import { type EarlyFailure, mayFailEarly, reachableWorker } from './early-failures.js';
 
 type Reason = EarlyFailure['error']['reason'];
 
@@ -49,5 +49,19 @@ describe('the chaos verdict on an idempotent call that fails before its deadline
     expect(isExcused([lost, lost])).to.equal(false);
     expect(isExcused([lost, lost], { endedWorkers: 2 })).to.equal(true);
     expect(isExcused([lost, lost, lost])).to.equal(true);
+  });
+});
+
+describe('the chaos verdict on a call that fails with NO_WORKER', () => {
+  const worker = { id: 'w1', instance: 'a', wellSinceMs: 0 };
+
+  it('names a worker that the client has ever listed, and that has had no recent fault', () => {
+    expect(reachableWorker([worker], ['a'], -5_000)).to.equal(worker);
+    expect(reachableWorker([{ ...worker, wellSinceMs: 900 }], ['a'], 1_000)?.id).to.equal('w1');
+  });
+
+  it('names no worker that has had a recent fault, or whose process is new to the client', () => {
+    expect(reachableWorker([{ ...worker, wellSinceMs: 1_100 }], ['a'], 1_000)).to.equal(undefined);
+    expect(reachableWorker([worker], ['earlier'], 1_000)).to.equal(undefined);
   });
 });

@@ -31,6 +31,30 @@ export function mayFailEarly(failure: EarlyFailure): boolean {
   return activeInstances.every((instance) => drainedInstances.includes(instance));
 }
 
+/** A worker's current process. */
+export interface WorkerProcess {
+  readonly id: string;
+  readonly instance: string | undefined;
+  /** When the last fault of the worker, of the clients or of the link between them ended; 0 if there was none. */
+  readonly wellSinceMs: number;
+}
+
+/**
+ * Finds a worker that refutes `NO_WORKER`: the client has known its process, and can reach it. Whether the registry still
+ * lists it does not matter, and neither does the state of the directors.
+ *
+ * @param settledMs a fault that has ended before this time is no excuse
+ */
+export function reachableWorker(
+  workers: readonly WorkerProcess[],
+  knownInstances: readonly string[],
+  settledMs: number,
+): WorkerProcess | undefined {
+  return workers.find(
+    ({ instance = '', wellSinceMs }) => knownInstances.includes(instance) && wellSinceMs <= Math.max(0, settledMs),
+  );
+}
+
 const CONNECTION_ERRORS = ['CONNECTION_LOST', 'NOT_CONNECTED', 'CONNECT_FAILED'];
 /** The default of `retry.attemptsMax`. */
 const ATTEMPTS_MAX = 3;

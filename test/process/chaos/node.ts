@@ -18,7 +18,8 @@ export class ChaosNode {
    * because their stale records lead to the same address.
    */
   drainedInstances: readonly string[] = [];
-  private readonly instances: string[] = [];
+  /** The instances of a worker's processes, the latest at the end. */
+  readonly instances: string[] = [];
   private plan: NodePlan;
   private readonly logFile: string;
   private readonly onWrong: (message: string) => void;

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Prng } from '../../../src/base/index.js';
 import type { ClusterClient } from '../../../src/index.js';
 import { ChaosCluster } from './chaos-cluster.js';
-import { mayFailEarly } from './early-failures.js';
+import { mayFailEarly, reachableWorker } from './early-failures.js';
 import { FAULT_KINDS, type FaultKind, Faults } from './faults.js';
 import { Health } from './health.js';
 import { CLIENTS } from './network.js';
@@ -218,6 +218,7 @@ class ChaosRun {
    */
   private callFailed(call: EndedCall): void {
     const { id, method, startedMs, timeoutMs, mayBeRepeated, error, leftMs = 0, activeInstances = [] } = call;
+    if (error?.reason === 'NO_WORKER') this.lookForReachableWorker(call, error.message);
     if (mayBeRepeated !== true || error === undefined) return;
     const why = `${error.reason}: ${error.message}`;
     const { workers = [] } = this.cluster ?? {};
@@ -230,6 +231,18 @@ class ChaosRun {
     const worker = workers.find(({ id: one }) => this.majoritySinceMs(one) < startedMs - SETTLED_MS);
     if (worker === undefined) return;
     this.fail(`the idempotent call ${id} (${method}) failed although ${worker.id} was healthy: ${why}`);
+  }
+
+  /** No call of any kind may fail with `NO_WORKER` while its client can reach a worker that it knows. */
+  private lookForReachableWorker({ id, method, startedMs, knownInstances = [] }: EndedCall, message: string): void {
+    const workers = (this.cluster?.workers ?? []).map((node) => ({
+      id: node.id,
+      instance: node.instances.at(-1),
+      wellSinceMs: this.health.wellSinceMs([CLIENTS, node.id]),
+    }));
+    const worker = reachableWorker(workers, knownInstances, startedMs - SETTLED_MS);
+    if (worker === undefined) return;
+    this.fail(`the call ${id} (${method}) failed although ${worker.id} was reachable: NO_WORKER: ${message}`);
   }
 
   /** How many worker processes have ended recently enough for a call with this timeout to have been sent to them. */

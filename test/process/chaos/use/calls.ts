@@ -18,6 +18,8 @@ export interface EndedCall {
   readonly leftMs?: number;
   /** The worker instances that the client listed as active both when the call began and when it failed. */
   readonly activeInstances?: readonly string[];
+  /** The worker instances that the client had listed at any time before the call. */
+  readonly knownInstances?: readonly string[];
 }
 
 /** Calls of several clients to the workers. */
@@ -26,6 +28,7 @@ export class CallUse {
   succeeded = 0;
   pendingCount = 0;
   private ended: EndedCall[] = [];
+  private readonly known = new Map<ClusterClient, readonly string[]>();
   private readonly clock: PatientClock;
   private readonly failures: Failures;
   private readonly onFailed: (call: EndedCall) => void;
@@ -47,6 +50,8 @@ export class CallUse {
     const numbers: number[] = [];
     const endMs = performance.now() + timeoutMs;
     const activeAtStart = activeInstances(client);
+    const knownInstances = [...new Set([...(this.known.get(client) ?? []), ...activeAtStart])];
+    this.known.set(client, knownInstances);
     this.pendingCount += 1;
     try {
       if (method !== 'count') await jobs[method](job, { timeoutMs });
@@ -61,6 +66,7 @@ export class CallUse {
         ...call,
         mayBeRepeated: method !== 'write' && numbers.length === 0,
         error: this.failures.add(thrown),
+        knownInstances,
         leftMs: endMs - performance.now(),
         activeInstances: activeInstances(client).filter((instance) => activeAtStart.includes(instance)),
       };
