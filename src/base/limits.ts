@@ -104,7 +104,7 @@ export const LIMITS = {
   sharedCertificateMethodsMax: 100_000,
   /** Total size of their registry records. */
   sharedCertificateBytesMax: 16 * MiB,
-  /** Time for which clients use a worker after its lease has expired. Such a worker may have outdated access rules. */
+  /** Default and upper bound of `balancing.lapsedMsMax`: how long a worker is used after its lease has expired. */
   lapsedWorkerMsMax: 600_000,
   /** Total size of the records of such workers that a director remembers, or that a client keeps without using them. */
   lapsedWorkersBytesMax: 16 * MiB,

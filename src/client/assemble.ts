@@ -1,6 +1,6 @@
 import { AccessControl, AccessFollower } from '../access/index.js';
 import { DirectorClient } from '../admin/index.js';
-import type { SocketAddress } from '../base/index.js';
+import { LIMITS, type SocketAddress } from '../base/index.js';
 import { type ClientSettings, classTimeoutsMs } from '../config/index.js';
 import { Metadata, RemoteBackend } from '../metadata/index.js';
 import { channelOpener, closeSockets, commonMetrics, type NodeRuntime } from '../node/index.js';
@@ -105,6 +105,7 @@ export function assembleClient(
     warmMax: options.warmMax,
     slowStartMs: options.slowStartMs,
     silenceMs: settings.rpc.silenceMs,
+    lapsedMsMax: settings.balancing.lapsedMsMax ?? LIMITS.lapsedWorkerMsMax,
     onWorkersChanged: () => {
       router.invalidate();
       queue.wake();

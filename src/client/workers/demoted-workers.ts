@@ -9,6 +9,8 @@ export interface DemotedWorkersDependencies {
   readonly logger: Logger;
   /** The option `rpc.silenceMs`. */
   readonly silenceMs: number;
+  /** The option `balancing.lapsedMsMax`. */
+  readonly lapsedMsMax: number;
   /** Whether a director is keeping the client's registry up to date. */
   readonly isRegistryCurrent: () => boolean;
   /** Pings a worker, and connects first if necessary. */
@@ -88,7 +90,7 @@ export class DemotedWorkers {
    * reaches no director does not count, because the worker may have registered again.
    */
   check(nowMs: number): RemoteWorker[] {
-    const { isRegistryCurrent, logger } = this.deps;
+    const { isRegistryCurrent, lapsedMsMax, logger } = this.deps;
     const elapsedMs = isRegistryCurrent() ? nowMs - this.checkedAtMs : 0;
     this.checkedAtMs = nowMs;
     this.connectsLeft = CONNECTS_PER_CHECK;
@@ -101,9 +103,9 @@ export class DemotedWorkers {
       const isUnused = channel.state === 'idle';
       if (isUnused) unusedBytes += recordBytes(record);
       const isSurplus = isUnused && unusedBytes > LIMITS.lapsedWorkersBytesMax;
-      if (lapse.ageMs < LIMITS.lapsedWorkerMsMax && !isSurplus) continue;
+      if (lapse.ageMs < lapsedMsMax && !isSurplus) continue;
       ended.push(worker);
-      const what = `the worker has had no lease for ${LIMITS.lapsedWorkerMsMax / 1_000} s, and gets no more calls`;
+      const what = `the worker has had no lease for ${lapsedMsMax} ms (balancing.lapsedMsMax), and gets no more calls`;
       if (!worker.isMissing) logger.warn({ worker: record.id }, what);
     }
     return ended;

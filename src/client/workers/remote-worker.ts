@@ -16,7 +16,7 @@ export interface UnaryAttempt {
 export interface Lapse {
   /** The clock time of the expiry. */
   readonly atMs: number;
-  /** The time since then that counts towards `LIMITS.lapsedWorkerMsMax`. */
+  /** The time since then that counts towards `balancing.lapsedMsMax`. */
   ageMs: number;
 }
 

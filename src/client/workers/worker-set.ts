@@ -20,6 +20,8 @@ export interface WorkerSetDependencies {
   readonly warmMax: number;
   /** The option `rpc.silenceMs`. */
   readonly silenceMs: number;
+  /** The option `balancing.lapsedMsMax`. */
+  readonly lapsedMsMax: number;
   /** Duration of a new worker's slow start. */
   readonly slowStartMs: number;
   /** Called when a worker was added, removed or demoted, or its registry record has changed. */
@@ -60,7 +62,7 @@ export class WorkerSet {
         this.readmitIfNoneHealthy();
       }),
       table.onLapsed((record, ageMs) => {
-        if (this.byId.has(record.id)) return;
+        if (this.byId.has(record.id) || ageMs >= deps.lapsedMsMax) return;
         this.add(record, { atMs: clock.nowMs() - ageMs, ageMs });
         deps.onWorkersChanged();
       }),
@@ -158,7 +160,7 @@ export class WorkerSet {
     const { worker: record } = change;
     const known = this.byId.get(record.id);
     if (change.type !== 'removed') this.put(record, known);
-    else if (change.cause !== 'expired' || known === undefined || known.isDraining) {
+    else if (change.cause !== 'expired' || known === undefined || known.isDraining || this.deps.lapsedMsMax === 0) {
       this.retire(record.id, change.cause === 'replaced');
     } else this.setStanding(known, { atMs: this.deps.clock.nowMs(), ageMs: 0 });
     this.deps.onWorkersChanged();

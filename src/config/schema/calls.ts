@@ -188,6 +188,16 @@ export const balancingSchema = v.strictObject({
     ),
     2,
   ),
+  lapsedMsMax: v.optional(
+    duration(
+      { min: 1_000, max: LIMITS.lapsedWorkerMsMax, zero: 'off' },
+      {
+        what: 'How long a worker that responds still gets calls after its lease has expired. It may have outdated access rules during that time.',
+        defaultText: '10 min',
+        smaller: 'calls fail sooner when workers cannot reach the directors',
+      },
+    ),
+  ),
 });
 
 export const outlierSchema = v.strictObject({

@@ -1,6 +1,7 @@
 import { expect } from 'chai';
-import { LIMITS, RpcError } from '../../../src/base/index.js';
+import { RpcError } from '../../../src/base/index.js';
 import type { ClusterClient } from '../../../src/client/index.js';
+import type { Options } from '../../../src/config/index.js';
 import { formatMetrics } from '../../../src/observability/index.js';
 import { defineService, implement, serverStream, unary } from '../../../src/rpc/index.js';
 import { testIdentity } from '../../../src/testing/index.js';
@@ -15,8 +16,8 @@ const Work = defineService('work', {
   list: serverStream<void, string>(),
 });
 
-async function start(count: number) {
-  const cluster = new ActorCluster(`lapsed ${count}`);
+async function start(count: number, options: Options = {}) {
+  const cluster = new ActorCluster(`lapsed ${count}`, options);
   await cluster.begin(1, []);
   const startWorker = (id: string): Worker => {
     const work = () => cluster.sleep(5).then(() => id);
@@ -180,15 +181,26 @@ describe('a worker whose lease has expired', () => {
     expect(workers[0]!.stats().server.dataCallsStarted).to.equal(0);
   });
 
-  it('is used for ten minutes, not counting the time in which the client reaches no director', async () => {
-    const { cluster, client, calls, workers, lapse, answering, failure } = await start(1);
+  it('gets no calls with a lapsedMsMax of 0', async () => {
+    const { calls, workers, lapse, failure } = await start(1, { balancing: { lapsedMsMax: 0 } });
+    await lapse(...workers);
+    for (const call of [calls.read, calls.write]) {
+      const { error, ms } = await failure(call());
+      expect([error.reason, ms]).to.deep.equal(['NO_WORKER', 0]);
+    }
+  });
+
+  it('is used for lapsedMsMax, not counting the time in which the client reaches no director', async () => {
+    const { cluster, client, calls, workers, lapse, answering, failure } = await start(1, {
+      balancing: { lapsedMsMax: '1m' },
+    });
     await lapse(...workers);
     const heal = cluster.isolate(client, cluster.nodes);
     await cluster.until(() => !client.registry.connected);
     await cluster.pass(60_000);
     heal();
     await cluster.until(() => client.registry.connected);
-    await cluster.pass(LIMITS.lapsedWorkerMsMax - 10_000);
+    await cluster.pass(50_000);
     expect(await answering()).to.deep.equal(['w1']);
     const late = cluster.client('late');
     await cluster.until(() => late.registry.connected);
