@@ -5,6 +5,7 @@ import {
   isPermanentRejection,
   isWildcard,
   type Logger,
+  linkSignals,
   pause,
   RpcError,
   type SocketAddress,
@@ -65,6 +66,8 @@ export class Registration {
   readonly directors: DirectorLocator;
   private readonly deps: RegistrationDependencies;
   private readonly ended = new AbortController();
+  /** Aborted when the description has changed since the last `register` call began. */
+  private changed = new AbortController();
   private channel: NodeChannel | undefined;
   private ticketKeyId: string | undefined;
   private state: WorkerState = 'active';
@@ -121,6 +124,14 @@ export class Registration {
     const why = lastError === undefined ? '' : `: ${lastError.message}`;
     const message = `no director accepted the registration within ${timeoutMs} ms (tried ${names})${why}`;
     throw RpcError.of('CONNECT_FAILED', message, { cause: lastError });
+  }
+
+  /**
+   * Sends the worker's description to a director again, because `self` has changed. Rapid changes are coalesced, and the
+   * latest one is retried until a director has accepted it. A draining worker stays draining.
+   */
+  publish(): void {
+    this.changed.abort();
   }
 
   /**
@@ -241,11 +252,13 @@ export class Registration {
       let leaseMs = await this.register(channel);
       logger.info({ director: formatAddress(address) }, 'registered');
       while (!this.ended.signal.aborted) {
+        const { signal, unlink } = linkSignals(stopWaiting, this.changed.signal);
         // Jitter keeps workers that started together from renewing together.
-        await this.pause(leaseMs * renewRatio * (0.9 + 0.1 * random.float()), stopWaiting);
+        await this.pause(leaseMs * renewRatio * (0.9 + 0.1 * random.float()), signal);
+        unlink();
         if (this.ended.signal.aborted) return;
         if (lost.signal.aborted) throw RpcError.of('CONNECTION_LOST', 'the connection to the director was lost');
-        leaseMs = await this.renew(channel);
+        leaseMs = await (this.changed.signal.aborted ? this.register(channel) : this.renew(channel));
       }
     } finally {
       stopListening();
@@ -264,6 +277,7 @@ export class Registration {
 
   private async register(channel: NodeChannel): Promise<number> {
     await this.deps.prepare?.(Math.min(CONTROL.timeoutMs, (this.leaseMs ?? Number.POSITIVE_INFINITY) / 3));
+    this.changed = new AbortController();
     const request = { ...this.deps.self(), ticketKeyId: this.ticketKeyId, lateMs: this.timerLagMs };
     if (this.closing !== undefined) throw RpcError.of('CLOSED', 'the worker was closed');
     this.registering = this.call(channel, REGISTER, request, this.timeoutMs);

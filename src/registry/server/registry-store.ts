@@ -76,7 +76,8 @@ export class RegistryStore {
 
   /**
    * Adds a worker, or replaces the record with the same id when the worker was restarted. If the worker is registered
-   * already, because it has only lost its director, its lease is renewed and clients notice nothing.
+   * already, because it has only lost its director, its lease is renewed and clients notice nothing. A worker
+   * that is draining stays so.
    *
    * @param ownsAddress whether the worker is known to be at the address that it claims. Then no other worker can be
    * there, and the records of those that claim to be are removed. Otherwise a worker could remove others by claiming
@@ -89,8 +90,8 @@ export class RegistryStore {
       const present = await this.latest(id);
       // The request may have waited at a director that was paused, and the worker may have got a longer lease elsewhere
       // since.
-      const heldMs = present?.record.instance === registration.instance ? present.record.leaseMs : 0;
-      const worker = { ...registration, state: 'active', leaseMs: Math.max(leaseMs, heldMs) } as const;
+      const own = present?.record.instance === registration.instance ? present.record : undefined;
+      const worker = { ...registration, state: own?.state ?? 'active', leaseMs: Math.max(leaseMs, own?.leaseMs ?? 0) };
       if (present !== undefined) await this.idGuard.check(present, registration, ownsAddress);
       const others = ownsAddress ? this.othersAtAddress(registration) : [];
       const isThere = others.length === 0 && present !== undefined && isSame(present.record, worker);

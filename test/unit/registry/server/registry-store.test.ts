@@ -256,6 +256,15 @@ describe('the registry in the metadata', () => {
     expect(first.store.revision).to.equal(revision);
   });
 
+  it('keeps a worker draining when it sends a new description, but not its next process', async () => {
+    const { first, run } = start();
+    await run(first.store.register(registration('w1', 1), LEASE_MS, true));
+    await run(first.store.setState(key('w1'), 'draining'));
+    await run(first.store.register({ ...registration('w1', 1), tags: { new: 'tag' } }, LEASE_MS, true));
+    await run(first.store.register(registration('w1', 1, 'next'), LEASE_MS, true));
+    expect(first.changes).to.deep.equal(['w1 active', 'w1 draining', 'w1 draining', 'w1 active']);
+  });
+
   it('answers compacted to a watch from before the history or after its end', async () => {
     const { first, run } = start();
     for (let port = 1; port <= 20; port += 1) await run(first.store.register(registration('w1', port), LEASE_MS, true));
