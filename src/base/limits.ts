@@ -86,6 +86,8 @@ export const LIMITS = {
   tagNameCharsMax: 128,
   /** Length of a tag value. */
   tagValueCharsMax: 256,
+  /** Length at which the reason of an unready worker is truncated. */
+  unreadyReasonCharsMax: 256,
   /** Permissions per access rule. */
   ruleRightsMax: 256,
   /** Length of a permission. */

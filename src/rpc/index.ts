@@ -93,6 +93,7 @@ export {
   type SlotRequest,
   SlotService,
 } from './slot-service.js';
+export { printableReason, readUnready, unreadyError, unreadyReasonOf } from './unready.js';
 export { LANE_PAYLOAD_MAX } from './wire/frame.js';
 export { DIALECT } from './wire/marks.js';
 export {

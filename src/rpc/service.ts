@@ -71,7 +71,7 @@ export interface MethodDefinition<
    * @internal
    */
   readonly shardOf?: (input: unknown) => number;
-  /** Set if a draining server admits its calls, because no other server could answer them. @internal */
+  /** Set if a draining or unready server admits its calls, because no other server could answer them. @internal */
   readonly isServedWhileDraining?: boolean;
   /** The option of {@link serverStream}, without its types. @internal */
   readonly resume?: (input: unknown, last: unknown) => unknown;

@@ -46,6 +46,8 @@ const grantSchema = v.object({
   /** The fairness key for which each slot is reserved, if the request had keys. */
   keys: v.optional(v.array(keySchema)),
   concurrencyPerKey: v.optional(v.pipe(countSchema, v.minValue(1))),
+  /** Why the worker grants no slots for now. The request stays open, because clients before 0.5.0 ignore this. */
+  unready: v.optional(v.string()),
 });
 
 /** A client's demand for slots of a method. It replaces the previous one. */

@@ -137,7 +137,7 @@ export const RPC_REASONS = {
     arrived: 'atNode',
     againstPeer: false,
     passing: 'yes',
-    meaning: 'the node is shutting down and accepts no new calls',
+    meaning: 'the node accepts no new calls: it is shutting down or, with details.unready, is not ready',
     remedy: 'the client tries another worker automatically',
   },
   STARTING: {

@@ -76,6 +76,12 @@ export class Batcher extends MethodCapacity {
     return member.result.promise;
   };
 
+  /** Fails the calls that are in no running batch. */
+  rejectWaiting(error: RpcError): void {
+    for (const { result } of this.ready) result.reject(error);
+    this.ready.clear();
+  }
+
   protected override occupy(by: number): void {
     this.pending += by;
     if (this.answering > 0) return;

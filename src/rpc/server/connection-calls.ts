@@ -16,6 +16,7 @@ import { type CompressionPolicy, messageBytes, readPayload } from '../messages/p
 import type { MessageReceiver } from '../messages/writer.js';
 import type { CallContext, Headers } from '../service.js';
 import { SLOT_HEADER } from '../slot-service.js';
+import { unreadyError } from '../unready.js';
 import type { CallHead } from '../wire/frame.js';
 import { dialectOf, type Hello } from '../wire/hello.js';
 import type { Dialect } from '../wire/marks.js';
@@ -108,6 +109,10 @@ export class ConnectionCalls implements MessageReceiver {
     }
     if (served.right !== undefined && !this.peer.may(served.right))
       throw this.permissionError(served.name, served.right);
+    if (server.unready !== undefined && served.right !== undefined && !served.definition.isServedWhileDraining) {
+      server.counters.refusedUnready++;
+      throw unreadyError(server.unready);
+    }
     if (this.connection.earlyData && served.definition.idempotent !== true) {
       server.counters.refusedEarlyData++;
       throw RpcError.of('EARLY_DATA_REFUSED', `${served.name} is not idempotent and arrived in 0-RTT data`);
@@ -370,6 +375,8 @@ export interface CallServer
   readonly handlerLatency: ClassLatency;
   readonly clientFor: NonNullable<ServerOptions['clientFor']>;
   readonly draining: boolean;
+  /** Why the application's methods accept no calls. */
+  readonly unready?: string | undefined;
   /** The number of in-flight calls, but at most 65,535, as it is sent with every reply. */
   readonly load: number;
   /** Counts a call that was answered with an error. */

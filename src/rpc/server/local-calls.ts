@@ -44,6 +44,10 @@ export class LocalCalls {
     return this.server.draining;
   }
 
+  get isUnready(): boolean {
+    return this.server.unready !== undefined;
+  }
+
   /** The methods of the application. */
   get methods(): MethodRef[] {
     const { methods } = this.server;
@@ -76,7 +80,10 @@ export class LocalCalls {
     return { ended: this.run(call, request.input, onMessage), abort: (reason) => call.abort(reason) };
   }
 
-  /** Waits for a slot in the same queue as clients, and keeps it briefly for the next call. Also resolves on a drain. */
+  /**
+   * Waits for a slot in the same queue as clients, and keeps it briefly for the next call. Also resolves when the server
+   * drains or is not ready.
+   */
   reserve(method: string): Promise<void> {
     const reserving =
       this.reserving.get(method) ?? this.waitForSlot(method).finally(() => this.reserving.delete(method));

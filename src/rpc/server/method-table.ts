@@ -100,6 +100,11 @@ export class MethodTable {
     );
   }
 
+  /** Fails the calls that wait for their batch. @internal */
+  rejectWaiting(error: RpcError): void {
+    for (const { capacity } of this.byNumber) if (capacity instanceof Batcher) capacity.rejectWaiting(error);
+  }
+
   find(name: string | undefined, number: number): ServedMethod | undefined {
     return name === undefined ? this.byNumber[number] : this.byName.get(name);
   }

@@ -92,6 +92,8 @@ export interface ServerCounters {
   callsCancelled: number;
   refusedOverload: number;
   refusedDraining: number;
+  /** Calls that arrived while the worker was not ready. */
+  refusedUnready: number;
   refusedEarlyData: number;
   refusedUnknownMethod: number;
   refusedUndecodable: number;

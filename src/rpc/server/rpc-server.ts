@@ -4,9 +4,11 @@ import { type AccessPolicy, ALLOW_ALL } from '../access-policy.js';
 import { IdleWaiters } from '../idle-waiters.js';
 import { ClassLatency } from '../latency.js';
 import type { CompressionPolicy } from '../messages/payload.js';
+import { unreadyError } from '../unready.js';
 import { CallSlots } from './call-slots.js';
 import { CallStopper } from './call-stopper.js';
 import { ServerConnection } from './connection.js';
+import { asRejection } from './handler-error.js';
 import { MethodTable } from './method-table.js';
 import { misspeltOptions } from './misspelt-options.js';
 import type { ServerCounters, ServerLimits, ServerOptions } from './options.js';
@@ -49,6 +51,7 @@ export class CompleteRpcServer {
     callsCancelled: 0,
     refusedOverload: 0,
     refusedDraining: 0,
+    refusedUnready: 0,
     refusedEarlyData: 0,
     refusedUnknownMethod: 0,
     refusedUndecodable: 0,
@@ -74,6 +77,8 @@ export class CompleteRpcServer {
   /** @deprecated This is `undefined` when a function chooses it for each method. @hidden */
   readonly compression: CompressionPolicy | undefined;
   draining = false;
+  /** Why the application's methods accept no calls; see {@link setUnready}. @internal */
+  unready: string | undefined = undefined;
   private readonly open = new Set<ServerConnection>();
   private readonly idleWaiters = new IdleWaiters();
 
@@ -139,6 +144,17 @@ export class CompleteRpcServer {
     capacity?.lend(1);
     this.grants.grantFree();
     return () => capacity?.lend(-1);
+  }
+
+  /**
+   * While there is a reason, grants no slots and rejects the application calls that have not reached their handler.
+   *
+   * @internal
+   */
+  setUnready(reason: string | undefined): void {
+    this.unready = reason;
+    this.grants.setUnready(reason);
+    if (reason !== undefined) this.methods.rejectWaiting(asRejection(unreadyError(reason)));
   }
 
   /** Rejects new calls with `DRAINING` from now on, and notifies the clients. */

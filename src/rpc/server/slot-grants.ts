@@ -32,6 +32,7 @@ export class SlotGrants {
   /** Reservations age by ticks, so that a handler that blocks the event loop does not use up the clients' time. */
   private ticks = 0;
   private timer: Timer | undefined;
+  private unready: string | undefined;
 
   constructor(
     clock: Clock,
@@ -65,11 +66,18 @@ export class SlotGrants {
 
   /** Must be called when a slot has become free. */
   grantFree(): void {
-    while (!this.demands.isEmpty) {
+    while (!this.demands.isEmpty && this.unready === undefined) {
       const first = this.demands.next();
       if (first === undefined) return;
       this.reserve(first);
     }
+  }
+
+  /** While there is a reason, no slot is granted, and clients that wait for one are notified. */
+  setUnready(reason: string | undefined): void {
+    this.unready = reason;
+    for (const { requests } of this.clients) for (const request of requests.values()) this.reportUnready(request);
+    this.grantFree();
   }
 
   /** Whether a certificate holds slots of a method that are due to another one. */
@@ -114,7 +122,7 @@ export class SlotGrants {
     const request: OpenRequest = client.requests.get(served) ?? {
       client,
       served,
-      count,
+      count: 0,
       hasKeys: false,
       demands: [],
       seenMs: undefined,
@@ -124,6 +132,7 @@ export class SlotGrants {
       const reservation = this.reservations.get(id);
       if (reservation?.demand.request === request) this.reclaim(reservation);
     }
+    const wasWaiting = request.count > 0;
     request.count = count;
     request.hasKeys = keys !== undefined;
     if (count === 0) request.seenMs = undefined;
@@ -134,6 +143,15 @@ export class SlotGrants {
     if (count > 0 && !isAllowed) client.outbox.put({ method, slots: new Array(count).fill(NO_SLOT), isFull: false });
     this.grantFree();
     if (isProbe && request.count > 0) pendingGrant(request).isFull = true;
+    // Clients answer every grant with a request, so reporting it each time would never end.
+    if (isProbe || !wasWaiting) this.reportUnready(request);
+  }
+
+  private reportUnready(request: OpenRequest): void {
+    if (this.unready === undefined || request.count === 0) return;
+    const grant = pendingGrant(request);
+    grant.isFull = true;
+    grant.unready = this.unready;
   }
 
   private replaceDemands(request: OpenRequest, keys: readonly KeyRequest[]): void {

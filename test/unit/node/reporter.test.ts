@@ -19,6 +19,7 @@ const COUNTERS = {
   callsCancelled: 0,
   refusedOverload: 0,
   refusedDraining: 0,
+  refusedUnready: 0,
   refusedEarlyData: 0,
   refusedUnknownMethod: 0,
   refusedUndecodable: 0,
