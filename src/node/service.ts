@@ -4,8 +4,11 @@ import type { NodeStats } from './stats.js';
 
 /** The service that all directors and workers offer to every node. */
 export const NodeService = defineService('flotilla.node', {
-  /** Replies immediately, which shows that the node's event loop is running. A worker includes its instance id. */
-  ping: unary<Record<string, never>, { readonly instance?: string }>({ idempotent: true }),
+  /**
+   * Replies immediately, which shows that the node's event loop is running. A worker includes its instance id, and the
+   * reason if it is not ready.
+   */
+  ping: unary<Record<string, never>, { readonly instance?: string; readonly unready?: string }>({ idempotent: true }),
   stats: unary<Record<string, never>, NodeStats>({ idempotent: true }),
   /** The node's activity over the last hour. Not supported before 0.2.0. */
   activity: unary<Record<string, never>, NodeActivity>({ idempotent: true }),
@@ -19,12 +22,18 @@ export interface NodeServiceDependencies {
   readonly directors: () => readonly string[];
   /** The instance of a worker's registration. */
   readonly instance?: string | undefined;
+  /** Returns why a worker takes no new work. */
+  readonly unready?: (() => string | undefined) | undefined;
 }
 
-export function implementNodeService({ reporter, directors, instance }: NodeServiceDependencies): Implementation {
+export function implementNodeService(deps: NodeServiceDependencies): Implementation {
+  const { reporter, directors, instance } = deps;
   const pong = instance === undefined ? {} : { instance };
   return implement(NodeService, {
-    ping: () => pong,
+    ping: () => {
+      const unready = deps.unready?.();
+      return unready === undefined ? pong : { ...pong, unready };
+    },
     stats: () => reporter.report(),
     activity: () => reporter.activity(),
     directors: () => ({ directors: directors() }),

@@ -47,6 +47,7 @@ const registrationEntries = {
   tags: tagsSchema,
   methods: v.pipe(v.array(methodSchema), v.maxLength(LIMITS.workerMethodsMax)),
   version: v.optional(v.pipe(v.string(), v.maxLength(64))),
+  unready: v.optional(v.pipe(v.string(), v.maxLength(LIMITS.unreadyReasonCharsMax))),
 };
 
 const renewalEntries = {

@@ -1,12 +1,13 @@
 import type { WorkerRegistration } from './worker-record.js';
 
-type MethodsAndTags = Pick<WorkerRegistration, 'methods' | 'tags'>;
+type MethodsAndTags = Pick<WorkerRegistration, 'methods' | 'tags' | 'unready'>;
 
 /** Approximate size of a worker's record in a message, rounded up. Methods and tags are what makes it large. */
 export function recordBytes(worker: MethodsAndTags): number {
   let bytes = known.get(worker);
   if (bytes === undefined) {
     const texts = [...worker.methods.map(({ name }) => name), ...Object.entries(worker.tags).flat()];
+    if (worker.unready !== undefined) texts.push(worker.unready);
     bytes = texts.reduce((sum, text) => sum + Buffer.byteLength(text) + TEXT_BYTES, RECORD_BYTES);
     known.set(worker, bytes);
   }

@@ -39,6 +39,8 @@ export interface WorkerRegistration extends WorkerKey {
   readonly methods: readonly WorkerMethod[];
   /** The version of Flotilla that the worker runs; missing for workers before 0.2.0. */
   readonly version?: string | undefined;
+  /** Why the worker takes no new work for now; missing while it is ready. Directors before 0.5.0 drop it. */
+  readonly unready?: string | undefined;
 }
 
 export interface WorkerRecord extends WorkerRegistration {

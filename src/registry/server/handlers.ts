@@ -144,10 +144,18 @@ function keyOf({ id, instance }: WorkerKeyRequest, { peer }: CallContext): Worke
 
 function registrationOf(request: RegisterRequest, context: CallContext): WorkerRegistration {
   const { remote } = context;
-  const { address, bulkPort, tags, methods, version } = request;
+  const { address, bulkPort, tags, methods, version, unready } = request;
   // A worker that listens on all interfaces is reachable at the address that it connects from.
   const host = unmapIpv4(isWildcard(address.host) ? remote.host : address.host);
-  return { ...keyOf(request, context), address: { host, port: address.port }, bulkPort, tags, methods, version };
+  const worker = {
+    ...keyOf(request, context),
+    address: { host, port: address.port },
+    bulkPort,
+    tags,
+    methods,
+    version,
+  };
+  return unready === undefined ? worker : { ...worker, unready };
 }
 
 function leaseReply(

@@ -58,10 +58,10 @@ export class QueueReports {
     const slots = new Map<string, number>();
     const busyMax = new Map<string, number>();
     const pools: { readonly name: string; readonly certificate: string }[] = [];
-    for (const { id, certificate = id, state, methods } of workers) {
+    for (const { id, certificate = id, state, unready, methods } of workers) {
       for (const { name, concurrency } of methods) {
         if (sums.has(name)) busyMax.set(name, (busyMax.get(name) ?? 0) + (concurrency ?? LIMITS.outstandingCallsMax));
-        if (concurrency === undefined || state !== 'active') continue;
+        if (concurrency === undefined || state !== 'active' || unready !== undefined) continue;
         if (!slots.has(name)) pools.push({ name, certificate });
         slots.set(name, (slots.get(name) ?? 0) + concurrency);
       }
@@ -79,10 +79,10 @@ export class QueueReports {
       const [, name = '', value = ''] = /^(.*?)=(.*)$/s.exec(sum.tag ?? '') ?? [];
       let slots = 0;
       let busyMax = 0;
-      for (const { tags, methods, state } of workers) {
+      for (const { tags, methods, state, unready } of workers) {
         const method = tags[name] === value ? methods.find((each) => each.name === sum.method) : undefined;
         if (method !== undefined) busyMax += method.concurrency ?? LIMITS.outstandingCallsMax;
-        if (state === 'active') slots += method?.concurrency ?? 0;
+        if (state === 'active' && unready === undefined) slots += method?.concurrency ?? 0;
       }
       return { ...sum, busySlots: Math.min(sum.busySlots, busyMax), slots };
     });

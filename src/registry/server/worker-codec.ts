@@ -20,8 +20,20 @@ export function workerKeyOf(id: NodeId): string {
 }
 
 export function encodeWorker(worker: Omit<WorkerRecord, 'revision'>): string {
-  const { id, instance, certificate, address, bulkPort, tags, methods, version, state, leaseMs } = worker;
-  return JSON.stringify({ id, instance, certificate, address, bulkPort, tags, methods, version, state, leaseMs });
+  const { id, instance, certificate, address, bulkPort, tags, methods, version, state, leaseMs, unready } = worker;
+  return JSON.stringify({
+    id,
+    instance,
+    certificate,
+    address,
+    bulkPort,
+    tags,
+    methods,
+    version,
+    state,
+    leaseMs,
+    unready,
+  });
 }
 
 /** `undefined` for anything but a worker's record, and for a record that this version cannot read. */
