@@ -24,6 +24,7 @@ import { ClientReporter } from './client-reporter.js';
 import type { CheckedClientOptions } from './options.js';
 import { createListRouter, WorkerRegistry } from './worker-registry.js';
 import { OutlierDetector } from './workers/outlier-detection.js';
+import { readinessPoller } from './workers/readiness-poller.js';
 import type { RemoteWorker } from './workers/remote-worker.js';
 import { WorkerSet } from './workers/worker-set.js';
 
@@ -112,6 +113,7 @@ export function assembleClient(
     },
     onEjected: (id) => reporter.reportEjection(id),
     onUsable: () => queue.wake(),
+    whileUnready: readinessPoller(router),
   });
   const env: CallEnvironment = {
     router,

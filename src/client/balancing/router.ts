@@ -90,6 +90,11 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
     return route;
   }
 
+  /** Whether this client has looked for workers of a method. */
+  hasRouted(method: string): boolean {
+    return this.routes.has(method);
+  }
+
   /** All workers that `route` has chosen from. The list is replaced when it changes. */
   get known(): readonly L[] {
     return this.workers;

@@ -1,5 +1,5 @@
 import { type Liveness, type WorkerRecord, workerWeight } from '../../registry/index.js';
-import type { NodeChannel } from '../../rpc/index.js';
+import { type NodeChannel, readUnready } from '../../rpc/index.js';
 import { type Candidate, hash32, USABILITY, type Usability } from '../balancing/strategy.js';
 import type { Demotion } from './demotion.js';
 import { newOutlierRecord, type OutlierRecord } from './outlier-detection.js';
@@ -53,6 +53,8 @@ export class RemoteWorker implements Candidate {
   demotion: Demotion | undefined = undefined;
   /** The methods that have a running handler while one of them blocks the worker's event loop; otherwise `undefined`. */
   busyWith: readonly string[] | undefined = undefined;
+  /** Why the worker takes no new calls, according to the latest report from the registry or from the worker itself. */
+  unready: string | undefined;
   /** When the worker appeared, for its slow start; `-Infinity` if it was there before this client connected. */
   readonly knownSinceMs: number;
   /** The in-flight unary calls, in no particular order. */
@@ -65,6 +67,7 @@ export class RemoteWorker implements Candidate {
     this.channel = channel;
     this.knownSinceMs = knownSinceMs;
     this.onUsable = onUsable;
+    this.unready = readUnready(record);
     this.hash = hash32(record.id);
     this.zone = zoneOf(record);
     this.capacity = workerWeight(record.tags);
@@ -117,9 +120,16 @@ export class RemoteWorker implements Candidate {
 
   /** The same instance has re-registered with different tags, methods or state. */
   update(record: WorkerRecord): void {
+    if (record.unready !== this.record.unready) this.unready = readUnready(record);
     this.record = record;
     this.zone = zoneOf(record);
     this.capacity = workerWeight(record.tags);
+    this.refreshUsability();
+  }
+
+  /** Records what the worker itself has reported about its readiness. */
+  setUnready(reason: string | undefined): void {
+    this.unready = reason;
     this.refreshUsability();
   }
 
@@ -178,7 +188,7 @@ export class RemoteWorker implements Candidate {
   private currentUsability(): Usability {
     const { state } = this.channel;
     if (this.retired || this.isDraining || state === 'closed') return USABILITY.failed;
-    if (this.outlier.ejectedUntilMs !== 0) return USABILITY.failed;
+    if (this.unready !== undefined || this.outlier.ejectedUntilMs !== 0) return USABILITY.failed;
     if (this.demotion !== undefined) {
       return this.demotion.evidence === 'responds' && state === 'ready' ? USABILITY.suspected : USABILITY.failed;
     }

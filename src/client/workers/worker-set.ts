@@ -30,6 +30,8 @@ export interface WorkerSetDependencies {
   readonly onEjected?: ((id: NodeId) => void) | undefined;
   /** Called when a worker's usability has risen. */
   readonly onUsable: () => void;
+  /** Called periodically for each worker that is not ready. */
+  readonly whileUnready: (worker: RemoteWorker, nowMs: number) => void;
 }
 
 /**
@@ -295,6 +297,7 @@ export class WorkerSet {
   private check(worker: RemoteWorker, nowMs: number): void {
     this.keepOpenIfBusy(worker);
     this.setWeight(worker, nowMs);
+    if (worker.unready !== undefined) this.deps.whileUnready(worker, nowMs);
     if (this.deps.outliers.readmitWhenDue(worker.outlier, nowMs)) worker.refreshUsability();
     if (this.health.get(worker)?.check(nowMs) !== 'failed') return;
     const { logger, silenceMs } = this.deps;
