@@ -198,7 +198,8 @@ class ListedWorker implements SelectableWorker {
   }
 
   get usability(): Usability {
-    return this.record.state === 'active' ? USABILITY[this.table.livenessOf(this.record.id)] : USABILITY.failed;
+    const { id, state, unready } = this.record;
+    return state === 'active' && unready === undefined ? USABILITY[this.table.livenessOf(id)] : USABILITY.failed;
   }
 
   countStart(): void {

@@ -9,11 +9,12 @@ import type { WorkerRoute } from './router.js';
  *
  * @param all every worker that the client knows
  */
-export function noWorker(route: WorkerRoute, all: readonly RemoteWorker[]): RpcError {
+export function noWorker(route: WorkerRoute<RemoteWorker>, all: readonly RemoteWorker[]): RpcError {
   const { method, filterText, workers } = route;
   const which = `serves ${method}${filterText === undefined ? '' : ` and matches ${JSON.stringify(filterText)}`}`;
   if (workers.length > 0) {
-    return RpcError.of('NO_WORKER', `no worker that ${which} accepts calls at the moment (${workers.length} known)`);
+    const message = `no worker that ${which} accepts calls at the moment (${workers.length} known)`;
+    return RpcError.of('NO_WORKER', message + unreadyNote(workers));
   }
   const names = servedNames(all);
   if (names.has(method)) {
@@ -29,6 +30,14 @@ export function noWorker(route: WorkerRoute, all: readonly RemoteWorker[]): RpcE
   const service = method.slice(0, method.lastIndexOf('.') + 1);
   const isServiceThere = [...names].some((name) => name.startsWith(service) && !name.includes('.', service.length));
   return RpcError.of(isServiceThere ? 'METHOD_UNKNOWN' : 'NO_WORKER', `no worker serves ${method}${hint}`);
+}
+
+/** Returns the end of an error message that names the reason of an unready worker. Empty if all are ready. */
+export function unreadyNote(workers: readonly RemoteWorker[]): string {
+  const [first, ...others] = workers.filter(({ unready }) => unready !== undefined);
+  if (first === undefined) return '';
+  const who = others.length === 0 ? `${first.record.id} is` : `${first.record.id} and ${others.length} more are`;
+  return `; ${who} not ready: ${first.unready}`;
 }
 
 /** The names of all methods that workers serve. Cached per worker list, because many calls may fail. */

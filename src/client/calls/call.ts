@@ -8,7 +8,7 @@ import {
   type Settle,
   type Timer,
 } from '../../base/index.js';
-import { type ClusterCallOptions, MethodCalls, type MethodRef } from '../../rpc/index.js';
+import { type ClusterCallOptions, MethodCalls, type MethodRef, unreadyReasonOf } from '../../rpc/index.js';
 import { isAnswer } from '../workers/health.js';
 import type { RemoteWorker, UnaryAttempt } from '../workers/remote-worker.js';
 import type { CalledMethod } from './called-methods.js';
@@ -297,5 +297,5 @@ export function recordFailure(
   if (REASONS[error.reason].againstPeer && !timedOutAfterQueueing) {
     if (placement?.isFailureCounted(worker) !== true) env.workers.countFailure(worker);
   } else if (answered) worker.outlier.failures = 0;
-  if (error.reason === 'DRAINING') worker.refreshUsability();
+  if (error.reason === 'DRAINING') worker.setUnready(unreadyReasonOf(error) ?? worker.unready);
 }

@@ -1,5 +1,5 @@
 import { type Attempts, isRecord, REASONS, type RetryCost, type RpcError } from '../../base/index.js';
-import type { ClusterCallOptions, MethodRef } from '../../rpc/index.js';
+import { type ClusterCallOptions, type MethodRef, unreadyReasonOf } from '../../rpc/index.js';
 import type { WorkerRoute } from '../balancing/router.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
 import type { CallEnvironment } from './environment.js';
@@ -125,6 +125,16 @@ export function causedNoLoad(error: RpcError): boolean {
 /** Whether a worker has rejected a call because it has restarted at a registered address, and has no access rules yet. */
 export function isStarting({ reason, maybeExecuted }: RpcError): boolean {
   return reason === 'STARTING' && !maybeExecuted;
+}
+
+/**
+ * Places a call again that an unready worker has rejected. This uses no attempt, because that worker is not picked again
+ * until it is ready. Returns false for any other error.
+ */
+export function leavesUnready(call: PlacedCall, error: RpcError): boolean {
+  if (unreadyReasonOf(error) === undefined) return false;
+  call.begin();
+  return true;
 }
 
 /** Whether a worker has rejected a call because all slots of the method's `concurrency` are taken. */

@@ -2,7 +2,7 @@ import type { RetryCost, RpcError } from '../../../base/index.js';
 import type { WorkerRoute } from '../../balancing/router.js';
 import type { RemoteWorker } from '../../workers/remote-worker.js';
 import type { CallEnvironment } from '../environment.js';
-import { CallPlacement, causedNoLoad, lacksSlot, type Placement } from '../placement.js';
+import { CallPlacement, causedNoLoad, lacksSlot, leavesUnready, type Placement } from '../placement.js';
 import { QueuedPlacement } from './queued/queued.js';
 import { followsRedirect } from './sharded.js';
 
@@ -34,6 +34,7 @@ class BalancedPlacement extends CallPlacement {
   }
 
   onRejected(error: RpcError, worker: RemoteWorker): boolean {
+    if (leavesUnready(this.call, error)) return true;
     return lacksSlot(error) ? this.queued().onRejected(error, worker) : followsRedirect(this.call, error);
   }
 

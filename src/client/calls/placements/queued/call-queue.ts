@@ -1,4 +1,4 @@
-import type { SlotGrant } from '../../../../rpc/index.js';
+import { readUnready, type SlotGrant } from '../../../../rpc/index.js';
 import type { ClientReporter, QueueReport } from '../../../client-reporter.js';
 import type { RemoteWorker } from '../../../workers/remote-worker.js';
 import { MethodQueue, type MethodQueueDependencies } from './method-queue.js';
@@ -59,6 +59,7 @@ export class CallQueue implements SlotStreamListener {
 
   onGrant(worker: RemoteWorker, grant: SlotGrant): void {
     const { method, slots: unused } = grant;
+    if (grant.unready !== undefined) worker.setUnready(readUnready(grant));
     const queue = this.methods.get(method);
     if (queue !== undefined) queue.onGrant(worker, grant);
     else this.streamTo(worker).request({ method, count: 0, priority: 'data', waitedMs: 0, isProbe: false, unused });

@@ -9,6 +9,7 @@ import {
   watchSignals,
 } from '../../../../rpc/index.js';
 import { requiredTags } from '../../../balancing/filter.js';
+import { unreadyNote } from '../../../balancing/no-worker.js';
 import type { Router, WorkerRoute } from '../../../balancing/router.js';
 import { USABILITY } from '../../../balancing/strategy.js';
 import type { QueueReport } from '../../../client-reporter.js';
@@ -424,7 +425,8 @@ export class MethodQueue {
 
   private timeoutError({ options, startedAtMs }: QueuedCall['call']): RpcError {
     const filter = options?.filter;
-    const { length } = this.route(filter).workers;
+    const { workers } = this.route(filter);
+    const { length } = workers;
     const matching = filter === undefined ? '' : ` and matches ${JSON.stringify(filter)}`;
     const isAtLimit = this.keys.allowance(fairnessKeyOf(this.method, options)) <= 0;
     const limit = isAtLimit ? `, its key is at concurrencyPerKey: ${this.keys.limit}` : '';
@@ -433,7 +435,7 @@ export class MethodQueue {
         ? `a free slot of ${this.method} (workers: ${length}, waiting calls: ${this.size}${limit})`
         : `a worker that serves ${this.method}${matching}`;
     const message = `the call timed out after ${Math.round(this.deps.clock.nowMs() - startedAtMs)} ms waiting for ${what}`;
-    return RpcError.of('DEADLINE', message, { maybeExecuted: false });
+    return RpcError.of('DEADLINE', message + unreadyNote(workers), { maybeExecuted: false });
   }
 }
 

@@ -2,7 +2,7 @@ import type { RetryCost, RpcError } from '../../../../base/index.js';
 import { backoffMs, type ClusterCallOptions, isLimited, SLOT_HEADER } from '../../../../rpc/index.js';
 import type { WorkerRoute } from '../../../balancing/router.js';
 import type { RemoteWorker } from '../../../workers/remote-worker.js';
-import { CallPlacement, causedNoLoad, lacksSlot, type Placement } from '../../placement.js';
+import { CallPlacement, causedNoLoad, lacksSlot, leavesUnready, type Placement } from '../../placement.js';
 import { followsRedirect } from '../sharded.js';
 import type { QueuedCall, Slot } from './subqueue.js';
 
@@ -45,6 +45,7 @@ export class QueuedPlacement extends CallPlacement implements QueuedCall {
   onRejected(error: RpcError, worker: RemoteWorker): boolean {
     const { call, avoided } = this;
     const { queue, backoff, random } = call.env;
+    if (leavesUnready(call, error)) return true;
     if (error.reason !== 'OVERLOADED' || error.maybeExecuted) return followsRedirect(call, error);
     if (queue.mayGrant(worker) && (!this.isGranted || lacksSlot(error))) this.wait(true, avoided);
     else {
