@@ -127,6 +127,7 @@ export interface TakeRequest {
   /** The tokens of the running attempts, and of those that are stopping or whose report is not acknowledged. */
   readonly running: readonly string[];
   readonly ending: readonly string[];
+  /** Whether the worker takes no new attempts, because it drains or is not ready. A later request may reverse it. */
   readonly isDraining: boolean;
   /** The message of the error, if the previous reply exceeded `rpc.messageBytesMax`. */
   readonly tooLarge?: string | undefined;

@@ -10,7 +10,7 @@ import {
   type Timer,
 } from '../../base/index.js';
 import type { ClusterClient } from '../../client/index.js';
-import { isRedirect, type LocalCall, type LocalCalls, redirectTarget } from '../../rpc/index.js';
+import { isRedirect, type LocalCall, type LocalCalls, redirectTarget, unreadyReasonOf } from '../../rpc/index.js';
 import { type AttemptOrder, type AttemptReport, fromBytes, JOB_HEADER, toBytes } from '../protocol/messages.js';
 
 /** What the runner uses of its worker. */
@@ -129,6 +129,7 @@ export class Attempt {
     const message = clip(error.message);
     if (error === this.stopReason && reason !== 'DEADLINE') return { token, type: 'aborted', why: message };
     if (reason === 'ACTOR_LOST') return { token, type: this.deps.calls.isDraining ? 'aborted' : 'lost', why: message };
+    if (unreadyReasonOf(error) !== undefined) return { token, type: 'declined' };
     if (
       !error.maybeExecuted &&
       (isRedirect(error) || reason === 'OVERLOADED' || (this.call === undefined && retryable))

@@ -51,6 +51,12 @@ export class JobRunner {
     });
   }
 
+  /** Tells the leader immediately whether the worker takes jobs. */
+  onReadinessChange(): void {
+    this.polling.abort();
+    this.wake();
+  }
+
   /** Takes no more jobs, lets the attempts finish, and aborts them in time to report that. */
   async drain(timeoutMs: number): Promise<void> {
     const { clock } = this.deps;
@@ -69,6 +75,10 @@ export class JobRunner {
     this.stopAll(0);
   }
 
+  private get takesJobs(): boolean {
+    return !this.isDraining && !this.deps.calls.isUnready;
+  }
+
   private stopAll(graceMs: number): void {
     const reason = RpcError.of('DRAINING', `worker ${this.deps.id} shut down during the job`);
     for (const attempt of this.attempts.values()) attempt.stop(reason, graceMs);
@@ -79,10 +89,11 @@ export class JobRunner {
     this.silentMs = 0;
     this.tick();
     while (!this.closing.signal.aborted) {
-      const isLast = this.isDraining && this.attempts.size === 0;
+      const isLast = !this.takesJobs && this.attempts.size === 0;
       try {
         const reply = await this.take();
-        if (reply !== undefined && this.attempts.size === 0 && (isLast || reply.sleep === true)) return;
+        const isDone = (isLast && !this.takesJobs) || reply?.sleep === true;
+        if (reply !== undefined && this.attempts.size === 0 && isDone) return;
       } catch (thrown) {
         if (this.polling.signal.aborted) continue;
         const { reason, message } = RpcError.from(thrown);
@@ -101,7 +112,7 @@ export class JobRunner {
     const client = await this.deps.client();
     const [running, ending]: [string[], string[]] = [[], []];
     for (const [token, { isEnding }] of this.attempts) (isEnding ? ending : running).push(token);
-    const { session, isDraining, tooLarge } = this;
+    const { session, tooLarge } = this;
     this.tooLarge = undefined;
     const offers = this.hasOffered ? undefined : this.offers();
     const request = {
@@ -110,7 +121,7 @@ export class JobRunner {
       sequence: ++this.sequence,
       running,
       ending,
-      isDraining,
+      isDraining: !this.takesJobs,
       tooLarge,
       offers,
     };
@@ -130,7 +141,7 @@ export class JobRunner {
         attempt.stop(RpcError.of('JOB_CANCELLED', 'the job was cancelled, or the attempt has lost its claim'));
     }
     // After a pause, their claims may have expired. The next request does not name them, which returns them.
-    if (!this.isDraining && this.deps.clock.nowMs() - sentMs < TAKE_TIMEOUT_MS)
+    if (this.takesJobs && this.deps.clock.nowMs() - sentMs < TAKE_TIMEOUT_MS)
       for (const order of reply.start) void this.run(order);
     return reply;
   }
