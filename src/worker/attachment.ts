@@ -27,6 +27,8 @@ export interface WorkerHost {
   client(): Promise<ClusterClient>;
   /** How long the worker may pause before directors or clients treat it as failed. @internal */
   readonly toleratedPauseMs?: number;
+  /** Why the worker takes no new work; `undefined` while it is ready. @internal */
+  unready?(): string | undefined;
   /** Calls the `internalService` of a registered worker. @internal */
   askWorker?(instance: string, method: MethodRef, input: unknown, timeoutMs: number): Promise<unknown>;
 }
@@ -45,6 +47,8 @@ export interface Attachment {
   start(): void;
   /** `Worker.start` waits for it after the first registration, for at most 2 s. It must not reject. */
   ready?(): Promise<void>;
+  /** Called when `WorkerHost.unready` has changed. @internal */
+  onReadinessChange?(): void;
   /** Called when the worker begins to drain. The worker waits for it at most `timeoutMs`, and keeps its client open that long. */
   drain(timeoutMs: number): Promise<void>;
   /** Called last, with or without a drain, before the client of the worker is closed. It must not reject. */

@@ -35,6 +35,10 @@ export class Attachments {
     for (const attachment of this.all) attachment.start();
   }
 
+  onReadinessChange(): void {
+    for (const attachment of this.all) attachment.onReadinessChange?.();
+  }
+
   async ready(): Promise<void> {
     await this.settle(
       this.all.flatMap((attachment) => attachment.ready?.() ?? []),

@@ -9,6 +9,7 @@ export {
 } from './attachment.js';
 export type { WorkerOptions } from './options.js';
 export { Probes } from './probes.js';
+export { isReadiness, type Readiness, type ReadinessOptions, readiness } from './readiness/readiness.js';
 export { HandlerPools } from './threads/handler-pools.js';
 export { importModule } from './threads/import-module.js';
 export {

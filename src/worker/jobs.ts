@@ -22,6 +22,10 @@ export class WorkerJobs {
     });
   }
 
+  onReadinessChange(): void {
+    if (!this.isStopping) this.runner?.onReadinessChange();
+  }
+
   drain(timeoutMs: number): Promise<void> | undefined {
     this.isStopping = true;
     return this.runner?.drain(timeoutMs);

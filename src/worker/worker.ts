@@ -50,6 +50,9 @@ import { WorkerGossip } from './gossip.js';
 import { WorkerJobs } from './jobs.js';
 import { advertisedAddress, type CheckedWorkerOptions, checkOptions, type WorkerOptions } from './options.js';
 import { Probes } from './probes.js';
+import { ReadinessAnnouncer } from './readiness/announcer.js';
+import { UnreadyCauses } from './readiness/causes.js';
+import { ReadinessMonitor } from './readiness/monitor.js';
 import { HandlerPools } from './threads/handler-pools.js';
 
 export interface WorkerCounters {
@@ -93,14 +96,17 @@ export class Worker implements AsyncDisposable {
   private readonly nodeClient: NodeClient;
   private readonly attachments: Attachments;
   private readonly jobs: WorkerJobs;
+  private readonly readiness: ReadinessMonitor;
+  private readonly announcer: ReadinessAnnouncer;
   private http: HttpEndpoint | undefined;
   private pools: HandlerPools | undefined;
   private ignoreSignals: (() => void) | undefined;
   private closing: Promise<void> | undefined;
 
   /** @throws FlotillaError `ADDRESS_INVALID` for `advertise`, `SERVICE_INVALID` when two services define the same method */
-  private constructor(options: CheckedWorkerOptions, runtime: NodeRuntime, { gossips = true, watch }: Assembly = {}) {
+  private constructor(options: CheckedWorkerOptions, runtime: NodeRuntime, assembly: Assembly = {}) {
     requireFactory(runtime, 'Worker.start');
+    const { gossips = true, watch } = assembly;
     const { given, settings } = options;
     const { services, tags = {}, interceptors = [] } = given;
     const { clock, random, logger, identity, endpoint, bulkEndpoint } = runtime;
@@ -127,33 +133,11 @@ export class Worker implements AsyncDisposable {
     this.attachments = new Attachments(services, host);
     const isDenied = (fingerprint: string): boolean => this.isDenied(fingerprint);
     this.jobs = new WorkerJobs(() => ({ ...host, isDenied, calls: new LocalCalls(this.server, this.self.address) }));
-    this.server = new RpcServer({
-      identity,
-      services: [
-        ...this.attachments.services,
-        this.jobs.service,
-        implementNodeService({
-          reporter: { report: () => this.reporter.report(), activity: () => this.reporter.activity() },
-          directors: () => this.knownDirectors(),
-          instance: this.instance,
-        }),
-        lateImplementation(GossipService, () => this.gossip?.node?.service, 'the node does not gossip yet'),
-      ],
-      clock,
-      random,
-      logger,
-      limits: serverLimits(settings),
-      ...runtime.callResources,
-      access: this.access,
-      runningOf: this.busy.runningOf,
-      interceptors,
-      clientFor: (context) => this.nodeClient.within(context),
-      bulkPort: () => this.self.bulkPort,
-      compression: replyCompression(settings),
-    });
+    this.server = this.newServer(options);
     this.gossip = gossips ? this.newGossip(options) : undefined;
     this.registration = this.newRegistration(options);
     this.tickets = this.newTicketRenewal(options);
+    this.announcer = new ReadinessAnnouncer(runtime, () => this.registration.publish());
     this.access.denyAt([endpoint, bulkEndpoint]);
     this.accessFollower = new AccessFollower({
       control: this.access,
@@ -171,11 +155,12 @@ export class Worker implements AsyncDisposable {
       server: () => this.server,
       paths: () => pathsOf(this.gossip?.node),
     });
+    this.readiness = assembly.readiness ?? new ReadinessMonitor(services, new UnreadyCauses(), clock);
     this.begin();
   }
 
   /**
-   * Starts a worker: it listens, registers at the first director that it can reach, and renews the registration.
+   * Starts a worker: it listens, runs its health checks once, registers at the first director that it can reach, and renews the registration.
    *
    * @throws RpcError `FORBIDDEN` or `UNAUTHENTICATED` when a director rejected it, `WORKER_ID_IN_USE` when another
    *   worker has its id, `CONNECT_FAILED` when no director accepted the registration within `registerTimeoutMs`;
@@ -191,13 +176,20 @@ export class Worker implements AsyncDisposable {
     const checked = checkOptions(options);
     const runtime = await openNode(checked.node);
     let worker: Worker | undefined;
-    const pools = new HandlerPools(runtime);
+    let readiness: ReadinessMonitor | undefined;
+    const causes = new UnreadyCauses();
+    const pools = new HandlerPools(runtime, causes);
     try {
-      probes.loading = () => pools.loading();
+      probes.loading = () => pools.loading() ?? causes.reason;
       probes.notLive = () => pools.stuck();
       await probes.open(options.http, options.tls, runtime.logger);
       const services = await pools.start(options.services);
-      worker = new Worker({ ...checked, given: { ...options, services } }, runtime, { watch: watchHandlers });
+      readiness = new ReadinessMonitor(services, causes, runtime.clock);
+      await readiness.checked;
+      worker = new Worker({ ...checked, given: { ...options, services } }, runtime, {
+        watch: watchHandlers,
+        readiness,
+      });
       worker.busy.start();
       worker.pools = pools;
       pools.lendSlot = worker.server.lendSlot.bind(worker.server);
@@ -210,6 +202,7 @@ export class Worker implements AsyncDisposable {
       if (checked.signalDrain !== undefined) worker.handleSignals(checked.signalDrain);
       return worker;
     } catch (error) {
+      readiness?.close();
       await (worker === undefined ? closeSockets(runtime, 'the worker did not start') : worker.close());
       await Promise.all([pools.close(), probes.endpoint?.close()]);
       throw error;
@@ -289,6 +282,7 @@ export class Worker implements AsyncDisposable {
     return [
       ...commonMetrics(runtime, 'worker'),
       single('gauge', 'registered', '1 while the worker is registered with a director.', Number(this.registered)),
+      single('gauge', 'unready', UNREADY_HELP, Number(this.unready !== undefined)),
       ...serverMetrics(this.server),
       ...countersOf(this.registration.counters, 'registration_'),
       ...gossipMetrics(this.gossip?.node),
@@ -299,8 +293,9 @@ export class Worker implements AsyncDisposable {
   /** Returns a short reason why the worker is not ready, or `undefined` if it is. `/readyz` serves it. */
   notReady(): string | undefined {
     if (this.server.draining) return 'draining';
+    if (this.unready !== undefined) return this.unready;
     if (!this.registered) return 'the worker is not registered with a director';
-    return this.pools?.stuck() ?? certificateProblem(this.runtime);
+    return certificateProblem(this.runtime);
   }
 
   /** What `/status` shows. */
@@ -369,8 +364,21 @@ export class Worker implements AsyncDisposable {
     await this.close();
   }
 
+  private get unready(): string | undefined {
+    return this.readiness.causes.reason;
+  }
+
+  private applyReadiness(): void {
+    this.server.setUnready(this.unready);
+    this.jobs.onReadinessChange();
+    this.attachments.onReadinessChange();
+    this.announcer.announce(this.unready);
+  }
+
   private begin(): void {
     const { endpoint, bulkEndpoint } = this.runtime;
+    this.readiness.causes.onChange(() => this.applyReadiness());
+    this.applyReadiness();
     endpoint.listen((connection) => this.server.accept(connection));
     bulkEndpoint?.listen((connection) => this.server.accept(connection));
     this.registration.start();
@@ -392,6 +400,8 @@ export class Worker implements AsyncDisposable {
 
   private async shutDown(): Promise<void> {
     this.ignoreSignals?.();
+    this.readiness.close();
+    this.announcer.close();
     await this.http?.close();
     this.gossip?.close();
     await Promise.all([this.registration.close(), this.accessFollower.close()]);
@@ -439,6 +449,7 @@ export class Worker implements AsyncDisposable {
       random,
       logger,
       client: () => this.client(),
+      unready: () => this.unready,
       toleratedPauseMs: Math.min(settings.lease.ttlMs, settings.rpc.silenceMs),
       askWorker: async (instance, method, input, timeoutMs) => {
         const peer = (await this.client()).workers().find((record) => record.instance === instance);
@@ -447,6 +458,36 @@ export class Worker implements AsyncDisposable {
         return await this.channels.ask(target, method, input, { timeoutMs });
       },
     };
+  }
+
+  private newServer({ given: { interceptors = [] }, settings }: CheckedWorkerOptions): RpcServer {
+    const { runtime } = this;
+    const { identity, clock, random, logger } = runtime;
+    return new RpcServer({
+      identity,
+      services: [
+        ...this.attachments.services,
+        this.jobs.service,
+        implementNodeService({
+          reporter: { report: () => this.reporter.report(), activity: () => this.reporter.activity() },
+          directors: () => this.knownDirectors(),
+          instance: this.instance,
+          unready: () => this.unready,
+        }),
+        lateImplementation(GossipService, () => this.gossip?.node?.service, 'the node does not gossip yet'),
+      ],
+      clock,
+      random,
+      logger,
+      limits: serverLimits(settings),
+      ...runtime.callResources,
+      access: this.access,
+      runningOf: this.busy.runningOf,
+      interceptors,
+      clientFor: (context) => this.nodeClient.within(context),
+      bulkPort: () => this.self.bulkPort,
+      compression: replyCompression(settings),
+    });
   }
 
   private newGossip({ settings, directors }: CheckedWorkerOptions): WorkerGossip {
@@ -479,7 +520,7 @@ export class Worker implements AsyncDisposable {
     return new Registration({
       directors,
       channels: this.channels,
-      self: () => this.self,
+      self: () => (this.unready === undefined ? this.self : { ...this.self, unready: this.unready }),
       renewRatio: settings.lease.renewRatio,
       reconnect: settings.reconnect,
       findDirectors: async () => (await this.gossip?.directors(FIND_TIMEOUT_MS)) ?? [],
@@ -503,6 +544,8 @@ interface Assembly {
   readonly gossips?: boolean;
   /** Default: nothing watches the handlers. */
   readonly watch?: StartHandlerWatch;
+  /** Default: the worker starts the health checks, and is unready until they have passed. */
+  readonly readiness?: ReadinessMonitor;
 }
 
 /** Returns the methods of a service for the registration. Services of the framework itself are not registered. */
@@ -518,6 +561,7 @@ function methodsOf({ service }: Implementation, callsMax: number): WorkerMethod[
 
 /** All workers learn of a key rotation within one lease, and each then costs a director a full handshake. */
 const TICKET_SPREAD_MS = 120_000;
+const UNREADY_HELP = '1 while a health check, the application or a pool keeps the worker from taking work.';
 const LINGER_MS = 1_000;
 const LEAVE_TIMEOUT_MS = 1_500;
 /** Time to find a director by gossip, when `join` contains only workers. */

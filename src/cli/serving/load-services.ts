@@ -8,6 +8,7 @@ import {
   inProcesses,
   inThreads,
   isAttached,
+  isReadiness,
   isThreaded,
   type ThreadOptions,
 } from '../../worker/index.js';
@@ -33,7 +34,7 @@ export async function loadServices({
   }
   const url = pathToFileURL(resolve(file));
   const found = exportedImplementations(await load(file, url));
-  if (found.length === 0) {
+  if (found.every(isReadiness)) {
     throw new CommandFailure(
       `--service ${file} exports no implementation; export what implement(Service, handlers) returns, or a list of them`,
     );
@@ -44,7 +45,11 @@ export async function loadServices({
       ? inThreads(service, module, { threads: count, ...options })
       : inProcesses(service, module, { processes: count, ...options });
   const declared = new Set(found.filter(isThreaded).map(({ service }) => service.name));
+  const plain = found.filter((item) => !isAttached(item) && !isThreaded(item) && !isReadiness(item));
+  const isLoadedByRunners = plain.some(({ service }) => size !== undefined || declared.has(service.name));
   return found.flatMap((item) => {
+    // Each runner checks its own resources. The main thread's copy of the module may never open them.
+    if (isReadiness(item)) return isLoadedByRunners ? [] : item;
     // Its state belongs to the worker, so it stays in the main thread.
     if (isAttached(item)) return item;
     if (isThreaded(item)) {

@@ -3,7 +3,17 @@ import type { ChildProcess, SpawnOptions } from 'node:child_process';
 import { subscribe } from 'node:diagnostics_channel';
 import { isMainThread, workerData } from 'node:worker_threads';
 import { FlotillaError, isError, messageOf } from '../../base/index.js';
-import { implement, type MethodDefinition, methodName, type UntypedHandler } from '../../rpc/index.js';
+import {
+  type Implementation,
+  implement,
+  type MethodDefinition,
+  methodName,
+  type UntypedHandler,
+} from '../../rpc/index.js';
+import { systemClock } from '../../system/index.js';
+import { UnreadyCauses } from '../readiness/causes.js';
+import { ReadinessMonitor } from '../readiness/monitor.js';
+import { isReadiness } from '../readiness/readiness.js';
 import { CallChannel } from './call-channel.js';
 import { handlerContext } from './handler-context.js';
 import { importModule } from './import-module.js';
@@ -41,7 +51,8 @@ load(isMainThread ? process.argv[2] : workerData.module).then((implemented) => {
 async function load(module: string): Promise<Implemented> {
   Reflect.set(globalThis, RUNNER_MODULE, module);
   const implemented = new Map<string, Map<string, string>>();
-  for (const found of exportedImplementations(await importModule(module))) {
+  const exported = exportedImplementations(await importModule(module));
+  for (const found of exported) {
     if (isThreaded(found)) continue;
     const { service, handlers } = implement(found.service, found.handlers as never);
     const kinds = new Map<string, string>();
@@ -51,7 +62,17 @@ async function load(module: string): Promise<Implemented> {
     }
     implemented.set(service.name, kinds);
   }
+  if (exported.some(isReadiness)) await reportReadiness(exported);
   return implemented;
+}
+
+/** Reports nothing before the first checks have ended, or every replacement would make the worker unready. */
+async function reportReadiness(exported: readonly Implementation[]): Promise<void> {
+  const causes = new UnreadyCauses();
+  await new ReadinessMonitor(exported, causes, systemClock).checked;
+  const report = (): void => link.post(['unready', causes.reason]);
+  causes.onChange(report);
+  report();
 }
 
 function receive(message: ToRunner): void {

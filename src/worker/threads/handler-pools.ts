@@ -7,9 +7,10 @@ import {
   type Service,
   type UntypedHandler,
 } from '../../rpc/index.js';
+import { UnreadyCauses } from '../readiness/causes.js';
 import { isThreaded, poolSettings, RUNNER_MODULE } from './in-threads.js';
 import { handlerKind, type Implemented } from './messages.js';
-import { Pool } from './pool.js';
+import { Pool, type PoolRuntime } from './pool.js';
 import { PooledCall } from './pooled-call.js';
 import { Reaper } from './reaper.js';
 import { Transferred } from './values.js';
@@ -18,11 +19,12 @@ import { Transferred } from './values.js';
 export class HandlerPools {
   /** Gives a method one more slot, until the result is called. */
   lendSlot: ((method: string) => () => void) | undefined;
-  private readonly runtime: Pick<Pool, 'clock' | 'logger' | 'reaper'>;
+  private readonly runtime: PoolRuntime;
   private readonly pools: { readonly key: string; readonly pool: Pool; readonly started: Promise<Implemented> }[] = [];
 
-  constructor({ clock, logger }: { readonly clock: Clock; readonly logger: Logger }) {
-    this.runtime = { clock, logger, reaper: new Reaper(logger) };
+  /** @param causes where the pools and their runners report that they cannot work */
+  constructor({ clock, logger }: { readonly clock: Clock; readonly logger: Logger }, causes = new UnreadyCauses()) {
+    this.runtime = { clock, logger, causes, reaper: new Reaper(logger) };
   }
 
   /**

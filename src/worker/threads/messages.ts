@@ -11,6 +11,7 @@ export type ToRunner = CallStart | CallMessage | readonly [type: 'exit'];
 export type FromRunner =
   | CallMessage
   | readonly [type: 'loaded', implemented: Implemented]
+  | readonly [type: 'unready', reason: string | undefined]
   | readonly [type: 'spawned', pid: number, isDetached: boolean]
   | readonly [type: 'reaped', pid: number]
   | readonly [type: 'exiting', lastCall: number, error: PackedError | undefined];

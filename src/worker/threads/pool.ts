@@ -1,5 +1,15 @@
 import { basename } from 'node:path';
-import { type Clock, FlotillaError, type Logger, messageOf, type Timer } from '../../base/index.js';
+import {
+  type Clock,
+  FlotillaError,
+  formatDuration,
+  type Logger,
+  messageOf,
+  stallTolerantTimer,
+  type Timer,
+} from '../../base/index.js';
+import { asRejection, unreadyError } from '../../rpc/index.js';
+import type { UnreadyCauses } from '../readiness/causes.js';
 import { usableCores } from './cpu-limit.js';
 import type { PoolSettings } from './in-threads.js';
 import type { Implemented } from './messages.js';
@@ -7,7 +17,17 @@ import type { CallPool, PooledCall } from './pooled-call.js';
 import type { Reaper } from './reaper.js';
 import { Runner, type RunnerHost } from './runner.js';
 
-/** Keeps a fixed number of runners with one module alive, and assigns calls to them. */
+export interface PoolRuntime {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly reaper: Reaper;
+  readonly causes: UnreadyCauses;
+}
+
+/**
+ * Keeps a fixed number of runners with one module alive, and assigns calls to them. Calls wait for a runner that is being
+ * replaced. If none is left and a replacement fails or is overdue, the pool makes its worker unready.
+ */
 export class Pool implements RunnerHost, CallPool {
   readonly settings: PoolSettings;
   readonly size: number;
@@ -17,24 +37,33 @@ export class Pool implements RunnerHost, CallPool {
   readonly methods: CallPool['methods'] = new Map();
   readonly lenders = new Set<PooledCall>();
   readonly nestedStreams = new Set<PooledCall>();
+  private readonly causes: UnreadyCauses;
   private readonly runners = new Set<Runner>();
   /** Runners that are lost, but have not exited. */
   private readonly exiting = new Set<Runner>();
   private readonly waiting = new Set<PooledCall>();
   private state: 'starting' | 'serving' | 'closed' = 'starting';
   private retry: Timer | undefined;
+  /** Why the last replacement has failed, until one succeeds. */
+  private failure: string | undefined;
+  /** How long a replacement may take to load the module. */
+  private loadMsMax = Number.POSITIVE_INFINITY;
 
-  constructor(settings: PoolSettings, { clock, logger, reaper }: Pick<Pool, 'clock' | 'logger' | 'reaper'>) {
+  constructor(settings: PoolSettings, { clock, logger, reaper, causes }: PoolRuntime) {
     this.settings = settings;
     this.size = settings.threads ?? usableCores();
     this.clock = clock;
     this.logger = logger;
     this.reaper = reaper;
+    this.causes = causes;
+    causes.onChange(() => this.rejectWaitingIfUnready());
   }
 
   /** Resolves when every runner has loaded the module. @throws FlotillaError `SERVICE_INVALID` */
   async start(): Promise<Implemented> {
+    const startedMs = this.clock.nowMs();
     const [implemented] = await Promise.all(Array.from({ length: this.size }, () => this.addRunner()));
+    this.loadMsMax = Math.max(LOAD_MS_MIN, LOAD_FACTOR * (this.clock.nowMs() - startedMs));
     if (this.state === 'starting') this.state = 'serving';
     this.refill();
     return implemented as Implemented;
@@ -55,8 +84,9 @@ export class Pool implements RunnerHost, CallPool {
   }
 
   submit(call: PooledCall): void {
-    const problem = this.state === 'closed' ? CLOSED : this.stuck();
-    if (problem !== undefined) call.fail(new Error(problem));
+    const { reason } = this.causes;
+    if (this.state === 'closed') call.fail(new Error(CLOSED));
+    else if (reason !== undefined) call.fail(asRejection(unreadyError(reason)));
     else if (!this.assign(call)) this.waiting.add(call);
   }
 
@@ -73,10 +103,18 @@ export class Pool implements RunnerHost, CallPool {
     }
   }
 
+  onUnready(runner: Runner, reason: string | undefined): void {
+    this.causes.set(runner, reason);
+  }
+
   onLost(runner: Runner, crash: unknown): void {
     const { module, kind } = this.settings;
     this.runners.delete(runner);
     this.exiting.add(runner);
+    if (this.state !== 'closed') {
+      this.reportFailure();
+      this.causes.set(runner, undefined);
+    }
     if (crash !== undefined) this.logger.error({ module, err: crash }, `an idle ${kind} has crashed`);
     void runner.exited.promise.then(() => {
       this.exiting.delete(runner);
@@ -117,9 +155,27 @@ export class Pool implements RunnerHost, CallPool {
   private refill(): void {
     if (this.state !== 'serving' || this.retry !== undefined) return;
     const stuck = this.stuck();
-    if (stuck !== undefined) this.onNotReplaced(new Error(stuck));
+    if (stuck !== undefined) this.onNotReplaced(new Error(stuck), stuck);
     const missing = Math.min(this.size, 2 * this.size - this.exiting.size) - this.runners.size;
-    for (let count = 0; count < missing; count++) this.addRunner().catch(this.onNotReplaced);
+    for (let count = 0; count < missing; count++) void this.addReplacement();
+  }
+
+  private async addReplacement(): Promise<void> {
+    const { module, kind } = this.settings;
+    const subject = `no ${kind} can load ${basename(module)}`;
+    const overdue = stallTolerantTimer(this.clock, this.loadMsMax, () => {
+      const failure = `${subject} within ${formatDuration(this.loadMsMax)}`;
+      this.onNotReplaced(new Error(failure), failure);
+    });
+    try {
+      await this.addRunner();
+      this.failure = undefined;
+      this.reportFailure();
+    } catch (error) {
+      this.onNotReplaced(error, `${subject}: ${messageOf((error as Error).cause)}`);
+    } finally {
+      overdue.cancel();
+    }
   }
 
   private async addRunner(): Promise<Implemented> {
@@ -142,11 +198,23 @@ export class Pool implements RunnerHost, CallPool {
     this.refill();
   };
 
-  private readonly onNotReplaced = (err: unknown): void => {
+  private onNotReplaced(err: unknown, failure: string): void {
     if (this.state === 'closed') return;
     this.logger.error({ err }, `a ${this.settings.kind} cannot be replaced yet`);
-    if (![...this.runners].some(({ state }) => state === 'ready')) this.failWaiting(err);
-  };
+    this.failure = failure;
+    this.reportFailure();
+  }
+
+  private reportFailure(): void {
+    const hasRunner = [...this.runners].some(({ state }) => state === 'ready');
+    this.causes.set(this, hasRunner ? undefined : (this.stuck() ?? this.failure));
+  }
+
+  /** The calls have not reached a handler, so other workers can take them. */
+  private rejectWaitingIfUnready(): void {
+    const { reason } = this.causes;
+    if (reason !== undefined) this.failWaiting(asRejection(unreadyError(reason)));
+  }
 
   private failWaiting(error: unknown): void {
     for (const call of this.waiting) call.fail(error);
@@ -155,4 +223,7 @@ export class Pool implements RunnerHost, CallPool {
 }
 
 const RETRY_MS = 1_000;
+/** A replacement is overdue after this many times the pool's start, but not before `LOAD_MS_MIN`. */
+const LOAD_FACTOR = 3;
+const LOAD_MS_MIN = 30_000;
 const CLOSED = 'the worker is closed';

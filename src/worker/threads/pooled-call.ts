@@ -1,6 +1,13 @@
 import { AsyncResource } from 'node:async_hooks';
 import { type Clock, deferred, type Logger, messageOf, stallTolerantTimer, type Timer } from '../../base/index.js';
-import { type AnyMethod, type BatchContext, type CallContext, ServerCall } from '../../rpc/index.js';
+import {
+  type AnyMethod,
+  asRejection,
+  type BatchContext,
+  type CallContext,
+  ServerCall,
+  unreadyError,
+} from '../../rpc/index.js';
 import { CALL_ID, CallChannel } from './call-channel.js';
 import { contextAccess, contextFacts } from './context-access.js';
 import type { PoolSettings } from './in-threads.js';
@@ -48,8 +55,8 @@ export class PooledCall implements RunningCall {
   private running: { readonly runner: Runner; readonly id: number; readonly channel: CallChannel } | undefined;
   private readonly ignoreCancel: () => void;
   private grace: Timer | undefined;
-  /** Set if a first runner has crashed before the handler began. */
-  private crash: Error | undefined;
+  /** Set if a first runner has crashed before the handler began: the error that sends the call to another worker. */
+  private rejection: Error | undefined;
   private loans: Set<Loan> | undefined;
   /** The last call that {@link hostSibling} has accepted. */
   private sibling: PooledCall | undefined;
@@ -84,7 +91,7 @@ export class PooledCall implements RunningCall {
       ]);
     } catch (error) {
       // An input that was transferred to a crashed thread is gone.
-      this.fail(this.crash ?? error);
+      this.fail(this.rejection ?? error);
     }
   }
 
@@ -142,16 +149,17 @@ export class PooledCall implements RunningCall {
 
   onRunnerLost(cause: unknown, mayHaveBegun: boolean): void {
     const { signal } = this.context;
-    const message = `the ${this.pool.settings.kind} that ran ${this.method} has crashed: ${messageOf(cause)}`;
-    const crash = new Error(message, { cause });
-    if (mayHaveBegun || signal.aborted || this.crash !== undefined) {
-      this.fail(signal.aborted ? signal.reason : crash);
-      return;
+    const { kind } = this.pool.settings;
+    if (signal.aborted) this.fail(signal.reason);
+    else if (mayHaveBegun) {
+      this.fail(new Error(`the ${kind} that ran ${this.method} has crashed: ${messageOf(cause)}`, { cause }));
+    } else if (this.rejection !== undefined) this.fail(this.rejection);
+    else {
+      // The cause is code that an earlier handler has left running.
+      this.rejection = asRejection(unreadyError(`a ${kind} has crashed before the handler began`));
+      this.running = undefined;
+      this.pool.submit(this);
     }
-    // The cause is code that an earlier handler has left running.
-    this.crash = crash;
-    this.running = undefined;
-    this.pool.submit(this);
   }
 
   /** Frees the runner. Call it when the handler has ended. */

@@ -10,6 +10,8 @@ export interface RunnerHost {
   readonly settings: PoolSettings;
   readonly clock: Clock;
   readonly reaper: Reaper;
+  /** The module in the runner has reported that it is unready, or ready. */
+  onUnready(runner: Runner, reason: string | undefined): void;
   /** The runner takes no more calls. `crash` is set if nobody has stopped it, and no call reports the cause. */
   onLost(runner: Runner, crash: unknown): void;
 }
@@ -83,6 +85,9 @@ export class Runner {
       case 'loaded':
         if (this.state === 'loading') this.state = 'ready';
         this.loaded.resolve(message[1]);
+        break;
+      case 'unready':
+        if (this.state !== 'lost') this.host.onUnready(this, message[1]);
         break;
       case 'spawned':
         if (!isInScope(this.host.settings.killPrograms, message[2])) break;

@@ -102,6 +102,17 @@ export const ACCEPTED_DIFFERENCES: readonly Difference[] = [
     ],
   },
   {
+    reason:
+      'Corrected: a call that no runner can take has not failed in a handler. It waits for a worker that is ready.',
+    tests: [
+      {
+        file: '0.4.0/test/integration/worker/thread-failures.slow.ts',
+        title: 'fails calls while a replacement cannot load the module',
+        error: null,
+      },
+    ],
+  },
+  {
     reason: 'Reworded: the log line of a failed handler also names the caller.',
     tests: [
       {

@@ -215,13 +215,13 @@ describe('a pool of threads or processes', () => {
       cancel.abort();
       await call;
     }
-    expect((await errorOf(pool.run('echo', 1))).reason).to.equal('HANDLER_FAILED');
-    expect(pool.cluster.workers[1]?.notReady()).to.include('stuck');
+    const waiting = pool.run('echo', 1);
+    await until(() => pool.cluster.workers[1]?.notReady()?.includes('stuck') === true);
     expect(await isLive()).to.equal(false);
     writeFileSync(file, '');
     await pool.sees('returned');
     await until(isLive);
-    expect(await pool.run('echo', 1)).to.equal(1);
+    expect(await waiting).to.equal(1);
   });
 
   it('lets a handler finish before it stops the thread for a nested call that hangs', async () => {
@@ -253,17 +253,18 @@ describe('a pool of threads or processes', () => {
     expect(await pool.run('callAt', nested, { filter: 'n=2' })).to.equal(2);
   });
 
-  it('fails calls while a replacement cannot load the module, and recovers', async () => {
+  it('takes no calls while a replacement cannot load the module, and recovers', async () => {
     const module = join(temporaryDirectory(), 'changing.mjs');
     const working = `export { jobs } from '${HANDLERS}';`;
     writeFileSync(module, working);
     await pool.addWorker({}, { services: [inThreads(Jobs, module, { threads: 1 })] });
     writeFileSync(module, "throw new Error('no model');");
     await errorOf(pool.run('crash', 'exit'));
-    expect((await errorOf(pool.run('echo', 1))).reason).to.equal('HANDLER_FAILED');
+    const waiting = pool.run('echo', 1);
+    await until(() => pool.cluster.workers[1]?.notReady() === 'no thread can load changing.mjs: no model');
     expect(pool.logged.at(-1)?.err?.message).to.include('no model');
     writeFileSync(module, working);
-    expect(await pool.run('echo', 1).catch(() => pool.run('echo', 1))).to.equal(1);
+    expect(await waiting).to.equal(1);
   });
 
   it('moves a call to another thread when its thread crashes before the call starts', async () => {
