@@ -78,6 +78,10 @@ export class ActorHost implements Attachment, ShardHost {
     return this.settled.promise;
   }
 
+  onReadinessChange(): void {
+    this.membership?.wake();
+  }
+
   /** Does not wait for lingering shards: the server waits for their streams, and admits their calls meanwhile. */
   async drain(timeoutMs: number): Promise<void> {
     const { membership } = this;
@@ -110,6 +114,11 @@ export class ActorHost implements Attachment, ShardHost {
     if (active !== undefined) return active;
     // Keys with lone surrogates would share their UTF-8 form, and so their state.
     if (key === '' || key.length > KEY_CHARS_MAX || /\p{Cs}/u.test(key)) throw badKey(context);
+    // No other worker can take an actor whose shard streams hold here, or that a closing shard is waiting for.
+    if (this.worker.unready?.() !== undefined && shard.isOpen && shard.streamCount === 0) {
+      this.membership?.offer(shard);
+      throw this.redirection(number, context);
+    }
     const { name, actorsMax } = this.settings;
     const { fingerprint } = context.peer;
     if (this.active.size >= actorsMax && !this.active.makeRoomFor(fingerprint)) {
@@ -138,6 +147,8 @@ export class ActorHost implements Attachment, ShardHost {
     const owner = isCurrent ? membership.owners.claims.get(shard)?.worker : undefined;
     const worker = owner === this.worker.id ? undefined : owner;
     let why = worker === undefined ? 'is changing its owner' : `belongs to worker ${worker}`;
+    const unready = this.worker.unready?.();
+    if (worker === undefined && unready !== undefined) why += `; worker ${this.worker.id} is not ready: ${unready}`;
     if (!isCurrent)
       why = `is unknown to worker ${this.worker.id}, which has no lease (${problem?.message ?? 'it is waiting for the directors'})`;
     const message = `shard ${shard} of ${settings.name} ${why}`;
@@ -225,6 +236,8 @@ export class ActorHost implements Attachment, ShardHost {
         }
       }
     }
+    // An unready worker releases each shard when its last actor is gone.
+    if (this.worker.unready?.() !== undefined) this.membership?.wake();
     const tickMs = Math.min(TICK_MS_MAX, idleMs / 2, handlerTimeoutMs / 4);
     this.timer = clock.setTimer(tickMs, () => this.tick(), { unref: true });
   }

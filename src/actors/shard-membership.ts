@@ -11,6 +11,9 @@ import { type ActorStore, claimKey, metadataStore } from './store.js';
  * A worker's membership in an actor type for the lifetime of one lease. It watches the members and the shard claims,
  * and claims and releases shards until it has its share. Ownership is derived only from the watch, so a write with an
  * unknown outcome needs no special handling.
+ *
+ * An unready worker withdraws its member key, so the others divide the free shards. It keeps its claims on the shards
+ * with active actors.
  */
 export class ShardMembership {
   /** The shards that this worker has claimed, by number. */
@@ -84,6 +87,11 @@ export class ShardMembership {
     return true;
   }
 
+  /** Hands a shard over after its running calls, if another member can take it. */
+  offer(shard: Shard): void {
+    if ([...this.owners.members.keys()].some((member) => member !== this.lease.id)) shard.close();
+  }
+
   /** Hands all shards over. Streams that cannot resume get `graceMs`. */
   leave(graceMs: number): void {
     this.leavesAtMs = this.host.worker.clock.nowMs() + graceMs;
@@ -110,6 +118,10 @@ export class ShardMembership {
 
   private get isLeaving(): boolean {
     return this.leavesAtMs !== undefined;
+  }
+
+  private get isUnready(): boolean {
+    return this.host.worker.unready?.() !== undefined;
   }
 
   /** A lease that allows for a debugger would block the actors for minutes after each restart of a worker. */
@@ -175,18 +187,22 @@ export class ShardMembership {
     const { settings, worker } = this.host;
     const { id: lease } = this.lease;
     this.hasSurplus = false;
-    const plans = this.owners.groups().map((group) => this.divide(group));
-    if (this.hasJoined && plans.every(({ isSettled }) => isSettled)) onSettled();
+    // A worker that has recovered keeps its shards until it is a member again.
+    const isWithdrawn = !this.isLeaving && (this.isUnready || !this.hasJoined);
+    const plans = isWithdrawn ? [] : this.owners.groups().map((group) => this.divide(group));
+    if (this.isUnready) this.offerEmptyShards();
+    if ((this.hasJoined || this.isUnready) && plans.every(({ isSettled }) => isSettled)) onSettled();
 
     const { version, methods, isEvictable } = settings;
     const writer = { format: OWNERS_FORMAT, worker: worker.id };
     const json = { ...writer, instance: worker.instance, version, ...(isEvictable && { isEvictable }) };
     const member = `${settings.prefix}owners/members/${lease}`;
-    if (this.hasJoined === this.isLeaving) {
-      const operation = this.isLeaving
+    const takesShards = !this.isLeaving && !this.isUnready;
+    if (this.hasJoined !== takesShards) {
+      const operation = this.hasJoined
         ? { delete: member }
         : { put: member, value: { json: { ...json, methods } }, lease };
-      return { if: [{ key: member, exists: this.isLeaving }], do: [operation] };
+      return { if: [{ key: member, exists: this.hasJoined }], do: [operation] };
     }
     const stale = this.staleRecords().slice(0, BATCH_MAX);
     if (stale.length > 0) {
@@ -217,6 +233,10 @@ export class ShardMembership {
       return { put: `${settings.prefix}owners/needs/${shard}`, value: { json: { ...writer, ...need } }, lease };
     });
     return needs.length === 0 ? undefined : { do: needs };
+  }
+
+  private offerEmptyShards(): void {
+    for (const shard of this.shards) if (shard?.isOpen === true && shard.actors.size === 0) this.offer(shard);
   }
 
   /** Gives up this worker's surplus in a group, and returns the shards that it should claim there. */
