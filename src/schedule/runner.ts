@@ -83,6 +83,10 @@ export class JobRunner implements Attachment {
     this.aborting.abort(RpcError.of('DRAINING', `worker ${this.host.id} shut down`));
   }
 
+  private get isUnready(): boolean {
+    return this.host.unready?.() !== undefined;
+  }
+
   private async runLoop(): Promise<void> {
     const backoff = new Backoff(this.host, BACKOFF);
     const { signal } = this.stopping;
@@ -120,6 +124,7 @@ export class JobRunner implements Attachment {
     }
     const plan = planNext(state, job, nowMs);
     if (typeof plan === 'number') await this.wait(step, 'state', plan);
+    else if (this.isUnready) await this.wait(step, 'state', nowMs + UNREADY_RECHECK_MS);
     else if (plan.run === undefined) await this.commit(step, plan);
     else await this.claim(step, state, plan, plan.run);
   }
@@ -187,7 +192,7 @@ export class JobRunner implements Attachment {
         throw thrown;
       });
       if (token === undefined) return;
-      if (lease.isHeld && !this.stopping.signal.aborted) await this.run(step, run, lease, token);
+      if (lease.isHeld && !this.stopping.signal.aborted && !this.isUnready) await this.run(step, run, lease, token);
       else await giveBack();
     } finally {
       // A lease that cannot be revoked expires.
@@ -263,5 +268,7 @@ export class JobRunner implements Attachment {
 
 /** Workers wake at slightly different times, so that most of them find the claim and write nothing. */
 const STAGGER_MS = 50;
+/** How often an unready worker reconsiders an occurrence that no other worker has claimed. */
+const UNREADY_RECHECK_MS = 1_000;
 const BACKOFF = { baseMs: 100, maxMs: 2_000 };
 const FAILURES_PER_WARNING = 40;
