@@ -160,6 +160,8 @@ export interface ClusterMember {
   readonly version?: string | undefined;
   readonly address: string;
   readonly state: WorkerState;
+  /** Why a worker takes no new work for now; missing while it is ready. */
+  readonly unready?: string | undefined;
   readonly tags: Readonly<Record<string, string>>;
   /** Names of the methods that a worker serves. Empty, like `tags`, for workers beyond 3 MiB of both in one list. */
   readonly methods: readonly string[];

@@ -36,6 +36,7 @@ export function problemsOf(
     ...problemsOfNodes(reports, wallMs),
     ...oldBackups(survey, wallMs),
     ...lostWorkers(survey),
+    ...unreadyWorkers(members),
     ...workersIn(survey, members),
     ...missingMethods(survey),
   ];
@@ -223,6 +224,25 @@ function workersIn({ answering }: Survey, members: readonly ClusterMember[]): Pr
       what: `worker ${id} at ${address} is ${liveness}: it answers late or not at all`,
       todo: 'check the load on its machine, and `flotilla top`',
     }));
+}
+
+/** A shared dependency can make many workers unready, so those with the same reason share one line. */
+function unreadyWorkers(members: readonly ClusterMember[]): Problem[] {
+  const active = members.filter(({ role, state }) => role === 'worker' && state === 'active');
+  const idsByReason = new Map<string, string[]>();
+  for (const { id, unready } of active) {
+    if (unready !== undefined) idsByReason.set(unready, [...(idsByReason.get(unready) ?? []), id]);
+  }
+  const isDown = active.every(({ unready }) => unready !== undefined);
+  return [...idsByReason].map(([reason, [first, ...others]]) => {
+    const who =
+      others.length === 0 ? `worker ${first} is` : `worker ${first} and ${count(others.length, 'other worker')} are`;
+    return {
+      state: isDown ? 'down' : 'degraded',
+      what: `${who} not ready (${reason})`,
+      todo: "see the worker's log and fix the cause; it then takes work again automatically",
+    };
+  });
 }
 
 /** Each client reports to one director only, so the reports of all directors are combined. */

@@ -106,6 +106,7 @@ function nodeView(answer: NodeAnswer, leader: string | undefined, nowMs: number)
     address,
     version,
     tags,
+    ...(member.unready === undefined ? {} : { unready: member.unready }),
     role: role as NodeView['role'],
     isLeader: role === 'director' && id === leader,
   };
@@ -135,6 +136,7 @@ function nodeView(answer: NodeAnswer, leader: string | undefined, nowMs: number)
 function stateOf({ member, activity }: NodeAnswer, silent: boolean): NodeView['state'] {
   if (member.liveness === 'suspected' || member.liveness === 'failed') return member.liveness;
   if (silent) return 'silent';
+  if (member.state === 'active' && member.unready !== undefined) return 'unready';
   if (activity !== undefined && isStarved(activity.stats)) return 'starved';
   return member.state === 'draining' ? 'draining' : 'well';
 }
@@ -187,7 +189,7 @@ function methodsOf(
     return known;
   };
   for (const { member } of answers) {
-    const isActive = member.state === 'active' && member.liveness !== 'failed';
+    const isActive = member.state === 'active' && member.unready === undefined && member.liveness !== 'failed';
     for (const name of member.methods) of(name).workers += Number(isActive);
   }
   for (const { activity } of reports) {

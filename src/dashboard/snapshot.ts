@@ -50,7 +50,9 @@ export interface NodeView {
    * `well` means healthy; `silent` that it did not answer this director; `starved` that its event-loop delay is high.
    * The other states come from the directors and the failure detector.
    */
-  readonly state: 'well' | 'draining' | 'starved' | 'suspected' | 'failed' | 'silent';
+  readonly state: 'well' | 'draining' | 'unready' | 'starved' | 'suspected' | 'failed' | 'silent';
+  /** Why a worker takes no new work. */
+  readonly unready?: string | undefined;
   /** Whether it is the leader of the metadata group. */
   readonly isLeader: boolean;
   readonly uptimeMs?: number | undefined;
@@ -131,6 +133,7 @@ export type EventType =
   | 'left'
   | 'suspected'
   | 'failed'
+  | 'unready'
   | 'recovered'
   | 'elected'
   | 'leaderless'

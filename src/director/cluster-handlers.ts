@@ -216,9 +216,18 @@ function gossipOf(cluster: ClusterRuntime | undefined, id: NodeId): Pick<Cluster
 }
 
 function memberOf(worker: WorkerRecord): ClusterMember {
-  const { id, address, state, tags, methods } = worker;
+  const { id, address, state, unready, tags, methods } = worker;
   const names = methods.map((method) => method.name);
-  return { id, role: 'worker', ...versionOf(worker), address: formatAddress(address), state, tags, methods: names };
+  const condition = unready === undefined ? { state } : { state, unready };
+  return {
+    id,
+    role: 'worker',
+    ...versionOf(worker),
+    address: formatAddress(address),
+    ...condition,
+    tags,
+    methods: names,
+  };
 }
 
 function versionOf(node: { readonly version?: string | undefined } | undefined): Pick<ClusterMember, 'version'> {

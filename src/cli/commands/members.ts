@@ -31,15 +31,17 @@ const COLUMNS: readonly TableColumn<ClusterMember>[] = [
   { title: 'ROLE', value: ({ role }) => role },
   { title: 'VERSION', value: ({ version }) => version ?? '-' },
   { title: 'ADDRESS', value: ({ address }) => address },
-  {
-    title: 'STATE',
-    value: ({ state, liveness }) => (liveness === undefined || liveness === 'alive' ? state : `${state}, ${liveness}`),
-  },
+  { title: 'STATE', value: stateOf },
   { title: 'HEALTH', value: ({ health }) => (health === undefined ? '-' : health.toFixed(2)), align: 'right' },
   { title: 'TAGS', value: ({ tags }) => listOrDash(Object.entries(tags).map(([key, value]) => `${key}=${value}`)) },
   { title: 'METHODS', value: ({ methods }) => listOrDash(methods) },
 ];
 const TIMEOUT_MS = 5_000;
+
+function stateOf({ state, unready, liveness = 'alive' }: ClusterMember): string {
+  const own = state === 'active' && unready !== undefined ? `unready (${unready})` : state;
+  return liveness === 'alive' ? own : `${own}, ${liveness}`;
+}
 
 function listOrDash(values: readonly string[]): string {
   return values.length === 0 ? '-' : values.join(',');

@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import {
   type BackupStatus,
+  type ClusterMember,
   type ClusterStatus,
   fallbacksOf,
   formatTransports,
@@ -51,7 +52,11 @@ async function runStatus(flags: StatusFlags): Promise<number> {
     const details = flags.verbose ? counters(status) : [];
     const notes = fallbacks.map(({ what, todo }) => escapeText(`FALLBACK: ${what}: ${todo}`));
     const verdict = [formatVerdict(problems, survey), ...notes].join('\n');
-    const parts = [verdict, formatStatus(status, transportsOf(status, reports)), ...formatQueues(status.queues)];
+    const parts = [
+      verdict,
+      formatStatus(status, members, transportsOf(status, reports)),
+      ...formatQueues(status.queues),
+    ];
     print([...parts, ...groups(survey), ...details].join('\n\n'));
   }
   return EXIT_OK;
@@ -62,7 +67,11 @@ function transportsOf({ transport }: ClusterStatus, reports: readonly NodeReport
   return formatTransports(reports) ?? (transport && transportName(transport));
 }
 
-function formatStatus(status: ClusterStatus, transports: string | undefined): string {
+function formatStatus(
+  status: ClusterStatus,
+  members: readonly ClusterMember[],
+  transports: string | undefined,
+): string {
   const { id, address, version, featureLevel, clusterId, uptimeMs, leaseMs, workers, registry, inFlight } = status;
   const { segmentation, longPackets, disk, metadata, backups } = status;
   return formatPairs([
@@ -71,7 +80,7 @@ function formatStatus(status: ClusterStatus, transports: string | undefined): st
     ['address', address],
     ['version', featureLevel === undefined ? version : `${version}, feature level ${featureLevel}`],
     ['uptime', formatDuration(uptimeMs)],
-    ['workers', `${workers.active} active, ${workers.draining} draining`],
+    ['workers', formatWorkers(workers, members)],
     ['lease', formatDuration(leaseMs)],
     ['registry', `revision ${registry.revision}, ${registry.watchers} watching, epoch ${registry.epoch}`],
     ['calls', `${inFlight} in flight`],
@@ -82,6 +91,11 @@ function formatStatus(status: ClusterStatus, transports: string | undefined): st
     ...(segmentation === undefined ? [] : [['datagrams', formatSegmentation(segmentation)] as const]),
     ...(longPackets === undefined ? [] : [['long packets', formatLongPackets(longPackets)] as const]),
   ]);
+}
+
+function formatWorkers({ active, draining }: ClusterStatus['workers'], members: readonly ClusterMember[]): string {
+  const { length } = members.filter(({ state, unready }) => state === 'active' && unready !== undefined);
+  return `${active} active${length === 0 ? '' : ` (${length} not ready)`}, ${draining} draining`;
 }
 
 /** A table of the methods with slots or waiting calls, if there are any. */

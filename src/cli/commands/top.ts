@@ -105,8 +105,8 @@ export interface NodeRow {
   readonly id: string;
   readonly role: string;
   readonly address: string;
-  /** `active` or `draining` as reported by the node and the directors, or `silent` when it did not answer. */
-  readonly state: 'active' | 'draining' | 'silent';
+  /** `active`, `unready` or `draining` as reported by the node and the directors, or `silent` when it did not answer. */
+  readonly state: 'active' | 'unready' | 'draining' | 'silent';
   /** Score of the failure detector: 1 is healthy, 0 is not. */
   readonly health?: number;
   /** In-flight calls of the data and bulk classes. Control calls, such as this command's own, are excluded. */
@@ -147,11 +147,12 @@ export class NodeRows {
 function rowOf(answer: Extract<NodeAnswer, { readonly ok: true }>, before: NodeStats | undefined): NodeRow {
   const { member, stats } = answer;
   const { calls, loopDelayMs } = stats;
+  const state = member.state === 'active' && member.unready !== undefined ? 'unready' : member.state;
   const { recentHandlerMs } =
     calls.bulk.recentHandlerMs.count > calls.data.recentHandlerMs.count ? calls.bulk : calls.data;
   return {
     ...commonOf(answer),
-    state: stats.isDraining ? 'draining' : member.state,
+    state: stats.isDraining ? 'draining' : state,
     inFlight: calls.data.inFlight + calls.bulk.inFlight,
     ...ratesOf(stats, before),
     ...(recentHandlerMs.count === 0 ? {} : { p50Ms: recentHandlerMs.p50Ms, p99Ms: recentHandlerMs.p99Ms }),

@@ -20,4 +20,4 @@ export function Events({ events }: { readonly events: readonly EventView[] }) {
   );
 }
 
-const BAD: ReadonlySet<EventType> = new Set(['suspected', 'failed', 'leaderless', 'ejected', 'partition']);
+const BAD: ReadonlySet<EventType> = new Set(['suspected', 'failed', 'unready', 'leaderless', 'ejected', 'partition']);

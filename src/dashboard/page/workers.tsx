@@ -49,6 +49,7 @@ export function Workers(props: {
                   isOpen={open === worker.id}
                   onOpen={() => setOpen(open === worker.id ? undefined : worker.id)}
                 />
+                <Reason worker={worker} />
                 <Tags worker={worker} isOpen={open === worker.id} />
                 {open === worker.id && history !== undefined && <Details worker={worker} history={history} />}
               </Fragment>
@@ -93,6 +94,17 @@ function Row(props: {
           <span class="figure">{figure.now(worker)}</span>
         </td>
       ))}
+    </tr>
+  );
+}
+
+function Reason({ worker }: { readonly worker: NodeView }) {
+  if (worker.unready === undefined) return null;
+  return (
+    <tr>
+      <td colSpan={FIGURES.length + 1} class="note tags all">
+        {worker.unready}
+      </td>
     </tr>
   );
 }

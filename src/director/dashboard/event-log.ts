@@ -159,7 +159,7 @@ function followLeaders({ groups }: EventSources, feed: EventFeed): (() => void)[
 }
 
 function followWorkers({ registry }: EventSources, feed: EventFeed): () => void {
-  const known = new Map(registry.snapshot().workers.map(({ id, instance }) => [id, instance]));
+  const known = new Map(registry.snapshot().workers.map((worker) => [worker.id, worker]));
   const watch = registry.watch(registry.revision, (change) => {
     if (change.type === 'removed') {
       known.delete(change.id);
@@ -168,10 +168,14 @@ function followWorkers({ registry }: EventSources, feed: EventFeed): () => void 
       else if (change.cause === 'deregistered') feed.add('left', `worker ${change.id} left`);
       return;
     }
-    const { id, instance, address, state } = change.worker;
-    if (known.get(id) !== instance) feed.add('joined', `worker ${id} joined at ${address.host}:${address.port}`);
+    const { id, instance, address, state, unready } = change.worker;
+    const before = known.get(id)?.instance === instance ? known.get(id) : undefined;
+    if (before === undefined) feed.add('joined', `worker ${id} joined at ${address.host}:${address.port}`);
     else if (state === 'draining') feed.add('left', `worker ${id} is draining: it accepts no new calls`);
-    known.set(id, instance);
+    if (unready !== undefined && before?.unready === undefined)
+      feed.add('unready', `worker ${id} is not ready: ${unready}`);
+    if (unready === undefined && before?.unready !== undefined) feed.add('recovered', `worker ${id} is ready again`);
+    known.set(id, change.worker);
   });
   return watch.type === 'watching' ? watch.stop : () => undefined;
 }

@@ -10,7 +10,9 @@ import {
   connectDirectors,
   Director,
   type DirectorOptions,
+  readiness,
   silentLogger,
+  Worker,
 } from '../../../src/index.js';
 import { jobs } from '../../../src/jobs/index.js';
 import { testTls } from '../../support/certs.js';
@@ -47,6 +49,18 @@ describe('the dashboard over HTTP', () => {
     expect(groups[0]).to.include({ name: 'metadata', leader: 'd1' });
     expect(metadata).to.equal('read');
     expect((history as ClusterHistory).steps).to.equal(0);
+  });
+
+  it('shows why a worker is not ready', async () => {
+    const { address, dashboardUrl } = await start('127.0.0.1:0');
+    const services = [readiness('gpu', { check: () => Promise.reject(new Error('it is too hot')) })];
+    const tls = (await testTls({ role: 'worker', id: 'w1' })).files;
+    const join = `127.0.0.1:${address.port}`;
+    await using _worker = await Worker.start({ listen: '127.0.0.1:0', join, tls, services, logger: silentLogger });
+    const [snapshot] = await firstEvents(`${dashboardUrl}dashboard/live`);
+    const { verdict, nodes } = snapshot as ClusterSnapshot;
+    expect(verdict).to.include({ state: 'down', summary: 'worker w1 is not ready (gpu: it is too hot)' });
+    expect(nodes.find(({ id }) => id === 'w1')).to.include({ unready: 'gpu: it is too hot' });
   });
 
   it('shows keys, but never the internal keys of the cluster', async () => {

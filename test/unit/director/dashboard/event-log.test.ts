@@ -8,6 +8,7 @@ import { FakeCluster, type FakeMember } from '../../../support/fake-metadata.js'
 class World {
   readonly clock = new SimulatedClock();
   readonly cluster = new FakeCluster(this.clock);
+  readonly registryChanges = new Listeners<[change: unknown]>();
 
   logOf(member: FakeMember): EventLog {
     const keys = { current: undefined, currentId: undefined, changes: new Listeners<never>() };
@@ -16,7 +17,10 @@ class World {
       registry: {
         revision: 0,
         snapshot: () => ({ workers: [] }),
-        watch: () => ({ type: 'watching', stop: () => undefined }),
+        watch: (_revision: number, listener: (change: unknown) => void) => ({
+          type: 'watching',
+          stop: this.registryChanges.add(listener),
+        }),
       },
       gossip: { started: async () => undefined },
       gossipKeys: keys,
@@ -58,6 +62,22 @@ describe('the events of a cluster', () => {
       expect(texts(log)).to.deep.equal(expected);
       log.close();
     }
+  });
+
+  it('include when a worker becomes unready and ready, but not each change of its reason', async () => {
+    const world = new World();
+    const log = world.logOf(world.cluster.join('d1'));
+    const worker = { id: 'w1', instance: 'a', address: { host: 'h', port: 1 }, state: 'active' };
+    for (const unready of [undefined, 'gpu: 90 °C', 'gpu: 95 °C', undefined]) {
+      world.registryChanges.emit({ type: 'put', worker: { ...worker, unready } });
+      await world.clock.advance(2_000);
+    }
+    expect(texts(log).filter((text) => text.startsWith('worker'))).to.deep.equal([
+      'worker w1 is ready again',
+      'worker w1 is not ready: gpu: 90 °C',
+      'worker w1 joined at h:1',
+    ]);
+    log.close();
   });
 
   it('are limited to the newest 100', async () => {
