@@ -2,6 +2,7 @@ import { loadJobBroker } from '../../../src/director/jobs.js';
 import {
   type CallContext,
   defineService,
+  type Implementation,
   implement,
   type Options,
   RpcError,
@@ -54,7 +55,7 @@ export async function jobCluster(seed = 'jobs', directorCount = 1, options: Opti
   const runs: Run[] = [];
   const hooks = { onRun(_run: Run) {} };
   let count = 0;
-  function start(director = 1): Worker {
+  function start(director = 1, others: readonly Implementation[] = []): Worker {
     const sleep = (ms: number, signal?: AbortSignal) =>
       new Promise<void>((resolve, reject) => {
         cluster.process(worker).setTimer(ms, resolve);
@@ -82,7 +83,7 @@ export async function jobCluster(seed = 'jobs', directorCount = 1, options: Opti
       for (let step = 1; step <= last; step += 1) yield await sleep(1_000).then(() => step);
     }
     const services = [implement(Work, { safe: handle, once: handle, single: handle, ordered: handle, steps })];
-    const worker = cluster.worker(`w${++count}`, services, undefined, director);
+    const worker = cluster.worker(`w${++count}`, [...services, ...others], undefined, director);
     return worker;
   }
   return {

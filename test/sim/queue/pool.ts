@@ -7,6 +7,7 @@ import {
   type ClusterCallOptions,
   clientStream,
   defineService,
+  type Implementation,
   implement,
   serverStream,
   unary,
@@ -74,7 +75,7 @@ export class Pool {
   }
 
   /** Starts a worker, which is not registered yet. */
-  addWorker(concurrency: number | undefined): Worker {
+  addWorker(concurrency: number | undefined, others: readonly Implementation[] = []): Worker {
     const id = `w${++this.nodes}`;
     const running = new Map<Kind, number>();
     const run = async (jobId: number, { headers }: { readonly headers: object }): Promise<number> => {
@@ -102,7 +103,7 @@ export class Pool {
       },
       cheap: (_input, { headers }) => headers,
     });
-    return this.cluster.worker(id, [implementation]);
+    return this.cluster.worker(id, [implementation, ...others]);
   }
 
   async workers(count: number, concurrency: number | undefined): Promise<Worker[]> {
