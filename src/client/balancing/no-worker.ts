@@ -14,7 +14,7 @@ export function noWorker(route: WorkerRoute<RemoteWorker>, all: readonly RemoteW
   const which = `serves ${method}${filterText === undefined ? '' : ` and matches ${JSON.stringify(filterText)}`}`;
   if (workers.length > 0) {
     const message = `no worker that ${which} accepts calls at the moment (${workers.length} known)`;
-    return RpcError.of('NO_WORKER', message + unreadyNote(workers));
+    return RpcError.of('NO_WORKER', message + unreadyNote(workers) + missingNote(workers));
   }
   const names = servedNames(all);
   if (names.has(method)) {
@@ -38,6 +38,11 @@ export function unreadyNote(workers: readonly RemoteWorker[]): string {
   if (first === undefined) return '';
   const who = others.length === 0 ? `${first.record.id} is` : `${first.record.id} and ${others.length} more are`;
   return `; ${who} not ready: ${first.unready}`;
+}
+
+function missingNote(workers: readonly RemoteWorker[]): string {
+  const { length } = workers.filter(({ isMissing }) => isMissing);
+  return length === 0 ? '' : `; workers that have lost their lease and do not respond: ${length}`;
 }
 
 /** The names of all methods that workers serve. Cached per worker list, because many calls may fail. */

@@ -117,8 +117,8 @@ export class CallRetries implements PlacedCall {
 
   /** Whether the route has a worker that is only temporarily unusable. */
   private expectsWorker(route: WorkerRoute<RemoteWorker>): boolean {
-    const isRegistered = route.workers.some(({ isDraining, lapse }) => !isDraining && lapse === undefined);
-    return isRegistered || this.env.workers.hasJustLapsed(route);
+    const isRunning = route.workers.some(({ isDraining, isMissing }) => !isDraining && !isMissing);
+    return isRunning || this.env.workers.hasJustLapsed(route);
   }
 
   /**

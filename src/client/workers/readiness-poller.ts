@@ -11,7 +11,7 @@ import type { RemoteWorker } from './remote-worker.js';
 export function readinessPoller(router: Router<RemoteWorker>): (worker: RemoteWorker, nowMs: number) => void {
   const dueMs = new WeakMap<RemoteWorker, number>();
   return (worker, nowMs) => {
-    if (nowMs < (dueMs.get(worker) ?? nowMs)) return;
+    if (worker.isSilent || nowMs < (dueMs.get(worker) ?? nowMs)) return;
     dueMs.set(worker, nowMs + POLL_MS);
     // Otherwise every client would connect to every unready worker, also to those that it never calls.
     if (!worker.record.methods.some(({ name }) => router.hasRouted(name))) return;
