@@ -36,7 +36,7 @@ export function workerFor(world: World, call: CallRecord): WorkerMachine | undef
 }
 
 /**
- * Finds a worker that the client knew and could reach during a call of any kind, however slow it was, and whatever the
+ * Finds a ready worker that the client knew and could reach during a call of any kind, however slow it was, and whatever the
  * directors thought of it.
  */
 export function reachableWorker(world: World, { client, startedMs }: CallRecord): WorkerMachine | undefined {
@@ -45,6 +45,7 @@ export function reachableWorker(world: World, { client, startedMs }: CallRecord)
     const known = machine.known.get(worker.id);
     if (known === undefined || known.instance !== worker.worker?.instance || known.sinceMs > startedMs) return false;
     const sinceMs = Math.max(worker.runningSinceMs, machine.runningSinceMs, world.connectedSinceMs(worker, machine));
+    if (worker.readySinceMs >= startedMs - CONNECTED_MS) return false;
     return sinceMs <= known.sinceMs || sinceMs < startedMs - CONNECTED_MS;
   });
 }

@@ -9,7 +9,7 @@ import type { World } from './world.js';
 /** One fault and its duration. The faults of a run are generated in advance, so that the list can be shrunk. */
 export interface Fault {
   readonly atMs: number;
-  readonly kind: FaultKind | SlowdownKind;
+  readonly kind: FaultKind | SlowdownKind | 'unready';
   readonly forMs: number;
   /** Determines its target and details. */
   readonly choice: string;
@@ -30,8 +30,8 @@ export function drawFaults(random: Prng, kinds: ReadonlySet<FaultKind>, fromMs: 
   return faults;
 }
 
-/** A slowdown begins early, and lasts longer than a lease. */
-export function drawSlowdown(random: Prng, kind: SlowdownKind, choice: string): Fault {
+/** A fault that begins early, and lasts longer than a lease. */
+export function drawLongFault(random: Prng, kind: Fault['kind'], choice: string): Fault {
   return { atMs: random.int(3_000), kind, forMs: 5_000 + random.int(7_000), choice };
 }
 
@@ -130,9 +130,19 @@ export class Faults {
       case 'rot':
         this.rot(director, random, forMs);
         return;
+      case 'unready':
+        this.makeUnready(random, forMs);
+        return;
       default:
         this.slowDown(kind, random, forMs);
     }
+  }
+
+  private makeUnready(random: Prng, forMs: number): void {
+    const { workers } = this.world;
+    const worker = workers[random.int(workers.length)] as WorkerMachine;
+    worker.setReady(false);
+    this.until(forMs, () => worker.setReady(true));
   }
 
   /** Nothing dies, but the directors learn late or never that the workers are alive. */

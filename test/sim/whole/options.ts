@@ -39,6 +39,8 @@ export interface WorldOptions {
   readonly faults: ReadonlySet<FaultKind>;
   /** A slowdown that affects many machines together, in addition to `faults`. */
   readonly slowdown: SlowdownKind | undefined;
+  /** Whether a worker declares itself unready for a while. */
+  readonly hasUnready: boolean;
   /** The options of all nodes, as users give them. */
   readonly settings: Options;
 }
@@ -98,6 +100,7 @@ export function drawOptions(random: Prng): WorldOptions {
     hasResets: random.fork('resets').chance(0.5),
     faults,
     slowdown: isMemoryFirst ? undefined : drawSlowdown(random.fork('slowdown')),
+    hasUnready: random.fork('unready').chance(0.2),
     isMemoryFirst,
     pauseFactor,
     hasList: random.chance(0.3),
@@ -135,5 +138,6 @@ export const GOOD_WEATHER = {
   isListIdle: false,
   oldLevel: undefined,
   slowdown: undefined,
+  hasUnready: false,
   settings: { raft: { persistence: { segmentBytes: 64 * 1_024 } } },
 } as const;

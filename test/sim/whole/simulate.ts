@@ -1,6 +1,6 @@
 import { checkKvHistory } from '../../../src/testing/index.js';
 import { Violation } from './checks.js';
-import { drawFaults, drawSlowdown, type Fault, Faults } from './faults.js';
+import { drawFaults, drawLongFault, type Fault, Faults } from './faults.js';
 import { LONGEST_LEASE_MS } from './limits.js';
 import type { WorldOptions } from './options.js';
 import { usePlainSignals } from './plain-signals.js';
@@ -114,8 +114,10 @@ function startWorker(world: World, id: string): WorkerMachine {
 export function faultsOf(world: World): Fault[] {
   const { random, options } = world;
   const faults = drawFaults(random.fork('faults'), options.faults, 0, FAULTY_MS);
-  if (options.slowdown === undefined) return faults;
-  return [...faults, drawSlowdown(random.fork('slowdown'), options.slowdown, `${faults.length}`)];
+  const { slowdown, hasUnready } = options;
+  if (slowdown !== undefined) faults.push(drawLongFault(random.fork('slowdown'), slowdown, `${faults.length}`));
+  if (hasUnready) faults.push(drawLongFault(random.fork('unready'), 'unready', `${faults.length}`));
+  return faults;
 }
 
 function checkHistory(world: World): void {

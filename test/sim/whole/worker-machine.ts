@@ -1,6 +1,7 @@
 import { formatAddress, RpcError } from '../../../src/base/index.js';
 import { bidiStream, clientStream, defineService, implement, serverStream, unary } from '../../../src/rpc/index.js';
 import { checkOptions } from '../../../src/worker/options.js';
+import { type Readiness, readiness } from '../../../src/worker/readiness/readiness.js';
 import { Worker } from '../../../src/worker/worker.js';
 import { BusyThread } from './busy-thread.js';
 import type { DirectorMachine } from './director-machine.js';
@@ -41,6 +42,9 @@ export const Jobs = defineService('jobs', {
 export class WorkerMachine extends Machine {
   worker: Worker | undefined;
   readonly thread = new BusyThread(this);
+  /** Since when the application has been ready; `Infinity` while it is not. */
+  readySinceMs = Number.NEGATIVE_INFINITY;
+  private readiness: Readiness | undefined;
 
   /** The directors that the process was configured with at startup. */
   private told: readonly string[] = [];
@@ -55,7 +59,21 @@ export class WorkerMachine extends Machine {
     return this.hasJoined ? directors : directors.filter(({ advertised }) => this.told.includes(advertised));
   }
 
+  /** Makes the running process unready, or ready again. A new process is ready. */
+  setReady(isReady: boolean): void {
+    if (this.readiness === undefined || isReady === this.readySinceMs < Number.POSITIVE_INFINITY) return;
+    const { readiness: declared } = this;
+    this.readySinceMs = isReady ? this.world.nowMs : Number.POSITIVE_INFINITY;
+    this.noteHealth();
+    this.process.setTimer(0, () => (isReady ? declared.setReady() : declared.setUnready('its browser has died')));
+  }
+
+  protected override get isHealthy(): boolean {
+    return this.readySinceMs < Number.POSITIVE_INFINITY && super.isHealthy;
+  }
+
   protected run(): void {
+    this.readiness = readiness('application');
     const runtime = this.openRuntime();
     const { world } = this;
     this.told = world.someDirectors(this.random);
@@ -64,7 +82,7 @@ export class WorkerMachine extends Machine {
       tls: NO_TLS,
       listen: formatAddress(this.address),
       join: [...this.told],
-      services: [this.jobs()],
+      services: [this.jobs(), this.readiness],
       tags: { machine: this.id },
     });
     this.worker = Worker.assemble(checked, runtime, { watch: this.thread.watch });
@@ -76,6 +94,8 @@ export class WorkerMachine extends Machine {
 
   protected ended(): void {
     this.worker = undefined;
+    this.readiness = undefined;
+    this.readySinceMs = Number.NEGATIVE_INFINITY;
     this.thread.end();
   }
 
