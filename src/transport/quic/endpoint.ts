@@ -40,7 +40,7 @@ import { ForeignDatagrams } from './socket/foreign-datagrams.js';
 import { FRAGMENT, PACKET_BYTES_MAX } from './socket/fragments.js';
 import { DatagramInbox } from './socket/inbox.js';
 import { type LongHeader, parseLongHeader } from './socket/long-header.js';
-import { StatelessResets } from './socket/stateless-resets.js';
+import { isProbeSized, StatelessResets } from './socket/stateless-resets.js';
 import { datagramBytesFor, TlsContext } from './tls-context.js';
 import { YoungCollector } from './young-collector.js';
 
@@ -310,6 +310,8 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
     const connection = this.routes.get(datagram.toString('latin1', 1, 1 + CONNECTION_ID_BYTES));
     if (connection !== undefined) return connection;
     counters.droppedUnknownConnection += 1;
+    // An answer that overtakes queued handshakes would tell their clients that only small datagrams arrive.
+    if (isProbeSized(datagram) && this.inbox.unauthenticated.datagrams.length > 0) return undefined;
     this.resets.receive(datagram, host, port, this.live, this.isServing ? socket : undefined);
     return undefined;
   }
@@ -447,14 +449,6 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
   private readonly housekeep = (connection: QuicConnection, nowMs: number): void => {
     try {
       connection.housekeep(nowMs);
-      if (
-        connection.initiator &&
-        connection.native !== undefined &&
-        !connection.confirmed &&
-        connection.state !== 'closed'
-      ) {
-        connection.path.probeIfUnresponsive(nowMs);
-      }
     } catch (error) {
       this.closeAfterError(connection, error);
     }

@@ -412,7 +412,10 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
       this.closeWith(closedLocally('local', CLOSE_CODES.GOING_AWAY, message, this.wasOpen));
     }
     this.buffers.countHidden(maintenance.receivedBytes, streams.reader.readBytes, this.sender.sentBytes);
-    if (native === undefined || !this.usable) return;
+    if (native === undefined) return;
+    const isDialling = this.initiator && !this.confirmed && this.phase !== 'closed';
+    if (isDialling) this.path.probeIfUnresponsive(nowMs, this.sender.sentBytes);
+    if (!this.usable) return;
     this.findStoppedStreams(native);
     maintenance.countLosses(native, nowMs);
     if (maintenance.keyUse >= KEY_USE_TO_CLOSE) {

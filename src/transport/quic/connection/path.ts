@@ -34,8 +34,7 @@ export class QuicPath {
   private triedMs = Number.NEGATIVE_INFINITY;
   /** What a client has observed of the server, to diagnose a failed handshake. */
   private isAnswered = false;
-  private respondsToSmall = false;
-  private probes = 0;
+  private readonly probes = new SmallProbes();
   private unexpectedSource: SocketAddress | undefined;
   private readonly startedMs: number;
 
@@ -74,7 +73,7 @@ export class QuicPath {
   /** Returns whether a possible stateless reset comes from this connection's server. */
   acceptsReset(host: string, port: number): boolean {
     if (!this.isClient || !this.isPeer(host, port)) return false;
-    this.respondsToSmall ||= this.probes <= EARLY_PROBES;
+    this.probes.onAnswer();
     return true;
   }
 
@@ -115,10 +114,12 @@ export class QuicPath {
 
   /**
    * Call it periodically during a client's handshake. If the server does not respond, probes it with small datagrams.
+   *
+   * @param sentBytes what the connection has sent so far, which is only full-size datagrams until the server responds
    */
-  probeIfUnresponsive(nowMs: number): void {
+  probeIfUnresponsive(nowMs: number, sentBytes: number): void {
     if (this.isAnswered || nowMs - this.startedMs < SILENCE_MS) return;
-    this.probes += 1;
+    this.probes.onSent(sentBytes);
     elicitReset(this.via.socket, this.remote);
   }
 
@@ -126,13 +127,16 @@ export class QuicPath {
   whyNoHandshake(timeoutMs: number): string {
     const late = `no connection within ${timeoutMs} ms`;
     if (!this.isClient) return late;
-    if (this.isAnswered) return `${late}: the peer answers, but the handshake loses packets or the peer is overloaded`;
+    const slow = `${late}: the peer answers, but the handshake loses packets or the peer is overloaded`;
+    if (this.isAnswered) return slow;
     if (this.unexpectedSource !== undefined) {
       const unexpectedSource = formatAddress(unmappedAddress(this.unexpectedSource));
       return `answers from another address: ${late}, because the answers come from ${unexpectedSource}; a NAT or load balancer has to translate both directions`;
     }
-    if (!this.respondsToSmall)
-      return `no answer: ${late}; check the address, that the node is running, and that UDP is not blocked`;
+    if (!this.probes.isAnswered) {
+      return `no answer: ${late}; check the address, that the node is running and not overloaded, and that UDP is not blocked`;
+    }
+    if (!this.probes.showsLossOfFullSize) return slow;
     const needed = LIMITS.initialDatagramBytesMin;
     return `packets too large: ${late}, but the peer answers small datagrams; the path has to carry ${needed} bytes of UDP payload (or the peer is at its connection limit)`;
   }
@@ -152,6 +156,43 @@ export class QuicPath {
   }
 }
 
+/**
+ * The small datagrams that tell a path that drops full-size datagrams from a slow server.
+ *
+ * One answer does not tell them apart. A server that was paused answers the probes of earlier handshakes before it
+ * reads this one, and may be paused again before it responds to it. So the server has to answer a second probe, sent
+ * after the first answer: its event loop has then run twice since the full-size datagram was sent.
+ */
+class SmallProbes {
+  isAnswered = false;
+  private isWaiting = false;
+  private sentBytes = 0;
+  /** Whether a full-size datagram was sent since the last unanswered probe, when the server may not have been running. */
+  private hasSentFullSize = false;
+  private answersSinceFullSize = 0;
+
+  get showsLossOfFullSize(): boolean {
+    return this.answersSinceFullSize >= ANSWERS_MIN;
+  }
+
+  onSent(sentBytes: number): void {
+    if (this.showsLossOfFullSize) return;
+    if (this.isWaiting) {
+      this.hasSentFullSize = false;
+      this.answersSinceFullSize = 0;
+    } else if (sentBytes > this.sentBytes) this.hasSentFullSize = true;
+    this.sentBytes = sentBytes;
+    this.isWaiting = true;
+  }
+
+  /** An answer does not name its probe, so only the first one after each probe counts. */
+  onAnswer(): void {
+    this.isAnswered = true;
+    if (this.isWaiting && this.hasSentFullSize) this.answersSinceFullSize += 1;
+    this.isWaiting = false;
+  }
+}
+
 /** What a path needs from its endpoint, whose main socket is the {@link BatchedSocket}. */
 export interface PathContext extends BatchedSocket {
   readonly clock: Clock;
@@ -162,8 +203,4 @@ export interface PathContext extends BatchedSocket {
 const MIGRATION_INTERVAL_MS = 5;
 /** A server that has not responded after this time is probed with small datagrams. */
 const SILENCE_MS = 500;
-/**
- * A server that responds only to later probes may have started after the last full-size datagram, which is sent 3 s
- * after the first.
- */
-const EARLY_PROBES = 2;
+const ANSWERS_MIN = 2;

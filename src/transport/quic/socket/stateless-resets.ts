@@ -64,7 +64,12 @@ export class StatelessResets {
 
 /** Sends a small packet with a random connection id, which a running server answers with a reset. */
 export function elicitReset(socket: DatagramSocket, { host, port }: SocketAddress): void {
-  socket.sendBytes(randomPacket(RESET_BYTES + 1), host, port, () => undefined);
+  socket.sendBytes(randomPacket(PROBE_BYTES), host, port, () => undefined);
+}
+
+/** Whether a datagram may come from {@link elicitReset}. */
+export function isProbeSized(datagram: Buffer): boolean {
+  return datagram.length === PROBE_BYTES;
 }
 
 /** Random bytes in the form of a short-header packet. */
@@ -83,5 +88,6 @@ interface Resettable {
 const TOKEN_BYTES = 16;
 /** One byte less than the smallest packet that quiche sends to a 20-byte connection id. */
 const RESET_BYTES = 41;
+const PROBE_BYTES = RESET_BYTES + 1;
 const PER_S = 100;
 const BURST = 5;

@@ -239,12 +239,12 @@ describe('A path that silently drops large datagrams', () => {
 describe('A handshake that times out', () => {
   afterEach(closeAll);
 
-  /** An overloaded machine may reach the timeout before any answer, so this dials until there was one. */
+  /** An overloaded machine may reach the timeout before enough answers, so this dials until the cause is certain. */
   async function causeAt(address: SocketAddress): Promise<string> {
     const client = await endpoint('client', 'c1', { transport: { handshakeTimeoutMs: 1_000 } });
     for (let attempt = 1; ; attempt += 1) {
       const { message } = await connect(client, client, { address, role: 'worker' }).end();
-      if (!message.startsWith('no answer') || attempt === 10) return message;
+      if (!/^no (answer|connection)/.test(message) || attempt === 10) return message;
     }
   }
 
