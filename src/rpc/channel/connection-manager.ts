@@ -1,4 +1,4 @@
-import { CLOSE_CODES, type Clock, IdleTimer, type Timer, unmapIpv4 } from '../../base/index.js';
+import { CLOSE_CODES, type Clock, IdleTimer, showsSlowPeer, type Timer, unmapIpv4 } from '../../base/index.js';
 import type { CloseReason, ConnectTarget, StreamEndpoint } from '../../transport/index.js';
 import { backoffMs } from '../retry.js';
 import type { HelloAck } from '../wire/hello.js';
@@ -270,7 +270,8 @@ export class ConnectionManager implements ConnectionOwner {
       // connection.
       this.bulkFailed = connection.ack === undefined;
       if (this.bulkFailed && reason.by === 'timeout' && this.current !== undefined) {
-        this.options.logger.warn({ peer: connection.name, error: reason.message }, BULK_PORT_WARNING);
+        const warning = showsSlowPeer(reason.message) ? SLOW_PEER_WARNING : BULK_PORT_WARNING;
+        this.options.logger.warn({ peer: connection.name, error: reason.message }, warning);
       }
       this.listener.onBulkSettled();
     } else if (connection === this.dialing) {
@@ -473,6 +474,8 @@ const SNAPSHOT_WAIT_MS_MIN = 1_500;
 const BULK_WAIT_STEPS = 5;
 const BULK_PORT_WARNING =
   'the bulk port of a peer is unreachable, so bulk transfers use its main port: open the port, or set bulkPort and advertiseBulkPort on that peer';
+const SLOW_PEER_WARNING =
+  'a peer was too slow to connect at its bulk port, so bulk transfers use its main port: check the load on its machine';
 const CALLS_AFTER_LARGE_REPLY = 16;
 /** With this many calls on the bulk connection, no further one is diverted. It is well below the stream limits of all presets. */
 const DIVERTED_CALLS_MAX = 64;

@@ -4,6 +4,7 @@ import {
   messageOf,
   type PeerIdentity,
   type SocketAddress,
+  showsSlowPeer,
   type Timer,
 } from '../../base/index.js';
 import type {
@@ -46,6 +47,7 @@ export class ProtocolRace implements Connection {
   private readonly target: ConnectTarget;
   private readonly handler: ConnectionHandler;
   private readonly isKnown: boolean;
+  private readonly startedMs: number;
   private readonly first: Connection;
   /** The pending QUIC handshakes, each with its initial `heardMs`. */
   private readonly quicAttempts = new Map<Connection, number>();
@@ -64,6 +66,7 @@ export class ProtocolRace implements Connection {
     this.context = context;
     this.target = target;
     this.handler = handler;
+    this.startedMs = context.clock.nowMs();
     this.isKnown = context.peers.has(target.address);
     this.first = this.tryQuic(!this.isKnown && target.earlyData !== false);
     if (this.isKnown) this.tryTcp();
@@ -127,7 +130,7 @@ export class ProtocolRace implements Connection {
   }
 
   whyNotOpen(waitedMs: number): string {
-    return this.withTcpFailure(this.first.whyNotOpen?.(waitedMs) ?? 'no answer');
+    return this.withTcpCause(this.first.whyNotOpen?.(waitedMs) ?? 'no answer');
   }
 
   close(code: number, message: string): void {
@@ -162,7 +165,7 @@ export class ProtocolRace implements Connection {
       this.handler.onClosed(connection, reason);
     } else if (reason.by !== 'timeout') this.fail(reason);
     else if (this.quicAttempts.size === 0 && !this.isTcpLeading) {
-      this.fail({ ...reason, message: this.withTcpFailure(reason.message) });
+      this.fail({ ...reason, message: this.withTcpCause(reason.message) });
     }
   };
 
@@ -198,7 +201,7 @@ export class ProtocolRace implements Connection {
     if (this.isOver) return;
     this.tcpFailure = message;
     this.isTcpLeading = false;
-    if (this.quicAttempts.size === 0) this.fail(connectFailed(this.withTcpFailure('no answer over UDP')));
+    if (this.quicAttempts.size === 0) this.fail(connectFailed(this.withTcpCause('no answer over UDP')));
     // The peer may be starting.
     else this.after(this.tcpDelayMs, () => this.tryTcp());
     this.tcpDelayMs *= 2;
@@ -263,8 +266,14 @@ export class ProtocolRace implements Connection {
     };
   }
 
-  private withTcpFailure(message: string): string {
-    return this.tcpFailure === undefined ? message : `${message} (over TCP: ${this.tcpFailure})`;
+  /** The kernel of a slow peer still accepts TCP connections, which also explains why QUIC gets no answer. */
+  private withTcpCause(quicCause: string): string {
+    const waitedMs = Math.round(this.context.clock.nowMs() - this.startedMs);
+    const pending = this.tcpAttempt?.state === 'connecting' ? this.tcpAttempt.whyNotOpen?.(waitedMs) : undefined;
+    const slow = [pending, this.tcpFailure].find((cause) => cause !== undefined && showsSlowPeer(cause));
+    if (slow !== undefined) return slow;
+    if (this.isTcpLeading) return `no connection within ${waitedMs} ms: the peer answers, but so far only over TCP`;
+    return this.tcpFailure === undefined ? quicCause : `${quicCause} (over TCP: ${this.tcpFailure})`;
   }
 
   private fail(reason: CloseReason): void {
