@@ -274,7 +274,8 @@ export class GossipNode {
   private publish(event: GossipEvent): void {
     const atMs = this.clock.wallMs() - (this.clock.nowMs() - event.atMs);
     if (!('member' in event)) {
-      this.logger.warn({ ...event, atMs }, `gossip: ${event.type}`);
+      const hint = event.type === 'partitionSuspected' ? { hint: PARTITION_HINT } : {};
+      this.logger.warn({ ...event, atMs, ...hint }, `gossip: ${event.type}`);
       this.hub.emit({ ...event, atMs });
       return;
     }
@@ -422,3 +423,7 @@ export function pathsOf(
       return { to: id, ...(roundTripMs === undefined ? {} : { roundTripMs }), missed: missedProbes };
     });
 }
+
+/** Missed probes do not tell these causes apart. */
+const PARTITION_HINT =
+  'many nodes stopped answering together: the network is partitioned, or they or this node are starved of CPU';
