@@ -1,6 +1,7 @@
-import { REASONS, RpcError } from '../base/index.js';
+import { RpcError } from '../base/index.js';
 import type { ClusterStatus, GroupStatus } from './cluster-service.js';
 import type { DirectorAnswer, DirectorClient } from './director-client.js';
+import { isSilence } from './reach.js';
 
 export interface AnsweringDirector {
   /** The address that was queried; `status.address` is the one that the director advertises. */
@@ -20,10 +21,11 @@ export interface Survey {
  * Asks all directors for their status.
  *
  * @param graceMs how long to wait for the other directors once the leader has answered
+ * @param timeoutMs how long to wait for the first answer
  * @throws RpcError when no director answers: `CONNECT_FAILED`, or the first director's error, such as `UNAUTHENTICATED`
  */
-export async function askDirectors(directors: DirectorClient, graceMs: number): Promise<Survey> {
-  const answers = await directors.statuses({ timeoutMs: ASK_TIMEOUT_MS, graceMs });
+export async function askDirectors(directors: DirectorClient, graceMs: number, timeoutMs: number): Promise<Survey> {
+  const answers = await directors.statuses({ timeoutMs, graceMs, othersMs: OTHERS_MS });
   const answering = answers.flatMap((answer) =>
     answer.ok ? [{ address: answer.address, status: answer.status }] : [],
   );
@@ -45,12 +47,6 @@ export function noDirectorAnswered(thrown: unknown, tried: readonly string[]): R
   if (!isSilence(error)) return error;
   const message = `no director answered (tried ${tried.join(', ')}): ${error.message}`;
   return RpcError.of('CONNECT_FAILED', message, { cause: error });
-}
-
-/** Whether no director answered. `UNAUTHENTICATED` is an answer: the caller needs another certificate. */
-function isSilence({ reason }: RpcError): boolean {
-  const { arrived, againstPeer, passing } = REASONS[reason];
-  return (arrived === 'no' || arrived === 'unknown') && againstPeer && passing !== 'no';
 }
 
 /**
@@ -117,4 +113,5 @@ function rank({ role, commitIndex, term }: GroupStatus): number {
 export const GRACE_MS = { all: 1_500, any: 200 } as const;
 /** Ranks every leader above every commit index. */
 const LEADER_RANK = 2 ** 52;
-const ASK_TIMEOUT_MS = 3_000;
+/** How long to wait for the other directors if no leader answers. */
+const OTHERS_MS = 3_000;

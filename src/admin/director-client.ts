@@ -21,7 +21,7 @@ import {
 } from '../rpc/index.js';
 import { ClusterAdmin, type DirectorCaller } from './cluster-admin.js';
 import { type ClusterMember, ClusterService, type ClusterStatus } from './cluster-service.js';
-import { type Reach, reachAll, reasonForSilence, targetOf } from './reach.js';
+import { pingUntilAnswered, type Reach, reachAll, reasonForSilence, targetOf } from './reach.js';
 
 export interface DirectorClientDependencies {
   /** At least one. The other directors are discovered from them. */
@@ -55,6 +55,8 @@ type AskOptions = Pick<CallOptions, 'timeoutMs' | 'signal'>;
 export interface StatusesOptions extends AskOptions {
   /** How long to wait for the others once the leader has answered, in milliseconds. Default: until `timeoutMs`. */
   readonly graceMs?: number | undefined;
+  /** The same, once any director has answered. */
+  readonly othersMs?: number | undefined;
 }
 
 /**
@@ -90,6 +92,27 @@ export class DirectorClient implements AsyncDisposable {
     return admin;
   }
 
+  /**
+   * Resolves when one of the given directors has answered a ping.
+   *
+   * @throws RpcError `UNAUTHENTICATED` if a director rejects the certificate and no other answers, otherwise the error of
+   *   the first director
+   * @internal
+   */
+  async waitForAny(timeoutMs: number): Promise<void> {
+    const { channels, directors } = this.deps;
+    const ended = new AbortController();
+    const targets = directors.map((address) => directorAt(formatAddress(address)));
+    try {
+      await Promise.any(targets.map((target) => pingUntilAnswered(channels, target, timeoutMs, ended.signal)));
+    } catch (thrown) {
+      const errors = (thrown as AggregateError).errors as RpcError[];
+      throw errors.find(({ reason }) => reason === 'UNAUTHENTICATED') ?? errors[0];
+    } finally {
+      ended.abort();
+    }
+  }
+
   /** One director's status and its view of the cluster. */
   async status(address: string, options: AskOptions): Promise<ClusterStatus> {
     return (await this.deps.channels.ask(directorAt(address), STATUS, {}, options)) as ClusterStatus;
@@ -100,18 +123,22 @@ export class DirectorClient implements AsyncDisposable {
    * director, ordered by id; those that did not answer in time come last.
    */
   async statuses(options: StatusesOptions): Promise<DirectorAnswer[]> {
-    const { graceMs, timeoutMs, signal } = STATUSES_OPTIONS.read(options);
+    const { graceMs, othersMs, timeoutMs, signal } = STATUSES_OPTIONS.read(options);
     const answers = new Map<string, DirectorAnswer>();
     const asked = new Set<string>();
     const grace = new AbortController();
     const { signal: ending, unlink } = linkSignals(signal, grace.signal);
     let timer: Timer | undefined;
+    let othersTimer: Timer | undefined;
     const ask = async (address: string): Promise<void> => {
       if (asked.has(address)) return;
       asked.add(address);
       const answer = await this.statusOf(address, { timeoutMs, signal: ending });
       if (graceMs !== undefined && answer.ok && isLeader(answer.status)) {
-        timer ??= this.deps.clock.setTimer(graceMs, () => grace.abort(timeoutError()));
+        timer ??= this.deps.clock.setTimer(graceMs, () => grace.abort(timeoutError('the leader')));
+      }
+      if (othersMs !== undefined && answer.ok) {
+        othersTimer ??= this.deps.clock.setTimer(othersMs, () => grace.abort(timeoutError('another director')));
       }
       const key = answer.ok ? answer.status.id : address;
       const known = answers.get(key);
@@ -121,6 +148,7 @@ export class DirectorClient implements AsyncDisposable {
     };
     await Promise.all(this.deps.directors.map((director) => ask(formatAddress(director)))).finally(unlink);
     timer?.cancel();
+    othersTimer?.cancel();
     return [...answers].sort(byAnswerAndName).map(([, answer]) => answer);
   }
 
@@ -145,10 +173,11 @@ export class DirectorClient implements AsyncDisposable {
    * Requests the call statistics of every director and worker, in the order of `members`. Connections stay open for a
    * few seconds.
    *
+   * @param known the result of `members`, if the caller has it
    * @throws RpcError as `members` does
    */
-  async nodes(options: AskOptions): Promise<NodeAnswer[]> {
-    const members = await this.members(options);
+  async nodes(options: AskOptions, known?: readonly ClusterMember[]): Promise<NodeAnswer[]> {
+    const members = known ?? (await this.members(options));
     return await Promise.all(members.map((member) => this.statsOf(member, options)));
   }
 
@@ -214,8 +243,8 @@ function isLeader({ groups }: ClusterStatus): boolean {
   return groups.some(({ id, role }) => id === METADATA_GROUP && role === 'leader');
 }
 
-function timeoutError(): RpcError {
-  return RpcError.of('DEADLINE', 'no answer, although the leader answered long ago');
+function timeoutError(other: string): RpcError {
+  return RpcError.of('DEADLINE', `no answer, although ${other} answered long ago`);
 }
 
 /** The addresses of the other directors, except those that are malformed. */
@@ -307,4 +336,5 @@ const STATUSES_OPTIONS = new OptionReader('INPUT_INVALID', {
   timeoutMs: OPTION.duration,
   signal: OPTION.signal,
   graceMs: OPTION.duration,
+  othersMs: OPTION.duration,
 });

@@ -36,6 +36,6 @@ export {
   type MembershipReply,
   type MembershipRequest,
 } from './director-service.js';
-export { type Reach, reachAll, reasonForSilence } from './reach.js';
+export { isSilence, type Reach, reachAll, reasonForSilence } from './reach.js';
 export { fallbacksOf, formatTransports, transportName } from './transports.js';
 export { formatVerdict, isStarved, partitionedPairs, problemsOf } from './verdict.js';

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { formatAddress, nodeId, parseAddress, pause, RpcError } from '../base/index.js';
+import { formatAddress, nodeId, parseAddress, pause, REASONS, RpcError } from '../base/index.js';
 import { NodeService } from '../node/index.js';
 import { type CallOptions, type Carrier, type ChannelPool, type ChannelTarget, methodRef } from '../rpc/index.js';
 import type { ClusterMember } from './cluster-service.js';
@@ -110,6 +110,34 @@ async function problemsTo(channels: ChannelPool, target: ChannelTarget, timeoutM
 }
 
 /**
+ * Pings a node until it answers, if only with an error such as `OVERLOADED`. It retries when a connection fails.
+ *
+ * @throws RpcError that of the last ping; `UNAUTHENTICATED` does not wait for the timeout
+ */
+export async function pingUntilAnswered(
+  channels: ChannelPool,
+  target: ChannelTarget,
+  timeoutMs: number,
+  signal: AbortSignal,
+): Promise<void> {
+  const { clock } = channels;
+  const endMs = clock.nowMs() + timeoutMs;
+  for (;;) {
+    const leftMs = Math.max(1, Math.ceil(endMs - clock.nowMs()));
+    try {
+      await channels.ask(target, PING, {}, { priority: 'control', timeoutMs: leftMs, waitForReady: false, signal });
+      return;
+    } catch (thrown) {
+      const error = RpcError.from(thrown);
+      if (error.reason === 'UNAUTHENTICATED') throw error;
+      if (!isSilence(error)) return;
+      if (signal.aborted || clock.nowMs() + RETRY_MS >= endMs) throw error;
+    }
+    await pause(clock, RETRY_MS);
+  }
+}
+
+/**
  * Checks whether a node did not answer because either side rejected the other's certificate.
  *
  * @returns that rejection, otherwise `silence`
@@ -131,8 +159,15 @@ export async function reasonForSilence(
   }
 }
 
+/** Whether the node did not answer. `UNAUTHENTICATED` is an answer: the caller needs another certificate. */
+export function isSilence({ reason }: RpcError): boolean {
+  const { arrived, againstPeer, passing } = REASONS[reason];
+  return (arrived === 'no' || arrived === 'unknown') && againstPeer && passing !== 'no';
+}
+
 const PING = methodRef(NodeService, 'ping');
 const BULK_POLL_MS = 250;
+const RETRY_MS = 250;
 const REASON_MS = 100;
 /** Fills two packets of the maximum size, but still fits a lane of the main connection. */
 const PADDING_BYTES = 33_000;

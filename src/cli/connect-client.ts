@@ -1,11 +1,20 @@
 import { accessSync, constants } from 'node:fs';
 import { join } from 'node:path';
 import { OPERATOR } from '../access/index.js';
-import { askDirectors, type ClusterAdmin, type DirectorClient, directorFor, GRACE_MS } from '../admin/index.js';
-import { RpcError } from '../base/index.js';
+import {
+  askDirectors,
+  type ClusterAdmin,
+  type DirectorClient,
+  directorFor,
+  GRACE_MS,
+  noDirectorAnswered,
+} from '../admin/index.js';
 import { ensureNodeCertificate } from '../certs/index.js';
 import { ClusterClient, type ClusterClientOptions, connectDirectors } from '../client/index.js';
+import { type Options, parseClientOptions } from '../config/index.js';
+import type { Metadata } from '../metadata/index.js';
 import type { WorkerMethod, WorkerRecord } from '../registry/index.js';
+import { answerTimeoutMs, type ConnectAttempt, waitForDirector } from './connect-timeout.js';
 import { type ConnectFlags, optionsOf } from './input/shared-options.js';
 import { createLogger } from './serving/logging.js';
 
@@ -13,16 +22,20 @@ import { createLogger } from './serving/logging.js';
  * Runs `use` with a client of the `--connect` cluster, then closes the client. It authenticates with the `--as`
  * certificate from the `--certs` directory.
  *
- * @throws everything that `ClusterClient.connect`, `ensureNodeCertificate` and `use` throw; `CONNECT_FAILED` includes a
- *   hint
+ * @throws everything that `ClusterClient.connect`, `ensureNodeCertificate` and `use` throw; `CONNECT_FAILED` includes
+ *   advice
  */
 export async function withClient<T>(
   flags: ConnectFlags,
   options: Partial<ClusterClientOptions>,
   use: (client: ClusterClient) => Promise<T>,
 ): Promise<T> {
-  const all = { ...(await optionsFor(flags)), connectTimeoutMs: CONNECT_TIMEOUT_MS, ...options };
-  const client = await ClusterClient.connect(all).catch((error: unknown) => Promise.reject(withHint(error)));
+  const common = await optionsFor(flags);
+  const client = await waitForDirector(flags, ({ timeoutMs, isPatient }) => {
+    // The other timeouts stay as they are, because they also detect dead workers.
+    const patient = isPatient ? { transport: patientOptions(common, timeoutMs).transport } : {};
+    return ClusterClient.connect({ ...common, ...patient, connectTimeoutMs: timeoutMs, ...options });
+  });
   try {
     return await use(client);
   } finally {
@@ -31,22 +44,56 @@ export async function withClient<T>(
 }
 
 /**
- * Runs `use` with a client of the `--connect` directors, then closes the client. Works without a leader.
+ * Runs `use` with a client of the `--connect` directors once one of them has answered, then closes the client. Works
+ * without a leader.
  *
- * @throws everything that `use` throws; `CONNECT_FAILED` includes a hint
+ * @param use gets the timeout for a request that needs the answer of only one director
+ * @param firstMs see `WaitOptions`
+ * @throws RpcError `CONNECT_FAILED`, which includes advice, `UNAUTHENTICATED`, and everything that `use` throws
  */
 export async function withDirectors<T>(
   flags: ConnectFlags,
-  use: (directors: DirectorClient) => Promise<T>,
+  use: (directors: DirectorClient, timeoutMs: number) => Promise<T>,
+  firstMs?: number,
 ): Promise<T> {
-  const directors = await connectDirectors(await optionsFor(flags));
+  const common = await optionsFor(flags);
+  const connect = async ({ timeoutMs, isPatient }: ConnectAttempt): Promise<DirectorClient> => {
+    const directors = await connectDirectors({ ...common, ...(isPatient ? patientOptions(common, timeoutMs) : {}) });
+    try {
+      await directors.waitForAny(timeoutMs);
+      return directors;
+    } catch (error) {
+      await directors.close();
+      throw noDirectorAnswered(error, flags.connect);
+    }
+  };
+  const directors = await waitForDirector(flags, connect, { firstMs });
   try {
-    return await use(directors);
-  } catch (error) {
-    throw withHint(error);
+    return await use(directors, answerTimeoutMs(flags));
   } finally {
     await directors.close();
   }
+}
+
+/**
+ * Runs `use` with the cluster's key-value store. Even where nothing listens, it waits as long as for a request, because
+ * the director may be restarting. `kv watch` has no `--timeout`, and waits for a day.
+ */
+export async function withMetadata<T>(flags: ConnectFlags, use: (metadata: Metadata) => Promise<T>): Promise<T> {
+  return await withDirectors(flags, ({ metadata }) => use(metadata), flags.timeout ?? DAY_MS);
+}
+
+/** Raises the options that would give up on a slow director before `timeoutMs`. */
+function patientOptions({ transport, rpc, reconnect }: Options, timeoutMs: number) {
+  const settings = parseClientOptions({ transport, rpc, reconnect });
+  const handshakeTimeoutMs = Math.max(settings.transport.handshakeTimeoutMs, Math.min(timeoutMs, HANDSHAKE_MS_MAX));
+  // A silent handshake is replaced after this time at most.
+  const maxMs = Math.max(settings.reconnect.maxMs, Math.min(timeoutMs, RECONNECT_MS_MAX));
+  return {
+    transport: { ...transport, handshakeTimeoutMs },
+    rpc: { ...rpc, silenceMs: Math.max(settings.rpc.silenceMs, timeoutMs) },
+    reconnect: { ...reconnect, maxMs },
+  };
 }
 
 /** The description of a method from the first worker that serves it; `undefined` when none does. */
@@ -80,29 +127,30 @@ function canRead(file: string): boolean {
   }
 }
 
-function withHint(error: unknown): unknown {
-  if (!(error instanceof RpcError) || error.reason !== 'CONNECT_FAILED') return error;
-  const hint =
-    'start a cluster with `flotilla up`, or give its address with --connect and its certificates with --certs';
-  return RpcError.of('CONNECT_FAILED', `${error.message}; ${hint}`, { cause: error });
-}
-
-/** Collects the status of all directors and the activity of all nodes. The node lists are empty if that query fails. */
-export async function surveyCluster(directors: DirectorClient) {
-  const survey = await askDirectors(directors, GRACE_MS.all);
-  const members = await directors.members({ timeoutMs: MEMBERS_MS }).catch(() => []);
-  return { survey, members, reports: await directors.reports(members, { timeoutMs: MEMBERS_MS }) };
+/**
+ * Collects the status of all directors and the activity of all nodes. The node lists are empty if that query fails.
+ * `wallMs` is the time of the directors' answers.
+ */
+export async function surveyCluster(directors: DirectorClient, timeoutMs: number) {
+  const survey = await askDirectors(directors, GRACE_MS.all, timeoutMs);
+  const wallMs = Date.now();
+  const members = await directors.members({ timeoutMs }).catch(() => []);
+  return { survey, wallMs, members, reports: await directors.reports(members, { timeoutMs: REPORTS_MS }) };
 }
 
 /** Runs `use` with a `ClusterAdmin` for any director that answers. */
 export async function withAdmin<T>(flags: ConnectFlags, use: (admin: ClusterAdmin) => Promise<T>): Promise<T> {
-  return await withDirectors(flags, async (client) => {
-    const { address } = directorFor(await askDirectors(client, GRACE_MS.any), undefined);
+  return await withDirectors(flags, async (client, timeoutMs) => {
+    const { address } = directorFor(await askDirectors(client, GRACE_MS.any, timeoutMs), undefined);
     return await use(client.admin(address));
   });
 }
 
-export const CONNECT_TIMEOUT_MS = 5_000;
 /** The options of an administrative request whose command has no flag for a timeout. */
 export const ADMIN_TIMEOUT = { timeoutMs: 10_000 };
-const MEMBERS_MS = 2_000;
+const DAY_MS = 86_400_000;
+const REPORTS_MS = 2_000;
+/** The largest valid `transport.handshakeTimeoutMs`. */
+const HANDSHAKE_MS_MAX = 60_000;
+/** This is also how late a director that starts meanwhile may be noticed. */
+const RECONNECT_MS_MAX = 15_000;

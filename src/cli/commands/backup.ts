@@ -17,8 +17,8 @@ import {
   addJson,
   type CommonFlags,
   type ConnectFlags,
+  commandTimeoutFlag,
   type JsonFlags,
-  timeoutFlag,
 } from '../input/shared-options.js';
 import { formatBytes } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
@@ -35,12 +35,12 @@ export function addBackup(program: Command, finish: Finish): void {
     .command('backup')
     .description("Save the users' metadata to a file. The file is written only after the backup has been verified.")
     .argument('<FILE>', 'the file to write; an existing one is replaced')
-    .addOption(timeoutFlag('the whole backup', 600_000));
+    .addOption(commandTimeoutFlag('the whole backup', 600_000));
   addConnect(command).action((file: string, flags: BackupFlags) => finish(runBackup(file, flags)));
 }
 
 async function runBackup(file: string, flags: BackupFlags): Promise<number> {
-  const bytes = await withDirectors(flags, (directors) => fetchBackup(directors, flags.timeout));
+  const bytes = await withDirectors(flags, (directors, answerMs) => fetchBackup(directors, answerMs, flags.timeout));
   const header = verifyBackup(bytes);
   await writeAtomically(file, bytes);
   if (flags.json) printJson({ file, sizeBytes: bytes.length, ...header });
@@ -48,8 +48,8 @@ async function runBackup(file: string, flags: BackupFlags): Promise<number> {
   return EXIT_OK;
 }
 
-async function fetchBackup(directors: DirectorClient, timeoutMs: number): Promise<Buffer> {
-  const { address, status } = directorFor(await askDirectors(directors, GRACE_MS.any), undefined);
+async function fetchBackup(directors: DirectorClient, answerMs: number, timeoutMs: number): Promise<Buffer> {
+  const { address, status } = directorFor(await askDirectors(directors, GRACE_MS.any, answerMs), undefined);
   const progress = new ProgressLine();
   const chunks: Uint8Array[] = [];
   let sizeBytes = 0;

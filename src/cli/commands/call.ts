@@ -2,10 +2,10 @@ import type { Command } from 'commander';
 import { RpcError } from '../../base/index.js';
 import type { ClusterClient, WorkerResult } from '../../client/index.js';
 import type { ClusterCallOptions, MethodRef } from '../../rpc/index.js';
-import { CONNECT_TIMEOUT_MS, findMethod, withClient } from '../connect-client.js';
+import { findMethod, withClient } from '../connect-client.js';
 import { EXIT_FAILED, EXIT_OK, errorJson, errorLine, type Finish, UsageError } from '../failure.js';
 import { readJson, readJsonLines } from '../input/read-input.js';
-import { addConnect, type ConnectFlags, filterFlag, timeoutFlag } from '../input/shared-options.js';
+import { addConnect, type ConnectFlags, commandTimeoutFlag, filterFlag } from '../input/shared-options.js';
 import { print, printData, printJson, toReadable } from '../output/print.js';
 
 interface CallFlags extends ConnectFlags {
@@ -30,7 +30,7 @@ export function addCall(program: Command, finish: Finish): void {
     .argument('<METHOD>', 'SERVICE.METHOD')
     .argument('[JSON]', 'the input; - reads it from standard input', '{}')
     .addOption(filterFlag())
-    .addOption(timeoutFlag('the whole call', 30_000))
+    .addOption(commandTimeoutFlag('the whole call', 30_000))
     .option('--stream', 'send each line of the input as one message, for methods that take a stream', false)
     .option('--all', 'call every worker that serves the method and matches the filter, and print each reply', false);
   addConnect(command).action((method: string, input: string, flags: CallFlags) =>
@@ -42,8 +42,7 @@ async function runCall(method: string, input: string, flags: CallFlags): Promise
   if (flags.all && flags.stream) throw new UsageError("option '--stream' cannot be used with option '--all'");
   // Read the input before connecting, so that a mistake in it is reported immediately.
   const message = flags.stream ? undefined : await readJson(input);
-  const connectTimeoutMs = Math.min(flags.timeout, CONNECT_TIMEOUT_MS);
-  return await withClient(flags, { warmConnections: false, connectTimeoutMs }, async (client) => {
+  return await withClient(flags, { warmConnections: false }, async (client) => {
     const abort = new AbortController();
     const onSignal = (): void => abort.abort(RpcError.of('CANCELLED_BY_CALLER', 'interrupted'));
     process.once('SIGINT', onSignal);

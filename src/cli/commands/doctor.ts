@@ -51,8 +51,8 @@ async function runDoctor(flags: DoctorFlags): Promise<number> {
 
 async function clusterFindings(flags: DoctorFlags): Promise<Finding[]> {
   try {
-    return await withDirectors(flags, async (directors) => {
-      const { survey, members, reports } = await surveyCluster(directors);
+    return await withDirectors(flags, async (directors, timeoutMs) => {
+      const { survey, members, reports } = await surveyCluster(directors, timeoutMs);
       const [links, access] = await Promise.all([
         checkLinks(directors, survey.answering, members),
         checkAccess(directors, survey.answering),

@@ -15,9 +15,10 @@ import {
 import { Attempts, formatDuration, type RetryPolicy, RpcError } from '../../base/index.js';
 import { systemClock } from '../../system/index.js';
 import { withDirectors } from '../connect-client.js';
+import { answerTimeoutMs } from '../connect-timeout.js';
 import { EXIT_OK, type Finish } from '../failure.js';
 import { identifier, reachableAddress, wholeNumber } from '../input/flags.js';
-import { addConnect, type ConnectFlags, timeoutFlag } from '../input/shared-options.js';
+import { addConnect, type ConnectFlags, commandTimeoutFlag } from '../input/shared-options.js';
 import { formatCount } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
 import { ProgressLine } from '../output/progress-line.js';
@@ -64,7 +65,7 @@ function subcommand(member: Command, name: string, description: string): Command
       'change only this group; 0 is the key-value store (default: all groups)',
       wholeNumber(0, 65_535),
     )
-    .addOption(timeoutFlag('the whole change', 60_000));
+    .addOption(commandTimeoutFlag('the whole change', 60_000));
   return addConnect(command);
 }
 
@@ -117,7 +118,7 @@ async function changeMember(
   const deadlineMs = systemClock.nowMs() + flags.timeout;
   const attempts = new Attempts(RETRY, deadlineMs);
   for (;;) {
-    const survey = await askDirectors(client, GRACE_MS.any);
+    const survey = await askDirectors(client, GRACE_MS.any, answerTimeoutMs(flags));
     const directors = survey.answering.map(({ status }) => status.address);
     // A director that is being removed is asked only if no other one answers.
     const { address } = directorFor(survey, action.name === 'remove' ? id : undefined);

@@ -14,9 +14,9 @@ export function addMembers(program: Command, finish: Finish): void {
 }
 
 async function runMembers(flags: ConnectFlags): Promise<number> {
-  const members = await withDirectors(flags, async (directors) => {
+  const members = await withDirectors(flags, async (directors, timeoutMs) => {
     try {
-      return await directors.members({ timeoutMs: TIMEOUT_MS });
+      return await directors.members({ timeoutMs });
     } catch (error) {
       throw noDirectorAnswered(error, flags.connect);
     }
@@ -36,7 +36,6 @@ const COLUMNS: readonly TableColumn<ClusterMember>[] = [
   { title: 'TAGS', value: ({ tags }) => listOrDash(Object.entries(tags).map(([key, value]) => `${key}=${value}`)) },
   { title: 'METHODS', value: ({ methods }) => listOrDash(methods) },
 ];
-const TIMEOUT_MS = 5_000;
 
 function stateOf({ state, unready, liveness = 'alive' }: ClusterMember): string {
   const own = state === 'active' && unready !== undefined ? `unready (${unready})` : state;

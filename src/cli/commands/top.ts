@@ -33,19 +33,26 @@ export function addTop(program: Command, finish: Finish): void {
 }
 
 async function runTop(flags: TopFlags): Promise<number> {
-  const stop = new StopRequest();
-  try {
-    return await withDirectors(flags, (directors) => watch(directors, flags, stop.signal));
-  } finally {
-    stop.release();
-  }
+  return await withDirectors(flags, async (directors, timeoutMs) => {
+    const stop = new StopRequest();
+    try {
+      return await watch(directors, flags, timeoutMs, stop.signal);
+    } finally {
+      stop.release();
+    }
+  });
 }
 
-async function watch(directors: DirectorClient, flags: TopFlags, signal: AbortSignal): Promise<number> {
+async function watch(
+  directors: DirectorClient,
+  flags: TopFlags,
+  answerMs: number,
+  signal: AbortSignal,
+): Promise<number> {
   const rows = new NodeRows();
-  const measure = async (): Promise<NodeRow[]> => {
+  const measure = async (timeoutMs: number): Promise<NodeRow[]> => {
     try {
-      const answers = await directors.nodes({ timeoutMs: ANSWER_TIMEOUT_MS });
+      const answers = await directors.nodes({ timeoutMs: ANSWER_TIMEOUT_MS }, await directors.members({ timeoutMs }));
       return await withQueues(rows.next(answers), directors);
     } catch (error) {
       throw noDirectorAnswered(error, flags.connect);
@@ -54,10 +61,10 @@ async function watch(directors: DirectorClient, flags: TopFlags, signal: AbortSi
   const pause = () => wait(flags.interval * 1_000, undefined, { signal }).catch(() => undefined);
 
   // A failure of the first measurement always ends the command. The live screen shows later failures and continues.
-  let latest = await measure();
+  let latest = await measure(answerMs);
   if (flags.once) {
     await pause();
-    if (!signal.aborted) show(flags, await measure());
+    if (!signal.aborted) show(flags, await measure(answerMs));
     return EXIT_OK;
   }
   const screen = flags.json ? undefined : new LiveScreen();
@@ -67,7 +74,7 @@ async function watch(directors: DirectorClient, flags: TopFlags, signal: AbortSi
       await pause();
       if (signal.aborted) break;
       try {
-        latest = await measure();
+        latest = await measure(screen === undefined ? answerMs : ANSWER_TIMEOUT_MS);
         if (screen === undefined) show(flags, latest);
         else screen.show(formatTop(latest));
       } catch (error) {

@@ -23,7 +23,11 @@ export interface NodeFlags extends CommonFlags {
 
 export interface ConnectFlags extends NodeFlags, JsonFlags {
   readonly connect: readonly string[];
+  readonly connectTimeout?: number;
   readonly as?: string;
+  readonly timeout?: number;
+  /** Whether `timeout` was given and limits the whole command. */
+  readonly hasCommandTimeout?: boolean;
 }
 
 export interface ServingFlags extends NodeFlags {
@@ -65,12 +69,25 @@ export function addConnect(command: Command, defaultId = 'operator if it has a c
   if (process.env.FLOTILLA_CONNECT) option.env('FLOTILLA_CONNECT');
   addNode(command, 'warn')
     .addOption(option)
+    .addOption(connectTimeoutFlag())
     .option(
       '--as <ID>',
       `id of the client to connect as; its certificate is ID.crt in the --certs directory, issued by the ca.key there if it is missing (default: ${defaultId})`,
       identifier,
     );
   return addJson(command);
+}
+
+function connectTimeoutFlag(): Option {
+  const what =
+    'time to wait for a director to answer, in milliseconds; also read from FLOTILLA_CONNECT_TIMEOUT (default: a few seconds where nothing listens, otherwise 30s or transport.handshake_timeout_ms if that is longer)';
+  const option = new Option('--connect-timeout <MS>', what).argParser(duration('milliseconds', 1, 3_600_000));
+  return process.env.FLOTILLA_CONNECT_TIMEOUT ? option.env('FLOTILLA_CONNECT_TIMEOUT') : option;
+}
+
+/** The flag `--timeout` of a whole command. If it is given, it also limits connecting. */
+export function commandTimeoutFlag(what: string, defaultMs: number): Option {
+  return timeoutFlag(what, defaultMs).implies({ hasCommandTimeout: true });
 }
 
 /** The flag `--timeout`. @param what what it limits, such as `each call` */

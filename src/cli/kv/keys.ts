@@ -1,6 +1,6 @@
 import { buffer } from 'node:stream/consumers';
 import type { KeySelector, Metadata, MetadataEntry, RangeKeysOptions } from '../../metadata/index.js';
-import { withDirectors } from '../connect-client.js';
+import { withMetadata } from '../connect-client.js';
 import { CommandFailure, EXIT_OK, UsageError } from '../failure.js';
 import type { ConnectFlags } from '../input/shared-options.js';
 import { print, printData, printError, printJson } from '../output/print.js';
@@ -16,7 +16,7 @@ export interface RangeFlags extends ReadFlags, SelectionFlags {
 
 /** Runs `kv get`, which prints the bytes of the value unchanged, and a newline. */
 export async function runGet(key: string, flags: ReadFlags): Promise<number> {
-  const entry = await withDirectors(flags, ({ metadata }) => metadata.get(key, readOptions(flags)));
+  const entry = await withMetadata(flags, (metadata) => metadata.get(key, readOptions(flags)));
   if (entry === undefined) throw new CommandFailure(`there is no key ${JSON.stringify(key)}`, 'KEY_MISSING');
   if (flags.json) printJson(entryJson(entry));
   else printData(entry.value);
@@ -29,7 +29,7 @@ export async function runRange(prefix: string | undefined, flags: RangeFlags): P
     const other = flags.keysOnly ? 'keys-only' : 'limit';
     throw new UsageError(`option '--count' cannot be used with option '--${other}'`);
   }
-  await withDirectors(flags, async ({ metadata }) => {
+  await withMetadata(flags, async (metadata) => {
     const { limit, keysOnly, json } = flags;
     if (!flags.count) return await printPages(metadata, keys, { ...readOptions(flags), limit, keysOnly }, json);
     const count = await metadata.count(keys, readOptions(flags));
@@ -69,7 +69,7 @@ export interface DeleteFlags extends KvFlags {
 export async function runPut(key: string, text: string, flags: PutFlags): Promise<number> {
   const value = text === '-' ? await buffer(process.stdin) : text;
   const { timeout: timeoutMs, lease: ttlMs, json } = flags;
-  const { revision, lease } = await withDirectors(flags, async ({ metadata }) => {
+  const { revision, lease } = await withMetadata(flags, async (metadata) => {
     // The lease is never renewed, so the key is deleted after `ttlMs`.
     const granted = ttlMs === undefined ? undefined : await metadata.lease(ttlMs, { timeoutMs });
     const result = await metadata.put(key, value, { timeoutMs, lease: granted });
@@ -83,7 +83,7 @@ export async function runPut(key: string, text: string, flags: PutFlags): Promis
 /** Runs `kv del`, which prints how many keys were deleted. */
 export async function runDelete(key: string | undefined, flags: DeleteFlags): Promise<number> {
   const keys = keysToDelete(key, flags);
-  const { deleted, revision } = await withDirectors(flags, ({ metadata }) =>
+  const { deleted, revision } = await withMetadata(flags, (metadata) =>
     metadata.delete(keys, { timeoutMs: flags.timeout }),
   );
   if (flags.json) printJson({ deleted, revision });
@@ -108,8 +108,8 @@ export interface WatchFlags extends ConnectFlags, SelectionFlags {
 /** Runs `kv watch`, which prints changes until a signal ends it. */
 export async function runWatch(prefix: string | undefined, flags: WatchFlags): Promise<number> {
   const keys = selectionOf(prefix, flags);
-  const { signal } = new StopRequest();
-  return await withDirectors(flags, async ({ metadata }) => {
+  return await withMetadata(flags, async (metadata) => {
+    const { signal } = new StopRequest();
     const watch = metadata.watch(keys, { fromRevision: flags.fromRevision, signal });
     try {
       // This line goes to stderr, because scripts read the changes from stdout.

@@ -2,7 +2,7 @@ import { type Command, Option } from 'commander';
 import type { KeySelector, ReadOptions } from '../../metadata/index.js';
 import { UsageError } from '../failure.js';
 import { oneOf, wholeNumber } from '../input/flags.js';
-import { addConnect, type ConnectFlags, timeoutFlag } from '../input/shared-options.js';
+import { addConnect, type ConnectFlags, commandTimeoutFlag } from '../input/shared-options.js';
 
 export interface KvFlags extends ConnectFlags {
   readonly timeout: number;
@@ -15,7 +15,7 @@ export interface ReadFlags extends KvFlags {
 
 /** Adds the flags of all subcommands of `kv` except `watch`, which runs until it is stopped. */
 export function addKv(command: Command): Command {
-  return addConnect(command).addOption(timeoutFlag('the whole command', 10_000));
+  return addConnect(command).addOption(commandTimeoutFlag('the whole command', 10_000));
 }
 
 export function addRead(command: Command): Command {

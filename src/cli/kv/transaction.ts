@@ -6,7 +6,7 @@ import type {
   TxnOperation,
   TxnOperationResult,
 } from '../../metadata/index.js';
-import { withDirectors } from '../connect-client.js';
+import { withMetadata } from '../connect-client.js';
 import { EXIT_OK, UsageError } from '../failure.js';
 import { readJson } from '../input/read-input.js';
 import { print, printJson } from '../output/print.js';
@@ -16,7 +16,7 @@ import type { KvFlags } from './options.js';
 /** Runs `kv txn`, which prints whether the conditions held, and the results of the operations. */
 export async function runTransaction(document: string, flags: KvFlags): Promise<number> {
   const transaction = parseTransaction(await readJson(document));
-  const result = await withDirectors(flags, ({ metadata }) => metadata.txn(transaction, { timeoutMs: flags.timeout }));
+  const result = await withMetadata(flags, (metadata) => metadata.txn(transaction, { timeoutMs: flags.timeout }));
   if (flags.json) printJson({ ...result, results: result.results.map(resultJson) });
   else print(formatResult(result));
   return EXIT_OK;

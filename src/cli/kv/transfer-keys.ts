@@ -1,5 +1,5 @@
 import type { Metadata } from '../../metadata/index.js';
-import { withDirectors } from '../connect-client.js';
+import { withMetadata } from '../connect-client.js';
 import { EXIT_OK } from '../failure.js';
 import { print, printError, printJson } from '../output/print.js';
 import { ProgressLine } from '../output/progress-line.js';
@@ -14,7 +14,7 @@ export interface ExportFlags extends ReadFlags, SelectionFlags {
 /** Runs `kv export`, which prints one JSON object per key, all as they were at one revision. */
 export async function runExport(prefix: string | undefined, flags: ExportFlags): Promise<number> {
   const keys = selectionOf(prefix, flags);
-  return await withDirectors(flags, async ({ metadata }) => {
+  return await withMetadata(flags, async (metadata) => {
     let [count, leftOut, at] = [0, 0, 0];
     for await (const { items, revision } of metadata.pages(keys, readOptions(flags))) {
       const kept = flags.leased ? items : items.filter(({ lease }) => lease === 0);
@@ -34,7 +34,7 @@ export async function runImport(file: string, flags: KvFlags): Promise<number> {
   const { pairs, duplicates } = await readImportFile(file);
   if (duplicates !== undefined) printError(`flotilla: ${duplicates}`);
   const progress = new ProgressLine();
-  return await withDirectors(flags, async ({ metadata }) => {
+  return await withMetadata(flags, async (metadata) => {
     let count = 0;
     let revision = 0;
     try {

@@ -78,7 +78,12 @@ export class Sandbox {
 
   /** Starts a long-running command. */
   start(args: readonly string[], env: Readonly<Record<string, string>> = {}): Started {
-    const { FLOTILLA_CONNECT: _address, FLOTILLA_LOG: _level, ...inherited } = process.env;
+    const {
+      FLOTILLA_CONNECT: _address,
+      FLOTILLA_CONNECT_TIMEOUT: _timeout,
+      FLOTILLA_LOG: _level,
+      ...inherited
+    } = process.env;
     const [program = '', ...words] = [...this.prefix, process.execPath, this.main, ...args, ...this.configFlags(args)];
     const child = spawn(program, words, {
       cwd: this.dir,

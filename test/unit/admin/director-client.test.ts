@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { askDirectors } from '../../../src/admin/ask-directors.js';
 import { DirectorClient } from '../../../src/admin/director-client.js';
 import { RpcError } from '../../../src/base/index.js';
 import type { NodeStats } from '../../../src/node/index.js';
@@ -61,5 +62,54 @@ describe('collecting statistics from all nodes', () => {
     expect(open()).to.deep.equal(['undefined', 'w1']);
     await client.close();
     expect(open()).to.deep.equal([]);
+  });
+});
+
+describe('waiting for a slow director', () => {
+  /** A client of two directors, whose calls the test settles. */
+  function setUp() {
+    const clock = new SimulatedClock();
+    const opened: FakeChannel[] = [];
+    const channels = new ChannelPool((target) => {
+      const channel = new FakeChannel(target);
+      channel.silent = true;
+      opened.push(channel);
+      return channel;
+    }, clock);
+    const directors = [1, 2].map((port) => ({ host: '127.0.0.1', port }));
+    const openMetadata = () => expect.fail('unused');
+    const client = new DirectorClient({ directors, channels, openMetadata, clock, dispose: async () => undefined });
+    return { clock, opened, client };
+  }
+
+  it('retries after a failed connection, and takes a rejection for an answer', async () => {
+    const { clock, opened, client } = setUp();
+    const waiting = client.waitForAny(60_000);
+    for (const reason of ['NOT_CONNECTED', 'CONNECTION_LOST', 'OVERLOADED'] as const) {
+      await clock.advance(10_000);
+      opened[1]!.pings.shift()!.settle.reject(RpcError.of(reason, reason));
+    }
+    await waiting;
+  });
+
+  it('reports a rejected certificate rather than the silence of another director', async () => {
+    const { clock, opened, client } = setUp();
+    const failure = client.waitForAny(1_000).catch((error: RpcError) => error.reason);
+    opened[1]!.pings.shift()!.settle.reject(RpcError.of('UNAUTHENTICATED', 'unknown_ca'));
+    await clock.advance(1_000);
+    opened[0]!.pings.shift()!.settle.reject(RpcError.of('DEADLINE', 'silent'));
+    expect(await failure).to.equal('UNAUTHENTICATED');
+  });
+
+  it('waits long for the first status, but only briefly for the others', async () => {
+    const { clock, opened, client } = setUp();
+    void askDirectors(client, 200, 60_000);
+    await clock.advance(20_000);
+    const [first, second] = opened.map(({ calls }) => calls[0]!);
+    expect(second!.options).to.include({ timeoutMs: 60_000 });
+    expect(second!.options!.signal!.aborted).to.equal(false);
+    first!.settle.resolve({ id: 'd1', address: '127.0.0.1:1', groups: [] });
+    await clock.advance(3_100);
+    expect(second!.options!.signal!.aborted).to.equal(true);
   });
 });

@@ -136,7 +136,13 @@ describe('the command line', () => {
           name,
         );
       expect(flags.includes('--connect'), name).to.equal(asks);
-      if (asks) expect(flags, name).to.include('--json');
+      if (asks) expect(flags, name).to.include.members(['--connect-timeout', '--json']);
+    }
+  });
+
+  it('rejects a --connect-timeout that is not a duration of at most an hour', async () => {
+    for (const value of ['0', 'soon', '2h']) {
+      expect(exitCodeOf(await refusal('status', '--connect-timeout', value)), value).to.equal(2);
     }
   });
 
