@@ -8,12 +8,13 @@ import {
   type DirectorClient,
   fallbacksOf,
   formatTransports,
+  isSilence,
   type NodeReport,
   problemsOf,
   type Reach,
   type Survey,
 } from '../../admin/index.js';
-import { escapeText, formatDuration, messageOf } from '../../base/index.js';
+import { escapeText, formatDuration, messageOf, RpcError, showsSlowPeer } from '../../base/index.js';
 import { syncFileData } from '../../system/index.js';
 import { surveyCluster, withDirectors } from '../connect-client.js';
 import { engineInUse } from '../engine/engine-in-use.js';
@@ -52,23 +53,16 @@ async function runDoctor(flags: DoctorFlags): Promise<number> {
 async function clusterFindings(flags: DoctorFlags): Promise<Finding[]> {
   try {
     return await withDirectors(flags, async (directors, timeoutMs) => {
-      const { survey, members, reports } = await surveyCluster(directors, timeoutMs);
+      const { survey, wallMs, members, reports } = await surveyCluster(directors, timeoutMs);
       const [links, access] = await Promise.all([
         checkLinks(directors, survey.answering, members),
         checkAccess(directors, survey.answering),
       ]);
-      return [...checkCluster(survey, members, Date.now(), reports), ...access, ...links];
+      return [...checkCluster(survey, members, wallMs, reports), ...access, ...links];
     });
   } catch (error) {
-    const found = messageOf(error);
-    return [
-      {
-        check: 'cluster',
-        state: 'failed',
-        found,
-        todo: 'check --connect, --certs, and that UDP or TCP is not blocked',
-      },
-    ];
+    const todo = "check --connect, --certs, the load on the directors' machines, and that UDP or TCP is not blocked";
+    return [{ check: 'cluster', state: 'failed', found: messageOf(error), todo }];
   }
 }
 
@@ -245,8 +239,15 @@ async function checkAccess(client: DirectorClient, [director]: readonly Answerin
   try {
     return checkRules(await client.admin(director.address).accessRules({ timeoutMs: REACH_MS }));
   } catch (error) {
-    return [warning('access rules', `unknown: ${messageOf(error)}`, 'use an operator certificate (--as)')];
+    return [unknown('access rules', error, 'use an operator certificate (--as)')];
   }
+}
+
+/** A check whose request has failed. `todo` applies if the director has rejected it. */
+function unknown(check: string, error: unknown, todo: string): Finding {
+  const isLate = error instanceof RpcError && isSilence(error);
+  const advice = isLate ? 'the director did not answer in time; check the load on its machine' : todo;
+  return warning(check, `unknown: ${messageOf(error)}`, advice);
 }
 
 /**
@@ -280,17 +281,19 @@ async function checkLinks(
       return linksFrom(id, await client.admin(address).reach({ timeoutMs: 7 * REACH_MS }));
     } catch (error) {
       const todo = 'use an operator certificate (--as); older directors do not report this';
-      return [warning(`links from ${id}`, `unknown: ${messageOf(error)}`, todo)];
+      return [unknown(`links from ${id}`, error, todo)];
     }
   });
   return (await Promise.all([here, ...there])).flat();
 }
 
-function linksFrom(from: string, reaches: readonly Reach[]): Finding[] {
+export function linksFrom(from: string, reaches: readonly Reach[]): Finding[] {
   const cut = reaches.flatMap(({ to, problems }) =>
     problems.map(({ trafficClass, address, why }): Finding => {
       const check = `link from ${from} to ${to} (${trafficClass})`;
-      const todo = `allow UDP and TCP to and from ${address}; check that ${to} is running and advertises that address`;
+      const todo = showsSlowPeer(why)
+        ? `${to} is reachable, but slow or paused: check the load on its machine and on ${from}`
+        : `allow UDP and TCP to and from ${address}; check that ${to} is running, is not overloaded, and advertises that address`;
       return { check, state: 'failed', found: `no answer from ${address}: ${why}`, todo };
     }),
   );
