@@ -289,17 +289,25 @@ async function checkLinks(
 
 export function linksFrom(from: string, reaches: readonly Reach[]): Finding[] {
   const cut = reaches.flatMap(({ to, problems }) =>
-    problems.map(({ trafficClass, address, why }): Finding => {
-      const check = `link from ${from} to ${to} (${trafficClass})`;
-      const todo = showsSlowPeer(why)
-        ? `${to} is reachable, but slow or paused: check the load on its machine and on ${from}`
-        : `allow UDP and TCP to and from ${address}; check that ${to} is running, is not overloaded, and advertises that address`;
-      return { check, state: 'failed', found: `no answer from ${address}: ${why}`, todo };
+    problems.map((problem): Finding => {
+      const check = `link from ${from} to ${to} (${problem.trafficClass})`;
+      const found = `no answer from ${problem.address}: ${problem.why}`;
+      return { check, state: 'failed', found, todo: linkAdvice(from, to, problem) };
     }),
   );
   const nodes = reaches.length === 1 ? '1 node is' : `${reaches.length} nodes are`;
   const whole = ok(`links from ${from}`, `${nodes} reachable in the control, data and bulk classes`);
   return [...(cut.length > 0 ? cut : [whole]), ...datagramSizes(from, reaches)];
+}
+
+function linkAdvice(from: string, to: string, { trafficClass, address, why }: Reach['problems'][number]): string {
+  const load = `check the load on its machine and on ${from}`;
+  if (showsSlowPeer(why)) return `${to} is reachable, but slow or paused: ${load}`;
+  const firewall = `allow UDP and TCP to and from ${address}`;
+  // The other classes are only tried after a control ping has succeeded.
+  const isLate = trafficClass !== 'control' && why.includes(' in time');
+  if (isLate) return `${to} has just answered another ping, so it may be slow: ${load}; otherwise ${firewall}`;
+  return `${firewall}; check that ${to} is running, is not overloaded, and advertises that address`;
 }
 
 /** One finding per datagram size, listing the nodes whose paths use it. */
