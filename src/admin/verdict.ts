@@ -1,4 +1,4 @@
-import { escapeText, formatDuration } from '../base/index.js';
+import { escapeText, formatDuration, showsSlowPeer } from '../base/index.js';
 import type { NodeActivity } from '../node/index.js';
 import { type GroupView, groupViews, type Survey } from './ask-directors.js';
 import type { ClusterMember, ClusterStatus, GroupMember } from './cluster-service.js';
@@ -32,7 +32,7 @@ export function problemsOf(
     ...fullMemories(survey),
     ...views.flatMap(leaderless),
     ...silentDirectors(survey, views, members),
-    ...(partitionedPairs(reports).length > 0 ? [] : partitionedDirectors(survey, views)),
+    ...(partitionedPairs(reports).length > 0 ? [] : partitionedDirectors(survey, views, starvedNodes(reports))),
     ...problemsOfNodes(reports, wallMs),
     ...oldBackups(survey, wallMs),
     ...lostWorkers(survey),
@@ -139,7 +139,9 @@ function lostWorkers({ answering }: Survey): Problem[] {
   const { id, address, agoMs } = first;
   const more = lost.length === 1 ? '' : ` (and ${count(lost.length - 1, 'other worker')})`;
   const what = `worker ${id} at ${address} has exited or is unresponsive, and was removed ${formatDuration(agoMs)} ago${more}`;
-  return [{ state: 'degraded', what, todo: 'check its process, its log and the load on its machine; then restart it' }];
+  const todo =
+    'check its process, its log and the load on its machine; then restart it, or, if it runs, check its path to the directors';
+  return [{ state: 'degraded', what, todo }];
 }
 
 function silentDirectors(
@@ -155,13 +157,14 @@ function silentDirectors(
       if (error?.reason === 'UNAUTHENTICATED') {
         return { state: 'degraded', what: `director ${node} cannot be queried: ${error.message}`, todo: RENEW };
       }
+      if (error !== undefined && showsSlowPeer(error.message)) {
+        const what = `director ${node} at ${address} does not answer in time, but its process exists`;
+        return { state: 'degraded', what, todo: CHECK_LOAD };
+      }
       if (members.some(({ id, role, liveness }) => id === node && role === 'director' && liveness === 'alive')) {
         const what = `director ${node} at ${address} is alive, but does not answer here`;
-        return {
-          state: 'degraded',
-          what,
-          todo: 'allow UDP or TCP between that address and this machine; a tunnel reaches only one director',
-        };
+        const todo = `${CHECK_LOAD}, or allow UDP or TCP between that address and this machine; a tunnel reaches only one director`;
+        return { state: 'degraded', what, todo };
       }
       return {
         state: 'degraded',
@@ -171,13 +174,13 @@ function silentDirectors(
     });
 }
 
-/** Directors that respond to this command but have no contact with the leader. */
-function partitionedDirectors({ answering }: Survey, views: readonly GroupView[]): Problem[] {
+/** Directors that respond to this command but have no contact with the leader, unless starvation explains that. */
+function partitionedDirectors({ answering }: Survey, views: readonly GroupView[], starved: ReadonlySet<string>): Problem[] {
   const [view] = views;
   const leader = view?.group.leader;
-  if (view?.leader === undefined || leader === undefined) return [];
+  if (view?.leader === undefined || leader === undefined || starved.has(leader)) return [];
   const isPartitioned = ({ node, silentMs = 0 }: GroupMember): boolean =>
-    node !== leader && silentMs > PARTITIONED_MS && answering.some(({ status }) => status.id === node);
+    node !== leader && !starved.has(node) && silentMs > PARTITIONED_MS && answering.some(({ status }) => status.id === node);
   return view.group.members.filter(isPartitioned).map(({ node, silentMs = 0 }) => ({
     state: 'degraded',
     what: `directors ${leader} and ${node} have had no contact for ${formatDuration(silentMs)}, though both answer here`,
@@ -204,9 +207,10 @@ function workersIn({ answering }: Survey, members: readonly ClusterMember[]): Pr
   const workers = members.filter(({ role }) => role === 'worker');
   // A cluster that replaces etcd needs no workers.
   if (workers.length === 0 && members.length > 0 && !answering.some(({ status }) => status.servesEtcd)) {
-    return [
-      { state: 'down', what: 'no worker is registered, so no call is served', todo: 'start one: `flotilla worker`' },
-    ];
+    const hasLost = answering.some(({ status }) => status.lostWorkers !== undefined);
+    const unless = hasLost ? ', unless a removed worker still runs' : '';
+    const what = `no worker is registered, so no call is served${unless}`;
+    return [{ state: 'down', what, todo: 'start one: `flotilla worker`' }];
   }
   if (workers.length > 0 && workers.every(({ state }) => state === 'draining')) {
     return [
@@ -268,7 +272,7 @@ export function problemsOfNodes(reports: readonly NodeReport[], wallMs: number):
   ];
 }
 
-/** The pairs of nodes that cannot exchange datagrams, although other nodes reach both. */
+/** The pairs of nodes that cannot exchange datagrams, although other nodes reach both and neither is starved of CPU. */
 export function partitionedPairs(reports: readonly NodeReport[]): (readonly [string, string])[] {
   const missedBy = new Map(
     reports.map(({ member, activity }) => [
@@ -282,7 +286,9 @@ export function partitionedPairs(reports: readonly NodeReport[]): (readonly [str
     const back = missedBy.get(to)?.get(from)?.missed ?? 0;
     return there >= MISSED_MIN && back >= MISSED_MIN;
   };
+  const starved = starvedNodes(reports);
   const isReached = (node: string): boolean =>
+    !starved.has(node) &&
     reports.some(({ activity }) => activity.paths.some(({ to, missed }) => to === node && missed === 0));
   return reports.flatMap(({ member: { id } }, at) =>
     reports
@@ -296,6 +302,10 @@ export function partitionedPairs(reports: readonly NodeReport[]): (readonly [str
 /** Whether a node's event-loop delay is high enough to affect all its clients. */
 export function isStarved({ loopDelayMs }: Pick<NodeActivity['stats'], 'loopDelayMs'>): boolean {
   return loopDelayMs !== undefined && (loopDelayMs.p99Ms >= STARVED_MS || loopDelayMs.maxMs >= STOPPED_MS);
+}
+
+function starvedNodes(reports: readonly NodeReport[]): Set<string> {
+  return new Set(reports.filter(({ activity }) => isStarved(activity.stats)).map(({ member }) => member.id));
 }
 
 function starvationProblems({ member: { id, role }, activity: { stats } }: NodeReport): Problem[] {
@@ -327,6 +337,7 @@ function certificate({ member: { id, role }, activity }: NodeReport, wallMs: num
   return [{ state: 'degraded', what: `the certificate of worker ${id} ${when}`, todo }];
 }
 
+const CHECK_LOAD = 'check whether it is paused or short of CPU';
 const RENEW = 'replace its files, which are reloaded without a restart: `flotilla certs init --renew`';
 const NEARLY_FULL = 0.85;
 /** Scheduled backups leave twice as much free. */

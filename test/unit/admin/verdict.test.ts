@@ -101,11 +101,19 @@ describe('the verdict of flotilla status', () => {
     const lost = (...ids: string[]) => ({ lostWorkers: ids.map((id) => ({ id, address: 'h:2', agoMs: 12_000 })) });
     const both = [director('d2', group(), lost('w2')), director('d3', group(), lost('w2'))];
     expect(verdict([d1, ...both])).to.equal(
-      'DEGRADED: worker w2 at h:2 has exited or is unresponsive, and was removed 12.0 s ago: check its process, its log and the load on its machine; then restart it',
+      'DEGRADED: worker w2 at h:2 has exited or is unresponsive, and was removed 12.0 s ago: check its process, its log and the load on its machine; then restart it, or, if it runs, check its path to the directors',
     );
     expect(verdict([d1, d2, director('d3', group(), lost('w2', 'w3', 'w4'))])).to.include('(and 2 other workers)');
     const expired = director('d3', group(), { ...lost('w2'), expiredWorkers: ['w2'] });
     expect(verdict([d1, d2, expired])).to.match(/^DEGRADED: the certificate of worker w2 has expired.*$/);
+  });
+
+  it('advises neither a start nor a firewall rule for a director that is slow', () => {
+    const error = RpcError.of('CONNECT_FAILED', 'the peer answers, but the handshake is late');
+    const survey: Survey = { answering: healthy.slice(0, 2), silent: [{ address: 'd3:1', ok: false, error }] };
+    expect(problemsOf(survey, [WORKER], WALL_MS).map(({ todo }) => todo)).to.deep.equal([
+      'check whether it is paused or short of CPU',
+    ]);
   });
 
   it('reports why a director cannot be queried', () => {
