@@ -175,12 +175,19 @@ function silentDirectors(
 }
 
 /** Directors that respond to this command but have no contact with the leader, unless starvation explains that. */
-function partitionedDirectors({ answering }: Survey, views: readonly GroupView[], starved: ReadonlySet<string>): Problem[] {
+function partitionedDirectors(
+  { answering }: Survey,
+  views: readonly GroupView[],
+  starved: ReadonlySet<string>,
+): Problem[] {
   const [view] = views;
   const leader = view?.group.leader;
   if (view?.leader === undefined || leader === undefined || starved.has(leader)) return [];
   const isPartitioned = ({ node, silentMs = 0 }: GroupMember): boolean =>
-    node !== leader && !starved.has(node) && silentMs > PARTITIONED_MS && answering.some(({ status }) => status.id === node);
+    node !== leader &&
+    !starved.has(node) &&
+    silentMs > PARTITIONED_MS &&
+    answering.some(({ status }) => status.id === node);
   return view.group.members.filter(isPartitioned).map(({ node, silentMs = 0 }) => ({
     state: 'degraded',
     what: `directors ${leader} and ${node} have had no contact for ${formatDuration(silentMs)}, though both answer here`,

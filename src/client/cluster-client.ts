@@ -303,6 +303,12 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
     return this.env.classTimeoutsMs.data;
   }
 
+  /** The workers that calls may go to: the registered ones, followed by lapsed ones. @internal */
+  callableWorkers(): readonly WorkerRecord[] {
+    const lapsed = this.env.workers.lapsed();
+    return lapsed.length === 0 ? this.workers() : [...this.workers(), ...lapsed.map(({ record }) => record)];
+  }
+
   /** A method as workers advertise it; `undefined` if none serves it. @internal */
   advertised(method: string): MethodRef | undefined {
     return this.env.router.advertised(method);

@@ -74,7 +74,7 @@ function statsOf(worker: RemoteWorker): WorkerStats {
 /** Returns a client's metrics: unary calls, including all attempts, and known workers. */
 export function clientMetrics(env: CallEnvironment, methods: CalledMethods, stats: ClientStats): Metric[] {
   const { counters } = env;
-  const lapsed = env.workers.list().filter(({ lapse, isMissing }) => lapse !== undefined && !isMissing);
+  const lapsed = env.workers.lapsed().filter(({ isMissing }) => !isMissing);
   const calls = [...methods.byName.values()].flatMap((method) => method.calls?.latencies() ?? []);
   const workers = (matches: (worker: WorkerStats) => boolean): number => stats.workers.filter(matches).length;
   return [

@@ -53,7 +53,7 @@ export class Exposure {
 
   private advertised(service: string, name: string): MethodRef | undefined {
     let isServed = false;
-    for (const { methods } of this.client.workers()) {
+    for (const { methods } of this.client.callableWorkers()) {
       const found = methods.find((each) => each.name === name);
       if (found !== undefined) {
         this.missingSinceMs.delete(name);

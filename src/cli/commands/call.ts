@@ -58,7 +58,10 @@ async function runCall(method: string, input: string, flags: CallFlags): Promise
 
 async function callOne(call: CallRequest, message: unknown): Promise<number> {
   const { client, method, flags, options } = call;
-  const { kind, idempotent } = findMethod(client.workers(), method) ?? { kind: 'unary' as const, idempotent: false };
+  const { kind, idempotent } = findMethod(client.callableWorkers(), method) ?? {
+    kind: 'unary' as const,
+    idempotent: false,
+  };
   if (kind === 'unary' && flags.stream) {
     throw new UsageError(`option '--stream' is for methods that take a stream; ${method} takes one message`);
   }

@@ -144,7 +144,9 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
     const { workers, version } = this.route(name, undefined);
     const routes = this.routes.get(name) as MethodRoutes<L>;
     if (routes.refVersion !== version) {
-      const method = workers[0]?.record.methods.find((candidate) => candidate.name === name);
+      // A demoted worker may be a dead process of an earlier version, in which the method was idempotent.
+      const worker = workers.find(({ isDemoted }) => isDemoted !== true) ?? workers[0];
+      const method = worker?.record.methods.find((candidate) => candidate.name === name);
       routes.ref = method && { name, definition: { kind: method.kind, idempotent: method.idempotent } };
       routes.refVersion = version;
     }

@@ -172,7 +172,7 @@ export class Interruption {
   }
 
   private mayRiskAnother(lostCount: number): boolean {
-    return mayRiskAnother(lostCount, this.call.route().workers.length);
+    return mayRiskAnother(lostCount, this.call.route());
   }
 
   private explained(why: string): RpcError {

@@ -1,4 +1,5 @@
 import type { WorkerRecord } from '../../registry/index.js';
+import type { WorkerRoute } from '../balancing/router.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
 import type { CallEnvironment } from './environment.js';
 
@@ -74,9 +75,9 @@ export class LostWorkers {
   }
 }
 
-/** Whether a call that may have taken down `lostCount` workers of a pool may be sent to one more. */
-export function mayRiskAnother(lostCount: number, poolSize: number): boolean {
-  return lostCount < 2 || 2 * (lostCount + 1) <= poolSize;
+/** Whether a call that may have taken down `lostCount` workers of a route may be sent to one more. */
+export function mayRiskAnother(lostCount: number, { workers }: WorkerRoute<RemoteWorker>): boolean {
+  return lostCount < 2 || 2 * (lostCount + 1) <= workers.filter(({ isMissing }) => !isMissing).length;
 }
 
 /** How long a call waits for a worker whose lease has expired. The worker may only be cut off from the directors. */

@@ -226,7 +226,7 @@ export class CallRetries implements PlacedCall {
     // A worker that is busy with this method may be computing the answer.
     if (why === 'rescues' && running.some(({ busyWith }) => busyWith?.includes(this.method.name))) return false;
     const atRisk = this.interruption?.lost.countSilent(running) ?? running.length;
-    return mayRiskAnother(atRisk, this.route().workers.length) && this.placement.allowsExtraAttempt();
+    return mayRiskAnother(atRisk, this.route()) && this.placement.allowsExtraAttempt();
   }
 
   /** Picks a healthy worker for an extra attempt. */

@@ -39,6 +39,10 @@ export class DemotedWorkers {
     this.checkedAtMs = deps.clock.nowMs();
   }
 
+  list(): readonly RemoteWorker[] {
+    return [...this.workers];
+  }
+
   /**
    * Demotes a worker or ends its demotion. Must be called when its `lapse` or `liveness` has changed.
    *

@@ -94,6 +94,11 @@ export class WorkerSet {
     return [...this.byId.values()].filter(({ isDropped }) => !isDropped);
   }
 
+  /** The workers of {@link list} whose leases have expired. */
+  lapsed(): readonly RemoteWorker[] {
+    return this.demoted.list().filter(({ lapse, isDropped }) => lapse !== undefined && !isDropped);
+  }
+
   /** Looks for more workers for a route, among the ejected and the demoted ones. */
   seek(route: WorkerRoute<RemoteWorker>): void {
     this.readmitIfNoneHealthy(route.workers);

@@ -201,7 +201,10 @@ function followKeys({ gossipKeys, ticketKeys }: EventSources, feed: EventFeed): 
 function addMembership(event: MembershipEvent, feed: EventFeed): void {
   if (!('member' in event)) {
     if (event.type === 'partitionSuspected')
-      feed.add('partition', 'many nodes became unreachable together: the network may be partitioned, or they are starved of CPU');
+      feed.add(
+        'partition',
+        'many nodes became unreachable together: the network may be partitioned, or they are starved of CPU',
+      );
     else if (event.type === 'partitionHealed') feed.add('recovered', 'the unreachable nodes are back');
     return;
   }

@@ -32,7 +32,9 @@ describe('problems that nodes report', () => {
 
   it('does not mistake a starved node for a cut link', () => {
     const starved = report('d3', { d1: 0, d2: 3 }, { lateMs: 1_200 });
-    expect(partitionedPairs([report('d1', { d2: 0, d3: 0 }), report('d2', { d1: 0, d3: 4 }), starved])).to.deep.equal([]);
+    expect(partitionedPairs([report('d1', { d2: 0, d3: 0 }), report('d2', { d1: 0, d3: 4 }), starved])).to.deep.equal(
+      [],
+    );
   });
 
   it('names a CPU-starved node, and an expiring certificate', () => {

@@ -174,6 +174,8 @@ export class FakeCluster {
   readonly channels = new Map<string, FakeChannel>();
   /** Every channel ever opened. */
   readonly everyChannel: FakeChannel[] = [];
+  /** Called for each channel that is opened from now on. */
+  onChannel: ((channel: FakeChannel) => void) | undefined;
   private readonly put: (worker: WorkerRecord) => void;
   private readonly drop: (id: string, cause: RemovalCause) => void;
   private revision = 0;
@@ -188,6 +190,7 @@ export class FakeCluster {
     readonly slowStartMs?: number;
     readonly onChannel?: (channel: FakeChannel) => void;
   }) {
+    this.onChannel = options.onChannel;
     const deps = assembleClient({
       runtime: { clock: this.clock, random: seededRandom(options.seed ?? 1), logger: silentLogger },
       settings: parseClientOptions(options.settings ?? {}),
@@ -196,7 +199,7 @@ export class FakeCluster {
         const channel = new FakeChannel(target);
         this.channels.set(String(target.id), channel);
         this.everyChannel.push(channel);
-        options.onChannel?.(channel);
+        this.onChannel?.(channel);
         return channel;
       },
       strategy: undefined,

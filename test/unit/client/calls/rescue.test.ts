@@ -202,6 +202,18 @@ describe('an idempotent call that crashes every worker it reaches', () => {
     expect(error.attempts?.map(({ node }) => node)).to.deep.equal([first.target.id, second.target.id]);
   });
 
+  it('does not count lapsed workers that it has never reached as part of the pool', async () => {
+    const { cluster, first, holders } = calling(3);
+    const record = cluster.client.workers()[0]!;
+    const lapsed = ['w4', 'w5', 'w6'].map((id) => ({ worker: { ...record, id: nodeId(id) }, agoMs: 0 }));
+    cluster.onChannel = (channel) => channel.setState('idle');
+    cluster.table.announceLapsed(lapsed);
+    first.lose();
+    cluster.holder().lose();
+    await cluster.clock.advance(100);
+    expect(holders()).to.deep.equal([]);
+  });
+
   it('does not count workers that respond again', async () => {
     const { cluster, result, first, holders } = calling(3);
     first.lose();
