@@ -987,6 +987,7 @@ interface ClusterMember_2 {
     readonly role: NodeRole;
     readonly state: WorkerState;
     readonly tags: Readonly<Record<string, string>>;
+    readonly unready?: string | undefined;
     readonly version?: string | undefined;
 }
 
@@ -1489,7 +1490,7 @@ class DirectorClient implements AsyncDisposable {
     close(): Promise<void>;
     members(options: AskOptions): Promise<readonly ClusterMember_2[]>;
     get metadata(): Metadata;
-    nodes(options: AskOptions): Promise<NodeAnswer[]>;
+    nodes(options: AskOptions, known?: readonly ClusterMember_2[]): Promise<NodeAnswer[]>;
     reach(members: readonly ClusterMember_2[], timeoutMs: number): Promise<readonly Reach[]>;
     reports(members: readonly ClusterMember_2[], options: AskOptions): Promise<NodeReport[]>;
     status(address: string, options: AskOptions): Promise<ClusterStatus>;
@@ -2199,6 +2200,9 @@ declare namespace index {
         inProcesses,
         inThreads,
         ProcessOptions,
+        Readiness,
+        ReadinessOptions,
+        readiness,
         ThreadOptions,
         Worker,
         WorkerCounters,
@@ -2810,6 +2814,11 @@ type KvOutput = {
 interface KvReply {
     readonly answer: KvAnswer;
     readonly revision: number;
+}
+
+interface LapsedWorker {
+    readonly agoMs: number;
+    readonly worker: WorkerRecord;
 }
 
 type Latency = (random: Random) => number;
@@ -4133,6 +4142,14 @@ const optionsSchema: v.StrictObjectSchema<{
             kind: "duration" | "integer" | "ratio" | "size";
             allowed: string;
         }>]>, 2>;
+        readonly lapsedMsMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, undefined>;
     }, undefined>, {}>;
     readonly outlier: v.OptionalSchema<v.StrictObjectSchema<{
         readonly consecutiveFailures: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
@@ -5241,7 +5258,7 @@ class QuicPath {
     mayMigrate(native: NativeConnection): boolean;
     get newAddress(): PathValidation | undefined;
     onResponse(native: NativeConnection, first: number, second: number): void;
-    probeIfUnresponsive(nowMs: number): void;
+    probeIfUnresponsive(nowMs: number, sentBytes: number): void;
     receiveFrom(native: NativeConnection, datagram: Buffer, from: SocketAddress): boolean;
     remote: SocketAddress;
     start(remote: SocketAddress): void;
@@ -5332,6 +5349,21 @@ interface ReaderContext {
     readonly counters: EndpointCounters;
     readonly garbage: YoungCollector | undefined;
     readonly receiveBuffer: Buffer;
+}
+
+interface Readiness extends Implementation {
+    setReady(): void;
+    setUnready(reason: string | Error): void;
+}
+
+function readiness(name: string, options?: ReadinessOptions): Readiness;
+
+interface ReadinessOptions {
+    readonly check?: ((context: {
+        readonly signal: AbortSignal;
+    }) => unknown) | undefined;
+    readonly intervalMs?: Duration | undefined;
+    readonly timeoutMs?: Duration | undefined;
 }
 
 interface ReadOptions extends MetadataCallOptions {
@@ -5500,6 +5532,10 @@ type RequestOptions = Pick<AdminOptions, 'signal' | 'timeoutMs'>;
 
 type RequestProgress = 'no' | 'unknown' | 'atNode' | 'atHandler';
 
+interface Reserve<L extends RoutedWorker> {
+    seek(route: WorkerRoute<L>): void;
+}
+
 function restoreBackup(backup: Buffer, dataDir: string): Promise<BackupHeader>;
 
 function resumeSchedule(metadata: Metadata, name: string): Promise<void>;
@@ -5524,16 +5560,20 @@ interface RetryOptions {
 }
 
 interface RoutedWorker extends Candidate {
+    readonly isConfirmed?: boolean;
+    readonly isDemoted?: boolean;
     readonly record: WorkerRecord;
 }
 
 class Router<L extends RoutedWorker = RoutedWorker> {
-    constructor(strategy: Strategy, random: Random, source: () => readonly L[]);
+    constructor(strategy: Strategy, random: Random, source: () => readonly L[], reserve?: Reserve<L>);
     advertised(name: string): MethodRef | undefined;
+    hasRouted(method: string): boolean;
     invalidate(): void;
     get known(): readonly L[];
     pick(route: WorkerRoute<L>, options: ClusterCallOptions | undefined, excluded?: readonly L[]): L | undefined;
     pickAlive(route: WorkerRoute<L>, options: ClusterCallOptions | undefined, excluded: readonly L[], nowMs: number): L | undefined;
+    reportShortage(route: WorkerRoute<L>): void;
     route(method: string, filterText: string | undefined): WorkerRoute<L>;
 }
 
@@ -6037,7 +6077,7 @@ const RPC_REASONS: {
         readonly arrived: 'atNode';
         readonly againstPeer: false;
         readonly passing: 'yes';
-        readonly meaning: 'the node is shutting down and accepts no new calls';
+        readonly meaning: 'the node accepts no new calls: it is shutting down or, with details.unready, is not ready';
         readonly remedy: 'the client tries another worker automatically';
     };
     readonly STARTING: {
@@ -6410,6 +6450,7 @@ interface ServerCounters {
     refusedOverload: number;
     refusedUndecodable: number;
     refusedUnknownMethod: number;
+    refusedUnready: number;
     violations: number;
 }
 
@@ -6773,6 +6814,7 @@ const statsSchema: v.ObjectSchema<{
 
 interface StatusesOptions extends AskOptions {
     readonly graceMs?: number | undefined;
+    readonly othersMs?: number | undefined;
 }
 
 interface StoppableCall {
@@ -7471,6 +7513,7 @@ interface WorkerRegistration extends WorkerKey {
     readonly bulkPort: number | undefined;
     readonly methods: readonly WorkerMethod[];
     readonly tags: Readonly<Record<string, string>>;
+    readonly unready?: string | undefined;
     readonly version?: string | undefined;
 }
 
@@ -7509,6 +7552,7 @@ type WorkerResult<T = unknown> = {
 };
 
 interface WorkerRoute<L extends RoutedWorker = RoutedWorker> {
+    demotedCount: number;
     readonly filter: Filter;
     readonly filterText: string | undefined;
     isLimited: boolean;
@@ -7535,12 +7579,14 @@ interface WorkerStats {
 
 class WorkerTable {
     advanceTo(revision: number): void;
+    announceLapsed(lapsed: readonly LapsedWorker[]): void;
     apply(changes: readonly RegistryChange[]): void;
     busyWith(input: WorkerRecord): readonly string[] | undefined;
     get(id: NodeId): WorkerRecord | undefined;
     list(): readonly WorkerRecord[];
     livenessOf(id: NodeId): Liveness;
     onChange(listener: (change: WorkerChange) => void): () => void;
+    onLapsed(listener: (worker: WorkerRecord, agoMs: number) => void): () => void;
     onLiveness(listener: (id: NodeId, liveness: Liveness) => void): () => void;
     position: {
         readonly epoch: string;
