@@ -83,7 +83,7 @@ export function checkTerm(node: RaftNode, from: MemberId, message: RaftMessage, 
 
 function onNewerTerm(node: RaftNode, from: MemberId, message: RaftMessage, { isFromLeader }: MessageTraits): boolean {
   // A pre-vote and its grant carry the term that the candidate would start, so that term is not adopted.
-  if (message.type === 'preVoteRequest') return !node.isLeaderAlive;
+  if (message.type === 'preVoteRequest') return !node.isLeaderAlive && !node.isWritingVote;
   if (message.type === 'preVoteReply' && message.isGranted) return true;
   // A member in contact with its leader ignores candidates (section 4.2.3), unless the leader itself asked for the
   // election.

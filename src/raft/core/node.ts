@@ -48,8 +48,10 @@ export class RaftNode {
   leader: MemberId | undefined;
   /** The state of a leader. Set exactly while `role` is `leader`. */
   leadership: Leadership | undefined;
-  /** The answers to this member's requests for votes or pre-votes. */
+  /** The answers to this member's requests for votes in `term`. They outlast the pre-vote for the next term. */
   readonly votes = new Map<MemberId, boolean>();
+  /** The answers to this member's last requests for pre-votes. */
+  readonly preVotes = new Map<MemberId, boolean>();
   electionDeadlineMs = 0;
   /**
    * A quiesced leader sends no heartbeats, and a quiesced follower expects none. A leader is quiesced only when all
@@ -108,7 +110,12 @@ export class RaftNode {
 
   /** Whether this member may campaign. It needs a vote, a complete log and a working disk. */
   get isPromotable(): boolean {
-    return this.isElectable && this.restoring === undefined && !this.isDiskStalled;
+    return this.isElectable && this.restoring === undefined && !this.isDiskStalled && !this.isWritingVote;
+  }
+
+  /** Whether the term or the vote is not durable yet, so that the current election still waits for this member. */
+  get isWritingVote(): boolean {
+    return !this.persistence.isDurable(this);
   }
 
   /**

@@ -6,7 +6,7 @@ import { collectEffects, collectMessages, mayHaveEffects } from './drain.js';
 import type { Effects, Restored } from './effects.js';
 import { maxIndex, minIndex } from './ids.js';
 import { groupSpaceLevel, leaveFullDisk, updateQuorumSpaceLevel } from './leadership/disk-space.js';
-import { countOwnVote, startPreVote } from './leadership/election.js';
+import { onVoteDurable, startPreVote } from './leadership/election.js';
 import { leaderDeadlineMs, resumeLeader, tickLeader } from './leadership/leader.js';
 import { waitForEntries } from './leadership/lost-entries.js';
 import { onNodeChange } from './leadership/quiescence.js';
@@ -118,6 +118,8 @@ export class RaftCore {
   persisted(sequence: number, nowMs: number): void {
     const { node } = this;
     this.advance(nowMs);
+    const { isWritingVote } = node;
+    const writeMs = node.nowMs - node.persistence.oldestMs;
     const durable = node.persistence.complete(sequence);
     node.log.durable = maxIndex(node.log.durable, durable.lastIndex);
     if (durable.snapshot !== undefined && durable.snapshot === node.restoring) {
@@ -125,10 +127,7 @@ export class RaftCore {
       node.snapshot = durable.snapshot;
       node.outbox.restore = durable.snapshot;
     }
-    const { hardState } = durable;
-    if (node.role === 'candidate' && hardState?.term === node.term && hardState.vote === node.id) {
-      countOwnVote(node);
-    }
+    if (isWritingVote && !node.isWritingVote) onVoteDurable(node, writeMs);
     if (node.leadership !== undefined) advanceCommit(node, node.leadership);
   }
 

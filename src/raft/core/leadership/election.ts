@@ -9,18 +9,21 @@ import { becomeLeader } from './leader.js';
 /**
  * Asks the other voters whether they would vote for this member (Raft dissertation, section 9.6). Only when a quorum
  * would does a real election follow, so that a member which cannot win does not disturb the leader with a new term.
+ *
+ * An election takes two disk writes in a row, the candidate's and a voter's, which may outlast any election timeout.
+ * The pre-vote keeps the next election from cancelling it: a member that is still writing its vote neither asks for
+ * pre-votes nor answers them, and votes that arrive during a pre-vote still count.
  */
 export function startPreVote(node: RaftNode): void {
   node.role = 'preCandidate';
   setLeader(node, undefined);
-  node.votes.clear();
-  node.votes.set(node.id, true);
+  node.preVotes.clear();
   node.resetElectionTimer();
   const next = term(node.term + 1);
   for (const to of otherVoters(node)) {
     node.outbox.now({ type: 'preVoteRequest', to, term: next, last: node.log.last });
   }
-  evaluateVotes(node);
+  countPreVote(node, node.id, true);
 }
 
 /** Starts an election in a new term (section 3.4). This member's own vote counts when it is durable. */
@@ -48,28 +51,37 @@ export function onPreVoteReply(node: RaftNode, from: MemberId, message: PreVoteR
   if (node.role !== 'preCandidate') return;
   // The grant belongs to an earlier attempt when it is for another term.
   if (message.isGranted && message.term !== node.term + 1) return;
-  countVote(node, from, message.isGranted);
+  countPreVote(node, from, message.isGranted);
 }
 
 export function onVoteReply(node: RaftNode, from: MemberId, message: VoteReply): void {
-  if (node.role === 'candidate') countVote(node, from, message.isGranted);
+  // Only a member that has been a candidate since its last contact with a leader has a vote of its own in the tally.
+  const isLateGrant = node.role === 'preCandidate' && node.votes.has(node.id) && message.isGranted;
+  if (node.role === 'candidate' || isLateGrant) countVote(node, from, message.isGranted);
 }
 
-/** Counts the candidate's own vote, which is durable now. */
-export function countOwnVote(node: RaftNode): void {
-  countVote(node, node.id, true);
+/**
+ * The term and the vote are durable now, so the messages that waited for them leave and the election timeout starts.
+ * It is longer by the duration of the write, because the disks of the other voters may be as slow as this one.
+ */
+export function onVoteDurable(node: RaftNode, writeMs: number): void {
+  if (node.leader !== undefined) return;
+  node.resetElectionTimer();
+  node.electionDeadlineMs += Math.min(writeMs, node.options.diskStallMs);
+  if (node.role === 'candidate') countVote(node, node.id, true);
 }
 
 function countVote(node: RaftNode, from: MemberId, isGranted: boolean): void {
   if (!node.votes.has(from)) node.votes.set(from, isGranted);
-  evaluateVotes(node);
-}
-
-/** Ends the pre-vote or election when the votes so far decide it. */
-function evaluateVotes(node: RaftNode): void {
   const result = tally(node.config, node.votes);
   if (result === 'lost') becomeFollower(node, node.term, undefined);
-  else if (result === 'won' && node.role === 'candidate') becomeLeader(node);
+  else if (result === 'won') becomeLeader(node);
+}
+
+function countPreVote(node: RaftNode, from: MemberId, isGranted: boolean): void {
+  if (!node.preVotes.has(from)) node.preVotes.set(from, isGranted);
+  const result = tally(node.config, node.preVotes);
+  if (result === 'lost') becomeFollower(node, node.term, undefined);
   else if (result === 'won') startElection(node, false);
 }
 

@@ -5,7 +5,6 @@ import { logIndex, maxIndex, minIndex } from '../ids.js';
 /** What became durable when a write finished. */
 export interface Durable {
   readonly lastIndex: LogIndex;
-  readonly hardState: HardState | undefined;
   readonly snapshot: SnapshotMeta | undefined;
 }
 
@@ -25,10 +24,12 @@ export class Persistence {
   private sequence = 0;
   private pendingWrites: PendingWrite[] = [];
   private issuedState: HardState;
+  private durableState: HardState;
 
   constructor(next: LogIndex, hardState: HardState) {
     this.next = next;
     this.issuedState = hardState;
+    this.durableState = hardState;
   }
 
   /** The number of the last write; 0 before the first one. */
@@ -44,6 +45,11 @@ export class Persistence {
   /** Whether a snapshot, a term or a vote has to be written. */
   isDue({ term, vote }: HardState): boolean {
     return this.snapshot !== undefined || term !== this.issuedState.term || vote !== this.issuedState.vote;
+  }
+
+  /** Whether this term and this vote are on the disk. */
+  isDurable({ term, vote }: Pick<HardState, 'term' | 'vote'>): boolean {
+    return term === this.durableState.term && vote === this.durableState.vote;
   }
 
   /**
@@ -81,14 +87,13 @@ export class Persistence {
   /** The write with the number `sequence` and all earlier ones are durable. Returns what that makes durable. */
   complete(sequence: number): Durable {
     let lastIndex = logIndex(0);
-    let hardState: HardState | undefined;
     let snapshot: SnapshotMeta | undefined;
     for (;;) {
       const oldest = this.pendingWrites[0];
-      if (oldest === undefined || oldest.sequence > sequence) return { lastIndex, hardState, snapshot };
+      if (oldest === undefined || oldest.sequence > sequence) return { lastIndex, snapshot };
       this.pendingWrites.shift();
       lastIndex = maxIndex(lastIndex, oldest.lastIndex);
-      hardState = oldest.hardState ?? hardState;
+      this.durableState = oldest.hardState ?? this.durableState;
       snapshot = oldest.snapshot ?? snapshot;
     }
   }

@@ -39,6 +39,7 @@ describe('raft core: elections (3.4, 3.6.1)', () => {
     const seen = new Set<number>();
     for (let at = 1; at <= 200; at += 1) {
       h.step(2, { type: 'heartbeat', term: term(at + 1), commit: logIndex(0), round: 1 });
+      h.settle();
       const delay = h.core.nextDeadlineMs() - h.nowMs;
       expect(delay).to.be.within(100, 200);
       seen.add(Math.floor(delay / 10));

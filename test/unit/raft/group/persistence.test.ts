@@ -60,6 +60,7 @@ describe('raft/group: persistence', () => {
     await cluster.clock.advance(1_500);
     expect(cluster.others(leader).filter(({ group }) => group.leadership.isLeading)).to.deep.equal([]);
     cluster.network.heal();
+    leader.group.campaign(); // Its timer might fire only after the damaged member has begun to vote again.
     await cluster.until(() => rotten.machine.items.includes('acknowledged'), 'it has the entry again');
   });
 
