@@ -52,6 +52,8 @@ export interface LogStore {
   readonly spaceLevel?: SpaceLevel;
   /** Calls `listener` when `spaceLevel` may have changed. */
   onSpaceLevel?(listener: () => void): void;
+  /** Calls `listener` after each flush that writes may be waiting for, including the store's own. */
+  onProgress?(listener: () => void): void;
 }
 
 /**

@@ -7,10 +7,11 @@ import { TEST_GROUP } from './group-network.js';
 /** A simulated disk for each node, and the stores on it. */
 export class DiskStores {
   readonly disks = new Map<NodeId, SimulatedDisk>();
-  private readonly latencyMs: number;
+  /** The duration of one operation on the disk of a node. */
+  latencyMs: (node: NodeId) => number;
 
   constructor(latencyMs = 0.2) {
-    this.latencyMs = latencyMs;
+    this.latencyMs = () => latencyMs;
   }
 
   diskOf(node: NodeId): SimulatedDisk {
@@ -21,7 +22,7 @@ export class DiskStores {
 
   readonly stores = (clock: SimulatedClock, node: NodeId) => {
     const random = new Prng(`disk of ${node}`);
-    const disk = new SimulatedDisk({ clock, random, latencyMs: () => this.latencyMs });
+    const disk = new SimulatedDisk({ clock, random, latencyMs: () => this.latencyMs(node) });
     this.disks.set(node, disk);
     return (): { log: LogStore; snapshots: SnapshotStore } => ({
       log: new DiskLogStore({

@@ -241,7 +241,7 @@ export const raftSchema = v.strictObject({
   diskStallMs: v.optional(
     duration(
       { min: 50, max: 10 * MINUTE_MS },
-      { what: 'The leader steps down when a disk write takes longer than this.' },
+      { what: 'The leader steps down when a write waits and its disk completes no flush for this long.' },
     ),
     3_000,
   ),

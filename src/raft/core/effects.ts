@@ -60,14 +60,14 @@ export type ReadRejection = 'READ_NO_LEADER' | 'READ_LEADERSHIP_LOST' | 'READ_QU
  *
  * - `newerTerm`: a message with a newer term arrived
  * - `quorumLost`: fewer members than a quorum have answered within an election timeout
- * - `diskStalled`: a write to its own disk has taken too long
+ * - `diskStalled`: its own disk has completed no flush for too long
  * - `removed`: a configuration in which it is not a voter is committed
  */
 export type StepDownReason = 'newerTerm' | 'quorumLost' | 'diskStalled' | 'removed';
 
 export interface StepDown {
   readonly reason: StepDownReason;
-  /** For `quorumLost` and `diskStalled`: milliseconds without a reply from a quorum, or the duration of the write. */
+  /** For `quorumLost` and `diskStalled`: milliseconds without a reply from a quorum, or without a completed flush. */
   readonly forMs?: number;
   /** For `newerTerm`: the member that knows the newer term. */
   readonly by?: MemberId;

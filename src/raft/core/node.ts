@@ -130,7 +130,7 @@ export class RaftNode {
 
   get isDiskStalled(): boolean {
     // `leaderDeadlineMs` computes the same sum. Another form of it might differ in the last bit.
-    return this.nowMs >= this.persistence.oldestMs + this.options.diskStallMs;
+    return this.nowMs >= this.persistence.waitingSinceMs + this.options.diskStallMs;
   }
 
   /**

@@ -23,8 +23,8 @@ export interface RaftOptions {
    */
   readonly clockDriftMax: number;
   /**
-   * A leader steps down when a write to its disk takes longer than this, and a follower does not start an election
-   * while one does. With a larger value, a leader with a failing disk keeps its role longer.
+   * A leader steps down when a write waits and its disk completes no flush for this long, and a follower does not start
+   * an election then. With a larger value, a leader with a failing disk keeps its role longer.
    */
   readonly diskStallMs: number;
   /** Maximum payload bytes of one `appendRequest`. Only a message with a single entry may exceed it. */

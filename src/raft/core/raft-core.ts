@@ -121,6 +121,7 @@ export class RaftCore {
     const { isWritingVote } = node;
     const writeMs = node.nowMs - node.persistence.oldestMs;
     const durable = node.persistence.complete(sequence);
+    node.persistence.progressMs = node.nowMs;
     node.log.durable = maxIndex(node.log.durable, durable.lastIndex);
     if (durable.snapshot !== undefined && durable.snapshot === node.restoring) {
       node.restoring = undefined;
@@ -129,6 +130,12 @@ export class RaftCore {
     }
     if (isWritingVote && !node.isWritingVote) onVoteDurable(node, writeMs);
     if (node.leadership !== undefined) advanceCommit(node, node.leadership);
+  }
+
+  /** The disk has completed a flush of the log, so it is not stalled, even if no write has become durable. */
+  reportDiskProgress(nowMs: number): void {
+    this.advance(nowMs);
+    this.node.persistence.progressMs = this.node.nowMs;
   }
 
   /** The state machine has applied everything up to `index`. */

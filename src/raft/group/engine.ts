@@ -118,6 +118,7 @@ export class GroupEngine implements ApplierHost {
       return node !== undefined && this.liveness?.isAlive(node) === true;
     });
     parts.store.onSpaceLevel?.(() => this.wake());
+    parts.store.onProgress?.(() => this.core.reportDiskProgress(clock.nowMs()));
     this.timer = new DeadlineTimer(clock, (nowMs) => this.onTimer(nowMs));
   }
 

@@ -51,6 +51,7 @@ class DirectEngine implements SimEngine {
     this.core = new RaftCore(coreParts, { ...found, hardState }, { ...SAFETY_RULES, ...rules });
     checks.restarted(id, hardState, this.core.status().lastIndex);
     this.watched = { id, core: this.core, commit: 0, ledTerm: 0 };
+    storage.log.onProgress(() => this.core.reportDiskProgress(parts.nowMs()));
     const pump = () => this.pump();
     this.service = new SimService({ id, kv, process, pump, nowMs: parts.nowMs }, this.core, host);
     this.applier = new SimApplier({ id, core: this.core, kv, storage, pump, isAlive: parts.isAlive }, host);

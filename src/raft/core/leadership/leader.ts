@@ -35,7 +35,7 @@ export function tickLeader(node: RaftNode, leadership: Leadership): void {
   if (node.isDiskStalled) {
     // Its heartbeats would keep it the leader, although it can no longer write.
     sendTimeoutNowToBest(node, leadership);
-    const forMs = node.nowMs - node.persistence.oldestMs;
+    const forMs = node.nowMs - node.persistence.waitingSinceMs;
     becomeFollower(node, node.term, undefined, { reason: 'diskStalled', forMs });
     return;
   }
@@ -68,7 +68,7 @@ export function leaderDeadlineMs(node: RaftNode, leadership: Leadership): number
     leadership.heartbeatDueMs,
     quorumDeadlineMs(node, leadership),
     leadership.transfer?.deadlineMs ?? Number.POSITIVE_INFINITY,
-    node.persistence.oldestMs + node.options.diskStallMs,
+    node.persistence.waitingSinceMs + node.options.diskStallMs,
   );
 }
 

@@ -21,6 +21,8 @@ export class Persistence {
   next: LogIndex;
   /** A snapshot that has replaced the log. The next write includes it. */
   snapshot: SnapshotMeta | undefined;
+  /** When the disk last completed a flush of this log. */
+  progressMs = Number.NEGATIVE_INFINITY;
   private sequence = 0;
   private pendingWrites: PendingWrite[] = [];
   private issuedState: HardState;
@@ -40,6 +42,14 @@ export class Persistence {
   /** The time at which the oldest unfinished write began; `Infinity` when there is none. */
   get oldestMs(): number {
     return this.pendingWrites[0]?.issuedMs ?? Number.POSITIVE_INFINITY;
+  }
+
+  /**
+   * Since when a write has been waiting without any progress of the disk; `Infinity` when none waits. A write may queue
+   * behind other flushes, so its own age overstates how slow the disk is.
+   */
+  get waitingSinceMs(): number {
+    return Math.max(this.oldestMs, this.progressMs);
   }
 
   /** Whether a snapshot, a term or a vote has to be written. */

@@ -76,6 +76,7 @@ export class DiskLogStore implements LogStore {
   private readonly sealTimer: SealTimer;
   private readonly queue = new FixedQueue<QueuedAppend>();
   private readonly spaceListeners = new Listeners();
+  private readonly progressListeners = new Listeners();
   private catalog: SegmentCatalog | undefined;
   private writer: LogWriter | undefined;
   private file: DiskFile | undefined;
@@ -106,7 +107,10 @@ export class DiskLogStore implements LogStore {
     this.segmentBytes = options.segmentBytes;
     const { files, clock } = options;
     this.recycled = new RecycledSegments({ files, clock, segmentBytes: this.segmentBytes });
-    this.spare = new SpareSegment(files, this.recycled);
+    this.spare = new SpareSegment(files, this.recycled, () => {
+      // The attempts to allocate a segment on a full disk lead nowhere, although some of their flushes succeed.
+      if (this.isRolling && !this.full) this.progressListeners.emit();
+    });
     this.sealTimer = new SealTimer(clock, () => this.seal());
   }
 
@@ -123,6 +127,10 @@ export class DiskLogStore implements LogStore {
 
   onSpaceLevel(listener: () => void): void {
     this.spaceListeners.add(listener);
+  }
+
+  onProgress(listener: () => void): void {
+    this.progressListeners.add(listener);
   }
 
   /** @throws FlotillaError `LOG_CORRUPT`, `DATA_DIR_FOREIGN`, `DISK_FAILED`, `DISK_FULL` */
@@ -280,6 +288,7 @@ export class DiskLogStore implements LogStore {
     if (this.spare.sizeBytes > 0) this.setFull(false);
     if (this.inFlightHasSnapshot) this.catalog?.noteSnapshot();
     this.counters.writes += 1;
+    this.progressListeners.emit();
     const completed = this.inFlightCallbacks.splice(0);
     if (completed.length > 0) this.sealTimer.noteWrite();
     // The next write starts before the callbacks, so that the disk does not wait for the work that they cause.

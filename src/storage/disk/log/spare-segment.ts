@@ -12,12 +12,15 @@ import { type DiskFile, type FileSystem, type ReadableFile, toPromise } from '..
 export class SpareSegment {
   private readonly files: FileSystem;
   private readonly recycled: RecycledSegments;
+  private readonly onFlushed: () => void;
   private ready: ReadyFile | undefined;
   private preparing: Promise<void> | undefined;
 
-  constructor(files: FileSystem, recycled: RecycledSegments) {
+  /** @param onFlushed called after each flush */
+  constructor(files: FileSystem, recycled: RecycledSegments, onFlushed: () => void) {
     this.files = files;
     this.recycled = recycled;
+    this.onFlushed = onFlushed;
   }
 
   /** Size of the prepared file, or 0 when there is none. */
@@ -52,8 +55,10 @@ export class SpareSegment {
     const { ready } = this;
     if (ready === undefined) throw new Error('expected: a prepared segment');
     await toPromise((done) => ready.file.writeDurably(head, 0, done));
+    this.onFlushed();
     await this.files.rename(ready.name, name);
     await this.files.syncDirectory();
+    this.onFlushed();
     this.ready = undefined;
     return ready.file;
   }
@@ -90,9 +95,11 @@ export class SpareSegment {
       for (let at = 0; at < lastAt; at += ZEROS.length) {
         // Each part is fsynced separately. A single fsync at the end would delay the log's own writes twice as long.
         await toPromise((done) => file.writeDurably(ZEROS, at, done));
+        this.onFlushed();
       }
       await toPromise((done) => file.write(ZEROS.subarray(0, sizeBytes - lastAt), lastAt, done));
       await toPromise((done) => file.sync(done));
+      this.onFlushed();
     } catch (error) {
       await file.close().catch(ignore);
       if (isDiskFull(error)) await this.files.remove(SPARE_NAME).catch(ignore);

@@ -1,0 +1,55 @@
+import { expect } from 'chai';
+import { type NodeId, Prng } from '../../../../src/base/index.js';
+import { DiskStores } from '../../../support/disk-stores.js';
+import { bytes, endOf, GroupCluster } from '../../../support/group-cluster.js';
+
+/** The defaults of a director. */
+const RAFT = { electionTimeoutMs: 600, heartbeatIntervalMs: 150, diskStallMs: 3_000 };
+const PATIENT = { timeoutMs: 60_000 };
+
+/** The duration of a flush. `isChosen` is true for one follower. */
+const DISKS: Record<string, (isChosen: boolean, random: Prng) => number> = {
+  'all flushes take 700 ms': () => 700,
+  'all flushes take 2.9 s': () => 2_900,
+  'the flushes of one follower take 2.9 s': (isChosen) => (isChosen ? 2_900 : 1),
+  'flushes take up to 2.9 s': (_isChosen, random) => random.float() * 2_900,
+};
+
+for (const [name, flushMs] of Object.entries(DISKS)) {
+  describe(`raft/group: when ${name}`, () => {
+    it('the followers replace a failed leader, and the new one stays under load', async () => {
+      const { cluster, leader } = await onSlowDisks(flushMs);
+      cluster.kill(leader);
+      const { group } = await cluster.leader();
+      const { term } = group.leadership;
+      const ends: Promise<string>[] = [];
+      for (let at = 0; at < 12; at += 1) {
+        ends.push(endOf(group.propose(bytes('a'), PATIENT)));
+        await cluster.clock.advance(1_000);
+      }
+      expect((await cluster.run(Promise.all(ends))).at(-1)).to.equal('12');
+      expect(group.leadership).to.include({ term, isLeading: true });
+    });
+  });
+}
+
+describe('raft/group: a slow disk', () => {
+  it('does not count as stalled while a write waits behind the seal of an idle log', async () => {
+    const { cluster, leader } = await onSlowDisks(() => 2_900);
+    await cluster.run(leader.group.propose(bytes('a'), PATIENT));
+    await cluster.clock.advance(1_100);
+    await cluster.run(leader.group.propose(bytes('b'), PATIENT));
+    expect(leader.group.counters.stepDowns).to.equal(0);
+  });
+});
+
+async function onSlowDisks(flushMs: (isChosen: boolean, random: Prng) => number) {
+  const stores = new DiskStores();
+  const cluster = await GroupCluster.start({ stores: stores.stores, options: { raft: RAFT } });
+  const leader = await cluster.leader();
+  await cluster.clock.advance(2_000);
+  const chosen = cluster.others(leader)[0]!;
+  const random = new Prng('flushes');
+  stores.latencyMs = (node: NodeId) => flushMs(node === chosen.node, random);
+  return { cluster, stores, leader, chosen };
+}
