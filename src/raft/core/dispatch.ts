@@ -2,6 +2,7 @@ import { unreachable } from '../../base/index.js';
 import type { MemberId } from '../log-entry.js';
 import { onPreVoteReply, onPreVoteRequest, onTimeoutNow, onVoteReply, onVoteRequest } from './leadership/election.js';
 import { onQuietReply, onQuietRequest } from './leadership/quiescence.js';
+import { askForTime } from './leadership/transfer.js';
 import type { RaftMessage } from './message.js';
 import type { MessageTraits } from './message-traits.js';
 import type { RaftNode } from './node.js';
@@ -78,7 +79,9 @@ export function dispatch(node: RaftNode, from: MemberId, message: RaftMessage): 
  */
 export function checkTerm(node: RaftNode, from: MemberId, message: RaftMessage, traits: MessageTraits): boolean {
   if (message.term === node.term) return true;
-  return message.term > node.term ? onNewerTerm(node, from, message, traits) : onOlderTerm(node, from, traits);
+  if (message.term > node.term) return onNewerTerm(node, from, message, traits);
+  askForTime(node, from, message);
+  return onOlderTerm(node, from, traits);
 }
 
 function onNewerTerm(node: RaftNode, from: MemberId, message: RaftMessage, { isFromLeader }: MessageTraits): boolean {

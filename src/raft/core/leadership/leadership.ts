@@ -18,7 +18,9 @@ export interface PendingReadIndex {
 export interface LeadershipTransfer {
   readonly to: MemberId;
   /** The leader rejects proposals until this time. Then it aborts the transfer and remains the leader. */
-  readonly deadlineMs: number;
+  deadlineMs: number;
+  /** The last entry that the target had acknowledged, and when the leader first saw that. */
+  acknowledged: { readonly match: LogIndex; readonly atMs: number };
   /** The target has been told to campaign. */
   isSent: boolean;
 }

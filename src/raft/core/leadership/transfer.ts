@@ -1,5 +1,6 @@
 import type { MemberId } from '../../log-entry.js';
 import { isVoter } from '../membership/cluster-config.js';
+import type { RaftMessage } from '../message.js';
 import type { RaftNode } from '../node.js';
 import type { FollowerProgress } from '../replication/progress.js';
 import type { Leadership } from './leadership.js';
@@ -17,7 +18,7 @@ export type TransferRejection = 'TRANSFER_NOT_LEADER' | 'TRANSFER_TARGET' | 'TRA
 /**
  * Transfers leadership to another voter (Raft dissertation, section 3.10). The leader rejects new proposals and sends
  * the rest of its log; then the target starts an election immediately. The leader aborts the transfer after an election
- * timeout. It uses no lease for the rest of the term.
+ * timeout, not counting the time for which the target waits for its disk. It uses no lease for the rest of the term.
  */
 export function transferLeadership(node: RaftNode, to: MemberId): TransferRejection | undefined {
   const { leadership } = node;
@@ -27,7 +28,7 @@ export function transferLeadership(node: RaftNode, to: MemberId): TransferReject
   if (leadership.transfer !== undefined) return leadership.transfer.to === to ? undefined : 'TRANSFER_BUSY';
   wake(node);
   const deadlineMs = node.nowMs + node.options.electionTimeoutMs;
-  leadership.transfer = { to, deadlineMs, isSent: false };
+  leadership.transfer = { to, deadlineMs, acknowledged: { match: target.match, atMs: node.nowMs }, isSent: false };
   leadership.isLeaseOff = true;
   sendTimeoutNowWhenReady(node, leadership);
   return undefined;
@@ -40,6 +41,31 @@ export function sendTimeoutNowWhenReady(node: RaftNode, leadership: Leadership):
   if (leadership.peers.get(transfer.to)?.match !== node.log.lastIndex) return;
   transfer.isSent = true;
   node.outbox.now({ type: 'timeoutNow', to: transfer.to, term: node.term });
+}
+
+/**
+ * Call with a message of an older term. A candidate cannot request votes before its own is durable. Meanwhile it sends
+ * its former leader heartbeat replies that confirm no round. Otherwise the leader would abort a transfer and append
+ * entries, and the candidate would depose it without being able to win.
+ */
+export function askForTime(node: RaftNode, from: MemberId, { type, term }: RaftMessage): void {
+  if (type !== 'heartbeat' || term !== node.term - 1) return;
+  if (node.role !== 'candidate' || !node.isWritingVote || node.isDiskStalled) return;
+  node.outbox.now({ type: 'heartbeatReply', to: from, term, round: 0, isBehind: false, diskRoom: node.spaceLevel });
+}
+
+/**
+ * Call with each heartbeat reply. Extends a transfer while its target only waits for its disk: first to write the last
+ * entries, unless it acknowledges none for `diskStallMs`, and then to write its vote (see {@link askForTime}).
+ */
+export function extendTransfer(node: RaftNode, { transfer, peers }: Leadership, from: MemberId, round: number): void {
+  const target = peers.get(from);
+  if (transfer?.to !== from || target === undefined) return;
+  const { nowMs, log, options } = node;
+  if (target.match > transfer.acknowledged.match) transfer.acknowledged = { match: target.match, atMs: nowMs };
+  const wasSentAll = target.state === 'replicate' && target.next > log.lastIndex;
+  const isWritingEntries = wasSentAll && nowMs - transfer.acknowledged.atMs < options.diskStallMs;
+  if (transfer.isSent ? round === 0 : isWritingEntries) transfer.deadlineMs = nowMs + options.electionTimeoutMs;
 }
 
 /**

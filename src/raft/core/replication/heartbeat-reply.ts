@@ -1,6 +1,7 @@
 import type { MemberId } from '../../log-entry.js';
 import { relieveFullDisk, updateQuorumSpaceLevel } from '../leadership/disk-space.js';
 import type { Leadership } from '../leadership/leadership.js';
+import { extendTransfer } from '../leadership/transfer.js';
 import type { HeartbeatReply } from '../message.js';
 import type { RaftNode } from '../node.js';
 import { confirmRounds } from '../read-index.js';
@@ -30,5 +31,6 @@ export function onHeartbeatReply(
   if (isBehind && progress.state === 'replicate') progress.becomeProbe();
   progress.answered(round, node.log.lastIndex);
   relieveFullDisk(node, leadership, from, progress);
+  extendTransfer(node, leadership, from, round);
   confirmRounds(node, leadership);
 }

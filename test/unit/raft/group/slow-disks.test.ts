@@ -30,6 +30,16 @@ for (const [name, flushMs] of Object.entries(DISKS)) {
       expect((await cluster.run(Promise.all(ends))).at(-1)).to.equal('12');
       expect(group.leadership).to.include({ term, isLeading: true });
     });
+
+    it('leadership is transferred in one term, with a write in flight', async () => {
+      const { cluster, leader, chosen } = await onSlowDisks(flushMs);
+      const { term } = leader.group.leadership;
+      const end = endOf(leader.group.propose(bytes('a'), PATIENT));
+      await cluster.clock.advance(10);
+      await cluster.run(leader.group.transferLeadership(chosen.node, PATIENT.timeoutMs));
+      expect(chosen.group.status()).to.include({ role: 'leader', term: term + 1 });
+      expect(await cluster.run(end)).to.equal('1');
+    });
   });
 }
 
@@ -41,6 +51,17 @@ describe('raft/group: a slow disk', () => {
     await cluster.run(leader.group.propose(bytes('b'), PATIENT));
     expect(leader.group.counters.stepDowns).to.equal(0);
   });
+
+  for (const what of ['entries', 'vote']) {
+    it(`that hangs while the target of a transfer writes its ${what} ends the transfer`, async () => {
+      const { cluster, stores, leader, chosen } = await onSlowDisks(() => 1);
+      stores.diskOf(chosen.node).isStalled = true;
+      if (what === 'entries') await cluster.run(leader.group.propose(bytes('a')));
+      const transfer = leader.group.transferLeadership(chosen.node, PATIENT.timeoutMs);
+      expect(await cluster.run(transfer.catch(String))).to.include('did not take over');
+      await cluster.run(leader.group.propose(bytes('b')));
+    });
+  }
 });
 
 async function onSlowDisks(flushMs: (isChosen: boolean, random: Prng) => number) {
