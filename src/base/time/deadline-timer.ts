@@ -6,12 +6,17 @@ import type { Clock, Timer } from './clock.js';
  */
 export class DeadlineTimer {
   private readonly clock: Clock;
-  private readonly onDue: (nowMs: number) => void;
+  private readonly onDue: (nowMs: number, lateMs: number) => void;
   private timer: Timer | undefined;
   private armedForMs = Number.POSITIVE_INFINITY;
+  /** When the timer should fire: its deadline, or the time at which it was armed if that was later. */
+  private expectedMs = 0;
 
-  /** `onDue` may be called although nothing is due any more. It schedules the next call with `fireBy` or `fireAt`. */
-  constructor(clock: Clock, onDue: (nowMs: number) => void) {
+  /**
+   * `onDue` may be called although nothing is due any more. It schedules the next call with `fireBy` or `fireAt`.
+   * `lateMs` is how much later than expected the timer has fired.
+   */
+  constructor(clock: Clock, onDue: (nowMs: number, lateMs: number) => void) {
     this.clock = clock;
     this.onDue = onDue;
   }
@@ -21,8 +26,9 @@ export class DeadlineTimer {
     if (deadlineMs >= this.armedForMs) return;
     this.timer?.cancel();
     this.armedForMs = deadlineMs;
-    const delayMs = Math.max(0, deadlineMs - (nowMs ?? this.clock.nowMs()));
-    this.timer = this.clock.setTimer(delayMs, this.fire, { unref: true });
+    const startMs = nowMs ?? this.clock.nowMs();
+    this.expectedMs = Math.max(startMs, deadlineMs);
+    this.timer = this.clock.setTimer(this.expectedMs - startMs, this.fire, { unref: true });
   }
 
   /**
@@ -41,9 +47,10 @@ export class DeadlineTimer {
   }
 
   private readonly fire = (): void => {
+    const nowMs = this.clock.nowMs();
     this.timer = undefined;
     this.armedForMs = Number.POSITIVE_INFINITY;
-    this.onDue(this.clock.nowMs());
+    this.onDue(nowMs, nowMs - this.expectedMs);
   };
 }
 

@@ -2,6 +2,7 @@ import type { Prng } from '../../base/index.js';
 import type { HardState, LogIndex, MemberId, SnapshotMeta, Term } from '../log-entry.js';
 import { SPACE_LEVEL, type SpaceLevel } from '../log-store.js';
 import type { Leadership } from './leadership/leadership.js';
+import { Starvation } from './leadership/starvation.js';
 import type { RaftLog } from './log/log.js';
 import type { Persistence } from './log/persistence.js';
 import { type ClusterConfig, isVoter } from './membership/cluster-config.js';
@@ -39,6 +40,7 @@ export class RaftNode {
   readonly configs: ConfigHistory;
   readonly persistence: Persistence;
   readonly outbox = new RaftOutbox();
+  readonly starvation: Starvation;
   /** The time of the last input. It never decreases. */
   nowMs: number;
   term: Term;
@@ -89,6 +91,7 @@ export class RaftNode {
     this.log = parts.log;
     this.configs = parts.configs;
     this.persistence = parts.persistence;
+    this.starvation = new Starvation(parts.options);
     this.snapshot = parts.snapshot;
     this.nowMs = parts.nowMs;
     this.term = parts.hardState.term;
@@ -161,7 +164,7 @@ export class RaftNode {
     const { electionTimeoutMs } = this.options;
     this.isQuiesced = false;
     const chance = this.random.float();
-    const usualMs = this.nowMs + electionTimeoutMs * (1 + chance);
+    const usualMs = this.nowMs + electionTimeoutMs * (1 + chance) + this.starvation.extraMs(this.nowMs);
     // A member that has all entries campaigns within two timeouts, and is the better leader.
     this.electionDeadlineMs = Math.max(usualMs, this.abstainUntilMs + electionTimeoutMs * (2 + chance));
   }

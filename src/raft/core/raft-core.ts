@@ -6,7 +6,7 @@ import { collectEffects, collectMessages, mayHaveEffects } from './drain.js';
 import type { Effects, Restored } from './effects.js';
 import { maxIndex, minIndex } from './ids.js';
 import { groupSpaceLevel, leaveFullDisk, updateQuorumSpaceLevel } from './leadership/disk-space.js';
-import { onVoteDurable, startPreVote } from './leadership/election.js';
+import { onLeaderUnreachable, onVoteDurable, startPreVote } from './leadership/election.js';
 import { leaderDeadlineMs, resumeLeader, tickLeader } from './leadership/leader.js';
 import { waitForEntries } from './leadership/lost-entries.js';
 import { onNodeChange } from './leadership/quiescence.js';
@@ -114,6 +114,12 @@ export class RaftCore {
     if (node.leadership !== undefined && !node.isQuiesced) resumeLeader(node, node.leadership);
   }
 
+  /** A timer of this member has fired `lateMs` late. When that keeps happening, the member waits longer for others. */
+  reportLateTimer(lateMs: number, nowMs: number): void {
+    this.advance(nowMs);
+    this.node.starvation.noteDelay(lateMs, this.node.nowMs);
+  }
+
   /** The write with the number `sequence` (see {@link Persist}) is durable, and so are all earlier ones. */
   persisted(sequence: number, nowMs: number): void {
     const { node } = this;
@@ -173,7 +179,13 @@ export class RaftCore {
    */
   reportUnreachable(to: MemberId, nowMs: number): boolean {
     this.advance(nowMs);
-    const progress = this.node.leadership?.peers.get(to);
+    const { node } = this;
+    if (to === node.leader) {
+      const { electionDeadlineMs } = node;
+      onLeaderUnreachable(node);
+      return node.electionDeadlineMs < electionDeadlineMs;
+    }
+    const progress = node.leadership?.peers.get(to);
     if (progress?.state !== 'replicate') return false;
     progress.becomeProbe();
     return true;

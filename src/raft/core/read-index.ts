@@ -50,6 +50,7 @@ export function confirmRounds(node: RaftNode, leadership: Leadership): void {
     id === node.id ? rounds.current : (peers.get(id)?.ackedRound ?? 0),
   );
   if (!rounds.confirm(confirmed)) return;
+  node.starvation.noteDelay(node.nowMs - rounds.confirmedSentMs, node.nowMs);
   const waiting = leadership.readsWaiting;
   const open = waiting.findIndex((read) => read.round > confirmed);
   leadership.readsWaiting = open < 0 ? [] : waiting.slice(open);

@@ -119,7 +119,7 @@ export class GroupEngine implements ApplierHost {
     });
     parts.store.onSpaceLevel?.(() => this.wake());
     parts.store.onProgress?.(() => this.core.reportDiskProgress(clock.nowMs()));
-    this.timer = new DeadlineTimer(clock, (nowMs) => this.onTimer(nowMs));
+    this.timer = new DeadlineTimer(clock, (nowMs, lateMs) => this.onTimer(nowMs, lateMs));
   }
 
   nowMs(): number {
@@ -169,15 +169,16 @@ export class GroupEngine implements ApplierHost {
    * The timer is often early, because a held message that is dropped leaves it running. A leader skips that engine run. For
    * an idle follower, it is the only regular one.
    */
-  private onTimer(nowMs: number): void {
+  private onTimer(nowMs: number, lateMs: number): void {
+    this.core.reportLateTimer(lateMs, nowMs);
     const dueMs = this.dueMs();
     if (nowMs >= dueMs || !this.tracker.isLeader) this.wake();
     else this.timer.fireBy(dueMs, nowMs);
   }
 
   unreachable(node: NodeId): void {
-    // Only leaders need to act. Every group is notified of each lost connection.
-    if (this.ended !== undefined || !this.tracker.isLeader) return;
+    // Every group is notified of each lost connection. Only those to or from its leader matter.
+    if (this.ended !== undefined || !(this.tracker.isLeader || node === this.leaderNode())) return;
     for (const id of this.members.idsOf(node)) if (this.core.reportUnreachable(id, this.clock.nowMs())) this.wake();
   }
 

@@ -47,6 +47,19 @@ export function onTimeoutNow(node: RaftNode): void {
   if (node.role === 'follower' && node.isPromotable && !node.mayLackEntries) startElection(node, true);
 }
 
+/**
+ * The connection to the leader broke, so it is not merely late, and a starved follower stops waiting longer for it. The
+ * leader may have restarted without entries that only this member has, and abstains only briefly (`lost-entries.ts`).
+ */
+export function onLeaderUnreachable(node: RaftNode): void {
+  const { starvation, electionDeadlineMs, nowMs } = node;
+  if (starvation.extraMs(nowMs) === 0) return;
+  starvation.reset();
+  if (node.isQuiesced) return;
+  node.resetElectionTimer();
+  node.electionDeadlineMs = Math.min(node.electionDeadlineMs, electionDeadlineMs);
+}
+
 export function onPreVoteReply(node: RaftNode, from: MemberId, message: PreVoteReply): void {
   if (node.role !== 'preCandidate') return;
   // The grant belongs to an earlier attempt when it is for another term.

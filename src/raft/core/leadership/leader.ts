@@ -41,6 +41,7 @@ export function tickLeader(node: RaftNode, leadership: Leadership): void {
   }
   if (node.nowMs >= quorumDeadlineMs(node, leadership)) {
     const forMs = node.nowMs - quorumContactMs(node, leadership);
+    node.starvation.noteDelay(forMs, node.nowMs);
     becomeFollower(node, node.term, undefined, { reason: 'quorumLost', forMs });
     return;
   }

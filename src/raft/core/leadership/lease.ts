@@ -19,7 +19,8 @@ export function leaseUntilMs(node: RaftNode, leadership: Leadership): number {
 export function quorumDeadlineMs(node: RaftNode, leadership: Leadership): number {
   const { electionTimeoutMs, heartbeatIntervalMs } = node.options;
   const contactMs = quorumContactMs(node, leadership);
-  return Math.max(contactMs + electionTimeoutMs, leadership.resumedMs + heartbeatIntervalMs);
+  const timeoutMs = electionTimeoutMs + node.starvation.extraMs(contactMs);
+  return Math.max(contactMs + timeoutMs, leadership.resumedMs + heartbeatIntervalMs);
 }
 
 /** The time of the leader's last contact with a quorum. */
