@@ -9,7 +9,8 @@ import type { GroupHost } from './parts.js';
  * Holds reads back until this member's state machine is recent enough for them. The leader confirms up to which index
  * the state machine must have applied the log. Reads that wait at the same time share a confirmation; those that arrive
  * while it is in progress share the next one (see {@link ReadOptions}). Because messages may be lost and leaders
- * change, a confirmation that was rejected or not answered is requested again until the reads time out.
+ * change, a confirmation that was rejected or not answered is requested again until the reads time out. A late
+ * answer still counts, because a slow leader would answer every request late.
  */
 export class ReadBarriers {
   private readonly host: GroupHost;
@@ -17,6 +18,8 @@ export class ReadBarriers {
   private readonly queues: readonly ModeQueue[] = [new ModeQueue('linearizable'), new ModeQueue('lease')];
   /** Confirmations that the leader has not answered yet. */
   private readonly unanswered = new Map<ReadId, Confirmation>();
+  /** Confirmations that were requested again. Their reads also wait elsewhere, and end with the first answer. */
+  private readonly overdue = new Map<ReadId, Confirmation>();
   /** Reads that wait until the state machine has applied the confirmed index. */
   private confirmed: { readonly index: LogIndex; readonly waiters: readonly PendingRead[] }[] = [];
   /** The earliest deadline of a read. */
@@ -65,13 +68,13 @@ export class ReadBarriers {
     if (deadlineMs < this.deadlineMs) this.deadlineMs = deadlineMs;
     const queue = this.queueOf(mode);
     if (queue.gathering.length === 0) queue.sinceMs = nowMs;
-    queue.gathering.push({ deadlineMs, settle });
+    queue.gathering.push({ deadlineMs, settle, isSettled: false });
     this.host.wake();
   }
 
   /** Requests the confirmations that are due. */
   ask(nowMs: number): void {
-    if (this.waiting === 0 || nowMs < this.retryMs) return;
+    if (nowMs < this.retryMs) return;
     const { options, counters } = this.host;
     const { sizeThreshold, timeThresholdMs } = options.read;
     for (const queue of this.queues) {
@@ -88,7 +91,10 @@ export class ReadBarriers {
   /** Handles the answer of the core to a confirmation. */
   answered(state: ReadState, nowMs: number): void {
     const confirmation = this.unanswered.get(state.id);
-    if (confirmation === undefined) return; // it was late, and another one has been requested meanwhile
+    if (confirmation === undefined) {
+      this.answeredLate(state);
+      return;
+    }
     const { queue, waiters } = confirmation;
     this.unanswered.delete(state.id);
     queue.inProgress -= 1;
@@ -137,6 +143,7 @@ export class ReadBarriers {
       queue.inProgress = 0;
     }
     this.unanswered.clear();
+    this.overdue.clear();
     this.confirmed = [];
     for (const waiters of waiterLists) this.reject(waiters, error);
   }
@@ -152,6 +159,12 @@ export class ReadBarriers {
     if (dueMs < this.answerDueMs) this.answerDueMs = dueMs;
   }
 
+  private answeredLate({ id, index }: ReadState): void {
+    const confirmation = this.overdue.get(id);
+    this.overdue.delete(id);
+    if (confirmation !== undefined && index !== undefined) this.confirm(index, confirmation.waiters);
+  }
+
   private confirm(index: LogIndex, waiters: readonly PendingRead[]): void {
     if (index <= this.appliedIndex()) this.resolve(waiters);
     else this.confirmed.push({ index, waiters });
@@ -159,11 +172,13 @@ export class ReadBarriers {
 
   private requeue({ queue, waiters }: Confirmation, nowMs: number): void {
     if (queue.gathering.length === 0) queue.sinceMs = nowMs;
-    for (const waiter of waiters) queue.gathering.push(waiter);
+    for (const waiter of waiters) if (!waiter.isSettled) queue.gathering.push(waiter);
   }
 
   private requeueUnanswered(nowMs: number, timeoutMs: number): void {
     this.answerDueMs = Number.POSITIVE_INFINITY;
+    const oldestMs = nowMs - OVERDUE_ELECTIONS * this.host.options.raft.electionTimeoutMs;
+    for (const [id, { askedMs }] of this.overdue) if (askedMs < oldestMs) this.overdue.delete(id);
     for (const [id, confirmation] of [...this.unanswered]) {
       const dueMs = confirmation.askedMs + timeoutMs;
       if (dueMs > nowMs) {
@@ -171,6 +186,7 @@ export class ReadBarriers {
         continue;
       }
       this.unanswered.delete(id);
+      this.overdue.set(id, confirmation);
       confirmation.queue.inProgress -= 1;
       this.requeue(confirmation, nowMs);
     }
@@ -198,13 +214,20 @@ export class ReadBarriers {
   }
 
   private resolve(waiters: readonly PendingRead[]): void {
-    this.waiting -= waiters.length;
-    for (const { settle } of waiters) settle.resolve();
+    for (const waiter of waiters) this.end(waiter)?.resolve();
   }
 
   private reject(waiters: readonly PendingRead[], error: RpcError): void {
-    this.waiting -= waiters.length;
-    for (const { settle } of waiters) settle.reject(error);
+    for (const waiter of waiters) this.end(waiter)?.reject(error);
+  }
+
+  /** Returns how to settle the read, or `undefined` if it has ended before. */
+  private end(waiter: PendingRead): Settle<void> | undefined {
+    if (waiter.isSettled) return undefined;
+    waiter.isSettled = true;
+    this.waiting -= 1;
+    if (this.waiting === 0 && this.overdue.size > 0) this.overdue.clear();
+    return waiter.settle;
   }
 
   private queueOf(mode: ReadMode): ModeQueue {
@@ -216,6 +239,7 @@ export class ReadBarriers {
 interface PendingRead {
   readonly deadlineMs: number;
   readonly settle: Settle<void>;
+  isSettled: boolean;
 }
 
 /** A confirmation that was requested from the leader. */
@@ -248,3 +272,6 @@ function notApplied(index: LogIndex): RpcError {
   const message = `the leader confirmed the read, but this member did not apply the log up to entry ${index} in time`;
   return RpcError.of('NO_LEADER', message);
 }
+
+/** An answer counts for at least this many election timeouts after its request. */
+const OVERDUE_ELECTIONS = 20;

@@ -13,6 +13,18 @@ describe('raft/group: read barriers', () => {
     }
   });
 
+  it('a read ends when every confirmation takes longer than an election timeout', async () => {
+    const cluster = await GroupCluster.start({
+      options: { raft: { electionTimeoutMs: 600, heartbeatIntervalMs: 50 } },
+    });
+    const leader = await cluster.leader();
+    const { group } = cluster.others(leader)[0]!;
+    cluster.network.latencyMs = 200; // A follower's read needs four messages in a row.
+    await cluster.run(group.readBarrier('linearizable'));
+    await cluster.clock.advance(2_000); // The second answer arrives.
+    expect(group.status().pendingReads).to.equal(0);
+  });
+
   it('an eventual read waits for nothing', async () => {
     const cluster = await GroupCluster.start();
     const leader = await cluster.leader();
