@@ -3,7 +3,7 @@ import type { HardState, LogIndex, MemberId, SnapshotMeta, Term } from '../log-e
 import { SPACE_LEVEL, type SpaceLevel } from '../log-store.js';
 import type { Leadership } from './leadership/leadership.js';
 import { Starvation } from './leadership/starvation.js';
-import type { RaftLog } from './log/log.js';
+import type { LogPosition, RaftLog } from './log/log.js';
 import type { Persistence } from './log/persistence.js';
 import { type ClusterConfig, isVoter } from './membership/cluster-config.js';
 import type { ConfigHistory } from './membership/config-history.js';
@@ -69,6 +69,8 @@ export class RaftNode {
   isNodeAlive: (member: MemberId) => boolean = () => false;
   /** Until when this member neither votes nor campaigns, because it may have lost entries (see `lost-entries.ts`). */
   abstainUntilMs = Number.NEGATIVE_INFINITY;
+  /** The best log among the candidates seen while abstaining. Until `untilMs`, this member supports no worse one. */
+  bestCandidate: { readonly last: LogPosition; readonly untilMs: number } | undefined;
   /** When the last message of a leader arrived, whether of this term or an earlier one. */
   leaderContactMs: number;
   /** The newest durable snapshot, which can be sent to others. */
@@ -166,7 +168,8 @@ export class RaftNode {
     const chance = this.random.float();
     const usualMs = this.nowMs + electionTimeoutMs * (1 + chance) + this.starvation.extraMs(this.nowMs);
     // A member that has all entries campaigns within two timeouts, and is the better leader.
-    this.electionDeadlineMs = Math.max(usualMs, this.abstainUntilMs + electionTimeoutMs * (2 + chance));
+    const waitUntilMs = this.bestCandidate?.untilMs ?? this.abstainUntilMs;
+    this.electionDeadlineMs = Math.max(usualMs, waitUntilMs + electionTimeoutMs * (2 + chance));
   }
 }
 

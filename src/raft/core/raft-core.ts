@@ -8,7 +8,7 @@ import { maxIndex, minIndex } from './ids.js';
 import { groupSpaceLevel, leaveFullDisk, updateQuorumSpaceLevel } from './leadership/disk-space.js';
 import { onLeaderUnreachable, onVoteDurable, startPreVote } from './leadership/election.js';
 import { leaderDeadlineMs, resumeLeader, tickLeader } from './leadership/leader.js';
-import { waitForEntries } from './leadership/lost-entries.js';
+import { maySupport, noteCandidate, waitForEntries } from './leadership/lost-entries.js';
 import { onNodeChange } from './leadership/quiescence.js';
 import { type TransferRejection, transferLeadership } from './leadership/transfer.js';
 import { wake, wakeIfHeartbeatsExpected } from './leadership/wake.js';
@@ -92,6 +92,8 @@ export class RaftCore {
     this.advance(nowMs);
     if (message.to !== node.id || from === node.id) return;
     wakeIfHeartbeatsExpected(node, from, message);
+    // Before the term is checked, because a member that has just restarted ignores candidates.
+    if (message.type === 'preVoteRequest') noteCandidate(node, message.last);
     const traits = traitsOf(message);
     if (!checkTerm(node, from, message, traits)) return;
     if (traits.isFromLeader && !this.acceptLeader(from)) return;
@@ -273,7 +275,7 @@ export class RaftCore {
   campaign(nowMs: number): void {
     const { node } = this;
     this.advance(nowMs);
-    if (node.leader === undefined && node.isPromotable && !node.mayLackEntries) startPreVote(node);
+    if (node.leader === undefined && node.isPromotable && maySupport(node, node.log.last)) startPreVote(node);
   }
 
   /**

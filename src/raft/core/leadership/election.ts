@@ -5,6 +5,7 @@ import type { PreVoteReply, PreVoteRequest, VoteReply, VoteRequest } from '../me
 import type { RaftNode } from '../node.js';
 import { becomeFollower, setLeader } from '../transitions.js';
 import { becomeLeader } from './leader.js';
+import { maySupport } from './lost-entries.js';
 
 /**
  * Asks the other voters whether they would vote for this member (Raft dissertation, section 9.6). Only when a quorum
@@ -44,7 +45,7 @@ export function startElection(node: RaftNode, isTransfer: boolean): void {
  * the old leader. A member that may have lost entries does not take over, because the leader may not know of the loss.
  */
 export function onTimeoutNow(node: RaftNode): void {
-  if (node.role === 'follower' && node.isPromotable && !node.mayLackEntries) startElection(node, true);
+  if (node.role === 'follower' && node.isPromotable && maySupport(node, node.log.last)) startElection(node, true);
 }
 
 /**
@@ -112,7 +113,7 @@ function otherVoters(node: RaftNode): MemberId[] {
  */
 export function onVoteRequest(node: RaftNode, from: MemberId, message: VoteRequest): void {
   const isFree = node.vote === from || (node.vote === undefined && node.leader === undefined);
-  const isGranted = message.term === node.term && isFree && node.log.isUpToDate(message.last) && !node.mayLackEntries;
+  const isGranted = message.term === node.term && isFree && maySupport(node, message.last);
   if (isGranted) {
     node.vote = from;
     node.resetElectionTimer();
@@ -122,7 +123,7 @@ export function onVoteRequest(node: RaftNode, from: MemberId, message: VoteReque
 
 /** Answers whether this member would vote for the candidate, without a change of state (section 9.6). */
 export function onPreVoteRequest(node: RaftNode, from: MemberId, message: PreVoteRequest): void {
-  const isGranted = message.term > node.term && node.log.isUpToDate(message.last) && !node.mayLackEntries;
+  const isGranted = message.term > node.term && maySupport(node, message.last);
   // A rejection tells the candidate the term of this member, so that it campaigns in a later one next time. Otherwise a
   // member with a longer log in an older term and one with a shorter log in a newer term could reject each other
   // forever.

@@ -1,3 +1,4 @@
+import { isAtLeast, type LogPosition } from '../log/log.js';
 import type { AppendRequest } from '../message.js';
 import type { RaftNode } from '../node.js';
 
@@ -20,15 +21,37 @@ export function waitForEntries(node: RaftNode): void {
 }
 
 /**
+ * Call with the end of a candidate's log. On a slow disk, the election of a candidate that has the lost entries takes
+ * longer than this member abstains. So the member allows it the time for its writes, and meanwhile neither campaigns
+ * nor supports a candidate with a shorter log.
+ */
+export function noteCandidate(node: RaftNode, last: LogPosition): void {
+  if (!node.mayLackEntries || isAtLeast(node.bestCandidate?.last ?? node.log.last, last)) return;
+  node.bestCandidate = { last, untilMs: node.abstainUntilMs + ELECTION_FLUSHES_MAX * node.options.diskStallMs };
+  node.resetElectionTimer();
+}
+
+/** Whether this member may vote for a candidate whose log ends at `last` (Raft dissertation, section 3.6.1). */
+export function maySupport(node: RaftNode, last: LogPosition): boolean {
+  const { bestCandidate: best } = node;
+  if (node.mayLackEntries || !node.log.isUpToDate(last)) return false;
+  return best === undefined || node.nowMs >= best.untilMs || isAtLeast(last, best.last);
+}
+
+/**
  * Call after an append. The member has all entries again when it has every one that the leader knows to be committed, and
  * the last of them is of the leader's own term: only then does the leader know of all commits (section 6.4).
  */
 export function noteEntriesReceived(node: RaftNode, { commit }: AppendRequest): void {
   const { log } = node;
-  if (!node.mayLackEntries || commit > log.commit || log.termAt(log.commit) !== node.term) return;
+  const isWaiting = node.mayLackEntries || node.bestCandidate !== undefined;
+  if (!isWaiting || commit > log.commit || log.termAt(log.commit) !== node.term) return;
   node.abstainUntilMs = Number.NEGATIVE_INFINITY;
+  node.bestCandidate = undefined;
   node.resetElectionTimer();
 }
 
 const FIRST_TERM = 1;
 const ABSTAIN_ELECTIONS = 3;
+/** The candidate and a voter each write a vote, which may have to wait for a flush in progress. */
+const ELECTION_FLUSHES_MAX = 4;

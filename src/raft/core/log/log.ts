@@ -72,8 +72,7 @@ export class RaftLog {
 
   /** Whether a log whose last entry is `other` is at least as up to date as this one (section 3.6.1). */
   isUpToDate(other: LogPosition): boolean {
-    const last = this.last;
-    return other.term > last.term || (other.term === last.term && other.index >= last.index);
+    return isAtLeast(other, this.last);
   }
 
   append(entry: LogEntry): void {
@@ -184,3 +183,8 @@ export class RaftLog {
 }
 
 const NO_ENTRIES: readonly LogEntry[] = [];
+
+/** Whether a log that ends at `one` is at least as up to date as a log that ends at `other`. */
+export function isAtLeast(one: LogPosition, other: LogPosition): boolean {
+  return one.term > other.term || (one.term === other.term && one.index >= other.index);
+}

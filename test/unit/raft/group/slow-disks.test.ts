@@ -2,6 +2,7 @@ import { expect } from 'chai';
 import { type NodeId, Prng } from '../../../../src/base/index.js';
 import { DiskStores } from '../../../support/disk-stores.js';
 import { bytes, endOf, GroupCluster } from '../../../support/group-cluster.js';
+import type { GivenGroupOptions } from '../../../support/options.js';
 
 /** The defaults of a director. */
 const RAFT = { electionTimeoutMs: 600, heartbeatIntervalMs: 150, diskStallMs: 3_000 };
@@ -52,6 +53,22 @@ describe('raft/group: a slow disk', () => {
     expect(leader.group.counters.stepDowns).to.equal(0);
   });
 
+  it('on the only member that still has an acknowledged write does not cost that write, with memFirst', async () => {
+    const flush = { type: 'batch', threshold: 1_000, intervalMs: 60_000 } as const;
+    const { cluster, stores, leader, chosen } = await onSlowDisks((isChosen) => (isChosen ? 2_900 : 1), {
+      persistence: 'memFirst',
+      flush,
+    });
+    const behind = cluster.others(leader).find((member) => member !== chosen)!;
+    cluster.network.drops = ({ type }, _from, to) => type === 'appendRequest' && to === behind.node;
+    await cluster.run(leader.group.propose(bytes('acknowledged')));
+    stores.diskOf(leader.node).crash();
+    cluster.kill(leader);
+    await cluster.restart(leader);
+    cluster.network.drops = () => false;
+    expect((await cluster.leader()).machine.items).to.deep.equal(['acknowledged']);
+  });
+
   for (const what of ['entries', 'vote']) {
     it(`that hangs while the target of a transfer writes its ${what} ends the transfer`, async () => {
       const { cluster, stores, leader, chosen } = await onSlowDisks(() => 1);
@@ -64,9 +81,9 @@ describe('raft/group: a slow disk', () => {
   }
 });
 
-async function onSlowDisks(flushMs: (isChosen: boolean, random: Prng) => number) {
+async function onSlowDisks(flushMs: (isChosen: boolean, random: Prng) => number, options: GivenGroupOptions = {}) {
   const stores = new DiskStores();
-  const cluster = await GroupCluster.start({ stores: stores.stores, options: { raft: RAFT } });
+  const cluster = await GroupCluster.start({ stores: stores.stores, options: { raft: RAFT, ...options } });
   const leader = await cluster.leader();
   await cluster.clock.advance(2_000);
   const chosen = cluster.others(leader)[0]!;
