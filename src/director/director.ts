@@ -39,10 +39,11 @@ import { startEtcd } from './etcd.js';
 import { METADATA_GROUP } from './groups/director-groups.js';
 import { implementDirector } from './handlers.js';
 import { ResumptionState } from './keys/resumption-state.js';
-import { directorProblem, measureDirector, reporterOf } from './metrics.js';
+import { measureDirector, reporterOf } from './metrics.js';
 import { NodeRecordStore } from './node-record.js';
 import { openStorage } from './open-storage.js';
 import { checkOptions, type DirectorOptions } from './options.js';
+import { directorProblem } from './readiness.js';
 import type { DirectorStorage } from './storage.js';
 
 /**
@@ -259,7 +260,12 @@ export class Director implements AsyncDisposable {
 
   /** Why the director is not ready, as reported by `/readyz`; `undefined` if it is ready. */
   notReady(): string | undefined {
-    return directorProblem(this.deps.runtime, this.server.draining, this.status());
+    return directorProblem({
+      runtime: this.deps.runtime,
+      cluster: this.cluster,
+      isDraining: this.server.draining,
+      isServing: this.implementations !== undefined,
+    });
   }
 
   /** Returns the statistics that `flotilla top` shows for this node. */

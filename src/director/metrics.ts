@@ -8,14 +8,7 @@ import type {
 } from '../admin/index.js';
 import { LIMITS } from '../base/index.js';
 import { gossipMetrics, pathsOf } from '../gossip/index.js';
-import {
-  certificateProblem,
-  commonMetrics,
-  type GroupWork,
-  NodeReporter,
-  type NodeRuntime,
-  serverMetrics,
-} from '../node/index.js';
+import { commonMetrics, type GroupWork, NodeReporter, serverMetrics } from '../node/index.js';
 import { countersOf, type Metric, single } from '../observability/index.js';
 import { type ClusterHandlersDependencies, statusOf } from './cluster-handlers.js';
 import type { ClusterRuntime } from './cluster-runtime.js';
@@ -248,28 +241,3 @@ export function measureDirector(deps: ClusterHandlersDependencies): Metric[] {
         ]),
   ];
 }
-
-/** Briefly describes why a director is not ready; `undefined` if it is ready. */
-export function directorProblem(
-  runtime: Pick<NodeRuntime, 'endpoint' | 'clock'>,
-  isDraining: boolean,
-  { groups }: Pick<ClusterStatus, 'groups'>,
-): string | undefined {
-  const named = (matches: (group: GroupStatus) => boolean): string =>
-    groups
-      .filter(matches)
-      .map(({ name }) => name)
-      .join(', ');
-  const leaderless = named(({ leader }) => leader === undefined);
-  const behind = named(({ commitIndex, appliedIndex }) => commitIndex - appliedIndex > BEHIND_ENTRIES);
-  const full = named(({ isDiskFull }) => isDiskFull);
-  if (isDraining) return 'draining';
-  if (groups.length === 0) return 'the director is still bootstrapping or joining its cluster';
-  if (leaderless !== '') return `no leader of ${leaderless}`;
-  if (behind !== '') return `still applying the log of ${behind}`;
-  if (full !== '') return `the disk is full: ${full} accepts no writes`;
-  return certificateProblem(runtime);
-}
-
-/** A director that lags by this many entries would serve stale data. */
-const BEHIND_ENTRIES = 1_000;

@@ -98,6 +98,7 @@ export class DirectorGroups {
     for (const { group } of all) {
       await group.start();
       attach(group);
+      group.trackCatchUp();
     }
   }
 
@@ -111,6 +112,7 @@ export class DirectorGroups {
     await group.start();
     this.running.set(id as GroupId, { name: groupName({ id, name }), group });
     this.attach(group);
+    group.trackCatchUp();
     if (member === FIRST_FOUNDER || group.status().config.voters.length === 1) group.campaign();
   }
 

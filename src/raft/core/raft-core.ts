@@ -348,6 +348,11 @@ export class RaftCore {
     return this.node.leadership?.isSnapshotWanted === true;
   }
 
+  /** A snapshot of the leader that has replaced the log and is not durable yet. */
+  get restoring(): SnapshotMeta | undefined {
+    return this.node.restoring;
+  }
+
   /** Payload bytes of the entries in memory. */
   get logBytes(): number {
     return this.node.log.bytes;

@@ -68,6 +68,11 @@ export class Applier {
     return this.restoring === undefined && this.partlyApplied === undefined;
   }
 
+  /** Whether the state machine is being restored from a snapshot of the leader, or is about to be. */
+  get isRestoring(): boolean {
+    return this.snapshot !== undefined || this.restoring !== undefined;
+  }
+
   /** Called when the group has stopped. Resolves when the state machine is not being restored. */
   async settled(): Promise<void> {
     this.abandonEntry();

@@ -25,6 +25,7 @@ import type {
 } from '../replicated-group.js';
 import type { SnapshotStore } from '../snapshot-store.js';
 import { snapshotInSlices } from './applier.js';
+import { CatchUp } from './catch-up.js';
 import { GroupCounters, GroupDurations, newLeadershipCounts, type RaftGroupStatus } from './counters.js';
 import { GroupEngine } from './engine.js';
 import { LeadershipTracker } from './leadership-tracker.js';
@@ -47,6 +48,7 @@ export class RaftGroup implements ReplicatedGroup, GroupInbox {
   private readonly tracker: LeadershipTracker;
   private readonly router: CommandRouter;
   private engine: GroupEngine | undefined;
+  private catchUp: CatchUp | undefined;
   /** What `load` has read, until `start`. */
   private restored: Restored | undefined;
   private loading: Promise<void> | undefined;
@@ -82,6 +84,22 @@ export class RaftGroup implements ReplicatedGroup, GroupInbox {
 
   get appliedIndex(): LogIndex {
     return this.engine?.applier.appliedIndex ?? (0 as LogIndex);
+  }
+
+  /** Whether a snapshot of the leader has arrived, and the state machine is not restored from it yet. */
+  get isInstallingSnapshot(): boolean {
+    const { engine } = this;
+    return engine !== undefined && (engine.core.restoring !== undefined || engine.applier.isRestoring);
+  }
+
+  /**
+   * How far this member is with the entries that were committed at the first call, which asks the leader for them.
+   *
+   * @throws RpcError `CLOSED` before `start()`
+   */
+  trackCatchUp(): Readonly<Pick<CatchUp, 'isDone' | 'targetIndex'>> {
+    this.catchUp ??= new CatchUp(this.started(), this.parts.clock);
+    return this.catchUp;
   }
 
   /**

@@ -51,12 +51,7 @@ export class ReadBarriers {
     return due;
   }
 
-  add(
-    mode: Exclude<Consistency, 'eventual'>,
-    timeoutMs: number | undefined,
-    settle: Settle<void>,
-    nowMs: number,
-  ): void {
+  add(mode: Exclude<Consistency, 'eventual'>, timeoutMs: number | undefined, settle: ReadSettle, nowMs: number): void {
     const { options, counters } = this.host;
     if (this.waiting >= options.readsMax) {
       settle.reject(RpcError.of('OVERLOADED', `${this.waiting} reads are already waiting`));
@@ -167,7 +162,10 @@ export class ReadBarriers {
 
   private confirm(index: LogIndex, waiters: readonly PendingRead[]): void {
     if (index <= this.appliedIndex()) this.resolve(waiters);
-    else this.confirmed.push({ index, waiters });
+    else {
+      this.confirmed.push({ index, waiters });
+      for (const { settle } of waiters) settle.awaitsIndex?.(index);
+    }
   }
 
   private requeue({ queue, waiters }: Confirmation, nowMs: number): void {
@@ -236,9 +234,15 @@ export class ReadBarriers {
   }
 }
 
+/** Receives the outcome of a read. */
+export interface ReadSettle extends Settle<void> {
+  /** The leader has confirmed the read, which now waits until the log is applied up to `index`. */
+  awaitsIndex?(index: LogIndex): void;
+}
+
 interface PendingRead {
   readonly deadlineMs: number;
-  readonly settle: Settle<void>;
+  readonly settle: ReadSettle;
   isSettled: boolean;
 }
 

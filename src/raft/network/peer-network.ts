@@ -219,6 +219,11 @@ export class PeerNetwork implements RaftNetwork, PeerOwner, AsyncDisposable {
     }
   }
 
+  /** The bytes that have arrived of the snapshot that a group is receiving; `undefined` when it receives none. */
+  snapshotBytesReceived(group: GroupId): number | undefined {
+    return this.receiver.receivedBytes(group);
+  }
+
   deliverNote(fromNode: NodeId, note: HandoverNote): void {
     this.groups.get(note.group)?.handoverExplained?.(fromNode, note);
   }

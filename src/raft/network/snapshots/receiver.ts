@@ -63,6 +63,11 @@ export class SnapshotReceiver {
     }
   }
 
+  /** The bytes that have arrived of the snapshot that a group is receiving; `undefined` when it receives none. */
+  receivedBytes(group: GroupId): number | undefined {
+    return this.running.has(group) ? (this.drafts.get(group)?.receivedBytes ?? 0) : undefined;
+  }
+
   /** Ends all transfers. */
   close(): void {
     this.isClosed = true;
