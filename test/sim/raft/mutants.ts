@@ -30,5 +30,6 @@ export const MUTANTS: readonly Mutant[] = [
   { name: 'executes a command each time it comes', faults: { skipsDeduplication: true } },
   { name: 'answers reads from its own state at once', faults: { readsLocally: true } },
   { name: 'stays quiet when its leader is gone', faults: { sleepsOn: true }, isStandstill: true },
+  { name: 'starts the next election while votes are written', faults: { rushesElections: true }, isStandstill: true },
   { name: 'keeps its lease while it hands leadership over', rules: { mayUseLease: () => true } },
 ];

@@ -16,6 +16,7 @@ export const NO_COUNTS = {
   replaced: 0,
   diskFailures: 0,
   fullDisks: 0,
+  slowDisks: 0,
   snapshotsSaved: 0,
   snapshotsSent: 0,
   snapshotsBroken: 0,

@@ -2,6 +2,7 @@ import type { AfterPersist, Effects } from '../../../src/raft/core/effects.js';
 import { heartbeatOf } from '../../../src/raft/core/leadership/quiescence.js';
 import { reconcileStoredLog } from '../../../src/raft/core/log/restore.js';
 import type { RaftMessage } from '../../../src/raft/core/message.js';
+import type { RaftNode } from '../../../src/raft/core/node.js';
 import { RaftCore } from '../../../src/raft/core/raft-core.js';
 import { SAFETY_RULES } from '../../../src/raft/core/safety-rules.js';
 import type { MemberId } from '../../../src/raft/index.js';
@@ -49,6 +50,7 @@ class DirectEngine implements SimEngine {
     if (snapshot !== undefined) checks.state(id, snapshot.meta.index, kv.machine.stateHash());
     const coreParts = { id, random, nowMs: parts.nowMs(), options };
     this.core = new RaftCore(coreParts, { ...found, hardState }, { ...SAFETY_RULES, ...rules });
+    if (faults.rushesElections === true) rushElections(this.core);
     checks.restarted(id, hardState, this.core.status().lastIndex);
     this.watched = { id, core: this.core, commit: 0, ledTerm: 0 };
     storage.log.onProgress(() => this.core.reportDiskProgress(parts.nowMs()));
@@ -166,4 +168,17 @@ class DirectEngine implements SimEngine {
       }),
     );
   }
+}
+
+/** Makes a core's state report a pending vote only while `persisted` runs, which needs it to count the vote. */
+function rushElections(core: RaftCore): void {
+  const { node } = core as unknown as { readonly node: RaftNode };
+  const persisted = core.persisted.bind(core);
+  let isPersisting = false;
+  Object.defineProperty(node, 'isWritingVote', { get: () => isPersisting && !node.persistence.isDurable(node) });
+  core.persisted = (sequence, nowMs) => {
+    isPersisting = true;
+    persisted(sequence, nowMs);
+    isPersisting = false;
+  };
 }

@@ -3,6 +3,7 @@ import type { MemberId } from '../../../src/raft/index.js';
 import { SimAttacks } from './sim-attacks.js';
 import { SimChurn } from './sim-churn.js';
 import type { SimMember } from './sim-member.js';
+import { slowDisks } from './sim-slow-disks.js';
 import type { SimWorld } from './sim-world.js';
 
 /** The faults of a run, and the concurrent operator actions. */
@@ -31,6 +32,7 @@ export class SimFaults {
     this.attacks.start(untilMs);
     this.repeat(untilMs, 10, 60, () => this.useIt());
     if (this.world.shape.isDuel) return;
+    this.slowDisksOnce(untilMs);
     this.repeat(untilMs, 40, 300, () => this.harm());
     this.repeat(untilMs, 40, 400, () => this.administer());
     if (this.isHandingOver) this.repeat(untilMs, 100, 400, () => this.transfer());
@@ -75,6 +77,15 @@ export class SimFaults {
   private comeBack(member: SimMember): void {
     const delayMs = 10 + this.random.float() * this.random.float() * 800;
     this.world.after(delayMs, () => this.restart(member));
+  }
+
+  /** In some runs the disks are slow for a quarter of the time, alongside the other faults. */
+  private slowDisksOnce(untilMs: number): void {
+    const { world } = this;
+    const random = world.random.fork('slow disks');
+    if (!random.chance(0.3)) return;
+    const forMs = untilMs / 4;
+    world.after(random.float() * (untilMs - forMs), () => world.after(forMs, slowDisks(world, random)));
   }
 
   private useIt(): void {

@@ -22,6 +22,8 @@ export interface DriverFaults {
   readonly readsLocally?: boolean;
   /** A quiesced group does not wake up when a process is silent. */
   readonly sleepsOn?: boolean;
+  /** The election timeout also runs while a term or a vote is being written, and pre-votes are answered then. */
+  readonly rushesElections?: boolean;
 }
 
 /** What a member sees of the world it runs in. */

@@ -35,6 +35,8 @@ export class SimStorage {
   damage: Damage = 'none';
   /** Makes every operation take longer. */
   slowness = 1;
+  /** While set, it replaces the usual duration of an operation. */
+  slowFlushMs: (() => number) | undefined;
   /** Durable bits have flipped, so the disk may be rejected from now on. */
   wasHarmed = false;
   /** The log was damaged before its tail, so the current start must fail. */
@@ -50,7 +52,8 @@ export class SimStorage {
     this.process = process;
     this.random = random;
     this.counts = counts;
-    this.disk = new SimulatedDisk({ clock: process, random, latencyMs: () => this.slowness * latencyMs() });
+    const durationMs = () => this.slowFlushMs?.() ?? this.slowness * latencyMs();
+    this.disk = new SimulatedDisk({ clock: process, random, latencyMs: durationMs });
     // Few logs here grow enough to recycle a segment, so they all start in used files.
     for (let used = 1; used <= 2; used += 1) {
       const bytes = earlierSegment(SEGMENT_BYTES, random.int(2 ** 32));

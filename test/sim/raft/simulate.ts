@@ -3,6 +3,7 @@ import { SafetyViolation } from './sim-checks.js';
 import type { SimCounts } from './sim-counts.js';
 import { SimFaults } from './sim-faults.js';
 import { demandProgress } from './sim-progress.js';
+import { demandSlowElection } from './sim-slow-disks.js';
 import { demandSuccession } from './sim-succession.js';
 import { SimWorld, type WorldOptions } from './sim-world.js';
 
@@ -26,6 +27,7 @@ export async function simulate(options: WorldOptions): Promise<SimCounts> {
   faults.heal();
   await demandProgress(world);
   await demandSuccession(world);
+  await demandSlowElection(world);
   checkClients(world);
   world.counts.events = world.events.count;
   return world.counts;
