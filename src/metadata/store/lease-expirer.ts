@@ -24,6 +24,8 @@ export class LeaseExpirer {
   private expectingUntilMs = 0;
   /** Until this time no lease expires, because its holder may still be looking for this new leader. */
   private holdUntilMs = 0;
+  /** The cluster time of the last check. */
+  private checkedMs = 0;
 
   constructor(deps: LeaderWorkDependencies) {
     this.deps = deps;
@@ -32,6 +34,7 @@ export class LeaseExpirer {
   start(time: ClusterTime): void {
     this.stop();
     this.time = time;
+    this.checkedMs = 0;
     const { machine, clock } = this.deps;
     this.holdUntilMs = clock.nowMs() + (machine.leaseCount > 0 ? HOLD_MS : 0);
     this.arm(time);
@@ -76,9 +79,13 @@ export class LeaseExpirer {
 
   private async endExpired(time: ClusterTime): Promise<void> {
     const { machine, clock, logger } = this.deps;
+    const isLate = clock.nowMs() - this.dueMs > PAUSE_MS_MAX;
     this.skipStall(time);
     this.dueMs = Number.POSITIVE_INFINITY;
-    const nowMs = time.at(clock.nowMs());
+    // After a short stall, renewals that arrived in time may still be unread. So this check covers only the time until
+    // the previous one, and the next one leaves time to propose them.
+    const nowMs = isLate ? this.checkedMs : time.at(clock.nowMs());
+    this.checkedMs = time.at(clock.nowMs());
     this.delayMs = 0; // This keeps `expectLease` from starting a second timer.
     if (machine.nextLeaseExpiryMs <= nowMs && clock.nowMs() >= this.holdUntilMs) {
       try {
@@ -87,6 +94,7 @@ export class LeaseExpirer {
         logger.debug({ error: RpcError.from(thrown).message }, 'expired leases could not be revoked yet');
       }
     }
+    if (isLate) this.holdUntilMs = Math.max(this.holdUntilMs, clock.nowMs() + PAUSE_MS_MAX);
     this.arm(time);
   }
 

@@ -4,7 +4,7 @@ import type { KvCommand, KvMachine } from '../../../../src/metadata/index.js';
 import { ClusterTime } from '../../../../src/metadata/machine/cluster-time.js';
 import type { KvReply } from '../../../../src/metadata/protocol/reply.js';
 import { LeaseExpirer } from '../../../../src/metadata/store/lease-expirer.js';
-import { SimulatedClock } from '../../../../src/testing/index.js';
+import { SimulatedClock, SimulatedProcess } from '../../../../src/testing/index.js';
 
 /** A leader with one lease that expires after 5 s. Commands take `delayMs()`. */
 function leader(delayMs: () => number) {
@@ -19,9 +19,10 @@ function leader(delayMs: () => number) {
     }
     return undefined as unknown as KvReply;
   };
-  const expirer = new LeaseExpirer({ machine: machine as KvMachine, clock, logger: silentLogger, execute });
+  const process = new SimulatedProcess({ clock });
+  const expirer = new LeaseExpirer({ machine: machine as KvMachine, clock: process, logger: silentLogger, execute });
   expirer.start(new ClusterTime(0, 0));
-  return { clock, ended };
+  return { clock, process, machine, expirer, ended };
 }
 
 describe('lease expiry', () => {
@@ -30,6 +31,28 @@ describe('lease expiry', () => {
     await clock.advance(20_000);
     expect(ended).to.have.length(1);
     expect(ended[0]).to.be.within(5_000, 6_100);
+  });
+
+  it('leaves time for a renewal that arrived during a short pause of the leader', async () => {
+    const { clock, process, machine, expirer, ended } = leader(() => 5);
+    expirer.expectLease();
+    await clock.advance(4_500);
+    process.pause();
+    await clock.advance(900);
+    process.resume();
+    await clock.advance(30);
+    machine.nextLeaseExpiryMs = 10_000;
+    await clock.advance(10_000);
+    expect(ended).to.have.length(1);
+    expect(ended[0]).to.be.within(10_000, 10_200);
+  });
+
+  it('is delayed by at most two pauses of a leader that is starved of CPU', async () => {
+    const { clock, process, expirer, ended } = leader(() => 5);
+    expirer.expectLease();
+    process.starve(0.05, 600);
+    await clock.advance(20_000);
+    expect(ended[0]).to.be.within(5_000, 6_300);
   });
 
   it('waits while the leader cannot write, and that time does not count', async () => {
