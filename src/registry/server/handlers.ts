@@ -57,7 +57,7 @@ export function implementRegistry(deps: RegistryHandlersDependencies): Implement
       // its lease expires. TCP validates only the host.
       const ownsAddress =
         context.protocol !== 'tcp' && sameAddress(unmappedAddress(context.remote), registration.address);
-      const record = await store.register(registration, leaseMs, ownsAddress);
+      const record = await store.register(registration, leaseMs, ownsAddress, context.signal);
       deps.certificates.seen(record.id, context.peer);
       logger.info({ worker: record.id, address: record.address, instance: record.instance }, 'worker registered');
       return leaseReply(deps, record.leaseMs, request, context);

@@ -82,12 +82,20 @@ export class RegistryStore {
    * @param ownsAddress whether the worker is known to be at the address that it claims. Then no other worker can be
    * there, and the records of those that claim to be are removed. Otherwise a worker could remove others by claiming
    * their addresses.
+   * @param signal aborted when the worker no longer waits for this request
    * @throws RpcError `WORKER_ID_IN_USE` when another process with this id runs at another address
    */
-  async register(registration: WorkerRegistration, leaseMs: number, ownsAddress: boolean): Promise<WorkerRecord> {
+  async register(
+    registration: WorkerRegistration,
+    leaseMs: number,
+    ownsAddress: boolean,
+    signal?: AbortSignal,
+  ): Promise<WorkerRecord> {
     const { id } = registration;
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
       const present = await this.latest(id);
+      // Another director has answered. This request would overwrite a newer description, or undo a deregistration.
+      signal?.throwIfAborted();
       // The request may have waited at a director that was paused, and the worker may have got a longer lease elsewhere
       // since.
       const own = present?.record.instance === registration.instance ? present.record : undefined;
@@ -191,14 +199,15 @@ export class RegistryStore {
     this.workers.close();
   }
 
-  /** Gives a worker a lease of another length. Returns the length, or `undefined` when nothing has changed. */
+  /** Gives a worker a lease of another length. Returns a length that it can rely on; `undefined` if none was asked for. */
   private async replaceLease(present: LeasedWorker, leaseMs: number | undefined): Promise<number | undefined> {
     if (leaseMs === undefined || leaseMs === present.record.leaseMs) return undefined;
     const worker = { ...present.record, leaseMs };
     const lease = await this.grantLease(leaseMs);
     const { succeeded } = await this.write([isUnchanged(present)], [putOp(worker, lease)]);
     revokeLeases(this.metadata, [succeeded ? present : { lease }], COMMAND_TIMEOUT_MS);
-    return succeeded ? leaseMs : undefined;
+    // Another director may have made the same change, because the worker has asked both.
+    return succeeded ? leaseMs : Math.min(leaseMs, present.record.leaseMs);
   }
 
   /** The latest record of a worker in the cluster, which may be newer than this director's copy. */
@@ -284,6 +293,6 @@ function putOp(worker: Omit<WorkerRecord, 'revision'>, lease: number): PutOp {
 const ATTEMPTS_MAX = 5;
 /** Maximum number of workers that one registration removes. It keeps the transaction within its limits. */
 const REMOVED_MAX = 64;
-/** Workers do not wait any longer for an answer. */
-const COMMAND_TIMEOUT_MS = 3_000;
+/** Long enough for a slow cluster, where an error would only make the worker start again. */
+const COMMAND_TIMEOUT_MS = 10_000;
 const OPTIONS = { timeoutMs: COMMAND_TIMEOUT_MS };

@@ -6,8 +6,8 @@ import type { MetadataStore } from '../../metadata/index.js';
  * together share a log entry. So a thousand workers cost about fifty entries a second instead of a thousand.
  *
  * When a new leader is known, renewals that are still unanswered are proposed again, because they may have been lost
- * with the old one. Renewing twice does no harm. Otherwise the worker would wait for a third of its lease and then try
- * another director.
+ * with the old one. Renewing twice does no harm. Otherwise the worker would have to ask another
+ * director.
  */
 export class RenewalBatcher {
   private readonly metadata: Pick<MetadataStore, 'execute' | 'group'>;
@@ -89,5 +89,5 @@ interface Renewal extends Settle<number | undefined> {
 
 /** This is short compared with every lease. More would mean fewer log entries, but later answers for the workers. */
 const BATCH_MS = 20;
-/** Workers do not wait any longer for an answer. */
-const RENEWAL_TIMEOUT_MS = 3_000;
+/** A late renewal is still a renewal. An error would only make the worker send another one. */
+const RENEWAL_TIMEOUT_MS = 10_000;
