@@ -1,5 +1,6 @@
 export { DirectorLocator } from './client/director-locator.js';
-export { Registration, type RegistrationCounters } from './client/registration.js';
+export { Registration } from './client/registration.js';
+export type { RegistrationCounters } from './client/registration-status.js';
 export { RegistryWatcher } from './client/watcher.js';
 export { type Liveness, type WorkerChange, WorkerTable } from './client/worker-table.js';
 export { recordBytes } from './record-bytes.js';

@@ -57,7 +57,7 @@ export class DirectorLocator {
     return this.addresses.length;
   }
 
-  /** The director that was found or tried last. */
+  /** The director that was found, tried or used last. */
   get current(): SocketAddress | undefined {
     return this.last;
   }
@@ -97,12 +97,18 @@ export class DirectorLocator {
     const stop = (): void => search.found.resolve(first);
     signal.addEventListener('abort', stop, { once: true });
     try {
-      this.last = await search.found.promise;
-      return this.last;
+      const found = await search.found.promise;
+      if (!signal.aborted) this.last = found;
+      return found;
     } finally {
       signal.removeEventListener('abort', stop);
       search.end();
     }
+  }
+
+  /** Makes a director the current one, because it has answered without a search. */
+  use(address: SocketAddress): void {
+    this.last = address;
   }
 
   /** Returns the least recently returned director, so that new ones come first. */

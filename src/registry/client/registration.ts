@@ -1,29 +1,23 @@
 import {
-  deferred,
   formatAddress,
-  isLoopback,
   isPermanentRejection,
-  isWildcard,
   type Logger,
   linkSignals,
   pause,
   RpcError,
   type SocketAddress,
-  STALL_MS,
   waitAtMost,
 } from '../../base/index.js';
-import {
-  type BackoffOptions,
-  backoffMs,
-  type Carrier,
-  type MethodRef,
-  methodRef,
-  type NodeChannel,
-} from '../../rpc/index.js';
+import { type BackoffOptions, backoffMs, type MethodRef, methodRef } from '../../rpc/index.js';
 import { decodeLeaseReply } from '../messages.js';
 import { RegistryService } from '../service.js';
-import type { WorkerRegistration, WorkerState } from '../worker-record.js';
-import { anyDirectorAt, DirectorLocator, type LocatorDependencies } from './director-locator.js';
+import type { WorkerRegistration } from '../worker-record.js';
+import { Departure } from './departure.js';
+import { DirectorLink } from './director-link.js';
+import type { DirectorLocator, LocatorDependencies } from './director-locator.js';
+import type { DirectorAnswer } from './hedged-call.js';
+import { RegisteredAddress } from './registered-address.js';
+import { type RegistrationCounters, RegistrationStatus } from './registration-status.js';
 
 export interface RegistrationDependencies extends LocatorDependencies {
   /** Backoff between rounds through the directors while none can be reached. */
@@ -46,63 +40,58 @@ export interface RegistrationDependencies extends LocatorDependencies {
   readonly prepare?: ((timeoutMs: number) => Promise<void>) | undefined;
 }
 
-export interface RegistrationCounters {
-  registrations: number;
-  renewals: number;
-  /** Attempts to register or to renew that failed. */
-  failures: number;
-}
-
 /**
- * Keeps a worker registered. It registers at the first director that it can reach, and renews its lease there well
- * before that expires. It registers again when that director is lost or has dropped the registration.
+ * Keeps a worker registered. It registers once, and then renews its lease at whichever director answers;
+ * {@link DirectorLink} chooses them. It registers again only when the directors have dropped the registration, or when its
+ * description has changed.
  *
  * The registration ends with {@link close}, or when the lease expires. `server/registration-end.ts` has the directors'
  * side.
  */
 export class Registration {
-  readonly counters: RegistrationCounters = { registrations: 0, renewals: 0, failures: 0 };
+  readonly counters: RegistrationCounters;
   /** All known directors: the seeds, and those that directors have listed. */
   readonly directors: DirectorLocator;
   private readonly deps: RegistrationDependencies;
+  private readonly link: DirectorLink;
+  private readonly status: RegistrationStatus;
+  private readonly departure: Departure;
+  private readonly address: RegisteredAddress;
   private readonly ended = new AbortController();
-  /** Aborted when the description has changed since the last `register` call began. */
-  private changed = new AbortController();
-  private channel: NodeChannel | undefined;
-  private ticketKeyId: string | undefined;
-  private state: WorkerState = 'active';
-  private registered = false;
-  /** The last `register` call, which may have created a record even if it has not succeeded. */
-  private registering: Promise<unknown> | undefined;
-  private closing: Promise<void> | undefined;
-  /** When the search for a director that accepts the registration began; `Infinity` after a warning. */
-  private searchMs = 0;
+  /** Ends the pause before the next renewal. */
+  private wakeUp = new AbortController();
+  /** Whether a director has granted a lease, and none has reported its end. */
+  private hasLease = false;
   /** The lease duration that a director last granted; `undefined` before the first registration. */
   private leaseMs: number | undefined;
-  /** Recent timer lag of this process. */
+  /** Whether the description has changed since a director last accepted it. */
+  private isChanged = false;
+  /** The last `register` call, which may have created a record even if it has not succeeded. */
+  private registering: Promise<unknown> | undefined;
+  private ticketKeyId: string | undefined;
+  /** Recent timer lag of this process. A CPU-starved worker gets a longer lease. */
   private timerLagMs = 0;
-  /** Consecutive calls that no director has answered in time. */
-  private unanswered = 0;
   private running: Promise<void> | undefined;
-  private readonly registeredOnce = deferred<void>();
-  private lastError: RpcError | undefined;
-  /** The connection of the last call to a director. */
-  private carrier: Carrier | undefined;
-  private hasWarnedOfLoopback = false;
+  private closing: Promise<void> | undefined;
 
   constructor(deps: RegistrationDependencies) {
+    const { id, instance, address } = deps.self();
     this.deps = deps;
-    this.directors = new DirectorLocator(deps);
-    this.registeredOnce.promise.catch(() => undefined);
+    this.link = new DirectorLink(deps, id, () => this.wakeUp.abort());
+    this.directors = this.link.directors;
+    this.address = new RegisteredAddress(address.host, deps.logger);
+    this.status = new RegistrationStatus(deps);
+    this.counters = this.status.counters;
+    this.departure = new Departure(this.link, { id, instance }, deps.logger);
   }
 
-  /** Whether the last answer of a director confirmed the registration. */
+  /** Whether a director has confirmed the lease. False once it has run out, or while no director can be reached. */
   get isRegistered(): boolean {
-    return this.registered;
+    return this.status.isRegistered && !this.ended.signal.aborted;
   }
 
   get error(): RpcError | undefined {
-    return this.lastError;
+    return this.status.lastError;
   }
 
   start(): void {
@@ -115,15 +104,8 @@ export class Registration {
    * @throws RpcError `CONNECT_FAILED` when that takes longer than `timeoutMs`, `WORKER_ID_IN_USE` when another worker
    * had the id until then, or the error of a director that rejects it
    */
-  async first(timeoutMs: number): Promise<void> {
-    await waitAtMost(this.deps.clock, timeoutMs, this.registeredOnce.promise);
-    if (this.counters.registrations > 0) return;
-    const { lastError } = this;
-    if (lastError?.reason === 'WORKER_ID_IN_USE') throw lastError;
-    const names = String(this.directors);
-    const why = lastError === undefined ? '' : `: ${lastError.message}`;
-    const message = `no director accepted the registration within ${timeoutMs} ms (tried ${names})${why}`;
-    throw RpcError.of('CONNECT_FAILED', message, { cause: lastError });
+  first(timeoutMs: number): Promise<void> {
+    return this.status.first(timeoutMs, this.directors);
   }
 
   /**
@@ -131,19 +113,20 @@ export class Registration {
    * latest one is retried until a director has accepted it. A draining worker stays draining.
    */
   publish(): void {
-    this.changed.abort();
+    this.isChanged = true;
+    this.wakeUp.abort();
   }
 
   /**
-   * Notifies the director that the worker accepts no new calls, now and at later registrations. Errors are only logged.
+   * Notifies the directors that the worker accepts no new calls. Waits for at most 1 s, and keeps trying afterwards.
+   * Errors are only logged.
    */
   async drain(): Promise<void> {
-    this.state = 'draining';
-    const { id, instance } = this.deps.self();
-    await this.notifyDirector(SET_STATE, { id, instance, state: 'draining' });
+    const notified = this.departure.drain(this.hasLease);
+    if (this.mayReachDirector) await waitAtMost(this.deps.clock, NOTIFY_MS, notified);
   }
 
-  /** Deregisters the worker. If the director cannot be reached, the lease expires. */
+  /** Deregisters the worker. If no director can be reached, the lease expires. */
   close(): Promise<void> {
     this.closing ??= this.deregister();
     return this.closing;
@@ -152,54 +135,156 @@ export class Registration {
   /** Stops renewing without notifying the director, as when the process dies. The lease then expires. */
   abandon(): void {
     this.ended.abort();
-    this.registeredOnce.reject(RpcError.of('CLOSED', 'the worker was closed'));
+    this.departure.close();
+    this.link.close();
+    this.status.failStart(RpcError.of('CLOSED', 'the worker was closed'));
+  }
+
+  private get isActive(): boolean {
+    return !this.ended.signal.aborted && this.closing === undefined;
+  }
+
+  /** Whether a shutdown should wait for a director. */
+  private get mayReachDirector(): boolean {
+    return this.link.isConnected || (this.isRegistered && this.directors.named().length > 1);
   }
 
   private async deregister(): Promise<void> {
+    const { clock } = this.deps;
     if (this.ended.signal.aborted) return;
-    const { id, instance } = this.deps.self();
-    if (this.registering !== undefined && (this.registered || this.channel?.state === 'ready')) {
+    if (this.registering !== undefined && this.mayReachDirector) {
       // A deregistration that overtakes the registration would find nothing to remove.
-      await waitAtMost(this.deps.clock, DEREGISTER_TIMEOUT_MS, Promise.allSettled([this.registering]));
-      await this.notifyDirector(DEREGISTER, { id, instance });
+      await waitAtMost(clock, NOTIFY_MS, Promise.allSettled([this.registering]));
+      await waitAtMost(clock, NOTIFY_MS, this.departure.deregister());
     }
     this.abandon();
     await this.running;
   }
 
   private async run(): Promise<void> {
-    const { clock, logger } = this.deps;
-    this.searchMs = clock.nowMs();
-    for (let attempt = 0; !this.ended.signal.aborted; attempt += 1) {
-      const before = this.counters.registrations;
-      let address: SocketAddress | undefined;
+    let failures = 0;
+    while (this.isActive) {
+      let found: SocketAddress | undefined;
       try {
-        address = await this.directors.find(attempt, this.ended.signal);
-        await this.stayRegistered(address);
+        if (failures > 0 || this.leaseMs === undefined) found = await this.directors.find(failures, this.ended.signal);
+        const { sentMs } = await this.refresh(found, failures > 0);
+        failures = 0;
+        await this.awaitRenewal(sentMs);
       } catch (thrown) {
-        if (this.ended.signal.aborted || this.closing !== undefined) break;
-        this.lastError = RpcError.from(thrown);
-        this.counters.failures += 1;
-        if (await this.findsDirectors(this.lastError)) continue;
-        // A retry may succeed, because a certificate can be replaced, but a caller that awaits startup must get the
-        // error.
-        if (isPermanentRejection(this.lastError)) this.registeredOnce.reject(this.lastError);
-        if (this.counters.registrations === before) this.logFailure(address);
+        if (!this.isActive) break;
+        await this.onFailure(RpcError.from(thrown), failures, found);
+        failures += 1;
       }
-      if (this.counters.registrations > before && !this.ended.signal.aborted) {
-        logger.warn({ director: this.nameOf(address), error: this.lastError?.message }, 'registration lost');
-        attempt = 0;
-        this.searchMs = clock.nowMs();
-      }
-      this.registered = false;
-      await pause(clock, this.pauseMs(attempt), this.ended.signal);
     }
-    this.registered = false;
   }
 
-  /** Without an address, none of the directors has answered. */
-  private nameOf(address: SocketAddress | undefined): string {
-    return address === undefined ? String(this.directors) : formatAddress(address);
+  /** Resolves when the next attempt is due. */
+  private async onFailure(error: RpcError, earlierFailures: number, found: SocketAddress | undefined): Promise<void> {
+    // One failure may only be a broken connection. The search that follows shows whether a director can be reached.
+    if (earlierFailures === 0 && this.isRegistered) this.status.onSetback(error);
+    else this.status.onFailure(error, found === undefined ? String(this.directors) : formatAddress(found));
+    if (await this.findsDirectors(error)) return;
+    // A retry may succeed, because a certificate can be replaced, but a caller that awaits startup must get the error.
+    if (isPermanentRejection(error)) this.status.failStart(error);
+    await pause(this.deps.clock, this.pauseMs(earlierFailures), this.ended.signal);
+  }
+
+  /** Extends the lease, or gets one. */
+  private async refresh(found: SocketAddress | undefined, isRetry: boolean): Promise<DirectorAnswer> {
+    this.wakeUp = new AbortController();
+    if (!this.hasLease) return await this.register(found);
+    if (this.isChanged && !isRetry) {
+      try {
+        return await this.register(found);
+      } catch (thrown) {
+        // The lease must not depend on whether the directors can store the new description.
+        this.status.onSetback(RpcError.from(thrown));
+      }
+    }
+    try {
+      return await this.renew(found);
+    } catch (error) {
+      if (RpcError.from(error).reason !== 'LEASE_UNKNOWN' || !this.isActive) throw error;
+      this.status.onDropped(this.deps.self().id);
+      this.hasLease = false;
+      return await this.register(found);
+    }
+  }
+
+  private async register(found: SocketAddress | undefined): Promise<DirectorAnswer> {
+    await this.deps.prepare?.(Math.min(PREPARE_MS, (this.leaseMs ?? Number.POSITIVE_INFINITY) / 3));
+    if (!this.isActive) throw RpcError.of('CLOSED', 'the worker was closed');
+    this.isChanged = false;
+    const registering = this.ask(REGISTER, this.deps.self(), found);
+    this.registering = registering;
+    const answer = await registering.catch((error) => {
+      this.isChanged = true;
+      throw error;
+    });
+    this.accept(answer, 'registrations');
+    this.departure.onRegistered();
+    return answer;
+  }
+
+  private async renew(found: SocketAddress | undefined): Promise<DirectorAnswer> {
+    const { id, instance } = this.deps.self();
+    const answer = await this.ask(RENEW, { id, instance, leaseMs: this.leaseMs }, found);
+    this.accept(answer, 'renewals');
+    this.departure.onRenewed();
+    return answer;
+  }
+
+  private ask(method: MethodRef, fields: object, found: SocketAddress | undefined): Promise<DirectorAnswer> {
+    const { leaseMs = 0, ticketKeyId, timerLagMs } = this;
+    // Directors that are known to be slow may well have renewed the lease without having answered yet.
+    const overdueMs = Math.max(leaseMs - leaseMs * this.deps.renewRatio, this.link.expectedMs);
+    const fail = (error: RpcError): void => this.status.onFailure(error, String(this.directors));
+    const request = {
+      method,
+      input: { ...fields, ticketKeyId, lateMs: timerLagMs },
+      signal: this.ended.signal,
+      onSearchFailed: fail,
+      onWaiting: (waitedMs: number, lagMs: number) => {
+        this.timerLagMs = Math.max(this.timerLagMs, lagMs);
+        if (!this.isRegistered || waitedMs < overdueMs) return;
+        fail(RpcError.of('DEADLINE', `no director has renewed the lease within ${leaseMs} ms`));
+      },
+    };
+    if (found !== undefined && this.leaseMs === undefined) return this.link.askFirst(found, request);
+    return this.link.ask(request, leaseMs, found);
+  }
+
+  /** Applies a director's answer to a registration or renewal. */
+  private accept({ reply, director, carrier }: DirectorAnswer, counter: 'registrations' | 'renewals'): void {
+    const { leaseMs, ticketKey, directors, gossipKeysVersion } = decodeLeaseReply(reply);
+    if (gossipKeysVersion !== undefined) this.deps.onGossipKeys?.(gossipKeysVersion);
+    if (directors !== undefined) {
+      this.directors.learn(directors);
+      this.address.warnOfLoopback(carrier, this.directors.named());
+    }
+    if (ticketKey !== undefined) {
+      this.ticketKeyId = ticketKey.id;
+      this.deps.onTicketKey(ticketKey.key);
+    }
+    this.leaseMs = leaseMs;
+    this.hasLease = true;
+    this.status.onConfirmed(counter, formatAddress(director));
+    if (this.address.hasMoved(carrier)) this.publish();
+  }
+
+  /** Sleeps until the next renewal is due, and measures how late this process resumes. */
+  private async awaitRenewal(sentMs: number): Promise<void> {
+    const { clock, random, renewRatio } = this.deps;
+    // Jitter keeps workers that started together from renewing together.
+    const intervalMs = (this.leaseMs ?? 0) * renewRatio * (0.9 + 0.1 * random.float());
+    // The lease may have been renewed as soon as the request was sent, however late the answer was.
+    const leftMs = Math.max(0, sentMs + intervalMs - clock.nowMs());
+    const sleepMs = this.isChanged ? Math.min(leftMs, RETRY_MS) : leftMs;
+    const dueMs = clock.nowMs() + sleepMs;
+    const { signal, unlink } = linkSignals(this.ended.signal, this.wakeUp.signal);
+    await pause(clock, sleepMs, signal);
+    unlink();
+    this.timerLagMs = Math.max(0, clock.nowMs() - dueMs, this.timerLagMs * LAG_DECAY);
   }
 
   private pauseMs(attempt: number): number {
@@ -209,8 +294,8 @@ export class Registration {
     const maxMs = Math.min(reconnect.maxMs, (this.leaseMs ?? Number.POSITIVE_INFINITY) * renewRatio);
     const pauseMs = backoffMs({ ...reconnect, maxMs }, Math.floor(attempt / this.directors.size), random.float());
     // The other worker may be this worker's predecessor, which is about to leave.
-    const isWaiting = this.lastError?.reason === 'WORKER_ID_IN_USE';
-    return isWaiting ? Math.min(pauseMs, ID_RETRY_MS) : pauseMs;
+    const isWaiting = this.error?.reason === 'WORKER_ID_IN_USE';
+    return isWaiting ? Math.min(pauseMs, RETRY_MS) : pauseMs;
   }
 
   /**
@@ -224,193 +309,14 @@ export class Registration {
     this.directors.suggest(await findDirectors());
     return String(this.directors) !== before;
   }
-
-  /** Warns once, after the time of a normal start, because a wrong address must not look like a slow one. */
-  private logFailure(address: SocketAddress | undefined): void {
-    const { logger, clock } = this.deps;
-    const isOverdue = clock.nowMs() - this.searchMs >= SEARCH_MS_USUAL;
-    const level = isOverdue ? 'warn' : 'debug';
-    if (isOverdue) this.searchMs = Number.POSITIVE_INFINITY;
-    const fields = { director: this.nameOf(address), error: this.lastError?.message };
-    logger[level](fields, 'not registered, trying again');
-  }
-
-  /** Registers at one director, and renews the lease there until that fails. */
-  private async stayRegistered(address: SocketAddress): Promise<void> {
-    const { channels, renewRatio, logger, random } = this.deps;
-    if (this.ended.signal.aborted) return;
-    const { channel, release } = channels.acquire(anyDirectorAt(address));
-    channel.connect(); // The registration has its own backoff.
-    this.channel = channel;
-    // This notices the end of the connection before the next renewal would.
-    const lost = new AbortController();
-    const stopListening = channel.onState((state) => {
-      if (state !== 'ready' && this.registered) lost.abort();
-    });
-    const stopWaiting = AbortSignal.any([this.ended.signal, lost.signal]);
-    try {
-      let leaseMs = await this.register(channel);
-      logger.info({ director: formatAddress(address) }, 'registered');
-      while (!this.ended.signal.aborted) {
-        const { signal, unlink } = linkSignals(stopWaiting, this.changed.signal);
-        // Jitter keeps workers that started together from renewing together.
-        await this.pause(leaseMs * renewRatio * (0.9 + 0.1 * random.float()), signal);
-        unlink();
-        if (this.ended.signal.aborted) return;
-        if (lost.signal.aborted) throw RpcError.of('CONNECTION_LOST', 'the connection to the director was lost');
-        leaseMs = await (this.changed.signal.aborted ? this.register(channel) : this.renew(channel));
-      }
-    } finally {
-      stopListening();
-      this.channel = undefined;
-      release();
-    }
-  }
-
-  /** Sleeps, and measures how late this process resumes. A CPU-starved worker gets a longer lease. */
-  private async pause(ms: number, signal: AbortSignal): Promise<void> {
-    const { clock } = this.deps;
-    const dueMs = clock.nowMs() + ms;
-    await pause(clock, ms, signal);
-    this.timerLagMs = Math.max(0, clock.nowMs() - dueMs, this.timerLagMs * LAG_DECAY);
-  }
-
-  private async register(channel: NodeChannel): Promise<number> {
-    await this.deps.prepare?.(Math.min(CONTROL.timeoutMs, (this.leaseMs ?? Number.POSITIVE_INFINITY) / 3));
-    this.changed = new AbortController();
-    const request = { ...this.deps.self(), ticketKeyId: this.ticketKeyId, lateMs: this.timerLagMs };
-    if (this.closing !== undefined) throw RpcError.of('CLOSED', 'the worker was closed');
-    this.registering = this.call(channel, REGISTER, request, this.timeoutMs);
-    const leaseMs = this.applyReply(await this.registering);
-    this.counters.registrations += 1;
-    this.registered = true;
-    this.registeredOnce.resolve();
-    if (this.state === 'draining') await this.drain();
-    return leaseMs;
-  }
-
-  /** @param retries how often the call is retried when its deadline has passed while this process was blocked */
-  private async renew(channel: NodeChannel, retries = BLOCKED_RETRIES): Promise<number> {
-    const { clock, logger } = this.deps;
-    const { id, instance } = this.deps.self();
-    const { ticketKeyId, timerLagMs, leaseMs } = this;
-    const request = { id, instance, ticketKeyId, lateMs: timerLagMs, leaseMs };
-    // After the event loop was blocked, the reply takes longer: this process has a backlog, and the directors store a
-    // longer lease.
-    const timeoutMs = Math.max(this.timeoutMs, Math.min(timerLagMs, (leaseMs ?? 0) / 2, CONTROL.timeoutMs));
-    const dueMs = clock.nowMs() + timeoutMs;
-    try {
-      const renewed = this.applyReply(await this.call(channel, RENEW, request, timeoutMs));
-      this.counters.renewals += 1;
-      return renewed;
-    } catch (error) {
-      const { reason } = RpcError.from(error);
-      const overdueMs = clock.nowMs() - dueMs;
-      if (reason === 'DEADLINE' && overdueMs > STALL_MS && retries > 0 && channel.state === 'ready') {
-        // The director is not at fault: the request may not even have left this process.
-        this.timerLagMs = Math.max(timerLagMs, overdueMs);
-        return await this.renew(channel, retries - 1);
-      }
-      if (reason !== 'LEASE_UNKNOWN' || this.closing !== undefined) throw error;
-      logger.warn({ worker: id }, 'the director has dropped the registration: registering again');
-      return await this.register(channel);
-    }
-  }
-
-  /** Makes a call that ends with the registration. If the director stays silent, the next call makes a new connection. */
-  private async call(channel: NodeChannel, method: MethodRef, request: unknown, timeoutMs: number): Promise<unknown> {
-    const askedMs = this.deps.clock.nowMs();
-    const options = { ...CONTROL, timeoutMs, signal: this.ended.signal, onCarrier: this.onCarrier };
-    try {
-      const reply = await channel.unary(method, request, options);
-      this.unanswered = 0;
-      return reply;
-    } catch (thrown) {
-      const error = RpcError.from(thrown);
-      if (error.reason === 'DEADLINE') {
-        this.unanswered += 1;
-        channel.onSilence(askedMs);
-      } else this.unanswered = 0;
-      throw error;
-    }
-  }
-
-  /**
-   * The timeout of a call to a director. It is short enough to try two others before the lease expires. After every
-   * second call without an answer it is doubled, because the whole cluster may be slow.
-   */
-  private get timeoutMs(): number {
-    const shortestMs = this.leaseMs === undefined ? FIRST_ANSWER_MS : this.leaseMs / 6;
-    return Math.min(CONTROL.timeoutMs, shortestMs * 2 ** (this.unanswered >> 1));
-  }
-
-  /** Applies a director's reply. Returns how long the lease lasts. */
-  private applyReply(reply: unknown): number {
-    const { leaseMs, ticketKey, directors, gossipKeysVersion } = decodeLeaseReply(reply);
-    if (gossipKeysVersion !== undefined) this.deps.onGossipKeys?.(gossipKeysVersion);
-    if (directors !== undefined) {
-      this.directors.learn(directors);
-      this.warnOfLoopback();
-    }
-    if (ticketKey !== undefined) {
-      this.ticketKeyId = ticketKey.id;
-      this.deps.onTicketKey(ticketKey.key);
-    }
-    this.leaseMs = leaseMs;
-    return leaseMs;
-  }
-
-  private readonly onCarrier = (carrier: Carrier): void => {
-    this.carrier = carrier;
-  };
-
-  /** Warns once if the cluster spans machines, but this worker or the directors are known by a loopback address. */
-  private warnOfLoopback(): void {
-    const via = this.carrier?.remote?.host;
-    if (via === undefined || this.hasWarnedOfLoopback) return;
-    const { host } = this.deps.self().address;
-    const directors = this.directors.named();
-    const areLocal = directors.every((director) => isLoopback(director.host));
-    const isLocal = isLoopback(isWildcard(host) ? via : host);
-    if (areLocal ? isLoopback(via) : !isLocal) return;
-    this.hasWarnedOfLoopback = true;
-    const message = areLocal
-      ? 'the directors are known by loopback addresses, which other machines cannot reach: set advertise there'
-      : 'this worker is registered at a loopback address, which other machines cannot reach: set listen and advertise';
-    this.deps.logger.warn({ directors: directors.map(formatAddress).join(', ') }, message);
-  }
-
-  private async notifyDirector(method: MethodRef, request: unknown): Promise<void> {
-    try {
-      await this.channel?.unary(method, request, { ...CONTROL, timeoutMs: DEREGISTER_TIMEOUT_MS });
-    } catch (error) {
-      this.deps.logger.debug(
-        { method: method.name, error: RpcError.from(error).message },
-        'the director could not be notified',
-      );
-    }
-  }
 }
 
 const REGISTER = methodRef(RegistryService, 'register');
 const RENEW = methodRef(RegistryService, 'renew');
-const SET_STATE = methodRef(RegistryService, 'setState');
-const DEREGISTER = methodRef(RegistryService, 'deregister');
-const CONTROL = { priority: 'control', timeoutMs: 3_000 } as const;
-/**
- * The timeout of the very first call, when the lease duration is unknown. The director may have to find out that a
- * former process with the same id is gone.
- */
-const FIRST_ANSWER_MS = 2_000;
-/**
- * The event loop may be blocked several times in a row. A process that is always late must still be able to leave a
- * dead director.
- */
-const BLOCKED_RETRIES = 2;
-const DEREGISTER_TIMEOUT_MS = 1_000;
-/** Workers often start together with their directors, which then elect a leader first. */
-const SEARCH_MS_USUAL = 3_000;
+const PREPARE_MS = 3_000;
+/** How long each step of a shutdown waits for the directors. */
+const NOTIFY_MS = 1_000;
 /** The fraction of the measured timer lag that still counts at the next renewal, because it varies. */
 const LAG_DECAY = 0.9;
-/** Longest pause before the next attempt while another worker has the id. */
-const ID_RETRY_MS = 1_000;
+/** Longest pause before the next attempt while another worker has the id, or a new description is pending. */
+const RETRY_MS = 1_000;

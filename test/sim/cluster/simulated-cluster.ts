@@ -24,6 +24,7 @@ import { checkOptions as checkDirector } from '../../../src/director/options.js'
 import { type DirectorStorage, type UserGroup, volatileStorage } from '../../../src/director/storage.js';
 import type { MetadataStore } from '../../../src/metadata/index.js';
 import type { NodeRuntime } from '../../../src/node/index.js';
+import type { Registration } from '../../../src/registry/index.js';
 import { ChannelPool, type Implementation } from '../../../src/rpc/index.js';
 import { DiskLogStore, DiskSnapshotStore } from '../../../src/storage/disk/index.js';
 import { MemoryLogStore, MemorySnapshotStore } from '../../../src/storage/index.js';
@@ -252,6 +253,16 @@ export class SimulatedCluster {
 /** The metadata as a director sees it. */
 export function metadataOf(director: Director): MetadataStore {
   return (director as unknown as { readonly cluster: { readonly metadata: MetadataStore } }).cluster.metadata;
+}
+
+export function registrationOf(worker: Worker): Registration {
+  return (worker as unknown as { readonly registration: Registration }).registration;
+}
+
+/** The director at which a worker renews its lease. */
+export function directorOf(worker: Worker, directors: readonly Director[]): Director {
+  const { current } = registrationOf(worker).directors;
+  return directors.find(({ address }) => address.port === current?.port) as Director;
 }
 
 /** Nothing reads the key material, because the memory network needs none. */

@@ -1,0 +1,63 @@
+import { type Logger, RpcError } from '../../base/index.js';
+import { type MethodRef, methodRef } from '../../rpc/index.js';
+import type { WorkerKeyRequest } from '../messages.js';
+import { RegistryService } from '../service.js';
+import type { DirectorLink } from './director-link.js';
+
+/** Notifies the directors that a worker is draining, and then that it has left. Errors are only logged. */
+export class Departure {
+  private readonly link: DirectorLink;
+  private readonly worker: WorkerKeyRequest;
+  private readonly logger: Logger;
+  private isDraining = false;
+  /** Cancels the latest call. `undefined` if there was none, or it has failed. */
+  private latest: AbortController | undefined;
+
+  constructor(link: DirectorLink, worker: WorkerKeyRequest, logger: Logger) {
+    this.link = link;
+    this.worker = worker;
+    this.logger = logger;
+  }
+
+  /** @param hasRecord whether there is a record to change; otherwise that follows the registration */
+  async drain(hasRecord: boolean): Promise<void> {
+    this.isDraining = true;
+    if (hasRecord) await this.notify(SET_STATE, { ...this.worker, state: 'draining' });
+  }
+
+  /** The record is active again if it is new, or if the director is of an earlier version. */
+  onRegistered(): void {
+    if (this.isDraining) void this.drain(true);
+  }
+
+  /** Retries a notice that has failed. */
+  onRenewed(): void {
+    if (this.isDraining && this.latest === undefined) void this.drain(true);
+  }
+
+  deregister(): Promise<void> {
+    this.close();
+    return this.notify(DEREGISTER, this.worker);
+  }
+
+  close(): void {
+    this.isDraining = false;
+    this.latest?.abort();
+  }
+
+  private async notify(method: MethodRef, input: unknown): Promise<void> {
+    this.latest?.abort();
+    const call = new AbortController();
+    this.latest = call;
+    try {
+      await this.link.askUrgently({ method, input, signal: call.signal });
+    } catch (thrown) {
+      if (this.latest === call) this.latest = undefined;
+      const error = RpcError.from(thrown).message;
+      this.logger.debug({ method: method.name, error }, 'the director could not be notified');
+    }
+  }
+}
+
+const SET_STATE = methodRef(RegistryService, 'setState');
+const DEREGISTER = methodRef(RegistryService, 'deregister');

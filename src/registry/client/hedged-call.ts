@@ -1,0 +1,159 @@
+import {
+  type Clock,
+  deferred,
+  formatAddress,
+  offAbort,
+  onAbort,
+  RpcError,
+  type SocketAddress,
+  stallTolerantTimer,
+  type Timer,
+} from '../../base/index.js';
+import type { Carrier, ChannelPool, MethodRef } from '../../rpc/index.js';
+import { anyDirectorAt, type DirectorLocator } from './director-locator.js';
+
+export interface HedgedCallDependencies {
+  readonly directors: DirectorLocator;
+  readonly channels: ChannelPool;
+  readonly clock: Clock;
+}
+
+export interface HedgedRequest {
+  readonly method: MethodRef;
+  readonly input: unknown;
+  /** The directors to ask, in this order. */
+  readonly candidates: readonly SocketAddress[];
+  /** The next director is asked after this time without an answer, or immediately after a failure. */
+  readonly hedgeMs: number;
+  /** After this time without an answer, the directors may be gone, and a search for one begins. */
+  readonly searchMs: number;
+  /** Ends the call with `CLOSED`. */
+  readonly signal: AbortSignal;
+  /** Called every `hedgeMs`. `waitedMs` excludes stalls of this process, and `lagMs` is the length of the last one. */
+  readonly onWaiting?: (waitedMs: number, lagMs: number) => void;
+  /** Called when a search has found no director. The call keeps waiting. */
+  readonly onSearchFailed?: (error: RpcError) => void;
+}
+
+export interface DirectorAnswer {
+  readonly reply: unknown;
+  readonly director: SocketAddress;
+  /** The connection on which the reply arrived. */
+  readonly carrier: Carrier | undefined;
+  /** When the request was sent to this director. */
+  readonly sentMs: number;
+}
+
+/**
+ * One request of a worker that any director can answer. When a director is late, another one is asked too, and the
+ * first answer counts. Lateness alone cancels nothing, and no director has the request more than once at a time.
+ */
+export class HedgedCall {
+  private readonly deps: HedgedCallDependencies;
+  private readonly request: HedgedRequest;
+  private readonly outcome = deferred<DirectorAnswer>();
+  private readonly ended = new AbortController();
+  private readonly unasked: SocketAddress[];
+  /** The directors that have the request, by address. */
+  private readonly inFlight = new Set<string>();
+  private timer: Timer | undefined;
+  private waitedMs = 0;
+  /** The value of `waitedMs` from which the next search may begin; `Infinity` during a search. */
+  private searchAtMs: number;
+  private failedSearches = 0;
+  private firstError: RpcError | undefined;
+
+  constructor(deps: HedgedCallDependencies, request: HedgedRequest) {
+    this.deps = deps;
+    this.request = request;
+    this.unasked = [...request.candidates];
+    this.searchAtMs = request.searchMs;
+  }
+
+  /** @throws RpcError a rejection that any director would repeat, or else the first error once all calls have failed */
+  async run(): Promise<DirectorAnswer> {
+    const { signal } = this.request;
+    const stop = (): void => this.outcome.reject(RpcError.of('CLOSED', 'the worker was closed'));
+    onAbort(signal, stop);
+    if (signal.aborted) stop();
+    else this.askNext();
+    this.wait();
+    try {
+      return await this.outcome.promise;
+    } finally {
+      offAbort(signal, stop);
+      this.timer?.cancel();
+      this.ended.abort();
+    }
+  }
+
+  private wait(): void {
+    const { clock } = this.deps;
+    const { hedgeMs, onWaiting } = this.request;
+    const dueMs = clock.nowMs() + hedgeMs;
+    // After a stall of this process, the answer may be waiting in its socket.
+    this.timer = stallTolerantTimer(clock, hedgeMs, () => {
+      this.waitedMs += hedgeMs;
+      onWaiting?.(this.waitedMs, clock.nowMs() - dueMs);
+      if (this.waitedMs >= this.searchAtMs) void this.search();
+      else this.askNext();
+      this.wait();
+    });
+  }
+
+  private askNext(): void {
+    const director = this.unasked.shift();
+    if (director !== undefined) void this.ask(director);
+  }
+
+  private async ask(director: SocketAddress): Promise<void> {
+    const { channels, clock } = this.deps;
+    const name = formatAddress(director);
+    if (this.inFlight.has(name) || this.ended.signal.aborted) return;
+    this.inFlight.add(name);
+    const sentMs = clock.nowMs();
+    let carrier: Carrier | undefined;
+    const onCarrier = (used: Carrier): void => {
+      carrier = used;
+    };
+    const options = { priority: 'control', timeoutMs: TIMEOUT_MS, signal: this.ended.signal, onCarrier } as const;
+    try {
+      const reply = await channels.use(anyDirectorAt(director), (channel) => {
+        channel.connect(); // The channel's backoff may be longer than the lease.
+        return channel.unary(this.request.method, this.request.input, options);
+      });
+      this.outcome.resolve({ reply, director, carrier, sentMs });
+    } catch (thrown) {
+      this.inFlight.delete(name);
+      this.onFailure(RpcError.from(thrown));
+    }
+  }
+
+  private onFailure(error: RpcError): void {
+    if (VERDICTS.has(error.reason)) {
+      this.outcome.reject(error);
+      return;
+    }
+    this.firstError ??= error;
+    this.askNext();
+    if (this.inFlight.size === 0) this.outcome.reject(this.firstError);
+  }
+
+  /** Probes all directors, which also replaces dead connections, and asks the one that responds. */
+  private async search(): Promise<void> {
+    this.searchAtMs = Number.POSITIVE_INFINITY;
+    try {
+      void this.ask(await this.deps.directors.find(this.failedSearches, this.ended.signal));
+      this.searchAtMs = this.waitedMs + this.request.searchMs;
+    } catch (thrown) {
+      this.failedSearches += 1;
+      this.searchAtMs = this.waitedMs;
+      if (!this.ended.signal.aborted) this.request.onSearchFailed?.(RpcError.from(thrown));
+    }
+  }
+}
+
+/** These follow from the replicated state, so every director would answer the same. */
+const VERDICTS: ReadonlySet<string> = new Set(['LEASE_UNKNOWN', 'WORKER_ID_IN_USE', 'FORBIDDEN']);
+/** Only a last resort: directors have shorter timeouts, and a search ends the calls on a dead connection. */
+const TIMEOUT_MS = 60_000;
