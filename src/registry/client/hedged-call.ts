@@ -61,6 +61,8 @@ export class HedgedCall {
   /** The value of `waitedMs` from which the next search may begin; `Infinity` during a search. */
   private searchAtMs: number;
   private failedSearches = 0;
+  /** How many waits did not count, because this process was late itself. */
+  private stalls = 0;
   private firstError: RpcError | undefined;
 
   constructor(deps: HedgedCallDependencies, request: HedgedRequest) {
@@ -93,12 +95,20 @@ export class HedgedCall {
     const dueMs = clock.nowMs() + hedgeMs;
     // After a stall of this process, the answer may be waiting in its socket.
     this.timer = stallTolerantTimer(clock, hedgeMs, () => {
-      this.waitedMs += hedgeMs;
-      onWaiting?.(this.waitedMs, clock.nowMs() - dueMs);
-      if (this.waitedMs >= this.searchAtMs) void this.search();
-      else this.askNext();
+      const lagMs = clock.nowMs() - dueMs;
+      // The director is not at fault: the request may not even have left this process, and a handshake would slow it more.
+      const isExcused = lagMs > hedgeMs / 2 && this.stalls < STALLS_MAX;
+      if (isExcused) this.stalls += 1;
+      else this.waitedMs += hedgeMs;
+      onWaiting?.(this.waitedMs, lagMs);
+      if (!isExcused) this.escalate();
       this.wait();
     });
+  }
+
+  private escalate(): void {
+    if (this.waitedMs >= this.searchAtMs) void this.search();
+    else this.askNext();
   }
 
   private askNext(): void {
@@ -155,5 +165,7 @@ export class HedgedCall {
 
 /** These follow from the replicated state, so every director would answer the same. */
 const VERDICTS: ReadonlySet<string> = new Set(['LEASE_UNKNOWN', 'WORKER_ID_IN_USE', 'FORBIDDEN']);
+/** A process that is always late must still be able to leave a dead director. */
+const STALLS_MAX = 2;
 /** Only a last resort: directors have shorter timeouts, and a search ends the calls on a dead connection. */
 const TIMEOUT_MS = 60_000;
