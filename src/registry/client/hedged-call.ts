@@ -154,7 +154,8 @@ export class HedgedCall {
     this.searchAtMs = Number.POSITIVE_INFINITY;
     try {
       void this.ask(await this.deps.directors.find(this.failedSearches, this.ended.signal));
-      this.searchAtMs = this.waitedMs + this.request.searchMs;
+      // A director is alive, so the cluster is only slow. The pauses between searches double.
+      this.searchAtMs = this.waitedMs + Math.max(this.request.searchMs, Math.min(this.waitedMs, SEARCH_PAUSE_MS_MAX));
     } catch (thrown) {
       this.failedSearches += 1;
       this.searchAtMs = this.waitedMs;
@@ -167,5 +168,6 @@ export class HedgedCall {
 const VERDICTS: ReadonlySet<string> = new Set(['LEASE_UNKNOWN', 'WORKER_ID_IN_USE', 'FORBIDDEN']);
 /** A process that is always late must still be able to leave a dead director. */
 const STALLS_MAX = 2;
+const SEARCH_PAUSE_MS_MAX = 5_000;
 /** Only a last resort: directors have shorter timeouts, and a search ends the calls on a dead connection. */
 const TIMEOUT_MS = 60_000;
