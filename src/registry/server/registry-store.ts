@@ -76,8 +76,8 @@ export class RegistryStore {
 
   /**
    * Adds a worker, or replaces the record with the same id when the worker was restarted. If the worker is registered
-   * already, because it has only lost its director, its lease is renewed and clients notice nothing. A worker
-   * that is draining stays so.
+   * already, with the same description, its lease is renewed and clients notice nothing. A worker that is
+   * draining stays so.
    *
    * @param ownsAddress whether the worker is known to be at the address that it claims. Then no other worker can be
    * there, and the records of those that claim to be are removed. Otherwise a worker could remove others by claiming
