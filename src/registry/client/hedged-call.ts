@@ -97,7 +97,9 @@ export class HedgedCall {
     this.timer = stallTolerantTimer(clock, hedgeMs, () => {
       const lagMs = clock.nowMs() - dueMs;
       // The director is not at fault: the request may not even have left this process, and a handshake would slow it more.
-      const isExcused = lagMs > hedgeMs / 2 && this.stalls < STALLS_MAX;
+      const isLate = lagMs > hedgeMs / 2;
+      const isExcused = isLate && this.stalls < STALLS_MAX;
+      if (isLate && this.stalls > 0) this.searchAtMs = Math.max(this.searchAtMs, SEARCH_PAUSE_MS_MAX);
       if (isExcused) this.stalls += 1;
       else this.waitedMs += hedgeMs;
       onWaiting?.(this.waitedMs, lagMs);
@@ -168,6 +170,7 @@ export class HedgedCall {
 const VERDICTS: ReadonlySet<string> = new Set(['LEASE_UNKNOWN', 'WORKER_ID_IN_USE', 'FORBIDDEN']);
 /** A process that is always late must still be able to leave a dead director. */
 const STALLS_MAX = 2;
+/** The longest pause between searches. A process that is repeatedly late also waits this long for the first one. */
 const SEARCH_PAUSE_MS_MAX = 5_000;
 /** Only a last resort: directors have shorter timeouts, and a search ends the calls on a dead connection. */
 const TIMEOUT_MS = 60_000;
