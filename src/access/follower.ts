@@ -8,6 +8,8 @@ import {
   type Random,
   RpcError,
   type SocketAddress,
+  sameAddress,
+  type Timer,
   waitAtMost,
 } from '../base/index.js';
 import { type BackoffOptions, CallCarrier, type ChannelPool, methodRef, watchAnswer } from '../rpc/index.js';
@@ -87,7 +89,7 @@ export class AccessFollower {
     }
   }
 
-  /** Follows one director until that fails. */
+  /** Follows one director until that fails, or the node has moved to another. */
   private async follow(address: SocketAddress): Promise<void> {
     const { channels, clock } = this.deps;
     const { channel, release } = channels.acquire({ address, role: 'director', id: undefined });
@@ -101,6 +103,7 @@ export class AccessFollower {
     const carrier = new CallCarrier(channel);
     const idle = new IdleTimer(clock, SILENCE_MS_MAX, onSilence, () => carrier.heardMs);
     const first = watchAnswer(channel, clock);
+    const moving = this.onMove(address, () => watch.abort(RpcError.of('CLOSED', 'the node uses another director')));
     try {
       const options = {
         priority: 'control',
@@ -118,9 +121,21 @@ export class AccessFollower {
     } finally {
       idle.stop();
       first.cancel();
+      moving.cancel();
       this.ended.signal.removeEventListener('abort', stop);
       release();
     }
+  }
+
+  /** Otherwise the director that all nodes were started with would keep a connection to each of them. */
+  private onMove(from: SocketAddress, leave: () => void): Pick<Timer, 'cancel'> {
+    const { clock, director } = this.deps;
+    const check = (): void => {
+      if (sameAddress(director() ?? from, from)) timer = clock.setTimer(MOVE_CHECK_MS, check, { unref: true });
+      else leave();
+    };
+    let timer = clock.setTimer(MOVE_CHECK_MS, check, { unref: true });
+    return { cancel: () => timer.cancel() };
   }
 
   /** Directors of older versions have no rules, and let every client call every worker. */
@@ -138,3 +153,5 @@ export class AccessFollower {
 const WATCH = methodRef(AccessService, 'watch');
 /** A shorter timeout would mistake a slow director for a dead one. */
 const SILENCE_MS_MAX = 5 * ACCESS_HEARTBEAT_MS;
+/** A worker may change its director with every renewal while directors are slow, which the watch need not follow. */
+const MOVE_CHECK_MS = 10_000;

@@ -96,6 +96,7 @@ export class Worker implements AsyncDisposable {
   private readonly nodeClient: NodeClient;
   private readonly attachments: Attachments;
   private readonly jobs: WorkerJobs;
+  private readonly causes: UnreadyCauses;
   private readonly readiness: ReadinessMonitor;
   private readonly announcer: ReadinessAnnouncer;
   private http: HttpEndpoint | undefined;
@@ -111,6 +112,7 @@ export class Worker implements AsyncDisposable {
     const { services, tags = {}, interceptors = [] } = given;
     const { clock, random, logger, identity, endpoint, bulkEndpoint } = runtime;
     this.runtime = runtime;
+    this.causes = assembly.readiness?.causes ?? new UnreadyCauses();
     this.instance = Buffer.from(random.bytes(8)).toString('hex');
     this.self = {
       id: identity.id,
@@ -155,12 +157,12 @@ export class Worker implements AsyncDisposable {
       server: () => this.server,
       paths: () => pathsOf(this.gossip?.node),
     });
-    this.readiness = assembly.readiness ?? new ReadinessMonitor(services, new UnreadyCauses(), clock);
+    this.readiness = assembly.readiness ?? new ReadinessMonitor(services, this.causes, clock);
     this.begin();
   }
 
   /**
-   * Starts a worker: it listens, runs its health checks once, registers at the first director that it can reach, and renews the registration.
+   * Starts a worker: it listens, runs its health checks once, registers at a director, and renews the registration.
    *
    * @throws RpcError `FORBIDDEN` or `UNAUTHENTICATED` when a director rejected it, `WORKER_ID_IN_USE` when another
    *   worker has its id, `CONNECT_FAILED` when no director accepted the registration within `registerTimeoutMs`;
@@ -237,7 +239,7 @@ export class Worker implements AsyncDisposable {
     return this.runtime.endpoint.trust.denied.has(fingerprint);
   }
 
-  /** True when the last reply of a director confirmed the registration. */
+  /** True while a director has confirmed the lease. One late answer does not change it. */
   get registered(): boolean {
     return this.registration.isRegistered;
   }
@@ -365,7 +367,7 @@ export class Worker implements AsyncDisposable {
   }
 
   private get unready(): string | undefined {
-    return this.readiness.causes.reason;
+    return this.causes.reason;
   }
 
   private applyReadiness(): void {
@@ -377,7 +379,7 @@ export class Worker implements AsyncDisposable {
 
   private begin(): void {
     const { endpoint, bulkEndpoint } = this.runtime;
-    this.readiness.causes.onChange(() => this.applyReadiness());
+    this.causes.onChange(() => this.applyReadiness());
     this.applyReadiness();
     endpoint.listen((connection) => this.server.accept(connection));
     bulkEndpoint?.listen((connection) => this.server.accept(connection));

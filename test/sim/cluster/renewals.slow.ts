@@ -93,6 +93,10 @@ describe('workers that know one director', () => {
     cluster.resume(follower);
     await cluster.until(() => workers.every((worker, at) => directorOf(worker, directors).id === spread[at]), 35_000);
     for (const worker of workers) expect(worker.stats().registration).to.include({ registrations: 1, failures: 0 });
+    await cluster.clock.advance(30_000);
+    expect(workers.map((worker) => [...cluster.endpoint(worker).connections()].length)).to.deep.equal(
+      Array(12).fill(1),
+    );
   });
 });
 
