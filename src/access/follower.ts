@@ -91,7 +91,7 @@ export class AccessFollower {
 
   /** Follows one director until that fails, or the node has moved to another. */
   private async follow(address: SocketAddress): Promise<void> {
-    const { channels, clock } = this.deps;
+    const { channels, clock, control } = this.deps;
     const { channel, release } = channels.acquire({ address, role: 'director', id: undefined });
     const watch = new AbortController();
     const stop = (): void => watch.abort(RpcError.of('CLOSED', 'the node is closing'));
@@ -102,7 +102,8 @@ export class AccessFollower {
     };
     const carrier = new CallCarrier(channel);
     const idle = new IdleTimer(clock, SILENCE_MS_MAX, onSilence, () => carrier.heardMs);
-    const first = watchAnswer(channel, clock);
+    // Only a starting node is in a hurry. Later, a new handshake every second would add to the load of a slow director.
+    const first = control.state === undefined ? watchAnswer(channel, clock) : undefined;
     const moving = this.onMove(address, () => watch.abort(RpcError.of('CLOSED', 'the node uses another director')));
     try {
       const options = {
@@ -113,14 +114,14 @@ export class AccessFollower {
       } as const;
       for await (const message of channel.serverStream(WATCH, {}, options)) {
         idle.restart();
-        first.cancel();
+        first?.cancel();
         const state = decodeAccessState(message);
         if (state !== undefined) this.use(state);
         this.backoff.reset();
       }
     } finally {
       idle.stop();
-      first.cancel();
+      first?.cancel();
       moving.cancel();
       this.ended.signal.removeEventListener('abort', stop);
       release();
