@@ -1521,6 +1521,7 @@ class DirectorLocator {
     get size(): number;
     suggest(named: readonly string[]): number;
     toString(): string;
+    use(address: SocketAddress): void;
 }
 
 interface DirectorOptions extends Options {
