@@ -7,6 +7,7 @@ import {
   messageOf,
   stallTolerantTimer,
   type Timer,
+  waitAtMost,
 } from '../../base/index.js';
 import { asRejection, unreadyError } from '../../rpc/index.js';
 import type { UnreadyCauses } from '../readiness/causes.js';
@@ -46,6 +47,8 @@ export class Pool implements RunnerHost, CallPool {
   private retry: Timer | undefined;
   /** Why the last replacement has failed, until one succeeds. */
   private failure: string | undefined;
+  /** How many replacements in a row have exited right after loading, before any handler began. */
+  private earlyExits = 0;
   /** How long a replacement may take to load the module. */
   private loadMsMax = Number.POSITIVE_INFINITY;
 
@@ -62,11 +65,11 @@ export class Pool implements RunnerHost, CallPool {
   /** Resolves when every runner has loaded the module. @throws FlotillaError `SERVICE_INVALID` */
   async start(): Promise<Implemented> {
     const startedMs = this.clock.nowMs();
-    const [implemented] = await Promise.all(Array.from({ length: this.size }, () => this.addRunner()));
+    const [first] = await Promise.all(Array.from({ length: this.size }, () => this.addRunner()));
     this.loadMsMax = Math.max(LOAD_MS_MIN, LOAD_FACTOR * (this.clock.nowMs() - startedMs));
     if (this.state === 'starting') this.state = 'serving';
     this.refill();
-    return implemented as Implemented;
+    return await (first as Runner).loaded.promise;
   }
 
   /** What the pool is waiting for at its start. */
@@ -168,9 +171,7 @@ export class Pool implements RunnerHost, CallPool {
       this.onNotReplaced(new Error(failure), failure);
     });
     try {
-      await this.addRunner();
-      this.failure = undefined;
-      this.reportFailure();
+      void this.observeReplacement(await this.addRunner());
     } catch (error) {
       this.onNotReplaced(error, `${subject}: ${messageOf((error as Error).cause)}`);
     } finally {
@@ -178,13 +179,32 @@ export class Pool implements RunnerHost, CallPool {
     }
   }
 
-  private async addRunner(): Promise<Implemented> {
+  /** A module may load and then crash every runner, for example with a browser launch that it does not await. */
+  private async observeReplacement(runner: Runner): Promise<void> {
+    if (this.earlyExits < EARLY_EXITS_MAX) this.onReplaced();
+    const hasExited = await waitAtMost(this.clock, PROBATION_MS, runner.exited.promise);
+    this.earlyExits = hasExited && !runner.mayHaveWorked ? this.earlyExits + 1 : 0;
+    if (!hasExited) this.onReplaced();
+    else if (this.earlyExits >= EARLY_EXITS_MAX) {
+      const { module, kind } = this.settings;
+      const failure = `each new ${kind} exits right after loading ${basename(module)}`;
+      this.onNotReplaced(new Error(failure), failure);
+    }
+  }
+
+  private onReplaced(): void {
+    this.failure = undefined;
+    this.reportFailure();
+  }
+
+  /** Resolves when the runner has loaded the module. */
+  private async addRunner(): Promise<Runner> {
     try {
       const runner = new Runner(this);
       this.runners.add(runner);
-      const implemented = await runner.loaded.promise;
+      await runner.loaded.promise;
       this.dispatch();
-      return implemented;
+      return runner;
     } catch (cause) {
       const { module, kind } = this.settings;
       this.retry ??= this.clock.setTimer(RETRY_MS, this.onRetry, { unref: true });
@@ -223,6 +243,9 @@ export class Pool implements RunnerHost, CallPool {
 }
 
 const RETRY_MS = 1_000;
+/** After this many early exits, a replacement counts only when it has run for `PROBATION_MS`. */
+const EARLY_EXITS_MAX = 2;
+const PROBATION_MS = 1_000;
 /** A replacement is overdue after this many times the pool's start, but not before `LOAD_MS_MIN`. */
 const LOAD_FACTOR = 3;
 const LOAD_MS_MIN = 30_000;

@@ -49,6 +49,11 @@ export class Runner {
     this.listChildren();
   }
 
+  /** Whether a handler may have begun in this runner. */
+  get mayHaveWorked(): boolean {
+    return this.lastCall > 0 && this.mayHaveBegun(1);
+  }
+
   /** Returns the id of the call. */
   add(call: RunningCall): number {
     this.lastCall += 1;

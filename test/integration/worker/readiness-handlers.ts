@@ -10,6 +10,7 @@ export const Renderer = defineService('renderer', { run: unary<'render' | 'giveU
 const pathOf = (file: string): string => join(process.env.READINESS_TEST_DIR ?? '', file);
 const has = (file: string): boolean => existsSync(pathOf(file));
 if (has('unloadable')) throw new Error('no fonts');
+if (has('short-lived')) setImmediate(() => process.exit(1));
 while (has('slow')) await sleep(10);
 // The test itself imports this module too, before it has a folder.
 if (process.env.READINESS_TEST_DIR !== undefined) {

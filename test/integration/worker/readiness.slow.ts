@@ -75,6 +75,14 @@ describe('the readiness of a pool', () => {
     expect(await run('render')).to.equal('pool');
   });
 
+  it('ends while every replacement exits right after it has loaded', async () => {
+    const worker = await cluster.addWorker({ services: [POOLS.thread()] });
+    for (const file of ['short-lived', 'exit']) writeFileSync(fileOf(file), '');
+    await until(() => worker.notReady() === 'each new thread exits right after loading readiness-handlers.js');
+    rmSync(fileOf('short-lived'));
+    expect(await run('render')).to.equal('pool');
+  });
+
   it('ends while a replacement is overdue', async () => {
     const [clock, causes] = [new SimulatedClock(), new UnreadyCauses()];
     const pools = new HandlerPools({ clock, logger: silentLogger }, causes);
