@@ -118,6 +118,7 @@ export function assembleClient(
   const env: CallEnvironment = {
     router,
     workers,
+    silenceMs: settings.rpc.silenceMs,
     waiting,
     queue,
     interrupted: { count: 0, countMax: settings.rpc.queuedCallsMax },

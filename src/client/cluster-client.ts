@@ -27,6 +27,7 @@ import {
 } from '../rpc/index.js';
 import { assembleClient, type ClusterClientDependencies } from './assemble.js';
 import { noWorker } from './balancing/no-worker.js';
+import { advertisedBy } from './balancing/router.js';
 import { broadcast, type WorkerResult } from './calls/broadcast.js';
 import { ClusterCall } from './calls/call.js';
 import { CalledMethods } from './calls/called-methods.js';
@@ -136,7 +137,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
    *   service lack the method, `KIND_MISMATCH` when it is a streaming method, and every error that a call can fail with
    */
   callWorker(method: string, input: unknown, filter?: string, options?: ClusterCallOptions): Promise<unknown> {
-    const ref = this.env.router.advertised(method) ?? { name: method, definition: UNADVERTISED };
+    const ref = this.env.router.advertised(method) ?? this.unadvertised(method);
     if (ref.definition.kind !== 'unary') return Promise.reject(kindMismatch(ref));
     if (filter === undefined) return this.unary(ref, input, options);
     try {
@@ -312,6 +313,13 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   /** A method as workers advertise it; `undefined` if none serves it. @internal */
   advertised(method: string): MethodRef | undefined {
     return this.env.router.advertised(method);
+  }
+
+  /** A method that no worker serves now. If its worker has just lapsed, an idempotent call waits for a successor. */
+  private unadvertised(method: string): MethodRef {
+    const { router, workers } = this.env;
+    const last = workers.justLapsed(router.route(method, undefined));
+    return advertisedBy(last?.record, method) ?? { name: method, definition: UNADVERTISED };
   }
 
   /** Starts a call of any kind. With interceptors, this is what the last of them calls. */

@@ -144,10 +144,7 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
     const { workers, version } = this.route(name, undefined);
     const routes = this.routes.get(name) as MethodRoutes<L>;
     if (routes.refVersion !== version) {
-      // A demoted worker may be a dead process of an earlier version, in which the method was idempotent.
-      const worker = workers.find(({ isDemoted }) => isDemoted !== true) ?? workers[0];
-      const method = worker?.record.methods.find((candidate) => candidate.name === name);
-      routes.ref = method && { name, definition: { kind: method.kind, idempotent: method.idempotent } };
+      routes.ref = advertisedBy(describing(workers)[0]?.record, name);
       routes.refVersion = version;
     }
     return routes.ref;
@@ -173,7 +170,7 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
     }
     route.workers = this.workers.filter(({ record }) => matchesRoute(record, route));
     route.demotedCount = route.workers.filter(({ isDemoted }) => isDemoted === true).length;
-    route.isLimited = route.workers.some(({ record }) =>
+    route.isLimited = describing(route.workers).some(({ record }) =>
       record.methods.some(({ name, concurrency }) => concurrency !== undefined && name === route.method),
     );
     route.noneAliveUntilMs = 0;
@@ -184,6 +181,18 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
 /** Whether a worker serves the method of a route and matches its filter. */
 export function matchesRoute({ tags, methods }: WorkerRecord, { filter, method }: WorkerRoute): boolean {
   return filter(tags) && (method === '' || methods.some(({ name }) => name === method));
+}
+
+/** A method as one worker advertises it. */
+export function advertisedBy(record: WorkerRecord | undefined, name: string): MethodRef | undefined {
+  const method = record?.methods.find((candidate) => candidate.name === name);
+  return method && { name, definition: { kind: method.kind, idempotent: method.idempotent } };
+}
+
+/** The workers whose records describe a method best. A demoted one may be a dead process of an earlier version. */
+function describing<L extends RoutedWorker>(workers: readonly L[]): readonly L[] {
+  const current = workers.filter(({ isDemoted }) => isDemoted !== true);
+  return current.length > 0 ? current : workers;
 }
 
 /** Whether a worker can take calls, and this client has no reason to suspect it. */

@@ -12,6 +12,8 @@ import type { WaitingCalls } from './waiting-calls.js';
 export interface CallEnvironment {
   readonly router: Router<RemoteWorker>;
   readonly workers: WorkerSet;
+  /** The option `rpc.silenceMs`. */
+  readonly silenceMs: number;
   readonly waiting: WaitingCalls;
   readonly queue: CallQueue;
   /** The idempotent calls that wait for a connection, and their limit. */

@@ -48,6 +48,9 @@ export class CallRetries implements PlacedCall {
   private recorded: readonly RpcError[] = [];
   /** How often the call has paused for demoted workers to respond. */
   private awaitPauses = 0;
+  /** When that wait ends. */
+  private awaitEndMs = Number.POSITIVE_INFINITY;
+  private hasAskedUnready = false;
 
   /** @param defaultTimeoutMs the timeout of a call that has none in its options; 0 for no timeout */
   constructor(
@@ -105,20 +108,41 @@ export class CallRetries implements PlacedCall {
   }
 
   onNoWorker(route: WorkerRoute<RemoteWorker>): void {
+    if (this.asksUnready(route)) return;
     const error = noWorker(route, this.env.router.known);
     if (isIdempotent(this.method, this.options) && this.expectsWorker(route)) {
       this.interruption ??= new Interruption(this, error);
     }
     if (this.interruption !== undefined) this.interruption.onNoWorker(error);
-    else if (route.workers.some(({ isAwaited }) => isAwaited)) this.awaitDemoted(error);
+    else if (this.mayAwait(route)) this.awaitDemoted(error);
     else if (this.attempts.hasRetried) this.retry(error, undefined, true);
     else this.giveUp(error);
+  }
+
+  /**
+   * Sends the call to an unready worker, once, and returns whether it did. The worker may have recovered without this
+   * client knowing, and it still serves its active actors, which a call by name cannot tell from other methods.
+   */
+  private asksUnready({ workers }: WorkerRoute<RemoteWorker>): boolean {
+    if (this.hasAskedUnready) return false;
+    const responsive = workers.filter(
+      ({ unready, isDraining, isSilent, channel }) =>
+        unready !== undefined && !isDraining && !isSilent && channel.state !== 'unavailable',
+    );
+    if (responsive.length === 0) return false;
+    this.hasAskedUnready = true;
+    this.attempt(responsive[this.env.random.int(responsive.length)] as RemoteWorker);
+    return true;
   }
 
   /** Whether the route has a worker that is only temporarily unusable. */
   private expectsWorker(route: WorkerRoute<RemoteWorker>): boolean {
     const isRunning = route.workers.some(({ isDraining, isMissing }) => !isDraining && !isMissing);
-    return isRunning || this.env.workers.hasJustLapsed(route);
+    return isRunning || this.env.workers.justLapsed(route) !== undefined;
+  }
+
+  private mayAwait({ workers }: WorkerRoute<RemoteWorker>): boolean {
+    return this.env.clock.nowMs() < this.awaitEndMs && workers.some(({ isAwaited }) => isAwaited);
   }
 
   /**
@@ -126,7 +150,9 @@ export class CallRetries implements PlacedCall {
    * certain "not executed" into an unknown outcome whenever the worker is dead.
    */
   private awaitDemoted(error: RpcError): void {
-    const pauseMs = backoffMs(AWAIT_BACKOFF, this.awaitPauses++, this.env.random.float());
+    const { clock, random, silenceMs } = this.env;
+    this.awaitEndMs = Math.min(this.awaitEndMs, clock.nowMs() + silenceMs);
+    const pauseMs = backoffMs(AWAIT_BACKOFF, this.awaitPauses++, random.float());
     const timeoutError = (): RpcError => error;
     this.pause(pauseMs, () => this.begin(), timeoutError);
   }

@@ -1,7 +1,7 @@
 import { type Clock, LIMITS, type Logger } from '../../base/index.js';
 import { recordBytes } from '../../registry/index.js';
 import { isHealthy, matchesRoute, type WorkerRoute } from '../balancing/router.js';
-import { Demotion, type Evidence } from './demotion.js';
+import { Demotion } from './demotion.js';
 import type { RemoteWorker } from './remote-worker.js';
 
 export interface DemotedWorkersDependencies {
@@ -11,6 +11,8 @@ export interface DemotedWorkersDependencies {
   readonly silenceMs: number;
   /** The option `balancing.lapsedMsMax`. */
   readonly lapsedMsMax: number;
+  /** The number of all workers that the client knows. */
+  readonly workerCount: () => number;
   /** Whether a director is keeping the client's registry up to date. */
   readonly isRegistryCurrent: () => boolean;
   /** Pings a worker, and connects first if necessary. */
@@ -25,13 +27,13 @@ export interface DemotedWorkersDependencies {
  *
  * A worker is *demoted* when gossip declares it failed, or when it has *lapsed*: its lease has expired, and it has left
  * the registry. It gets calls only after it has responded to this client. A lapsed worker that stays silent is *dropped*.
- * The client then stops connecting to it, until a call finds no healthy worker.
+ * The client tries it again, with growing pauses, only while a call finds no healthy worker or most workers are demoted.
  */
 export class DemotedWorkers {
   private readonly deps: DemotedWorkersDependencies;
   private readonly workers = new Set<RemoteWorker>();
   private checkedAtMs: number;
-  /** How many more workers {@link seek} may connect to before the next {@link check}. */
+  /** How many more workers the client may connect to before the next {@link check}. */
   private connectsLeft = CONNECTS_PER_CHECK;
 
   constructor(deps: DemotedWorkersDependencies) {
@@ -46,14 +48,14 @@ export class DemotedWorkers {
   /**
    * Demotes a worker or ends its demotion. Must be called when its `lapse` or `liveness` has changed.
    *
-   * @param evidence what is known about the worker, if this demotes it
+   * @param timeouts how many attempts to reach the worker have timed out, if this demotes it
    */
-  update(worker: RemoteWorker, evidence: Evidence = 'none'): void {
+  update(worker: RemoteWorker, timeouts = 0): void {
     const { clock, silenceMs, ping } = this.deps;
     if (worker.lapse === undefined && worker.liveness !== 'failed') this.forget(worker);
     else if (worker.demotion === undefined) {
       const onConfirmed = (): void => this.onConfirmed(worker);
-      worker.demotion = new Demotion(worker.channel, evidence, clock.nowMs(), silenceMs, onConfirmed);
+      worker.demotion = new Demotion(worker.channel, timeouts, clock.nowMs(), silenceMs, onConfirmed);
       this.workers.add(worker);
       if (worker.demotion.needsPing) ping(worker);
     }
@@ -69,22 +71,17 @@ export class DemotedWorkers {
   seek(route: WorkerRoute): void {
     if (this.workers.size === 0) return;
     const triesSilent = !route.workers.some(isHealthy);
-    for (const worker of this.workers) {
-      if (this.connectsLeft === 0) return;
-      const isWanted = worker.channel.state === 'idle' && (triesSilent || worker.isAwaited);
-      if (!isWanted || !matchesRoute(worker.record, route)) continue;
-      this.connectsLeft -= 1;
-      this.deps.ping(worker);
-    }
+    this.connect((worker) => (triesSilent || worker.isAwaited) && matchesRoute(worker.record, route));
   }
 
-  /** Whether a worker of the route has lapsed so recently that it is likely to register again, or to be restarted. */
-  hasJustLapsed(route: WorkerRoute): boolean {
+  /** Returns a worker of the route that has lapsed so recently that it is likely to register again, or to be restarted. */
+  justLapsed(route: WorkerRoute): RemoteWorker | undefined {
     const sinceMs = this.deps.clock.nowMs() - JUST_LAPSED_MS;
-    for (const { lapse, record, isDraining } of this.workers) {
-      if (lapse !== undefined && lapse.atMs > sinceMs && !isDraining && matchesRoute(record, route)) return true;
+    for (const worker of this.workers) {
+      const { lapse, record, isDraining } = worker;
+      if (lapse !== undefined && lapse.atMs > sinceMs && !isDraining && matchesRoute(record, route)) return worker;
     }
-    return false;
+    return undefined;
   }
 
   /**
@@ -98,6 +95,7 @@ export class DemotedWorkers {
     const elapsedMs = isRegistryCurrent() ? nowMs - this.checkedAtMs : 0;
     this.checkedAtMs = nowMs;
     this.connectsLeft = CONNECTS_PER_CHECK;
+    if (2 * this.workers.size > this.deps.workerCount()) this.connect(({ isAwaited }) => !isAwaited);
     const ended: RemoteWorker[] = [];
     let unusedBytes = 0;
     for (const worker of this.workers) {
@@ -113,6 +111,17 @@ export class DemotedWorkers {
       if (!worker.isMissing) logger.warn({ worker: record.id }, what);
     }
     return ended;
+  }
+
+  private connect(isWanted: (worker: RemoteWorker) => boolean): void {
+    const nowMs = this.deps.clock.nowMs();
+    for (const worker of this.workers) {
+      if (this.connectsLeft === 0) return;
+      const isDue = worker.channel.state === 'idle' && nowMs >= (worker.demotion?.retryAtMs ?? nowMs);
+      if (!isDue || !isWanted(worker)) continue;
+      this.connectsLeft -= 1;
+      this.deps.ping(worker);
+    }
   }
 
   private onConfirmed(worker: RemoteWorker): void {

@@ -15,6 +15,10 @@ export type Evidence = 'none' | 'responds' | 'silent';
  */
 export class Demotion {
   evidence: Evidence;
+  /** How many attempts in a row to reach the worker have timed out. */
+  readonly timeouts: number;
+  /** The earliest clock time for the next attempt. */
+  readonly retryAtMs: number;
   private readonly channel: NodeChannel;
   private readonly silenceMs: number;
   private readonly onConfirmed: () => void;
@@ -24,12 +28,15 @@ export class Demotion {
   private quietMs = 0;
 
   /**
+   * @param timeouts above 0 if the worker is known to be silent
    * @param silenceMs the option `rpc.silenceMs`
    * @param onConfirmed called when `evidence` has become `responds`
    */
-  constructor(channel: NodeChannel, evidence: Evidence, nowMs: number, silenceMs: number, onConfirmed: () => void) {
+  constructor(channel: NodeChannel, timeouts: number, nowMs: number, silenceMs: number, onConfirmed: () => void) {
     this.channel = channel;
-    this.evidence = evidence;
+    this.evidence = timeouts === 0 ? 'none' : 'silent';
+    this.timeouts = timeouts;
+    this.retryAtMs = timeouts <= 1 ? nowMs : nowMs + Math.min(RETRY_MS_MAX, RETRY_MS * 2 ** (timeouts - 2));
     this.sinceMs = nowMs;
     this.silenceMs = silenceMs;
     this.onConfirmed = onConfirmed;
@@ -37,12 +44,12 @@ export class Demotion {
 
   /** Whether the worker should be pinged. No lease will report its death, so an idle connection is checked too. */
   get needsPing(): boolean {
-    return this.channel.state !== 'idle' && (this.evidence !== 'responds' || this.quietMs >= this.silenceMs / 2);
+    return this.channel.state !== 'idle' && this.quietMs >= this.pingAfterMs;
   }
 
-  /** Whether the worker has not responded for `rpc.silenceMs`, although the channel is in use. */
+  /** Whether the worker has left pings unanswered for `rpc.silenceMs`. */
   get hasTimedOut(): boolean {
-    return this.quietMs >= this.silenceMs;
+    return this.quietMs >= this.pingAfterMs + this.silenceMs;
   }
 
   /** Must be called periodically. Any packet counts, because a CPU-starved worker may miss the timeout of every ping. */
@@ -59,4 +66,12 @@ export class Demotion {
     this.evidence = 'responds';
     this.onConfirmed();
   }
+
+  private get pingAfterMs(): number {
+    return this.evidence === 'responds' ? this.silenceMs / 2 : 0;
+  }
 }
+
+/** The pause after the second timeout. It doubles with each further one, because the worker is probably dead. */
+const RETRY_MS = 5_000;
+const RETRY_MS_MAX = 60_000;

@@ -3,7 +3,6 @@ import type { WorkerChange, WorkerRecord, WorkerTable } from '../../registry/ind
 import { ClassLatency, type NodeChannel } from '../../rpc/index.js';
 import { isHealthy, type WorkerRoute } from '../balancing/router.js';
 import { DemotedWorkers } from './demoted-workers.js';
-import type { Evidence } from './demotion.js';
 import { type ProbeCallback, pingWorker, WorkerHealth } from './health.js';
 import type { OutlierDetector } from './outlier-detection.js';
 import { type Lapse, RemoteWorker } from './remote-worker.js';
@@ -57,7 +56,11 @@ export class WorkerSet {
   constructor(deps: WorkerSetDependencies) {
     this.deps = deps;
     const { table, clock } = deps;
-    this.demoted = new DemotedWorkers({ ...deps, ping: (worker) => this.probe(worker) });
+    this.demoted = new DemotedWorkers({
+      ...deps,
+      workerCount: () => this.byId.size,
+      ping: (worker) => this.probe(worker),
+    });
     this.stopListening = [
       table.onChange((change) => {
         this.applyChange(change);
@@ -105,9 +108,9 @@ export class WorkerSet {
     this.demoted.seek(route);
   }
 
-  /** See {@link DemotedWorkers.hasJustLapsed}. */
-  hasJustLapsed(route: WorkerRoute): boolean {
-    return this.demoted.hasJustLapsed(route);
+  /** See {@link DemotedWorkers.justLapsed}. */
+  justLapsed(route: WorkerRoute): RemoteWorker | undefined {
+    return this.demoted.justLapsed(route);
   }
 
   /** The number of in-flight calls, including those at workers that were removed. */
@@ -184,8 +187,8 @@ export class WorkerSet {
     this.add(record);
   }
 
-  /** @param evidence what is known about the worker, if it is demoted */
-  private add(record: WorkerRecord, lapse?: Lapse, evidence?: Evidence): void {
+  /** @param timeouts see {@link DemotedWorkers.update} */
+  private add(record: WorkerRecord, lapse?: Lapse, timeouts?: number): void {
     const { clock, open, onUsable, table, silenceMs } = this.deps;
     for (const worker of this.retired) if (isSuccessor(record, worker.record)) this.dropIfReplaced(worker, record);
     const knownSinceMs = this.slowStarts ? clock.nowMs() : Number.NEGATIVE_INFINITY;
@@ -195,7 +198,7 @@ export class WorkerSet {
     this.byId.set(record.id, worker);
     this.health.set(worker, new WorkerHealth(worker, clock.nowMs(), silenceMs));
     this.setWeight(worker, clock.nowMs());
-    this.demoted.update(worker, evidence);
+    this.demoted.update(worker, timeouts);
     this.warmUp(worker);
   }
 
@@ -319,9 +322,10 @@ export class WorkerSet {
 
   /** Fails the in-flight calls of an unresponsive worker, and opens a new channel to it. */
   private reconnect(worker: RemoteWorker): void {
-    const { record, lapse } = worker;
+    const { record, lapse, demotion } = worker;
+    const earlierTimeouts = demotion?.evidence === 'silent' ? demotion.timeouts : 0;
     this.retire(record.id, true);
-    this.add(record, lapse, 'silent');
+    this.add(record, lapse, earlierTimeouts + 1);
     this.deps.onWorkersChanged();
   }
 

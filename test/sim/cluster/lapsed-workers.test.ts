@@ -136,15 +136,15 @@ describe('a worker whose lease has expired', () => {
   });
 
   it('lets idempotent calls wait for a successor, but only shortly after the expiry', async () => {
-    const { cluster, calls, workers, lapse, failure, startWorker } = await start(1);
+    const { cluster, client, calls, workers, lapse, failure, startWorker } = await start(1);
     cluster.crash(workers[0]!);
     await lapse(...workers);
     await cluster.pass(8_000);
-    const waiting = calls.read();
+    const waiting = Promise.all([calls.read(), client.callWorker('work.read', undefined)]);
     await cluster.pass(3_000);
     expect((await failure(calls.read())).ms).to.equal(0);
     startWorker('w2');
-    expect(await cluster.run(waiting)).to.equal('w2');
+    expect(await cluster.run(waiting)).to.deep.equal(['w2', 'w2']);
   });
 
   it('is used again when it responds after a long silence', async () => {
@@ -156,6 +156,44 @@ describe('a worker whose lease has expired', () => {
     await cluster.pass(7_000);
     heal();
     expect(await cluster.run(waiting, 10_000)).to.equal('w1');
+  });
+
+  it('is tried again alongside a healthy one, if most workers have lapsed', async () => {
+    const { cluster, client, workers, lapse, answering } = await start(3);
+    const heal = cluster.isolate(client, workers.slice(1));
+    await lapse(...workers.slice(1));
+    await cluster.pass(15_000);
+    heal();
+    await cluster.pass(20_000);
+    expect(await answering()).to.deep.equal(['w1', 'w2', 'w3']);
+  });
+
+  it('is tried less and less often while it stays silent', async () => {
+    const { cluster, client, calls, workers, lapse } = await start(1);
+    cluster.crash(workers[0]!);
+    await lapse(...workers);
+    calls.pooled(undefined, { timeoutMs: 0 }).catch(() => undefined);
+    await cluster.pass(100_000);
+    const endpoint = cluster.endpoint(client);
+    const connect = endpoint.connect.bind(endpoint);
+    let dials = 0;
+    endpoint.connect = (...args) => {
+      dials += 1;
+      return connect(...args);
+    };
+    await cluster.pass(65_000);
+    expect(dials).to.be.within(1, 10);
+  });
+
+  it('finishes a call after a pause shorter than rpc.silenceMs, however long it was idle', async () => {
+    const { cluster, calls, workers, lapse } = await start(1);
+    await lapse(...workers);
+    for (const idleMs of [1_000, 2_400]) {
+      await cluster.pass(idleMs);
+      cluster.pause(workers[0]!);
+      cluster.clock.setTimer(4_000, () => cluster.resume(workers[0]!));
+      expect(await cluster.run(calls.write())).to.equal('w1');
+    }
   });
 
   it('gets no calls once it drains or is replaced', async () => {

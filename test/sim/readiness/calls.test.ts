@@ -82,7 +82,7 @@ describe('an unready worker', () => {
     pauseDirector();
     const job = pool.submit(client, 10, { waitForReady: true, timeoutMs: 3_000 });
     gpus[0]!.setReady();
-    expect(await pool.finish([job])).to.deep.equal([]);
+    expect(await pool.finish([job, pool.submit(client, 10)])).to.deep.equal([]);
   });
 
   for (const hasDirector of [true, false]) {
