@@ -43,7 +43,8 @@ export async function waitForDirector<T>(
       const timeoutMs = attempt.isPatient ? 0 : secondAttemptMs(flags, port, attempt.timeoutMs);
       if (timeoutMs <= 0) throw connectFailed(explain(message, port, flags, attempt), error);
       // With --json, scripts parse stderr.
-      if (!flags.json) report(`flotilla: no director has answered yet; waiting up to ${formatDuration(timeoutMs)}`);
+      if (!flags.json)
+        report(`flotilla: no director has answered yet; waiting up to ${formatDuration(timeoutMs)} more`);
       return await run({ timeoutMs, isPatient: true });
     }
   };

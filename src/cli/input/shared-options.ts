@@ -80,7 +80,7 @@ export function addConnect(command: Command, defaultId = 'operator if it has a c
 
 function connectTimeoutFlag(): Option {
   const what =
-    'time to wait for a director to answer, in milliseconds; also read from FLOTILLA_CONNECT_TIMEOUT (default: a few seconds where nothing listens, otherwise 30s or transport.handshake_timeout_ms if that is longer)';
+    'time to wait for a director to answer, in milliseconds or with a unit; also read from FLOTILLA_CONNECT_TIMEOUT (default: a few seconds, and where a process listens another 30s, or transport.handshake_timeout_ms if that is longer)';
   const option = new Option('--connect-timeout <MS>', what).argParser(duration('milliseconds', 1, 3_600_000));
   return process.env.FLOTILLA_CONNECT_TIMEOUT ? option.env('FLOTILLA_CONNECT_TIMEOUT') : option;
 }

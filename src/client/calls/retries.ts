@@ -48,6 +48,8 @@ export class CallRetries implements PlacedCall {
   private recorded: readonly RpcError[] = [];
   /** How often the call has paused for demoted workers to respond. */
   private awaitPauses = 0;
+  /** The error when the call last paused for them. */
+  private awaitError: RpcError | undefined = undefined;
   /** When that wait ends. */
   private awaitEndMs = Number.POSITIVE_INFINITY;
   private hasAskedUnready = false;
@@ -109,7 +111,8 @@ export class CallRetries implements PlacedCall {
 
   onNoWorker(route: WorkerRoute<RemoteWorker>): void {
     if (this.asksUnready(route)) return;
-    const error = noWorker(route, this.env.router.known);
+    // A worker that the call has waited for in vain has left the route, but explains the failure best.
+    const error = (route.workers.length === 0 ? this.awaitError : undefined) ?? noWorker(route, this.env.router.known);
     if (isIdempotent(this.method, this.options) && this.expectsWorker(route)) {
       this.interruption ??= new Interruption(this, error);
     }
@@ -151,6 +154,7 @@ export class CallRetries implements PlacedCall {
    */
   private awaitDemoted(error: RpcError): void {
     const { clock, random, silenceMs } = this.env;
+    this.awaitError = error;
     this.awaitEndMs = Math.min(this.awaitEndMs, clock.nowMs() + silenceMs);
     const pauseMs = backoffMs(AWAIT_BACKOFF, this.awaitPauses++, random.float());
     const timeoutError = (): RpcError => error;

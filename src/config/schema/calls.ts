@@ -193,7 +193,7 @@ export const balancingSchema = v.strictObject({
       { min: 1_000, max: LIMITS.lapsedWorkerMsMax, zero: 'off' },
       {
         what: 'How long a worker that responds still gets calls after its lease has expired. It may have outdated access rules during that time.',
-        defaultText: '10 min',
+        defaultText: '10m',
         smaller: 'calls fail sooner when workers cannot reach the directors',
       },
     ),

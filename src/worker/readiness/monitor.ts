@@ -1,4 +1,4 @@
-import { type Clock, deferred, formatDuration, messageOf, pause, waitAtMost } from '../../base/index.js';
+import { type Clock, deferred, formatDuration, isError, messageOf, pause, waitAtMost } from '../../base/index.js';
 import type { Implementation } from '../../rpc/index.js';
 import type { UnreadyCauses } from './causes.js';
 import { type HealthCheck, isReadiness, type ReadinessSource } from './readiness.js';
@@ -82,7 +82,10 @@ async function failureOf({ check }: HealthCheck, signal: AbortSignal): Promise<s
 
 function describe(thrown: unknown): string {
   try {
-    return String(messageOf(thrown ?? '')) || FAILED;
+    const message = String(messageOf(thrown ?? '')) || FAILED;
+    // The message of a failed `fetch` says nothing without its cause.
+    const cause = isError(thrown) && isError(thrown.cause) ? thrown.cause.message : '';
+    return message.includes(cause) ? message : `${message}: ${cause}`;
   } catch {
     // An object without a prototype has no text.
     return FAILED;

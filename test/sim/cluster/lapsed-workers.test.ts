@@ -132,6 +132,7 @@ describe('a worker whose lease has expired', () => {
     for (const { error } of [short, first, second])
       expect(error).to.include({ reason: 'NO_WORKER', maybeExecuted: false });
     expect(short.ms + first.ms).to.be.within(4_800, 5_300);
+    expect(first.error.message).to.include('lost their lease and do not respond: 1');
     expect(second.ms).to.equal(0);
   });
 
