@@ -15,8 +15,6 @@ export interface DemotedWorkersDependencies {
   readonly workerCount: () => number;
   /** Whether a director is keeping the client's registry up to date. */
   readonly isRegistryCurrent: () => boolean;
-  /** Pings a worker, and connects first if necessary. */
-  readonly ping: (worker: RemoteWorker) => void;
   /** Called when a dropped worker may have to return to its routes. */
   readonly onWorkersChanged: () => void;
 }
@@ -51,13 +49,15 @@ export class DemotedWorkers {
    * @param timeouts how many attempts to reach the worker have timed out, if this demotes it
    */
   update(worker: RemoteWorker, timeouts = 0): void {
-    const { clock, silenceMs, ping } = this.deps;
+    const { clock, silenceMs } = this.deps;
     if (worker.lapse === undefined && worker.liveness !== 'failed') this.forget(worker);
     else if (worker.demotion === undefined) {
       const onConfirmed = (): void => this.onConfirmed(worker);
-      worker.demotion = new Demotion(worker.channel, timeouts, clock.nowMs(), silenceMs, onConfirmed);
+      const { channel, record } = worker;
+      const { instance } = record;
+      worker.demotion = new Demotion({ channel, instance, timeouts, nowMs: clock.nowMs(), silenceMs, onConfirmed });
       this.workers.add(worker);
-      if (worker.demotion.needsPing) ping(worker);
+      worker.demotion.advance(0);
     }
     worker.refreshUsability();
   }
@@ -120,11 +120,13 @@ export class DemotedWorkers {
       const isDue = worker.channel.state === 'idle' && nowMs >= (worker.demotion?.retryAtMs ?? nowMs);
       if (!isDue || !isWanted(worker)) continue;
       this.connectsLeft -= 1;
-      this.deps.ping(worker);
+      worker.demotion?.ping();
     }
   }
 
   private onConfirmed(worker: RemoteWorker): void {
+    // The answer may arrive after the demotion has ended.
+    if (!this.workers.has(worker)) return;
     const { logger, onWorkersChanged } = this.deps;
     const why = worker.lapse === undefined ? 'gossip has declared the worker failed' : "the worker's lease has expired";
     logger.warn({ worker: worker.record.id }, `${why}, but it responds to this client and stays in use`);

@@ -1,74 +1,96 @@
+import { isRecord, type Settle } from '../../base/index.js';
 import type { NodeChannel } from '../../rpc/index.js';
+import { sendPing } from './ping.js';
 
 /**
  * What a client has observed of a demoted worker:
  *
  * - `none`: nothing yet. The worker gets no calls, but a call without an alternative waits for the outcome.
- * - `responds`: packets have arrived since the demotion. The worker gets calls as a last resort.
- * - `silent`: nothing has arrived for `rpc.silenceMs`. The worker gets no calls until it responds again.
+ * - `responds`: it has answered a ping since the demotion. The worker gets calls as a last resort.
+ * - `silent`: nothing has arrived for `rpc.silenceMs`. The worker gets no calls until it answers again.
  */
 export type Evidence = 'none' | 'responds' | 'silent';
+
+export interface DemotionOptions {
+  readonly channel: NodeChannel;
+  /** The process that the client expects at the other end. */
+  readonly instance: string;
+  /** How many attempts in a row to reach the worker have timed out. Above 0, it is known to be silent. */
+  readonly timeouts: number;
+  readonly nowMs: number;
+  /** The option `rpc.silenceMs`. */
+  readonly silenceMs: number;
+  /** Called when the evidence has become `responds`. */
+  readonly onConfirmed: () => void;
+}
 
 /**
  * A client's own evidence about a worker that the cluster has given up on: its lease has expired, or gossip has declared
  * it failed. The worker may be dead, but it may also be slow or cut off from the directors, or the directors may be late.
  */
-export class Demotion {
+export class Demotion implements Settle {
   evidence: Evidence;
-  /** How many attempts in a row to reach the worker have timed out. */
   readonly timeouts: number;
-  /** The earliest clock time for the next attempt. */
+  /** The earliest clock time for the next attempt to reach a silent worker. */
   readonly retryAtMs: number;
-  private readonly channel: NodeChannel;
-  private readonly silenceMs: number;
-  private readonly onConfirmed: () => void;
-  /** Only packets after this clock time count. */
-  private sinceMs: number;
+  private readonly options: DemotionOptions;
+  private heardMs: number;
   /** Time without packets, excluding pauses of this process and time in which the channel was idle. */
   private quietMs = 0;
+  private isPinging = false;
+  /** Whether another process has answered at the worker's address. */
+  private isReplaced = false;
 
-  /**
-   * @param timeouts above 0 if the worker is known to be silent
-   * @param silenceMs the option `rpc.silenceMs`
-   * @param onConfirmed called when `evidence` has become `responds`
-   */
-  constructor(channel: NodeChannel, timeouts: number, nowMs: number, silenceMs: number, onConfirmed: () => void) {
-    this.channel = channel;
+  constructor(options: DemotionOptions) {
+    const { channel, timeouts, nowMs } = options;
+    this.options = options;
     this.evidence = timeouts === 0 ? 'none' : 'silent';
     this.timeouts = timeouts;
     this.retryAtMs = timeouts <= 1 ? nowMs : nowMs + Math.min(RETRY_MS_MAX, RETRY_MS * 2 ** (timeouts - 2));
-    this.sinceMs = nowMs;
-    this.silenceMs = silenceMs;
-    this.onConfirmed = onConfirmed;
+    this.heardMs = channel.heardMs;
   }
 
-  /** Whether the worker should be pinged. No lease will report its death, so an idle connection is checked too. */
-  get needsPing(): boolean {
-    return this.channel.state !== 'idle' && this.quietMs >= this.pingAfterMs;
+  /** Whether the worker has left a ping unanswered for `rpc.silenceMs`, or its process has ended. */
+  get hasFailed(): boolean {
+    return this.isReplaced || this.quietMs >= this.pingAfterMs + this.options.silenceMs;
   }
 
-  /** Whether the worker has left pings unanswered for `rpc.silenceMs`. */
-  get hasTimedOut(): boolean {
-    return this.quietMs >= this.pingAfterMs + this.silenceMs;
-  }
-
-  /** Must be called periodically. Any packet counts, because a CPU-starved worker may miss the timeout of every ping. */
+  /**
+   * Must be called periodically. No lease will report the worker's death, so it is also pinged while it has no calls.
+   * Packets only postpone the timeout: `heardMs` also advances when this process stalls, so it proves nothing.
+   */
   advance(stepMs: number): void {
-    const { hello, heardMs, state } = this.channel;
-    if (hello !== undefined && heardMs > this.sinceMs) this.onResponse();
-    else if (state !== 'idle') this.quietMs += stepMs;
+    const { hello, heardMs, state } = this.options.channel;
+    if (state === 'idle') return;
+    this.quietMs = hello !== undefined && heardMs > this.heardMs ? 0 : this.quietMs + stepMs;
+    this.heardMs = heardMs;
+    if (this.quietMs >= this.pingAfterMs) this.ping();
   }
 
-  onResponse(): void {
-    this.sinceMs = Math.max(this.sinceMs, this.channel.heardMs);
+  /** Connects if necessary. The timeout is long, because a CPU-starved worker may miss every short one. */
+  ping(): void {
+    if (this.isPinging) return;
+    this.isPinging = true;
+    sendPing(this.options.channel, this.options.silenceMs, this);
+  }
+
+  /** The worker has answered a ping. */
+  resolve(pong: unknown): void {
+    const { instance, onConfirmed } = this.options;
+    this.isPinging = false;
+    this.isReplaced = isRecord(pong) && pong.instance !== undefined && pong.instance !== instance;
     this.quietMs = 0;
-    if (this.evidence === 'responds') return;
+    if (this.isReplaced || this.evidence === 'responds') return;
     this.evidence = 'responds';
-    this.onConfirmed();
+    onConfirmed();
+  }
+
+  reject(): void {
+    this.isPinging = false;
   }
 
   private get pingAfterMs(): number {
-    return this.evidence === 'responds' ? this.silenceMs / 2 : 0;
+    return this.evidence === 'responds' ? this.options.silenceMs / 2 : 0;
   }
 }
 

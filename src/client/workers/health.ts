@@ -1,7 +1,6 @@
 import { REASONS, type RpcError, type Settle } from '../../base/index.js';
-import { NodeService } from '../../node/index.js';
 import type { Liveness } from '../../registry/index.js';
-import { methodRef } from '../../rpc/index.js';
+import { sendPing } from './ping.js';
 import type { RemoteWorker } from './remote-worker.js';
 
 /**
@@ -41,10 +40,8 @@ export class WorkerHealth implements Settle {
     this.checkedAtMs = nowMs;
     const liveness = this.checkCalls(stepMs);
     const { demotion } = this.worker;
-    if (demotion === undefined) return liveness;
-    demotion.advance(stepMs);
-    if (demotion.needsPing && !this.isPinging) this.ping();
-    return demotion.hasTimedOut ? 'failed' : liveness;
+    demotion?.advance(stepMs);
+    return demotion?.hasFailed === true ? 'failed' : liveness;
   }
 
   /** Pings the worker, unless a ping is in flight, and reports the outcome. */
@@ -54,10 +51,10 @@ export class WorkerHealth implements Settle {
   }
 
   /** The worker has answered the ping. */
-  resolve(): void {
+  resolve(pong: unknown): void {
     this.isPinging = false;
     this.markAlive();
-    this.worker.demotion?.onResponse();
+    this.worker.demotion?.resolve(pong);
     this.report(true);
   }
 
@@ -116,7 +113,7 @@ export type ProbeCallback = (hasResponded: boolean) => void;
 
 /** Pings a worker with a timeout of 500 ms. */
 export function pingWorker({ channel }: RemoteWorker, settle: Settle): void {
-  channel.begin(PING, {}, PING_OPTIONS, settle);
+  sendPing(channel, PING_TIMEOUT_MS, settle);
 }
 
 /** Whether the worker itself sent this error, which proves that its process is alive. */
@@ -125,8 +122,7 @@ export function isAnswer({ reason }: RpcError): boolean {
   return arrived === 'atNode' || arrived === 'atHandler';
 }
 
-const PING = methodRef(NodeService, 'ping');
-const PING_OPTIONS = { timeoutMs: 500, priority: 'control' } as const;
+const PING_TIMEOUT_MS = 500;
 /** A worker is pinged after this much silence. */
 const PING_AFTER_MS = 300;
 /** A reported load is ignored when it is older than this. */

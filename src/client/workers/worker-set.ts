@@ -59,7 +59,6 @@ export class WorkerSet {
     this.demoted = new DemotedWorkers({
       ...deps,
       workerCount: () => this.byId.size,
-      ping: (worker) => this.probe(worker),
     });
     this.stopListening = [
       table.onChange((change) => {

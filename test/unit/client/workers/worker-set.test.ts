@@ -302,6 +302,22 @@ describe('the workers of a cluster client', () => {
     expect(cluster.channel('w1').calls.map(({ input }) => input)).to.deep.equal(['first', 'last']);
   });
 
+  it('are not used after their lease has expired because this process has stalled, or a successor answers', async () => {
+    const cluster = new FakeCluster({ workers: 1 });
+    const dead = cluster.channel('w1');
+    dead.silent = true;
+    cluster.expire('w1');
+    const put = errorOf(cluster.client.unary(PUT, {}));
+    await cluster.clock.advance(100);
+    dead.heardMs = cluster.clock.nowMs();
+    await cluster.clock.advance(1_000);
+    cluster.onChannel = (channel) => channel.setState('unavailable');
+    dead.pings.shift()?.settle.resolve({ instance: 'second' });
+    await cluster.clock.advance(400);
+    expect(dead.state).to.equal('closed');
+    expect(await put).to.include({ reason: 'NO_WORKER', maybeExecuted: false });
+  });
+
   it('are not suspected any more when they restart', () => {
     const cluster = new FakeCluster({ workers: 2 });
     cluster.table.setLiveness(nodeId('w1'), 'failed');
