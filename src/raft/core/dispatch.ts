@@ -88,6 +88,8 @@ function onNewerTerm(node: RaftNode, from: MemberId, message: RaftMessage, { isF
   // A pre-vote and its grant carry the term that the candidate would start, so that term is not adopted.
   if (message.type === 'preVoteRequest') return !node.isLeaderAlive && !node.isWritingVote;
   if (message.type === 'preVoteReply' && message.isGranted) return true;
+  // A reply to `announceLog` must not end the election that this member is waiting for.
+  if (message.type === 'preVoteReply' && !node.isInPreVote) return false;
   // A member in contact with its leader ignores candidates (section 4.2.3), unless the leader itself asked for the
   // election.
   if (message.type === 'voteRequest' && !message.isTransfer && node.isLeaderAlive) return false;

@@ -55,6 +55,8 @@ export class RaftNode {
   /** The answers to this member's last requests for pre-votes. */
   readonly preVotes = new Map<MemberId, boolean>();
   electionDeadlineMs = 0;
+  /** When this member announces its log, unless it has started a pre-vote by then. See `announceLog`. */
+  announceDueMs = 0;
   /**
    * A quiesced leader sends no heartbeats, and a quiesced follower expects none. A leader is quiesced only when all
    * members have agreed to it. See `leadership/quiescence.ts`.
@@ -115,7 +117,17 @@ export class RaftNode {
 
   /** Whether this member may campaign. It needs a vote, a complete log and a working disk. */
   get isPromotable(): boolean {
-    return this.isElectable && this.restoring === undefined && !this.isDiskStalled && !this.isWritingVote;
+    return this.mayLead && !this.isWritingVote;
+  }
+
+  /** Whether this member may campaign, now or when it has written its vote. */
+  get mayLead(): boolean {
+    return this.isElectable && this.restoring === undefined && !this.isDiskStalled;
+  }
+
+  /** Whether replies to pre-vote requests count. Those to an announcement do not. */
+  get isInPreVote(): boolean {
+    return this.role === 'preCandidate' && this.preVotes.has(this.id);
   }
 
   /** Whether the term or the vote is not durable yet, so that the current election still waits for this member. */
@@ -166,10 +178,12 @@ export class RaftNode {
     const { electionTimeoutMs } = this.options;
     this.isQuiesced = false;
     const chance = this.random.float();
-    const usualMs = this.nowMs + electionTimeoutMs * (1 + chance) + this.starvation.extraMs(this.nowMs);
+    const usualMs = this.nowMs + electionTimeoutMs * (1 + chance);
     // A member that has all entries campaigns within two timeouts, and is the better leader.
     const waitUntilMs = this.bestCandidate?.untilMs ?? this.abstainUntilMs;
-    this.electionDeadlineMs = Math.max(usualMs, waitUntilMs + electionTimeoutMs * (2 + chance));
+    this.announceDueMs = Math.max(usualMs, waitUntilMs + electionTimeoutMs * (2 + chance));
+    const extraMs = this.leader === undefined ? 0 : this.starvation.extraMs(this.nowMs);
+    this.electionDeadlineMs = Math.max(usualMs + extraMs, this.announceDueMs);
   }
 }
 

@@ -6,7 +6,7 @@ import { collectEffects, collectMessages, mayHaveEffects } from './drain.js';
 import type { Effects, Restored } from './effects.js';
 import { maxIndex, minIndex } from './ids.js';
 import { groupSpaceLevel, leaveFullDisk, updateQuorumSpaceLevel } from './leadership/disk-space.js';
-import { onLeaderUnreachable, onVoteDurable, startPreVote } from './leadership/election.js';
+import { announceLog, onLeaderUnreachable, onVoteDurable, startPreVote } from './leadership/election.js';
 import { leaderDeadlineMs, resumeLeader, tickLeader } from './leadership/leader.js';
 import { maySupport, noteCandidate, waitForEntries } from './leadership/lost-entries.js';
 import { onNodeChange } from './leadership/quiescence.js';
@@ -107,6 +107,7 @@ export class RaftCore {
     if (node.isQuiesced) return;
     if (node.leadership !== undefined) tickLeader(node, node.leadership);
     else if (nowMs >= node.electionDeadlineMs && node.isPromotable) startPreVote(node);
+    else if (nowMs >= node.announceDueMs && node.mayLead) announceLog(node);
   }
 
   /** The process has resumed after a pause. A leader sends heartbeats immediately, and waits for the answers. */
@@ -320,7 +321,8 @@ export class RaftCore {
     const { node } = this;
     if (node.isQuiesced) return Number.POSITIVE_INFINITY;
     if (node.leadership !== undefined) return leaderDeadlineMs(node, node.leadership);
-    return node.isPromotable ? node.electionDeadlineMs : Number.POSITIVE_INFINITY;
+    if (!node.mayLead) return Number.POSITIVE_INFINITY;
+    return node.isWritingVote ? node.announceDueMs : Math.min(node.announceDueMs, node.electionDeadlineMs);
   }
 
   /**

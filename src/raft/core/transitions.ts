@@ -22,8 +22,8 @@ export function becomeFollower(
   node.role = 'follower';
   node.leadership = undefined;
   node.votes.clear();
-  node.resetElectionTimer();
   setLeader(node, leader);
+  node.resetElectionTimer();
 }
 
 /** Sets the leader of the current term. */

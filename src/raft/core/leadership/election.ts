@@ -20,11 +20,28 @@ export function startPreVote(node: RaftNode): void {
   setLeader(node, undefined);
   node.preVotes.clear();
   node.resetElectionTimer();
+  requestPreVotes(node);
+  countPreVote(node, node.id, true);
+}
+
+/**
+ * Call when the usual election timeout has passed, but this member does not campaign yet: it is starved and still waits
+ * for its leader, or its election waits for a disk. It may have the only copy of an acknowledged entry, and a member
+ * that lost the entry abstains only briefly unless it learns of a longer log (`lost-entries.ts`). So the member sends
+ * the requests of a pre-vote, which change no term and no vote, without starting one.
+ */
+export function announceLog(node: RaftNode): void {
+  node.announceDueMs = node.nowMs + node.options.electionTimeoutMs;
+  // A pre-candidate that has voted for another member since must not count the replies for its old pre-vote.
+  node.preVotes.clear();
+  requestPreVotes(node);
+}
+
+function requestPreVotes(node: RaftNode): void {
   const next = term(node.term + 1);
   for (const to of otherVoters(node)) {
     node.outbox.now({ type: 'preVoteRequest', to, term: next, last: node.log.last });
   }
-  countPreVote(node, node.id, true);
 }
 
 /** Starts an election in a new term (section 3.4). This member's own vote counts when it is durable. */
@@ -48,21 +65,14 @@ export function onTimeoutNow(node: RaftNode): void {
   if (node.role === 'follower' && node.isPromotable && maySupport(node, node.log.last)) startElection(node, true);
 }
 
-/**
- * The connection to the leader broke, so it is not merely late, and a starved follower stops waiting longer for it. The
- * leader may have restarted without entries that only this member has, and abstains only briefly (`lost-entries.ts`).
- */
+/** The connection to the leader broke, so it is not merely late, and a starved follower stops waiting longer for it. */
 export function onLeaderUnreachable(node: RaftNode): void {
-  const { starvation, electionDeadlineMs, nowMs } = node;
-  if (starvation.extraMs(nowMs) === 0) return;
-  starvation.reset();
-  if (node.isQuiesced) return;
-  node.resetElectionTimer();
-  node.electionDeadlineMs = Math.min(node.electionDeadlineMs, electionDeadlineMs);
+  node.starvation.reset();
+  node.electionDeadlineMs = Math.min(node.electionDeadlineMs, node.announceDueMs);
 }
 
 export function onPreVoteReply(node: RaftNode, from: MemberId, message: PreVoteReply): void {
-  if (node.role !== 'preCandidate') return;
+  if (!node.isInPreVote) return;
   // The grant belongs to an earlier attempt when it is for another term.
   if (message.isGranted && message.term !== node.term + 1) return;
   countPreVote(node, from, message.isGranted);

@@ -1,6 +1,7 @@
 import { isAtLeast, type LogPosition } from '../log/log.js';
 import type { AppendRequest } from '../message.js';
 import type { RaftNode } from '../node.js';
+import { EXTRA_ELECTIONS_MAX } from './starvation.js';
 
 /**
  * Call when starting a member that may have lost acknowledged entries. Such an entry may have existed only here and on
@@ -21,13 +22,15 @@ export function waitForEntries(node: RaftNode): void {
 }
 
 /**
- * Call with the end of a candidate's log. On a slow disk, the election of a candidate that has the lost entries takes
- * longer than this member abstains. So the member allows it the time for its writes, and meanwhile neither campaigns
- * nor supports a candidate with a shorter log.
+ * Call with the end of a candidate's log. If a candidate that has the lost entries is starved or has a slow disk, its
+ * election takes longer than this member abstains. So the member allows it the time for its wait and its writes, and
+ * meanwhile neither campaigns nor supports a candidate with a shorter log.
  */
 export function noteCandidate(node: RaftNode, last: LogPosition): void {
   if (!node.mayLackEntries || isAtLeast(node.bestCandidate?.last ?? node.log.last, last)) return;
-  node.bestCandidate = { last, untilMs: node.abstainUntilMs + ELECTION_FLUSHES_MAX * node.options.diskStallMs };
+  const { electionTimeoutMs, diskStallMs } = node.options;
+  const electionMs = EXTRA_ELECTIONS_MAX * electionTimeoutMs + ELECTION_FLUSHES_MAX * diskStallMs;
+  node.bestCandidate = { last, untilMs: node.abstainUntilMs + electionMs };
   node.resetElectionTimer();
 }
 

@@ -110,7 +110,9 @@ export function onNodeChange(node: RaftNode, lastHeartbeatMs: (member: MemberId)
     for (const [id, peer] of leadership.peers) peer.activeMs = Math.min(nowMs, lastHeartbeatMs(id));
   } else if (leader !== undefined) {
     node.leaderContactMs = Math.max(node.leaderContactMs, Math.min(nowMs, lastHeartbeatMs(leader)));
-    node.electionDeadlineMs -= Math.min(nowMs - node.leaderContactMs, options.electionTimeoutMs);
+    const silentMs = Math.min(nowMs - node.leaderContactMs, options.electionTimeoutMs);
+    node.electionDeadlineMs -= silentMs;
+    node.announceDueMs -= silentMs;
     // If the leader is still there, this wakes it.
     const { term, spaceLevel } = node;
     node.outbox.now({ type: 'heartbeatReply', to: leader, term, round: 0, isBehind: false, diskRoom: spaceLevel });

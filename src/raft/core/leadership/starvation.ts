@@ -48,6 +48,7 @@ export class Starvation {
   }
 }
 
-const EXTRA_ELECTIONS_MAX = 5;
+/** The longest extra wait, in election timeouts. */
+export const EXTRA_ELECTIONS_MAX = 5;
 /** The timeouts are normal again after this many election timeouts without a delay. */
 const MEMORY_ELECTIONS = 20;

@@ -5,6 +5,7 @@ import { DiskStores } from '../../../support/disk-stores.js';
 import { bytes, endOf, GroupCluster, type GroupNode, reasonOf } from '../../../support/group-cluster.js';
 import type { ListMachine } from '../../../support/list-machine.js';
 import type { GivenGroupOptions } from '../../../support/options.js';
+import { starve } from './starve.js';
 
 describe('raft/group: persistence', () => {
   it('diskFirst: nothing is acknowledged that a majority does not have on disk', async () => {
@@ -49,18 +50,29 @@ describe('raft/group: persistence', () => {
     const [rotten, behind] = cluster.others(leader) as [GroupNode<ListMachine>, GroupNode<ListMachine>];
     cluster.network.isolate(behind.node);
     await cluster.clock.advance(2_000); // It campaigns as soon as it reaches another member.
-    const disk = stores.diskOf(rotten.node);
-    await cluster.run(leader.group.propose(bytes('acknowledged')));
-    disk.crash();
-    cluster.kill(rotten);
-    const file = '0000000000000001.wal';
-    disk.corrupt('log', file, (await cluster.run(disk.directory('log').read(file))).indexOf('acknowledged'));
+    await corruptLastWrite(cluster, stores, leader, rotten);
     await cluster.restart(rotten);
     cluster.network.isolate(leader.node);
     await cluster.clock.advance(1_500);
     expect(cluster.others(leader).filter(({ group }) => group.leadership.isLeading)).to.deep.equal([]);
     cluster.network.heal();
     leader.group.campaign(); // Its timer might fire only after the damaged member has begun to vote again.
+    await cluster.until(() => rotten.machine.items.includes('acknowledged'), 'it has the entry again');
+  });
+
+  it('a member whose last write is corrupt abstains until the timer of a starved member that has it fires', async () => {
+    const { cluster, stores, leader } = await onDisks();
+    const [rotten, behind] = cluster.others(leader) as [GroupNode<ListMachine>, GroupNode<ListMachine>];
+    cluster.network.isolate(behind.node);
+    await corruptLastWrite(cluster, stores, leader, rotten);
+    await starve(cluster, leader);
+    const { sent } = cluster.network;
+    const before = sent.length;
+    const hasCampaigned = () =>
+      sent.slice(before).some(({ from, message }) => from === leader.node && message.type === 'preVoteRequest');
+    await cluster.until(hasCampaigned, 'a pre-vote has just failed');
+    await cluster.restart(rotten);
+    cluster.network.heal();
     await cluster.until(() => rotten.machine.items.includes('acknowledged'), 'it has the entry again');
   });
 
@@ -178,6 +190,21 @@ async function onDisks(
   const stores = new DiskStores();
   const cluster = await GroupCluster.start({ stores: stores.stores, options });
   return { cluster, stores, leader: await cluster.leader() };
+}
+
+/** Writes `acknowledged`, crashes `rotten`, and corrupts that entry on its disk. */
+async function corruptLastWrite(
+  cluster: GroupCluster,
+  stores: DiskStores,
+  leader: GroupNode<ListMachine>,
+  rotten: GroupNode<ListMachine>,
+): Promise<void> {
+  const disk = stores.diskOf(rotten.node);
+  await cluster.run(leader.group.propose(bytes('acknowledged')));
+  disk.crash();
+  cluster.kill(rotten);
+  const file = '0000000000000001.wal';
+  disk.corrupt('log', file, (await cluster.run(disk.directory('log').read(file))).indexOf('acknowledged'));
 }
 
 function putOf(key: string, value: string): Uint8Array {

@@ -3,10 +3,12 @@ import { type NodeId, Prng } from '../../../../src/base/index.js';
 import { DiskStores } from '../../../support/disk-stores.js';
 import { bytes, endOf, GroupCluster } from '../../../support/group-cluster.js';
 import type { GivenGroupOptions } from '../../../support/options.js';
+import { starve } from './starve.js';
 
 /** The defaults of a director. */
 const RAFT = { electionTimeoutMs: 600, heartbeatIntervalMs: 150, diskStallMs: 3_000 };
 const PATIENT = { timeoutMs: 60_000 };
+const MEM_FIRST = { persistence: 'memFirst', flush: { type: 'batch', threshold: 1_000, intervalMs: 60_000 } } as const;
 
 /** The duration of a flush. `isChosen` is true for one follower. */
 const DISKS: Record<string, (isChosen: boolean, random: Prng) => number> = {
@@ -53,22 +55,6 @@ describe('raft/group: a slow disk', () => {
     expect(leader.group.counters.stepDowns).to.equal(0);
   });
 
-  it('on the only member that still has an acknowledged write does not cost that write, with memFirst', async () => {
-    const flush = { type: 'batch', threshold: 1_000, intervalMs: 60_000 } as const;
-    const { cluster, stores, leader, chosen } = await onSlowDisks((isChosen) => (isChosen ? 2_900 : 1), {
-      persistence: 'memFirst',
-      flush,
-    });
-    const behind = cluster.others(leader).find((member) => member !== chosen)!;
-    cluster.network.drops = ({ type }, _from, to) => type === 'appendRequest' && to === behind.node;
-    await cluster.run(leader.group.propose(bytes('acknowledged')));
-    stores.diskOf(leader.node).crash();
-    cluster.kill(leader);
-    await cluster.restart(leader);
-    cluster.network.drops = () => false;
-    expect((await cluster.leader()).machine.items).to.deep.equal(['acknowledged']);
-  });
-
   for (const what of ['entries', 'vote']) {
     it(`that hangs while the target of a transfer writes its ${what} ends the transfer`, async () => {
       const { cluster, stores, leader, chosen } = await onSlowDisks(() => 1);
@@ -81,13 +67,58 @@ describe('raft/group: a slow disk', () => {
   }
 });
 
+describe('raft/group: with memFirst, a write survives a crash of the leader when the only other copy', () => {
+  for (const restartMs of [0, 1_300, 2_500]) {
+    it(`is on a member with a slow disk, and the leader restarts after ${restartMs} ms`, async () => {
+      const group = await onSlowDisks((isChosen) => (isChosen ? 2_900 : 1), MEM_FIRST);
+      await crashAfterWrite(group);
+      await expectWriteAfterRestart(group, restartMs);
+    });
+  }
+
+  it('is on a starved member that is not notified of the crash', async () => {
+    const group = await onSlowDisks(() => 1, MEM_FIRST);
+    await starve(group.cluster, group.chosen);
+    await crashAfterWrite(group);
+    await expectWriteAfterRestart(group, 300);
+  });
+
+  for (const restartMs of [4_500, 5_500, 6_500]) {
+    it(`is on a starved member that has no quorum until the leader restarts after ${restartMs} ms`, async () => {
+      const group = await onSlowDisks(() => 1, MEM_FIRST);
+      await starve(group.cluster, group.chosen);
+      await crashAfterWrite(group);
+      group.cluster.network.isolate(group.behind.node);
+      await expectWriteAfterRestart(group, restartMs);
+    });
+  }
+});
+
+type Group = Awaited<ReturnType<typeof onSlowDisks>>;
+
+/** The leader acknowledges a write that only the chosen follower has received, and crashes before it flushes. */
+async function crashAfterWrite({ cluster, stores, leader, behind }: Group): Promise<void> {
+  cluster.network.drops = ({ type }, _from, to) => type === 'appendRequest' && to === behind.node;
+  await cluster.run(leader.group.propose(bytes('acknowledged')));
+  stores.diskOf(leader.node).crash();
+  cluster.kill(leader);
+  cluster.network.drops = () => false;
+}
+
+async function expectWriteAfterRestart({ cluster, leader }: Group, restartMs: number): Promise<void> {
+  await cluster.clock.advance(restartMs);
+  await cluster.restart(leader);
+  expect((await cluster.leader()).machine.items).to.deep.equal(['acknowledged']);
+}
+
 async function onSlowDisks(flushMs: (isChosen: boolean, random: Prng) => number, options: GivenGroupOptions = {}) {
   const stores = new DiskStores();
   const cluster = await GroupCluster.start({ stores: stores.stores, options: { raft: RAFT, ...options } });
   const leader = await cluster.leader();
   await cluster.clock.advance(2_000);
   const chosen = cluster.others(leader)[0]!;
+  const behind = cluster.others(leader)[1]!;
   const random = new Prng('flushes');
   stores.latencyMs = (node: NodeId) => flushMs(node === chosen.node, random);
-  return { cluster, stores, leader, chosen };
+  return { cluster, stores, leader, chosen, behind };
 }
