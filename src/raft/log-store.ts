@@ -52,7 +52,7 @@ export interface LogStore {
   readonly spaceLevel?: SpaceLevel;
   /** Calls `listener` when `spaceLevel` may have changed. */
   onSpaceLevel?(listener: () => void): void;
-  /** Calls `listener` after each flush that writes may be waiting for, including the store's own. */
+  /** Calls `listener` after each flush of the log, including the store's own, but not while it allocates space. */
   onProgress?(listener: () => void): void;
 }
 

@@ -9,6 +9,8 @@ export class DiskStores {
   readonly disks = new Map<NodeId, SimulatedDisk>();
   /** The duration of one operation on the disk of a node. */
   latencyMs: (node: NodeId) => number;
+  /** The maximum size of a segment, for logs that are opened later. */
+  segmentBytes = 64 * 1024;
 
   constructor(latencyMs = 0.2) {
     this.latencyMs = () => latencyMs;
@@ -31,7 +33,7 @@ export class DiskStores {
         clock,
         random,
         logger: silentLogger,
-        segmentBytes: 64 * 1024,
+        segmentBytes: this.segmentBytes,
       }),
       snapshots: new DiskSnapshotStore({ files: disk.directory('snapshots'), group: TEST_GROUP, logger: silentLogger }),
     });

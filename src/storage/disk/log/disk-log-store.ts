@@ -107,10 +107,7 @@ export class DiskLogStore implements LogStore {
     this.segmentBytes = options.segmentBytes;
     const { files, clock } = options;
     this.recycled = new RecycledSegments({ files, clock, segmentBytes: this.segmentBytes });
-    this.spare = new SpareSegment(files, this.recycled, () => {
-      // The attempts to allocate a segment on a full disk lead nowhere, although some of their flushes succeed.
-      if (this.isRolling && !this.full) this.progressListeners.emit();
-    });
+    this.spare = new SpareSegment(files, this.recycled, () => this.isRolling);
     this.sealTimer = new SealTimer(clock, () => this.seal());
   }
 
@@ -309,6 +306,7 @@ export class DiskLogStore implements LogStore {
 
   private async roll(batch: LogBatch): Promise<void> {
     const writer = this.writer as LogWriter;
+    // Filling the file with zeros does not count as progress, so that a leader steps down when it takes too long.
     await this.spare.prepare(writer.segmentBytesFor(batch, this.nextSegmentBytes));
     this.setFull(false);
     const incarnation = this.options.random.int(2 ** 32);
@@ -316,7 +314,7 @@ export class DiskLogStore implements LogStore {
     const before = this.file;
     if (this.spare.isRecycled) this.counters.recycled += 1;
     try {
-      this.file = await this.spare.activate(head, segmentName(writer.sequence));
+      this.file = await this.spare.activate(head, segmentName(writer.sequence), () => this.progressListeners.emit());
     } catch (error) {
       // The writer has moved to the new segment, and the file may have been renamed or not. Even a full disk is
       // therefore a permanent error here.

@@ -12,15 +12,15 @@ import { type DiskFile, type FileSystem, type ReadableFile, toPromise } from '..
 export class SpareSegment {
   private readonly files: FileSystem;
   private readonly recycled: RecycledSegments;
-  private readonly onFlushed: () => void;
+  private readonly isAwaited: () => boolean;
   private ready: ReadyFile | undefined;
   private preparing: Promise<void> | undefined;
 
-  /** @param onFlushed called after each flush */
-  constructor(files: FileSystem, recycled: RecycledSegments, onFlushed: () => void) {
+  /** @param isAwaited whether writes of the log are waiting for the file */
+  constructor(files: FileSystem, recycled: RecycledSegments, isAwaited: () => boolean) {
     this.files = files;
     this.recycled = recycled;
-    this.onFlushed = onFlushed;
+    this.isAwaited = isAwaited;
   }
 
   /** Size of the prepared file, or 0 when there is none. */
@@ -50,15 +50,19 @@ export class SpareSegment {
     }
   }
 
-  /** Writes `head` to the beginning of the prepared file and renames it to `name`. Resolves when both are durable. */
-  async activate(head: Uint8Array, name: string): Promise<DiskFile> {
+  /**
+   * Writes `head` to the beginning of the prepared file and renames it to `name`. Resolves when both are durable.
+   *
+   * @param onFlushed called after each of the two flushes
+   */
+  async activate(head: Uint8Array, name: string, onFlushed: () => void): Promise<DiskFile> {
     const { ready } = this;
     if (ready === undefined) throw new Error('expected: a prepared segment');
     await toPromise((done) => ready.file.writeDurably(head, 0, done));
-    this.onFlushed();
+    onFlushed();
     await this.files.rename(ready.name, name);
     await this.files.syncDirectory();
-    this.onFlushed();
+    onFlushed();
     this.ready = undefined;
     return ready.file;
   }
@@ -91,15 +95,14 @@ export class SpareSegment {
   private async createZeroed(sizeBytes: number): Promise<ReadyFile> {
     const file = await this.files.create(SPARE_NAME);
     try {
-      const lastAt = Math.max(0, sizeBytes - ZEROS.length);
-      for (let at = 0; at < lastAt; at += ZEROS.length) {
+      let at = 0;
+      for (; sizeBytes - at > ZEROS.length && !this.isAwaited(); at += ZEROS.length) {
         // Each part is fsynced separately. A single fsync at the end would delay the log's own writes twice as long.
         await toPromise((done) => file.writeDurably(ZEROS, at, done));
-        this.onFlushed();
       }
-      await toPromise((done) => file.write(ZEROS.subarray(0, sizeBytes - lastAt), lastAt, done));
+      // When the log waits, the rest takes one flush instead of dozens. A buffer that is only read occupies no memory.
+      await toPromise((done) => file.write(Buffer.alloc(sizeBytes - at), at, done));
       await toPromise((done) => file.sync(done));
-      this.onFlushed();
     } catch (error) {
       await file.close().catch(ignore);
       if (isDiskFull(error)) await this.files.remove(SPARE_NAME).catch(ignore);

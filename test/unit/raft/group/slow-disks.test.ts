@@ -1,13 +1,16 @@
 import { expect } from 'chai';
 import { type NodeId, Prng } from '../../../../src/base/index.js';
 import { DiskStores } from '../../../support/disk-stores.js';
-import { bytes, endOf, GroupCluster } from '../../../support/group-cluster.js';
+import { bytes, endOf, GroupCluster, type GroupNode } from '../../../support/group-cluster.js';
+import type { ListMachine } from '../../../support/list-machine.js';
 import type { GivenGroupOptions } from '../../../support/options.js';
 import { starve } from './starve.js';
 
 /** The defaults of a director. */
 const RAFT = { electionTimeoutMs: 600, heartbeatIntervalMs: 150, diskStallMs: 3_000 };
 const PATIENT = { timeoutMs: 60_000 };
+const MIB = 1024 * 1024;
+const HALF_MIB = Buffer.alloc(MIB / 2, 'a');
 const MEM_FIRST = { persistence: 'memFirst', flush: { type: 'batch', threshold: 1_000, intervalMs: 60_000 } } as const;
 
 /** The duration of a flush. `isChosen` is true for one follower. */
@@ -66,6 +69,40 @@ describe('raft/group: a slow disk', () => {
     });
   }
 });
+
+describe('raft/group: writes that fill a segment before the next one is allocated', () => {
+  it('wait only a few flushes when all disks are slow, and the leader stays', async () => {
+    const { cluster, stores, leader } = await beforeRoll();
+    stores.latencyMs = () => 700;
+    expect(await timeRoll(cluster, leader)).to.be.below(12 * 700);
+    expect(leader.group.counters.stepDowns).to.equal(0);
+  });
+
+  it('make a leader step down when the allocation takes longer than diskStallMs', async () => {
+    const { cluster, stores, leader } = await beforeRoll();
+    stores.latencyMs = (node) => (node === leader.node ? 1_400 : 1);
+    await timeRoll(cluster, leader);
+    expect(leader.group.counters.stepDowns).to.equal(1);
+  });
+});
+
+/** A group that has just begun a segment of 4 MiB, so that the next one has 8 MiB. */
+async function beforeRoll() {
+  const stores = new DiskStores();
+  stores.segmentBytes = 8 * MIB;
+  const cluster = await GroupCluster.start({ stores: stores.stores, options: { raft: RAFT } });
+  const leader = await cluster.leader();
+  for (let count = 0; count < 8; count += 1) await cluster.run(leader.group.propose(HALF_MIB));
+  await cluster.clock.advance(2_000);
+  return { cluster, stores, leader };
+}
+
+/** The time for 4 MiB of writes, in milliseconds. */
+async function timeRoll(cluster: GroupCluster, { group }: GroupNode<ListMachine>): Promise<number> {
+  const startMs = cluster.clock.nowMs();
+  await cluster.run(Promise.all(Array.from({ length: 8 }, () => endOf(group.propose(HALF_MIB, PATIENT)))));
+  return cluster.clock.nowMs() - startMs;
+}
 
 describe('raft/group: with memFirst, a write survives a crash of the leader when the only other copy', () => {
   for (const restartMs of [0, 1_300, 2_500]) {

@@ -29,7 +29,7 @@ async function countedFiles() {
 describe('the spare segment of a log', () => {
   it('is created once for requests in the same event-loop iteration: two would write zeros into one file', async () => {
     const { files, counts, recycled } = await countedFiles();
-    const spare = new SpareSegment(files, recycled, () => undefined);
+    const spare = new SpareSegment(files, recycled, () => false);
     // As a log does when a full disk has space again: the next segment, and one for the pending writes.
     await Promise.all([spare.prepare(SIZE), spare.prepare(SIZE)]);
     expect(counts).to.deep.equal({ made: 1, open: 1 });
@@ -39,7 +39,7 @@ describe('the spare segment of a log', () => {
 
   it('is created once for callers that wait for one that is too small', async () => {
     const { files, counts, recycled } = await countedFiles();
-    const spare = new SpareSegment(files, recycled, () => undefined);
+    const spare = new SpareSegment(files, recycled, () => false);
     const small = spare.prepare(1_024);
     await Promise.all([small, spare.prepare(SIZE), spare.prepare(SIZE)]);
     expect(spare.sizeBytes).to.equal(SIZE);
