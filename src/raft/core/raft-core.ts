@@ -10,7 +10,7 @@ import { announceLog, onLeaderUnreachable, onVoteDurable, startPreVote } from '.
 import { leaderDeadlineMs, resumeLeader, tickLeader } from './leadership/leader.js';
 import { maySupport, noteCandidate, waitForEntries } from './leadership/lost-entries.js';
 import { onNodeChange } from './leadership/quiescence.js';
-import { type TransferRejection, transferLeadership } from './leadership/transfer.js';
+import { cancelTransfer, type TransferRejection, transferLeadership } from './leadership/transfer.js';
 import { wake, wakeIfHeartbeatsExpected } from './leadership/wake.js';
 import { restoreLog } from './log/restore.js';
 import type { ConfigRejection, MemberChange } from './membership/conf-change.js';
@@ -55,7 +55,7 @@ export interface RaftCoreParts {
  * A. Events, which the caller reports as they happen: `step` (a message arrived), `tick` (time has passed), `resumed`,
  *    `persisted`, `applied`, `snapshotSaved`, `snapshotSent` and the calls that begin with `report`.
  * B. Commands, which the caller may give at any time: `propose`, `proposeConfig`, `readIndex`, `transferLeadership`,
- *    `campaign` and `compact`.
+ *    `cancelTransfer`, `campaign` and `compact`.
  * C. `drain`, which returns the effects that the caller has to execute, and `drainMessages` for a part of them.
  * D. Queries, which change nothing: `nextDeadlineMs`, `snapshotMeta`, `spaceLevel`, `commitIndex`, `mayHaveEffects` and
  *    `status`.
@@ -267,6 +267,11 @@ export class RaftCore {
   transferLeadership(to: MemberId, nowMs: number): TransferRejection | undefined {
     this.advance(nowMs);
     return transferLeadership(this.node, to);
+  }
+
+  /** Aborts the transfer to `to`, unless that member has already been told to campaign. */
+  cancelTransfer(to: MemberId): void {
+    cancelTransfer(this.node, to);
   }
 
   /**

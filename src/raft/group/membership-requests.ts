@@ -101,7 +101,10 @@ export class MembershipRequests {
   }
 
   transferAborted(to: MemberId): void {
-    const error = RpcError.of('MEMBERSHIP_BUSY', 'the director did not take over within an election timeout');
+    const error = RpcError.of(
+      'MEMBERSHIP_BUSY',
+      'the director did not take over: it is unreachable or behind, or its disk is stalled',
+    );
     this.endTransfers((transfer) => transfer.to === to, error);
   }
 
@@ -113,7 +116,11 @@ export class MembershipRequests {
       unknown,
     );
     const timeout = RpcError.of('MEMBERSHIP_BUSY', 'the leadership transfer timed out');
+    const targets = this.transfers.map(({ to }) => to);
     this.endTransfers((transfer) => transfer.deadlineMs <= nowMs, timeout);
+    for (const to of targets) {
+      if (!this.transfers.some((transfer) => transfer.to === to)) this.host.core.cancelTransfer(to);
+    }
   }
 
   /** Rejects everything, because the group is stopping. */

@@ -206,7 +206,8 @@ export class RaftGroup implements ReplicatedGroup, GroupInbox {
 
   /**
    * Transfers leadership to the director `to`. Works at the leader only. Rejects when `to` is not the leader after an
-   * election timeout, plus the time for which it waits for its disk. `askedBy` is for the log.
+   * election timeout, plus the time for which it waits for its disk. When its last caller times out, the transfer ends,
+   * unless `to` has already been told to campaign. `askedBy` is for the log.
    *
    * @throws RpcError `NOT_LEADER`, `MEMBERSHIP_BUSY`, `MEMBERSHIP_INVALID`, `CLOSED`
    */

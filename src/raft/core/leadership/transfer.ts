@@ -78,6 +78,15 @@ export function abortTransfer(node: RaftNode, leadership: Leadership): void {
 }
 
 /**
+ * Aborts a transfer to `to` that nobody waits for, so that the leader accepts proposals again. Once the target has been
+ * told to campaign, the transfer continues: a new entry would only make it depose the leader without being able to win.
+ */
+export function cancelTransfer(node: RaftNode, to: MemberId): void {
+  const { leadership } = node;
+  if (leadership?.transfer?.to === to && !leadership.transfer.isSent) abortTransfer(node, leadership);
+}
+
+/**
  * Asks the voter with the longest log to start an election immediately. A leader that steps down permanently does this,
  * so that the group does not have to wait for an election timeout.
  */

@@ -63,11 +63,24 @@ describe('raft/group: a slow disk', () => {
       const { cluster, stores, leader, chosen } = await onSlowDisks(() => 1);
       stores.diskOf(chosen.node).isStalled = true;
       if (what === 'entries') await cluster.run(leader.group.propose(bytes('a')));
+      const startMs = cluster.clock.nowMs();
       const transfer = leader.group.transferLeadership(chosen.node, PATIENT.timeoutMs);
       expect(await cluster.run(transfer.catch(String))).to.include('did not take over');
       await cluster.run(leader.group.propose(bytes('b')));
+      expect(cluster.clock.nowMs() - startMs).to.be.below(RAFT.diskStallMs + RAFT.electionTimeoutMs + 50);
     });
   }
+
+  it('that hangs on the target of a transfer blocks writes only until the last caller times out', async () => {
+    const { cluster, stores, leader, chosen } = await onSlowDisks(() => 1);
+    stores.diskOf(chosen.node).isStalled = true;
+    await cluster.run(leader.group.propose(bytes('a')));
+    const startMs = cluster.clock.nowMs();
+    const transfers = [500, 1_000].map((ms) => leader.group.transferLeadership(chosen.node, ms).catch(String));
+    await cluster.run(leader.group.propose(bytes('b')));
+    expect(cluster.clock.nowMs() - startMs).to.be.within(1_000, 1_200);
+    for (const end of await Promise.all(transfers)) expect(end).to.include('timed out');
+  });
 });
 
 describe('raft/group: writes that fill a segment before the next one is allocated', () => {
