@@ -97,7 +97,9 @@ export class ReadBarriers {
     else if (state.rejection === 'READ_QUEUE_FULL') {
       this.reject(waiters, RpcError.of('OVERLOADED', 'too many reads are waiting for the leader'));
     } else {
-      this.retryMs = nowMs + this.host.options.raft.heartbeatIntervalMs;
+      // Without a leader there is nobody to ask, and `leaderChanged` ends the pause.
+      const { electionTimeoutMs, heartbeatIntervalMs } = this.host.options.raft;
+      this.retryMs = nowMs + (state.rejection === 'READ_NO_LEADER' ? electionTimeoutMs : heartbeatIntervalMs);
       this.requeue(confirmation, nowMs);
       return;
     }

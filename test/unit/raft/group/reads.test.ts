@@ -3,6 +3,20 @@ import { bytes, GroupCluster, type GroupNode, reasonOf } from '../../../support/
 import type { ListMachine } from '../../../support/list-machine.js';
 
 describe('raft/group: read barriers', () => {
+  it('a member without a leader asks once per election timeout, and immediately when it has one', async () => {
+    const raft = { electionTimeoutMs: 600, heartbeatIntervalMs: 150 };
+    const cluster = await GroupCluster.start({ options: { raft } });
+    const member = cluster.others(await cluster.leader())[0]!;
+    cluster.network.isolate(member.node);
+    await cluster.clock.advance(2_000);
+    const catchUp = member.group.trackCatchUp();
+    await cluster.clock.advance(5_450);
+    expect(member.group.counters.readBatches).to.be.at.most(10);
+    cluster.network.heal();
+    await cluster.clock.advance(raft.heartbeatIntervalMs + 50);
+    expect(catchUp.isDone).to.equal(true);
+  });
+
   it('a linearizable read at any member sees what was acknowledged before it', async () => {
     const cluster = await GroupCluster.start();
     const leader = await cluster.leader();
@@ -71,14 +85,14 @@ describe('raft/group: read barriers', () => {
     }
   });
 
-  it('a read without a leader is retried after each heartbeat interval, not after `timeThresholdMs`', async () => {
+  it('a read without a leader is retried after each election timeout, not after `timeThresholdMs`', async () => {
     const raft = { electionTimeoutMs: 300, heartbeatIntervalMs: 50 };
     const { cluster, leader } = await idleCluster({ raft, read: { timeThresholdMs: 1_000 } });
     cluster.network.isolate(leader.node);
     await cluster.clock.advance(1_000);
-    const read = reasonOf(leader.group.readBarrier('linearizable', { timeoutMs: 275 }));
+    const read = reasonOf(leader.group.readBarrier('linearizable', { timeoutMs: 750 }));
     expect(await cluster.run(read)).to.equal('NO_LEADER');
-    expect(leader.group.counters.readBatches).to.equal(6);
+    expect(leader.group.counters.readBatches).to.equal(3);
   });
 
   it('a read that the leader confirmed reports that when this member does not apply the log in time', async () => {
