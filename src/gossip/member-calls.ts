@@ -6,7 +6,6 @@ import {
   messageOf,
   type NodeId,
   type NodeRole,
-  REASONS,
   RpcError,
   type SocketAddress,
 } from '../base/index.js';
@@ -153,7 +152,7 @@ export class MemberCalls {
       for (const each of role === undefined ? possibleRoles : [role]) {
         failure = await this.runAs({ address: to, role: each, id: peer }, action);
         if (failure === undefined || this.isClosed) return undefined;
-        if (!didNotArrive(failure)) return failure;
+        if (!mayHaveOtherRole(failure)) return failure;
       }
       return failure;
     } finally {
@@ -224,9 +223,9 @@ function recordProtocolIn(used: UsedProtocol): (carrier: Carrier) => void {
   };
 }
 
-/** Whether a call failed before it reached a node. Any other error comes from a node with the right role. */
-function didNotArrive(error: unknown): boolean {
-  return error instanceof RpcError && REASONS[error.reason].arrived === 'no';
+/** Whether a certificate was rejected. After a timeout, the other role would only cost a slow node more handshakes. */
+function mayHaveOtherRole(error: unknown): boolean {
+  return error instanceof RpcError && error.reason === 'UNAUTHENTICATED';
 }
 
 const EXCHANGE = methodRef(GossipService, 'exchange');
@@ -265,7 +264,7 @@ export async function fetchGossipSecrets(options: FetchSecretsOptions): Promise<
         );
       } catch (error) {
         why = `${formatAddress(address)}: ${messageOf(error)}`;
-        if (!didNotArrive(error)) break;
+        if (!mayHaveOtherRole(error)) break;
       }
     }
   }
