@@ -12,14 +12,14 @@ import { killAll } from './node-process.js';
 import { type DemoOptions, runDemo } from './run-demo.js';
 import { Screen } from './screen.js';
 import { defaultTexts, readTexts, UsageError } from './texts.js';
-import { waitingFor } from './until.js';
+import { lastWait, waitingFor } from './until.js';
 
 /**
  * After this long without progress, the demo prints what it is waiting for. A whole run takes about 50 seconds on 2
  * idle cores.
  */
 const NOTICE_MS = 10_000;
-/** After this long without progress, it fails. */
+/** After this long without progress, it fails, unless the machine has proved to be slow. */
 const STUCK_MS = 180_000;
 const LOAD_MS = 3_000;
 
@@ -47,7 +47,7 @@ async function main(): Promise<number> {
   setInterval(() => {
     const waiting = [...waitingFor].join(', and ') || 'this step ends';
     const seconds = Math.round(screen.silentMs / 1_000);
-    if (screen.silentMs > STUCK_MS)
+    if (isStuck(Math.max(performance.now() - screen.silentMs, lastWait.endedMs)))
       stop.abort(new Error(`no progress for ${seconds} s, while waiting until ${waiting}`));
     else if (screen.silentMs > NOTICE_MS) screen.notice(`  waiting for ${seconds} s until ${waiting}`);
   }, NOTICE_MS).unref();
@@ -63,6 +63,16 @@ async function main(): Promise<number> {
   }
   screen.line('\ndemo: ok');
   return 0;
+}
+
+/**
+ * On a machine that is short of CPU, restarting a node can take minutes, so the limit grows with the time that the earlier
+ * steps have taken.
+ *
+ * @param progressMs the time from the start of this process to its last progress
+ */
+function isStuck(progressMs: number): boolean {
+  return performance.now() - progressMs > Math.max(STUCK_MS, 2 * progressMs);
 }
 
 type Input = Pick<DemoOptions, 'texts' | 'textsName' | 'certs'>;

@@ -2,6 +2,8 @@ import { setTimeout as wait } from 'node:timers/promises';
 
 /** What the demo is currently waiting for, shown in its notices and errors. The only timeout is in `main.ts`. */
 export const waitingFor = new Set<string>();
+/** When one of those waits last ended. That is progress, even if nothing is printed. */
+export const lastWait = { endedMs: 0 };
 
 /** Waits until `holds` returns true. `what` completes the sentence "waiting until ...". */
 export async function until(what: string, holds: () => boolean): Promise<void> {
@@ -28,5 +30,6 @@ export async function during<T>(what: string, work: () => Promise<T>): Promise<T
     return await work();
   } finally {
     waitingFor.delete(what);
+    lastWait.endedMs = performance.now();
   }
 }
