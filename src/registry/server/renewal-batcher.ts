@@ -6,8 +6,7 @@ import type { MetadataStore } from '../../metadata/index.js';
  * together share a log entry. So a thousand workers cost about fifty entries a second instead of a thousand.
  *
  * When a new leader is known, renewals that are still unanswered are proposed again, because they may have been lost
- * with the old one. Renewing twice does no harm. Otherwise the worker would have to ask another
- * director.
+ * with the old one. Renewing twice does no harm. Otherwise the worker would have to ask another director.
  */
 export class RenewalBatcher {
   private readonly metadata: Pick<MetadataStore, 'execute' | 'group'>;
