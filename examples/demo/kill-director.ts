@@ -4,7 +4,7 @@ import type { DemoCluster } from './demo-cluster.js';
 import { startLoad } from './put-load.js';
 import { RecordWrites } from './record-writes.js';
 import { count, duration, type Screen } from './screen.js';
-import { untilAsync } from './until.js';
+import { until, untilAsync } from './until.js';
 
 /** Kills the leader under load, and restarts it. No call may fail, and no acknowledged write may be lost. */
 export async function killLeader(cluster: DemoCluster, screen: Screen): Promise<void> {
@@ -25,6 +25,7 @@ export async function killLeader(cluster: DemoCluster, screen: Screen): Promise<
     const now = await cluster.leader().catch(() => undefined);
     return now === leader ? undefined : now;
   });
+  await until(`a write is acknowledged without ${leader}`, () => writes.written > writtenBefore);
   const writtenMeanwhile = writes.written - writtenBefore;
   const goneMs = performance.now() - deadAtMs;
   const restarted = await cluster.restartDirector(leader);
