@@ -147,6 +147,9 @@ export class HedgedCall {
       return;
     }
     this.firstError ??= error;
+    // The directors that still have the request may be gone, and this one may be able to answer soon.
+    const isSearching = this.searchAtMs === Number.POSITIVE_INFINITY;
+    if (this.unasked.length === 0 && !isSearching) this.searchAtMs = Math.min(this.searchAtMs, this.waitedMs);
     this.askNext();
     if (this.inFlight.size === 0) this.outcome.reject(this.firstError);
   }

@@ -1,0 +1,31 @@
+import { expect } from 'chai';
+import { RpcError, type SocketAddress } from '../../../../src/base/index.js';
+import { HedgedCall } from '../../../../src/registry/client/hedged-call.js';
+import { RegistryService } from '../../../../src/registry/index.js';
+import { methodRef } from '../../../../src/rpc/index.js';
+import { SimulatedClock } from '../../../../src/testing/index.js';
+
+const GONE = { host: '10.0.0.1', port: 1 };
+const LEADERLESS = { host: '10.0.0.2', port: 1 };
+
+describe('a hedged request of a worker', () => {
+  it('returns to a director that has failed it, while another one stays silent', async () => {
+    const clock = new SimulatedClock();
+    const electedMs = 6_000;
+    const use = async ({ address }: { address: SocketAddress }) => {
+      if (address === GONE) await new Promise(() => undefined);
+      if (clock.nowMs() < electedMs) throw RpcError.of('NO_LEADER', 'there is no leader yet');
+      return 'renewed';
+    };
+    const deps = { clock, channels: { use }, directors: { find: async () => LEADERLESS } };
+    const { signal } = new AbortController();
+    const method = methodRef(RegistryService, 'renew');
+    const request = { method, input: {}, candidates: [GONE, LEADERLESS], hedgeMs: 500, searchMs: 1_000, signal };
+    let reply: unknown;
+    void new HedgedCall(deps as never, request).run().then((answer) => {
+      reply = answer.reply;
+    });
+    await clock.advance(electedMs + 600);
+    expect(reply).to.equal('renewed');
+  });
+});
