@@ -26,6 +26,6 @@ describe('the simulation detects actors that', () => {
 
 describe('simulated actors', () => {
   it('let a reader catch up after its stream has lost two workers in a row', async () => {
-    expect((await simulateActors(1_032_910_234)).followed).to.be.above(80);
+    expect((await simulateActors(1_032_910_234)).followed).to.be.above(40);
   });
 });

@@ -3,6 +3,7 @@ import { DemotedWorkers } from '../../../src/client/workers/demoted-workers.js';
 import type { RemoteWorker } from '../../../src/client/workers/remote-worker.js';
 import { DirectorSearch } from '../../../src/director/members/director-search.js';
 import { ClusterTime } from '../../../src/metadata/machine/cluster-time.js';
+import { LeaseExpirer } from '../../../src/metadata/store/lease-expirer.js';
 import type { RaftNode } from '../../../src/raft/core/node.js';
 import { RaftCore } from '../../../src/raft/core/raft-core.js';
 import { CommandRouter, ForwardedCommands } from '../../../src/raft/group/proposals/command-router.js';
@@ -100,7 +101,18 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lets leases get older while the leader stands still',
-    install: () => replace(ClusterTime, 'skip', () => undefined),
+    install: () => {
+      const { endExpired } = LeaseExpirer.prototype as unknown as { endExpired(time: ClusterTime): Promise<void> };
+      const restoreSkip = replace(ClusterTime, 'skip', () => undefined);
+      const restoreCheck = replace(LeaseExpirer, 'endExpired', function onTime(this: { dueMs: number }, time: never) {
+        this.dueMs = Number.POSITIVE_INFINITY;
+        return endExpired.call(this, time);
+      });
+      return () => {
+        restoreSkip();
+        restoreCheck();
+      };
+    },
   },
   {
     name: 'asks nobody where the other directors are',
