@@ -309,7 +309,9 @@ export class WorkerSet {
     if (this.health.get(worker)?.check(nowMs) !== 'failed') return;
     const { logger, silenceMs } = this.deps;
     const what = `nothing received from the worker for ${silenceMs} ms (rpc.silenceMs): its calls fail, reconnecting`;
-    if (worker.outstanding > 0 || !worker.isDemoted) logger.warn({ worker: worker.record.id }, what);
+    // The directors report a lapsed worker, and one that is known to be silent has been reported before.
+    const isNews = worker.lapse === undefined && worker.demotion?.evidence !== 'silent';
+    if (isNews) logger.warn({ worker: worker.record.id }, what);
     this.reconnect(worker);
   }
 
