@@ -27,7 +27,8 @@ describe('nodes detect and log, in virtual time', () => {
   }
 
   it('a silent worker after the time of the option that the warning names', async () => {
-    const { world, says } = await started({ settings: { rpc: { silenceMs: 2_000 } } });
+    // Clients do not warn of a worker whose lease has expired first.
+    const { world, says } = await started({ settings: { rpc: { silenceMs: 2_000 }, lease: { ttlMs: 10_000 } } });
     world.workers[0]?.pause();
     const warns = says(/^c\d: nothing received from the worker for 2000 ms \(rpc\.silenceMs\)/);
     expect(await world.run(1_500, warns)).to.equal(false);
