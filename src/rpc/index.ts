@@ -44,6 +44,9 @@ export {
 export { lateImplementation } from './late-implementation.js';
 export { ClassLatency, type ClassLatencySummary, MethodCalls, type MethodLatency } from './latency.js';
 export { BackgroundCompressor, type CompressionPolicy } from './messages/payload.js';
+export { expiredError, isShed, shedError } from './overload/errors.js';
+export { hasWaited, LoadShedder, type TimedCall } from './overload/load-shedder.js';
+export { QueueDiscipline } from './overload/queue-discipline.js';
 export { isThenable, PendingAnswer } from './pending-answer.js';
 export { type BackoffOptions, backoffMs, RetryBudget } from './retry.js';
 export { ServerCall } from './server/connection-calls.js';

@@ -1,0 +1,96 @@
+/** A call that waits in a queue. Both times are on the clock of the queue's process. */
+export interface TimedCall {
+  /** When the call began to wait. */
+  readonly startedAtMs: number;
+  /** `Infinity` for a call without a deadline, which is never shed. */
+  readonly deadlineMs: number;
+}
+
+/**
+ * Decides which waiting calls of one method cannot meet their deadline (decision 0022).
+ *
+ * A long queue may be a burst, and a duration is only an estimate. So nothing is shed until a call has actually missed its
+ * deadline after waiting, and then only calls whose timeout is no longer than that call's.
+ */
+export class LoadShedder {
+  private readonly durations = new RecentDurations();
+  /** The longest timeout that was missed in this overload. */
+  private missedTimeoutMs = 0;
+  private overloadEndsMs = Number.NEGATIVE_INFINITY;
+  private wasLastLate = false;
+
+  isOverloaded(nowMs: number): boolean {
+    return nowMs < this.overloadEndsMs;
+  }
+
+  /** Records a call that has left the queue at `dequeuedMs`, and has now finished or timed out. */
+  onEnd(call: TimedCall, dequeuedMs: number, nowMs: number): void {
+    const isLate = nowMs >= call.deadlineMs - TIMER_SLACK_MS;
+    // A late call may have been cut short, so it needed more time than it took. A single one may just have hung.
+    if (!isLate) this.durations.add(nowMs - dequeuedMs);
+    else if (this.wasLastLate) this.durations.add(2 * (nowMs - dequeuedMs));
+    this.wasLastLate = isLate;
+    if (isLate && hasWaited(call, dequeuedMs)) this.onMiss(call, nowMs);
+  }
+
+  /** Records a call that has lost its deadline by waiting. This begins or prolongs an overload. */
+  onMiss(call: TimedCall, nowMs: number): void {
+    this.missedTimeoutMs = Math.max(timeoutOf(call), this.isOverloaded(nowMs) ? this.missedTimeoutMs : 0);
+    this.overloadEndsMs = Math.max(this.overloadEndsMs, nowMs + REMEMBERED_TIMEOUTS * timeoutOf(call));
+  }
+
+  /** Ends the overload. Call it when a call has found the queue empty, and has started without waiting. */
+  onSpareCapacity(): void {
+    this.overloadEndsMs = Number.NEGATIVE_INFINITY;
+  }
+
+  /** Whether the overload threatens a call. One with a longer timeout outlasts those before it, and keeps its position. */
+  affects(call: TimedCall, nowMs: number): boolean {
+    return this.isOverloaded(nowMs) && timeoutOf(call) <= this.missedTimeoutMs * TIMEOUT_TOLERANCE;
+  }
+
+  /** The time that a call should have left when it starts: the usual duration, and a margin for the reply. */
+  neededMs(call: TimedCall): number {
+    return this.durations.upperQuartileMs() + Math.min(MARGIN_MS_MAX, MARGIN_SHARE * timeoutOf(call));
+  }
+}
+
+export function timeoutOf({ startedAtMs, deadlineMs }: TimedCall): number {
+  return deadlineMs - startedAtMs;
+}
+
+/** Whether a call has waited so long that the queue may be the reason if it times out. */
+export function hasWaited(call: TimedCall, nowMs: number): boolean {
+  return nowMs - call.startedAtMs > WAITED_SHARE * timeoutOf(call);
+}
+
+/** The durations of the latest calls. Unlike a mean, a quantile is not distorted by a few very slow ones. */
+class RecentDurations {
+  private readonly samplesMs: number[] = [];
+  private next = 0;
+  private quartileMs: number | undefined;
+
+  add(durationMs: number): void {
+    this.samplesMs[this.next] = durationMs;
+    this.next = (this.next + 1) % SAMPLES;
+    this.quartileMs = undefined;
+  }
+
+  upperQuartileMs(): number {
+    const { samplesMs } = this;
+    this.quartileMs ??= new Float64Array(samplesMs).sort()[Math.floor(0.75 * samplesMs.length)] ?? 0;
+    return this.quartileMs;
+  }
+}
+
+const SAMPLES = 32;
+/** Both are shares of a call's timeout. */
+const WAITED_SHARE = 0.1;
+const MARGIN_SHARE = 0.1;
+const MARGIN_MS_MAX = 250;
+/** Calls with the same option reach a queue with slightly different timeouts. */
+const TIMEOUT_TOLERANCE = 1.1;
+/** An overload is remembered for this many timeouts, so that a client with few calls does not learn it anew with each. */
+const REMEMBERED_TIMEOUTS = 10;
+/** The timer of a deadline may fire this much too early. */
+const TIMER_SLACK_MS = 2;
