@@ -26,9 +26,9 @@ export class ClientCall implements InFlightCall {
   readonly deadlineMs: number;
   readonly startedMs: number;
   onHeaders: ((headers: Headers) => void) | undefined = undefined;
+  lane: ClientLane | undefined = undefined;
   private signal: AbortSource | undefined = undefined;
   private onAbort: (() => void) | undefined = undefined;
-  private lane: ClientLane | undefined = undefined;
   private laneOffset = 0;
   private laneEnd = 0;
 

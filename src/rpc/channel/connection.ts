@@ -35,8 +35,8 @@ import {
   FLAG,
   FRAME,
   LANE_PAYLOAD_MAX,
-  wireTimeout,
   writeEmptyFrame,
+  writeTimestamp,
 } from '../wire/frame.js';
 import type { FrameFault } from '../wire/frame-reader.js';
 import { dialectOf, FEATURES, type HelloAck, PAUSE_FEATURE, PROTOCOL_VERSIONS, parseHelloAck } from '../wire/hello.js';
@@ -177,7 +177,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     const lane = options?.priority === 'control' ? lanes.control : lanes.next();
     const mark = lane.out.length;
     try {
-      lanes.writeRequest(lane.out, id, method, encoded, options, wireTimeout(deadlineMs, nowMs));
+      lanes.writeRequest(lane.out, id, method, encoded, options, deadlineMs, nowMs);
     } catch (error) {
       abandonFrame(lane.out, mark);
       this.calls.remove(id);
@@ -272,6 +272,9 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
         return true;
       case FRAME.PONG:
         return this.probes.onPong(bytes, start, end) || this.violation('a truncated pong');
+      case FRAME.CLOCK:
+        this.sendClock();
+        return true;
       default:
         // A frame type of a later version. It does not concern a call, so it is skipped.
         return true;
@@ -351,6 +354,16 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     const hello = { versions: PROTOCOL_VERSIONS, features: FEATURES, id, role, messageBytesMax };
     appendMessage(lane.out, encodeMessage(hello));
     endFrame(lane.out, mark);
+    lane.written(mark, false);
+    // The first reading of this clock, to which the server relates the timestamps of calls. Older servers skip it.
+    this.sendClock();
+  }
+
+  private sendClock(): void {
+    const lane = (this.lanes as ClientLanes).control;
+    const mark = beginFrame(lane.out, FRAME.CLOCK, 0, 0);
+    writeTimestamp(lane.out, this.options.clock.nowMs());
+    endFrame(lane.out, mark);
     lane.written(mark, true);
   }
 
@@ -378,8 +391,11 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
 
   /** Notifies the peer that the call was cancelled. `hasTimedOut` means that the deadline of its parent call has passed. */
   private cancel(call: ClientCall, id: number, hasTimedOut: boolean): void {
-    // The control lane is faster. If a part of the request still waits, the CANCEL frame must not overtake it.
-    this.sendEmpty(call.unsentLane() ?? this.lanes?.control, FRAME.CANCEL, hasTimedOut ? FLAG.LATE : 0, id);
+    const flags = hasTimedOut ? FLAG.LATE : 0;
+    const control = this.lanes?.control;
+    // The control lane is faster, but a CANCEL frame has no effect if it overtakes a request that the server has not read.
+    if (call.lane !== control && call.unsentLane() === undefined) this.sendEmpty(control, FRAME.CANCEL, flags, id);
+    this.sendEmpty(call.lane, FRAME.CANCEL, flags, id);
   }
 
   private sendEmpty(lane: ClientLane | undefined, type: number, flags: number, id: number): void {

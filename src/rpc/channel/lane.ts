@@ -26,12 +26,14 @@ import {
   PREAMBLE_BYTES,
   STREAM_KIND,
   streamLengthMax,
+  wireTimeout,
   withdrawFrame,
   writeCallHead,
   writePreamble,
+  writeTimestamp,
 } from '../wire/frame.js';
 import { type FrameFault, type FrameSink, RpcFrameReader } from '../wire/frame-reader.js';
-import type { HelloAck } from '../wire/hello.js';
+import { CLOCK_FEATURE, type HelloAck } from '../wire/hello.js';
 import { type EncodedMessage, encodedBytes } from '../wire/message.js';
 
 /** The client's side of a lane: a stream that stays open and carries the frames of many calls. */
@@ -131,9 +133,10 @@ export class ClientLanes {
   readonly control: ClientLane;
   private readonly data: readonly ClientLane[];
   private readonly compression: CompressionPolicy;
-  /** Until the server's hello has arrived, methods are called by name and nothing is compressed. */
+  /** Until the server's hello has arrived, methods are called by name, without compression or a timestamp. */
   private readonly methodNumbers = new Map<string, number>();
   private mayCompress = false;
+  private sendsTimestamps = false;
   private cursor = 0;
 
   private constructor(control: ClientLane, data: readonly ClientLane[], compression: CompressionPolicy) {
@@ -164,6 +167,7 @@ export class ClientLanes {
   onHello({ methods, features }: HelloAck): void {
     for (const [number, name] of methods.entries()) this.methodNumbers.set(name, number);
     this.mayCompress = features.includes(this.compression.algorithm);
+    this.sendsTimestamps = features.includes(CLOCK_FEATURE);
   }
 
   /**
@@ -188,21 +192,29 @@ export class ClientLanes {
     method: MethodRef,
     encoded: EncodedMessage,
     options: CallOptions | undefined,
-    timeoutMs: number,
+    deadlineMs: number,
+    nowMs: number,
   ): void {
     const { algorithm, aboveBytes } = this.compression;
     const isCompressed = this.mayCompress && encodedBytes(encoded) > compressAboveBytes(options, aboveBytes);
     const packed = isCompressed ? compressMessage(encoded, algorithm) : undefined;
     const flags = packed === undefined ? 0 : FLAG.COMPRESSED;
-    const mark = this.begin(out, FRAME.REQUEST, flags, id, method, options, timeoutMs);
+    const mark = this.begin(out, FRAME.REQUEST, flags, id, method, options, deadlineMs, nowMs);
     if (packed === undefined) appendMessage(out, encoded);
     else out.append(packed);
     endFrame(out, mark);
   }
 
   /** Appends an OPEN frame. @throws RpcError `INPUT_INVALID` (headers) */
-  writeOpen(out: SendBuffer, id: number, method: MethodRef, options: CallOptions | undefined, timeoutMs: number): void {
-    endFrame(out, this.begin(out, FRAME.OPEN, 0, id, method, options, timeoutMs));
+  writeOpen(
+    out: SendBuffer,
+    id: number,
+    method: MethodRef,
+    options: CallOptions | undefined,
+    deadlineMs: number,
+    nowMs: number,
+  ): void {
+    endFrame(out, this.begin(out, FRAME.OPEN, 0, id, method, options, deadlineMs, nowMs));
   }
 
   /** How the messages of a call with its own stream are compressed. The call may begin before the peer's features are known. */
@@ -224,13 +236,15 @@ export class ClientLanes {
     id: number,
     { name }: MethodRef,
     options: CallOptions | undefined,
-    timeoutMs: number,
+    deadlineMs: number,
+    nowMs: number,
   ): number {
     const number = this.methodNumbers.get(name);
     const headers = options === undefined ? undefined : headersWithKey(name, options);
     const flags = payloadFlags | (number === undefined ? FLAG.NAMED : 0) | (headers === undefined ? 0 : FLAG.HEADERS);
-    const mark = beginFrame(out, type, flags, id);
-    writeCallHead(out, timeoutMs, number ?? nameBytes(name), headers);
+    const mark = beginFrame(out, type, this.sendsTimestamps ? flags | FLAG.TIMESTAMP : flags, id);
+    if (this.sendsTimestamps) writeTimestamp(out, nowMs);
+    writeCallHead(out, wireTimeout(deadlineMs, nowMs), number ?? nameBytes(name), headers);
     return mark;
   }
 }

@@ -12,15 +12,7 @@ import { MessageQueue } from '../messages/queue.js';
 import { MessageWriter } from '../messages/writer.js';
 import type { Headers } from '../service.js';
 import { readErrorBody } from '../wire/error-body.js';
-import {
-  FRAME,
-  readHeaders,
-  STREAM_KIND,
-  streamLengthMax,
-  UNDECIDED_CLASS,
-  wireTimeout,
-  writePreamble,
-} from '../wire/frame.js';
+import { FRAME, readHeaders, STREAM_KIND, streamLengthMax, UNDECIDED_CLASS, writePreamble } from '../wire/frame.js';
 import { type FrameSink, RpcFrameReader } from '../wire/frame-reader.js';
 import { abortError, type InFlightCall, watchSignals } from './call.js';
 import type { ClientConnection } from './connection.js';
@@ -100,7 +92,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
         STREAM_KIND.CALL,
         isOpenEnded ? UNDECIDED_CLASS : TRAFFIC_CLASSES.indexOf(trafficClass),
       );
-      lanes.writeOpen(stream.out, this.id, method, options, wireTimeout(deadlineMs, connection.options.clock.nowMs()));
+      lanes.writeOpen(stream.out, this.id, method, options, deadlineMs, connection.options.clock.nowMs());
       stream.flush();
     } catch (error) {
       connection.removeCall(this.id);

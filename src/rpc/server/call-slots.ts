@@ -1,4 +1,4 @@
-import { LIMITS, RpcError } from '../../base/index.js';
+import { LIMITS } from '../../base/index.js';
 import type { TrafficClass } from '../../transport/index.js';
 import type { ServerLimits } from './options.js';
 
@@ -158,18 +158,4 @@ const FOLLOWING_PER_CONNECTION = 4;
 
 function isUnused({ connections, users, streams, cluster, following, withoutMessage }: PeerCalls): boolean {
   return connections === 0 && users === 0 && streams === 0 && cluster === 0 && following === 0 && withoutMessage === 0;
-}
-
-/**
- * Creates the error of a call that finds no free slot. It has no stack trace, which the caller would not receive
- * anyway. That makes rejecting calls 3 times as fast, when the server has the least time to spare.
- */
-export function overloaded(message: string, retryAfterMs: number, details?: unknown): RpcError {
-  const { stackTraceLimit } = Error;
-  Error.stackTraceLimit = 0;
-  try {
-    return RpcError.of('OVERLOADED', message, { retryAfterMs, details });
-  } finally {
-    Error.stackTraceLimit = stackTraceLimit;
-  }
 }

@@ -14,14 +14,16 @@ import { setReplyHeader } from '../headers.js';
 import type { ClassLatency } from '../latency.js';
 import { type CompressionPolicy, messageBytes, readPayload } from '../messages/payload.js';
 import type { MessageReceiver } from '../messages/writer.js';
+import { expiredError, overloaded } from '../overload/errors.js';
 import type { CallContext, Headers } from '../service.js';
 import { SLOT_HEADER } from '../slot-service.js';
 import { unreadyError } from '../unready.js';
 import type { CallHead } from '../wire/frame.js';
 import { dialectOf, type Hello } from '../wire/hello.js';
 import type { Dialect } from '../wire/marks.js';
-import { type CallKind, type CallSlots, overloaded, type PeerCalls } from './call-slots.js';
+import type { CallKind, CallSlots, PeerCalls } from './call-slots.js';
 import type { CallStopper, StoppableCall } from './call-stopper.js';
+import type { CallerClock } from './caller-clock.js';
 import { endedByCaller } from './handler-error.js';
 import type { Heartbeats } from './heartbeats.js';
 import type { MethodCapacity } from './method-slots.js';
@@ -44,6 +46,7 @@ export class ConnectionCalls implements MessageReceiver {
   /** Which marks the client decodes. */
   readonly dialect: Dialect;
   private readonly hello: Hello;
+  private readonly callerClock: CallerClock | undefined;
   private readonly watched = new Map<number, StoppableCall>();
   private readonly deadlines: DeadlineTimer;
   private readonly streams = { control: 0, data: 0, bulk: 0 };
@@ -52,7 +55,7 @@ export class ConnectionCalls implements MessageReceiver {
   private userCalls = 0;
   private hasEnded = false;
 
-  constructor(server: CallServer, connection: Connection, peer: PeerIdentity, hello: Hello) {
+  constructor(server: CallServer, connection: Connection, peer: PeerIdentity, hello: Hello, callerClock?: CallerClock) {
     this.server = server;
     this.connection = connection;
     this.peer = new CallingPeer(peer, server.access);
@@ -60,6 +63,7 @@ export class ConnectionCalls implements MessageReceiver {
     this.messageBytesMax = hello.messageBytesMax;
     this.dialect = dialectOf(hello);
     this.hello = hello;
+    this.callerClock = callerClock;
     this.deadlines = new DeadlineTimer(server.clock, (nowMs) => this.expire(nowMs));
   }
 
@@ -92,7 +96,7 @@ export class ConnectionCalls implements MessageReceiver {
    * @throws RpcError why the call was rejected; the rejection is counted
    */
   admit(
-    { methodName, methodNumber, timeoutMs, headers }: CallHead,
+    { methodName, methodNumber, sentMs, timeoutMs, headers }: CallHead,
     callId: number,
     trafficClass: TrafficClass,
   ): ServerCall {
@@ -128,6 +132,7 @@ export class ConnectionCalls implements MessageReceiver {
     this.requireFreeSlot(served, trafficClass);
     const ownHeaders = slotId === undefined && key === NO_KEY ? headers : withoutQueueHeaders(headers as Headers);
     const call = new ServerCall(this, served, callId, trafficClass, timeoutMs, ownHeaders);
+    if (Number.isFinite(sentMs)) this.deductWait(call, sentMs);
     if (key !== NO_KEY) call.fairnessKey = key;
     capacity?.count(1, this.peer.fingerprint, key);
     call.capacity = capacity;
@@ -316,6 +321,23 @@ export class ConnectionCalls implements MessageReceiver {
 
   // Private
 
+  /**
+   * Shortens the deadline of a call by the time that its request has waited in buffers.
+   *
+   * @throws RpcError `DEADLINE` if no time is left; the rejection is counted
+   */
+  private deductWait(call: ServerCall, sentMs: number): void {
+    const waitedMs = this.callerClock?.waitedMs(sentMs, call.startedMs) ?? 0;
+    // Internal calls, such as a lease renewal, are useful even if they are late.
+    if (waitedMs === 0 || !call.served.isOfUsers) return;
+    call.waitedMs = waitedMs;
+    call.deadlineMs -= waitedMs;
+    if (call.deadlineMs > call.startedMs) return;
+    this.server.counters.callsShed++;
+    this.server.grants.grantFree();
+    throw expiredError();
+  }
+
   /** @throws RpcError `OVERLOADED` at a limit of the method; the rejection is counted */
   private requireCapacity(served: ServedMethod, capacity: MethodCapacity, key: string, isGranted: boolean): void {
     const { grants, counters, identity, limits } = this.server;
@@ -400,10 +422,12 @@ export class ServerCall implements CallContext {
   readonly callId: number;
   readonly trafficClass: TrafficClass;
   /** On the server's clock; `Infinity` for a call without a deadline. */
-  readonly deadlineMs: number;
+  deadlineMs: number;
   readonly headers: Headers;
-  /** When the call arrived, on the server's clock. */
-  readonly startedMs: number;
+  /** When the call was read, or has left the backlog, on the server's clock. */
+  startedMs: number;
+  /** How long the request had waited in buffers when it was read. */
+  waitedMs = 0;
   /** How long the handler took; 0 while it runs. */
   durationMs = 0;
   readonly earlyData: boolean;

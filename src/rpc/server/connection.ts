@@ -16,6 +16,7 @@ import {
   FRAME,
   type FrameType,
   PREAMBLE_BYTES,
+  readTimestamp,
   STREAM_KIND,
   writeEmptyFrame,
 } from '../wire/frame.js';
@@ -23,6 +24,7 @@ import type { FrameFault } from '../wire/frame-reader.js';
 import { chooseVersion, FEATURES, type Hello, parseHello } from '../wire/hello.js';
 import { decodeMessage, encodeMessage } from '../wire/message.js';
 import type { CallStopper } from './call-stopper.js';
+import { CallerClock } from './caller-clock.js';
 import { type CallServer, ConnectionCalls, closeForViolation } from './connection-calls.js';
 import { Heartbeats } from './heartbeats.js';
 import { ServerLane, type ServerLaneOwner } from './lane.js';
@@ -41,6 +43,7 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
   private readonly onEnd: (connection: ServerConnection) => void;
   private readonly helloTimer: Timer;
   private readonly pausedStreams: Stream[] = [];
+  private readonly callerClock = new CallerClock(() => this.sendEmpty(FRAME.CLOCK));
   /** Both are created at the hello. */
   private calls: ConnectionCalls | undefined;
   private unary: UnaryCalls | undefined;
@@ -107,6 +110,7 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
     else if (type === FRAME.CANCEL) calls.cancel(callId, (flags & FLAG.LATE) !== 0);
     else if (type === FRAME.PAUSE || type === FRAME.CONTINUE) calls.setPaused(callId, type === FRAME.PAUSE);
     else if (type === FRAME.HELLO) this.violation('a second hello');
+    else if (type === FRAME.CLOCK) this.onClock(readTimestamp(bytes, start, end));
     else if (type === FRAME.PING) this.probes.onPing();
     else if (type === FRAME.PONG && !this.probes.onPong(bytes, start, end)) this.violation('a truncated pong');
     // Frames of unknown types are skipped, because later versions may send them.
@@ -146,6 +150,11 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
     return lane;
   }
 
+  private onClock(sentMs: number | undefined): void {
+    if (sentMs === undefined) this.violation('an invalid clock frame');
+    else this.callerClock.onProbeAnswer(sentMs, this.server.clock.nowMs());
+  }
+
   private violation(what: string): void {
     if (!this.closed) closeForViolation(this.server, this.connection, what);
   }
@@ -179,7 +188,7 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
       this.connection.close(CLOSE_CODES.UNAUTHENTICATED, 'the node id in the hello does not match the certificate');
       return false;
     }
-    this.calls = new ConnectionCalls(this.server, this.connection, peer, hello);
+    this.calls = new ConnectionCalls(this.server, this.connection, peer, hello, this.callerClock);
     this.unary = new UnaryCalls(this.calls);
     this.helloTimer.cancel();
     this.answerHello(lane, version, hello);

@@ -74,7 +74,7 @@ export class LocalCalls {
     const all: Record<string, string> = Object.assign({}, headers);
     if (slot !== undefined) all[SLOT_HEADER] = String(slot);
     if (fairnessKey !== undefined) all[FAIRNESS_HEADER] = fairnessKey;
-    const head = { methodName: method, methodNumber: 0, timeoutMs, headers: all, payloadStart: 0 };
+    const head = { sentMs: Number.NaN, methodName: method, methodNumber: 0, timeoutMs, headers: all, payloadStart: 0 };
     const call = Object.assign(this.calls.admit(head, 0, 'data'), { peer: new CallingPeer(request.peer, access) });
     this.calls.takeSlot(call);
     return { ended: this.run(call, request.input, onMessage), abort: (reason) => call.abort(reason) };

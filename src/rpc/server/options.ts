@@ -90,6 +90,8 @@ export interface ServerCounters {
   dataCallsFailed: number;
   bulkCallsFailed: number;
   callsCancelled: number;
+  /** Calls that did not start because their deadline had passed, or was too close in an overload. */
+  callsShed: number;
   refusedOverload: number;
   refusedDraining: number;
   /** Calls that arrived while the worker was not ready. */

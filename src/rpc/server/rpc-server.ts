@@ -49,6 +49,7 @@ export class CompleteRpcServer {
     dataCallsFailed: 0,
     bulkCallsFailed: 0,
     callsCancelled: 0,
+    callsShed: 0,
     refusedOverload: 0,
     refusedDraining: 0,
     refusedUnready: 0,

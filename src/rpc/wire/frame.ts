@@ -33,6 +33,8 @@ export const FRAME = {
   PING: 0x05,
   /** Answers the oldest PING: microseconds on the sender's clock, and the bytes that it has read outside lanes. */
   PONG: 0x06,
+  /** With the feature `clock`. The server sends it empty, and the client answers with the time on its clock. */
+  CLOCK: 0x07,
   REQUEST: 0x10,
   REPLY: 0x11,
   ERROR: 0x12,
@@ -62,6 +64,8 @@ export const FLAG = {
   COMPRESSED: 0x04,
   /** CANCEL: the caller's deadline has passed, so the handler receives `DEADLINE`. */
   LATE: 0x08,
+  /** REQUEST, OPEN: the head begins with the time on the client's clock. Sent to servers with the feature `clock`. */
+  TIMESTAMP: 0x10,
 } as const;
 
 /** The first byte of every stream is its kind, and the second its traffic class. */
@@ -130,12 +134,29 @@ export function writePreamble(out: SendBuffer, kind: number, trafficClass: numbe
   out.commit(PREAMBLE_BYTES);
 }
 
+const TIMESTAMP_BYTES = 8;
+
+/** Appends a time in milliseconds on this node's monotonic clock. */
+export function writeTimestamp(out: SendBuffer, nowMs: number): void {
+  const at = out.reserve(TIMESTAMP_BYTES);
+  out.bytes.writeDoubleBE(nowMs, at);
+  out.commit(TIMESTAMP_BYTES);
+}
+
+/** Returns `undefined` for a timestamp that is truncated or not finite. */
+export function readTimestamp(bytes: Buffer, start: number, end: number): number | undefined {
+  if (end - start < TIMESTAMP_BYTES) return undefined;
+  const timeMs = bytes.readDoubleBE(start);
+  return Number.isFinite(timeMs) ? timeMs : undefined;
+}
+
 /** Largest `length` of a frame on a lane. */
 export const LANE_LENGTH_MAX = LIMITS.laneFrameBytesMax - LENGTH_FIELD_BYTES;
 
 /** Maximum payload size of a lane frame, allowing for the longest method name and headers. */
 export const LANE_PAYLOAD_MAX =
-  LIMITS.laneFrameBytesMax - (FRAME_HEADER_BYTES + 4 + 1 + LIMITS.methodNameBytesMax + 2 + LIMITS.headersBytesMax);
+  LIMITS.laneFrameBytesMax -
+  (FRAME_HEADER_BYTES + TIMESTAMP_BYTES + 4 + 1 + LIMITS.methodNameBytesMax + 2 + LIMITS.headersBytesMax);
 
 /** Returns the largest `length` of a frame on a call stream whose messages may have `messageBytesMax` bytes. */
 export function streamLengthMax(messageBytesMax: number): number {
@@ -146,7 +167,8 @@ export function streamLengthMax(messageBytesMax: number): number {
  * The head of a call, the same in REQUEST (a payload follows) and OPEN (none does):
  *
  * ```
- * | timeoutMs u32 | method: u16 number, or with NAMED u8 length + UTF-8 | with HEADERS: u16 length + map |
+ * | with TIMESTAMP: sentMs f64 | timeoutMs u32 | method: u16 number, or with NAMED u8 length + UTF-8 |
+ * | with HEADERS: u16 length + map |
  * ```
  *
  * `timeoutMs` is the time that the call has left, or 0 if it has no deadline. The number of a method is its position in
@@ -155,6 +177,8 @@ export function streamLengthMax(messageBytesMax: number): number {
 
 /** The reused result of {@link readCallHead}. */
 export interface CallHead {
+  /** When the call was sent, on the client's clock; `NaN` without a timestamp. */
+  sentMs: number;
   timeoutMs: number;
   /** `undefined` when the frame contains the number of the method. */
   methodName: string | undefined;
@@ -164,9 +188,16 @@ export interface CallHead {
   payloadStart: number;
 }
 
-const head: CallHead = { timeoutMs: 0, methodName: undefined, methodNumber: -1, headers: undefined, payloadStart: 0 };
+const head: CallHead = {
+  sentMs: Number.NaN,
+  timeoutMs: 0,
+  methodName: undefined,
+  methodNumber: -1,
+  headers: undefined,
+  payloadStart: 0,
+};
 
-/** Appends a head. `method` is the number of the method, or its name in UTF-8 if the frame has the flag NAMED. */
+/** Appends a head, after its timestamp. `method` is the method's number, or with the flag NAMED its name in UTF-8. */
 export function writeCallHead(
   out: SendBuffer,
   timeoutMs: number,
@@ -193,8 +224,11 @@ export function writeCallHead(
  *
  * @throws RpcError `MESSAGE_UNDECODABLE`
  */
-export function readCallHead(flags: number, bytes: Buffer, start: number, end: number): CallHead {
+export function readCallHead(flags: number, bytes: Buffer, bodyStart: number, end: number): CallHead {
+  const hasTimestamp = (flags & FLAG.TIMESTAMP) !== 0;
+  const start = hasTimestamp ? bodyStart + TIMESTAMP_BYTES : bodyStart;
   if (end - start < 5) throw truncatedHead();
+  head.sentMs = hasTimestamp ? bytes.readDoubleBE(bodyStart) : Number.NaN;
   head.timeoutMs = bytes.readUInt32BE(start);
   let at: number;
   if ((flags & FLAG.NAMED) === 0) {

@@ -28,6 +28,9 @@ export const DELAY_FEATURE = 'delay';
 /** A server with this feature obeys PAUSE and CONTINUE frames. */
 export const PAUSE_FEATURE = 'pause';
 
+/** A server with this feature reads timestamps in calls, and a client answers CLOCK frames. */
+export const CLOCK_FEATURE = 'clock';
+
 /** The optional features of the protocol that this code supports. */
 export const FEATURES: readonly string[] = [
   'deflate-raw',
@@ -38,6 +41,7 @@ export const FEATURES: readonly string[] = [
   DELAY_FEATURE,
   TYPED_ARRAYS_FEATURE,
   PAUSE_FEATURE,
+  CLOCK_FEATURE,
 ];
 
 export interface Hello {

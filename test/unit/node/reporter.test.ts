@@ -17,6 +17,7 @@ const COUNTERS = {
   dataCallsFailed: 2,
   bulkCallsFailed: 0,
   callsCancelled: 0,
+  callsShed: 0,
   refusedOverload: 0,
   refusedDraining: 0,
   refusedUnready: 0,

@@ -1,0 +1,48 @@
+/**
+ * Tells how long a request has waited in buffers, from the time at which its client sent it. The two monotonic clocks have
+ * unrelated origins. The smallest difference seen so far belongs to a request that did not wait, so any excess is waiting time.
+ *
+ * A client's clock can also fall behind, as when its machine is suspended. Then every request seems to have waited, and only a
+ * round trip can tell the difference.
+ */
+export class CallerClock {
+  private readonly sendProbe: () => void;
+  /** This node's time minus the client's, including the shortest one-way delay, as it was at `measuredMs`. */
+  private offsetMs = Number.POSITIVE_INFINITY;
+  private measuredMs = 0;
+  private probedMs = Number.NEGATIVE_INFINITY;
+  private isProbing = false;
+
+  /** @param sendProbe asks the client for its time, which must be passed to {@link onProbeAnswer} */
+  constructor(sendProbe: () => void) {
+    this.sendProbe = sendProbe;
+  }
+
+  /** Returns how long a frame has waited. `sentMs` is on the client's clock. */
+  waitedMs(sentMs: number, nowMs: number): number {
+    const waitedMs = nowMs - sentMs - this.offsetMs - DRIFT_MAX * (nowMs - this.measuredMs);
+    if (waitedMs <= 0) {
+      this.offsetMs = nowMs - sentMs;
+      this.measuredMs = nowMs;
+      return 0;
+    }
+    if (waitedMs > PROBE_ABOVE_MS && !this.isProbing && nowMs - this.probedMs > PROBE_INTERVAL_MS) {
+      this.isProbing = true;
+      this.probedMs = nowMs;
+      this.sendProbe();
+    }
+    return waitedMs;
+  }
+
+  /** Corrects the offset if, according to it, the client has answered before it was asked. */
+  onProbeAnswer(sentMs: number, nowMs: number): void {
+    if (sentMs + this.offsetMs < this.probedMs) this.offsetMs = Number.POSITIVE_INFINITY;
+    this.waitedMs(sentMs, nowMs);
+    this.isProbing = false;
+  }
+}
+
+/** Quartz clocks drift apart by less than this, so drift is not taken for waiting time. */
+const DRIFT_MAX = 200e-6;
+const PROBE_ABOVE_MS = 20;
+const PROBE_INTERVAL_MS = 100;
