@@ -4,7 +4,7 @@ import { asRejection, type CallContext, isThenable } from '../rpc/index.js';
 import type { WorkerHost } from '../worker/index.js';
 import { ActorHandle } from './actor-handle.js';
 import type { ActorMethod, ActorSettings } from './api.js';
-import { abortReasonOf, chainOf, type MailboxCall, type Mailboxes } from './mailboxes.js';
+import { chainOf, type MailboxCall, type Mailboxes } from './mailboxes.js';
 import type { ShardNeed } from './owners.js';
 import { ActorState, copyOf, type NextState, type StateWarnings } from './state/index.js';
 import { type ActorStore, decodeState, encodeState } from './store.js';
@@ -266,14 +266,9 @@ export class Activation {
 
   private runNext(): void {
     const { mailboxes } = this.shard.host;
-    while (mailboxes.callsOf(this).length > 0 && this.confirmOwnership()) {
-      const call = mailboxes.take(this) as MailboxCall;
-      const { method, input, context, answer } = call;
-      const reason = abortReasonOf(call);
-      if (reason === undefined) return void this.finish(answer, this.begin(method, input, context), context);
-      answer.reject(reason);
-    }
-    this.setIdle();
+    const call = mailboxes.callsOf(this).length > 0 && this.confirmOwnership() ? mailboxes.takeNext(this) : undefined;
+    if (call === undefined) this.setIdle();
+    else void this.finish(call.answer, this.begin(call.method, call.input, call.context), call.context);
   }
 
   private setBusy(): void {

@@ -51,7 +51,7 @@ export class ActorHost implements Attachment, ShardHost {
   constructor(worker: WorkerHost, settings: ActorSettings, service: Service, handlers: Record<string, ActorHandler>) {
     this.worker = worker;
     this.settings = settings;
-    this.mailboxes = new Mailboxes(settings.mailboxMax);
+    this.mailboxes = new Mailboxes(settings.mailboxMax, worker.clock);
     this.warnings = new StateWarnings(worker.logger, settings.name);
     this.deadlocks = new DeadlockDetector(worker, settings.name, this.mailboxes);
     this.internalService = this.deadlocks.service;

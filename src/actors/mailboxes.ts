@@ -1,6 +1,6 @@
-import { type deferred, displacedBy, LIMITS, RpcError } from '../base/index.js';
+import { type Clock, type deferred, displacedBy, LIMITS, RpcError } from '../base/index.js';
 import { CHAIN_HEADER, type ChainedContext } from '../client/index.js';
-import { asRejection } from '../rpc/index.js';
+import { asRejection, expiredError, LoadShedder, QueueDiscipline, shedError, type TimedCall } from '../rpc/index.js';
 import type { ActorMethod } from './api.js';
 
 export interface MailboxCall {
@@ -23,9 +23,13 @@ interface Mailbox {
   /** The oldest first; never empty. */
   readonly calls: WaitingCall[];
   weightBytes: number;
+  readonly shedder: LoadShedder;
+  readonly discipline: QueueDiscipline;
+  /** The call that has left the mailbox last, and when. */
+  running?: { readonly call: TimedCall; readonly sinceMs: number };
 }
 
-interface WaitingCall extends MailboxCall {
+interface WaitingCall extends MailboxCall, TimedCall {
   /** 0 for a call that keeps its slot at the server, and is limited there. */
   readonly weightBytes: number;
 }
@@ -38,9 +42,11 @@ export class Mailboxes {
   private readonly byActor = new Map<MailboxOwner, Mailbox>();
   private readonly mailboxMax: number;
   private readonly budgetBytes: number;
+  private readonly clock: Clock;
   private weightBytes = 0;
 
-  constructor(mailboxMax: number) {
+  constructor(mailboxMax: number, clock: Clock) {
+    this.clock = clock;
     this.mailboxMax = mailboxMax;
     this.budgetBytes = Math.max(LIMITS.actorMailboxesBytesMax, 2 * mailboxMax * CALL_BYTES_MIN);
   }
@@ -56,10 +62,11 @@ export class Mailboxes {
 
   /** Queues a call. Beyond a limit, it or another call is rejected with `OVERLOADED`. */
   add(actor: MailboxOwner, { method, input, context, answer }: MailboxCall): void {
-    const mailbox = this.byActor.get(actor) ?? { calls: [], weightBytes: 0 };
+    const mailbox = this.byActor.get(actor) ?? emptyMailbox();
     const keepsSlot = method.isOfStream || (actor.loading !== undefined && mailbox.calls.length === 0);
     const weightBytes = keepsSlot ? 0 : Math.max(CALL_BYTES_MIN, context.messageBytes ?? 0);
-    const call = { method, input, context, answer, weightBytes };
+    const deadlineMs = (method.isOfStream ? undefined : context.deadline) ?? Number.POSITIVE_INFINITY;
+    const call = { method, input, context, answer, weightBytes, startedAtMs: this.clock.nowMs(), deadlineMs };
     this.byActor.set(actor, mailbox);
     mailbox.calls.push(call);
     this.count(1, mailbox, call);
@@ -75,8 +82,31 @@ export class Mailboxes {
     }
   }
 
-  /** Removes and returns the call at a position, by default the oldest. */
-  take(actor: MailboxOwner, at = 0): MailboxCall | undefined {
+  /** Removes and returns the call that runs next, after the previous one has ended. Rejects those that cannot succeed. */
+  takeNext(actor: MailboxOwner): MailboxCall | undefined {
+    const mailbox = this.byActor.get(actor);
+    if (mailbox === undefined) return undefined;
+    const { calls, shedder, discipline, running } = mailbox;
+    const nowMs = this.clock.nowMs();
+    if (running !== undefined) shedder.onEnd(running.call, running.sinceMs, nowMs);
+    for (let call = calls[0]; call !== undefined; call = calls[0]) {
+      let error = abortReasonOf(call);
+      if (error === undefined && discipline.sheds(call, calls.length, nowMs)) {
+        error = asRejection(shedError(`${actor.title} is`, call.context.method));
+      }
+      this.take(actor, 0);
+      if (error === undefined) {
+        discipline.onStart();
+        mailbox.running = { call, sinceMs: nowMs };
+        return call;
+      }
+      call.answer.reject(error);
+    }
+    return undefined;
+  }
+
+  /** Removes and returns the call at a position. */
+  take(actor: MailboxOwner, at: number): MailboxCall | undefined {
     const mailbox = this.byActor.get(actor);
     const call = at === 0 ? mailbox?.calls.shift() : mailbox?.calls.splice(at, 1)[0];
     if (mailbox === undefined || call === undefined) return undefined;
@@ -114,9 +144,17 @@ export class Mailboxes {
   }
 }
 
+function emptyMailbox(): Mailbox {
+  const shedder = new LoadShedder();
+  return { calls: [], weightBytes: 0, shedder, discipline: new QueueDiscipline(shedder) };
+}
+
 /** Why a call must not run, if its caller has stopped waiting. A cancelled stream may still save what it has produced. */
 export function abortReasonOf({ method, context }: MailboxCall): unknown {
-  return !method.isOfStream && context.signal.aborted ? context.signal.reason : undefined;
+  if (method.isOfStream) return undefined;
+  if (context.signal.aborted) return context.signal.reason;
+  // A handler that computes delays the timer that aborts the signal.
+  return context.remainingMs() === 0 ? asRejection(expiredError()) : undefined;
 }
 
 /** The running calls of actors that wait for this call. */

@@ -130,7 +130,7 @@ export function assembleClient(
     backoff: settings.retry.backoff,
     shardOwners: new WeakMap(),
     reporter,
-    counters: { retries: 0, rescues: 0, hedges: 0, retriesDenied: 0 },
+    counters: { retries: 0, rescues: 0, hedges: 0, retriesDenied: 0, callsShed: 0 },
     draining: false,
     closed: false,
   };

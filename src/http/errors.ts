@@ -1,4 +1,5 @@
 import { isRecord, REASONS, type RpcCode, RpcError, type RpcReason, rowOf } from '../base/index.js';
+import { isShed } from '../rpc/index.js';
 import type { ErrorJson } from './browser/gateway-error.js';
 import { toJsonForm } from './browser/json-form.js';
 
@@ -28,7 +29,11 @@ export function publicError(thrown: unknown, method: string | undefined): RpcErr
   if (thrown instanceof Rejection) return thrown;
   if (!(thrown instanceof RpcError) || isWrapped(thrown)) return new RpcError('INTERNAL', 'the gateway failed');
   if (PUBLIC_REASONS.has(thrown.reason)) return thrown;
-  const { reason, maybeExecuted, details } = thrown;
+  const { reason, maybeExecuted, details, retryAfterMs = 0 } = thrown;
+  // 429 would tell the user that their own requests are too many.
+  if (isShed(thrown)) {
+    return new RpcError('UNAVAILABLE', 'the service is overloaded', { reason, maybeExecuted, retryAfterMs });
+  }
   const permission = reason === 'FORBIDDEN' && isRecord(details) ? details.right : undefined;
   // A worker may call the same method, as one actor calls another. The message begins with the role that was denied.
   if (permission === `call:${method}` && thrown.message.startsWith('client '))

@@ -30,6 +30,7 @@ export function serverMetrics(server: RpcServer): Metric[] {
   const batches = server.methods.batchSizes().map(({ method, sizes: latency }) => ({ labels: { method }, latency }));
   return [
     { name: 'calls_in_flight', type: 'gauge', help: 'Calls whose handler has not finished.', samples: inFlight },
+    single('gauge', 'backlog_calls', 'Calls waiting for the event loop.', server.backlog.size),
     single('gauge', 'connections', 'Open client connections.', server.connectionCount),
     callDurations('server_call_duration_seconds', 'Duration of served calls.', server.methods.latencies()),
     ...(batches.length === 0 ? [] : [sizes('server_batch_calls', 'Calls per batch of a batched method.', batches)]),

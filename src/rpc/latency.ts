@@ -82,7 +82,7 @@ export class MethodCalls {
 }
 
 /**
- * Times the calls of one method whose handler is synchronous. Reading the clock costs as much as such a handler, so
+ * Times the synchronous part of one method's handlers. Reading the clock costs as much as a small handler, so
  * only the first 1,000 calls of each second are all measured. After that every 17th is, and the calls in between are
  * recorded with the last measured duration.
  */

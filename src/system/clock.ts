@@ -5,6 +5,7 @@ export const systemClock: Clock = {
   nowMs: () => performance.now(),
   wallMs: () => Date.now(),
   defer: (run) => void setImmediate(run),
+  idleMs: () => performance.nodeTiming.idleTime,
   setTimer(delayMs, fire, options): Timer {
     let handle: NodeJS.Timeout;
     const arm = (leftMs: number) => {

@@ -117,7 +117,7 @@ export const RPC_REASONS = {
     arrived: 'atNode',
     againstPeer: false,
     passing: 'yes',
-    meaning: 'the node has reached its concurrency limit',
+    meaning: 'the node has reached its concurrency limit, or is too busy to finish the call before its deadline',
     remedy: 'wait for `retryAfterMs`, add workers or raise `rpc.concurrentCallsMax`',
   },
   CALLS_EXHAUSTED: {

@@ -21,6 +21,8 @@ export interface Clock {
   setTimer(delayMs: number, fire: () => void, options?: { readonly unref?: boolean }): Timer;
   /** Calls `run` when the event loop has handled its pending events, like `setImmediate`. */
   defer?(run: () => void): void;
+  /** The total time for which the event loop has waited for events. */
+  idleMs?(): number;
 }
 
 /** How late the timers of this process fire. A busy event loop delays calls as much. */

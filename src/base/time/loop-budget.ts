@@ -39,6 +39,8 @@ const SLICES_MS = {
   datagramBacklog: 3,
   /** Reading the streams of one connection, handlers included. */
   streamReads: 1,
+  /** Handlers of the calls in a server's backlog. */
+  handlers: 4,
   /** Reading and sending for all connections of one peer. */
   peerConnections: 2,
   /** Receiving large datagrams on one socket, or sending on one connection. */

@@ -11,6 +11,8 @@ export interface RoutedWorker extends Candidate {
   readonly isDemoted?: boolean;
   /** Whether the worker is demoted, but responds to this client and can take calls. */
   readonly isConfirmed?: boolean;
+  /** Until this time, the worker counts as overloaded. */
+  readonly overloadedUntilMs?: number;
 }
 
 /** The workers that serve a method and match a filter. Routes are cached; `Router.route` brings `workers` up to date. */
@@ -123,8 +125,8 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
   }
 
   /**
-   * Like {@link pick}, but only among healthy workers. A miss is cached briefly, because thousands of calls to
-   * unresponsive workers may look for an alternative in one event-loop iteration.
+   * Like {@link pick}, but only among healthy workers that are not overloaded. A miss is cached briefly, because
+   * thousands of calls to unresponsive workers may look for an alternative in one event-loop iteration.
    */
   pickAlive(
     route: WorkerRoute<L>,
@@ -133,7 +135,11 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
     nowMs: number,
   ): L | undefined {
     if (nowMs < route.noneAliveUntilMs) return undefined;
-    const worker = this.pick(route, options, excluded);
+    const hasCapacity = ({ overloadedUntilMs = nowMs }: L): boolean => overloadedUntilMs <= nowMs;
+    let worker = this.pick(route, options, excluded);
+    if (worker !== undefined && !hasCapacity(worker)) {
+      worker = this.pickAmong(route.workers.filter(hasCapacity), USABILITY.alive, options, excluded);
+    }
     if (worker !== undefined && isHealthy(worker)) return worker;
     if (!route.workers.some(isHealthy)) route.noneAliveUntilMs = nowMs + NONE_ALIVE_MS;
     return undefined;

@@ -8,7 +8,7 @@ import {
   type Settle,
   type Timer,
 } from '../../base/index.js';
-import { type ClusterCallOptions, MethodCalls, type MethodRef, unreadyReasonOf } from '../../rpc/index.js';
+import { type ClusterCallOptions, isShed, MethodCalls, type MethodRef, unreadyReasonOf } from '../../rpc/index.js';
 import { isAnswer } from '../workers/health.js';
 import type { RemoteWorker, UnaryAttempt } from '../workers/remote-worker.js';
 import type { CalledMethod } from './called-methods.js';
@@ -282,7 +282,7 @@ export function recordSuccess(env: CallEnvironment, worker: RemoteWorker): void 
 
 /**
  * Records that a call on `worker` has failed. Errors that are the worker's fault count towards its ejection. A call that
- * was in the queue or a mailbox may have spent its time there, so its timeout is not held against the worker.
+ * was in the queue, a mailbox or a backlog may have spent its time there, so its timeout is not held against the worker.
  */
 export function recordFailure(
   env: CallEnvironment,
@@ -293,7 +293,10 @@ export function recordFailure(
   const answered = isAnswer(error);
   if (answered) worker.countAnswer();
   else worker.countEnd();
-  const timedOutAfterQueueing = error.reason === 'DEADLINE' && (placement?.isGranted || placement?.waitsAtWorker);
+  // One overloaded actor says nothing about its worker.
+  if (isShed(error) && !error.maybeExecuted && placement?.waitsAtWorker !== true) env.workers.markOverloaded(worker);
+  const wasQueued = placement?.isGranted || placement?.waitsAtWorker || env.clock.nowMs() < worker.overloadedUntilMs;
+  const timedOutAfterQueueing = error.reason === 'DEADLINE' && wasQueued;
   if (REASONS[error.reason].againstPeer && !timedOutAfterQueueing) {
     if (placement?.isFailureCounted(worker) !== true) env.workers.countFailure(worker);
   } else if (answered) worker.outlier.failures = 0;

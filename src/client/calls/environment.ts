@@ -45,4 +45,6 @@ export interface CallCounters {
   hedges: number;
   /** The number of calls that were not retried because the retry budget was exhausted. */
   retriesDenied: number;
+  /** The number of calls that have failed early, because overloaded workers could not finish them in time. */
+  callsShed: number;
 }

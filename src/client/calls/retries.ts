@@ -1,5 +1,5 @@
 import { Attempts, backoffMs, FlotillaError, RpcError } from '../../base/index.js';
-import { type ClusterCallOptions, isIdempotent, type MethodRef, watchSignals } from '../../rpc/index.js';
+import { type ClusterCallOptions, isIdempotent, isShed, type MethodRef, watchSignals } from '../../rpc/index.js';
 import { noWorker } from '../balancing/no-worker.js';
 import type { WorkerRoute } from '../balancing/router.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
@@ -162,6 +162,7 @@ export class CallRetries implements PlacedCall {
   }
 
   giveUp(error: RpcError): void {
+    if (isShed(error)) this.env.counters.callsShed += 1;
     this.handler.giveUp(this.attempts.outcome(error));
   }
 
@@ -178,15 +179,29 @@ export class CallRetries implements PlacedCall {
         this.attempt(worker);
         return;
       }
-      if (this.placement.onRejected(failure, worker)) return;
+      if (!isShed(failure) && this.placement.onRejected(failure, worker)) return;
     }
     const mayRunTwice = isIdempotent(this.method, this.options);
     const error = this.env.closed || worker === undefined ? failure : connectionLost(failure, worker.record.id);
     const isRepeated = worker !== undefined && this.failedAt?.includes(worker) === true;
     if (!this.recorded.includes(failure)) this.record(error, worker);
     if (!inputReusable) this.giveUp(error);
+    else if (isShed(error)) this.moveOrGiveUp(error);
     else if (this.interruption?.handles(error) === true) this.interruption.onFailure(error, isRepeated);
     else this.retryIfAllowed(error, mayRunTwice);
+  }
+
+  /** A shed call is retried only at a worker that is not overloaded itself. Anything else would add to the overload. */
+  private moveOrGiveUp(error: RpcError): void {
+    const { env, placement } = this;
+    const mayMove = this.options?.hashKey === undefined && placement.allowsExtraAttempt();
+    const other = mayMove ? this.pickExtraWorker(this.failedAt ?? []) : undefined;
+    if (other === undefined || this.attempts.retry(error, false, 'free') !== 'yes') {
+      this.giveUp(error);
+      return;
+    }
+    env.counters.retries += 1;
+    this.attempt(other);
   }
 
   retryIfAllowed(error: RpcError, mayRunTwice: boolean): void {
@@ -259,7 +274,7 @@ export class CallRetries implements PlacedCall {
     return mayRiskAnother(atRisk, this.route()) && this.placement.allowsExtraAttempt();
   }
 
-  /** Picks a healthy worker for an extra attempt. */
+  /** Picks a healthy worker that is not overloaded for an extra attempt. */
   pickExtraWorker(running: readonly RemoteWorker[]): RemoteWorker | undefined {
     const { env, options, failedAt } = this;
     const nowMs = env.clock.nowMs();

@@ -143,6 +143,14 @@ export class WorkerSet {
     );
   }
 
+  /** Records that a worker has shed a call. That explains its timeouts, and ejecting it would only overload the others more. */
+  markOverloaded(worker: RemoteWorker): void {
+    const nowMs = this.deps.clock.nowMs();
+    worker.overloadedUntilMs = nowMs + OVERLOADED_MS;
+    this.deps.outliers.readmit(worker.outlier, nowMs);
+    worker.refreshUsability();
+  }
+
   /** Pings a worker, and reports within 500 ms whether it has responded. Concurrent probes share one ping. */
   probe(worker: RemoteWorker, done?: ProbeCallback): void {
     const health = this.health.get(worker);
@@ -350,3 +358,5 @@ function sameProcess(a: WorkerRecord, b: WorkerRecord): boolean {
 const CHECK_INTERVAL_MS = 100;
 /** The share of its capacity that a worker gets at the beginning of its slow start. */
 const SHARE_MIN = 0.1;
+/** How long a worker counts as overloaded after it has shed a call. */
+const OVERLOADED_MS = 1_000;

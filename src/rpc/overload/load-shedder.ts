@@ -17,6 +17,7 @@ export class LoadShedder {
   /** The longest timeout that was missed in this overload. */
   private missedTimeoutMs = 0;
   private overloadEndsMs = Number.NEGATIVE_INFINITY;
+  private missedAtMs = Number.NEGATIVE_INFINITY;
   private wasLastLate = false;
 
   isOverloaded(nowMs: number): boolean {
@@ -35,13 +36,14 @@ export class LoadShedder {
 
   /** Records a call that has lost its deadline by waiting. This begins or prolongs an overload. */
   onMiss(call: TimedCall, nowMs: number): void {
+    this.missedAtMs = nowMs;
     this.missedTimeoutMs = Math.max(timeoutOf(call), this.isOverloaded(nowMs) ? this.missedTimeoutMs : 0);
     this.overloadEndsMs = Math.max(this.overloadEndsMs, nowMs + REMEMBERED_TIMEOUTS * timeoutOf(call));
   }
 
-  /** Ends the overload. Call it when a call has found the queue empty, and has started without waiting. */
-  onSpareCapacity(): void {
-    this.overloadEndsMs = Number.NEGATIVE_INFINITY;
+  /** Records that a call did not have to wait. This ends the overload, unless shedding has just emptied the queue. */
+  onSpareCapacity(nowMs: number): void {
+    if (nowMs - this.missedAtMs > SETTLE_MS) this.overloadEndsMs = Number.NEGATIVE_INFINITY;
   }
 
   /** Whether the overload threatens a call. One with a longer timeout outlasts those before it, and keeps its position. */
@@ -92,5 +94,6 @@ const MARGIN_MS_MAX = 250;
 const TIMEOUT_TOLERANCE = 1.1;
 /** An overload is remembered for this many timeouts, so that a client with few calls does not learn it anew with each. */
 const REMEMBERED_TIMEOUTS = 10;
+const SETTLE_MS = 1_000;
 /** The timer of a deadline may fire this much too early. */
 const TIMER_SLACK_MS = 2;

@@ -11,7 +11,9 @@ import {
   type Timer,
   typeOf,
 } from '../../base/index.js';
+import { expiredError } from '../overload/errors.js';
 import type { AnyMethod, BatchContext, BatchSettings, CallContext, UntypedHandler } from '../service.js';
+import { asRejection } from './handler-error.js';
 import { MethodCapacity, type SlotPool } from './method-slots.js';
 
 /**
@@ -122,6 +124,7 @@ export class Batcher extends MethodCapacity {
     const { clock } = this.host;
     this.timer?.cancel();
     this.timer = undefined;
+    this.rejectExpired();
     if (this.ready.size === 0 || this.running >= this.limitFor('worker')) return;
     // Calls that have missed their batch cannot move to another worker, so they take a slot even if other methods hold all.
     if (this.forming === 0) this.addForming(1);
@@ -129,6 +132,16 @@ export class Batcher extends MethodCapacity {
     const leftMs = members.length === this.settings.sizeMax ? 0 : this.dueMs(members) - clock.nowMs();
     if (leftMs > 0) this.timer = clock.setTimer(leftMs, () => this.schedule());
     else void this.run(members);
+  }
+
+  /** A handler that computes delays the timers of deadlines. */
+  private rejectExpired(): void {
+    const nowMs = this.host.clock.nowMs();
+    for (const member of this.ready) {
+      if ((member.context.deadline ?? Number.POSITIVE_INFINITY) > nowMs) continue;
+      this.ready.delete(member);
+      member.result.reject(asRejection(expiredError()));
+    }
   }
 
   /** When a batch that is not full starts. It waits briefly for calls that have a reservation and are on their way. */

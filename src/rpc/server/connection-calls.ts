@@ -21,6 +21,7 @@ import { unreadyError } from '../unready.js';
 import type { CallHead } from '../wire/frame.js';
 import { dialectOf, type Hello } from '../wire/hello.js';
 import type { Dialect } from '../wire/marks.js';
+import type { Backlog } from './backlog.js';
 import type { CallKind, CallSlots, PeerCalls } from './call-slots.js';
 import type { CallStopper, StoppableCall } from './call-stopper.js';
 import type { CallerClock } from './caller-clock.js';
@@ -72,9 +73,9 @@ export class ConnectionCalls implements MessageReceiver {
     return this.hasEnded;
   }
 
-  /** Whether no handler is running. */
+  /** Whether no handler is running or about to start, so that no further answer can share a packet. */
   get isIdle(): boolean {
-    return this.runningHandlers === 0;
+    return this.runningHandlers === 0 && !this.server.backlog.isInSlice;
   }
 
   /** Whether the client has advertised a feature in its hello. */
@@ -113,10 +114,7 @@ export class ConnectionCalls implements MessageReceiver {
     }
     if (served.right !== undefined && !this.peer.may(served.right))
       throw this.permissionError(served.name, served.right);
-    if (server.unready !== undefined && served.right !== undefined && !served.definition.isServedWhileDraining) {
-      server.counters.refusedUnready++;
-      throw unreadyError(server.unready);
-    }
+    this.requireReady(served);
     if (this.connection.earlyData && served.definition.idempotent !== true) {
       server.counters.refusedEarlyData++;
       throw RpcError.of('EARLY_DATA_REFUSED', `${served.name} is not idempotent and arrived in 0-RTT data`);
@@ -138,6 +136,14 @@ export class ConnectionCalls implements MessageReceiver {
     call.capacity = capacity;
     call.isGranted = isGranted;
     return call;
+  }
+
+  /** @throws RpcError `DRAINING` when the worker is not ready; the rejection is counted */
+  requireReady({ right, definition }: ServedMethod): void {
+    const { unready, counters } = this.server;
+    if (unready === undefined || right === undefined || definition.isServedWhileDraining) return;
+    counters.refusedUnready++;
+    throw unreadyError(unready);
   }
 
   /** @throws RpcError `OVERLOADED` when no slot is free; the rejection is counted */
@@ -239,6 +245,8 @@ export class ConnectionCalls implements MessageReceiver {
       this.server.countHandler(-1, call.trafficClass);
       call.served.running?.count(-1);
     }
+    call.onFinish?.();
+    call.onFinish = undefined;
     call.hasStream = false;
     call.hasSlot = false;
     call.hasHandler = false;
@@ -392,6 +400,7 @@ export interface CallServer
   readonly methods: MethodTable;
   readonly slots: CallSlots;
   readonly grants: SlotGrants;
+  readonly backlog: Backlog;
   readonly counters: ServerCounters;
   /** How long the handlers of unary calls took. */
   readonly handlerLatency: ClassLatency;
@@ -449,6 +458,8 @@ export class ServerCall implements CallContext {
   fairnessKey: string | undefined = undefined;
   /** Whether a slot was reserved for the call before it was sent. */
   isGranted = false;
+  /** Set for a call that has come from the backlog. */
+  onFinish: (() => void) | undefined = undefined;
   /** Set for a call with a stream whose client accepts heartbeats. */
   heartbeats: Heartbeats | undefined = undefined;
   private readonly calls: ConnectionCalls;

@@ -2,6 +2,7 @@ import { FlotillaError, isPromise, type LatencyHistogram, RpcError } from '../..
 import { chainServer } from '../interceptor.js';
 import { HandlerTimer, MethodCalls, type MethodLatency } from '../latency.js';
 import type { CompressionPolicy } from '../messages/payload.js';
+import { expiredError } from '../overload/errors.js';
 import {
   type AnyMethod,
   type CallContext,
@@ -11,7 +12,9 @@ import {
   type UntypedHandler,
 } from '../service.js';
 import { SlotService } from '../slot-service.js';
+import type { Backlog } from './backlog.js';
 import { Batcher, type BatchHost } from './batcher.js';
+import type { MethodBacklog } from './method-backlog.js';
 import { MethodCapacity, type MethodSlots, SlotPool } from './method-slots.js';
 import type { ServerOptions } from './options.js';
 
@@ -34,6 +37,8 @@ export interface ServedMethod {
   readonly slots: MethodSlots | undefined;
   /** Counts calls against `slots` and the method's other limits. @internal */
   readonly capacity: MethodCapacity | undefined;
+  /** Where its calls wait for the event loop. Internal calls never wait, and batched ones wait for their batch. @internal */
+  readonly backlog: MethodBacklog | undefined;
   /** Whether its calls count as in-flight. The slot exchange does not, because it must not delay a drain. */
   readonly isWork: boolean;
   /** Statistics of its calls. */
@@ -47,6 +52,11 @@ export interface ServedMethod {
 
 export type MethodTableOptions = Pick<ServerOptions, 'services' | 'interceptors' | 'compression' | 'runningOf'>;
 
+interface MethodHost extends BatchHost {
+  /** @internal */
+  readonly backlog: Backlog;
+}
+
 /** The methods of a server by name and by the number that its hello gives them. */
 export class MethodTable {
   /** Sorted by method number. */
@@ -55,7 +65,7 @@ export class MethodTable {
   private readonly byName: ReadonlyMap<string, ServedMethod>;
 
   /** @throws FlotillaError `SERVICE_INVALID` when two services define the same method */
-  constructor({ services, interceptors = [], compression, runningOf }: MethodTableOptions, host: BatchHost) {
+  constructor({ services, interceptors = [], compression, runningOf }: MethodTableOptions, host: MethodHost) {
     const byName = new Map<string, ServedMethod>();
     const slotGroups = new Map<string, SlotPool>();
     for (const { service, handlers } of services) {
@@ -73,6 +83,7 @@ export class MethodTable {
           definition,
           slots: capacity?.pool,
           capacity,
+          backlog: isInternal || capacity instanceof Batcher ? undefined : host.backlog.partFor(fullName),
           isWork: service !== SlotService,
           calls: new MethodCalls(fullName),
           timer: new HandlerTimer(),
@@ -80,7 +91,9 @@ export class MethodTable {
           compression: policy,
           isOfUsers: !isInternal || definition.forUsers === true,
           right: isInternal ? undefined : `call:${fullName}`,
-          handler: isInternal ? handler : chainServer(interceptors, handler, ref),
+          handler: isInternal
+            ? handler
+            : chainServer(interceptors, interceptors.length > 0 ? unlessExpired(handler) : handler, ref),
         });
       }
     }
@@ -108,6 +121,15 @@ export class MethodTable {
   find(name: string | undefined, number: number): ServedMethod | undefined {
     return name === undefined ? this.byNumber[number] : this.byName.get(name);
   }
+}
+
+/** Wraps a handler that may be reached after its deadline, through an asynchronous interceptor or schema. */
+export function unlessExpired(handler: UntypedHandler): UntypedHandler {
+  return (input, context) => {
+    // An interceptor may have passed on a copy of the context without its methods.
+    if (context?.remainingMs?.() === 0) throw expiredError();
+    return handler(input, context);
+  };
 }
 
 /** Methods with the same `slotGroup` share the slots of the first of them. */

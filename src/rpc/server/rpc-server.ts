@@ -5,6 +5,7 @@ import { IdleWaiters } from '../idle-waiters.js';
 import { ClassLatency } from '../latency.js';
 import type { CompressionPolicy } from '../messages/payload.js';
 import { unreadyError } from '../unready.js';
+import { Backlog } from './backlog.js';
 import { CallSlots } from './call-slots.js';
 import { CallStopper } from './call-stopper.js';
 import { ServerConnection } from './connection.js';
@@ -71,6 +72,8 @@ export class CompleteRpcServer {
   readonly places: CallSlots;
   /** @internal */
   readonly grants: SlotGrants;
+  /** @internal */
+  readonly backlog: Backlog;
   /** @deprecated Internal. @hidden */
   readonly stopper: CallStopper;
   /** @deprecated The server sends every reply immediately, so there is none to send later. @hidden */
@@ -104,7 +107,13 @@ export class CompleteRpcServer {
     );
     const services = options.identity.role === 'worker' ? [...options.services, this.grants.service] : options.services;
     this.clientFor = options.clientFor ?? noClient;
-    const host = { clock: this.clock, clientFor: this.clientFor, onFree: () => this.grants.grantFree() };
+    this.backlog = new Backlog(options.clock, () => this.wakeIfIdle());
+    const host = {
+      clock: this.clock,
+      backlog: this.backlog,
+      clientFor: this.clientFor,
+      onFree: () => this.grants.grantFree(),
+    };
     this.methods = new MethodTable({ ...options, services }, host);
     for (const warning of services.flatMap(({ service }) => misspeltOptions(service))) this.logger.warn({}, warning);
     this.compression = typeof options.compression === 'function' ? undefined : options.compression;
@@ -119,9 +128,9 @@ export class CompleteRpcServer {
     return this.slots.total;
   }
 
-  /** `inFlight`, but at most 65,535, as it is sent with every reply. @deprecated Internal. @hidden */
+  /** `inFlight` and the backlog, but at most 65,535, as it is sent with every reply. @deprecated Internal. @hidden */
   get load(): number {
-    return Math.min(0xffff, this.slots.total);
+    return Math.min(0xffff, this.slots.total + this.backlog.size);
   }
 
   get connectionCount(): number {
@@ -171,8 +180,8 @@ export class CompleteRpcServer {
    */
   async drain(options: { readonly timeoutMs: number }): Promise<boolean> {
     this.startDraining();
-    if (this.slots.total > 0) await this.idleWaiters.wait(this.clock, options.timeoutMs);
-    return this.slots.total === 0;
+    if (this.load > 0) await this.idleWaiters.wait(this.clock, options.timeoutMs);
+    return this.load === 0;
   }
 
   /**
@@ -231,9 +240,11 @@ export class CompleteRpcServer {
     if (by === 1) {
       this.counters.callsStarted++;
       this.counters[STARTED[trafficClass]]++;
-    } else if (this.slots.total === 0 && this.idleWaiters.count > 0) {
-      this.idleWaiters.wake();
-    }
+    } else this.wakeIfIdle();
+  }
+
+  private wakeIfIdle(): void {
+    if (this.idleWaiters.count > 0 && this.load === 0) this.idleWaiters.wake();
   }
 
   /** @deprecated Internal. @hidden */

@@ -20,7 +20,7 @@ import type { DelayProbes } from '../messages/delay-probes.js';
 import { compressionOf, messageBytes, readPayload } from '../messages/payload.js';
 import { MessageQueue } from '../messages/queue.js';
 import { MessageWriter } from '../messages/writer.js';
-import { overloaded } from '../overload/errors.js';
+import { expiredError, overloaded } from '../overload/errors.js';
 import type { MethodKind } from '../service.js';
 import { isRedirect } from '../sharding.js';
 import { writeErrorBody } from '../wire/error-body.js';
@@ -29,6 +29,7 @@ import { type FrameFault, type FrameSink, RpcFrameReader } from '../wire/frame-r
 import { HEARTBEAT_FEATURE } from '../wire/hello.js';
 import type { StoppableCall } from './call-stopper.js';
 import type { ConnectionCalls, ServerCall } from './connection-calls.js';
+import { backlogFor, DeferredCall } from './deferred-call.js';
 import { endedByCaller, handlerError, outputError } from './handler-error.js';
 import type { Heartbeats } from './heartbeats.js';
 import { writeHeadersOf } from './lane.js';
@@ -250,15 +251,38 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
         checked.then(
           (input) => {
             if (this.answered) this.finish();
-            else this.start(call, definition.kind, input);
+            else this.startOrDefer(call, input);
           },
-          (error: unknown) => {
-            this.started = false;
-            this.answerError(RpcError.from(error));
-          },
+          (error: unknown) => this.rejectUnstarted(RpcError.from(error)),
         );
-      } else this.start(call, definition.kind, checked);
+      } else this.startOrDefer(call, checked);
     } else throw RpcError.of('KIND_MISMATCH', `${call.method} takes one message`);
+  }
+
+  /** Starts the handler of a method that takes one message, now or from the backlog. */
+  private startOrDefer(call: ServerCall, input: unknown): void {
+    const { calls } = this;
+    const { server } = calls;
+    const start = (): void => {
+      call.setWaiting(false);
+      this.start(call, call.served.definition.kind, input);
+    };
+    const backlog = backlogFor(calls, call);
+    if (backlog !== undefined) {
+      this.started = true;
+      call.setWaiting(true);
+      const reject = (error: RpcError): void => this.rejectUnstarted(error);
+      server.backlog.add(backlog, new DeferredCall(calls, call, call.messageBytes, { start, reject }));
+    } else if (call.remainingMs() === 0) {
+      // The message has arrived after its head, and a busy event loop delays the timer of the deadline.
+      server.counters.callsShed++;
+      this.rejectUnstarted(expiredError());
+    } else start();
+  }
+
+  private rejectUnstarted(error: RpcError): void {
+    this.started = false;
+    this.answerError(error);
   }
 
   /** @throws RpcError `OVERLOADED` */
@@ -342,7 +366,10 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   private async execute(call: ServerCall, kind: MethodKind, input: unknown): Promise<void> {
     const { handler, definition } = call.served;
     const writer = this.writer as MessageWriter;
+    const { clock, backlog } = this.calls.server;
+    const beforeMs = clock.nowMs();
     const output = handler(input, call);
+    if (call.served.right !== undefined) backlog.onHandlerReturned(clock.nowMs() - beforeMs);
     if (kind === 'unary' || kind === 'clientStream') {
       const reply = await validateMessage(definition.output, await output, 'output');
       if (this.answered) return;

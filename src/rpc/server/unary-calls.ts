@@ -1,14 +1,17 @@
 import { isPromise, RpcError, type Settle } from '../../base/index.js';
 import { type CompressionAlgorithm, compressMessage, tooLarge } from '../messages/payload.js';
+import { expiredError, isShed } from '../overload/errors.js';
 import { isThenable, PendingAnswer } from '../pending-answer.js';
 import { isRedirect } from '../sharding.js';
 import { readCallHead } from '../wire/frame.js';
 import { type EncodedMessage, encodedBytes, encodeMessage, joinedMessage } from '../wire/message.js';
 import type { StoppableCall } from './call-stopper.js';
 import type { ConnectionCalls, ServerCall } from './connection-calls.js';
+import { backlogFor, DeferredCall, type DeferredOutcome } from './deferred-call.js';
 import { handlerError, outputError } from './handler-error.js';
 import type { ServerLane } from './lane.js';
-import { type ServedMethod, validateMessage } from './method-table.js';
+import type { MethodBacklog } from './method-backlog.js';
+import { type ServedMethod, unlessExpired, validateMessage } from './method-table.js';
 
 /** Runs the unary calls that arrive on a connection's lanes and answers each exactly once. */
 export class UnaryCalls {
@@ -23,21 +26,62 @@ export class UnaryCalls {
     const { calls } = this;
     if (!calls.checkId(callId)) return;
     let call: ServerCall | undefined;
-    let input: unknown;
+    let payloadStart: number;
     try {
       const head = readCallHead(flags, bytes, start, end);
+      payloadStart = head.payloadStart;
       call = calls.admit(head, callId, lane.trafficClass);
       const { kind } = call.served.definition;
       if (kind !== 'unary') throw RpcError.of('KIND_MISMATCH', `${call.method} is of kind ${kind}, not unary`);
-      input = calls.readMessage(call, flags, bytes, head.payloadStart, end);
     } catch (thrown) {
       if (call !== undefined) calls.finish(call);
-      const error = RpcError.from(thrown);
-      if (error.reason === 'MESSAGE_UNDECODABLE') calls.server.counters.refusedUndecodable++;
-      lane.error(callId, calls.server.load, error, calls.dialect, calls.isIdle);
+      this.reject(lane, callId, RpcError.from(thrown));
+      return;
+    }
+    const backlog = backlogFor(calls, call);
+    if (backlog === undefined) this.start(lane, call, flags, bytes, payloadStart, end);
+    else this.defer(backlog, lane, call, flags, Buffer.from(bytes.subarray(payloadStart, end)));
+  }
+
+  /** The message stays encoded while the call waits, which bounds its memory and makes shedding cheap. */
+  private defer(backlog: MethodBacklog, lane: ServerLane, call: ServerCall, flags: number, message: Buffer): void {
+    const { calls } = this;
+    const waiting: DeferredOutcome & StoppableCall = {
+      deadlineMs: call.deadlineMs,
+      start: () => {
+        calls.forget(call.callId, waiting);
+        this.start(lane, call, flags, message, 0, message.length);
+      },
+      reject: (error) => {
+        calls.forget(call.callId, waiting);
+        calls.finish(call);
+        if (deferred.isAwaited()) this.reject(lane, call.callId, error);
+        call.done = true;
+      },
+      stop: (error) => (error.reason === 'DEADLINE' ? deferred.reject(expiredError()) : waiting.reject(error)),
+    };
+    const deferred = new DeferredCall(calls, call, message.length, waiting);
+    calls.watch(call.callId, waiting);
+    calls.server.backlog.add(backlog, deferred);
+  }
+
+  private start(lane: ServerLane, call: ServerCall, flags: number, bytes: Buffer, start: number, end: number): void {
+    let input: unknown;
+    try {
+      input = this.calls.readMessage(call, flags, bytes, start, end);
+    } catch (thrown) {
+      this.calls.finish(call);
+      this.reject(lane, call.callId, RpcError.from(thrown));
       return;
     }
     this.run(lane, call, input);
+  }
+
+  /** Answers a call whose handler has not started. */
+  private reject(lane: ServerLane, callId: number, error: RpcError): void {
+    const { server, dialect } = this.calls;
+    if (error.reason === 'MESSAGE_UNDECODABLE') server.counters.refusedUndecodable++;
+    lane.error(callId, server.load, error, dialect, this.calls.isIdle);
   }
 
   private run(lane: ServerLane, call: ServerCall, input: unknown): void {
@@ -47,16 +91,17 @@ export class UnaryCalls {
     try {
       const checked = definition.input === undefined ? input : validateMessage(definition.input, input, 'input');
       output = isPromise(checked)
-        ? checked.then((value) => (call.done ? undefined : handler(value, call)))
+        ? checked.then((value) => (call.done ? undefined : unlessExpired(handler)(value, call)))
         : handler(checked, call);
       if (definition.output !== undefined) output = checkOutput(definition.output, output);
     } catch (error) {
-      this.measureSync(call);
+      this.record(call, this.blockedMs(call));
       this.fail(lane, call, error);
       return;
     }
+    const blockedMs = this.blockedMs(call);
     if (!isThenable(output)) {
-      this.measureSync(call);
+      this.record(call, blockedMs);
       this.succeed(lane, call, output);
       return;
     }
@@ -81,9 +126,12 @@ export class UnaryCalls {
     else this.succeed(lane, call, outcome);
   }
 
-  /** Records the duration of a synchronous handler. */
-  private measureSync(call: ServerCall): void {
-    this.record(call, call.served.timer.durationMs(call.startedMs, this.calls.server.clock));
+  /** Returns how long a handler that has just returned has blocked the event loop, and reports it to the backlog. */
+  private blockedMs({ served, startedMs }: ServerCall): number {
+    const { clock, backlog } = this.calls.server;
+    const blockedMs = served.timer.durationMs(startedMs, clock);
+    if (served.right !== undefined) backlog.onHandlerReturned(blockedMs);
+    return blockedMs;
   }
 
   private record(call: ServerCall, durationMs: number): void {
@@ -166,6 +214,7 @@ export class UnaryCalls {
 
   private answerError(lane: ServerLane, call: ServerCall, error: RpcError): void {
     call.done = true;
+    if (isShed(error) && !error.maybeExecuted) this.calls.server.counters.callsShed++;
     if (!isRedirect(error)) {
       this.calls.server.countFailure(lane.trafficClass);
       call.served.calls.failed(lane.trafficClass, error, call.durationMs);

@@ -9,7 +9,7 @@ import {
   type Timer,
   waitAtMost,
 } from '../../base/index.js';
-import { asRejection, unreadyError } from '../../rpc/index.js';
+import { asRejection, expiredError, LoadShedder, QueueDiscipline, shedError, unreadyError } from '../../rpc/index.js';
 import type { UnreadyCauses } from '../readiness/causes.js';
 import { usableCores } from './cpu-limit.js';
 import type { PoolSettings } from './in-threads.js';
@@ -43,6 +43,8 @@ export class Pool implements RunnerHost, CallPool {
   /** Runners that are lost, but have not exited. */
   private readonly exiting = new Set<Runner>();
   private readonly waiting = new Set<PooledCall>();
+  private readonly shedder = new LoadShedder();
+  private discipline = new QueueDiscipline(this.shedder);
   private state: 'starting' | 'serving' | 'closed' = 'starting';
   private retry: Timer | undefined;
   /** Why the last replacement has failed, until one succeeds. */
@@ -90,10 +92,15 @@ export class Pool implements RunnerHost, CallPool {
     const { reason } = this.causes;
     if (this.state === 'closed') call.fail(new Error(CLOSED));
     else if (reason !== undefined) call.fail(asRejection(unreadyError(reason)));
-    else if (!this.assign(call)) this.waiting.add(call);
+    else if (this.assign(call)) this.shedder.onSpareCapacity(call.startedAtMs);
+    else {
+      if (this.waiting.size === 0) this.discipline = new QueueDiscipline(this.shedder);
+      this.waiting.add(call);
+    }
   }
 
   remove(call: PooledCall): void {
+    if (call.dequeuedMs !== undefined) this.shedder.onEnd(call, call.dequeuedMs, this.clock.nowMs());
     this.waiting.delete(call);
     this.nestedStreams.delete(call);
     this.dispatch();
@@ -101,8 +108,16 @@ export class Pool implements RunnerHost, CallPool {
 
   dispatch(): void {
     for (const call of this.waiting) {
-      if (this.assign(call)) this.waiting.delete(call);
-      else if (this.lenders.size === 0 && this.nestedStreams.size < this.size) return;
+      const nowMs = this.clock.nowMs();
+      const hasExpired = call.deadlineMs <= nowMs;
+      if (hasExpired || this.discipline.sheds(call, this.waiting.size, nowMs)) {
+        this.waiting.delete(call);
+        call.fail(asRejection(hasExpired ? expiredError() : shedError("the worker's pool is", call.method)));
+      } else if (this.assign(call)) {
+        this.waiting.delete(call);
+        this.discipline.onStart();
+        call.dequeuedMs = nowMs;
+      } else if (this.lenders.size === 0 && this.nestedStreams.size < this.size) return;
     }
   }
 

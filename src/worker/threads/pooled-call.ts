@@ -6,6 +6,7 @@ import {
   type BatchContext,
   type CallContext,
   ServerCall,
+  type TimedCall,
   unreadyError,
 } from '../../rpc/index.js';
 import { CALL_ID, CallChannel } from './call-channel.js';
@@ -41,9 +42,13 @@ interface Loan {
 }
 
 /** The worker's side of a call whose handler runs in a pool. */
-export class PooledCall implements RunningCall {
+export class PooledCall implements RunningCall, TimedCall {
   /** The handler's output, or its stream of outputs. */
   readonly output = deferred<unknown>();
+  readonly startedAtMs: number;
+  readonly deadlineMs: number;
+  /** When the call got a runner, if it had to wait for one. */
+  dequeuedMs: number | undefined;
   private readonly pool: CallPool;
   readonly method: string;
   private readonly definition: AnyMethod;
@@ -68,6 +73,8 @@ export class PooledCall implements RunningCall {
     this.definition = definition;
     this.input = input;
     this.context = context;
+    this.startedAtMs = pool.clock.nowMs();
+    this.deadlineMs = context.deadline ?? Number.POSITIVE_INFINITY;
     this.ignoreCancel = ServerCall.onAbort(context, this.onCancel);
     pool.submit(this);
   }

@@ -1,11 +1,14 @@
 import { type Clock, RpcError, Tally, type Timer } from '../../../../base/index.js';
 import {
   fairnessKeyOf,
+  hasWaited,
   KEYS_PER_REQUEST_MAX,
   type KeyRequest,
+  LoadShedder,
   SLOTS_PER_MESSAGE_MAX,
   type SlotGrant,
   type SlotRequest,
+  shedError,
   watchSignals,
 } from '../../../../rpc/index.js';
 import { requiredTags } from '../../../balancing/filter.js';
@@ -37,6 +40,7 @@ export class MethodQueue {
   size = 0;
   /** The number of attempts that run in a granted slot, by their filter. */
   private readonly busySlots = new Tally();
+  readonly shedder = new LoadShedder();
   private readonly method: string;
   private readonly deps: MethodQueueDependencies;
   private readonly subqueues = new Map<string, Subqueue>();
@@ -92,10 +96,11 @@ export class MethodQueue {
       },
     );
     if (entry.stopWaiting === undefined) return;
+    entry.foundQueueEmpty = this.size === 0;
     this.size += 1;
     this.needsSlots ||= queued.needsSlot;
     const subqueue = this.subqueueFor(queued);
-    const list = subqueue.add(entry);
+    const list = subqueue.add(entry, this.shedder);
     this.keys.noteGrowth(entry.priority, list);
     this.keys.countWaiting(1, entry.fairnessKey);
     if (this.size > callsMax && this.rejectSurplus(entry, callsMax) === entry) return;
@@ -131,8 +136,9 @@ export class MethodQueue {
   onGrant(worker: RemoteWorker, { slots, keys, concurrencyPerKey, isFull }: SlotGrant): void {
     const unused = this.scheduleRequest(worker);
     if (slots.length > 0) this.keys.limit = concurrencyPerKey;
+    const nowMs = this.deps.clock.nowMs();
     for (const [at, id] of slots.entries()) {
-      const entry = this.entryFor(worker, keys?.[at]);
+      const entry = this.viableEntryFor(worker, keys?.[at], nowMs);
       if (entry?.subqueue === undefined || this.mayHaveExpiredFor(entry)) {
         unused.push(id);
         continue;
@@ -141,9 +147,27 @@ export class MethodQueue {
       if (requested.has(worker)) requested.set(worker, Math.max(0, (requested.get(worker) as number) - 1));
       entry.subqueue.markServed(entry, worker);
       this.dequeue(entry);
-      entry.queued.send(worker, this.occupySlot(worker, id, entry));
+      entry.queued.send(worker, this.occupySlot(worker, id, entry, nowMs));
     }
     if (isFull) this.onFull(worker);
+  }
+
+  /** Like {@link entryFor}, but in an overload it sheds the calls that would waste the slot. */
+  private viableEntryFor(worker: RemoteWorker, key: string | undefined, nowMs: number): QueueEntry | undefined {
+    let oldest = this.entryFor(worker, key);
+    while (oldest !== undefined && this.sheds(oldest, nowMs)) oldest = this.entryFor(worker, key);
+    if (oldest?.subqueue === undefined) return undefined;
+    const { discipline, last = oldest } = oldest.subqueue.listOf(oldest);
+    return discipline.prefersNewest(oldest.call, last.call, nowMs) ? last : oldest;
+  }
+
+  /** Fails the first call of a list if it cannot meet its deadline, and returns whether it did. */
+  private sheds(oldest: QueueEntry, nowMs: number): boolean {
+    const { discipline, size } = (oldest.subqueue as Subqueue).listOf(oldest);
+    if (!discipline.sheds(oldest.call, size, nowMs)) return false;
+    this.dequeue(oldest);
+    oldest.call.giveUp(shedError('the workers are', this.method));
+    return true;
   }
 
   private onFull(worker: RemoteWorker): void {
@@ -252,7 +276,7 @@ export class MethodQueue {
     }
     this.subqueues.clear();
     for (const entry of entries.sort((a, b) => (a.precedes(b) ? -1 : 1))) {
-      this.subqueueFor(entry.queued).add(entry);
+      this.subqueueFor(entry.queued).add(entry, this.shedder);
     }
   }
 
@@ -283,11 +307,14 @@ export class MethodQueue {
     this.timer = undefined;
   }
 
-  private occupySlot(worker: RemoteWorker, id: number, { fairnessKey: key, call }: QueueEntry): Slot {
+  private occupySlot(worker: RemoteWorker, id: number, entry: QueueEntry, nowMs: number): Slot {
+    const { fairnessKey: key, call } = entry;
+    if (entry.foundQueueEmpty && !hasWaited(call, nowMs)) this.shedder.onSpareCapacity(nowMs);
     const filter = call.options?.filter ?? '';
     this.busySlots.add(filter, 1);
     this.keys.countRunning(1, key);
     const release = (hasFailed: boolean): void => {
+      this.shedder.onEnd(call, nowMs, this.deps.clock.nowMs());
       this.busySlots.add(filter, -1);
       if (hasFailed) this.scheduleRequest(worker).push(id);
       this.keys.countRunning(-1, key);
@@ -421,6 +448,14 @@ export class MethodQueue {
       else if (subqueue.isBacklog && this.hasAdvanced) this.refreshRequests(subqueue);
     }
     this.hasAdvanced = false;
+    if (this.shedder.isOverloaded(nowMs)) for (const subqueue of subqueues) this.shedFrom(subqueue, nowMs);
+  }
+
+  /** A client among many rarely gets a slot, so it also sheds between grants. An outage is not an overload. */
+  private shedFrom(subqueue: Subqueue, nowMs: number): void {
+    if (!this.route(undefined).workers.some((worker) => subqueue.accepts(worker))) return;
+    let oldest = subqueue.first;
+    while (oldest !== undefined && this.sheds(oldest, nowMs)) oldest = subqueue.first;
   }
 
   private timeoutError({ options, startedAtMs }: QueuedCall['call']): RpcError {

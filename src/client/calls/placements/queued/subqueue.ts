@@ -1,5 +1,11 @@
 import { Rotation, type RpcError } from '../../../../base/index.js';
-import { type ClusterCallOptions, fairnessKeyOf, type MethodRef } from '../../../../rpc/index.js';
+import {
+  type ClusterCallOptions,
+  fairnessKeyOf,
+  type LoadShedder,
+  type MethodRef,
+  QueueDiscipline,
+} from '../../../../rpc/index.js';
 import { TRAFFIC_CLASSES, type TrafficClass } from '../../../../transport/index.js';
 import type { Filter } from '../../../balancing/filter.js';
 import { USABILITY } from '../../../balancing/strategy.js';
@@ -40,6 +46,8 @@ export class QueueEntry {
   subqueue: Subqueue | undefined = undefined;
   previous: QueueEntry | undefined = undefined;
   next: QueueEntry | undefined = undefined;
+  /** Whether no other call of the method was waiting when this one arrived. */
+  foundQueueEmpty = false;
   /** Stops watching the call's deadline and signals. */
   stopWaiting: (() => void) | undefined = undefined;
 
@@ -67,6 +75,7 @@ export interface KeyList {
   servedBy: RemoteWorker | undefined;
   /** The subqueue's count of turns when the list was last served, or created. */
   turn: number;
+  readonly discipline: QueueDiscipline;
 }
 
 /** A method's waiting calls that are eligible for the same workers: by priority, then round-robin by fairness key, then by age. */
@@ -123,6 +132,7 @@ export class Subqueue {
     const rotation = this.lists[priority] as Rotation<KeyList>;
     const list = rotation.get(fairnessKey) as KeyList;
     list.servedBy = worker;
+    list.discipline.onStart();
     list.turn = ++this.turns;
     rotation.markServed(fairnessKey);
   }
@@ -133,7 +143,12 @@ export class Subqueue {
     return !this.avoided.includes(worker) && this.filter(worker.record.tags);
   }
 
-  add(entry: QueueEntry): KeyList {
+  /** The list of a waiting call. */
+  listOf({ priority, fairnessKey }: QueueEntry): KeyList {
+    return this.lists[priority]?.get(fairnessKey) as KeyList;
+  }
+
+  add(entry: QueueEntry, shedder: LoadShedder): KeyList {
     const rotation = this.lists[entry.priority] ?? new Rotation();
     const list = rotation.get(entry.fairnessKey) ?? {
       first: undefined,
@@ -141,6 +156,7 @@ export class Subqueue {
       size: 0,
       servedBy: undefined,
       turn: this.turns,
+      discipline: new QueueDiscipline(shedder),
     };
     this.lists[entry.priority] = rotation;
     if (++list.size === 1) rotation.set(entry.fairnessKey, list);
