@@ -82,14 +82,17 @@ async function report(suite: Suite, options: BenchOptions, { rows, timelines, fo
   process.stdout.write(`${renderTable(rows, subject)}\n\n${footer}\n`);
   if (options.profileDir !== undefined) process.stdout.write(`\n${await profileReport(options.profileDir)}\n`);
   if (options.jsonFile !== undefined) await writeFile(options.jsonFile, `${JSON.stringify(rows, null, 2)}\n`);
-  if (options.plotFile !== undefined) {
-    const { drawBarCharts, drawTimelines } = await import('./harness/plot.js');
-    const svg = timelines.length > 0 ? drawTimelines(timelines) : drawBarCharts(barChartsOf(rows, suite));
-    await writeFile(options.plotFile, svg);
-  }
+  if (options.plotFile !== undefined) await writeFile(options.plotFile, await draw(suite, rows, timelines));
   if (options.smoke) return 0;
   const goals = suite.goals.map((goal) => (goal.system === 'flotilla' ? { ...goal, system: subject } : goal));
-  const outcomes = checkGoals(goals, rows);
+  // A suite may also have the same goal under the subject's own name.
+  const outcomes = [...new Map(checkGoals(goals, rows).map((outcome) => [outcome.text, outcome])).values()];
   if (outcomes.length > 0) process.stdout.write(`\n${outcomes.map(({ text }) => text).join('\n')}\n`);
   return options.check && outcomes.some(({ reached }) => !reached) ? 1 : 0;
+}
+
+async function draw(suite: Suite, rows: readonly Row[], timelines: readonly Timeline[]): Promise<string> {
+  const { drawBarCharts, drawLoadCurves, drawTimelines } = await import('./harness/plot.js');
+  if (suite.curves !== undefined) return drawLoadCurves(suite.curves(rows));
+  return timelines.length > 0 ? drawTimelines(timelines) : drawBarCharts(barChartsOf(rows, suite));
 }

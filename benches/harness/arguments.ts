@@ -33,6 +33,8 @@ export interface BenchOptions {
   readonly cases: readonly string[];
   /** The systems to run; empty for all. */
   readonly systems: readonly string[];
+  /** The loads to offer, as multiples of the capacity; empty for all. */
+  readonly loads: readonly string[];
   /** Calls per second for an open loop; `undefined` for a closed loop. */
   readonly ratePerSecond: number | undefined;
   /** Number of processes that compete for the CPU while the `snapshot` suite measures. */
@@ -58,6 +60,10 @@ export interface SuiteNames {
   readonly onRequest?: readonly string[];
   /** Alternative system names that `--system` accepts. */
   readonly aliases?: Readonly<Record<string, string>>;
+  /** The values that `--load` accepts. */
+  readonly loads?: readonly string[];
+  /** Replaces the usual defaults, except with `--smoke`. */
+  readonly defaults?: Pick<BenchOptions, 'seconds' | 'warmupSeconds' | 'rounds'>;
 }
 
 /**
@@ -78,16 +84,18 @@ export function parseBenchArguments(
   if (names === undefined) throw new UsageError(`unknown suite ${JSON.stringify(suite)}; the suites are: ${known}`);
   if (extra !== undefined) throw new UsageError(`only one suite runs at a time; remove ${JSON.stringify(extra)}`);
 
-  const { aliases = {}, onRequest = [] } = names;
+  const { aliases = {}, onRequest = [], loads = [] } = names;
+  if (values.load !== undefined && loads.length === 0) throw new UsageError(`the ${suite} suite has no --load`);
   const smoke = values.smoke === true;
-  const seconds = numberFlag('seconds', values.seconds, smoke ? 0.2 : 2, 0.05, 3_600);
+  const defaults = smoke ? undefined : names.defaults;
+  const seconds = numberFlag('seconds', values.seconds, smoke ? 0.2 : (defaults?.seconds ?? 2), 0.05, 3_600);
   return {
     suite,
     seconds,
-    warmupSeconds: numberFlag('warmup', values.warmup, Math.min(1, seconds / 2), 0, 3_600),
+    warmupSeconds: numberFlag('warmup', values.warmup, defaults?.warmupSeconds ?? Math.min(1, seconds / 2), 0, 3_600),
     settleSeconds: numberFlag('settle', values.settle, smoke ? 0 : 20, 0, 3_600),
     idleSeconds: numberFlag('idle', values.idle, smoke ? 0.1 : 300, 0, 3_600),
-    rounds: integerFlag('rounds', values.rounds, smoke ? 1 : 3, 1, 100),
+    rounds: integerFlag('rounds', values.rounds, smoke ? 1 : (defaults?.rounds ?? 3), 1, 100),
     starts: integerFlag('starts', values.starts, 1, 1, STARTS_MAX),
     jsonFile: values.json,
     fromFile: values.from,
@@ -102,6 +110,7 @@ export function parseBenchArguments(
     systems: listFlag('system', values.system, [...names.systems, ...onRequest, ...Object.keys(aliases)]).map(
       (name) => aliases[name] ?? name,
     ),
+    loads: listFlag('load', values.load, loads),
     ratePerSecond: values.rate === undefined ? undefined : numberFlag('rate', values.rate, 0, 1, 10_000_000),
     busyProcesses: integerFlag('busy', values.busy, 0, 0, 256),
     smoke,
@@ -111,9 +120,12 @@ export function parseBenchArguments(
 
 export function usage(suites: Readonly<Record<string, SuiteNames>>): string {
   const lines = Object.entries(suites).map(
-    ([name, { cases, systems, onRequest }]) =>
+    ([name, { cases, systems, onRequest, defaults }]) =>
       `  ${name.padEnd(12)}cases ${cases.join(', ')}; systems ${systems.join(', ')}` +
-      (onRequest === undefined ? '' : `; on request ${onRequest.join(', ')}`),
+      (onRequest === undefined ? '' : `; on request ${onRequest.join(', ')}`) +
+      (defaults === undefined
+        ? ''
+        : `; defaults --seconds ${defaults.seconds} --warmup ${defaults.warmupSeconds} --rounds ${defaults.rounds}`),
   );
   return `usage: npm run bench -- SUITE [options]
 
@@ -129,6 +141,7 @@ options
   --starts N     run the raft suite N times with new processes, and show each run next to the median (default 1)
   --case NAME    run only this case (repeat it or separate names by commas)
   --system NAME  run only this system (repeat it or separate names by commas)
+  --load N       offer only this multiple of the capacity in the overload suite, after 0.5: 1.5, 3 or 10
   --rate N       start N calls per second, and measure latency from the scheduled start (open loop)
   --busy N       run N CPU-bound processes during the measurements of the snapshot suite (default 0)
   --datagram N   largest datagram that Flotilla sends, in bytes: 1350 as between machines (default: see the header of a run)
@@ -167,6 +180,7 @@ function parse(argv: readonly string[]) {
         'long-packets': { type: 'string' },
         case: { type: 'string', multiple: true },
         system: { type: 'string', multiple: true },
+        load: { type: 'string', multiple: true },
         rate: { type: 'string' },
         busy: { type: 'string' },
         smoke: { type: 'boolean' },

@@ -1,7 +1,7 @@
 import * as Plot from '@observablehq/plot';
 import { parseHTML } from 'linkedom';
 import type { Bar, BarChart } from './bar-charts.js';
-import type { Timeline } from './suite.js';
+import type { LoadCurve, Timeline } from './suite.js';
 
 /** Draws the charts in two columns as an SVG image. Every axis is linear and includes zero. Equal input gives equal bytes. */
 export function drawBarCharts(charts: readonly BarChart[]): string {
@@ -89,7 +89,7 @@ export function drawTimelines(timelines: readonly Timeline[]): string {
 /** @param labels those of all charts, which have the same colour for a system */
 function drawLines(timelines: readonly Timeline[], labels: readonly string[]): Chart {
   const marks = timelines.flatMap(({ label, points, endSeconds }, index) => {
-    const colour = LINE_COLOURS[labels.indexOf(label) % LINE_COLOURS.length] ?? 'black';
+    const colour = lineColour(labels.indexOf(label));
     const legend = { frameAnchor: 'top-right', textAnchor: 'start', dx: 16, dy: 22 * index } as const;
     return [
       Plot.line(points, { stroke: colour, strokeWidth: 1.75 }),
@@ -128,6 +128,67 @@ function drawLines(timelines: readonly Timeline[], labels: readonly string[]): C
   });
   (chart as Chart).setAttribute('font-size', '13');
   return chart as Chart;
+}
+
+/** Draws successful calls against offered load as an SVG image: a chart for each title, with a line for each system. */
+export function drawLoadCurves(curves: readonly LoadCurve[]): string {
+  const labels = [...new Set(curves.map(({ label }) => label))];
+  const groups = groupBy(curves, ({ title }) => title);
+  const widthPx = Math.floor(WIDTH_PX / groups.length);
+  const charts = groups.map((group, index) => {
+    const chart = drawCurves(group, labels, widthPx);
+    chart.setAttribute('x', String(index * widthPx));
+    return chart.outerHTML;
+  });
+  const entries = [
+    ...labels.map((label, index) => `<tspan fill="${lineColour(index)}" font-weight="bold">● ${label}</tspan>`),
+    'The dashed line is the capacity.',
+  ];
+  const legend = entries.map(
+    (entry, index) =>
+      `<text x="${PADDING_PX + index * LEGEND_ENTRY_PX}" y="${CURVES_PX + PADDING_PX}" ${NOTE_STYLE}>${entry}</text>`,
+  );
+  return image('Successful calls against offered load', [...charts, ...legend], CURVES_PX + NOTE_PX);
+}
+
+function drawCurves(curves: readonly LoadCurve[], labels: readonly string[], widthPx: number): Chart {
+  const heading = { frameAnchor: 'top-left', dx: -28 } as const;
+  const chart: unknown = Plot.plot({
+    document: newDocument() as never,
+    width: widthPx,
+    height: CURVES_PX,
+    marginTop: 60,
+    marginBottom: 52,
+    marginLeft: 40,
+    x: {
+      type: 'log',
+      ticks: [...new Set(curves.flatMap(({ points }) => points.map(([load]) => load)))],
+      tickFormat: (load: number) => `${load}×`,
+      inset: 10,
+      label: 'Offered load / capacity (log scale)',
+      labelAnchor: 'center',
+      labelArrow: false,
+      labelOffset: 40,
+    },
+    y: { label: null, zero: true, nice: true, grid: true, ticks: 5 },
+    marks: [
+      Plot.text([curves[0]?.title], { ...heading, dy: -46, fontSize: 13, fontWeight: 'bold' }),
+      Plot.text(['successful calls/s, higher is better'], { ...heading, dy: -29, fill: MUTED_COLOUR }),
+      Plot.ruleY([0]),
+      Plot.ruleY([Math.max(...curves.map(({ capacity }) => capacity))], { strokeDasharray: '3 3' }),
+      ...curves.flatMap(({ label, points }, index) => {
+        const stroke = lineColour(labels.indexOf(label));
+        // Rings of different sizes stay visible where systems have the same value.
+        return [Plot.line(points, { stroke, strokeWidth: 1.75 }), Plot.dot(points, { stroke, r: 2 + 2 * index })];
+      }),
+    ],
+  });
+  (chart as Chart).setAttribute('font-size', '12');
+  return chart as Chart;
+}
+
+function lineColour(index: number): string {
+  return LINE_COLOURS[index % LINE_COLOURS.length] ?? 'black';
 }
 
 /** The image has its own background and text colour, so it is readable on light and dark pages. */
@@ -169,6 +230,8 @@ const LETTER_PX = 6.5;
 const LABEL_GAP_PX = 18;
 const BAR_PX = 16;
 const TIMELINE_PX = 320;
+const CURVES_PX = 300;
+const LEGEND_ENTRY_PX = 90;
 const OUR_COLOUR = '#3d9be0';
 const PEER_COLOUR = '#b4bac2';
 const MUTED_COLOUR = '#555555';

@@ -10,6 +10,8 @@ export interface Suite extends SuiteNames {
   readonly charts?: readonly ChartedFigure[];
   /** The metrics that `--plot` draws for each case if there are no `charts`. Default: its first one, and `p99Ms`. */
   readonly plotted?: readonly string[];
+  /** What `--plot` draws instead of bar charts. */
+  curves?(rows: readonly Row[]): LoadCurve[];
   /** Describes the parameters of a run in one line, for the header. */
   describe(options: BenchOptions): string;
   /** Describes what `--datagram` means in this run, for the header. Default: it is `transport.datagramBytesMax` of all nodes. */
@@ -34,6 +36,16 @@ export interface Timeline {
   readonly beginSeconds: number;
   readonly endSeconds: number | undefined;
   readonly points: readonly (readonly [seconds: number, latencyMs: number])[];
+}
+
+/** The successful calls of one system against the offered load. */
+export interface LoadCurve {
+  /** Curves with the same title share a chart. */
+  readonly title: string;
+  readonly label: string;
+  /** In calls per second. */
+  readonly capacity: number;
+  readonly points: readonly (readonly [timesCapacity: number, callsPerSecond: number])[];
 }
 
 /** The requested names in the order of the suite; all names when none was requested. */

@@ -11,6 +11,7 @@ import { isolationSuite } from './isolation.js';
 import { jobsSuite } from './jobs.js';
 import { lossSuite } from './loss.js';
 import { optionsSuite } from './options.js';
+import { overloadSuite } from './overload.js';
 import { poolSuite } from './pool.js';
 import { quicheSuite } from './quiche.js';
 import { raftSuite } from './raft.js';
@@ -25,6 +26,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   rpc: rpcSuite,
   cluster: clusterSuite,
   pool: poolSuite,
+  overload: overloadSuite,
   jobs: jobsSuite,
   embeddings: embeddingsSuite,
   actors: actorsSuite,

@@ -1,5 +1,5 @@
 // The echo servers and load generators of grpc-go and quic-go. The argument names the system. The program answers the
-// requests of benches/systems/types.ts as JSON lines on descriptor 3.
+// requests of benches/systems/types.ts and benches/systems/overload/workloads.ts as JSON lines on descriptor 3.
 package main
 
 import (
@@ -21,6 +21,7 @@ type arguments struct {
 	Servers int
 	Ports   []int
 	job
+	overload
 }
 
 type system struct {
@@ -64,6 +65,15 @@ func main() {
 			send("value", nil)
 		case "measure":
 			send("value", measure(clients, args.job, func() { send("event", "measuring") }))
+		case "startServer":
+			send("value", serveWork(args.overload, tlsConfig(args)))
+		case "startClient":
+			clients = append(clients, dialGRPC(args.Address, tlsConfig(args)))
+			send("value", nil)
+		case "capacity":
+			send("value", clients[0].(grpcClient).capacity(args))
+		case "offer":
+			send("value", clients[0].(grpcClient).offer(args.overload))
 		case "usage":
 			send("value", map[string]any{"cpuUs": cpuUs(), "rssBytes": rssBytes()})
 		default:

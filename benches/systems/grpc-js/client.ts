@@ -2,6 +2,7 @@ import {
   type ClientReadableStream,
   type ClientWritableStream,
   credentials,
+  type ServiceClientConstructor,
   type ServiceError,
   status,
 } from '@grpc/grpc-js';
@@ -14,20 +15,10 @@ import { echoService, type Payload } from './service.js';
  * 10 KB, and made the queues longer.
  */
 export async function connect(port: number, tls: TlsMaterial): Promise<TransferClient> {
-  const client = new (echoService())(
-    `127.0.0.1:${port}`,
-    credentials.createSsl(Buffer.from(tls.ca), Buffer.from(tls.key), Buffer.from(tls.cert)),
-    {
-      'grpc.ssl_target_name_override': BENCH_SERVER_NAME,
-      'grpc.default_authority': BENCH_SERVER_NAME,
-    },
-  );
+  const client = await openChannel(`127.0.0.1:${port}`, tls);
   const call = unaryMethod(client.Call).bind(client);
   const stream = streamMethod(client.Stream).bind(client);
   const sink = sinkMethod(client.Sink).bind(client);
-  await new Promise<void>((resolve, reject) => {
-    client.waitForReady(Date.now() + 10_000, (error) => (error === undefined ? resolve() : reject(error)));
-  });
   return {
     echo: (payload) =>
       new Promise((resolve, reject) => {
@@ -57,6 +48,22 @@ export async function connect(port: number, tls: TlsMaterial): Promise<TransferC
       };
     },
   };
+}
+
+/** Resolves to a client of the benchmark service when it is connected. */
+export async function openChannel(address: string, tls: TlsMaterial): Promise<InstanceType<ServiceClientConstructor>> {
+  const client = new (echoService())(
+    address,
+    credentials.createSsl(Buffer.from(tls.ca), Buffer.from(tls.key), Buffer.from(tls.cert)),
+    {
+      'grpc.ssl_target_name_override': BENCH_SERVER_NAME,
+      'grpc.default_authority': BENCH_SERVER_NAME,
+    },
+  );
+  await new Promise<void>((resolve, reject) => {
+    client.waitForReady(Date.now() + 10_000, (error) => (error === undefined ? resolve() : reject(error)));
+  });
+  return client;
 }
 
 function listen(call: ClientReadableStream<Payload>, onMessage: (message: Uint8Array) => void): MessageStream {

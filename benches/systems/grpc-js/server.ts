@@ -5,15 +5,21 @@ import {
   type ServerUnaryCall,
   type ServerWritableStream,
   type sendUnaryData,
+  type UntypedServiceImplementation,
 } from '@grpc/grpc-js';
 import { makeStreamMessage } from '../stream-message.js';
 import type { BenchServer, TlsMaterial } from '../types.js';
 import { echoService, type Payload, type StreamRequest } from './service.js';
 
 /** Starts a grpc-js server with mutual TLS. */
-export async function start(tls: TlsMaterial): Promise<BenchServer> {
+export function start(tls: TlsMaterial): Promise<BenchServer> {
+  return listen(tls, { Call: echo, Sink: sink, Stream: stream });
+}
+
+/** Like {@link start}, with other handlers. */
+export async function listen(tls: TlsMaterial, handlers: UntypedServiceImplementation): Promise<BenchServer> {
   const server = new Server();
-  server.addService(echoService().service, { Call: echo, Sink: sink, Stream: stream });
+  server.addService(echoService().service, handlers);
   const credentials = ServerCredentials.createSsl(
     Buffer.from(tls.ca),
     [{ private_key: Buffer.from(tls.key), cert_chain: Buffer.from(tls.cert) }],

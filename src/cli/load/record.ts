@@ -22,20 +22,15 @@ export interface ErrorCount {
 export class LoadRecord {
   failed = 0;
   private readonly errors = new Map<string, { code: string; reason: string; count: number; message: string }>();
-  private readonly histogram: Histogram = build({
-    lowestDiscernibleValue: 1,
-    highestTrackableValue: TICKS_MAX,
-    numberOfSignificantValueDigits: 3,
-    autoResize: false,
-  });
+  private readonly successes = new LatencyHistogram();
 
   /** Number of calls that succeeded. */
   get calls(): number {
-    return this.histogram.totalCount;
+    return this.successes.count;
   }
 
   success(latencyMs: number): void {
-    this.histogram.recordValue(Math.min(Math.max(Math.round(latencyMs * TICKS_PER_MS), 1), TICKS_MAX));
+    this.successes.add(latencyMs);
   }
 
   failure(error: unknown): void {
@@ -48,7 +43,38 @@ export class LoadRecord {
   }
 
   percentileMs(percentile: number): number {
-    return this.calls === 0 ? 0 : this.histogram.getValueAtPercentile(percentile) / TICKS_PER_MS;
+    return this.successes.percentileMs(percentile);
+  }
+
+  latencies(): Latencies {
+    return this.successes.latencies();
+  }
+
+  /** Errors by code and reason, the most frequent one first. */
+  errorCounts(): ErrorCount[] {
+    return [...this.errors.values()].sort((a, b) => b.count - a.count);
+  }
+}
+
+/** Records latencies with three significant digits. The percentiles of an empty histogram are 0. */
+export class LatencyHistogram {
+  private readonly histogram: Histogram = build({
+    lowestDiscernibleValue: 1,
+    highestTrackableValue: TICKS_MAX,
+    numberOfSignificantValueDigits: 3,
+    autoResize: false,
+  });
+
+  get count(): number {
+    return this.histogram.totalCount;
+  }
+
+  add(latencyMs: number): void {
+    this.histogram.recordValue(Math.min(Math.max(Math.round(latencyMs * TICKS_PER_MS), 1), TICKS_MAX));
+  }
+
+  percentileMs(percentile: number): number {
+    return this.count === 0 ? 0 : this.histogram.getValueAtPercentile(percentile) / TICKS_PER_MS;
   }
 
   latencies(): Latencies {
@@ -56,11 +82,6 @@ export class LoadRecord {
       this.percentileMs(percentile),
     );
     return { p50, p90, p99, p999, max };
-  }
-
-  /** Errors by code and reason, the most frequent one first. */
-  errorCounts(): ErrorCount[] {
-    return [...this.errors.values()].sort((a, b) => b.count - a.count);
   }
 }
 

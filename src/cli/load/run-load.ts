@@ -117,6 +117,11 @@ export class DueTimes {
     return dueMs;
   }
 
+  /** When the next call is due or, after the last call, the schedule ends. */
+  get nextEventMs(): number {
+    return this.started === this.count ? this.endMs : this.startMs + this.started * this.intervalMs;
+  }
+
   /** Number of calls that are due by `nowMs` and have not been returned by `next`. */
   countOverdue(nowMs: number): number {
     const due = Math.floor((Math.min(nowMs, this.endMs) - this.startMs) / this.intervalMs) + 1;
@@ -137,7 +142,7 @@ export interface LoadClock {
 
 const PAUSE_AFTER_FAILURE_MS = 10;
 /** How often an open loop checks for calls that are due. */
-const TICK_MS = 1;
+export const TICK_MS = 1;
 export const systemLoadClock: LoadClock = {
   nowMs: () => performance.now(),
   sleep: (durationMs, signal) =>

@@ -23,6 +23,7 @@ describe('the benchmark command line', () => {
       collectAfterBytes: 6_291_456,
       cases: [],
       systems: [],
+      loads: [],
       ratePerSecond: undefined,
       busyProcesses: 0,
       smoke: false,
@@ -34,6 +35,14 @@ describe('the benchmark command line', () => {
     const options = parseBenchArguments(['rpc', '--case', 'a,c', '--case', 'b', '--system=y'], SUITES);
     expect(options?.cases).to.deep.equal(['a', 'c', 'b']);
     expect(options?.systems).to.deep.equal(['y']);
+  });
+
+  it('takes loads and defaults from a suite that has them', () => {
+    const defaults = { seconds: 5, warmupSeconds: 3, rounds: 1 };
+    const suites = { rpc: { ...SUITES.rpc, loads: ['3', '10'], defaults } };
+    expect(parseBenchArguments(['rpc', '--load', '3'], suites)).to.deep.include({ loads: ['3'], ...defaults });
+    expect(() => parseBenchArguments(['rpc', '--load', '4'], suites)).to.throw(UsageError, '3, 10');
+    expect(() => parseBenchArguments(['rpc', '--load', '3'], SUITES)).to.throw(UsageError, 'has no --load');
   });
 
   it('accepts an alias for a system', () => {

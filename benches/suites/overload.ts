@@ -1,0 +1,165 @@
+import { messageOf } from '../../src/base/index.js';
+import type { Latencies, StepResult } from '../../src/cli/load/index.js';
+import type { BenchOptions } from '../harness/arguments.js';
+import type { Progress } from '../harness/progress.js';
+import { type Figure, findValue, type Row, summaryOf } from '../harness/row.js';
+import { type LoadCurve, type Suite, selected } from '../harness/suite.js';
+import { runnableSystems } from '../systems/flotilla/engines.js';
+import { TRANSPORTS } from '../systems/flotilla/transport.js';
+import { OverloadDeployment } from '../systems/overload/deployment.js';
+import { TIMEOUT_MS, WORKLOADS, type WorkloadName } from '../systems/overload/workloads.js';
+import { prepareSystem } from '../systems/rpc/deployment.js';
+
+const CASES = Object.keys(WORKLOADS) as WorkloadName[];
+/** Loads are multiples of the capacity. The baseline always runs, because recovery is judged by its latency. */
+const BASELINE = '0.5';
+const OVERLOADS = ['1.5', '3', '10'];
+const LOADS = [BASELINE, ...OVERLOADS];
+
+/** Measures how many calls succeed when more are offered than a server can handle, and how soon it recovers afterwards. */
+export const overloadSuite: Suite = {
+  cases: CASES,
+  systems: ['flotilla', 'grpc-js', 'grpc-go'],
+  onRequest: Object.keys(TRANSPORTS),
+  loads: LOADS,
+  // At 1.5 times the capacity, the delay of a FIFO queue takes 3 s to reach the deadline.
+  defaults: { seconds: 5, warmupSeconds: 3, rounds: 1 },
+  goals: CASES.flatMap((name) => OVERLOADS.map((load) => stepName(name, load))).flatMap((step) =>
+    ['flotilla', ...Object.keys(TRANSPORTS)].flatMap((system) => [
+      { case: step, system, metric: 'ofCapacity', atLeast: 85 },
+      { case: step, system, metric: 'recoverySeconds', atMost: 2 },
+    ]),
+  ),
+  curves: curvesOf,
+  describe: (options) =>
+    `open loop with deadlines of ${TIMEOUT_MS} ms; each overload has ${options.warmupSeconds} s of warm-up, ${options.seconds} s ` +
+    `of measurement and ${durationsOf(options).recoveryMs / 1_000} s at ${BASELINE}x, which is also the recoverySeconds of a ` +
+    `system that has not recovered; systems interleaved; rounds: ${options.rounds}`,
+  run: runOverload,
+};
+
+async function runOverload(options: BenchOptions, progress: Progress): Promise<Row[]> {
+  const programs = new Map<string, string | undefined>();
+  for (const system of await runnableSystems(overloadSuite, options)) {
+    try {
+      progress.show(`preparing ${system}`);
+      programs.set(system, await prepareSystem(system));
+    } catch (error) {
+      progress.clear();
+      process.stdout.write(`skipped: ${system}, because ${messageOf(error)}\n\n`);
+    }
+  }
+  const samples: Row[] = [];
+  for (const name of selected(CASES, options.cases) as WorkloadName[]) {
+    const deployments = [...programs].map(([system, program]) => new OverloadDeployment(system, program, name));
+    try {
+      for (let round = 1; round <= options.rounds; round += 1) {
+        samples.push(...(await runRound(name, deployments, options, progress)));
+      }
+    } finally {
+      await Promise.all(deployments.map((deployment) => deployment.stop()));
+    }
+  }
+  return mediansOf(samples);
+}
+
+async function runRound(
+  name: WorkloadName,
+  deployments: readonly OverloadDeployment[],
+  options: BenchOptions,
+  progress: Progress,
+): Promise<Row[]> {
+  const { settleMs, capacityMs, recoveryMs } = durationsOf(options);
+  const rows: Row[] = [];
+  const capacities = new Map<OverloadDeployment, number>();
+  for (const deployment of deployments) {
+    const { system } = deployment;
+    progress.show(`${name}: capacity of ${system}`);
+    await deployment.start(settleMs);
+    const value = await deployment.capacity(capacityMs);
+    capacities.set(deployment, value);
+    rows.push({ suite: 'overload', case: name, system, metric: 'capacity', value, unit: 'calls/s' });
+  }
+  // All systems get the same rates.
+  const rateAt = (load: string): number => Number(load) * Math.max(...capacities.values());
+  const baselines = new Map<string, Latencies | undefined>();
+  for (const load of [BASELINE, ...selected(OVERLOADS, options.loads)]) {
+    const step = stepName(name, load);
+    for (const [deployment, capacity] of capacities) {
+      const { system } = deployment;
+      const baselineMs = baselines.get(system);
+      await deployment.start(settleMs);
+      const result = await deployment.offer({
+        ratePerSecond: rateAt(load),
+        warmupMs: load === BASELINE ? settleMs : 1_000 * options.warmupSeconds,
+        measureMs: 1_000 * options.seconds,
+        timeoutMs: TIMEOUT_MS,
+        recovery: baselineMs && { ratePerSecond: rateAt(BASELINE), durationMs: recoveryMs, baselineMs },
+      });
+      progress.show(`${step}: ${system} ${result.perSecond.successful.toFixed(1)} of ${capacity.toFixed(1)} calls/s`);
+      const figures = figuresOf(result, capacity);
+      if (load === BASELINE) {
+        baselines.set(system, result.latencyMs);
+      } else {
+        const hasRecovered = typeof result.recoveryMs === 'number';
+        figures.push(
+          { metric: 'recovered', value: Number(hasRecovered), unit: '1 = yes' },
+          { metric: 'recoverySeconds', value: (result.recoveryMs ?? recoveryMs) / 1_000, unit: 's' },
+        );
+        if (!hasRecovered) await deployment.kill();
+      }
+      rows.push(...figures.map((figure) => ({ suite: 'overload', case: step, system, ...figure })));
+    }
+  }
+  return rows;
+}
+
+function durationsOf({ smoke }: BenchOptions): { settleMs: number; capacityMs: number; recoveryMs: number } {
+  if (smoke) return { settleMs: 200, capacityMs: 100, recoveryMs: 500 };
+  return { settleMs: 500, capacityMs: 3_000, recoveryMs: 4_000 };
+}
+
+function figuresOf({ perSecond, latencyMs, failureLatencyMs }: StepResult, capacity: number): Figure[] {
+  const figures = [
+    { metric: 'offered', value: perSecond.offered, unit: 'calls/s' },
+    { metric: 'successful', value: perSecond.successful, unit: 'calls/s' },
+    { metric: 'ofCapacity', value: (100 * perSecond.successful) / capacity, unit: '%' },
+    { metric: 'shed', value: perSecond.shed, unit: 'calls/s' },
+    { metric: 'timedOut', value: perSecond.timedOut, unit: 'calls/s' },
+    { metric: 'otherErrors', value: perSecond.failed, unit: 'calls/s' },
+    { metric: 'p50Ms', value: latencyMs?.p50, unit: 'ms' },
+    { metric: 'p99Ms', value: latencyMs?.p99, unit: 'ms' },
+    { metric: 'failureP50Ms', value: failureLatencyMs?.p50, unit: 'ms' },
+    { metric: 'failureP99Ms', value: failureLatencyMs?.p99, unit: 'ms' },
+  ];
+  return figures.filter((figure): figure is Figure => figure.value !== undefined);
+}
+
+/** Unlike `medianRows`, it keeps a latency that the first round lacks because no call succeeded or failed. */
+function mediansOf(samples: readonly Row[]): Row[] {
+  const keyOf = (row: Row): string => `${row.case} ${row.system} ${row.metric}`;
+  return [...new Map(samples.map((row) => [keyOf(row), row]))].map(([key, row]) => ({
+    ...row,
+    ...summaryOf(samples.filter((sample) => keyOf(sample) === key).map(({ value }) => value)),
+  }));
+}
+
+function curvesOf(rows: readonly Row[]): LoadCurve[] {
+  return CASES.flatMap((name) =>
+    rows
+      .filter((row) => row.case === name && row.metric === 'capacity')
+      .map(({ system, value: capacity }) => ({
+        title: WORKLOADS[name].title,
+        label: system,
+        capacity,
+        points: LOADS.flatMap((load) => {
+          const successful = findValue(rows, stepName(name, load), system, 'successful');
+          return successful === undefined ? [] : [[Number(load), successful] as const];
+        }),
+      })),
+  );
+}
+
+function stepName(name: string, load: string): string {
+  return `${name}-${load}x`;
+}

@@ -1,0 +1,37 @@
+import {
+  systemLoadClock as clock,
+  type EndedCall,
+  LoadRecord,
+  offerLoad,
+  runLoad,
+} from '../../../src/cli/load/index.js';
+import type { RequestHandler } from '../../harness/child.js';
+import type { CapacityJob, OfferJob } from './workloads.js';
+
+export type WorkCall = (timeoutMs: number) => Promise<unknown>;
+
+/** The requests with which a client process in Node.js generates load. */
+export function loadRequests(work: WorkCall): Record<string, RequestHandler> {
+  const { signal } = new AbortController();
+  return {
+    capacity: async ({ concurrency, measureMs, timeoutMs }: CapacityJob) => {
+      const record = new LoadRecord();
+      const plan = { concurrency, durationMs: measureMs, ratePerSecond: undefined };
+      const { elapsedMs } = await runLoad(plan, { call: () => work(timeoutMs), record, clock, signal });
+      const [error] = record.errorCounts();
+      if (error !== undefined) throw new Error(`a call of the closed loop failed: ${error.message}`);
+      return (1_000 * record.calls) / elapsedMs;
+    },
+    offer: async ({ phases, timeoutMs }: OfferJob) => {
+      const calls: EndedCall[] = [];
+      await offerLoad(phases, {
+        call: () => work(timeoutMs),
+        clock,
+        signal,
+        concurrency: Number.POSITIVE_INFINITY,
+        onEnd: (call) => calls.push(call),
+      });
+      return calls;
+    },
+  };
+}
