@@ -40,6 +40,7 @@ export interface ConnectionListener {
   /** Calls that wait for the peer's hello or for the bulk connection may be able to start. */
   onBulkSettled(): void;
   readonly onAnswer: ConnectionOwner['onAnswer'];
+  readonly onLoad: ConnectionOwner['onLoad'];
   /** The last call on a connection has ended. */
   onIdle(): void;
   /** A new connection has replaced one that still works. */
@@ -60,6 +61,7 @@ export class ConnectionManager implements ConnectionOwner {
     retries: 0,
   };
   readonly onAnswer: ConnectionOwner['onAnswer'];
+  readonly onLoad: ConnectionOwner['onLoad'];
   /** The connection for new calls; `undefined` while there is none. */
   current: ClientConnection | undefined;
   peerDraining = false;
@@ -90,6 +92,7 @@ export class ConnectionManager implements ConnectionOwner {
     this.options = options;
     this.listener = listener;
     this.onAnswer = listener.onAnswer;
+    this.onLoad = listener.onLoad;
   }
 
   /** The number of in-flight calls on all connections. */

@@ -200,6 +200,14 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     return id;
   }
 
+  /** Reports and returns the load at the start of the last frame of a call with its own stream. */
+  readLoad(bytes: Buffer, start: number, end: number): number | undefined {
+    if (end - start < 2) return undefined;
+    const load = bytes.readUInt16BE(start);
+    this.owner.onLoad(load);
+    return load;
+  }
+
   /** Removes a call that has ended. */
   removeCall(id: number): void {
     if (this.calls.remove(id) !== undefined && this.calls.size === 0) this.owner.onIdle(this);
@@ -440,6 +448,8 @@ export interface ConnectionOwner {
   onIdle(connection: ClientConnection): void;
   /** A call on a lane was answered after `latencyMs`, with a reply or an error. */
   onAnswer(load: number, latencyMs: number, trafficClass: TrafficClass): void;
+  /** A call with its own stream was answered. */
+  onLoad(load: number): void;
   /** The reply to a call of the method was too large for a lane. */
   onLargeReply(method: string): void;
   /** Whether the next call of the method uses the bulk connection instead of a lane. */

@@ -260,6 +260,9 @@ export class CompleteRpcChannel implements Caller {
       onBulkSettled: () => this.admission.release(false),
       onReplaced: () => this.replacedListeners.emit(),
       onIdle: () => this.wakeWhenIdle(),
+      onLoad: (load) => {
+        this.peerLoad = load;
+      },
       onAnswer: (load, latencyMs, trafficClass) => {
         this.peerLoad = load;
         this.latency[trafficClass].record(latencyMs);

@@ -195,11 +195,12 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
           );
           return true;
         case FRAME.END:
-          if (end - start >= 2) this.load = bytes.readUInt16BE(start);
+          this.load = this.connection.readLoad(bytes, start, end);
           this.answered = true;
           this.end(undefined);
           return false;
         case FRAME.ERROR:
+          this.connection.readLoad(bytes, start, end);
           this.answered = true;
           this.end(readErrorBody(bytes, start, end, this.onHeaders));
           return false;
