@@ -1,5 +1,6 @@
 import { FlotillaError, isPromise, type LatencyHistogram, RpcError } from '../../base/index.js';
-import { chainServer } from '../interceptor.js';
+import type { MethodRef } from '../caller.js';
+import { chainServer, type ServerInterceptor } from '../interceptor.js';
 import { HandlerTimer, MethodCalls, type MethodLatency } from '../latency.js';
 import type { CompressionPolicy } from '../messages/payload.js';
 import { expiredError } from '../overload/errors.js';
@@ -83,7 +84,7 @@ export class MethodTable {
           definition,
           slots: capacity?.pool,
           capacity,
-          backlog: isInternal || capacity instanceof Batcher ? undefined : host.backlog.partFor(fullName),
+          backlog: backlogOf(ref, host),
           isWork: service !== SlotService,
           calls: new MethodCalls(fullName),
           timer: new HandlerTimer(),
@@ -91,9 +92,7 @@ export class MethodTable {
           compression: policy,
           isOfUsers: !isInternal || definition.forUsers === true,
           right: isInternal ? undefined : `call:${fullName}`,
-          handler: isInternal
-            ? handler
-            : chainServer(interceptors, interceptors.length > 0 ? unlessExpired(handler) : handler, ref),
+          handler: isInternal ? handler : intercepted(interceptors, handler, ref),
         });
       }
     }
@@ -121,6 +120,18 @@ export class MethodTable {
   find(name: string | undefined, number: number): ServedMethod | undefined {
     return name === undefined ? this.byNumber[number] : this.byName.get(name);
   }
+}
+
+function backlogOf({ name, definition }: MethodRef, { backlog }: MethodHost): MethodBacklog | undefined {
+  return name.startsWith(INTERNAL_PREFIX) || definition.batch !== undefined ? undefined : backlog.partFor(name);
+}
+
+function intercepted(
+  interceptors: readonly ServerInterceptor[],
+  handler: UntypedHandler,
+  ref: MethodRef,
+): UntypedHandler {
+  return interceptors.length === 0 ? handler : chainServer(interceptors, unlessExpired(handler), ref);
 }
 
 /** Wraps a handler that may be reached after its deadline, through an asynchronous interceptor or schema. */

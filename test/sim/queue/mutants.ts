@@ -108,7 +108,7 @@ export const TENANT_MUTANTS: readonly QueueMutant[] = [
 ];
 
 /** Wraps a method of a class, also a private one. `proceed` calls the original with the same arguments. */
-function around<Self>(
+export function around<Self>(
   { prototype }: { readonly prototype: Self },
   name: string,
   wrapper: (self: Self, proceed: () => unknown, ...values: never[]) => unknown,

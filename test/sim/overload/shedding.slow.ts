@@ -1,0 +1,104 @@
+import { expect } from 'chai';
+import { CAPACITY, failures, goodput, type LoadedCall, LoadedCluster, latencyOf } from './loaded-cluster.js';
+
+for (const kind of ['computing', 'limited'] as const) {
+  describe(`an overloaded ${kind} method`, () => {
+    it('rejects calls early as not executed, counts them, and serves those with a longer timeout', async () => {
+      const loaded = await LoadedCluster.start('early');
+      const client = await loaded.client();
+      const flood = loaded.offer(4 * CAPACITY, 5_000, () => loaded.call(client, kind));
+      const patient = [0, 3_000].map((timeoutMs) =>
+        loaded.offer(2, 5_000, () => loaded.call(client, kind, { timeoutMs })),
+      );
+      await loaded.finish(5_000);
+      const failed = flood.slice(700, 850).filter(({ error }) => error !== undefined);
+      expect(failed).to.have.length.above(90);
+      for (const call of failed) {
+        expect(call.error).to.deep.include({
+          reason: 'OVERLOADED',
+          maybeExecuted: false,
+          details: { limit: 'deadline' },
+        });
+        expect(call.error!.message).to.contain('overloaded');
+        expect(latencyOf(call)).to.be.below(500);
+      }
+      expect(failures(patient.flat())).to.deep.equal([]);
+      expect(client.stats().callsShed).to.equal(flood.filter(({ error }) => error?.reason === 'OVERLOADED').length);
+    });
+
+    it('leaves other tenants and certificates their share', async () => {
+      const loaded = await LoadedCluster.start('shares');
+      const [client, other] = [await loaded.client('c1'), await loaded.client('c2')];
+      loaded.offer(4 * CAPACITY, 4_000, () => loaded.call(client, kind, { fairnessKey: 'flood' }));
+      const tenant = loaded.offer(10, 4_000, () => loaded.call(client, kind, { fairnessKey: 'modest' }));
+      const certificate = loaded.offer(10, 4_000, () => loaded.call(other, kind));
+      await loaded.finish(4_000);
+      expect(failures([...tenant, ...certificate])).to.deep.equal([]);
+    });
+
+    it('serves a burst in order, although a call with a short timeout misses it', async () => {
+      const loaded = await LoadedCluster.start('burst', 1, { rpc: { lanes: 1 } });
+      const client = await loaded.client();
+      const first = loaded.burst(20, client, kind, { timeoutMs: 4_200 });
+      const hasty = loaded.call(client, kind, { timeoutMs: 450 });
+      hasty.size = 4;
+      const rest = loaded.burst(175, client, kind, { timeoutMs: 4_200 });
+      await loaded.finish();
+      expect(hasty.error?.reason).to.equal('DEADLINE');
+      expect(failures([...first, ...rest])).to.deep.equal([]);
+      expect(loaded.started).to.deep.equal(loaded.calls.map(({ id }) => id));
+    });
+
+    it('stops shedding for callers that replace each failed call, when it is fast enough again', async () => {
+      const loaded = await LoadedCluster.start('closed loop');
+      const client = await loaded.client();
+      let running: LoadedCall[] = loaded.burst(35, client, kind);
+      const run = async (ms: number): Promise<LoadedCall[]> => {
+        const from = loaded.calls.length;
+        for (let leftMs = ms; leftMs > 0; leftMs -= 10) {
+          await loaded.cluster.clock.advance(10);
+          running = running.map((call) => (call.endedMs === undefined ? call : loaded.call(client, kind)));
+        }
+        return loaded.calls.slice(from);
+      };
+      loaded.slowdowns.set('w1', 2);
+      expect(failures(await run(4_000)).join()).to.contain('OVERLOADED');
+      loaded.slowdowns.clear();
+      await run(4_000);
+      expect(failures(await run(2_000))).to.deep.equal([]);
+    });
+  });
+}
+
+describe('overloaded workers', () => {
+  it('pass their calls to a worker that has capacity', async () => {
+    const loaded = await LoadedCluster.start('move', 2, { balancing: { strategy: 'roundRobin' } });
+    const client = await loaded.client();
+    loaded.slowdowns.set('w1', 2).set('w2', 0.1);
+    const calls = loaded.offer(2 * CAPACITY, 6_000, () => loaded.call(client, 'computing'));
+    await loaded.finish(6_000);
+    expect(client.stats().retries).to.be.above(50);
+    expect(failures(calls.slice(400, 500))).to.deep.equal([]);
+  });
+
+  it('get no retries or hedges, and are neither ejected nor suspected', async () => {
+    const loaded = await LoadedCluster.start('no more load', 2);
+    const client = await loaded.client();
+    const calls = loaded.offer(6 * CAPACITY, 6_000, () => loaded.call(client, 'computing', { hedgeAfterMs: 50 }));
+    await loaded.cluster.clock.advance(3_000);
+    const { retries, hedges } = client.stats();
+    await loaded.cluster.clock.advance(3_000);
+    expect(client.stats()).to.include({ retries, hedges, rescues: 0 });
+    for (const worker of client.stats().workers) expect(worker).to.include({ ejected: false, suspected: false });
+    expect(goodput(calls, loaded.nowMs - 3_000, loaded.nowMs)).to.be.above(0.85 * 2 * CAPACITY);
+  });
+
+  it('serve a burst that is larger than their backlog, in order', async () => {
+    const loaded = await LoadedCluster.start('large burst', 1, { rpc: { lanes: 1 } });
+    const calls = loaded.burst(10_000, await loaded.client(), 'computing', { timeoutMs: 30_000 });
+    for (const call of calls.slice(1)) call.size = 0.01;
+    await loaded.finish();
+    expect(failures(calls)).to.deep.equal([]);
+    expect(loaded.started).to.deep.equal(calls.map(({ id }) => id));
+  });
+});
