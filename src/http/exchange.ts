@@ -30,6 +30,7 @@ export class HttpExchange {
   readonly signal: AbortSignal = this.controller.signal;
   private deadlineTimer: Timer | undefined;
   private stallTimer: Timer | undefined;
+  private timeoutMs: number | undefined;
   private deadlineMs: number | undefined;
   /** Set for an upload without a deadline: how long the worker may take to read on, or to reply. */
   private workerTimeoutMs: number | undefined;
@@ -73,13 +74,21 @@ export class HttpExchange {
 
   callOptions(headers: Record<string, string>): ClusterCallOptions {
     const { deadlineMs } = this;
-    const timeoutMs = deadlineMs === undefined ? undefined : Math.max(0, deadlineMs - systemClock.nowMs()) + GRACE_MS;
+    const timeoutMs = deadlineMs === undefined ? undefined : Math.max(1, deadlineMs - systemClock.nowMs());
     const onHeaders = (received: ReplyHeaders): void => {
       this.received = received;
     };
     const user = headers[USER_HEADER];
     const fairnessKey = validKey(this.settings.fairnessKey?.(this.request, user) ?? user);
-    return { signal: this.signal, timeoutMs, fairnessKey, headers, onHeaders, onCarrier: () => onHeaders({}) };
+    return {
+      signal: this.signal,
+      timeoutMs,
+      isTimeoutUntrusted: timeoutMs !== undefined,
+      fairnessKey,
+      headers,
+      onHeaders,
+      onCarrier: () => onHeaders({}),
+    };
   }
 
   /** Like {@link callOptions}, but the default timeout applies to each wait for the worker instead of the whole call. */
@@ -112,7 +121,7 @@ export class HttpExchange {
     if (this.cause !== undefined) return;
     this.cause = cause;
     this.release();
-    this.controller.abort();
+    this.controller.abort(this.isPastDeadline(cause) ? cause : undefined);
   }
 
   readonly end = (): void => this.abort(DISCONNECTED);
@@ -127,6 +136,7 @@ export class HttpExchange {
 
   /** Returns the error for the HTTP client, and logs what it withholds. */
   failure(thrown: unknown): RpcError {
+    if (this.isPastDeadline(thrown)) this.expire();
     const original = this.cause ?? thrown;
     const error = publicError(original, this.method);
     if (error !== original && error.reason !== 'CLOSED') {
@@ -143,10 +153,20 @@ export class HttpExchange {
       throw new Rejection('INPUT_INVALID', 'connect-timeout-ms must be a number of at most 10 digits');
     }
     const timeoutMs = Number(header);
-    const expire = (): void => this.abort(new Rejection('DEADLINE', `the call did not finish within ${timeoutMs} ms`));
+    this.timeoutMs = timeoutMs;
     this.deadlineMs = systemClock.nowMs() + timeoutMs;
-    if (timeoutMs === 0) expire();
-    if (!this.isReleased) this.deadlineTimer = systemClock.setTimer(timeoutMs, expire, { unref: true });
+    if (timeoutMs === 0) this.expire();
+    if (!this.isReleased) this.deadlineTimer = systemClock.setTimer(timeoutMs, () => this.expire(), { unref: true });
+  }
+
+  private expire(): void {
+    this.abort(new Rejection('DEADLINE', `the call did not finish within ${this.timeoutMs} ms`));
+  }
+
+  /** Whether an error reports that the HTTP client's own timeout has passed. */
+  private isPastDeadline(error: unknown): boolean {
+    if (this.deadlineMs === undefined || !(error instanceof RpcError) || error.reason !== 'DEADLINE') return false;
+    return systemClock.nowMs() >= this.deadlineMs - TIMER_SLACK_MS;
   }
 
   /** Ends the previous wait and starts the next one. */
@@ -167,8 +187,5 @@ function validKey(key: string | undefined): string | undefined {
 }
 
 const DISCONNECTED = new Rejection('CANCELLED_BY_CALLER', 'the HTTP client has disconnected');
-/**
- * The gateway cancels a call at its deadline, and the call's own timeout is this much longer. A timeout counts against the
- * worker, so an HTTP client could otherwise have healthy workers ejected by sending short deadlines.
- */
-const GRACE_MS = 100;
+/** The call's timer may fire this much before the gateway's, although both have the same deadline. */
+const TIMER_SLACK_MS = 2;

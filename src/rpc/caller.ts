@@ -55,6 +55,13 @@ export interface CallOptions {
    * @internal
    */
   readonly pausesHandler?: boolean | undefined;
+  /**
+   * Whether someone outside the cluster has chosen the timeout. It then does not count against the worker, or an HTTP client
+   * could have healthy workers ejected by sending short ones.
+   *
+   * @internal
+   */
+  readonly isTimeoutUntrusted?: boolean | undefined;
 }
 
 /** The connection of a call. */

@@ -296,8 +296,8 @@ export function recordFailure(
   // One overloaded actor says nothing about its worker.
   if (isShed(error) && !error.maybeExecuted && placement?.waitsAtWorker !== true) env.workers.markOverloaded(worker);
   const wasQueued = placement?.isGranted || placement?.waitsAtWorker || env.clock.nowMs() < worker.overloadedUntilMs;
-  const timedOutAfterQueueing = error.reason === 'DEADLINE' && wasQueued;
-  if (REASONS[error.reason].againstPeer && !timedOutAfterQueueing) {
+  const isExcused = error.reason === 'DEADLINE' && (wasQueued || placement?.call.options?.isTimeoutUntrusted);
+  if (REASONS[error.reason].againstPeer && !isExcused) {
     if (placement?.isFailureCounted(worker) !== true) env.workers.countFailure(worker);
   } else if (answered) worker.outlier.failures = 0;
   if (error.reason === 'DRAINING') worker.setUnready(unreadyReasonOf(error) ?? worker.unready);

@@ -28,6 +28,7 @@ export const CALL_OPTIONS = new OptionReader('INPUT_INVALID', {
   onHeaders: OPTION.callback,
   onCarrier: OPTION.callback,
   pausesHandler: OPTION.flag,
+  isTimeoutUntrusted: OPTION.flag,
   filter: { expected: 'a string such as "zone=a"', parse: (value) => (typeof value === 'string' ? value : undefined) },
   hedgeAfterMs: OPTION.duration,
   hashKey: OPTION.key,

@@ -16,6 +16,7 @@ import {
   silentLogger,
   unary,
 } from '../../../src/index.js';
+import { shedError } from '../../../src/rpc/index.js';
 import { until } from '../cluster/support.js';
 import { all, failure, post, Site, Web } from './support.js';
 
@@ -136,10 +137,9 @@ describe('the HTTP gateway', () => {
       const about = await post(`${base}/about`, '{}', { 'connect-timeout-ms': '600000' });
       expect(((await about.json()) as { remainingMs: number }).remainingMs).to.be.within(400_000, 601_000);
       expect((await post(`${base}/hang`, '{}', { 'connect-timeout-ms': '20' })).status).to.equal(504);
-      // The call is cancelled before its own timeout, which would count as a failure of the worker.
-      let timeoutMs: number | undefined;
+      let seen: CallOptions = {};
       const untilCancelled = async ({ options }: ClientRequest<CallOptions>): Promise<never> => {
-        timeoutMs = options.timeoutMs;
+        seen = options;
         await once(options.signal!, 'abort');
         throw RpcError.of('CANCELLED_BY_CALLER', 'cancelled');
       };
@@ -148,8 +148,20 @@ describe('the HTTP gateway', () => {
       });
       const headers = { 'content-type': 'application/json', 'connect-timeout-ms': '20' };
       const late = await gateway(new Request('http://localhost/test.web/hang', { method: 'POST', headers }));
-      expect([late.status, timeoutMs! > 20]).to.deep.equal([504, true]);
+      expect([late.status, seen.timeoutMs! <= 20, seen.isTimeoutUntrusted]).to.deep.equal([504, true, true]);
       expect((await post(`${base}/echo`, '{}', { 'connect-timeout-ms': '1s' })).status).to.equal(400);
+    });
+
+    it('answers a shed call with 503 and Retry-After', async () => {
+      const shed = () => Promise.reject(shedError('the workers are', 'test.web.echo'));
+      const gateway = await site.gateway({}, await site.cluster.client({ interceptors: [() => shed] }));
+      const response = await post(`${gateway}/test.web/echo`);
+      expect([response.status, response.headers.get('retry-after')]).to.deep.equal([503, '1']);
+      expect(await response.json()).to.deep.equal({
+        code: 'unavailable',
+        message: 'the service is overloaded',
+        flotilla: { reason: 'OVERLOADED', retryable: true, maybeExecuted: false, retryAfterMs: 1_000 },
+      });
     });
 
     it('ends a request whose body stalls at its deadline', async () => {

@@ -54,3 +54,15 @@ describe('a request that waits in a buffer', () => {
     expect(failures(calls)).to.deep.equal([]);
   });
 });
+
+describe('a timeout', () => {
+  for (const isTimeoutUntrusted of [false, true]) {
+    it(`${isTimeoutUntrusted ? 'of an HTTP client does not count' : 'counts'} against the worker`, async () => {
+      const loaded = await LoadedCluster.start('ejection', 2);
+      const client = await loaded.client();
+      loaded.burst(20, client, 'computingAfterQuery', { timeoutMs: 3, isTimeoutUntrusted });
+      await loaded.finish();
+      expect(client.stats().workers.some(({ ejected }) => ejected)).to.equal(!isTimeoutUntrusted);
+    });
+  }
+});
