@@ -71,6 +71,11 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.instance }} rejects calls, because too many are in flight" }
+      - alert: FlotillaShedsCalls
+        expr: rate(flotilla_calls_shed_total[1m]) > 0 or rate(flotilla_client_calls_shed_total[1m]) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations: { summary: "{{ $labels.instance }} sheds calls that cannot meet their deadline" }
       - alert: FlotillaCallsFail
         expr: >
           sum by (method) (rate(flotilla_server_call_duration_seconds_count{code!~"OK|CANCELLED|INVALID_ARGUMENT|NOT_FOUND"}[5m]))
