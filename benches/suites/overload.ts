@@ -15,6 +15,7 @@ const CASES = Object.keys(WORKLOADS) as WorkloadName[];
 const BASELINE = '0.5';
 const OVERLOADS = ['1.5', '3', '10'];
 const LOADS = [BASELINE, ...OVERLOADS];
+const STARVED_PERCENT = 80;
 
 /** Measures how many calls succeed when more are offered than a server can handle, and how soon it recovers afterwards. */
 export const overloadSuite: Suite = {
@@ -77,6 +78,7 @@ async function runRound(
     progress.show(`${name}: capacity of ${system}`);
     await deployment.start(settleMs);
     const value = await deployment.capacity(capacityMs);
+    warnIfStarved(name, system, value, progress);
     capacities.set(deployment, value);
     rows.push({ suite: 'overload', case: name, system, metric: 'capacity', value, unit: 'calls/s' });
   }
@@ -112,6 +114,15 @@ async function runRound(
     }
   }
   return rows;
+}
+
+/** A capacity that was measured on a busy machine is too low, so the goals would be reached too easily. */
+function warnIfStarved(name: WorkloadName, system: string, capacity: number, progress: Progress): void {
+  const { slots, workMs } = WORKLOADS[name];
+  const percent = Math.round((100 * capacity * workMs) / (1_000 * slots));
+  if (percent >= STARVED_PERCENT) return;
+  progress.clear();
+  process.stdout.write(`warning: ${system} has ${percent} % of the ideal capacity in ${name}; use an idle machine\n`);
 }
 
 function durationsOf({ smoke }: BenchOptions): { settleMs: number; capacityMs: number; recoveryMs: number } {
