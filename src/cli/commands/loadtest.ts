@@ -1,6 +1,6 @@
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import type { Finish } from '../failure.js';
-import { duration, positiveNumber, size, wholeNumber } from '../input/flags.js';
+import { duration, positiveNumber, size, sweepLoads, wholeNumber } from '../input/flags.js';
 import { addConnect, filterFlag, timeoutFlag } from '../input/shared-options.js';
 import type { LoadFlags } from '../load/run-loadtest.js';
 
@@ -13,7 +13,7 @@ export function addLoadtest(program: Command, finish: Finish): void {
     .argument('[METHOD]', 'SERVICE.METHOD', 'echo.echo')
     .option(
       '--concurrency <N>',
-      'number of concurrent calls; with --rate the maximum (default: 64, with --rate 4096)',
+      'number of concurrent calls; with --rate or --sweep the maximum (default: 64, as a maximum 4096)',
       wholeNumber(1, 100_000),
     )
     .option(
@@ -26,6 +26,15 @@ export function addLoadtest(program: Command, finish: Finish): void {
       '--rate <R>',
       'start this many calls per second, even while earlier ones are unanswered, and measure latency from the scheduled start (default: start a call when one ends)',
       positiveNumber(10_000_000),
+    )
+    .addOption(
+      new Option(
+        '--sweep <LOADS>',
+        'test overload and recovery: offer each load for --duration, as multiples of the measured capacity (0.5x,1.5x,3x,10x) or calls per second (100,300); --timeout is then 1000 unless given, and calls that are shed or time out after the first load do not fail the test (default: no sweep)',
+      )
+        .argParser(sweepLoads)
+        .conflicts('rate')
+        .implies({ timeout: 1_000 }),
     )
     .option(
       '--payload <BYTES>',

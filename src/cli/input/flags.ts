@@ -31,6 +31,25 @@ export function positiveNumber(max: number): (text: string) => number {
   };
 }
 
+/** The loads of `flotilla loadtest --sweep`, in ascending order. */
+export interface SweepLoads {
+  readonly unit: 'timesCapacity' | 'callsPerSecond';
+  readonly values: readonly number[];
+}
+
+/** `0.5x,3x` or `100,600`. */
+export function sweepLoads(text: string): SweepLoads {
+  const loads = text.split(',').map((load) => load.trim());
+  const areMultiples = loads.every((load) => load.endsWith('x'));
+  const values = withAllowedValues(
+    () =>
+      loads.map((load) => (areMultiples ? positiveNumber(100)(load.slice(0, -1)) : positiveNumber(1_000_000)(load))),
+    'either multiples of the capacity up to 100x, such as 0.5x,1.5x,3x, or calls per second up to 1000000, such as 100,300,600',
+  );
+  if (values.some((value, index) => value <= (values[index - 1] ?? 0))) throw allowed('loads in ascending order');
+  return { unit: areMultiples ? 'timesCapacity' : 'callsPerSecond', values };
+}
+
 /**
  * A duration from `min` to `max` in `unit`, which also applies to a plain number. Forms such as `30s` and `1m30s` are
  * always accepted. With `zero`, 0 is allowed too.

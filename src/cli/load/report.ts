@@ -103,7 +103,7 @@ function workersText({ workers }: LoadReport): string {
   );
 }
 
-function errorsText(errors: readonly ErrorCount[]): string {
+export function errorsText(errors: readonly ErrorCount[]): string {
   return formatTable(
     [
       { title: 'ERROR', value: ({ code, reason }) => `${code} (${reason})` },

@@ -5,33 +5,62 @@ import type { ClusterClient } from '../../client/index.js';
 import type { MethodRef } from '../../rpc/index.js';
 import { findMethod, withClient } from '../connect-client.js';
 import { EXIT_FAILED, EXIT_OK } from '../failure.js';
+import type { SweepLoads } from '../input/flags.js';
 import { readJson } from '../input/read-input.js';
 import type { ConnectFlags } from '../input/shared-options.js';
 import { print, printJson } from '../output/print.js';
+import { ProgressLine } from '../output/progress-line.js';
 import { StopRequest } from '../serving/stop-request.js';
 import { LoadRecord, WorkerCalls } from './record.js';
 import { createReport, formatReport, LoadProgress, type LoadReport } from './report.js';
 import { type LoadOutcome, type LoadPlan, runLoad, systemLoadClock } from './run-load.js';
+import { runSweep, type SweepPlan, type SweepResult } from './sweep.js';
+import { formatSweep, problemsOf, type SweepReport } from './sweep-report.js';
 
 /** Runs `flotilla loadtest`. Resolves to the exit code. */
 export async function runLoadtest(method: string, flags: LoadFlags): Promise<number> {
-  const given = flags.input === undefined ? undefined : { input: await readJson(flags.input) };
-  const report = await withClient(flags, { timeoutMs: flags.timeout }, async (client) => {
-    if (METADATA_METHODS.includes(method)) return await measureMetadata(client, method, flags);
-    const options = { filter: flags.filter, timeoutMs: flags.timeout };
-    const input = given === undefined ? payloadFor(method, flags.payload) : given.input;
-    // A trial call fails immediately if the method does not exist or rejects this input.
-    await client.callWorker(method, input, flags.filter, options);
-    const ref: MethodRef = { name: method, definition: definitionOf(client, method) };
-    return await measure(client, method, flags, () => client.unary(ref, input, options));
-  });
+  if (flags.sweep !== undefined) return await runSweepTest(method, flags, flags.sweep);
+  const report = await withCall(method, flags, (call, client) => measure(client, method, flags, call));
   if (flags.json) printJson(report);
   else print(formatReport(report));
   return report.failed === 0 ? EXIT_OK : EXIT_FAILED;
 }
 
+async function runSweepTest(method: string, flags: LoadFlags, loads: SweepLoads): Promise<number> {
+  const { concurrency = OPEN_CONCURRENCY, timeout: timeoutMs } = flags;
+  const durationMs = flags.duration * 1_000;
+  const result = await withCall(method, flags, (call) =>
+    sweepWithProgress({ loads, concurrency, durationMs, timeoutMs }, call),
+  );
+  const report: SweepReport = { method, timeoutMs, durationMs, ...result };
+  if (flags.json) printJson(report);
+  else print(formatSweep(report));
+  return problemsOf(report.steps).length === 0 ? EXIT_OK : EXIT_FAILED;
+}
+
+type Measurement<Report> = (call: () => Promise<unknown>, client: ClusterClient) => Promise<Report>;
+
+/** Connects, and passes `run` a function that makes one call. */
+async function withCall<Report>(method: string, flags: LoadFlags, run: Measurement<Report>): Promise<Report> {
+  const given = flags.input === undefined ? undefined : { input: await readJson(flags.input) };
+  return await withClient(flags, { timeoutMs: flags.timeout }, async (client) => {
+    if (METADATA_METHODS.includes(method)) return await withMetadataCall(client, method, flags, run);
+    const options = { filter: flags.filter, timeoutMs: flags.timeout };
+    const input = given === undefined ? payloadFor(method, flags.payload) : given.input;
+    // A trial call fails immediately if the method does not exist or rejects this input.
+    await client.callWorker(method, input, flags.filter, options);
+    const ref: MethodRef = { name: method, definition: definitionOf(client, method) };
+    return await run(() => client.unary(ref, input, options), client);
+  });
+}
+
 /** Writes or reads 1,000 keys round-robin. They have a unique prefix and are deleted at the end. */
-async function measureMetadata(client: ClusterClient, method: string, flags: LoadFlags): Promise<LoadReport> {
+async function withMetadataCall<Report>(
+  client: ClusterClient,
+  method: string,
+  flags: LoadFlags,
+  run: Measurement<Report>,
+): Promise<Report> {
   const { metadata } = client;
   const prefix = `loadtest-${randomUUID()}/`;
   const value = Buffer.alloc(flags.payload, 0x61);
@@ -42,11 +71,13 @@ async function measureMetadata(client: ClusterClient, method: string, flags: Loa
     next = (next + 1) % KEYS;
     return isWrite ? metadata.put(key, value) : metadata.get(key);
   };
-  await Promise.all(Array.from({ length: KEYS }, (_, at) => metadata.put(prefix + at, value)));
+  // The short timeout of a sweep must not keep an overloaded store from deleting the keys.
+  const options = { timeoutMs: Math.max(flags.timeout, SETUP_TIMEOUT_MS) };
+  await Promise.all(Array.from({ length: KEYS }, (_, at) => metadata.put(prefix + at, value, options)));
   try {
-    return await measure(client, method, flags, call);
+    return await run(call, client);
   } finally {
-    await metadata.delete({ prefix });
+    await metadata.delete({ prefix }, options);
   }
 }
 
@@ -94,6 +125,23 @@ async function withProgress(
   }
 }
 
+async function sweepWithProgress(plan: SweepPlan, call: () => Promise<unknown>): Promise<SweepResult> {
+  const stop = new StopRequest();
+  setMaxListeners(0, stop.signal);
+  const line = new ProgressLine();
+  try {
+    return await runSweep(plan, {
+      call,
+      clock: systemLoadClock,
+      signal: stop.signal,
+      onProgress: (text) => line.show(text),
+    });
+  } finally {
+    line.end();
+    stop.release();
+  }
+}
+
 function planOf({ concurrency, duration, rate }: LoadFlags): LoadPlan {
   return {
     concurrency: concurrency ?? (rate === undefined ? CLOSED_CONCURRENCY : OPEN_CONCURRENCY),
@@ -113,6 +161,7 @@ export interface LoadFlags extends ConnectFlags {
   readonly concurrency?: number;
   readonly duration: number;
   readonly rate?: number;
+  readonly sweep?: SweepLoads;
   readonly payload: number;
   readonly input?: string;
   readonly filter?: string;
@@ -131,4 +180,5 @@ const METADATA_METHODS: readonly string[] = ['kv.put', 'kv.get'];
 const CLOSED_CONCURRENCY = 64;
 const OPEN_CONCURRENCY = 4_096;
 const WORDS = 'the quick brown fox jumps over the lazy dog ';
+const SETUP_TIMEOUT_MS = 30_000;
 const KEYS = 1_000;

@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import type { SweepReport } from '../../../src/cli/load/sweep-report.js';
 import { Sandbox, type Started } from './flotilla.js';
 
 const CLUSTER =
@@ -77,6 +78,13 @@ describe('flotilla up', () => {
     const report = JSON.parse(stdout);
     expect(report).to.include({ method: 'text.count', failed: 0, calls: 400 - report.unsent });
     expect(stderr).to.match(/^(?:\d+\/2 s {2}[\d,]+\/s {2}p50 .+ {2}p99 .+\n)+$/);
+  });
+
+  it('is measured by loadtest at each rate of a sweep', async () => {
+    const args = ['loadtest', '--sweep', '50,100', '--duration', '0.1', '--timeout', '20s', '--json'];
+    const report: SweepReport = JSON.parse((await sandbox.run(args, { env })).stdout);
+    expect(report).to.deep.include({ method: 'echo.echo', timeoutMs: 20_000, errors: [] });
+    expect(report.steps.map(({ perSecond }) => perSecond.offered)).to.deep.equal([50, 100]);
   });
 
   it('stops on Ctrl-C with exit code 0 and without a warning', async () => {

@@ -180,6 +180,8 @@ describe('the command line', () => {
       ['up', '--log-level', 'loud'],
       ['up', '--watchdog', '0.1'],
       ['loadtest', '--rate'],
+      ['loadtest', '--sweep', '1x,200'],
+      ['loadtest', '--sweep', '1x', '--rate', '5'],
       ['top', '--interval', '0'],
     ]) {
       expect(exitCodeOf(await refusal(...args)), args.join(' ')).to.equal(2);

@@ -1,0 +1,92 @@
+import { formatCount, formatPairs, formatTable } from '../output/format.js';
+import { errorsText, milliseconds } from './report.js';
+import { formatRate, isBaseline, type SweepResult, type SweepStep } from './sweep.js';
+
+/** The result of `--sweep`. `--json` prints it as it is. */
+export interface SweepReport extends SweepResult {
+  readonly method: string;
+  readonly timeoutMs: number;
+  /** Of each step's measurement. */
+  readonly durationMs: number;
+}
+
+/** The report as readable text. */
+export function formatSweep(report: SweepReport): string {
+  const { method, timeoutMs, capacity, steps, errors } = report;
+  if (steps.length === 0) return 'The sweep was stopped before its first step ended.';
+  const pairs: [string, string][] = [['method', `${method}, timeout ${formatCount(timeoutMs)} ms`]];
+  if (capacity !== undefined) pairs.push(['capacity', `${formatRate(capacity)} calls/s`]);
+  const blocks = [formatPairs(pairs), stepsText(steps), chartText(report)];
+  if (errors.length > 0) blocks.push(errorsText(errors));
+  const notes = problemsOf(steps);
+  if (steps.some(({ perSecond }) => perSecond.unsent > 0)) {
+    notes.push('Unsent calls did not reach the service: raise --concurrency, or run several load generators.');
+  }
+  if (notes.length > 0) blocks.push(notes.join('\n'));
+  return blocks.join('\n\n');
+}
+
+/** The reasons why a sweep has failed. Shed and timed-out calls are expected after the first step. */
+export function problemsOf(steps: readonly SweepStep[]): string[] {
+  const problems: string[] = [];
+  const [first] = steps;
+  if (first !== undefined && !isBaseline(first)) {
+    problems.push('Not all calls of the first step succeeded, so recovery was not measured: start with a lower load.');
+  }
+  const collapsed = steps.find(({ recoveryMs }) => recoveryMs === null);
+  if (collapsed !== undefined) {
+    problems.push(`The service did not recover from ${loadText(collapsed)} in time, which may affect any later step.`);
+  }
+  if (steps.some(({ perSecond }) => perSecond.failed > 0)) {
+    problems.push('Calls failed with errors other than OVERLOADED and timeouts.');
+  }
+  return problems;
+}
+
+function stepsText(steps: readonly SweepStep[]): string {
+  const column = (title: string, value: (step: SweepStep) => string) => ({ title, value, align: 'right' as const });
+  const rate = (title: string, key: keyof SweepStep['perSecond']) =>
+    column(title, (step) => formatRate(step.perSecond[key]));
+  const rateIfAny = (title: string, key: 'failed' | 'unsent') =>
+    steps.some((step) => step.perSecond[key] > 0) ? [rate(title, key)] : [];
+  const latency = (title: string, key: 'p50' | 'p99') =>
+    column(title, ({ latencyMs }) => (latencyMs === undefined ? '-' : milliseconds(latencyMs[key])));
+  return formatTable(
+    [
+      ...(steps[0]?.timesCapacity === undefined ? [] : [column('LOAD', loadText)]),
+      rate('OFFERED/S', 'offered'),
+      rate('SUCCESSFUL/S', 'successful'),
+      rate('SHED/S', 'shed'),
+      rate('TIMED OUT/S', 'timedOut'),
+      ...rateIfAny('FAILED/S', 'failed'),
+      ...rateIfAny('UNSENT/S', 'unsent'),
+      latency('P50', 'p50'),
+      latency('P99', 'p99'),
+      column('RECOVERY', recoveryText),
+    ],
+    steps,
+  );
+}
+
+function chartText({ capacity, steps }: SweepReport): string {
+  const highest = Math.max(capacity ?? 0, ...steps.map(({ perSecond }) => perSecond.successful));
+  const labelWidth = Math.max(...steps.map((step) => loadText(step).length));
+  const lines = steps.map((step) => {
+    const { successful } = step.perSecond;
+    const bar = '#'.repeat(highest === 0 ? 0 : Math.round((BAR * successful) / highest)).padEnd(BAR, '.');
+    const share = capacity === undefined ? '' : ` (${Math.round((100 * successful) / capacity)} % of capacity)`;
+    return `${loadText(step).padStart(labelWidth)}  ${bar}  ${formatRate(successful)}/s${share}`;
+  });
+  return ['successful calls by offered load', ...lines].join('\n');
+}
+
+function loadText({ timesCapacity, perSecond }: SweepStep): string {
+  return timesCapacity === undefined ? `${formatRate(perSecond.offered)}/s` : `${timesCapacity}x`;
+}
+
+function recoveryText({ recoveryMs }: SweepStep): string {
+  if (recoveryMs === undefined) return '-';
+  return recoveryMs === null ? 'not recovered' : `${(recoveryMs / 1_000).toFixed(2)} s`;
+}
+
+const BAR = 40;
