@@ -122,8 +122,8 @@ export class MethodTable {
   }
 }
 
-function backlogOf({ name, definition }: MethodRef, { backlog }: MethodHost): MethodBacklog | undefined {
-  return name.startsWith(INTERNAL_PREFIX) || definition.batch !== undefined ? undefined : backlog.partFor(name);
+function backlogOf({ name, definition }: MethodRef, host: MethodHost): MethodBacklog | undefined {
+  return name.startsWith(INTERNAL_PREFIX) || definition.batch !== undefined ? undefined : host.backlog.partFor(name);
 }
 
 function intercepted(

@@ -86,7 +86,7 @@ describe('interceptors', () => {
         interceptors: [refuse],
         compression: { algorithm: 'gzip', aboveBytes: 1, streamsAboveBytes: 1 },
       },
-      undefined as never,
+      { backlog: { partFor: () => undefined } } as never,
     );
     const answer = (name: string) => table.find(name, 0)?.handler({}, undefined as never);
     expect([answer('flotilla.test.ping'), answer('a.b')]).to.deep.equal(['pong', 'refused']);

@@ -589,6 +589,7 @@ interface CallCount {
 }
 
 interface CallCounters {
+    callsShed: number;
     hedges: number;
     rescues: number;
     retries: number;
@@ -871,6 +872,7 @@ function clientStream<In, Out, RawIn = unknown, RawOut = unknown>(options?: Meth
 
 interface Clock {
     defer?(run: () => void): void;
+    idleMs?(): number;
     nowMs(): number;
     setTimer(delayMs: number, fire: () => void, options?: {
         readonly unref?: boolean;
@@ -3342,6 +3344,9 @@ interface MethodDefinition<Kind extends MethodKind = MethodKind, In = unknown, O
     };
 }
 
+interface MethodHost extends BatchHost {
+}
+
 type MethodKind = 'unary' | 'serverStream' | 'clientStream' | 'bidiStream';
 
 interface MethodLatency {
@@ -3373,7 +3378,7 @@ interface MethodSlots {
 }
 
 class MethodTable {
-    constructor(input: MethodTableOptions, host: BatchHost);
+    constructor(input: MethodTableOptions, host: MethodHost);
     find(name: string | undefined, number: number): ServedMethod | undefined;
     latencies(): MethodLatency[];
     readonly names: readonly string[];
@@ -5563,6 +5568,7 @@ interface RetryOptions {
 interface RoutedWorker extends Candidate {
     readonly isConfirmed?: boolean;
     readonly isDemoted?: boolean;
+    readonly overloadedUntilMs?: number;
     readonly record: WorkerRecord;
 }
 
@@ -6058,7 +6064,7 @@ const RPC_REASONS: {
         readonly arrived: 'atNode';
         readonly againstPeer: false;
         readonly passing: 'yes';
-        readonly meaning: 'the node has reached its concurrency limit';
+        readonly meaning: 'the node has reached its concurrency limit, or is too busy to finish the call before its deadline';
         readonly remedy: 'wait for `retryAfterMs`, add workers or raise `rpc.concurrentCallsMax`';
     };
     readonly CALLS_EXHAUSTED: {
@@ -6438,6 +6444,7 @@ interface ServerCounters {
     bulkCallsStarted: number;
     callsCancelled: number;
     callsFailed: number;
+    callsShed: number;
     callsStarted: number;
     callsSucceeded: number;
     controlCallsFailed: number;
@@ -6700,6 +6707,7 @@ const SLICES_MS: {
     readonly peerDatagrams: 1;
     readonly datagramBacklog: 3;
     readonly streamReads: 1;
+    readonly handlers: 4;
     readonly peerConnections: 2;
     readonly transfer: 0.5;
     readonly housekeeping: 3;

@@ -1,0 +1,32 @@
+import { expect } from 'chai';
+import type { RpcError } from '../../../../src/base/index.js';
+import { SimulatedClock } from '../../../../src/testing/index.js';
+import { Pool } from '../../../../src/worker/threads/pool.js';
+
+describe('a pool with more slots than runners', () => {
+  it('gives its runner only calls that can finish, once one has missed its deadline', async () => {
+    const clock = new SimulatedClock();
+    const pool = new Pool({ threads: 1 } as never, { clock, causes: { onChange: () => undefined } } as never);
+    const runner = { state: 'ready', calls: new Set() };
+    (pool as unknown as { runners: Set<unknown> }).runners.add(runner);
+    const outcomes: string[] = [];
+    for (let count = 0; count < 200; count += 1) {
+      const end = (): void => {
+        outcomes.push(clock.nowMs() < call.deadlineMs ? 'ok' : 'late');
+        runner.calls.clear();
+        pool.remove(call as never);
+      };
+      const call = {
+        startedAtMs: clock.nowMs(),
+        deadlineMs: clock.nowMs() + 1_000,
+        begin: () => runner.calls.add(clock.setTimer(100, end)),
+        fail: ({ reason }: RpcError) => outcomes.push(reason),
+      };
+      pool.submit(call as never);
+      await clock.advance(25);
+    }
+    expect(outcomes.filter((outcome) => outcome === 'late')).to.have.length(1);
+    expect(outcomes.filter((outcome) => outcome === 'ok')).to.have.length(49);
+    expect(outcomes.filter((outcome) => outcome === 'OVERLOADED')).to.have.length.above(130);
+  });
+});
