@@ -1,6 +1,14 @@
 import { type Clock, type deferred, displacedBy, LIMITS, RpcError } from '../base/index.js';
 import { CHAIN_HEADER, type ChainedContext } from '../client/index.js';
-import { asRejection, expiredError, LoadShedder, QueueDiscipline, shedError, type TimedCall } from '../rpc/index.js';
+import {
+  asRejection,
+  expiredError,
+  LoadShedder,
+  QueueDiscipline,
+  SenderShares,
+  shedError,
+  type TimedCall,
+} from '../rpc/index.js';
 import type { ActorMethod } from './api.js';
 
 export interface MailboxCall {
@@ -25,6 +33,7 @@ interface Mailbox {
   weightBytes: number;
   readonly shedder: LoadShedder;
   readonly discipline: QueueDiscipline;
+  readonly shares: SenderShares;
   /** The call that has left the mailbox last, and when. */
   running?: { readonly call: TimedCall; readonly sinceMs: number };
 }
@@ -86,12 +95,12 @@ export class Mailboxes {
   takeNext(actor: MailboxOwner): MailboxCall | undefined {
     const mailbox = this.byActor.get(actor);
     if (mailbox === undefined) return undefined;
-    const { calls, shedder, discipline, running } = mailbox;
+    const { calls, shedder, discipline, shares, running } = mailbox;
     const nowMs = this.clock.nowMs();
     if (running !== undefined) shedder.onEnd(running.call, running.sinceMs, nowMs);
     for (let call = calls[0]; call !== undefined; call = calls[0]) {
       let error = abortReasonOf(call);
-      if (error === undefined && discipline.sheds(call, calls.length, nowMs)) {
+      if (error === undefined && discipline.sheds(call, shares.sizeFor(call.context), nowMs)) {
         error = asRejection(shedError(`${actor.title} is`, call.context.method));
       }
       this.take(actor, 0);
@@ -138,6 +147,7 @@ export class Mailboxes {
   }
 
   private count(by: 1 | -1, mailbox: Mailbox, { context, weightBytes }: WaitingCall): void {
+    mailbox.shares.count(by, context);
     mailbox.weightBytes += by * weightBytes;
     this.weightBytes += by * weightBytes;
     if (weightBytes > 0) context.setWaiting?.(by === 1);
@@ -146,7 +156,7 @@ export class Mailboxes {
 
 function emptyMailbox(): Mailbox {
   const shedder = new LoadShedder();
-  return { calls: [], weightBytes: 0, shedder, discipline: new QueueDiscipline(shedder) };
+  return { calls: [], weightBytes: 0, shedder, discipline: new QueueDiscipline(shedder), shares: new SenderShares() };
 }
 
 /** Why a call must not run, if its caller has stopped waiting. A cancelled stream may still save what it has produced. */

@@ -42,7 +42,7 @@ export const LIMITS = {
   clusterCallsMax: 8_192,
   /** Concurrent subscriptions to cluster state per certificate, plus 4 for each additional connection. */
   followingCallsMax: 64,
-  /** Calls that wait for a worker's event loop. Each counts 1 KiB plus its message. Further ones wait in their lanes. */
+  /** Calls that wait for a worker's event loop. Each counts 1 KiB plus its request. Further ones wait in their lanes. */
   backlogBytesMax: 16 * MiB,
   /** Calls in all mailboxes of one actor type per worker. Each counts at least 2 KiB. */
   actorMailboxesBytesMax: 32 * MiB,

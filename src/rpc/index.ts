@@ -47,6 +47,7 @@ export { BackgroundCompressor, type CompressionPolicy } from './messages/payload
 export { expiredError, isShed, shedError } from './overload/errors.js';
 export { hasWaited, LoadShedder, type TimedCall } from './overload/load-shedder.js';
 export { QueueDiscipline } from './overload/queue-discipline.js';
+export { SenderShares } from './overload/sender-shares.js';
 export { isThenable, PendingAnswer } from './pending-answer.js';
 export { type BackoffOptions, backoffMs, RetryBudget } from './retry.js';
 export { ServerCall } from './server/connection-calls.js';

@@ -4,6 +4,8 @@ export interface TimedCall {
   readonly startedAtMs: number;
   /** `Infinity` for a call without a deadline, which is never shed. */
   readonly deadlineMs: number;
+  /** The RTT to a remote caller, for whom the deadline is one trip earlier, and the reply one trip later. */
+  readonly roundTripMs?: number;
 }
 
 /**
@@ -13,7 +15,7 @@ export interface TimedCall {
  * deadline after waiting, and then only calls whose timeout is no longer than that call's.
  */
 export class LoadShedder {
-  private readonly durations = new RecentDurations();
+  private durations = new RecentDurations();
   /** The longest timeout that was missed in this overload. */
   private missedTimeoutMs = 0;
   private overloadEndsMs = Number.NEGATIVE_INFINITY;
@@ -43,6 +45,9 @@ export class LoadShedder {
 
   /** Records that a call did not have to wait. This ends the overload, unless shedding has just emptied the queue. */
   onSpareCapacity(nowMs: number): void {
+    if (!this.isOverloaded(nowMs)) return;
+    // Slow handlers may have been the cause.
+    this.durations = new RecentDurations();
     if (nowMs - this.missedAtMs > SETTLE_MS) this.overloadEndsMs = Number.NEGATIVE_INFINITY;
   }
 
@@ -51,9 +56,10 @@ export class LoadShedder {
     return this.isOverloaded(nowMs) && timeoutOf(call) <= this.missedTimeoutMs * TIMEOUT_TOLERANCE;
   }
 
-  /** The time that a call should have left when it starts: the usual duration, and a margin for the reply. */
+  /** The time that a call should have left when it starts: the usual duration, the way back, and a margin. */
   neededMs(call: TimedCall): number {
-    return this.durations.upperQuartileMs() + Math.min(MARGIN_MS_MAX, MARGIN_SHARE * timeoutOf(call));
+    const marginMs = Math.min(MARGIN_MS_MAX, MARGIN_SHARE * timeoutOf(call));
+    return this.durations.upperQuartileMs() + (call.roundTripMs ?? 0) + marginMs;
   }
 }
 

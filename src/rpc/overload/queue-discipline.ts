@@ -21,13 +21,17 @@ export class QueueDiscipline {
   }
 
   /**
-   * Sheds what it must from a queue that is an array, the oldest first, and returns the index of the call to start now.
+   * Sheds what it must from a queue that is an array, the oldest first.
    *
    * @param shedOldest must remove the first call from `calls`, and reject it
-   * @returns `undefined` if no call is left
    */
-  next(calls: readonly TimedCall[], nowMs: number, shedOldest: () => void): number | undefined {
+  shedFrom(calls: readonly TimedCall[], nowMs: number, shedOldest: () => void): void {
     while (calls[0] !== undefined && this.sheds(calls[0], calls.length, nowMs)) shedOldest();
+  }
+
+  /** Like {@link shedFrom}, and returns the index of the call to start now; `undefined` if none is left. */
+  next(calls: readonly TimedCall[], nowMs: number, shedOldest: () => void): number | undefined {
+    this.shedFrom(calls, nowMs, shedOldest);
     const [oldest] = calls;
     if (oldest === undefined) return undefined;
     this.onStart();

@@ -1,5 +1,7 @@
-import { type Clock, LIMITS, type LoopBudget, loopBudget, type Timer } from '../../base/index.js';
-import { type BackloggedCall, type BacklogTotals, MethodBacklog } from './method-backlog.js';
+import { type Clock, type LoopBudget, loopBudget, type Timer } from '../../base/index.js';
+import type { MethodRef } from '../caller.js';
+import type { BackloggedCall } from './backlog-flows.js';
+import { type BacklogTotals, MethodBacklog } from './method-backlog.js';
 
 /**
  * The application calls that wait for the event loop. Normally there are none: a handler starts as soon as its request is read.
@@ -14,10 +16,12 @@ export class Backlog {
   private readonly clock: Clock;
   private readonly budget: LoopBudget;
   private readonly onEmpty: () => void;
+  private readonly parts = new Map<unknown, MethodBacklog>();
   /** The methods with waiting calls. */
   private readonly methods = new Set<MethodBacklog>();
   private readonly totals: BacklogTotals = { size: 0, weightBytes: 0, usedMs: 0 };
-  private activeSinceMs = 0;
+  private lastSequence = 0;
+  private nonEmptySinceMs = 0;
   /** The `shareMs` of the method that ran last. */
   private shareMs = 0;
   private hasArrivals = false;
@@ -27,7 +31,7 @@ export class Backlog {
   /** The method whose handler the previous step has started, and when. */
   private stepMethod: MethodBacklog | undefined;
   private stepStartMs = 0;
-  private pacingTimer: Timer | undefined;
+  private timer: Timer | undefined;
 
   constructor(clock: Clock, onEmpty: () => void) {
     this.clock = clock;
@@ -45,9 +49,12 @@ export class Backlog {
     return this.stepMethod !== undefined && this.totals.size > 0;
   }
 
-  /** Creates the part for a method. */
-  partFor(method: string): MethodBacklog {
-    return new MethodBacklog(method, this.clock, this.totals);
+  /** Returns the part for a method. The methods of an actor type share one, so that an actor's calls keep their order. */
+  partFor({ name, definition }: MethodRef): MethodBacklog {
+    const key = definition.shardOf ?? name;
+    const part = this.parts.get(key) ?? new MethodBacklog(this.clock, this.totals);
+    this.parts.set(key, part);
+    return part;
   }
 
   /** Reports how long a handler has blocked the event loop. After a slow one, the following calls wait here. */
@@ -56,25 +63,26 @@ export class Backlog {
   }
 
   add(method: MethodBacklog, call: BackloggedCall): void {
+    if (this.totals.size === 0) this.nonEmptySinceMs = this.clock.nowMs();
     // A method saves only a little of the share that it does not use.
     if (method.size === 0) method.shareMs = Math.max(method.shareMs, this.shareMs - SAVED_SHARE_MS);
     this.methods.add(method);
-    const flow = method.add(call);
     this.hasArrivals = true;
     this.activate();
-    // A burst must not be rejected. Running its calls now slows down reading, and flow control holds back the rest. A flow
-    // may use as much as remains free, so there is always space for other flows.
-    while (flow.calls.length > 0 && flow.weightBytes > LIMITS.backlogBytesMax - this.totals.weightBytes) {
-      method.startFrom(flow);
-    }
+    call.sequence = ++this.lastSequence;
+    method.add(call);
+  }
+
+  /** Must be called when a connection is no longer congested. */
+  wake(): void {
+    if (this.totals.size > 0) this.activate();
   }
 
   private readonly activate = (): void => {
     if (this.isActive) return;
     this.isActive = true;
-    this.pacingTimer?.cancel();
-    this.activeSinceMs = this.clock.nowMs();
-    this.readUntilMs = this.activeSinceMs + READ_MS_MAX;
+    this.timer?.cancel();
+    this.readUntilMs = this.clock.nowMs() + READ_MS_MAX;
     this.defer(this.beginSlice);
   };
 
@@ -101,7 +109,7 @@ export class Backlog {
     this.stepStartMs = nowMs;
     this.shareMs = Math.max(this.shareMs, method.shareMs);
     this.startsInSlice += 1;
-    method.startNext();
+    method.startNext(nowMs);
   };
 
   /** Charges the previous step to its method, and returns the current time. */
@@ -123,8 +131,8 @@ export class Backlog {
       this.readUntilMs = nowMs + Math.min(READ_MS_MAX, this.sliceMs);
       this.defer(this.beginSlice);
     } else if (this.methods.size > 0) {
-      const dueMs = Math.min(...[...this.methods].map(({ pacer }) => pacer.dueMs));
-      this.pacingTimer = this.clock.setTimer(Math.min(PACING_CHECK_MS, Math.ceil(dueMs - nowMs)), this.activate);
+      const pausesMs = [...this.methods].map(({ pacer }) => Math.ceil(pacer.dueMs - nowMs)).filter((ms) => ms > 0);
+      this.timer = this.clock.setTimer(Math.min(RECHECK_MS, ...pausesMs), this.activate);
     }
     if (this.totals.size === 0) this.onEmpty();
   };
@@ -135,11 +143,17 @@ export class Backlog {
 
   /** A brief backlog runs in the order of arrival. After that, the method that has had the least time is next. */
   private nextMethod(nowMs: number): MethodBacklog | undefined {
-    const rank = nowMs - this.activeSinceMs < BRIEF_MS ? 'nextArrivalMs' : 'shareMs';
+    const isBrief = nowMs - this.nonEmptySinceMs < BRIEF_MS;
     let next: MethodBacklog | undefined;
+    let nextRank = Number.POSITIVE_INFINITY;
     for (const method of this.methods) {
       if (method.size === 0) this.methods.delete(method);
-      else if (method.pacer.dueMs <= nowMs && (next === undefined || method[rank] < next[rank])) next = method;
+      const call = method.peek(nowMs);
+      if (call === undefined) continue;
+      const rank = isBrief ? call.sequence : method.shareMs;
+      if (rank >= nextRank) continue;
+      next = method;
+      nextRank = rank;
     }
     return next;
   }
@@ -153,8 +167,8 @@ export class Backlog {
 const SLOW_HANDLER_MS = 2;
 /** Reading gets as much time as the previous slice took, up to this. */
 const READ_MS_MAX = 10;
-/** A paced method is due earlier when its last handler ends. */
-const PACING_CHECK_MS = 10;
+/** A paced method is due earlier when its last handler ends, and a congested connection may close. */
+const RECHECK_MS = 10;
 const STEPS_MIN = 2;
 const BRIEF_MS = 100;
 const SAVED_SHARE_MS = 10;

@@ -37,6 +37,7 @@ import type { SlotGrants } from './slot-grants.js';
  * use, and stops them at their deadline, on a cancellation, and when the connection ends.
  */
 export class ConnectionCalls implements MessageReceiver {
+  readonly id = String(++lastConnectionId);
   readonly server: CallServer;
   readonly connection: Connection;
   /** The caller, with the permissions that the server's rules grant. */
@@ -55,6 +56,8 @@ export class ConnectionCalls implements MessageReceiver {
   /** The slots taken by application calls. */
   private userCalls = 0;
   private hasEnded = false;
+  private pausedLanes = 0;
+  private roundTrip = { ms: 0, validUntilMs: Number.NEGATIVE_INFINITY };
 
   constructor(server: CallServer, connection: Connection, peer: PeerIdentity, hello: Hello, callerClock?: CallerClock) {
     this.server = server;
@@ -76,6 +79,26 @@ export class ConnectionCalls implements MessageReceiver {
   /** Whether no handler is running or about to start, so that no further answer can share a packet. */
   get isIdle(): boolean {
     return this.runningHandlers === 0 && !this.server.backlog.isInSlice;
+  }
+
+  /** Whether a lane has so many unsent replies that the backlog must start no more calls. */
+  get isCongested(): boolean {
+    return this.pausedLanes > 0 && !this.hasEnded;
+  }
+
+  /** Counts a lane that stops (1) or resumes (-1) reading. */
+  countPausedLane(by: 1 | -1): void {
+    this.pausedLanes += by;
+    if (this.pausedLanes === 0) this.server.backlog.wake();
+  }
+
+  /** Cached, because reading it from the transport costs more than most calls. */
+  roundTripMs(): number {
+    const nowMs = this.server.clock.nowMs();
+    if (nowMs >= this.roundTrip.validUntilMs && !this.hasEnded) {
+      this.roundTrip = { ms: this.connection.rttMs(), validUntilMs: nowMs + ROUND_TRIP_VALID_MS };
+    }
+    return this.roundTrip.ms;
   }
 
   /** Whether the client has advertised a feature in its hello. */
@@ -450,6 +473,8 @@ export class ServerCall implements CallContext {
   countedBytes = 0;
   /** The call has been answered, or the caller has stopped waiting. */
   done = false;
+  /** Why the caller has stopped waiting. */
+  abortReason: RpcError | undefined = undefined;
   /** What the call uses until its connection finishes it. */
   hasSlot = false;
   hasHandler = false;
@@ -465,7 +490,6 @@ export class ServerCall implements CallContext {
   private readonly calls: ConnectionCalls;
   private controller: AbortController | undefined = undefined;
   private contextValues: Map<unknown, unknown> | undefined = undefined;
-  private abortReason: RpcError | undefined = undefined;
   private abortListener: (() => void) | undefined = undefined;
 
   constructor(
@@ -590,6 +614,8 @@ function withoutQueueHeaders(headers: Headers): Headers | undefined {
   return others;
 }
 
+let lastConnectionId = 0;
+const ROUND_TRIP_VALID_MS = 1_000;
 const NO_HEADERS: Headers = Object.freeze({});
 /** Message memory is accounted in units of this size. */
 const COUNTED_BYTES = 16 * 1024;

@@ -117,6 +117,10 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
     return !this.closed;
   }
 
+  countPausedLane(by: 1 | -1): void {
+    this.calls?.countPausedLane(by);
+  }
+
   onLaneFault(fault: FrameFault | 'ended' | 'reset'): void {
     this.violation(`a lane is ${fault}`);
   }

@@ -1,37 +1,43 @@
-import { formatAddress, RpcError } from '../../base/index.js';
+import { RpcError } from '../../base/index.js';
+import type { BackloggedCall } from './backlog-flows.js';
 import type { ConnectionCalls, ServerCall } from './connection-calls.js';
-import type { BackloggedCall, MethodBacklog } from './method-backlog.js';
+import type { MethodBacklog } from './method-backlog.js';
 
 /** An admitted call that waits in the server's backlog. Meanwhile it counts against no limit but its method's `concurrency`. */
 export class DeferredCall implements BackloggedCall {
   readonly startedAtMs: number;
   readonly deadlineMs: number;
-  readonly arrivedMs: number;
-  readonly fingerprint: string;
+  sequence = 0;
+  readonly method: string;
+  readonly source: ConnectionCalls;
   readonly flowKey: string;
-  readonly messageBytes: number;
-  private readonly calls: ConnectionCalls;
+  readonly weightBytes: number;
   private readonly call: ServerCall;
   private readonly outcome: DeferredOutcome;
 
   constructor(calls: ConnectionCalls, call: ServerCall, messageBytes: number, outcome: DeferredOutcome) {
     this.startedAtMs = call.startedMs - call.waitedMs;
     this.deadlineMs = call.deadlineMs;
-    this.arrivedMs = call.startedMs;
-    this.fingerprint = calls.peerCalls.fingerprint;
-    this.flowKey = `${call.trafficClass} ${call.fairnessKey ?? formatAddress(calls.connection.remote)}`;
-    this.messageBytes = messageBytes;
-    this.calls = calls;
+    this.method = call.method;
+    this.source = calls;
+    this.flowKey = `${call.trafficClass} ${call.fairnessKey ?? ''}`;
+    this.weightBytes = CALL_BYTES + messageBytes;
+    for (const [name, value] of Object.entries(call.headers))
+      this.weightBytes += HEADER_BYTES + name.length + value.length;
     this.call = call;
     this.outcome = outcome;
   }
 
+  get roundTripMs(): number {
+    return this.source.roundTripMs();
+  }
+
   isAwaited(): boolean {
-    return !this.call.done && !this.calls.closed;
+    return !this.call.done && !this.source.closed;
   }
 
   start(onEnd: () => void): void {
-    const { calls, call, outcome } = this;
+    const { source: calls, call, outcome } = this;
     call.onFinish = onEnd;
     try {
       calls.requireReady(call.served);
@@ -45,7 +51,7 @@ export class DeferredCall implements BackloggedCall {
   }
 
   reject(error: RpcError): void {
-    if (this.isAwaited()) this.calls.server.counters.callsShed++;
+    if (this.isAwaited()) this.source.server.counters.callsShed++;
     this.outcome.reject(error);
   }
 }
@@ -67,6 +73,9 @@ export function backlogFor({ server }: ConnectionCalls, call: ServerCall): Metho
   return server.backlog.isActive || hasWaited || !served.backlog.tryBypass(startedMs) ? served.backlog : undefined;
 }
 
+/** About the memory of a waiting call and of a header, without their contents. */
+const CALL_BYTES = 1_024;
+const HEADER_BYTES = 64;
 const WAIT_MS_MAX = 50;
 /** A share of the time that the call has left. */
 const WAIT_SHARE_MAX = 0.1;

@@ -79,6 +79,7 @@ export class ServerLane implements StreamHandler {
   onDrained(): void {
     if (!this.isPaused) return;
     this.isPaused = false;
+    this.owner.countPausedLane(-1);
     this.stream.resume();
   }
 
@@ -137,6 +138,7 @@ export class ServerLane implements StreamHandler {
     this.owner.heartbeats.hasSent = true;
     if (!this.isPaused && this.out.length > LIMITS.streamBufferHighWaterBytes) {
       this.isPaused = true;
+      this.owner.countPausedLane(1);
       this.stream.pause();
     }
     // Replies of synchronous handlers are sent together, after all requests of one delivery have been read.
@@ -152,6 +154,8 @@ export interface ServerLaneOwner {
   readonly probes: Pick<DelayProbes, 'govern'>;
   /** Like `FrameSink.onFrame`, with the lane on which the frame has arrived. */
   onLaneFrame(lane: ServerLane, ...frame: Parameters<FrameSink['onFrame']>): boolean;
+  /** A lane stops (1) or resumes (-1) reading, because of its unsent replies. */
+  countPausedLane(by: 1 | -1): void;
   onLaneFault(fault: FrameFault | 'ended' | 'reset'): void;
 }
 

@@ -1,32 +1,25 @@
-import { type Clock, Rotation, type RpcError } from '../../base/index.js';
+import { type Clock, LIMITS } from '../../base/index.js';
 import { expiredError, shedError } from '../overload/errors.js';
-import { LoadShedder, type TimedCall } from '../overload/load-shedder.js';
-import { QueueDiscipline } from '../overload/queue-discipline.js';
+import { hasWaited, LoadShedder } from '../overload/load-shedder.js';
 import { StartPacer } from '../overload/start-pacer.js';
+import { BacklogFlows, type BackloggedCall, type Flow } from './backlog-flows.js';
 
-/** One method's part of the `Backlog`. It serves certificates round-robin, and likewise the flows of each. */
+/** The part of the `Backlog` for one method, or for all methods of an actor type. */
 export class MethodBacklog {
   size = 0;
   /** The method's position in the division of time. It grows with the time that its handlers take. */
   shareMs = 0;
   readonly pacer = new StartPacer();
-  private readonly method: string;
   private readonly clock: Clock;
   private readonly totals: BacklogTotals;
   private readonly shedder = new LoadShedder();
-  /** No rotation and no flow is empty. */
-  private readonly byCertificate = new Rotation<Rotation<Flow>>();
+  private readonly flows = new BacklogFlows();
   private usedMs = 0;
+  private sweepDueMs = Number.NEGATIVE_INFINITY;
 
-  constructor(method: string, clock: Clock, totals: BacklogTotals) {
-    this.method = method;
+  constructor(clock: Clock, totals: BacklogTotals) {
     this.clock = clock;
     this.totals = totals;
-  }
-
-  /** When the call that is next was read. */
-  get nextArrivalMs(): number {
-    return (this.nextFlow().calls[0] as BackloggedCall).arrivedMs;
   }
 
   /** Returns whether a call that has not waited may bypass the backlog. If so, the method has spare capacity. */
@@ -38,21 +31,12 @@ export class MethodBacklog {
     return true;
   }
 
-  add(call: BackloggedCall): Flow {
-    const { fingerprint, flowKey: key } = call;
-    const flows = this.byCertificate.get(fingerprint) ?? new Rotation<Flow>();
-    const flow = flows.get(key) ?? {
-      fingerprint,
-      key,
-      calls: [],
-      weightBytes: 0,
-      discipline: new QueueDiscipline(this.shedder),
-    };
-    this.byCertificate.set(fingerprint, flows);
-    flows.set(key, flow);
+  add(call: BackloggedCall): void {
+    const flow = this.flows.flowOf(call, this.shedder);
+    const beforeBytes = flow.weightBytes;
     flow.calls.push(call);
     this.count(1, flow, call);
-    return flow;
+    if (this.isFull(flow)) this.makeSpace(flow, beforeBytes);
   }
 
   charge(tookMs: number): void {
@@ -61,33 +45,70 @@ export class MethodBacklog {
     this.totals.usedMs += tookMs;
   }
 
-  startNext(): void {
-    const flow = this.nextFlow();
-    this.byCertificate.get(flow.fingerprint)?.markServed(flow.key);
+  /** The oldest call of the next flow, if any call may start now. */
+  peek(nowMs: number): BackloggedCall | undefined {
+    return this.pacer.dueMs <= nowMs ? this.flows.next()?.calls[0] : undefined;
+  }
+
+  startNext(nowMs: number): void {
+    if (nowMs >= this.sweepDueMs && this.shedder.isOverloaded(nowMs)) this.sweep(nowMs);
+    const flow = this.flows.next();
     // A certificate keeps its turn if all calls of that flow were shed.
-    if (this.startFrom(flow)) this.byCertificate.markServed(flow.fingerprint);
+    if (flow !== undefined && this.startFrom(flow)) this.flows.markServed(flow);
+  }
+
+  /** Among many flows, the calls of each would otherwise time out before its turn. */
+  private sweep(nowMs: number): void {
+    this.sweepDueMs = nowMs + SWEEP_MS;
+    for (const flow of this.flows) {
+      flow.discipline.shedFrom(flow.calls, nowMs, () => this.reject(this.remove(flow, 0), nowMs));
+    }
+  }
+
+  /** A flow may use as much memory as remains free, so there is always space for other flows. */
+  private isFull({ calls, weightBytes }: Flow): boolean {
+    return calls.length > 0 && weightBytes > LIMITS.backlogBytesMax - this.totals.weightBytes;
+  }
+
+  /** Keeps a full flow from growing by the call that was just added. */
+  private makeSpace(flow: Flow, beforeBytes: number): void {
+    const nowMs = this.clock.nowMs();
+    const mayShed = (call: BackloggedCall): boolean => this.shedder.affects(call, nowMs) && hasWaited(call, nowMs);
+    while (this.isFull(flow) && mayShed(flow.calls[0] as BackloggedCall)) this.reject(this.remove(flow, 0), nowMs);
+    // A burst must not be rejected. Running its calls now slows down reading, and flow control holds back the rest.
+    const hasGrown = (): boolean => this.isFull(flow) && flow.weightBytes > beforeBytes;
+    for (let count = 0; count < FORCED_STARTS_MAX && hasGrown() && !flow.source.isCongested; count++) {
+      this.startFrom(flow);
+    }
+    if (hasGrown()) {
+      this.startUnlessEnded(this.remove(flow, flow.calls.length - 1), this.clock.nowMs());
+    }
   }
 
   /** Rejects the calls of a flow that cannot succeed, and starts one. Returns false if none was left. */
-  startFrom(flow: Flow): boolean {
+  private startFrom(flow: Flow): boolean {
     const nowMs = this.clock.nowMs();
     const shedOldest = (): void => this.reject(this.remove(flow, 0), nowMs);
     for (;;) {
       const at = flow.discipline.next(flow.calls, nowMs, shedOldest);
       if (at === undefined) return false;
-      const call = this.remove(flow, at);
-      if (call.deadlineMs > nowMs && call.isAwaited()) {
-        this.pacer.onStart(nowMs, this.shedder.isOverloaded(nowMs));
-        call.start(() => this.onEnd(call, nowMs));
-        return true;
-      }
-      if (call.deadlineMs <= nowMs) this.shedder.onMiss(call, nowMs);
-      this.reject(call, nowMs);
+      if (this.startUnlessEnded(this.remove(flow, at), nowMs)) return true;
     }
   }
 
+  private startUnlessEnded(call: BackloggedCall, nowMs: number): boolean {
+    if (call.deadlineMs > nowMs && call.isAwaited()) {
+      this.pacer.onStart(nowMs, this.shedder.isOverloaded(nowMs));
+      call.start(() => this.onEnd(call, nowMs));
+      return true;
+    }
+    if (call.deadlineMs <= nowMs) this.shedder.onMiss(call, nowMs);
+    this.reject(call, nowMs);
+    return false;
+  }
+
   private reject(call: BackloggedCall, nowMs: number): void {
-    call.reject(call.deadlineMs <= nowMs ? expiredError() : shedError('the worker is', this.method));
+    call.reject(call.deadlineMs <= nowMs ? expiredError() : shedError('the worker is', call.method));
   }
 
   private onEnd(call: BackloggedCall, dequeuedMs: number): void {
@@ -98,48 +119,19 @@ export class MethodBacklog {
     this.pacer.onEnd(nowMs, idleMs === undefined ? 0 : nowMs - idleMs - otherMethodsMs);
   }
 
-  private nextFlow(): Flow {
-    return this.byCertificate.find((flows) => flows.find((flow) => flow)) as Flow;
-  }
-
   private remove(flow: Flow, at: number): BackloggedCall {
     const call = (at === 0 ? flow.calls.shift() : flow.calls.splice(at, 1)[0]) as BackloggedCall;
-    const flows = this.byCertificate.get(flow.fingerprint) as Rotation<Flow>;
     this.count(-1, flow, call);
-    if (flow.calls.length === 0) flows.delete(flow.key);
-    if (flows.size === 0) this.byCertificate.delete(flow.fingerprint);
+    if (flow.calls.length === 0) this.flows.delete(flow);
     return call;
   }
 
-  private count(by: 1 | -1, flow: Flow, { messageBytes }: BackloggedCall): void {
-    const weightBytes = by * (messageBytes + CALL_BYTES);
+  private count(by: 1 | -1, flow: Flow, { weightBytes }: BackloggedCall): void {
     this.size += by;
-    flow.weightBytes += weightBytes;
+    flow.weightBytes += by * weightBytes;
     this.totals.size += by;
-    this.totals.weightBytes += weightBytes;
+    this.totals.weightBytes += by * weightBytes;
   }
-}
-
-/** A call in the backlog. Either `start` or `reject` is called, once. */
-export interface BackloggedCall extends TimedCall {
-  readonly arrivedMs: number;
-  readonly fingerprint: string;
-  readonly flowKey: string;
-  readonly messageBytes: number;
-  /** False when the call was cancelled or its connection has ended. */
-  isAwaited(): boolean;
-  /** @param onEnd must be called when the call has ended */
-  start(onEnd: () => void): void;
-  reject(error: RpcError): void;
-}
-
-/** The waiting calls of one tenant or connection, the oldest first. */
-interface Flow {
-  readonly fingerprint: string;
-  readonly key: string;
-  readonly calls: BackloggedCall[];
-  readonly discipline: QueueDiscipline;
-  weightBytes: number;
 }
 
 /** Sums over all methods of a server. */
@@ -150,5 +142,6 @@ export interface BacklogTotals {
   usedMs: number;
 }
 
-/** About the memory of a waiting call without its message. */
-const CALL_BYTES = 1_024;
+const SWEEP_MS = 50;
+/** Limits the time that one request can cost. If it is larger than this many others together, it overtakes the rest. */
+const FORCED_STARTS_MAX = 4;

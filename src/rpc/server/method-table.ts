@@ -123,7 +123,9 @@ export class MethodTable {
 }
 
 function backlogOf({ name, definition }: MethodRef, host: MethodHost): MethodBacklog | undefined {
-  return name.startsWith(INTERNAL_PREFIX) || definition.batch !== undefined ? undefined : host.backlog.partFor(name);
+  return name.startsWith(INTERNAL_PREFIX) || definition.batch !== undefined
+    ? undefined
+    : host.backlog.partFor({ name, definition });
 }
 
 function intercepted(
@@ -131,14 +133,16 @@ function intercepted(
   handler: UntypedHandler,
   ref: MethodRef,
 ): UntypedHandler {
-  return interceptors.length === 0 ? handler : chainServer(interceptors, unlessExpired(handler), ref);
+  return interceptors.length === 0 ? handler : chainServer(interceptors, unlessAbandoned(handler), ref);
 }
 
-/** Wraps a handler that may be reached after its deadline, through an asynchronous interceptor or schema. */
-export function unlessExpired(handler: UntypedHandler): UntypedHandler {
+/** Wraps a handler that may be reached after its deadline or cancellation, through an asynchronous interceptor or schema. */
+export function unlessAbandoned(handler: UntypedHandler): UntypedHandler {
   return (input, context) => {
     // An interceptor may have passed on a copy of the context without its methods.
-    if (context?.remainingMs?.() === 0) throw expiredError();
+    const call: (Partial<CallContext> & { readonly abortReason?: unknown }) | undefined = context;
+    if (call?.abortReason !== undefined) throw call.abortReason;
+    if (call?.remainingMs?.() === 0) throw expiredError();
     return handler(input, context);
   };
 }

@@ -11,7 +11,7 @@ import { backlogFor, DeferredCall, type DeferredOutcome } from './deferred-call.
 import { handlerError, outputError } from './handler-error.js';
 import type { ServerLane } from './lane.js';
 import type { MethodBacklog } from './method-backlog.js';
-import { type ServedMethod, unlessExpired, validateMessage } from './method-table.js';
+import { type ServedMethod, unlessAbandoned, validateMessage } from './method-table.js';
 
 /** Runs the unary calls that arrive on a connection's lanes and answers each exactly once. */
 export class UnaryCalls {
@@ -91,7 +91,7 @@ export class UnaryCalls {
     try {
       const checked = definition.input === undefined ? input : validateMessage(definition.input, input, 'input');
       output = isPromise(checked)
-        ? checked.then((value) => (call.done ? undefined : unlessExpired(handler)(value, call)))
+        ? checked.then((value) => unlessAbandoned(handler)(value, call))
         : handler(checked, call);
       if (definition.output !== undefined) output = checkOutput(definition.output, output);
     } catch (error) {

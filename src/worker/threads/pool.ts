@@ -9,7 +9,15 @@ import {
   type Timer,
   waitAtMost,
 } from '../../base/index.js';
-import { asRejection, expiredError, LoadShedder, QueueDiscipline, shedError, unreadyError } from '../../rpc/index.js';
+import {
+  asRejection,
+  expiredError,
+  LoadShedder,
+  QueueDiscipline,
+  SenderShares,
+  shedError,
+  unreadyError,
+} from '../../rpc/index.js';
 import type { UnreadyCauses } from '../readiness/causes.js';
 import { usableCores } from './cpu-limit.js';
 import type { PoolSettings } from './in-threads.js';
@@ -44,6 +52,7 @@ export class Pool implements RunnerHost, CallPool {
   private readonly exiting = new Set<Runner>();
   private readonly waiting = new Set<PooledCall>();
   private readonly shedder = new LoadShedder();
+  private readonly shares = new SenderShares();
   private discipline = new QueueDiscipline(this.shedder);
   private state: 'starting' | 'serving' | 'closed' = 'starting';
   private retry: Timer | undefined;
@@ -96,12 +105,13 @@ export class Pool implements RunnerHost, CallPool {
     else {
       if (this.waiting.size === 0) this.discipline = new QueueDiscipline(this.shedder);
       this.waiting.add(call);
+      this.shares.count(1, call.context);
     }
   }
 
   remove(call: PooledCall): void {
     if (call.dequeuedMs !== undefined) this.shedder.onEnd(call, call.dequeuedMs, this.clock.nowMs());
-    this.waiting.delete(call);
+    this.dequeue(call);
     this.nestedStreams.delete(call);
     this.dispatch();
   }
@@ -110,11 +120,11 @@ export class Pool implements RunnerHost, CallPool {
     for (const call of this.waiting) {
       const nowMs = this.clock.nowMs();
       const hasExpired = call.deadlineMs <= nowMs;
-      if (hasExpired || this.discipline.sheds(call, this.waiting.size, nowMs)) {
-        this.waiting.delete(call);
+      if (hasExpired || this.discipline.sheds(call, this.shares.sizeFor(call.context), nowMs)) {
+        this.dequeue(call);
         call.fail(asRejection(hasExpired ? expiredError() : shedError("the worker's pool is", call.method)));
       } else if (this.assign(call)) {
-        this.waiting.delete(call);
+        this.dequeue(call);
         this.discipline.onStart();
         call.dequeuedMs = nowMs;
       } else if (this.lenders.size === 0 && this.nestedStreams.size < this.size) return;
@@ -149,6 +159,10 @@ export class Pool implements RunnerHost, CallPool {
     this.failWaiting(new Error(CLOSED));
     for (const runner of this.runners) runner.stop(new Error(CLOSED));
     await Promise.all([...this.exiting].map(({ exited }) => exited.promise));
+  }
+
+  private dequeue(call: PooledCall): void {
+    if (this.waiting.delete(call)) this.shares.count(-1, call.context);
   }
 
   private assign(call: PooledCall): boolean {
@@ -252,8 +266,10 @@ export class Pool implements RunnerHost, CallPool {
   }
 
   private failWaiting(error: unknown): void {
-    for (const call of this.waiting) call.fail(error);
-    this.waiting.clear();
+    for (const call of this.waiting) {
+      this.dequeue(call);
+      call.fail(error);
+    }
   }
 }
 

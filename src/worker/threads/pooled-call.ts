@@ -53,7 +53,7 @@ export class PooledCall implements RunningCall, TimedCall {
   readonly method: string;
   private readonly definition: AnyMethod;
   private readonly input: unknown;
-  private readonly context: CallContext;
+  readonly context: CallContext;
   private readonly trace = activeTrace();
   /** What the handler requests runs in the `AsyncLocalStorage` context of the interceptors. */
   private readonly scope = new AsyncResource('FlotillaPooledCall');

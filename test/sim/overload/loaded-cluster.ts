@@ -11,6 +11,7 @@ import {
   serverStream,
   unary,
 } from '../../../src/rpc/index.js';
+import type { MemoryNetworkOptions } from '../../../src/transport/memory/index.js';
 import { grantToWorkers, type Worker } from '../../../src/worker/index.js';
 import { SimulatedCluster } from '../cluster/simulated-cluster.js';
 import { SimulatedCpu } from './simulated-cpu.js';
@@ -26,7 +27,7 @@ export const KINDS = [
   'computingLimited',
   'computingStream',
 ] as const;
-export type Kind = (typeof KINDS)[number] | 'cheap';
+export type Kind = (typeof KINDS)[number] | 'cheap' | 'largeReply' | 'actorComputing' | 'actorCheap';
 export const CAPACITY = 50;
 export const TIMEOUT_MS = 1_000;
 const COST_MS = 1_000 / CAPACITY;
@@ -40,8 +41,13 @@ const Loaded = defineService('loaded', {
   limited: unary<number, void>({ concurrency: 5 }),
   batched: batched<number, null>({ sizeMax: 5 }),
   cheap: unary<number, void>(),
+  largeReply: unary<number, Uint8Array>(),
 });
-const Hot = defineActor('hot', { work: unary<number, void>() });
+const Hot = defineActor('hot', {
+  actor: unary<number, void>(),
+  actorComputing: unary<number, void>(),
+  actorCheap: unary<number, void>(),
+});
 
 /** A call and its outcome, on the clock of the simulation. */
 export interface LoadedCall {
@@ -67,13 +73,18 @@ export class LoadedCluster {
   /** Multiplies the duration of all handlers of a worker. */
   readonly slowdowns = new Map<string, number>();
 
-  private constructor(seed: string, options: Options) {
-    this.cluster = new SimulatedCluster(seed, options);
+  private constructor(seed: string, options: Options, network: Partial<MemoryNetworkOptions>) {
+    this.cluster = new SimulatedCluster(seed, options, undefined, network);
     this.random = new Prng(seed);
   }
 
-  static async start(seed: string, workers = 1, options: Options = {}): Promise<LoadedCluster> {
-    const loaded = new LoadedCluster(seed, options);
+  static async start(
+    seed: string,
+    workers = 1,
+    options: Options = {},
+    network: Partial<MemoryNetworkOptions> = {},
+  ): Promise<LoadedCluster> {
+    const loaded = new LoadedCluster(seed, options, network);
     const { cluster } = loaded;
     await cluster.director();
     const permissions = ['read', 'write', 'watch'].map((verb) => `${verb}:flotilla/*`);
@@ -164,11 +175,19 @@ export class LoadedCluster {
         await pause(process, 5 * Math.max(...ids.map((id, at) => begin(id, calls[at]!))));
         return ids.map(() => null);
       },
+      largeReply(id, context) {
+        computing(id, context);
+        return new Uint8Array(50_000);
+      },
       cheap: (id, context) => void begin(id, context),
     });
     const actors = implementActor(Hot, {
       state: () => 0,
-      handlers: { work: (_actor, id, context) => pause(process, begin(id, context)) },
+      handlers: {
+        actor: (_actor, id, context) => pause(process, begin(id, context)),
+        actorComputing: (_actor, id, context) => computing(id, context),
+        actorCheap: (_actor, id, context) => void begin(id, context),
+      },
     });
     const worker: Worker = this.cluster.worker(name, [service, actors]);
     const process = this.cluster.process(worker);
@@ -179,7 +198,8 @@ export class LoadedCluster {
 
 async function send(client: ClusterClient, kind: Kind, id: number, options: ClusterCallOptions): Promise<void> {
   const api = client.service(Loaded);
-  if (kind === 'actor') await Hot.at(client, 'key').work(id, options);
+  if (kind === 'actor' || kind === 'actorComputing' || kind === 'actorCheap')
+    await Hot.at(client, 'key')[kind](id, options);
   else if (kind !== 'computingStream') await api[kind](id, options);
   else for await (const _ of api.computingStream(id, options));
 }

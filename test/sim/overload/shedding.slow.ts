@@ -49,6 +49,18 @@ for (const kind of ['computing', 'limited'] as const) {
       expect(loaded.started).to.deep.equal(loaded.calls.map(({ id }) => id));
     });
 
+    it('forgets how slow its handlers were', async () => {
+      const loaded = await LoadedCluster.start('slow period');
+      const client = await loaded.client();
+      loaded.slowdowns.set('w1', 6);
+      loaded.offer(0.5 * CAPACITY, 4_000, () => loaded.call(client, kind));
+      await loaded.finish(5_200);
+      loaded.slowdowns.clear();
+      const burst = loaded.burst(35, client, kind);
+      await loaded.finish();
+      expect(failures(burst)).to.deep.equal([]);
+    });
+
     it('stops shedding for callers that replace each failed call, when it is fast enough again', async () => {
       const loaded = await LoadedCluster.start('closed loop');
       const client = await loaded.client();
@@ -93,6 +105,29 @@ describe('overloaded workers', () => {
     expect(goodput(calls, loaded.nowMs - 3_000, loaded.nowMs)).to.be.above(0.85 * 2 * CAPACITY);
   });
 
+  it('leave time for the reply to a distant client', async () => {
+    const loaded = await LoadedCluster.start('distant', 1, {}, { latencyMs: 80 });
+    const client = await loaded.client();
+    const call = () => loaded.call(client, 'computing', { fairnessKey: `user ${loaded.calls.length}` });
+    const calls = loaded.offer(3 * CAPACITY, 5_000, call);
+    await loaded.cluster.clock.advance(5_000);
+    expect(goodput(calls, loaded.nowMs - 2_000, loaded.nowMs)).to.be.above(0.85 * CAPACITY);
+  });
+
+  it('start no more calls for a client that does not read its replies', async () => {
+    const loaded = await LoadedCluster.start('congested', 1, { rpc: { lanes: 1 } });
+    const client = await loaded.client();
+    const calls = loaded.burst(600, client, 'largeReply', { timeoutMs: 30_000 });
+    for (const call of calls) call.size = 0.15;
+    await loaded.cluster.clock.advance(10);
+    loaded.cluster.pause(client);
+    await loaded.cluster.clock.advance(2_500);
+    expect(loaded.started).to.have.length.below(400);
+    loaded.cluster.resume(client);
+    await loaded.finish();
+    expect(failures(calls)).to.deep.equal([]);
+  });
+
   it('serve a burst that is larger than their backlog, in order', async () => {
     const loaded = await LoadedCluster.start('large burst', 1, { rpc: { lanes: 1 } });
     const calls = loaded.burst(10_000, await loaded.client(), 'computing', { timeoutMs: 30_000 });
@@ -100,5 +135,28 @@ describe('overloaded workers', () => {
     await loaded.finish();
     expect(failures(calls)).to.deep.equal([]);
     expect(loaded.started).to.deep.equal(calls.map(({ id }) => id));
+  });
+});
+
+describe('a busy actor', () => {
+  it('serves a modest client during the flood of another', async () => {
+    const loaded = await LoadedCluster.start('mailbox');
+    const [client, other] = [await loaded.client('c1'), await loaded.client('c2')];
+    loaded.offer(4 * CAPACITY, 6_000, () => loaded.call(client, 'actor'));
+    await loaded.cluster.clock.advance(3_500);
+    const modest = loaded.offer(5, 2_000, () => loaded.call(other, 'actor'));
+    await loaded.finish(2_500);
+    expect(failures(modest)).to.deep.equal([]);
+  });
+
+  it('runs a burst of different methods in order', async () => {
+    const loaded = await LoadedCluster.start('actor order', 1, { rpc: { lanes: 1 } });
+    const client = await loaded.client();
+    loaded.call(client, 'actorCheap', { timeoutMs: 30_000 });
+    await loaded.finish();
+    loaded.burst(30, client, 'actorComputing');
+    loaded.call(client, 'actorCheap');
+    await loaded.finish();
+    expect(loaded.started).to.deep.equal(loaded.calls.map(({ id }) => id));
   });
 });

@@ -34,7 +34,7 @@ class BalancedPlacement extends CallPlacement {
   }
 
   onRejected(error: RpcError, worker: RemoteWorker): boolean {
-    if (leavesUnready(this.call, error)) return true;
+    if (leavesUnready(this.call, error) || this.waitsForCallId(error)) return true;
     return lacksSlot(error) ? this.queued().onRejected(error, worker) : followsRedirect(this.call, error);
   }
 
@@ -47,7 +47,20 @@ class BalancedPlacement extends CallPlacement {
     else this.call.attempt(worker);
   }
 
+  /** The rest of a burst that has used all call ids of a connection waits for them, which costs no attempt. */
+  private waitsForCallId(error: RpcError): boolean {
+    const { call } = this;
+    const { clock, waiting, interrupted } = call.env;
+    if (error.reason !== 'CALLS_EXHAUSTED' || waiting.size >= interrupted.countMax) return false;
+    if (clock.nowMs() + 2 * CALL_ID_PAUSE_MS > call.deadlineMs) return false;
+    call.pause(CALL_ID_PAUSE_MS);
+    return true;
+  }
+
   private queued(): QueuedPlacement {
     return this.call.handOver(new QueuedPlacement(this.call));
   }
 }
+
+/** The worker has tens of thousands of calls to do meanwhile. Without jitter, the waiting calls keep their order. */
+const CALL_ID_PAUSE_MS = 1_000;

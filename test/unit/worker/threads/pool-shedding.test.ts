@@ -19,6 +19,7 @@ describe('a pool with more slots than runners', () => {
       const call = {
         startedAtMs: clock.nowMs(),
         deadlineMs: clock.nowMs() + 1_000,
+        context: { peer: { fingerprint: 'client' } },
         begin: () => runner.calls.add(clock.setTimer(100, end)),
         fail: ({ reason }: RpcError) => outcomes.push(reason),
       };

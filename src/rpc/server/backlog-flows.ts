@@ -1,0 +1,93 @@
+import { Rotation, type RpcError } from '../../base/index.js';
+import type { LoadShedder, TimedCall } from '../overload/load-shedder.js';
+import { QueueDiscipline } from '../overload/queue-discipline.js';
+
+/** The flows of one method, in round-robin order by certificate, then by connection, then by fairness key. */
+export class BacklogFlows {
+  /** No rotation and no flow is empty. */
+  private readonly byCertificate = new Rotation<Rotation<ConnectionFlows>>();
+
+  /** Returns the flow to which a call must be added. */
+  flowOf({ source, flowKey: key }: BackloggedCall, shedder: LoadShedder): Flow {
+    const connections = this.byCertificate.get(source.peer.fingerprint) ?? new Rotation<ConnectionFlows>();
+    const connection = connections.get(source.id) ?? { source, flows: new Rotation<Flow>() };
+    const flow = connection.flows.get(key) ?? {
+      source,
+      key,
+      calls: [],
+      weightBytes: 0,
+      discipline: new QueueDiscipline(shedder),
+    };
+    this.byCertificate.set(source.peer.fingerprint, connections);
+    connections.set(source.id, connection);
+    connection.flows.set(key, flow);
+    return flow;
+  }
+
+  *[Symbol.iterator](): Generator<Flow> {
+    for (const connections of this.byCertificate.values()) {
+      for (const { flows } of connections.values()) yield* flows.values();
+    }
+  }
+
+  /** The next flow whose replies can be sent. */
+  next(): Flow | undefined {
+    return this.byCertificate.find((connections) =>
+      connections.find(({ source, flows }) => (source.isCongested ? undefined : flows.find((flow) => flow))),
+    );
+  }
+
+  markServed({ source, key }: Flow): void {
+    const connections = this.byCertificate.get(source.peer.fingerprint);
+    this.byCertificate.markServed(source.peer.fingerprint);
+    connections?.markServed(source.id);
+    connections?.get(source.id)?.flows.markServed(key);
+  }
+
+  /** Must be called when a flow has become empty. */
+  delete({ source, key }: Flow): void {
+    const connections = this.byCertificate.get(source.peer.fingerprint) as Rotation<ConnectionFlows>;
+    const { flows } = connections.get(source.id) as ConnectionFlows;
+    flows.delete(key);
+    if (flows.size === 0) connections.delete(source.id);
+    if (connections.size === 0) this.byCertificate.delete(source.peer.fingerprint);
+  }
+}
+
+/** The waiting calls of one connection, traffic class and fairness key, the oldest first. */
+export interface Flow {
+  readonly source: CallSource;
+  readonly key: string;
+  readonly calls: BackloggedCall[];
+  readonly discipline: QueueDiscipline;
+  weightBytes: number;
+}
+
+/** A call in the backlog. Either `start` or `reject` is called, once. */
+export interface BackloggedCall extends TimedCall {
+  /** The order of arrival, which the backlog sets. */
+  sequence: number;
+  readonly method: string;
+  readonly source: CallSource;
+  readonly flowKey: string;
+  /** About the memory that the call needs. */
+  readonly weightBytes: number;
+  /** False when the call was cancelled or its connection has ended. */
+  isAwaited(): boolean;
+  /** @param onEnd must be called when the call has ended */
+  start(onEnd: () => void): void;
+  reject(error: RpcError): void;
+}
+
+/** The connection of a call. */
+interface CallSource {
+  readonly id: string;
+  readonly peer: { readonly fingerprint: string };
+  /** Whether the client has to read replies before it may get more. */
+  readonly isCongested: boolean;
+}
+
+interface ConnectionFlows {
+  readonly source: CallSource;
+  readonly flows: Rotation<Flow>;
+}
