@@ -26,6 +26,7 @@ import { LockQueue } from './recipes/lock-queue.js';
 import { type CommandHost, type CommandRequest, runCommand } from './requests/command-call.js';
 import type { ReplyTo, RunCommand } from './requests/command-reply.js';
 import { SessionManager } from './requests/session-manager.js';
+import { WriteQueue } from './requests/write-queue.js';
 import {
   leaseIdOf,
   type Transaction,
@@ -85,7 +86,8 @@ export class Metadata implements MetadataApi, AsyncDisposable {
     }
     const run: RunCommand = (command, timeoutMs) => this.runIdempotent(command, timeoutMs);
     const newSessions = () => new SessionManager({ clock, logger, run });
-    this.host = { backend, clock, random, sessions: newSessions(), lowSessions: newSessions() };
+    const sessionless = { high: new WriteQueue(clock), normal: new WriteQueue(clock), low: new WriteQueue(clock) };
+    this.host = { backend, clock, random, sessions: newSessions(), lowSessions: newSessions(), sessionless };
   }
 
   /** @internal */

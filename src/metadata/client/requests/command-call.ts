@@ -20,7 +20,9 @@ import { decodeReply, readPutReply } from '../../protocol/reply-codec.js';
 import { requiredPermissions } from '../../protocol/required-permissions.js';
 import type { AskedConsistency } from '../../read-policy.js';
 import { ANSWERS, COMMAND_RETRIES, type ReplyTo } from './command-reply.js';
-import type { ClientSession, SessionManager, SessionUser } from './session-manager.js';
+import type { Admission } from './in-flight-limit.js';
+import type { ClientSession, SessionManager } from './session-manager.js';
+import type { QueuedWrite, WriteOutcome, WriteQueue } from './write-queue.js';
 
 /** State shared by all calls of one `Metadata`. */
 export interface CommandHost {
@@ -30,6 +32,8 @@ export interface CommandHost {
   readonly sessions: SessionManager;
   /** Low-priority commands use a separate session, because a session limits its in-flight commands. */
   readonly lowSessions: SessionManager;
+  /** The queues of writes with `exactlyOnce: false`. */
+  readonly sessionless: Readonly<Record<WritePriority, WriteQueue>>;
 }
 
 export interface CommandRequest<Command extends KvCommand = KvCommand> {
@@ -80,14 +84,17 @@ export function runCommand(
 }
 
 /** An in-flight command, across all its attempts. */
-export class CommandCall implements SharedPut, SessionUser {
+export class CommandCall implements SharedPut, QueuedWrite {
   ended = false;
+  readonly startedAtMs: number;
+  readonly deadlineMs: number;
+  readonly sizeBytes: number;
   private readonly host: CommandHost;
   private readonly request: CommandRequest;
   private readonly sessions: SessionManager;
   private readonly onReply: (reply: KvReply) => void;
   private readonly onError: (error: RpcError) => void;
-  private readonly deadlineMs: number;
+  private admission: Admission | undefined;
   private session: ClientSession | undefined;
   private sequence = 0;
   private bytes: Uint8Array | undefined;
@@ -109,7 +116,9 @@ export class CommandCall implements SharedPut, SessionUser {
     this.sessions = request.priority === 'low' ? host.lowSessions : host.sessions;
     this.onReply = onReply;
     this.onError = onError;
-    this.deadlineMs = host.clock.nowMs() + request.timeoutMs;
+    this.startedAtMs = host.clock.nowMs();
+    this.deadlineMs = this.startedAtMs + request.timeoutMs;
+    this.sizeBytes = sizeOf(request.command);
   }
 
   start(): void {
@@ -122,15 +131,18 @@ export class CommandCall implements SharedPut, SessionUser {
       this.onAbort = () => this.cancel(signal);
       onAbort(signal, this.onAbort);
     }
-    if (retry === 'inSession') this.joinSession();
-    else this.attempt();
+    if (retry === 'idempotent') this.attempt();
+    else this.enqueue(this.startedAtMs);
   }
 
-  admitted(session: ClientSession, sequence: number): void {
+  admitted(admission: Admission): void {
     this.timer?.cancel();
-    this.session = session;
-    this.sequence = sequence;
-    this.bytes = undefined; // They were encoded for another session.
+    this.admission = admission;
+    if (this.request.retry === 'inSession') {
+      this.session = this.sessions.session;
+      this.sequence = this.session.allocateSequence();
+      this.bytes = undefined; // They were encoded for another session.
+    }
     this.attempt();
   }
 
@@ -161,7 +173,7 @@ export class CommandCall implements SharedPut, SessionUser {
       this.resolve(replies.subarray(from, to));
       return;
     }
-    this.end();
+    this.end('replied');
     this.onReply({ revision, answer: PUT });
   }
 
@@ -176,7 +188,7 @@ export class CommandCall implements SharedPut, SessionUser {
     }
     const { answer } = reply;
     if (answer.type === ANSWERS[this.request.command.type]) {
-      this.end();
+      this.end('replied');
       this.onReply(reply);
     } else if (answer.type !== 'error') {
       const what = `a director answered ${this.request.command.type} with ${answer.type}`;
@@ -203,15 +215,28 @@ export class CommandCall implements SharedPut, SessionUser {
     return this.attempts?.maybeExecuted === true;
   }
 
-  private joinSession(): void {
+  private get queue(): WriteQueue {
+    const { retry, priority } = this.request;
+    return retry === 'inSession' ? this.sessions.queueOf(priority) : this.host.sessionless[priority];
+  }
+
+  private enqueue(nowMs: number): void {
+    const { retry, priority } = this.request;
+    if (retry === 'inSession') this.sessions.enter(this, priority, nowMs);
+    else this.queue.enter(this, nowMs);
+    if (this.admission !== undefined || this.ended) return;
+    this.arm(this.leftMs(), () => (this.lastError === undefined ? this.queue.expire(this) : this.fail(this.lastError)));
+  }
+
+  /** Frees what {@link admitted} has taken, for the next writes. */
+  private release(outcome: WriteOutcome): void {
+    const { admission, session } = this;
+    if (admission === undefined) return;
+    this.admission = undefined;
     this.session = undefined;
-    this.sessions.enter(this);
-    if (this.session !== undefined || this.ended) return;
-    this.arm(this.leftMs(), () =>
-      this.fail(
-        this.lastError ?? RpcError.of('NO_LEADER', 'no session was granted in time, because no leader answered'),
-      ),
-    );
+    this.queue.leave(this, admission, outcome);
+    if (session === undefined) this.queue.advance();
+    else this.sessions.leave(session, this.sequence);
   }
 
   private toRequest(): KvRequest {
@@ -256,20 +281,19 @@ export class CommandCall implements SharedPut, SessionUser {
   }
 
   private onSessionExpired(session: ClientSession, message: string): void {
-    const { sessions } = this;
-    sessions.expired(session);
+    this.sessions.expired(session);
     if (this.uncertain) {
       this.fail(RpcError.of('KV_SESSION_EXPIRED', message));
       return;
     }
     // It is certain that no earlier attempt was executed, so the command may run in another session.
-    sessions.leave(session, this.sequence);
-    this.joinSession();
+    this.release('failed');
+    this.enqueue(this.host.clock.nowMs());
   }
 
   private cancel({ reason: cause }: AbortSource): void {
     const maybeExecuted = this.wasSent && this.request.consistency === undefined;
-    this.end();
+    this.end('failed');
     this.onError(
       RpcError.of('CANCELLED_BY_CALLER', 'the caller cancelled the metadata call', { cause, maybeExecuted }),
     );
@@ -278,7 +302,9 @@ export class CommandCall implements SharedPut, SessionUser {
   /** @param isAnswer the error is the store's answer to the command, which also settles earlier attempts */
   private fail(error: RpcError, isAnswer = false): void {
     const isOpen = this.uncertain && !isAnswer && !error.maybeExecuted && this.request.consistency === undefined;
-    this.end();
+    if (isAnswer) this.end('replied');
+    else
+      this.end(TIMEOUTS.has(error.reason) && this.leftMs() <= COMMAND_RETRIES.backoff.baseMs ? 'timedOut' : 'failed');
     this.onError(
       isOpen ? outcomeUnknown(error) : withRequiredPermissions(error, () => requiredPermissions(this.request.command)),
     );
@@ -289,14 +315,19 @@ export class CommandCall implements SharedPut, SessionUser {
     this.timer = this.host.clock.setTimer(delayMs, fire);
   }
 
-  private end(): void {
+  private end(outcome: WriteOutcome): void {
     this.ended = true;
     this.timer?.cancel();
     if (this.onAbort !== undefined) offAbort(this.request.signal, this.onAbort);
-    const { session } = this;
-    this.session = undefined;
-    if (session !== undefined) this.sessions.leave(session, this.sequence);
+    this.release(outcome);
   }
+}
+
+/** Estimates the size of a command without encoding it. */
+function sizeOf(command: KvCommand): number {
+  if (command.type === 'put') return STAMP_BYTES + command.key.length + command.value.length;
+  if (command.type !== 'txn') return STAMP_BYTES;
+  return [...command.thenOps, ...command.elseOps].reduce((sum, op) => sum + sizeOf(op), STAMP_BYTES);
 }
 
 /** The last attempt was rejected, but an earlier one may have been executed. */
@@ -305,6 +336,8 @@ function outcomeUnknown(error: RpcError): RpcError {
   return RpcError.of('PROPOSAL_UNKNOWN', message, { cause: error });
 }
 
+/** How a slow store ends an attempt. The command then fails slightly before its deadline if no retry fits. */
+const TIMEOUTS: ReadonlySet<RpcError['reason']> = new Set(['DEADLINE', 'PROPOSAL_UNKNOWN', 'PROPOSALS_FULL']);
 /** The answer to a put that returns no previous value. */
 const PUT = { type: 'put', previous: undefined } as const;
 /** Upper bound for the size of an encoded put, excluding key and value. */

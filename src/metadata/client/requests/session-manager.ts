@@ -1,30 +1,13 @@
-import {
-  assert,
-  type Clock,
-  FixedQueue,
-  isTransient,
-  LIMITS,
-  type Logger,
-  RpcError,
-  type Timer,
-} from '../../../base/index.js';
+import { assert, type Clock, isTransient, LIMITS, type Logger, RpcError, type Timer } from '../../../base/index.js';
+import type { WritePriority } from '../../../raft/index.js';
 import type { SessionStamp } from '../../protocol/command.js';
 import { COMMAND_RETRIES, type RunCommand } from './command-reply.js';
+import { type QueuedWrite, WriteQueue } from './write-queue.js';
 
 export interface SessionManagerDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly run: RunCommand;
-}
-
-/** A command that needs a session. */
-export interface SessionUser {
-  /** The command has stopped waiting. */
-  readonly ended: boolean;
-  /** The session has a slot for the command. */
-  admitted(session: ClientSession, sequence: number): void;
-  /** No session could be obtained for the command. */
-  rejected(error: RpcError): void;
 }
 
 /**
@@ -34,7 +17,9 @@ export interface SessionUser {
  */
 export class SessionManager {
   private readonly deps: SessionManagerDependencies;
-  private readonly waiting = new FixedQueue<SessionUser>();
+  /** High-priority writes get free slots first, so that a client's backlog does not delay its locks. */
+  private readonly high: WriteQueue;
+  private readonly others: WriteQueue;
   private current: ClientSession | undefined;
   private granting = false;
   private closed = false;
@@ -43,22 +28,35 @@ export class SessionManager {
 
   constructor(deps: SessionManagerDependencies) {
     this.deps = deps;
+    const hasSlot = () => this.current?.isFull === false;
+    this.high = new WriteQueue(deps.clock, hasSlot);
+    this.others = new WriteQueue(deps.clock, hasSlot);
   }
 
-  /** Admits `user` as soon as a session has a free slot, synchronously if possible. */
-  enter(user: SessionUser): void {
-    const { current } = this;
-    if (this.closed) user.rejected(RpcError.of('CLOSED', 'the metadata client was closed'));
-    else if (current === undefined || current.isFull || this.waiting.length > 0) {
-      this.waiting.push(user);
-      if (current === undefined) void this.grant();
-    } else user.admitted(current, current.allocateSequence());
+  /** The session of a write that is being admitted. */
+  get session(): ClientSession {
+    assert(this.current !== undefined, 'a session for an admitted write');
+    return this.current;
+  }
+
+  queueOf(priority: WritePriority): WriteQueue {
+    return priority === 'high' ? this.high : this.others;
+  }
+
+  /** Adds a write to its queue, and obtains a session if there is none. */
+  enter(write: QueuedWrite, priority: WritePriority, nowMs: number): void {
+    if (this.closed) {
+      write.rejected(RpcError.of('CLOSED', 'the metadata client was closed'));
+      return;
+    }
+    this.queueOf(priority).enter(write, nowMs);
+    if (this.current === undefined) void this.grant();
   }
 
   /** Ends a command that has received its reply or has been abandoned. */
   leave(session: ClientSession, sequence: number): void {
     session.finish(sequence);
-    if (this.waiting.length > 0) this.admit();
+    this.admit();
   }
 
   /** Drops a session that has expired in the cluster. Later writes get a new one. */
@@ -67,7 +65,7 @@ export class SessionManager {
     this.current = undefined;
     this.timer?.cancel();
     this.deps.logger.warn({ session: session.id }, 'the metadata session has expired');
-    if (this.waiting.length > 0) void this.grant();
+    if (this.hasWaiting) void this.grant();
   }
 
   /** Rejects all waiting commands and revokes the session, which takes `timeoutMs` at most. */
@@ -83,7 +81,7 @@ export class SessionManager {
     if (this.granting) return;
     this.granting = true;
     try {
-      while (this.current === undefined && this.waiting.length > 0 && !this.closed) await this.grantOnce();
+      while (this.current === undefined && this.hasWaiting && !this.closed) await this.grantOnce();
     } finally {
       this.granting = false;
     }
@@ -99,29 +97,24 @@ export class SessionManager {
       this.admit();
     } catch (thrown) {
       const error = RpcError.from(thrown);
-      this.dropEnded();
+      this.admit(); // Without a session, this only drops the commands that have ended.
       // Commands with time left keep waiting. The others have already timed out.
       if (!isTransient(error, COMMAND_RETRIES.exceptions)) this.rejectAll(error);
     }
   }
 
-  private admit(): void {
-    const { current } = this;
-    while (current !== undefined && !current.isFull) {
-      const user = this.waiting.shift();
-      if (user === undefined) return;
-      if (!user.ended) user.admitted(current, current.allocateSequence());
-    }
+  private get hasWaiting(): boolean {
+    return !this.high.isEmpty || !this.others.isEmpty;
   }
 
-  private dropEnded(): void {
-    while (this.waiting.peek()?.ended === true) this.waiting.shift();
+  private admit(): void {
+    this.high.advance();
+    this.others.advance();
   }
 
   private rejectAll(error: RpcError): void {
-    for (let user = this.waiting.shift(); user !== undefined; user = this.waiting.shift()) {
-      if (!user.ended) user.rejected(error);
-    }
+    this.high.rejectAll(error);
+    this.others.rejectAll(error);
   }
 
   private arm(): void {

@@ -1,8 +1,7 @@
 import { expect } from 'chai';
 import { Prng, RpcError } from '../../../../src/base/index.js';
 import type { MetadataBackend } from '../../../../src/metadata/backend.js';
-import { runCommand } from '../../../../src/metadata/client/requests/command-call.js';
-import type { SessionManager } from '../../../../src/metadata/client/requests/session-manager.js';
+import { type CommandHost, runCommand } from '../../../../src/metadata/client/requests/command-call.js';
 import type { KvAnswer } from '../../../../src/metadata/protocol/reply.js';
 import { encodeReply } from '../../../../src/metadata/protocol/reply-codec.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
@@ -21,9 +20,8 @@ async function answeredWith(bytes: Uint8Array): Promise<unknown> {
     timeoutMs: 1_000,
     signal: undefined,
   };
-  return await runCommand({ ...host, sessions: NO_SESSIONS, lowSessions: NO_SESSIONS }, request).catch(
-    (error: unknown) => error,
-  );
+  // An idempotent command needs no session and no queue.
+  return await runCommand(host as Partial<CommandHost> as CommandHost, request).catch((error: unknown) => error);
 }
 
 function reply(answer: KvAnswer): Uint8Array {
@@ -51,6 +49,3 @@ describe('metadata/client: the answer to a command', () => {
     });
   }
 });
-
-/** The commands of these tests have no session. */
-const NO_SESSIONS = undefined as unknown as SessionManager;

@@ -1,0 +1,125 @@
+import { expect } from 'chai';
+import { Prng, RpcError, silentLogger } from '../../../../src/base/index.js';
+import type { MetadataBackend } from '../../../../src/metadata/backend.js';
+import { runCommand } from '../../../../src/metadata/client/requests/command-call.js';
+import type { RunCommand } from '../../../../src/metadata/client/requests/command-reply.js';
+import { SessionManager } from '../../../../src/metadata/client/requests/session-manager.js';
+import { WriteQueue } from '../../../../src/metadata/client/requests/write-queue.js';
+import { encodeReply } from '../../../../src/metadata/protocol/reply-codec.js';
+import type { WritePriority } from '../../../../src/raft/index.js';
+import { isShed } from '../../../../src/rpc/index.js';
+import { SimulatedClock } from '../../../../src/testing/index.js';
+
+describe('metadata/client: writes to a slow store', () => {
+  for (const [load, roundTripMs, retry] of [
+    [1.5, 1, 'inSession'],
+    [10, 1, 'inSession'],
+    [3, 200, 'inSession'],
+    [3, 1, 'ifNotExecuted'],
+  ] as const) {
+    it(`use 85 % of its capacity at ${load} times the load, and recover (${roundTripMs} ms away, ${retry})`, async () => {
+      const { store, offer, clock } = start(roundTripMs, retry);
+      await offer(0.5, 1);
+      const writes = await offer(load, 10);
+      const revisions = writes.flatMap(({ revision }) => revision ?? []);
+      expect(revisions.length).to.be.at.least(0.85 * 10 * CAPACITY);
+      expect(revisions).to.deep.equal([...revisions].sort((a, b) => a - b));
+      const failed = writes.slice(writes.length / 2).filter(({ error }) => error !== undefined);
+      const early = failed.filter(({ error, ms }) => isShed(error!) && ms < 900);
+      expect(early.length).to.be.above(0.9 * failed.length);
+      await offer(0.5, 2);
+      const later = await offer(0.5, 1);
+      await clock.advance(1_000);
+      expect(later.filter(({ ms, error }) => error !== undefined || ms > roundTripMs + 50)).to.deep.equal([]);
+      expect(store.revision).to.equal(store.writes.filter(({ error }) => error?.maybeExecuted !== false).length);
+    });
+  }
+
+  it('all succeed in order if a burst fits its deadline, and a high-priority write overtakes those that wait', async () => {
+    const { put, offer, clock } = start(1);
+    await offer(0.5, 1);
+    const burst = Array.from({ length: 1_500 }, () => put(1_520 * (1_000 / CAPACITY), 'normal', 50_000));
+    const high = put(10_000, 'high');
+    await clock.advance(40_000);
+    expect(burst.every(({ revision }, at) => revision! > (burst[at - 1]?.revision ?? 0))).to.equal(true);
+    expect(high.revision).to.be.below(burst[200]!.revision!);
+  });
+
+  it('all succeed if its latency rises while its capacity suffices', async () => {
+    const { store, offer, clock } = start(1);
+    await offer(0.8, 3);
+    store.roundTripMs = 600;
+    await offer(0.8, 5);
+    await clock.advance(1_000);
+    expect(store.writes.filter(({ revision }) => revision === undefined)).to.deep.equal([]);
+  });
+
+  it('fail with NO_LEADER in an outage, and succeed immediately after it', async () => {
+    const { store, offer, clock } = start(1);
+    await offer(0.5, 1);
+    store.isDown = true;
+    await offer(0.5, 1);
+    const during = await offer(0.5, 2);
+    await offer(0.5, 1);
+    store.isDown = false;
+    const after = await offer(0.5, 2);
+    await clock.advance(1_000);
+    expect([...new Set(during.map(({ error }) => error?.reason))]).to.deep.equal(['NO_LEADER']);
+    expect(after.filter(({ revision }) => revision === undefined)).to.deep.equal([]);
+  });
+});
+
+/** Writes per second. */
+const CAPACITY = 50;
+const BYTES = new Uint8Array(50_000);
+
+interface Write {
+  revision?: number;
+  error?: RpcError;
+  ms: number;
+}
+
+/** A client of a store that, like the Raft log, executes all that it receives in order. */
+function start(roundTripMs: number, retry: 'inSession' | 'ifNotExecuted' = 'inSession') {
+  const clock = new SimulatedClock();
+  const store = { roundTripMs, isDown: false, revision: 0, idleAtMs: 0, writes: [] as Write[] };
+  const execute: MetadataBackend['execute'] = (_request, timeoutMs, settle) => {
+    if (store.isDown) return settle.reject(RpcError.of('NO_LEADER', 'down'));
+    store.idleAtMs = Math.max(store.idleAtMs, clock.nowMs()) + 1_000 / CAPACITY;
+    const reply = encodeReply({ revision: ++store.revision, answer: { type: 'put', previous: undefined } });
+    const ms = store.idleAtMs + store.roundTripMs - clock.nowMs();
+    if (ms < timeoutMs) clock.setTimer(ms, () => settle.resolve(reply));
+    else clock.setTimer(timeoutMs, () => settle.reject(RpcError.of('DEADLINE', 'late')));
+  };
+  const run = (async () => ({ answer: { lease: 1 } })) as unknown as RunCommand;
+  const sessions = new SessionManager({ clock, logger: silentLogger, run });
+  const queue = new WriteQueue(clock);
+  const sessionless = { high: queue, normal: queue, low: queue };
+  const backend = { execute } as MetadataBackend;
+  const host = { backend, clock, random: new Prng('x'), sessions, lowSessions: sessions, sessionless };
+  const put = (timeoutMs = 1_000, priority: WritePriority = 'normal', sizeBytes = 4_000): Write => {
+    const command = {
+      type: 'put',
+      key: 'k',
+      value: BYTES.subarray(0, sizeBytes),
+      lease: 0,
+      returnPrevious: false,
+    } as const;
+    const write: Write = { ms: Number.POSITIVE_INFINITY };
+    const startMs = clock.nowMs();
+    runCommand(host, { command, retry, priority, timeoutMs, consistency: undefined, signal: undefined }).then(
+      ({ revision }) => Object.assign(write, { revision, ms: clock.nowMs() - startMs }),
+      (error: RpcError) => Object.assign(write, { error, ms: clock.nowMs() - startMs }),
+    );
+    store.writes.push(write);
+    return write;
+  };
+  const offer = async (load: number, seconds: number): Promise<Write[]> => {
+    const from = store.writes.length;
+    for (let at = 0; at < load * CAPACITY * seconds; at += 1)
+      clock.setTimer((at * 1_000) / (load * CAPACITY), () => put());
+    await clock.advance(seconds * 1_000);
+    return store.writes.slice(from);
+  };
+  return { clock, store, put, offer };
+}
