@@ -12,8 +12,7 @@ export class InFlightLimit {
   repliedAtMs = Number.NEGATIVE_INFINITY;
   /** The latency that does not depend on this client's load, such as round trips and fsync. */
   private baseMs = Number.POSITIVE_INFINITY;
-  /** The current run of replies that were slower than the target. */
-  private slow: { readonly sinceMs: number; fastestMs: number } | undefined;
+  private slowSinceMs: number | undefined;
   /** The bytes that were answered in about the last {@link RECENT_MS}, as of `repliedAtMs`. */
   private recentBytes = 0;
   private burstStartMs = 0;
@@ -53,9 +52,10 @@ export class InFlightLimit {
     const bytesMax = Math.max(this.bytes, (isOverloaded ? 2 : 4) * inFlightBytes);
     const bytes = Math.min(bytesMax, (inFlightBytes * targetMs) / Math.max(1, latencyMs));
     // A reduction must end below the target, although the last write may exceed the limit.
-    this.bytes = Math.max(1, isSlow ? REDUCTION * bytes - write.sizeBytes : bytes);
-    if (isSlow) this.onSlowReply(latencyMs, nowMs);
-    else this.slow = undefined;
+    this.bytes = Math.max(1, isSlow && isOverloaded ? REDUCTION * bytes - write.sizeBytes : bytes);
+    this.slowSinceMs = isSlow ? (this.slowSinceMs ?? nowMs) : undefined;
+    // Sending less has not helped, so the store itself has become slower.
+    if (nowMs - (this.slowSinceMs ?? nowMs) > RECENT_MS + latencyMs) this.baseMs = latencyMs;
   }
 
   /** The time for which a write should delay the next one, so that those in flight are spread over a round trip. */
@@ -69,15 +69,6 @@ export class InFlightLimit {
     if (inFlightMs < this.latencyMs / 4) return;
     this.latencyMs = Math.max(this.latencyMs, 2 * inFlightMs);
     this.bytes = Math.min(this.bytes, inFlightBytes / 4);
-  }
-
-  private onSlowReply(latencyMs: number, nowMs: number): void {
-    this.slow ??= { sinceMs: nowMs, fastestMs: latencyMs };
-    this.slow.fastestMs = Math.min(this.slow.fastestMs, latencyMs);
-    if (nowMs - this.slow.sinceMs <= RECENT_MS + latencyMs) return;
-    // Sending less has not helped, so the store itself has become slower.
-    this.baseMs = this.slow.fastestMs;
-    this.slow = undefined;
   }
 }
 
