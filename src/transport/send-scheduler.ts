@@ -56,7 +56,8 @@ export interface SendScheduler {
    * datagrams of 1,200 bytes (RFC 9002, section 7.2).
    *
    * With `datagramBytes`, the reserve also stays well below one datagram. Congestion control grows a window only while
-   * it is fully used (RFC 9002, section 7.8), so a larger reserve would keep it from ever growing.
+   * it is fully used (RFC 9002, section 7.8), so a larger reserve would keep it from ever growing. Bulk leaves
+   * less than the headers of one packet.
    *
    * Occasional calls suffice, for example in turns where `pick` returned null although `capacityBytes` was positive.
    */

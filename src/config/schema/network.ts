@@ -78,7 +78,7 @@ export const networkSchema = v.strictObject({
         size(
           { min: 0, max: 1 * MiB },
           {
-            what: 'Send capacity reserved for control frames, capped at 40 % of a datagram.',
+            what: 'Send capacity reserved for control frames, capped at 40 % of a datagram; bulk over QUIC leaves at most 24 bytes.',
             smaller: 'control frames may wait for a round trip on a saturated connection',
           },
         ),

@@ -7,10 +7,10 @@ import type { SendPick, SendScheduler } from '../send-scheduler.js';
  *
  * - `control` is sent first, limited only by the connection's capacity.
  * - `data` is next. It never uses the last `controlReserveBytes` of the capacity.
- * - `bulk` is last and leaves the reserve free too. All bulk streams together send at most `bulkQuantumBytes` per turn.
- *   Bulk waits while control or data uses the whole capacity.
+ * - `bulk` is last and leaves the reserve free too, but over QUIC only a few bytes of it. All bulk streams together send
+ *   at most `bulkQuantumBytes` per turn. Bulk waits while control or data uses the whole capacity.
  *
- * A new control frame therefore finds the reserve free, and at most one bulk quantum ahead of it in the same turn.
+ * A new control frame therefore waits at most for the next acknowledgement, and behind at most one bulk quantum.
  *
  * The streams of a class share its capacity by deficit round robin (Shreedhar and Varghese, SIGCOMM 1995). A stream
  * keeps its position until its quantum is used up, even across turns, so the shares are equal in bytes.
@@ -27,6 +27,7 @@ export class TrafficClassScheduler implements SendScheduler {
   private readonly controlReserveBytes: number;
   private bulkLeftBytes: number;
   private reserveBytes: number;
+  private bulkReserveBytesMax = Number.POSITIVE_INFINITY;
   private turn = 0;
 
   constructor(options: SchedulerOptions) {
@@ -80,14 +81,16 @@ export class TrafficClassScheduler implements SendScheduler {
     if (datagramBytes === undefined) return;
     const headerBytes = Math.floor(windowBytes / datagramBytes) * HEADER_BYTES;
     this.reserveBytes = Math.floor(Math.min(this.reserveBytes, datagramBytes * DATAGRAM_SHARE, headerBytes));
+    // A transfer refills its window with each acknowledgement, so the headers of one packet must be enough to fill it.
+    this.bulkReserveBytesMax = HEADER_BYTES;
   }
 
   pick(capacityBytes: number): SendPick | null {
     const control = this.control.ready.first();
     if (control !== undefined) return this.offer(control, capacityBytes);
-    const openBytes = capacityBytes - this.reserveBytes;
     const data = this.data.ready.first();
-    if (data !== undefined) return this.offer(data, openBytes);
+    if (data !== undefined) return this.offer(data, capacityBytes - this.reserveBytes);
+    const openBytes = capacityBytes - Math.min(this.reserveBytes, this.bulkReserveBytesMax);
     const bulk = this.bulk.ready.first();
     if (bulk === undefined || openBytes < 1) return null;
     this.turnLimited = this.bulkLeftBytes < 1;
@@ -167,7 +170,8 @@ const WINDOW_BYTES_MIN = 2_400;
 export interface SchedulerOptions {
   /**
    * Send capacity in bytes that data and bulk never use, so that a control frame always fits. It is capped at 25 % of
-   * the congestion window and 40 % of a datagram, because the window would not grow otherwise.
+   * the congestion window and 40 % of a datagram, and for bulk over QUIC at 24 bytes, because the window would not grow
+   * otherwise.
    *
    * A larger value lets more control frames through immediately on a saturated connection. A smaller value leaves more
    * of a small window for data. With 0, a control frame may wait a round trip for an acknowledgement.

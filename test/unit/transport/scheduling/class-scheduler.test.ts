@@ -84,6 +84,13 @@ describe('transport/scheduling: class scheduler', () => {
     }
   });
 
+  it('lets bulk fill a window of which acknowledgements free only one packet at a time', () => {
+    const lanes = new TrafficClassScheduler({ ...OPTIONS, controlReserveBytes: 8_192, bulkQuantumBytes: 1_000_000 });
+    lanes.setWindow(100 * 1_350, 1_350);
+    fill(lanes, [[4, 'bulk', 1_000_000]]);
+    expect(lanes.pick(1_350)?.bytesMax).to.be.within(1_350 - 42, 1_350 - 1);
+  });
+
   it('keeps at most a quarter of the window in reserve, so that data moves through a small window', () => {
     const lanes = scheduler();
     fill(lanes, [[4, 'data', 40]]);
