@@ -1,4 +1,5 @@
 import { PacingRate } from './pacing-rate.js';
+import { RecurringStall } from './recurring-stall.js';
 
 /**
  * Sizes the send window of a connection's transfers so that they fill the path but not its queue, in the manner of
@@ -19,11 +20,18 @@ import { PacingRate } from './pacing-rate.js';
 export class DelayController {
   /** How many bytes may be in flight. */
   windowBytes = WINDOW_BYTES_INITIAL;
+  /** How late the timers of this process fire. */
+  readonly stall = new RecurringStall();
   private readonly pacing = new PacingRate();
   private rttMsMin = Number.POSITIVE_INFINITY;
   private baseMs = Number.POSITIVE_INFINITY;
   /** The queueing delay that remains while this side pauses. */
   private foreignMs = 0;
+  /** How many more pauses in a row must find the base unchanged before it counts as distance. */
+  private baseChecksLeft = 0;
+  /** The lowest round trip as of the last pause, or else of the first round trip. */
+  private checkedRttMs = 0;
+  private firstAnswerMs: number | undefined;
   /** The window at the last decrease. Far above it, the path has changed and slow start resumes. */
   private congestedBytes = 0;
   /** When that was. Earlier probes say nothing about the present window. */
@@ -42,6 +50,11 @@ export class DelayController {
   /** Whether transfers must wait, and only probes are sent. */
   get isPaused(): boolean {
     return this.pause !== undefined;
+  }
+
+  /** Whether transfers may exceed the target, because of a foreign queue. */
+  get isCompeting(): boolean {
+    return this.foreignMs > 0 || this.isBaseSuspect;
   }
 
   get bytesPerMs(): number {
@@ -67,7 +80,8 @@ export class DelayController {
     // The round trip bounds the queue, which cancels the drift between the two clocks.
     this.queueMs = Math.max(0, Math.min(oneWayMs - this.baseMs, sample.rttMs - this.rttMsMin));
     this.baseMs = oneWayMs - this.queueMs;
-    if (this.foreignMs > 0) this.pacing.forgetLink();
+    this.checkBase(sample);
+    if (this.isCompeting) this.pacing.forgetLink();
     else this.pacing.onDelivery(sample, !this.isPaused && this.queueMs > this.targetMs / 2);
     if (this.pause !== undefined) this.measure(this.pause, sample);
     else if (sample.sentMs < this.decreasedMs) return;
@@ -75,14 +89,36 @@ export class DelayController {
     else this.shrink(sample);
   }
 
+  /** Whether the base may include a foreign queue. A transfer that starts behind one cannot tell it from distance. */
+  private get isBaseSuspect(): boolean {
+    return this.baseChecksLeft > 0;
+  }
+
+  /** A process that stalls keeps a link busy only with a queue that lasts as long, and cannot measure a shorter one. */
   private get targetMs(): number {
-    return Math.max(TARGET_MS, TARGET_RTT_SHARE * this.rttMsMin);
+    return Math.max(TARGET_MS, TARGET_RTT_SHARE * this.rttMsMin, this.stall.ms);
   }
 
   /** Flows share a link as they share its queue, so matching a foreign queue claims half of the link. */
   private get allowedMs(): number {
     const { foreignMs, targetMs } = this;
+    if (this.isBaseSuspect) return 2 * foreignMs + Math.max(targetMs, this.rttMsMin);
     return foreignMs === 0 ? targetMs : foreignMs + Math.max(targetMs, foreignMs + this.rttMsMin / 2);
+  }
+
+  private checkBase({ sentMs, rttMs }: DelaySample): void {
+    this.firstAnswerMs ??= sentMs + rttMs;
+    if (sentMs < this.firstAnswerMs) {
+      // All probes of the first round trip count, so that a peer that starts slowly raises no suspicion.
+      this.checkedRttMs = this.rttMsMin;
+      this.baseChecksLeft = this.rttMsMin > DISTANCE_RTT_MS ? 1 : 0;
+      return;
+    }
+    const hasFallen = this.checkedRttMs - this.rttMsMin > Math.max(TARGET_MS, this.targetMs / 2);
+    if (this.rttMsMin <= LONG_RTT_MS) this.baseChecksLeft = 0;
+    else if (hasFallen && (this.foreignMs > 0 || this.rttMsMin > DISTANCE_RTT_MS)) this.baseChecksLeft = BASE_CHECKS;
+    // A pause has to test the suspicion once it makes a difference.
+    if (this.isBaseSuspect && this.queueMs > this.targetMs) this.isDelayLimited = true;
   }
 
   /** The window with which the sample would have had the allowed delay. */
@@ -126,8 +162,12 @@ export class DelayController {
   private pausePeriodMs(): number {
     const { pausedQueuesMs, targetMs } = this;
     const isInDoubt =
-      pausedQueuesMs.length === 0 || Math.max(...pausedQueuesMs) > targetMs / 2 || this.decreases >= DECREASES_IN_DOUBT;
-    const shortMs = Math.max(PAUSE_PERIOD_MS, PAUSE_PERIOD_ROUND_TRIPS * (this.rttMsMin + 2 * this.allowedMs));
+      this.isBaseSuspect ||
+      pausedQueuesMs.length === 0 ||
+      Math.max(...pausedQueuesMs) > targetMs / 2 ||
+      this.decreases >= DECREASES_IN_DOUBT;
+    const roundTrips = PAUSE_PERIOD_ROUND_TRIPS * Math.max(1, this.baseChecksLeft);
+    const shortMs = Math.max(PAUSE_PERIOD_MS, roundTrips * (this.rttMsMin + 2 * this.allowedMs));
     return 2 ** Math.ceil(Math.log2(shortMs)) * (isInDoubt ? 1 : SETTLED_PERIODS);
   }
 
@@ -145,7 +185,8 @@ export class DelayController {
     if (sample.sentMs < pause.drainedMs) return;
     const isSilent =
       sample.arrivedMs - pause.lastArrival.arrivedMs >= Math.max(SILENCE_MS, this.rttMsMin + pause.queueMs);
-    if (pause.queueMs <= this.targetMs / 2 || isSilent) this.endPause(pause.queueMs);
+    const isGone = !this.isBaseSuspect && pause.queueMs <= this.targetMs / 2;
+    if (isGone || isSilent) this.endPause(pause.queueMs);
   }
 
   private endPause(queueMs: number): void {
@@ -155,6 +196,10 @@ export class DelayController {
     this.pause = undefined;
     this.isDelayLimited = false;
     this.decreases = 0;
+    // Distance stays the same, while a foreign queue grows, or shrinks to make way for ours.
+    const isUnchanged = Math.max(queueMs, this.checkedRttMs - this.rttMsMin) <= TARGET_MS;
+    if (this.isBaseSuspect) this.baseChecksLeft = isUnchanged ? this.baseChecksLeft - 1 : BASE_CHECKS;
+    this.checkedRttMs = this.rttMsMin;
     const isConstant =
       recentMs.length === ROUTE_PAUSES && Math.max(...recentMs) - Math.min(...recentMs) <= ROUTE_SPREAD_MS;
     if (isConstant && queueMs > this.targetMs / 2) {
@@ -219,6 +264,10 @@ const FAIRNESS_BYTES = 1_024;
 /** Doubling ends with a queue of up to one round trip, so it is used only where round trips are expensive. */
 const SLOW_START_GAIN = { short: 1.5, long: 2 };
 const LONG_RTT_MS = 50;
+/** Few routes have a longer round trip, but many full queues do. */
+const DISTANCE_RTT_MS = 250;
+/** A base that has changed needs more than one check, because the queue of CUBIC is constant for seconds. */
+const BASE_CHECKS = 2;
 const EXCESS_READS = 6;
 /** When so many decreases have not shortened the queue, it is probably not ours. */
 const DECREASES_IN_DOUBT = 3;

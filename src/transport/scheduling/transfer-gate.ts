@@ -28,7 +28,10 @@ export class TransferGate implements SendGate {
   private creditedMs = Number.NEGATIVE_INFINITY;
   private timer: Timer | undefined;
   private timerMs = 0;
+  private timerDueMs = 0;
   private isProbeDeferred = false;
+  /** Whether the last stream had more data than the transport could take. */
+  private hasBacklog = false;
 
   constructor(clock: Clock) {
     this.clock = clock;
@@ -51,6 +54,7 @@ export class TransferGate implements SendGate {
 
   admit(stream: Stream, bytes: number): number {
     if (this.isDisabled) return bytes;
+    this.hasBacklog = stream.out.length > bytes;
     if (this.waiting.size === 0 && this.creditBytes < bytes) this.addCredit(TICK_MS);
     // Small messages do not wait behind a transfer.
     const leftBytes = this.controller.isPaused
@@ -101,11 +105,15 @@ export class TransferGate implements SendGate {
     return this.waiting.size > 0 || this.unprobedBytes >= SMALL_BYTES || this.controller.isPaused;
   }
 
-  /** Credits the time that has passed, up to a burst of `burstMs`. */
+  /** Credits the time that has passed, up to a burst of `burstMs` or of one stall. */
   private addCredit(burstMs: number): void {
     const nowMs = this.clock.nowMs();
     const { bytesPerMs } = this.controller;
-    const burstBytes = Math.max(SMALL_BYTES, burstMs * bytesPerMs, this.creditBytes);
+    const burstBytes = Math.max(
+      SMALL_BYTES,
+      Math.max(burstMs, this.controller.stall.ms) * bytesPerMs,
+      this.creditBytes,
+    );
     this.creditBytes = Math.min(burstBytes, this.creditBytes + (nowMs - this.creditedMs) * bytesPerMs);
     this.creditedMs = nowMs;
   }
@@ -134,6 +142,7 @@ export class TransferGate implements SendGate {
     if (this.timer !== undefined || this.sendProbe === undefined || !this.isActive) return;
     const awaitsAnswer = this.controller.isPaused || this.freeBytes < SEND_BYTES_MIN;
     this.timerMs = Math.max(TICK_MS, awaitsAnswer ? this.probeIntervalMs(this.clock.nowMs()) : 0);
+    this.timerDueMs = this.clock.nowMs() + this.timerMs;
     this.timer = this.clock.setTimer(this.timerMs, this.tick);
   }
 
@@ -141,10 +150,13 @@ export class TransferGate implements SendGate {
   private readonly tick = (): void => {
     const nowMs = this.clock.nowMs();
     this.timer = undefined;
+    this.controller.stall.record(nowMs, nowMs - this.timerDueMs);
     for (const stream of this.waiting) if (stream.out.length === 0) this.waiting.delete(stream);
     if (!this.isActive) return;
     if (!this.controller.isPaused) this.unpausedBytes = this.sentBytes;
-    this.controller.onTick(nowMs, this.clock.wallMs(), this.waiting.size > 0);
+    // A competing transfer may be limited only by loss, and without a pause it would not notice that it is alone.
+    const isWaiting = this.waiting.size > 0 || (this.hasBacklog && this.controller.isCompeting);
+    this.controller.onTick(nowMs, this.clock.wallMs(), isWaiting);
     const lastMs = this.probes.at(-1)?.sentMs;
     if (lastMs === undefined || nowMs - lastMs >= Math.max(TICK_MS / 2, this.probeIntervalMs(lastMs))) this.probe();
     this.schedule();

@@ -23,14 +23,14 @@ export class TransferWorld {
   private readonly network;
   private readonly target;
 
-  constructor(megabits = 10, rttMs = 20) {
+  constructor(megabits = 10, rttMs = 20, windowBytes = 8 << 20) {
     const { clock, random, server: process } = this;
     this.up = new Bottleneck(clock, megabits);
     this.down = new Bottleneck(clock, megabits);
     this.oneWayMs = rttMs / 2;
     this.network = createMemoryNetwork({
       clock,
-      windowBytes: 8 << 20,
+      windowBytes,
       streamWindowBytes: 4 << 20,
       extraDelayMs: (_from, to, bytes) => this.oneWayMs + (to.port === PORT ? this.up : this.down).pass(bytes),
     });
@@ -50,13 +50,23 @@ export class TransferWorld {
   }
 
   /** A client on a machine of its own. */
-  client({ clockRate = 1, wallOffsetMs = 0 } = {}): RpcChannel {
+  client({ clockRate = 1, wallOffsetMs = 0, stallMs = 0 } = {}): RpcChannel {
     const process = new SimulatedProcess({ clock: this.clock, clockRate });
+    if (stallMs > 0) this.stall(process, stallMs);
     process.jumpWallClock(wallOffsetMs);
     const identity = testIdentity('client', 'c1');
     const endpoint = this.network.createEndpoint({ identity, process });
     const { target, random } = this;
     return new RpcChannel({ endpoint, identity, target, clock: process, random, logger: silentLogger });
+  }
+
+  /** Lets a process run for only 2 ms at a time, between random stalls with a mean of `meanMs`. */
+  stall(process: SimulatedProcess, meanMs: number): void {
+    process.pause();
+    this.clock.setTimer((meanMs * (1 - Math.log(1 - this.random.float()))) / 2, () => {
+      process.resume();
+      this.clock.setTimer(2, () => this.stall(process, meanMs));
+    });
   }
 
   upload(client = this.client()): void {

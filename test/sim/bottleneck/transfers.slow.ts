@@ -124,6 +124,14 @@ describe('transfers through a bottleneck, in virtual time', () => {
     });
   }
 
+  it('fill the link when both processes are short of CPU', async () => {
+    const world = new TransferWorld();
+    world.stall(world.server, 40);
+    world.upload(world.client({ stallMs: 40 }));
+    await world.clock.advance(3_000);
+    expectFullAndShort(await world.measure(10_000), 400);
+  });
+
   it('send no bursts after the receiver has stalled, as in a garbage collection', async () => {
     const world = new TransferWorld(50);
     const random = new Prng('stalls');
@@ -174,6 +182,29 @@ describe('transfers through a bottleneck, in virtual time', () => {
     expectFullAndShort(await world.measure(3_000));
   });
 
+  it('get a fair share from the start behind a queue of 500 ms, and yield again when its flow ends', async () => {
+    const world = new TransferWorld();
+    const stop = world.up.startForeignFlow(20, 500);
+    await world.clock.advance(8_000);
+    world.upload();
+    expect((await world.measure(25_000)).share).to.be.within(0.3, 0.6);
+    stop();
+    await world.clock.advance(9_000);
+    expectFullAndShort(await world.measure(1_000));
+  });
+
+  for (const [limit, windowBytes] of [
+    ['delay', undefined],
+    ['congestion window', 120_000],
+  ] as const) {
+    it(`find out that a round trip of 300 ms is distance, while the ${limit} limits them`, async () => {
+      const world = new TransferWorld(2, 300, windowBytes);
+      world.upload();
+      expect((await world.measure(10_000)).queueMs, 'queue before the first pause').to.be.below(450);
+      expectFullAndShort(await world.measure(4_000), 70);
+    });
+  }
+
   for (const bufferMs of [50, 300]) {
     for (const order of ['before', 'after']) {
       it(`compete with a TCP flow that began ${order} them and fills ${bufferMs} ms, and yield again when it ends`, async () => {
@@ -183,8 +214,7 @@ describe('transfers through a bottleneck, in virtual time', () => {
         const stop = world.up.startForeignFlow(20, bufferMs);
         await world.clock.advance(2_000);
         if (order === 'before') world.upload();
-        // A latecomer has never seen the empty queue, and needs several of the flow's cycles to find the base delay.
-        await world.clock.advance(order === 'before' && bufferMs > 100 ? 20_000 : 4_000);
+        await world.clock.advance(4_000);
         expect((await world.measure(15_000)).share).to.be.within(0.25, 0.9);
         stop();
         await world.clock.advance(9_000);
