@@ -123,3 +123,14 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning }
             exp_annotations: { summary: "jobs have used 70% of their quota" }
+  - interval: 15s
+    input_series:
+      - { series: 'flotilla_client_calls_shed_total{instance="gateway"}', values: "0+10x40" }
+      - { series: 'flotilla_calls_shed_total{instance="w1"}', values: "0x4 100x36" }
+    alert_rule_test:
+      - { eval_time: 4m, alertname: FlotillaShedsCalls }
+      - eval_time: 7m
+        alertname: FlotillaShedsCalls
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: gateway }
+            exp_annotations: { summary: "gateway sheds calls that cannot meet their deadline" }
