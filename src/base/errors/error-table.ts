@@ -118,7 +118,7 @@ export const RPC_REASONS = {
     againstPeer: false,
     passing: 'yes',
     meaning: 'the node has reached its concurrency limit, or is too busy to finish the call before its deadline',
-    remedy: 'wait for `retryAfterMs`, add workers or raise `rpc.concurrentCallsMax`',
+    remedy: 'wait for `retryAfterMs`, add capacity, or raise the limit if the message names one',
   },
   CALLS_EXHAUSTED: {
     code: 'RESOURCE_EXHAUSTED',

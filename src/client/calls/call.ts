@@ -208,11 +208,10 @@ export class ClusterCall implements Settle, UnaryAttempt, AttemptHandler {
     worker.channel.begin(this.method, this.input, options, this);
   }
 
-  private succeed(value: unknown, { channel }: RemoteWorker): void {
+  private succeed(value: unknown, { succeededMs }: RemoteWorker): void {
     if (this.settled) return;
     this.settled = true;
-    // Reuses the channel's receive timestamp. Reading the clock again would cost more than all the metrics.
-    this.statistics().succeeded(this.options?.priority ?? 'data', channel.heardMs - this.startedAtMs);
+    this.statistics().succeeded(this.options?.priority ?? 'data', succeededMs - this.startedAtMs);
     this.hedge?.stop();
     this.settleWith(value);
   }
@@ -275,15 +274,14 @@ class Hedge {
 
 /** Records that `worker` has answered a call with a result. Successes refill the retry budget. */
 export function recordSuccess(env: CallEnvironment, worker: RemoteWorker): void {
+  // Reuses the channel's receive timestamp. Reading the clock again would cost more than all the metrics.
+  worker.succeededMs = worker.channel.heardMs;
   worker.countAnswer();
   worker.outlier.failures = 0;
   env.budget.deposit();
 }
 
-/**
- * Records that a call on `worker` has failed. Errors that are the worker's fault count towards its ejection. A call that
- * was in the queue, a mailbox or a backlog may have spent its time there, so its timeout is not held against the worker.
- */
+/** Records that a call on `worker` has failed. Errors that are the worker's fault count towards its ejection. */
 export function recordFailure(
   env: CallEnvironment,
   worker: RemoteWorker,
@@ -295,10 +293,19 @@ export function recordFailure(
   else worker.countEnd();
   // One overloaded actor says nothing about its worker.
   if (isShed(error) && !error.maybeExecuted && placement?.waitsAtWorker !== true) env.workers.markOverloaded(worker);
-  const wasQueued = placement?.isGranted || placement?.waitsAtWorker || env.clock.nowMs() < worker.overloadedUntilMs;
-  const isExcused = error.reason === 'DEADLINE' && (wasQueued || placement?.call.options?.isTimeoutUntrusted);
+  const isExcused = error.reason === 'DEADLINE' && isTimeoutExcused(worker, placement, env.clock.nowMs());
   if (REASONS[error.reason].againstPeer && !isExcused) {
     if (placement?.isFailureCounted(worker) !== true) env.workers.countFailure(worker);
   } else if (answered) worker.outlier.failures = 0;
   if (error.reason === 'DRAINING') worker.setUnready(unreadyReasonOf(error) ?? worker.unready);
+}
+
+/** A call that was in the queue, a mailbox or a backlog may have spent its time there, through no fault of the worker. */
+function isTimeoutExcused(worker: RemoteWorker, placement: CallPlacement | undefined, nowMs: number): boolean {
+  if (nowMs < worker.overloadedUntilMs) return true;
+  if (placement === undefined) return false;
+  const { isGranted, waitsAtWorker, call } = placement;
+  // The first timeouts of an overload come before any call is shed, but the worker has been completing others.
+  const wasProductive = worker.succeededMs > (call.startedAtMs + nowMs) / 2;
+  return isGranted || waitsAtWorker || wasProductive || call.options?.isTimeoutUntrusted === true;
 }

@@ -55,6 +55,8 @@ export class RemoteWorker implements Candidate {
   busyWith: readonly string[] | undefined = undefined;
   /** Why the worker takes no new calls, according to the latest report from the registry or from the worker itself. */
   unready: string | undefined;
+  /** When the last result arrived. */
+  succeededMs = Number.NEGATIVE_INFINITY;
   /** Until then, the worker gets no hedges, rescues or calls that others have shed, because it has shed one itself. */
   overloadedUntilMs = Number.NEGATIVE_INFINITY;
   /** When the worker appeared, for its slow start; `-Infinity` if it was there before this client connected. */

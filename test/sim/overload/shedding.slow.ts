@@ -105,6 +105,15 @@ describe('overloaded workers', () => {
     expect(goodput(calls, loaded.nowMs - 3_000, loaded.nowMs)).to.be.above(0.85 * 2 * CAPACITY);
   });
 
+  it('are not ejected for the timeouts at the start of an overload', async () => {
+    const loaded = await LoadedCluster.start('onset', 2);
+    const client = await loaded.client();
+    const calls = loaded.burst(4 * CAPACITY, client, 'computing');
+    await loaded.finish();
+    expect(failures(calls)).to.have.length.above(50);
+    for (const worker of client.stats().workers) expect(worker.ejected).to.equal(false);
+  });
+
   it('leave time for the reply to a distant client', async () => {
     const loaded = await LoadedCluster.start('distant', 1, {}, { latencyMs: 80 });
     const client = await loaded.client();
