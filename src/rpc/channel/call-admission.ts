@@ -73,11 +73,15 @@ export class CallAdmission {
   /** Sends the waiting calls, or only the idempotent ones. */
   release(onlyIdempotent: boolean): void {
     for (const call of [...this.waiters.keys()]) {
-      if (onlyIdempotent && !call.idempotent) continue;
-      if (!this.remove(call)) continue;
-      call.proceed();
-      this.onDequeued();
+      if (!onlyIdempotent || call.idempotent) this.proceed(call);
     }
+  }
+
+  /** Sends one call, if it still waits. */
+  proceed(call: CallAwaitingConnection): void {
+    if (!this.remove(call)) return;
+    call.proceed();
+    this.onDequeued();
   }
 
   /** Fails the waiting calls, or only those without `waitForReady`. */
@@ -126,7 +130,8 @@ export class CallAdmission {
     return RpcError.of('CLOSED', `the channel to ${targetName(this.options.target)} is closed`, { maybeExecuted });
   }
 
-  private fail(call: CallAwaitingConnection, error: RpcError): void {
+  /** Fails one call, if it still waits. */
+  fail(call: CallAwaitingConnection, error: RpcError): void {
     if (!this.remove(call)) return;
     call.fail(error);
     this.onDequeued();
@@ -139,7 +144,7 @@ export class CallAdmission {
 }
 
 /** A call that waits until it can use a connection. */
-interface CallAwaitingConnection {
+export interface CallAwaitingConnection {
   /** It may be sent as 0-RTT data. */
   readonly idempotent: boolean;
   /** It also waits after a failed attempt to connect (`waitForReady`), until its deadline. */

@@ -27,6 +27,8 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
   readonly writer: MessageWriter;
   /** Whether the server has ended the call, with a result or an error. */
   answered = false;
+  /** Whether the call has timed out before its message was sent, while other calls were sending too. */
+  wasCrowdedOut = false;
   /** Total size of all replies. */
   repliedBytes = 0;
   /** The server's load, from its END frame. */
@@ -103,6 +105,10 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
     options?.onCarrier?.(connection);
     this.signal = watchSignals(options);
     onAbort(this.signal, this.onAbort);
+  }
+
+  get unsentBytes(): number {
+    return this.ended ? 0 : this.stream.out.length;
   }
 
   /** Sends all messages and ends this side of the stream. If the iterable fails, the call fails with its error. */
@@ -237,6 +243,9 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
   private end(error: RpcError | undefined): void {
     if (this.ended) return;
     const serverFinished = error === undefined;
+    if (error?.reason === 'DEADLINE' && this.unsentBytes > 0) {
+      this.wasCrowdedOut = (this.connection.connection?.unsentBytes ?? 0) > this.unsentBytes;
+    }
     this.ended = true;
     this.unregister();
     const code = error?.reason === 'DEADLINE' ? CLOSE_CODES.DEADLINE_EXCEEDED : CLOSE_CODES.CANCELLED;

@@ -1,12 +1,16 @@
 import { type Clock, LIMITS, RpcError, type Settle } from '../../base/index.js';
 import type { CallOptions, Messages, MethodRef } from '../caller.js';
+import { fairnessKeyOf } from '../fairness-key.js';
 import type { ClassLatency } from '../latency.js';
 import type { MessageQueue } from '../messages/queue.js';
+import type { TimedCall } from '../overload/load-shedder.js';
+import { INTERNAL_PREFIX } from '../service.js';
 import { watchSignals } from './call.js';
-import { type CallAdmission, canCarry } from './call-admission.js';
+import { type CallAdmission, type CallAwaitingConnection, canCarry } from './call-admission.js';
 import type { ClientConnection } from './connection.js';
 import type { ConnectionManager } from './connection-manager.js';
 import { ClientStreamCall } from './stream-call.js';
+import { UploadQueue, type WaitingUpload } from './upload-queue.js';
 
 /**
  * Starts the calls that have their own stream. These are all streaming calls, and unary calls whose message is too
@@ -18,12 +22,14 @@ export class StreamCalls {
   private readonly connections: ConnectionManager;
   private readonly admission: CallAdmission;
   private readonly latency: ClassLatency;
+  private readonly uploads: UploadQueue;
 
   constructor(clock: Clock, connections: ConnectionManager, admission: CallAdmission, latency: ClassLatency) {
     this.clock = clock;
     this.connections = connections;
     this.admission = admission;
     this.latency = latency;
+    this.uploads = new UploadQueue(clock);
   }
 
   /** Starts a unary call. `main` is the connection for calls on lanes. */
@@ -35,11 +41,49 @@ export class StreamCalls {
     deadlineMs: number,
     settle: Settle,
   ): void {
-    const { connections, admission, latency } = this;
+    const call = { startedAtMs: this.clock.nowMs(), deadlineMs, method, input, options, settle };
+    if (this.uploads.mustWait(call)) this.enqueue(main, call);
+    else this.startUnary(main, call, false);
+  }
+
+  /** The call also waits in `admission`, which ends it when it is cancelled or the channel closes. */
+  private enqueue(main: ClientConnection, call: LargeCall): void {
+    const { connections, admission, uploads } = this;
+    const { startedAtMs, deadlineMs, method, options } = call;
+    const waiter: CallAwaitingConnection = {
+      idempotent: false,
+      waitsForReady: false,
+      deadlineMs,
+      timeoutReason: 'DEADLINE',
+      signal: watchSignals(options),
+      proceed: () => {
+        uploads.remove(upload);
+        this.startUnary(connections.current ?? main, call, true);
+      },
+      fail: (error) => {
+        uploads.remove(upload);
+        call.settle.reject(error);
+      },
+    };
+    const upload: WaitingUpload = {
+      startedAtMs,
+      deadlineMs,
+      method: method.name,
+      fairnessKey: fairnessKeyOf(method.name, options),
+      start: () => admission.proceed(waiter),
+      reject: (error) => admission.fail(waiter, error),
+    };
+    admission.wait(waiter);
+    uploads.add(upload);
+  }
+
+  private startUnary(main: ClientConnection, call: LargeCall, wasQueued: boolean): void {
+    const { connections, admission, latency, uploads } = this;
+    const { method, input, options, deadlineMs, settle } = call;
     const carrier = connections.bulkConnection(main);
     const fail = (error: unknown) => settle.reject(RpcError.from(error));
     if (carrier === undefined || carrier.state === 'connecting' || carrier.state === 'early') {
-      const proceed = () => this.unary(connections.current ?? main, method, input, options, deadlineMs, settle);
+      const proceed = () => this.startUnary(connections.current ?? main, call, wasQueued);
       const signal = watchSignals(options);
       admission.wait({
         idempotent: false,
@@ -53,13 +97,15 @@ export class StreamCalls {
       return;
     }
     try {
-      this.sendUnary(
-        new ClientStreamCall(carrier, method, options, deadlineMs, 'bulk'),
-        method,
-        input,
-        settle,
-        (tookMs) => latency[options?.priority ?? 'bulk'].record(tookMs),
-      );
+      const upload = new ClientStreamCall(carrier, method, options, deadlineMs, 'bulk');
+      const sentMs = this.clock.nowMs();
+      if (wasQueued) uploads.onSending(upload);
+      this.sendUnary(upload, method, input, settle, (tookMs) => {
+        if (upload.answered) latency[options?.priority ?? 'bulk'].record(tookMs);
+        // A silent peer is an outage. Internal calls have their own flow control.
+        const isResponsive = carrier.heardMs > sentMs + tookMs / 2;
+        if (isResponsive && !method.name.startsWith(INTERNAL_PREFIX)) uploads.onEnd(call, sentMs, upload);
+      });
     } catch (error) {
       fail(error);
     }
@@ -96,14 +142,13 @@ export class StreamCalls {
     method: MethodRef,
     input: unknown,
     settle: Settle,
-    onAnswer: (tookMs: number) => void,
+    onEnd: (tookMs: number) => void,
   ): void {
     const startedMs = this.clock.nowMs();
     call.sendOnly(input);
     const record = () => {
-      if (!call.answered) return;
-      onAnswer(this.clock.nowMs() - startedMs);
-      if (call.repliedBytes > LIMITS.laneFrameBytesMax) this.connections.onLargeReply(method.name);
+      onEnd(this.clock.nowMs() - startedMs);
+      if (call.answered && call.repliedBytes > LIMITS.laneFrameBytesMax) this.connections.onLargeReply(method.name);
     };
     call
       .onlyReply()
@@ -177,6 +222,13 @@ export class StreamCalls {
       open();
     });
   }
+}
+
+interface LargeCall extends TimedCall {
+  readonly method: MethodRef;
+  readonly input: unknown;
+  readonly options: CallOptions | undefined;
+  readonly settle: Settle;
 }
 
 /**

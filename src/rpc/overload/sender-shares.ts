@@ -21,12 +21,9 @@ export class SenderShares {
   }
 }
 
-/** The context of a call. */
-interface Sender {
-  readonly peer: { readonly fingerprint: string };
-  readonly fairnessKey?: string | undefined;
-}
+/** A fairness key, or at a server the context of a call. */
+type Sender = string | { readonly peer: { readonly fingerprint: string }; readonly fairnessKey?: string | undefined };
 
-function keyOf({ peer, fairnessKey = '' }: Sender): string {
-  return `${peer.fingerprint} ${fairnessKey}`;
+function keyOf(sender: Sender): string {
+  return typeof sender === 'string' ? sender : `${sender.peer.fingerprint} ${sender.fairnessKey ?? ''}`;
 }

@@ -27,7 +27,7 @@ export const KINDS = [
   'computingLimited',
   'computingStream',
 ] as const;
-export type Kind = (typeof KINDS)[number] | 'cheap' | 'largeReply' | 'actorComputing' | 'actorCheap';
+export type Kind = (typeof KINDS)[number] | 'cheap' | 'largeRequest' | 'largeReply' | 'actorComputing' | 'actorCheap';
 export const CAPACITY = 50;
 export const TIMEOUT_MS = 1_000;
 const COST_MS = 1_000 / CAPACITY;
@@ -41,6 +41,7 @@ const Loaded = defineService('loaded', {
   limited: unary<number, void>({ concurrency: 5 }),
   batched: batched<number, null>({ sizeMax: 5 }),
   cheap: unary<number, void>(),
+  largeRequest: unary<[number, Uint8Array], void>(),
   largeReply: unary<number, Uint8Array>(),
 });
 const Hot = defineActor('hot', {
@@ -175,6 +176,7 @@ export class LoadedCluster {
         await pause(process, 5 * Math.max(...ids.map((id, at) => begin(id, calls[at]!))));
         return ids.map(() => null);
       },
+      largeRequest: ([id], context) => void begin(id, context),
       largeReply(id, context) {
         computing(id, context);
         return new Uint8Array(50_000);
@@ -200,6 +202,7 @@ async function send(client: ClusterClient, kind: Kind, id: number, options: Clus
   const api = client.service(Loaded);
   if (kind === 'actor' || kind === 'actorComputing' || kind === 'actorCheap')
     await Hot.at(client, 'key')[kind](id, options);
+  else if (kind === 'largeRequest') await api.largeRequest([id, new Uint8Array(100_000)], options);
   else if (kind !== 'computingStream') await api[kind](id, options);
   else for await (const _ of api.computingStream(id, options));
 }

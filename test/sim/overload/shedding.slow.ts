@@ -169,3 +169,21 @@ describe('a busy actor', () => {
     expect(loaded.started).to.deep.equal(loaded.calls.map(({ id }) => id));
   });
 });
+
+describe('a connection that is too slow for its large requests', () => {
+  it('completes as many as it can carry, also those of another tenant, and recovers', async () => {
+    // 100 kB per round trip of 50 ms.
+    const loaded = await LoadedCluster.start('uploads', 1, {}, { latencyMs: 25, windowBytes: 100_000 });
+    const client = await loaded.client();
+    const calls = loaded.offer(60, 7_000, () => loaded.call(client, 'largeRequest'));
+    await loaded.cluster.clock.advance(5_000);
+    const modest = loaded.offer(2, 2_000, () => loaded.call(client, 'largeRequest', { fairnessKey: 'modest' }));
+    await loaded.cluster.clock.advance(2_000);
+    expect(goodput(loaded.calls, loaded.nowMs - 3_000, loaded.nowMs)).to.be.above(0.85 * 20);
+    expect(failures(calls).at(-1)).to.contain('OVERLOADED');
+    await loaded.finish(2_000);
+    const burst = loaded.burst(15, client, 'largeRequest');
+    await loaded.finish();
+    expect(failures([...modest, ...burst])).to.deep.equal([]);
+  });
+});
