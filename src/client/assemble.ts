@@ -141,7 +141,10 @@ export function assembleClient(
     watches: options.watches,
     dispose: async () => undefined,
   });
-  const openMetadata = metadataOpener(runtime, () => watcher.directors.list(), channels);
+  const onShed = (): void => {
+    env.counters.callsShed += 1;
+  };
+  const openMetadata = metadataOpener(runtime, () => watcher.directors.list(), channels, onShed);
   const { interceptors } = options;
   const accessFollower = accessFollowerOf(options, channels, () => watcher.directors.current);
   const dispose = disposerOf(channels, options);
@@ -173,9 +176,10 @@ function metadataOpener(
   { clock, random, logger }: CommonParts['runtime'],
   directors: () => readonly SocketAddress[],
   channels: ChannelPool,
+  onShed?: () => void,
 ): () => Metadata {
   const common = { clock, random, logger };
-  return () => new Metadata({ ...common, backend: new RemoteBackend({ ...common, directors, channels }) });
+  return () => new Metadata({ ...common, onShed, backend: new RemoteBackend({ ...common, directors, channels }) });
 }
 
 /** Creates a `DirectorClient`. It keeps its deny list up to date while it is connected to one of the given directors. */

@@ -41,6 +41,8 @@ export interface MetadataDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  /** @internal Called for each write that fails because it was shed. */
+  readonly onShed?: (() => void) | undefined;
 }
 
 /** The RPC whose handler is using the store. */
@@ -63,7 +65,7 @@ export type OuterCall = Pick<CallContext, 'remainingMs' | 'signal'>;
  * @throws RpcError from its calls: `NO_LEADER`, `NOT_CONNECTED`, `CONNECT_FAILED`, `PROPOSAL_LOST` (not executed),
  *   `PROPOSAL_UNKNOWN`, `KV_SESSION_EXPIRED`, `DEADLINE` (see `maybeExecuted`), `DISK_FULL`, `PROPOSALS_FULL`,
  *   `KV_INVALID`, `KV_TOO_LARGE`, `KV_RESERVED`, `KV_FULL`, `KV_LEASE_UNKNOWN`, `KV_COMPACTED`, `KV_REVISION_FUTURE`,
- *   `CANCELLED_BY_CALLER`, `CLOSED`
+ *   `OVERLOADED`, `CANCELLED_BY_CALLER`, `CLOSED`
  */
 export class Metadata implements MetadataApi, AsyncDisposable {
   /** @internal */
@@ -76,7 +78,7 @@ export class Metadata implements MetadataApi, AsyncDisposable {
 
   /** @param within the underlying store and the RPC to bind this view to; see {@link within} */
   constructor(deps: MetadataDependencies, within?: { readonly store: Metadata; readonly call: OuterCall }) {
-    const { backend, clock, random, logger } = deps;
+    const { backend, clock, random, logger, onShed } = deps;
     this.deps = deps;
     this.call = within?.call;
     this.heldLeases = within?.store.heldLeases ?? new HeldLeases(clock);
@@ -87,7 +89,7 @@ export class Metadata implements MetadataApi, AsyncDisposable {
     const run: RunCommand = (command, timeoutMs) => this.runIdempotent(command, timeoutMs);
     const newSessions = () => new SessionManager({ clock, logger, run });
     const sessionless = { high: new WriteQueue(clock), normal: new WriteQueue(clock), low: new WriteQueue(clock) };
-    this.host = { backend, clock, random, sessions: newSessions(), lowSessions: newSessions(), sessionless };
+    this.host = { backend, clock, random, sessions: newSessions(), lowSessions: newSessions(), sessionless, onShed };
   }
 
   /** @internal */
@@ -280,7 +282,8 @@ export class Metadata implements MetadataApi, AsyncDisposable {
 
   private async shutDown(): Promise<void> {
     if (this.call !== undefined) return;
-    const { sessions, lowSessions } = this.host;
+    const { sessions, lowSessions, sessionless } = this.host;
+    for (const queue of Object.values(sessionless)) queue.close();
     await Promise.all([sessions.close(CLOSE_TIMEOUT_MS), lowSessions.close(CLOSE_TIMEOUT_MS)]);
     await this.deps.backend.close();
   }

@@ -11,7 +11,7 @@ import {
   type Timer,
 } from '../../../base/index.js';
 import type { WritePriority } from '../../../raft/index.js';
-import { withRequiredPermissions } from '../../../rpc/index.js';
+import { isShed, withRequiredPermissions } from '../../../rpc/index.js';
 import type { MetadataBackend, SharedPut } from '../../backend.js';
 import type { KvCommand, KvRequest } from '../../protocol/command.js';
 import { encodeRequest, writeRequest } from '../../protocol/command-codec.js';
@@ -34,6 +34,7 @@ export interface CommandHost {
   readonly lowSessions: SessionManager;
   /** The queues of writes with `exactlyOnce: false`. */
   readonly sessionless: Readonly<Record<WritePriority, WriteQueue>>;
+  readonly onShed?: (() => void) | undefined;
 }
 
 export interface CommandRequest<Command extends KvCommand = KvCommand> {
@@ -206,6 +207,7 @@ export class CommandCall implements SharedPut, QueuedWrite {
     this.attempts.failed(error);
     const isRetried = this.attempts.retry(error, this.request.retry !== 'ifNotExecuted') === 'yes';
     const pauseMs = isRetried ? this.attempts.pauseMs(error, clock.nowMs(), random.float()) : undefined;
+    if (pauseMs !== undefined && this.admission !== undefined) this.queue.onRetry(error);
     if (pauseMs === undefined) this.fail(error);
     else this.arm(pauseMs, () => this.attempt());
   }
@@ -302,6 +304,7 @@ export class CommandCall implements SharedPut, QueuedWrite {
   /** @param isAnswer the error is the store's answer to the command, which also settles earlier attempts */
   private fail(error: RpcError, isAnswer = false): void {
     const isOpen = this.uncertain && !isAnswer && !error.maybeExecuted && this.request.consistency === undefined;
+    if (!isOpen && this.request.retry !== 'idempotent' && isShed(error)) this.host.onShed?.();
     if (isAnswer) this.end('replied');
     else
       this.end(TIMEOUTS.has(error.reason) && this.leftMs() <= COMMAND_RETRIES.backoff.baseMs ? 'timedOut' : 'failed');

@@ -12,6 +12,8 @@ export class InFlightLimit {
   repliedAtMs = Number.NEGATIVE_INFINITY;
   /** The latency that does not depend on this client's load, such as round trips and fsync. */
   private baseMs = Number.POSITIVE_INFINITY;
+  /** The latency of the last reply. */
+  private lastReplyMs = Number.POSITIVE_INFINITY;
   private slowSinceMs: number | undefined;
   /** The bytes that were answered in about the last {@link RECENT_MS}, as of `repliedAtMs`. */
   private recentBytes = 0;
@@ -30,6 +32,19 @@ export class InFlightLimit {
     return inFlightBytes < BURST_BYTES && nowMs - this.burstStartMs < this.baseMs + BURST_MS;
   }
 
+  /** Whether the replies have stopped abruptly, as in an outage. In an overload, they become slow first. */
+  isStalled({ startedAtMs, deadlineMs }: TimedCall, nowMs: number): boolean {
+    const halfMs = (deadlineMs - startedAtMs) / 2;
+    return this.lastReplyMs < halfMs && nowMs - this.repliedAtMs > halfMs;
+  }
+
+  /** Undoes the effect of the timeouts in a stall, after which the store is probably as fast as before. */
+  onStallEnd(nowMs: number): void {
+    this.bytes = Math.max(this.bytes, this.recentBytes);
+    this.latencyMs = this.baseMs;
+    this.repliedAtMs = nowMs;
+  }
+
   onReply(
     write: TimedCall & { readonly sizeBytes: number },
     { atMs, inFlightBytes }: Admission,
@@ -40,6 +55,7 @@ export class InFlightLimit {
     this.repliedAtMs = nowMs;
     const latencyMs = nowMs - atMs;
     this.latencyMs = latencyMs;
+    this.lastReplyMs = latencyMs;
     const wasAlone = inFlightBytes === write.sizeBytes;
     if (latencyMs < this.baseMs || (wasAlone && !isOverloaded)) this.baseMs = latencyMs;
     const spareMs = Math.max(0, write.deadlineMs - write.startedAtMs - this.baseMs);

@@ -68,12 +68,13 @@ export class SessionManager {
     if (this.hasWaiting) void this.grant();
   }
 
-  /** Rejects all waiting commands and revokes the session, which takes `timeoutMs` at most. */
+  /** Sends or rejects all waiting commands and revokes the session, which takes `timeoutMs` at most. */
   async close(timeoutMs: number): Promise<void> {
     if (this.closed) return;
     this.closed = true;
     this.timer?.cancel();
-    this.rejectAll(RpcError.of('CLOSED', 'the metadata client was closed'));
+    this.high.close();
+    this.others.close();
     await this.revoke(timeoutMs);
   }
 

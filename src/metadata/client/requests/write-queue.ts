@@ -30,6 +30,15 @@ export class WriteQueue {
   private isAdvancing = false;
   private isPaused = false;
   private owedPauseMs = 0;
+  private queuedAtMs = Number.NEGATIVE_INFINITY;
+  /** The shedder's latest overload began with a stall, so it may be none. */
+  private beganWithStall = false;
+  /** A write has timed out in a stall, and no reply has arrived since. */
+  private isStalled = false;
+  /** The latency of a write that was sent before this time says nothing about the store's capacity. */
+  private stallEndMs = Number.NEGATIVE_INFINITY;
+  /** Why the store has not accepted writes since its last reply. */
+  private outageError: RpcError | undefined;
 
   /** @param hasSlot whether the session accepts another write. Call {@link advance} when it does again. */
   constructor(clock: Clock, hasSlot: () => boolean = () => true) {
@@ -44,9 +53,11 @@ export class WriteQueue {
   /** Admits a write as soon as possible, perhaps synchronously. */
   enter(write: QueuedWrite, nowMs: number): void {
     if (this.isEmpty && this.hasSlot() && this.startsImmediately(write, nowMs)) {
+      if (this.beganWithStall || nowMs - this.queuedAtMs > CALM_MS) this.shedder.onSpareCapacity(nowMs);
       this.start(write, nowMs);
       return;
     }
+    this.queuedAtMs = nowMs;
     this.waiting.push(write);
     this.advance();
   }
@@ -56,13 +67,13 @@ export class WriteQueue {
     const nowMs = this.clock.nowMs();
     this.inFlightBytes -= write.sizeBytes;
     if (outcome === 'failed') return;
-    if (outcome === 'replied') {
-      this.shedder.onEnd(write, admission.atMs, nowMs);
-      this.limit.onReply(write, admission, nowMs, this.shedder.isOverloaded(nowMs));
-    } else {
-      this.shedder.onMiss(write, nowMs);
-      this.limit.onTimeout(admission, nowMs);
-    }
+    if (outcome === 'replied') this.onReply(write, admission, nowMs);
+    else this.onTimeout(write, admission, nowMs);
+  }
+
+  /** Records why an admitted write must be retried, which is also what the waiting ones wait for. */
+  onRetry(error: RpcError): void {
+    if (!error.maybeExecuted) this.outageError = error;
   }
 
   /** Rejects a write whose deadline has passed while it was waiting. */
@@ -103,13 +114,49 @@ export class WriteQueue {
     this.discipline = undefined;
   }
 
+  /** Sends the waiting writes that have a slot and are not threatened by an overload, and rejects the others. */
+  close(): void {
+    const nowMs = this.clock.nowMs();
+    const error = RpcError.of('CLOSED', 'the metadata client was closed');
+    for (let write = this.waiting.shift(); write !== undefined; write = this.waiting.shift()) {
+      if (write.ended) continue;
+      if (this.hasSlot() && !this.shedder.affects(write, nowMs)) this.start(write, nowMs);
+      else write.rejected(error);
+    }
+  }
+
+  private onReply(write: QueuedWrite, admission: Admission, nowMs: number): void {
+    this.outageError = undefined;
+    if (this.isStalled) this.stallEndMs = nowMs;
+    this.isStalled = false;
+    if (admission.atMs < this.stallEndMs) {
+      this.limit.onStallEnd(nowMs);
+      return;
+    }
+    this.shedder.onEnd(write, admission.atMs, nowMs);
+    this.limit.onReply(write, admission, nowMs, this.shedder.isOverloaded(nowMs));
+  }
+
+  private onTimeout(write: QueuedWrite, admission: Admission, nowMs: number): void {
+    const wasClientPaused = nowMs - write.deadlineMs > (write.deadlineMs - write.startedAtMs) / 2;
+    if (wasClientPaused || admission.atMs < this.stallEndMs) return;
+    if (!this.shedder.isOverloaded(nowMs)) {
+      this.isStalled = this.limit.isStalled(write, nowMs);
+      this.beganWithStall = this.isStalled;
+    }
+    this.shedder.onMiss(write, nowMs);
+    this.limit.onTimeout(admission, nowMs);
+  }
+
   /**
    * After a timeout, the next write must have more time than that one had. Otherwise each write would be sent just before its
    * deadline, and no reply would ever correct the estimates.
    */
   private isTooLate(write: QueuedWrite, nowMs: number): boolean {
     const leftMs = write.deadlineMs - nowMs;
-    const hasWaited = leftMs < FRESH_SHARE * (write.deadlineMs - write.startedAtMs);
+    const timeoutMs = write.deadlineMs - write.startedAtMs;
+    const isShortStall = this.isStalled && nowMs - this.limit.repliedAtMs < STALL_TIMEOUTS_MAX * timeoutMs;
+    const hasWaited = leftMs < (isShortStall ? STALLED_SHARE : FRESH_SHARE) * timeoutMs;
     return hasWaited && leftMs < this.limit.latencyMs && this.shedder.affects(write, nowMs);
   }
 
@@ -124,14 +171,18 @@ export class WriteQueue {
       this.owedPauseMs = 0;
       this.advance();
     };
-    this.clock.setTimer(this.owedPauseMs, resume, { unref: true });
+    this.clock.setTimer(Math.min(this.owedPauseMs, PAUSE_MS_MAX), resume, { unref: true });
   }
 
   private reject(write: QueuedWrite): void {
     const silentMs = write.startedAtMs - this.limit.repliedAtMs;
-    if (silentMs < write.deadlineMs - write.startedAtMs)
-      write.rejected(shedError('the key-value store is', 'flotilla.metadata.execute'));
-    else write.rejected(RpcError.of('NO_LEADER', 'the write was not sent, because no leader answered in time'));
+    const isOutage =
+      silentMs >= write.deadlineMs - write.startedAtMs || this.limit.isStalled(write, this.clock.nowMs());
+    write.rejected(
+      isOutage
+        ? (this.outageError ?? RpcError.of('NO_LEADER', 'the write was not sent, because no leader answered in time'))
+        : shedError('the key-value store is', 'flotilla.metadata.execute'),
+    );
   }
 
   /** Distinguishes an overload from an outage. */
@@ -152,4 +203,12 @@ export class WriteQueue {
 
 /** A write that has this share of its timeout left is always worth sending. */
 const FRESH_SHARE = 0.9;
+/** The same in a stall, where older writes succeed too as soon as it ends. */
+const STALLED_SHARE = 0.25;
+/** After this many timeouts, the store may be back but too slow for those older writes. */
+const STALL_TIMEOUTS_MAX = 3;
+/** One of many clients often finds its queue empty during an overload, but not for this long. */
+const CALM_MS = 1_000;
 const PAUSE_MS_MIN = 5;
+/** The round trip that a pause is derived from may have included an outage. */
+const PAUSE_MS_MAX = 100;

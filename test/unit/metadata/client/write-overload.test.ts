@@ -67,6 +67,100 @@ describe('metadata/client: writes to a slow store', () => {
     expect([...new Set(during.map(({ error }) => error?.reason))]).to.deep.equal(['NO_LEADER']);
     expect(after.filter(({ revision }) => revision === undefined)).to.deep.equal([]);
   });
+
+  it('fail with the cause of an outage from its beginning', async () => {
+    const { store, put, offer, clock } = start(1);
+    await offer(0.5, 1);
+    Object.assign(store, { isDown: true, downReason: 'NOT_CONNECTED' });
+    put(10_000, 'normal', 50_000);
+    const during = await offer(1, 3);
+    await clock.advance(1_000);
+    expect([...new Set(during.map(({ error }) => error?.reason))]).to.deep.equal(['NOT_CONNECTED']);
+  });
+
+  it('succeed if they have enough time left at the end of a stall', async () => {
+    const { store, offer, clock } = start(100);
+    await offer(0.5, 2);
+    store.roundTripMs = 5_000;
+    await offer(0.5, 1.6);
+    const writes = await offer(0.5, 0.4);
+    store.roundTripMs = 100;
+    await offer(0.5, 1);
+    await clock.advance(1_000);
+    expect(writes.filter(({ revision }) => revision === undefined)).to.deep.equal([]);
+  });
+
+  it('succeed again if it is slower after an outage', async () => {
+    const { store, offer, clock } = start(1);
+    await offer(0.5, 1);
+    store.roundTripMs = 5_000;
+    await offer(0.5, 2);
+    store.roundTripMs = 500;
+    const writes = await offer(0.5, 4);
+    await clock.advance(1_000);
+    expect(writes.slice(0, -CAPACITY / 2).some(({ revision }) => revision !== undefined)).to.equal(true);
+  });
+
+  it('all succeed in a burst that follows a single timeout', async () => {
+    const { store, put, offer, clock } = start(200);
+    await offer(0.1, 1);
+    store.idleAtMs = clock.nowMs() + 1_500;
+    put();
+    await clock.advance(3_000);
+    const burst = Array.from({ length: 35 }, () => put());
+    await clock.advance(1_000);
+    expect(burst.filter(({ revision }) => revision === undefined)).to.deep.equal([]);
+  });
+
+  it('are not paced by the latency of a write that outlasted an outage', async () => {
+    const { store, put, clock } = start(4_000);
+    put(10_000);
+    await clock.advance(4_100);
+    put();
+    await clock.advance(1_000);
+    store.isDown = true;
+    put(50);
+    const writes = [put(), put(), put()];
+    await clock.advance(50);
+    Object.assign(store, { isDown: false, roundTripMs: 1 });
+    await clock.advance(1_000);
+    expect(writes.filter(({ revision }) => revision === undefined)).to.deep.equal([]);
+  });
+
+  it('do not wait after a timeout that a paused client has noticed late', async () => {
+    const clock = new SimulatedClock();
+    const queue = new WriteQueue(clock);
+    const enter = () => {
+      const startedAtMs = clock.nowMs();
+      const write = {
+        startedAtMs,
+        deadlineMs: startedAtMs + 1_000,
+        sizeBytes: 100,
+        ended: false,
+        admitted: () => undefined,
+        rejected: () => undefined,
+      };
+      queue.enter(write, startedAtMs);
+      return write;
+    };
+    const first = enter();
+    await clock.advance(2_000);
+    queue.leave(first, { atMs: first.startedAtMs, inFlightBytes: 100 }, 'timedOut');
+    enter();
+    enter();
+    expect(queue.isEmpty).to.equal(true);
+  });
+
+  it('are sent before their session is closed', async () => {
+    const { put, offer, clock, sessions } = start(1);
+    await offer(0.5, 1);
+    const writes = Array.from({ length: 10 }, () => put(1_000, 'normal', 50_000));
+    await clock.advance(60);
+    writes.push(...Array.from({ length: 10 }, () => put(1_000, 'normal', 50_000)));
+    await sessions.close(1_000);
+    await clock.advance(1_000);
+    expect(writes.filter(({ revision }) => revision === undefined)).to.deep.equal([]);
+  });
 });
 
 /** Writes per second. */
@@ -82,9 +176,16 @@ interface Write {
 /** A client of a store that, like the Raft log, executes all that it receives in order. */
 function start(roundTripMs: number, retry: 'inSession' | 'ifNotExecuted' = 'inSession') {
   const clock = new SimulatedClock();
-  const store = { roundTripMs, isDown: false, revision: 0, idleAtMs: 0, writes: [] as Write[] };
+  const store = {
+    roundTripMs,
+    isDown: false,
+    downReason: 'NO_LEADER' as RpcError['reason'],
+    revision: 0,
+    idleAtMs: 0,
+    writes: [] as Write[],
+  };
   const execute: MetadataBackend['execute'] = (_request, timeoutMs, settle) => {
-    if (store.isDown) return settle.reject(RpcError.of('NO_LEADER', 'down'));
+    if (store.isDown) return settle.reject(RpcError.of(store.downReason, 'down'));
     store.idleAtMs = Math.max(store.idleAtMs, clock.nowMs()) + 1_000 / CAPACITY;
     const reply = encodeReply({ revision: ++store.revision, answer: { type: 'put', previous: undefined } });
     const ms = store.idleAtMs + store.roundTripMs - clock.nowMs();
@@ -121,5 +222,5 @@ function start(roundTripMs: number, retry: 'inSession' | 'ifNotExecuted' = 'inSe
     await clock.advance(seconds * 1_000);
     return store.writes.slice(from);
   };
-  return { clock, store, put, offer };
+  return { clock, store, put, offer, sessions };
 }
