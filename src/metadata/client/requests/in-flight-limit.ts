@@ -23,12 +23,14 @@ export class InFlightLimit {
    * Whether a write may be sent while nothing indicates an overload. This is more generous than {@link bytes}, so that neither a
    * burst nor a sudden rise in latency costs a write an extra round trip.
    */
-  allowsBurst(inFlightBytes: number, nowMs: number): boolean {
+  allowsBurst({ startedAtMs, deadlineMs }: TimedCall, inFlightBytes: number, nowMs: number): boolean {
     if (inFlightBytes < Math.max(this.bytes, SMALL_BYTES)) {
       this.burstStartMs = nowMs;
       return true;
     }
-    if (inFlightBytes < this.recentBytes) return true;
+    // At the recent rate, this much is answered before the write's deadline.
+    const horizonMs = Math.min(RECENT_MS, HORIZON_SHARE * (deadlineMs - startedAtMs));
+    if (inFlightBytes < (this.recentBytes * horizonMs) / RECENT_MS) return true;
     return inFlightBytes < BURST_BYTES && nowMs - this.burstStartMs < this.baseMs + BURST_MS;
   }
 
@@ -102,6 +104,7 @@ const BURST_MS = 25;
 const SMALL_BYTES = 16 * 1024;
 const REDUCTION = 0.8;
 const RECENT_MS = 1_000;
+const HORIZON_SHARE = 0.8;
 /** A write should spend this share of its spare time behind other in-flight writes. */
 const QUEUE_SHARE = 0.15;
 /** Other clients and lease renewals wait in the same log. */

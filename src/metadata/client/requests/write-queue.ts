@@ -192,7 +192,7 @@ export class WriteQueue {
 
   private startsImmediately(write: QueuedWrite, nowMs: number): boolean {
     if (this.shedder.affects(write, nowMs)) return this.inFlightBytes < this.limit.bytes;
-    return this.limit.allowsBurst(this.inFlightBytes, nowMs);
+    return this.limit.allowsBurst(write, this.inFlightBytes, nowMs);
   }
 
   private start(write: QueuedWrite, nowMs: number): void {
