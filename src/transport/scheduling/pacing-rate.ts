@@ -35,7 +35,9 @@ export class PacingRate {
       if (Math.min(elapsedMs, delivery.sentMs - start.sentMs) < Math.max(ROUND_MS, this.smoothedMs)) return;
       const rate = (delivery.sentBytes - start.sentBytes) / elapsedMs;
       const known = this.linkBytesPerMs;
-      if (!this.wasAlwaysQueued) this.linkBytesPerMs = Math.max(LINK_GAIN * known, rate);
+      // An empty queue shows that the link may be faster only if the rate was near the estimate.
+      const gain = rate > TESTED_SHARE * known ? LINK_GAIN : 1;
+      if (!this.wasAlwaysQueued) this.linkBytesPerMs = Math.max(gain * known, rate);
       else this.linkBytesPerMs = Number.isFinite(known) ? (known + rate) / 2 : rate;
     }
     this.roundStart = delivery;
@@ -60,5 +62,6 @@ interface Delivery {
 const GAIN_MIN = 0.5;
 const GAIN_MAX = 1.25;
 const LINK_GAIN = 1.04;
+const TESTED_SHARE = 0.75;
 const RTT_RISE = 1.03;
 const ROUND_MS = 40;
