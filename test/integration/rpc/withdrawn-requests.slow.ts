@@ -62,6 +62,7 @@ describe('requests that are abandoned while the peer is partitioned', () => {
     expect(peakBytes).to.be.below(70_000_000);
     expect(failure, 'the stream on the same connection').to.equal(undefined);
     expect([...reasons.keys()]).to.include('CALLS_EXHAUSTED false');
-    expect(executed).to.equal(reasons.get('DEADLINE true'));
+    // Only the requests that could not be withdrawn arrive, and they have expired.
+    expect([server.counters.callsShed, executed]).to.deep.equal([reasons.get('DEADLINE true'), 0]);
   });
 });
