@@ -6065,7 +6065,7 @@ const RPC_REASONS: {
         readonly againstPeer: false;
         readonly passing: 'yes';
         readonly meaning: 'the node has reached its concurrency limit, or is too busy to finish the call before its deadline';
-        readonly remedy: 'wait for `retryAfterMs`, add workers or raise `rpc.concurrentCallsMax`';
+        readonly remedy: 'wait for `retryAfterMs`, add capacity, or raise the limit if the message names one';
     };
     readonly CALLS_EXHAUSTED: {
         readonly code: 'RESOURCE_EXHAUSTED';
