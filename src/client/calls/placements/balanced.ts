@@ -3,6 +3,7 @@ import type { WorkerRoute } from '../../balancing/router.js';
 import type { RemoteWorker } from '../../workers/remote-worker.js';
 import type { CallEnvironment } from '../environment.js';
 import { CallPlacement, causedNoLoad, lacksSlot, leavesUnready, type Placement } from '../placement.js';
+import { waitsForCallId } from './call-id-wait.js';
 import { QueuedPlacement } from './queued/queued.js';
 import { followsRedirect } from './sharded.js';
 
@@ -34,7 +35,7 @@ class BalancedPlacement extends CallPlacement {
   }
 
   onRejected(error: RpcError, worker: RemoteWorker): boolean {
-    if (leavesUnready(this.call, error) || this.waitsForCallId(error)) return true;
+    if (leavesUnready(this.call, error) || waitsForCallId(this.call, error, worker)) return true;
     return lacksSlot(error) ? this.queued().onRejected(error, worker) : followsRedirect(this.call, error);
   }
 
@@ -47,20 +48,7 @@ class BalancedPlacement extends CallPlacement {
     else this.call.attempt(worker);
   }
 
-  /** The rest of a burst that has used all call ids of a connection waits for them, which costs no attempt. */
-  private waitsForCallId(error: RpcError): boolean {
-    const { call } = this;
-    const { clock, waiting, interrupted } = call.env;
-    if (error.reason !== 'CALLS_EXHAUSTED' || waiting.size >= interrupted.countMax) return false;
-    if (clock.nowMs() + 2 * CALL_ID_PAUSE_MS > call.deadlineMs) return false;
-    call.pause(CALL_ID_PAUSE_MS);
-    return true;
-  }
-
   private queued(): QueuedPlacement {
     return this.call.handOver(new QueuedPlacement(this.call));
   }
 }
-
-/** The worker has tens of thousands of calls to do meanwhile. Without jitter, the waiting calls keep their order. */
-const CALL_ID_PAUSE_MS = 1_000;
