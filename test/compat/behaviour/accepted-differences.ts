@@ -71,6 +71,21 @@ export const ACCEPTED_DIFFERENCES: readonly Difference[] = [
     ],
   },
   {
+    reason: "Corrected: a call's deadline was 100 ms later than the HTTP client's. It still ejects no worker.",
+    tests: [
+      {
+        file: '0.3.0/test/integration/http/gateway.test.ts',
+        title: 'gives the handler the deadline',
+        error: 'expected [ 504, false ]',
+      },
+      {
+        file: '0.4.0/test/integration/http/gateway.test.ts',
+        title: 'gives the handler the deadline',
+        error: 'expected [ 504, false ]',
+      },
+    ],
+  },
+  {
     reason: 'Corrected: the Connect protocol reports the error of a stream in its last message, with status 200.',
     tests: [
       {
