@@ -1,5 +1,6 @@
 import { Prng } from '../../../src/base/index.js';
 import type { ClusterClient } from '../../../src/client/index.js';
+import { isShed } from '../../../src/rpc/index.js';
 import { TRAFFIC_CLASSES } from '../../../src/transport/index.js';
 import type { Worker } from '../../../src/worker/index.js';
 import { type Job, KINDS, Pool } from './pool.js';
@@ -78,10 +79,10 @@ function repetitions({ id, runs, error }: Job): string[] {
   return isDenied ? [`nothing runs twice: job ${id} ran, but ${error.reason} has maybeExecuted false`] : [];
 }
 
-/** A call fails only because its caller has given up, or because its worker was lost. */
+/** A call fails only because its caller has given up or has too little time left, or because its worker was lost. */
 function starvation({ id, error, options }: Job, hasFaults: boolean): string[] {
-  const isGivenUp =
-    error?.reason === 'CANCELLED_BY_CALLER' || (error?.reason === 'DEADLINE' && options.timeoutMs !== PATIENT_MS);
+  const isOutOfTime = error !== undefined && (error.reason === 'DEADLINE' || isShed(error));
+  const isGivenUp = error?.reason === 'CANCELLED_BY_CALLER' || (isOutOfTime && options.timeoutMs !== PATIENT_MS);
   if (error === undefined || isGivenUp || (hasFaults && error.reason === 'CONNECTION_LOST')) return [];
   return [`nothing starves: job ${id} failed with ${error.reason}: ${error.message}`];
 }
