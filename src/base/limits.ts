@@ -178,9 +178,19 @@ export const LIMITS = {
   jobErrorCharsMax: 1_000,
   /** Size above which the `details` of a job's error are dropped. */
   jobDetailsBytesMax: 8 * KiB,
+  /** Attempts in the history of a job. */
+  jobAttemptsKeptMax: 5,
+  /** Length at which an error message in that history is truncated. */
+  jobAttemptErrorCharsMax: 300,
+  /** Length at which a stack in that history is truncated. */
+  jobStackCharsMax: 1_500,
+  /** Permissions that a job's handler has checked. With more, only its submitter and administrators can read the job. */
+  jobPermissionsMax: 16,
+  /** Length of such a permission, with the same consequence. */
+  jobPermissionCharsMax: 128,
   /** Jobs per request. */
   jobsPerRequestMax: 1_000,
-  /** Running jobs per worker. */
+  /** Running jobs per worker. Children can run in addition to the parents that wait for them, up to 3 times this in total. */
   jobsPerWorkerMax: 2_000,
   /** Methods that have jobs. One identity adds at most as many as remain free. */
   jobMethodsMax: 512,

@@ -9,3 +9,9 @@ export { NodeClient } from './node-client.js';
 export type { ClusterClientOptions, DirectoryOptions } from './options.js';
 export type { ClientStats, WorkerStats } from './stats.js';
 export { type SelectOptions, WorkerRegistry } from './worker-registry.js';
+export {
+  newOutlierRecord,
+  OutlierDetector,
+  type OutlierOptions,
+  type OutlierRecord,
+} from './workers/outlier-detection.js';

@@ -66,7 +66,7 @@ import { GroupRecords } from './groups/records.js';
 import { GroupTuning } from './groups/tuning.js';
 import { groupViewer } from './groups/views.js';
 import { startHousekeeping } from './housekeeping.js';
-import { DirectorJobs } from './jobs.js';
+import { DirectorJobs, type DirectorJobsDependencies } from './jobs.js';
 import { type GossipKeySet, GossipKeys } from './keys/gossip-keys.js';
 import type { ResumptionState } from './keys/resumption-state.js';
 import { TicketKeys } from './keys/ticket-keys.js';
@@ -124,6 +124,8 @@ export interface ClusterRuntimeDependencies {
   readonly queuedCallsMax: number;
   /** The option `metadata.jobBytesMax`. */
   readonly jobBytesMax: number;
+  /** When a worker that keeps failing gets no jobs. */
+  readonly outlier: DirectorJobsDependencies['outlier'];
   /** How often a watch sends a heartbeat when nothing changes. */
   readonly heartbeatMs: number;
   readonly ticketRotationMs: number;
@@ -454,8 +456,9 @@ export class ClusterRuntime {
       node,
       access,
       jobBytesMax: bytesMax,
+      outlier,
     } = this.deps;
-    const parts = { metadata, guard, registry, liveness, channels, calls, directory, clock, random, logger };
+    const parts = { metadata, guard, registry, liveness, channels, calls, directory, clock, random, logger, outlier };
     return new DirectorJobs({ ...parts, node, access, bytesMax, reportQueues: (rows) => reports.setJobs(rows) });
   }
 

@@ -87,6 +87,7 @@ export async function directorDependencies(
     machine: new KvMachine(systemCrc32, memoryBudget(settings.metadata, systemMemoryBytes(), heapBytesMax())),
     leaseMs: settings.lease.ttlMs,
     jobBytesMax: jobBytesMax(settings.metadata),
+    outlier: settings.outlier,
     queuedCallsMax: settings.rpc.queuedCallsMax,
     operators: given.operators,
     workersMayCall: given.workersMayCall,

@@ -1,5 +1,31 @@
 /** Durable jobs, which are calls that outlive their caller: the export `flotilla-rpc/jobs`. */
 export type { Job, JobSnapshot, JobWaitOptions } from './job.js';
-export type { JobError, JobPriority, JobQueueStatus, JobSettings, JobState, JobStatus } from './jobs.js';
-export { type JobCaller, type JobClient, type JobItem, type JobMethod, type Jobs, jobOf, jobs } from './jobs.js';
-export type { JobListOptions, JobOptions, JobSettingsChange, JobTransaction, SubmitOptions } from './options.js';
+export type {
+  JobAttempt,
+  JobAttemptError,
+  JobError,
+  JobPriority,
+  JobQueueStatus,
+  JobSettings,
+  JobState,
+  JobStatus,
+} from './jobs.js';
+export {
+  type CurrentJob,
+  type JobCaller,
+  type JobClient,
+  type JobItem,
+  type JobMethod,
+  type Jobs,
+  jobOf,
+  jobs,
+} from './jobs.js';
+export type {
+  JobListOptions,
+  JobOptions,
+  JobParent,
+  JobSelection,
+  JobSettingsChange,
+  JobTransaction,
+  SubmitOptions,
+} from './options.js';

@@ -1,19 +1,27 @@
 import { REASONS, RpcError } from '../base/index.js';
 import { readOptions } from './options.js';
 import { fromBytes, type JobRef, type JobUpdate } from './protocol/messages.js';
-import { hasEnded, type JobStatus } from './protocol/status.js';
+import { isUnsuccessful, type JobAttempt, type JobStatus } from './protocol/status.js';
 import type { JobServiceClient, JobUpdates } from './updates.js';
 
 /**
- * The handle of a job, in any process. All methods need the permission to call the job's method, and all but `status` and
- * `remove` fail with `JOB_UNKNOWN` if there is no such job.
+ * The handle of a job, in any process. All methods need the permission to call the job's method, and any that its
+ * handler has checked. All but `status` and `remove` fail with `JOB_UNKNOWN` if there is no such job.
  */
 export interface Job<Out = unknown> {
   /** `service.method`. */
   readonly method: string;
   readonly id: string;
+  /** Whether the submit that returned this handle found a job with its id, and stored none. `undefined` after `get`. */
+  readonly isDuplicate?: boolean | undefined;
   /** `undefined` if the job was never submitted, or is no longer kept. */
   status(): Promise<JobSnapshot<Out> | undefined>;
+  /**
+   * Returns the input, or `undefined` if the job has succeeded, because its result replaces the input.
+   *
+   * @throws RpcError `FORBIDDEN` unless the client has submitted the job or is an administrator
+   */
+  input(): Promise<unknown>;
   /**
    * Waits for the outcome, also through outages. The result of a stream is its last message.
    *
@@ -22,7 +30,7 @@ export interface Job<Out = unknown> {
   result(options?: JobWaitOptions): Promise<Out>;
   /** Yields the latest message of a stream whenever it changes, which may skip some. Ends with the result, or throws like {@link result}. */
   progress(options?: JobWaitOptions): AsyncGenerator<Out, void>;
-  /** Ends the job, and aborts the signal of a running attempt. Returns false if it already has another outcome. */
+  /** Ends the job and its children, and aborts the signal of a running attempt. Returns false if it already has another outcome. */
   cancel(): Promise<boolean>;
   /** Starts a failed, interrupted or cancelled job again, with all its attempts. Returns false in any other state. */
   retry(): Promise<boolean>;
@@ -35,6 +43,8 @@ export interface JobSnapshot<Out = unknown> extends JobStatus {
   readonly progress?: Out;
   /** Set if the job has succeeded. */
   readonly result?: Out;
+  /** The last 5 attempts that have ended, oldest first. Only the submitter and administrators receive them. */
+  readonly attempts?: readonly JobAttempt[];
 }
 
 export interface JobWaitOptions {
@@ -47,18 +57,34 @@ export class JobHandle<Out> implements Job<Out> {
   readonly id: string;
   readonly #service: JobServiceClient;
   readonly #updates: JobUpdates;
+  readonly #isDuplicate: boolean | undefined;
 
-  constructor({ method, id }: JobRef, service: JobServiceClient, updates: JobUpdates) {
+  constructor({ method, id }: JobRef, service: JobServiceClient, updates: JobUpdates, isDuplicate?: boolean) {
     this.method = method;
     this.id = id;
     this.#service = service;
     this.#updates = updates;
+    this.#isDuplicate = isDuplicate;
+  }
+
+  get isDuplicate(): boolean | undefined {
+    return this.#isDuplicate;
   }
 
   async status(): Promise<JobSnapshot<Out> | undefined> {
-    const { status, output } = await this.#service.get({ method: this.method, id: this.id });
-    if (status === undefined || output === undefined) return status;
-    return { ...status, [status.state === 'succeeded' ? 'result' : 'progress']: fromBytes(output) };
+    const { status, output, attempts } = await this.#service.get({ method: this.method, id: this.id });
+    if (status === undefined) return undefined;
+    const snapshot = attempts === undefined ? status : { ...status, attempts };
+    if (output === undefined) return snapshot;
+    return { ...snapshot, [status.state === 'succeeded' ? 'result' : 'progress']: fromBytes(output) };
+  }
+
+  async input(): Promise<unknown> {
+    const update = await this.#service.get({ method: this.method, id: this.id, withInput: true });
+    if (update.input !== undefined) return fromBytes(update.input);
+    if (this.statusOf(update).state === 'succeeded') return undefined;
+    const message = "reading a job's input needs Flotilla 0.5.0 on the leading director";
+    throw new RpcError('FAILED_PRECONDITION', message, { maybeExecuted: false });
   }
 
   async result(options?: JobWaitOptions): Promise<Out> {
@@ -74,7 +100,8 @@ export class JobHandle<Out> implements Job<Out> {
       const update: JobUpdate = await this.#updates.next(this, seen, signal);
       const output = this.outputOf(update);
       if (last === undefined || Buffer.compare(last, output) !== 0) yield fromBytes(output) as Out;
-      [last, seen] = [output, update.seen];
+      last = output;
+      seen = update.seen;
     }
   }
 
@@ -84,7 +111,7 @@ export class JobHandle<Out> implements Job<Out> {
 
   async retry(): Promise<boolean> {
     const { state, atMs } = this.statusOf({ at: 0, status: await this.status() });
-    if (!hasEnded(state) || state === 'succeeded') return false;
+    if (!isUnsuccessful(state)) return false;
     this.statusOf(await this.change('retry', atMs));
     return true;
   }

@@ -1,3 +1,4 @@
+import { randomInt } from 'node:crypto';
 import { isRecord, LIMITS, OPTION, RpcError } from '../base/index.js';
 import { encodeRequest, txnCommandOf } from '../metadata/index.js';
 import {
@@ -16,17 +17,30 @@ import { type Job, JobHandle } from './job.js';
 import {
   type JobListOptions,
   type JobOptions,
+  type JobParent,
+  type JobSelection,
   type JobSettingsChange,
   readOptions,
   type SubmitOptions,
   submissionOf,
 } from './options.js';
-import { JOB_HEADER, JobService } from './protocol/messages.js';
+import { JOB_HEADER, parseJobHeader } from './protocol/job-header.js';
+import { JobService, type ParentRef } from './protocol/messages.js';
 import { explainOldDirector } from './protocol/old-directors.js';
 import type { JobQueueStatus, JobSettings, JobStatus } from './protocol/status.js';
+import { changeJobs, listJobs } from './selection.js';
 import { type JobServiceClient, JobUpdates } from './updates.js';
 
-export type { JobError, JobPriority, JobQueueStatus, JobSettings, JobState, JobStatus } from './protocol/status.js';
+export type {
+  JobAttempt,
+  JobAttemptError,
+  JobError,
+  JobPriority,
+  JobQueueStatus,
+  JobSettings,
+  JobState,
+  JobStatus,
+} from './protocol/status.js';
 
 /**
  * Returns the durable jobs of a client's cluster. A job is an ordinary call that the directors store first, so it outlives its
@@ -63,11 +77,18 @@ export function jobs(client: JobCaller): Jobs {
 }
 
 /** Returns the job that a handler is running, or `undefined` in a direct call. A node that may call the method can forge it. */
-export function jobOf({
-  headers,
-}: Pick<CallContext, 'headers'>): { readonly id: string; readonly attempt: number } | undefined {
-  const [attempt, id] = headers[JOB_HEADER]?.split(' ') ?? [];
-  return id === undefined ? undefined : { id: decodeURIComponent(id), attempt: Number(attempt) };
+export function jobOf({ headers }: Pick<CallContext, 'headers'>): CurrentJob | undefined {
+  const header = parseJobHeader(headers[JOB_HEADER]);
+  return header && { id: header.id, attempt: header.attempt, isLastAttempt: header.isLastAttempt };
+}
+
+/** The job that a handler is running. */
+export interface CurrentJob {
+  readonly id: string;
+  /** Counts from 1. An attempt that was lost or aborted is repeated with the same number. */
+  readonly attempt: number;
+  /** Whether an error ends the job, because it has used its `attempts`, or because its method is not idempotent. */
+  readonly isLastAttempt: boolean;
 }
 
 /** A `ClusterClient`, or a handler's `context.client`. */
@@ -105,6 +126,14 @@ export interface JobMethod<In = unknown, Out = unknown> {
   get(id: string): Job<Out>;
   /** Returns one page of jobs, oldest first. */
   list(options?: JobListOptions): Promise<readonly JobStatus[]>;
+  /**
+   * Cancels the selected jobs that have not ended, and returns their number. It skips those that the client may not change.
+   *
+   * @throws RpcError `INPUT_INVALID` unless the selection has a `fairnessKey` or a `state`
+   */
+  cancelAll(selection: JobSelection): Promise<number>;
+  /** Like {@link cancelAll}, but retries the jobs. `state` is `failed` by default. */
+  retryAll(selection: JobSelection): Promise<number>;
   /** Changes settings for the whole cluster, and returns all of them. */
   configure(settings: JobSettingsChange): Promise<JobSettings>;
 }
@@ -136,13 +165,14 @@ function jobMethod(ref: MethodRef, directors: JobServiceClient, updates: JobUpda
     if (definition.kind !== 'unary' && definition.kind !== 'serverStream') {
       throw RpcError.of('KIND_MISMATCH', `${method} takes a stream of messages, which a job cannot store`);
     }
-    const { headers, signal, transaction: given, ...defaults } = readOptions('submit', options);
+    const { headers, signal, parent, transaction: given, ...defaults } = readOptions('submit', options);
     const all = items.map(({ input, ...own }) =>
-      submissionOf(ref, input, Object.assign({}, defaults, readOptions('job', own))),
+      submissionOf(ref, input, Object.assign({}, defaults, readOptions('job', own)), parent),
     );
     const transaction = given && encodeRequest({ command: txnCommandOf(given), origin: 'user', session: undefined });
-    await directors.submit({ method, jobs: all, transaction }, { headers, signal });
-    return all.map(({ id }) => get(id));
+    const request = { method, jobs: all, transaction, requestId: randomInt(2 ** 32), parent: parentRefOf(parent) };
+    const areNew = await directors.submit(request, { headers, signal });
+    return all.map(({ id }, at) => new JobHandle({ method, id }, directors, updates, areNew[at] === false));
   };
   const one = async (input: unknown, options?: SubmitOptions): Promise<Job> =>
     (await submit([{ input }], options))[0] as Job;
@@ -162,10 +192,28 @@ function jobMethod(ref: MethodRef, directors: JobServiceClient, updates: JobUpda
       }
       return await submit(list, options);
     },
-    list: async (options?: JobListOptions) => await directors.list({ method, ...readOptions('list', options) }),
+    list: async (options?: JobListOptions) => await listJobs(directors, { method, ...readOptions('list', options) }),
+    cancelAll: async (selection: JobSelection) =>
+      await changeJobs(directors, method, 'cancel', readSelection(selection)),
+    retryAll: async (selection: JobSelection) =>
+      await changeJobs(directors, method, 'retry', { state: 'failed', ...readSelection(selection) }),
     configure: async (settings: JobSettingsChange) =>
       await directors.configure({ method, settings: readOptions('settings', settings) as Partial<JobSettings> }),
   });
+}
+
+/** `undefined` in a direct call. */
+function parentRefOf(context: JobParent | undefined): ParentRef | undefined {
+  const header = parseJobHeader(context?.headers[JOB_HEADER]);
+  if (context === undefined || header?.token === undefined) return undefined;
+  return { method: context.method, id: header.id, token: header.token };
+}
+
+/** A key that is accidentally `undefined` must not select the jobs of all tenants. */
+function readSelection(given: JobSelection): JobSelection {
+  const selection = readOptions('selection', given);
+  if (selection.fairnessKey !== undefined || selection.state !== undefined) return selection;
+  throw RpcError.of('INPUT_INVALID', 'select the jobs by fairnessKey, by state, or by both');
 }
 
 const BY_CLIENT = new WeakMap<JobCaller, Jobs>();

@@ -11,7 +11,7 @@ import {
   RpcError,
 } from '../base/index.js';
 import type { Transaction } from '../metadata/index.js';
-import type { Headers, MethodRef } from '../rpc/index.js';
+import type { CallContext, Headers, MethodRef } from '../rpc/index.js';
 import { type JobSubmission, toBytes } from './protocol/messages.js';
 import { JOB_PRIORITIES, JOB_STATES, type JobPriority, type JobSettings, type JobState } from './protocol/status.js';
 
@@ -49,6 +49,11 @@ export interface SubmitOptions extends JobOptions {
   readonly headers?: Headers | undefined;
   /** Committed together with the jobs, unless all of their ids exist. */
   readonly transaction?: JobTransaction | undefined;
+  /**
+   * The context of the handler that submits the jobs and waits for them. They inherit its fairness key, can use its slot, and
+   * are cancelled with its job. In a direct call, they only inherit the key.
+   */
+  readonly parent?: JobParent | undefined;
   /** Ends the wait for the acknowledgement. It does not cancel the job. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -56,8 +61,16 @@ export interface SubmitOptions extends JobOptions {
 /** Conditions, and puts and deletes of single keys without leases. */
 export type JobTransaction = Pick<Transaction, 'if' | 'do'>;
 
-export interface JobListOptions {
+/** A handler's context. */
+export type JobParent = Pick<CallContext, 'method' | 'headers' | 'fairnessKey'>;
+
+/** Selects the jobs of a method that match all of its fields. */
+export interface JobSelection {
   readonly state?: JobState | undefined;
+  readonly fairnessKey?: string | undefined;
+}
+
+export interface JobListOptions extends JobSelection {
   /** The `sequence` of the last job of the previous page. */
   readonly after?: number | undefined;
   /** From 1 to 1,000. Default 100. */
@@ -78,7 +91,12 @@ export function readOptions<Options extends object>(kind: keyof typeof READERS, 
 }
 
 /** @param options as {@link readOptions} returns them @throws RpcError `INPUT_INVALID`, `MESSAGE_TOO_LARGE` */
-export function submissionOf({ name, definition }: MethodRef, message: unknown, options: JobOptions): JobSubmission {
+export function submissionOf(
+  { name, definition }: MethodRef,
+  message: unknown,
+  options: JobOptions,
+  parent: JobParent | undefined,
+): JobSubmission {
   const input = toBytes(message, 'input');
   if (input.length > LIMITS.jobMessageBytesMax) {
     const problem = `the input of ${name} has ${input.length} bytes, but that of a job can have ${LIMITS.jobMessageBytesMax}`;
@@ -96,7 +114,7 @@ export function submissionOf({ name, definition }: MethodRef, message: unknown, 
       fairnessKey: message.key.slice(-LIMITS.fairnessKeyCharsMax).replace(/^\p{Cs}/u, ''),
       isSerial: true,
     });
-  }
+  } else if (parent?.fairnessKey !== undefined) submission.fairnessKey = parent.fairnessKey;
   return submission as unknown as JobSubmission;
 }
 
@@ -107,6 +125,12 @@ function timeOrderedId(): string {
 }
 
 const OBJECT = { expected: 'an object', parse: (value: unknown) => (isRecord(value) ? value : undefined) };
+const CONTEXT = {
+  expected: "a handler's context",
+  parse: (value: unknown) =>
+    isRecord(value) && typeof value.method === 'string' && isRecord(value.headers) ? value : undefined,
+};
+const SELECTION_RULES = { state: oneOf(...JOB_STATES), fairnessKey: OPTION.key };
 const JOB_RULES = {
   id: OPTION.key,
   delayMs: OPTION.duration,
@@ -128,10 +152,12 @@ const READERS = {
     ...JOB_RULES,
     headers: OBJECT,
     transaction: OBJECT,
+    parent: CONTEXT,
     signal: OPTION.signal,
   }),
   wait: new OptionReader('INPUT_INVALID', { signal: OPTION.signal }),
-  list: new OptionReader('INPUT_INVALID', { state: oneOf(...JOB_STATES), after: OPTION.count, limit: OPTION.count }),
+  list: new OptionReader('INPUT_INVALID', { ...SELECTION_RULES, after: OPTION.count, limit: OPTION.count }),
+  selection: new OptionReader('INPUT_INVALID', SELECTION_RULES),
   settings: new OptionReader('INPUT_INVALID', {
     paused: OPTION.flag,
     ratePerSecond: {

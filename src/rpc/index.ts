@@ -51,8 +51,10 @@ export { SenderShares } from './overload/sender-shares.js';
 export { isThenable, PendingAnswer } from './pending-answer.js';
 export { type BackoffOptions, backoffMs, RetryBudget } from './retry.js';
 export { ServerCall } from './server/connection-calls.js';
-export { asRejection } from './server/handler-error.js';
-export { type LocalCall, LocalCalls } from './server/local-calls.js';
+export { asRejection, isHandlerFailure } from './server/handler-error.js';
+export { type JobCall, jobCallOf } from './server/job-call.js';
+export type { LocalCall, LocalReceiver } from './server/local-call.js';
+export { LocalCalls, type LocalRequest } from './server/local-calls.js';
 export type { ServerCounters, ServerLimits, ServerOptions } from './server/options.js';
 // The public subclass has the plain name. The package's bundle would number one of two classes with the same name.
 export { CompleteRpcServer as RpcServer } from './server/rpc-server.js';

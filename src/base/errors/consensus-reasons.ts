@@ -243,6 +243,13 @@ export const CONSENSUS_REASONS = {
     meaning: 'the job may have run in part, and is not started again automatically',
     remedy: 'check its effects, then `flotilla jobs retry`',
   },
+  JOB_CLAIM_LOST: {
+    code: 'CANCELLED',
+    ...FINAL_REJECTION,
+    maybeExecuted: true,
+    meaning: 'the leader has given up this attempt of a job, which may continue on another worker',
+    remedy: "stop working, and leave the job's children running",
+  },
   JOB_CANCELLED: {
     code: 'CANCELLED',
     ...FINAL_REJECTION,

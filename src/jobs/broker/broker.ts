@@ -2,17 +2,23 @@ import { RpcError, type Timer } from '../../base/index.js';
 import { requiredTags } from '../../client/index.js';
 import { type Metric, single } from '../../observability/index.js';
 import type { CallPeer, Headers } from '../../rpc/index.js';
-import type { JobRequest, JobUpdate } from '../protocol/messages.js';
+import type { JobRequest } from '../protocol/messages.js';
 import { hasEnded, JOB_STATES, type JobState } from '../protocol/status.js';
+import { Changes } from './changes.js';
+import { Claims } from './claims.js';
 import type { BrokerDependencies, QueueRow } from './dependencies.js';
 import { Dispatcher } from './dispatcher.js';
+import { Families } from './families.js';
 import type { JobQueue } from './job-queue.js';
 import { JobQuota } from './job-quota.js';
 import { JobTable } from './job-table.js';
 import { Journal } from './journal.js';
+import { Placement } from './placement.js';
 import { Queries } from './queries.js';
 import { type CheckedRequest, checkRequest } from './requests.js';
 import { Submissions } from './submissions.js';
+import { WorkerLinks } from './worker-links.js';
+import { WorkerRequests } from './worker-requests.js';
 
 /** Serves the jobs of the cluster on the leading director, until that stops leading or a write fails. */
 export class JobBroker {
@@ -20,7 +26,13 @@ export class JobBroker {
   private readonly ended: AbortSignal;
   private readonly table: JobTable;
   private readonly quota: JobQuota;
+  private readonly links: WorkerLinks;
+  private readonly placement: Placement;
+  private readonly claims: Claims;
+  private readonly families: Families;
   private readonly dispatcher: Dispatcher;
+  private readonly workers: WorkerRequests;
+  private readonly changes: Changes;
   private readonly submissions: Submissions;
   private readonly queries: Queries;
   private timer: Timer | undefined;
@@ -30,11 +42,19 @@ export class JobBroker {
   private constructor(deps: BrokerDependencies, ending: AbortController) {
     this.deps = deps;
     this.ended = ending.signal;
-    this.table = new JobTable(new Journal(deps.metadata, deps.clock, ending));
+    const { clock } = deps;
+    this.table = new JobTable(new Journal(deps.metadata, clock, ending));
     this.quota = new JobQuota(deps, this.table);
-    this.dispatcher = new Dispatcher(deps, this.table, this.quota);
-    this.submissions = new Submissions(deps, this.table, this.quota);
-    this.queries = new Queries(this.table, this.dispatcher.running, deps.clock);
+    this.links = new WorkerLinks(deps);
+    this.placement = new Placement(deps, this.links);
+    this.claims = new Claims(deps, this.table, this.links, this.placement);
+    const { table, quota, claims } = this;
+    this.families = new Families(clock, table, claims);
+    this.dispatcher = new Dispatcher(clock, table, quota, this.placement, claims);
+    this.workers = new WorkerRequests(deps, table, quota, this.links, claims);
+    this.submissions = new Submissions(deps, table, quota, this.families);
+    this.changes = new Changes(clock, table, quota, claims, this.families);
+    this.queries = new Queries(table, claims.running, clock);
   }
 
   /**
@@ -44,19 +64,21 @@ export class JobBroker {
    */
   static async open(deps: BrokerDependencies, ending: AbortController): Promise<JobBroker> {
     const broker = new JobBroker(deps, ending);
-    const { table, dispatcher, ended } = broker;
+    const { table, links, placement, ended } = broker;
     await table.journal.takeOver();
-    await table.load((entry, record) => dispatcher.adopt(entry, record));
+    await broker.claims.load();
+    if (table.journal.outOfSpace === undefined) await broker.families.completeCancellations();
     ended.throwIfAborted();
-    for (const link of dispatcher.placement.links.values()) link.heardMs = deps.clock.nowMs();
+    // The previous leader may have renewed any claim just before it ended, so all leases start again.
+    for (const link of links.byName.values()) link.heardMs = deps.clock.nowMs();
     const watch = deps.registry.watch(deps.registry.revision, () => {
-      dispatcher.placement.onRegistryChange();
+      placement.onRegistryChange();
       broker.tickIn(REGISTRY_BATCH_MS);
     });
     ended.addEventListener('abort', () => {
       if (watch.type === 'watching') watch.stop();
       broker.timer?.cancel();
-      for (const link of dispatcher.placement.links.values()) link.answer?.();
+      for (const link of links.byName.values()) link.answer?.();
       deps.reportQueues([]);
     });
     broker.tick();
@@ -72,8 +94,8 @@ export class JobBroker {
       if (peer.role !== 'worker') throw RpcError.of('FORBIDDEN', 'only workers run jobs');
       const reply =
         request.operation === 'take'
-          ? this.dispatcher.take(request.input, peer)
-          : this.dispatcher.report(request.input, peer);
+          ? this.workers.take(request.input, peer)
+          : this.workers.report(request.input, peer);
       this.dispatch();
       return await reply;
     }
@@ -118,28 +140,12 @@ export class JobBroker {
     if (operation === 'wait') return queries.wait(input.jobs, peer, signal);
     if (operation === 'get') return queries.get(input, peer);
     if (operation === 'list') return queries.list(input, peer, signal);
-    if (operation === 'change') return this.change(input, peer);
+    if (operation === 'change') return this.changes.apply(input, peer).then(() => queries.brief(input, peer));
     if (operation !== 'configure') return queries.queues(peer);
     this.quota.checkWrite();
     const queue = submissions.queueOf(input.method, peer);
     this.table.configure(queue, input.settings);
     return queue.settings;
-  }
-
-  /** Does nothing if the job's state does not allow the action. */
-  private change(input: Extract<CheckedRequest, { operation: 'change' }>['input'], peer: CallPeer): JobUpdate {
-    const { table } = this;
-    const entry = table.find(input);
-    if (entry === undefined) return { at: 0 };
-    if (input.action !== 'remove') this.quota.checkWrite();
-    if (input.action !== 'retry' && !hasEnded(entry.state)) this.dispatcher.cancel(entry);
-    if (input.action === 'remove') table.remove(entry);
-    if (input.action === 'retry' && hasEnded(entry.state) && entry.state !== 'succeeded') {
-      const record = table.read(entry);
-      const atMs = Math.floor(this.deps.clock.wallMs());
-      if (record.atMs === input.atMs) table.update(entry, record, { state: 'waiting', atMs, failures: 0, losses: 0 });
-    }
-    return this.queries.get(input, peer);
   }
 
   /** Starts what the latest changes have made possible. */
@@ -186,11 +192,11 @@ export class JobBroker {
     const isSweep = deps.clock.nowMs() - this.sweptMs >= SWEEP_MS / 2;
     if (isSweep) {
       this.sweptMs = deps.clock.nowMs();
-      this.dispatcher.expire();
+      this.workers.expire();
       deps.reportQueues(this.queueRows(wallMs));
       if (journal.outOfSpace !== undefined) journal.probe().catch(() => undefined);
     }
-    if (!isSweep || this.dispatcher.placement.links.size > 0 || journal.outOfSpace !== undefined) this.tickIn(SWEEP_MS);
+    if (!isSweep || this.links.byName.size > 0 || journal.outOfSpace !== undefined) this.tickIn(SWEEP_MS);
     this.dispatch();
   }
 
@@ -217,8 +223,7 @@ export class JobBroker {
     for (const queue of this.table.queues.values()) {
       if (!queue.settings.paused) for (const { filter, size } of queue.ready.lanes) add(queue, filter, size, 0);
     }
-    for (const { entry, record } of this.dispatcher.running.values())
-      add(entry.queue, record.policy.filter ?? '', 0, 1);
+    for (const { entry, record } of this.claims.running.values()) add(entry.queue, record.policy.filter ?? '', 0, 1);
     return [...rows.values()];
   }
 }

@@ -1,4 +1,5 @@
 import type { Clock, Logger, Random } from '../../base/index.js';
+import type { OutlierOptions } from '../../client/index.js';
 import type { MetadataStore, RequestGuard } from '../../metadata/index.js';
 import type { RegistryStore, WorkerLiveness } from '../../registry/index.js';
 import type { ChannelPool } from '../../rpc/index.js';
@@ -13,6 +14,8 @@ export interface BrokerDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  /** The director's options `outlier`. */
+  readonly outlier: OutlierOptions;
   /** The option `metadata.jobBytesMax`. */
   readonly bytesMax: number;
   /** Receives the jobs' part of the queue gauges, every second while any job is due or running. */

@@ -1,5 +1,6 @@
 import { type Deadline, DeadlineHeap, Tally, TokenBucket } from '../../base/index.js';
 import { hasEnded, JOB_PRIORITIES, type JobSettings, type JobState } from '../protocol/status.js';
+import { UsualPermissions } from './job-access.js';
 import { type Position, ReadyJobs } from './ready-jobs.js';
 import { type JobRecord, submitterOf } from './record.js';
 
@@ -10,6 +11,11 @@ export class JobQueue {
   readonly creator: string;
   readonly entries = new Map<string, JobEntry>();
   readonly ready = new ReadyJobs<JobEntry>();
+  /** The waiting jobs that have left `ready`, but have no suitable worker yet. They hold their keys. */
+  readonly setAside = new Map<JobEntry, SetAsideJob>();
+  readonly permissions = new UsualPermissions();
+  /** The number of jobs whose result exceeded the share of their submitter, by submitter. */
+  readonly overQuota = new Tally();
   readonly counts: Record<JobState, number> = {
     waiting: 0,
     delayed: 0,
@@ -66,7 +72,7 @@ export class JobQueue {
 
   /** Adds an entry to the indexes of its record's state. */
   index(entry: JobEntry, record: JobRecord): void {
-    const { state, atMs, sequence, claim } = record;
+    const { state, atMs, claim, parent } = record;
     const { fairnessKey: key, filter = '', priority = 'normal', isSerial = false } = record.policy;
     entry.state = state;
     entry.time = this.heapOf(state)?.add(atMs, entry);
@@ -78,11 +84,14 @@ export class JobQueue {
         key,
         submitter: submitterOf(record),
         isSerial,
+        isChild: parent !== undefined,
       };
-      entry.position = this.ready.add(entry, claim === undefined ? sequence : -1 / sequence, ordering);
+      entry.position = this.ready.add(entry, orderOf(record), ordering);
     } else if (state === 'delayed' && claim !== undefined) {
       entry.isRetrying = true;
       this.ready.count(key, 'retrying', 1);
+    } else if (state === 'succeeded') {
+      this.permissions.count(record, 1);
     } else if (state === 'failed' || state === 'interrupted') {
       this.failures = [entry, ...this.failures]
         .sort((a, b) => (b.time?.deadlineMs ?? 0) - (a.time?.deadlineMs ?? 0))
@@ -94,11 +103,26 @@ export class JobQueue {
   unindex(entry: JobEntry, record: JobRecord): void {
     if (entry.time !== undefined) this.heapOf(entry.state)?.remove(entry.time);
     if (entry.position !== undefined) this.ready.remove(entry.position);
+    if (this.setAside.delete(entry)) this.ready.count(entry.fairnessKey, 'running', -1);
+    if (entry.state === 'succeeded') this.permissions.count(record, -1);
     if (entry.isRetrying) this.ready.count(record.policy.fairnessKey, 'retrying', -1);
     if (this.failures.includes(entry)) this.failures = this.failures.filter((other) => other !== entry);
     this.count(entry, record, -1);
     entry.position = undefined;
     entry.isRetrying = false;
+  }
+
+  /** Moves a job from `ready` to `setAside`. */
+  putAside(entry: JobEntry, job: SetAsideJob): void {
+    this.ready.remove(entry.position as Position<JobEntry>);
+    entry.position = undefined;
+    this.ready.count(entry.fairnessKey, 'running', 1);
+    this.setAside.set(entry, job);
+  }
+
+  /** See {@link ReadyJobs.hold}. */
+  hold(entry: JobEntry, submitter: string): void {
+    this.ready.hold(entry.position as Position<JobEntry>, submitter);
   }
 
   /** A delayed job whose time has come. */
@@ -134,6 +158,7 @@ export class JobEntry {
   readonly queue: JobQueue;
   readonly id: string;
   readonly sequence: number;
+  readonly fairnessKey: string | undefined;
   state: JobState = 'waiting';
   bytes = 0;
   time: Deadline<JobEntry> | undefined = undefined;
@@ -141,17 +166,40 @@ export class JobEntry {
   isRetrying = false;
   /** How many times in a row workers have declined it. */
   declines = 0;
+  /** The links of the workers that have rejected its input. */
+  rejectedBy: readonly string[] | undefined = undefined;
+  mayHaveRunSinceBackup = false;
 
-  constructor(queue: JobQueue, id: string, sequence: number) {
+  constructor(queue: JobQueue, id: string, { sequence, policy }: JobRecord) {
     this.queue = queue;
     this.id = id;
     this.sequence = sequence;
+    this.fairnessKey = policy.fairnessKey;
   }
 
   get method(): string {
     return this.queue.method;
   }
 }
+
+export interface SetAsideJob {
+  readonly record: JobRecord;
+  /** See `needsOf`. */
+  readonly needs: string;
+  readonly priority: number;
+  readonly sinceMs: number;
+}
+
+/**
+ * The position of a waiting job within its key, lowest first. Deeper children come first, so that few parents wait at a
+ * time. At each depth, the jobs that have started before precede the others.
+ */
+function orderOf({ sequence, claim, parent }: JobRecord): number {
+  const rank = 2 * (parent?.depth ?? 0) + (claim === undefined ? 0 : 1);
+  return sequence - rank * SEQUENCES_PER_RANK;
+}
+
+const SEQUENCES_PER_RANK = 2 ** 40;
 
 export const DEFAULT_SETTINGS: JobSettings = {
   paused: false,

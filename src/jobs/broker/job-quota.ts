@@ -1,10 +1,13 @@
-import { RpcError } from '../../base/index.js';
+import { LIMITS, RpcError } from '../../base/index.js';
+import { clip, type FailureReport } from '../protocol/messages.js';
 import type { BrokerDependencies } from './dependencies.js';
+import type { JobQueue } from './job-queue.js';
 import type { JobTable } from './job-table.js';
+import { type JobRecord, submitterOf } from './record.js';
 
 /**
- * Divides the space for jobs among their submitters. Each gets a share of what the others leave. The share for results is
- * larger than that for new jobs, so that a full backlog still runs.
+ * Divides the space for jobs among their submitters: each gets a share of what the others leave. The quota limits submits.
+ * A result is finished work, so it is stored even beyond the share, but then counts only against its own submitter.
  */
 export class JobQuota {
   /** The size of the jobs that are admitted, and not in the table yet. */
@@ -18,16 +21,46 @@ export class JobQuota {
     this.table = table;
   }
 
-  /** Whether the store has space to record the start or end of an attempt. */
+  /** Whether attempts may start. They stop first when the store fills, which leaves space for the running ones' outcomes. */
   allowsAttempts(): boolean {
-    const { outOfSpace } = this.table.journal;
-    if (outOfSpace !== undefined) return this.warn(outOfSpace.message);
-    return this.deps.metadata.machine.fullness <= ATTEMPTS_FULLNESS_MAX || this.warn(STORE_FULL);
+    return this.hasSpaceInStore(ATTEMPTS_FULLNESS_MAX);
   }
 
-  allowsResult(submitter: string, growthBytes: number): boolean {
-    const excess = growthBytes <= ALLOWANCE_BYTES ? undefined : this.excessOf(submitter, growthBytes, RESULTS_SHARE);
-    return excess === undefined || this.warn(excess);
+  allowsOutcomes(): boolean {
+    return this.hasSpaceInStore(OUTCOMES_FULLNESS_MAX);
+  }
+
+  /** Whether a result fits its submitter's share. It replaces the job's input. */
+  hasSpaceForResult(record: JobRecord, output: Uint8Array): boolean {
+    const inputBytes = typeof record.message === 'number' ? record.message : record.message.length;
+    const growthBytes = output.length - inputBytes;
+    return growthBytes <= ALLOWANCE_BYTES || this.excessOf(submitterOf(record), growthBytes) === undefined;
+  }
+
+  /**
+   * Whether a submitter's jobs of a method must wait, because their results would otherwise fill the directors' memory.
+   * Its other methods, and other submitters, continue.
+   */
+  holdsBack(queue: JobQueue, submitter: string): boolean {
+    if (queue.overQuota.of(submitter) === 0) return false;
+    const { bytesMax, metadata } = this.deps;
+    const hasReserve =
+      this.table.bytes < OVER_QUOTA_FACTOR * bytesMax && metadata.machine.fullness < OVER_QUOTA_FULLNESS_MAX;
+    const excess = hasReserve ? undefined : this.excessOf(submitter, 0);
+    if (excess !== undefined) this.warn(excess);
+    return excess !== undefined;
+  }
+
+  /** Shortens a failure for which there is little space: first by its stack, and then by the rest of its description. */
+  fitFailure(record: JobRecord, report: FailureReport): FailureReport {
+    const submitter = submitterOf(record);
+    if (this.excessOf(submitter, LIMITS.jobDetailsBytesMax, STACKS_SHARE) === undefined) return report;
+    if (this.excessOf(submitter, LIMITS.jobDetailsBytesMax, ERRORS_SHARE) === undefined) {
+      return { ...report, stack: undefined };
+    }
+    const { code, reason, message, maybeExecuted } = report.error;
+    const error = { code, reason, message: clip(message, SHORT_ERROR_CHARS), maybeExecuted };
+    return { ...report, error, stack: undefined };
   }
 
   /** @throws RpcError `DISK_FULL`, `KV_FULL` */
@@ -39,7 +72,7 @@ export class JobQuota {
   /** A gateway's user gets half of what its other users leave. @throws RpcError `JOBS_FULL` */
   checkSubmit(submitter: string, user: string | undefined, bytes: number): void {
     this.checkWrite();
-    const excess = this.excessOf(submitter, bytes, SUBMITS_SHARE);
+    const excess = this.excessOf(submitter, bytes);
     if (excess !== undefined) throw RpcError.of('JOBS_FULL', excess);
     if (user === undefined) return;
     const freeBytes = this.shareOf(submitter, SUBMITS_SHARE) - this.table.bytesBySubmitter.of(submitter);
@@ -47,12 +80,19 @@ export class JobQuota {
     throw RpcError.of('JOBS_FULL', 'the jobs of this user have their share of the quota');
   }
 
-  private shareOf(submitter: string, share: number): number {
-    const ofOthers = this.table.bytes - this.table.bytesBySubmitter.of(submitter);
-    return Math.max(0, share * (this.deps.bytesMax - ofOthers - this.reservedBytes));
+  private hasSpaceInStore(fullnessMax: number): boolean {
+    const { outOfSpace } = this.table.journal;
+    if (outOfSpace === undefined && this.deps.metadata.machine.fullness <= fullnessMax) return true;
+    this.warn(outOfSpace?.message ?? STORE_FULL);
+    return false;
   }
 
-  private excessOf(submitter: string, bytes: number, share: number): string | undefined {
+  private shareOf(submitter: string, share: number): number {
+    return Math.max(0, share * (this.deps.bytesMax - this.table.bytesOfOthers(submitter) - this.reservedBytes));
+  }
+
+  /** Says why the submitter has no space for `bytes` more; `undefined` if it has. */
+  private excessOf(submitter: string, bytes: number, share = SUBMITS_SHARE): string | undefined {
     const { bytesMax, metadata } = this.deps;
     const own = this.table.bytesBySubmitter.of(submitter);
     const shareBytes = this.shareOf(submitter, share);
@@ -62,20 +102,28 @@ export class JobQuota {
     return `${use}: wait, keep fewer ended jobs (keepMs, keepCount), or raise metadata.jobBytesMax`;
   }
 
-  private warn(why: string): false {
+  private warn(why: string): void {
     const { clock, logger } = this.deps;
-    if (clock.nowMs() - this.warnedMs < WARNING_INTERVAL_MS) return false;
+    if (clock.nowMs() - this.warnedMs < WARNING_INTERVAL_MS) return;
     this.warnedMs = clock.nowMs();
     logger.warn({ why }, 'jobs are waiting for space');
-    return false;
   }
 }
 
 const SUBMITS_SHARE = 3 / 4;
-const RESULTS_SHARE = 15 / 16;
+/** Larger than the share for submits, so that the errors of a full backlog are still whole. */
+const ERRORS_SHARE = 15 / 16;
+/** Smaller, so that the stacks of an outage do not stop the submits. */
+const STACKS_SHARE = 1 / 2;
 /** An ended job frees about this much of its index. */
 const ALLOWANCE_BYTES = 64;
+const SHORT_ERROR_CHARS = 60;
+/** Jobs whose results exceed their share keep starting until all jobs use this multiple of the quota. */
+const OVER_QUOTA_FACTOR = 2;
+/** What stops as the key-value store fills, in this order. */
+const OVER_QUOTA_FULLNESS_MAX = 0.8;
 const GROWTH_FULLNESS_MAX = 0.9;
-const ATTEMPTS_FULLNESS_MAX = 0.97;
+const ATTEMPTS_FULLNESS_MAX = 0.95;
+const OUTCOMES_FULLNESS_MAX = 0.98;
 const WARNING_INTERVAL_MS = 60_000;
 const STORE_FULL = 'the key-value store is almost full: delete keys or jobs, or raise metadata.memoryBytesMax';

@@ -2,11 +2,10 @@ import { Tally } from '../../base/index.js';
 import { USER_HEADER } from '../../rpc/index.js';
 import { fromBytes, type JobRef, toBytes } from '../protocol/messages.js';
 import { hasEnded, type JobSettings } from '../protocol/status.js';
+import { ChildIndex } from './child-index.js';
 import { DEFAULT_SETTINGS, JobEntry, JobQueue } from './job-queue.js';
-import type { Journal } from './journal.js';
+import type { Journal, Write } from './journal.js';
 import {
-  decodeRecord,
-  encodeRecord,
   inputKey,
   type JobRecord,
   RECORD_PREFIX,
@@ -16,6 +15,7 @@ import {
   sizeOf,
   submitterOf,
 } from './record.js';
+import { decodeRecord, encodeRecord } from './record-codec.js';
 
 /** All jobs. Every change goes through it, which keeps the store, the indexes and the quota consistent. */
 export class JobTable {
@@ -23,11 +23,15 @@ export class JobTable {
   readonly queues = new Map<string, JobQueue>();
   /** The queues in which a job may have become able to start. */
   readonly touched = new Set<JobQueue>();
+  readonly children = new ChildIndex();
   bytes = 0;
   readonly bytesBySubmitter = new Tally();
   /** By submitter, a space, and the gateway's user. */
   readonly bytesByUser = new Tally();
   readonly queuesByCreator = new Tally();
+  /** The part of `bytes` for jobs whose result exceeded their submitter's share. */
+  private overQuotaBytes = 0;
+  private readonly overQuotaBytesBySubmitter = new Tally();
   private readonly listeners = new Map<JobEntry, Set<(entry: JobEntry) => void>>();
 
   constructor(journal: Journal) {
@@ -36,9 +40,14 @@ export class JobTable {
 
   /** Builds the indexes from the store. */
   async load(onRunning: (entry: JobEntry, record: JobRecord) => void): Promise<void> {
-    await this.journal.scan(RECORD_PREFIX, ({ key, value }) => {
+    const { restoredRevision, restoredAtMs } = this.journal;
+    await this.journal.scan(RECORD_PREFIX, ({ key, value, modRevision }) => {
       const record = decodeRecord(value);
-      const entry = this.index(refOf(key), record, value);
+      const entry = this.index(refOf(key, RECORD_PREFIX), record, value);
+      // Suppose that a job waits during a backup, runs, and is restored on a director whose clock is behind. Only its
+      // revision shows that it is old. A delayed job is defined by the wall clock, so nothing else can tell if it was due.
+      const wasDue = record.state !== 'delayed' || record.claim !== undefined || record.atMs < restoredAtMs;
+      entry.mayHaveRunSinceBackup = modRevision < restoredRevision && wasDue;
       if (record.state === 'running') onRunning(entry, record);
     });
     await this.journal.scan(SETTINGS_PREFIX, ({ key, value }) => {
@@ -61,9 +70,15 @@ export class JobTable {
   }
 
   dropIfUnused(queue: JobQueue): void {
-    if (queue.entries.size > 0 || queue.settings !== DEFAULT_SETTINGS) return;
+    if (queue.entries.size > 0 || queue.ready.hasKeysInUse || queue.settings !== DEFAULT_SETTINGS) return;
     this.queues.delete(queue.method);
     this.queuesByCreator.add(queue.creator, -1);
+  }
+
+  /** What the other submitters use of the quota. */
+  bytesOfOthers(submitter: string): number {
+    const own = this.bytesBySubmitter.of(submitter) - this.overQuotaBytesBySubmitter.of(submitter);
+    return this.bytes - this.overQuotaBytes - own;
   }
 
   read(entry: JobEntry): JobRecord {
@@ -78,25 +93,32 @@ export class JobTable {
   /** Adds a job that is already in the store or the journal. */
   index(ref: JobRef, record: JobRecord, encoded: Uint8Array): JobEntry {
     const queue = this.queueOf(ref.method, submitterOf(record));
-    const entry = new JobEntry(queue, ref.id, record.sequence);
+    const entry = new JobEntry(queue, ref.id, record);
     queue.entries.set(ref.id, entry);
     queue.lastSequence = Math.max(queue.lastSequence, record.sequence);
     queue.index(entry, record);
     this.resize(entry, record, sizeOf(ref, record, encoded));
+    this.countOverQuota(entry, record, 1);
+    this.indexChild(entry, record);
     this.touched.add(queue);
     return entry;
   }
 
-  /** Applies `changes` to the job's record, and stores it. */
-  update(entry: JobEntry, record: JobRecord, changes: Partial<JobRecord>): void {
-    const dropsInput = typeof record.message === 'number' && changes.message !== undefined;
-    const isOver = hasEnded(Object.assign(record, changes).state);
+  /** Applies `changes` to the job's record, and stores it together with `writes`. */
+  update(entry: JobEntry, record: JobRecord, changes: Partial<JobRecord>, writes: readonly Write[] = []): void {
+    const deletions = changes.message === undefined ? [] : inputDeletion(entry, record);
+    Object.assign(record, changes);
+    const isOver = hasEnded(record.state);
     if (isOver) record.claim = undefined;
     const encoded = encodeRecord(record);
-    this.journal.set([recordKey(entry), encoded], dropsInput ? [inputKey(entry), undefined] : undefined);
+    this.journal.set([recordKey(entry), encoded], ...deletions, ...writes);
+    entry.mayHaveRunSinceBackup = false;
     this.resize(entry, record, sizeOf(entry, record, encoded));
     this.reindex(entry, record);
+    this.indexChild(entry, record);
     if (!isOver) return;
+    this.countOverQuota(entry, record, 1);
+    entry.rejectedBy = undefined;
     entry.queue.outcomes.add(record.state, 1);
     this.notify(entry);
   }
@@ -106,12 +128,11 @@ export class JobTable {
     this.reindex(entry, Object.assign(this.read(entry), { state: 'waiting' as const }));
   }
 
+  /** Deletes a job that has ended. */
   remove(entry: JobEntry): void {
     const record = this.read(entry);
-    this.journal.set(
-      [recordKey(entry), undefined],
-      typeof record.message === 'number' ? [inputKey(entry), undefined] : undefined,
-    );
+    this.journal.set([recordKey(entry), undefined], ...inputDeletion(entry, record));
+    this.countOverQuota(entry, record, -1);
     this.resize(entry, record, 0);
     entry.queue.unindex(entry, record);
     entry.queue.entries.delete(entry.id);
@@ -150,6 +171,20 @@ export class JobTable {
     this.touched.add(entry.queue);
   }
 
+  private indexChild(entry: JobEntry, { parent, state }: JobRecord): void {
+    if (parent === undefined) return;
+    if (hasEnded(state)) this.children.delete(parent, entry);
+    else this.children.add(parent, entry);
+  }
+
+  /** Only a succeeded job can be over the quota, so its size no longer changes. */
+  private countOverQuota(entry: JobEntry, record: JobRecord, by: 1 | -1): void {
+    if (!record.isOverQuota) return;
+    this.overQuotaBytes += by * entry.bytes;
+    this.overQuotaBytesBySubmitter.add(submitterOf(record), by * entry.bytes);
+    entry.queue.overQuota.add(submitterOf(record), by);
+  }
+
   private resize(entry: JobEntry, record: JobRecord, bytes: number): void {
     const growth = bytes - entry.bytes;
     entry.bytes = bytes;
@@ -159,4 +194,8 @@ export class JobTable {
     const user = record.headers?.[USER_HEADER];
     if (user !== undefined) this.bytesByUser.add(`${submitterOf(record)} ${user}`, growth);
   }
+}
+
+function inputDeletion(job: JobRef, { message }: JobRecord): Write[] {
+  return typeof message === 'number' ? [[inputKey(job), undefined]] : [];
 }

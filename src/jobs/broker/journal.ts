@@ -31,14 +31,15 @@ export type Write = readonly [key: string, value: Uint8Array | undefined];
  * nothing leaves it before {@link flushed}. The changes that arrive during one commit share the next one, and a key that
  * changes twice is written once.
  *
- * All writes are fenced, so a former leader changes nothing. After a failed write the memory is ahead of the store, so
- * the journal fails for good, and a new broker loads the state.
+ * After a failed write the memory is ahead of the store, so the journal fails for good, and a new broker loads the state.
  */
 export class Journal {
   /** The size of the writes that wait for the next commit. */
   pendingBytes = 0;
-  /** The jobs that were due before this wall-clock time come from a backup. */
+  /** When this cluster took over jobs from a backup, by the wall clock; 0 if it never has. */
   restoredAtMs = 0;
+  /** The keys that were last written before this revision are still as in that backup. */
+  restoredRevision = 0;
   /** Set while the store accepts only deletions, according to the last {@link probe}. */
   outOfSpace: RpcError | undefined;
   private readonly store: MetadataStore;
@@ -69,6 +70,7 @@ export class Journal {
     if (restored !== undefined) this.restoredAtMs = Number(Buffer.from(restored).toString());
     else if (before !== undefined) this.restoredAtMs = Math.floor(this.clock.wallMs());
     await this.probe();
+    if (this.restoredAtMs !== 0) this.restoredRevision = this.stored(RESTORED_KEY)?.createRevision ?? this.epoch;
   }
 
   /** Tries a write, so that the successor of a broker that has failed on a full disk does not fail too. */
@@ -102,14 +104,19 @@ export class Journal {
     return this.current?.values.has(key) ? this.current.values.get(key) : this.stored(key)?.value;
   }
 
-  /** Notes a write, and optionally a second one that is committed atomically with it. */
-  set([key, value]: Write, companion?: Write): void {
-    const { values, companions } = this.next;
+  /** Notes a write, and optionally others of the same job that are committed atomically with it. */
+  set(write: Write, ...companions: readonly Write[]): void {
+    const [key] = write;
+    const { values, groups } = this.next;
     if (values.size === 0 && this.current === undefined) queueMicrotask(() => void this.flush());
-    values.set(key, value);
-    this.pendingBytes += (value?.length ?? 0) + (companion?.[1]?.length ?? 0);
-    if (companion !== undefined) values.set(...companion);
-    companions.set(key, companion?.[0] ?? companions.get(key));
+    const group = groups.get(key) ?? [];
+    groups.set(key, group);
+    for (const [each, value] of [write, ...companions]) {
+      // A transaction may name a key only once.
+      if (!values.has(each)) group.push(each);
+      values.set(each, value);
+      this.pendingBytes += value?.length ?? 0;
+    }
   }
 
   /** Resolves when all writes so far are committed. */
@@ -118,13 +125,21 @@ export class Journal {
     return (this.next.values.size > 0 ? this.next : this.current)?.done.promise ?? Promise.resolve();
   }
 
-  /** Like {@link flushed}, and confirms that no other broker has taken over, which makes a read linearizable. */
+  /**
+   * Like {@link flushed}, and confirms that no other broker has taken over. Suppose that this leader is cut off, and its
+   * successor accepts a job. Without the check, this one would tell the submitter that there is no such job.
+   */
   async confirmed(): Promise<void> {
     await Promise.all([this.flushed(), this.store.group.readBarrier('linearizable')]);
     this.checkFence();
   }
 
-  /** Commits one transaction immediately. Returns false if one of `conditions` does not hold. */
+  /**
+   * Commits one transaction immediately. Returns false if one of `conditions` does not hold.
+   *
+   * Every transaction is fenced. Suppose that a broker ends while one of its claims waits to be proposed, and the next
+   * broker gives the job to another worker. The late claim must not overwrite the new one.
+   */
   async commit(thenOps: readonly TxnStep[], conditions: readonly Comparison[] = []): Promise<boolean> {
     const fence = { target: 'modRevision', key: JOB_KEYS.leader, operator: '=', operand: this.epoch } as const;
     const command = { type: 'txn', compare: [fence, ...conditions], thenOps, elseOps: [] } as const;
@@ -205,8 +220,8 @@ export function stepOf([key, value]: Write): TxnStep {
 /** The writes of one group commit. */
 class Batch {
   readonly values = new Map<string, Uint8Array | undefined>();
-  /** The keys other than companions, each with its companion. */
-  readonly companions = new Map<string, string | undefined>();
+  /** The keys that must share a transaction, by the first of them. */
+  readonly groups = new Map<string, string[]>();
   readonly done = deferred<void>();
 
   constructor() {
@@ -217,10 +232,10 @@ class Batch {
   *rounds(): Generator<TxnStep[][]> {
     let round: TxnStep[][] = [];
     let bytes = 0;
-    for (const keys of this.companions) {
-      if ((round.at(-1)?.length ?? LIMITS.kvTxnOpsMax) > LIMITS.kvTxnOpsMax - 2) round.push([]);
+    for (const keys of this.groups.values()) {
+      const usedSteps = round.at(-1)?.length ?? LIMITS.kvTxnOpsMax;
+      if (usedSteps + keys.length > LIMITS.kvTxnOpsMax) round.push([]);
       for (const key of keys) {
-        if (key === undefined) continue;
         const value = this.values.get(key);
         round.at(-1)?.push(stepOf([key, value]));
         bytes += key.length + (value?.length ?? 0);

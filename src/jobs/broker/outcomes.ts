@@ -1,74 +1,143 @@
 /** What the end of an attempt means for its job, as pure functions. */
-import { REASONS, type RpcReason } from '../../base/index.js';
-import type { AttemptReport } from '../protocol/messages.js';
-import type { JobError } from '../protocol/status.js';
-import type { JobRecord } from './record.js';
+import { LIMITS, REASONS, type RpcReason } from '../../base/index.js';
+import { ATTEMPTS_DEFAULT, clip, type FailureReport, type FinalReport } from '../protocol/messages.js';
+import { type JobAttempt, type JobAttemptError, type JobError, withoutInput } from '../protocol/status.js';
+import type { JobRecord, StoredAttempt, StoredClaim } from './record.js';
 
 /** Besides what workers report: the worker has never received the attempt. */
-export type AttemptEnd = AttemptReport | { readonly type: 'undelivered' };
+export type AttemptEnd = FinalReport | { readonly type: 'undelivered' };
 
-interface Circumstances {
+export interface Circumstances {
   readonly wallMs: number;
   /** A number from 0 to 1, for the jitter of the backoff. */
   readonly random: number;
+  /** How many times in a row workers have declined the job. */
   readonly declines: number;
+  /** Whether its input was rejected, and another worker may accept it. */
+  readonly isOfferedElsewhere: boolean;
 }
 
-export function changesAfter(
-  record: JobRecord,
-  end: AttemptEnd,
-  { wallMs, random, declines }: Circumstances,
-): Partial<JobRecord> {
+/** @param record of a running job */
+export function changesAfter(record: JobRecord, end: AttemptEnd, circumstances: Circumstances): Partial<JobRecord> {
+  const { wallMs, declines } = circumstances;
   switch (end.type) {
-    case 'succeeded':
-      return { state: 'succeeded', atMs: wallMs, message: end.output, error: undefined };
-    case 'failed':
-      return afterFailure(record, end, wallMs, random);
+    case 'succeeded': {
+      const attempts = attemptsWith(record, 'succeeded', wallMs);
+      return { state: 'succeeded', atMs: wallMs, message: end.output, error: undefined, attempts };
+    }
+    case 'failed': {
+      const outcome = isRejection(record, end) ? 'rejected' : 'failed';
+      const attempts = attemptsWith(record, outcome, wallMs, attemptError(end.error, end.stack));
+      return { ...afterFailure(record, end, circumstances), attempts };
+    }
     case 'aborted':
     case 'lost': {
-      if (!isIdempotent(record)) return interrupted(`${end.why}, and the method is not idempotent`, wallMs);
-      const losses = record.losses + Number(end.type === 'lost');
-      if (losses < LOSSES_MAX) return { state: 'waiting', losses };
-      return interrupted(`${LOSSES_MAX} attempts were lost, the last because ${end.why}`, wallMs);
+      const attempts = attemptsWith(record, end.type, wallMs, attemptError(errorOf('JOB_INTERRUPTED', end.why)));
+      return { ...afterInterruption(record, end, wallMs), attempts };
     }
     case 'declined':
       return { state: 'delayed', atMs: wallMs + Math.min(DECLINED_MS * 2 ** declines, DECLINED_MS_MAX) };
-    default:
+    case 'busy':
+    case 'undelivered':
       return { state: 'waiting' };
   }
 }
 
-export function interrupted(why: string, wallMs: number): Partial<JobRecord> {
-  return { state: 'interrupted', atMs: wallMs, error: errorOf('JOB_INTERRUPTED', why) };
+export function cancelled(record: JobRecord, why: string, wallMs: number): Partial<JobRecord> {
+  const error = errorOf('JOB_CANCELLED', why, record.claim !== undefined);
+  const attempts = record.state === 'running' ? attemptsWith(record, 'cancelled', wallMs) : record.attempts;
+  return { state: 'cancelled', atMs: wallMs, error, attempts };
+}
+
+export function interruptedByRestore(wallMs: number): Partial<JobRecord> {
+  return interrupted('the job may have run since the backup, and the method is not idempotent', wallMs);
 }
 
 export function errorOf(reason: RpcReason, message: string, maybeExecuted = true): JobError {
   return { code: REASONS[reason].code, reason, message, maybeExecuted };
 }
 
-function isIdempotent({ claim }: JobRecord): boolean {
-  return claim?.[3] === true;
+/**
+ * Whether the worker's schema has rejected the input. A 0.4.0 worker does not say so, and its error may also come from a
+ * call that the handler made. Such a job may only go elsewhere if it is idempotent.
+ */
+export function isRejection(record: JobRecord, { isRejected, error }: FailureReport): boolean {
+  return isRejected ?? (error.reason === 'INPUT_INVALID' && isIdempotent(record));
 }
 
-function afterFailure(
+export function isIdempotent({ claim }: JobRecord): boolean {
+  return claim?.isIdempotent === true;
+}
+
+function interrupted(why: string, wallMs: number): Partial<JobRecord> {
+  return { state: 'interrupted', atMs: wallMs, error: errorOf('JOB_INTERRUPTED', why) };
+}
+
+function afterInterruption(
   record: JobRecord,
-  { error, retryable, retryAfterMs }: Extract<AttemptReport, { type: 'failed' }>,
+  { type, why }: Extract<AttemptEnd, { why: string }>,
   wallMs: number,
-  random: number,
 ): Partial<JobRecord> {
-  const { attempts = 3, backoffMs = 1_000 } = record.policy;
+  if (!isIdempotent(record)) return interrupted(`${why}, and the method is not idempotent`, wallMs);
+  const losses = type === 'lost' ? record.losses + 1 : record.losses;
+  if (losses < LOSSES_MAX) return { state: 'waiting', losses };
+  return interrupted(`${LOSSES_MAX} attempts were lost, the last because ${why}`, wallMs);
+}
+
+function afterFailure(record: JobRecord, report: FailureReport, circumstances: Circumstances): Partial<JobRecord> {
+  const { wallMs, random, isOfferedElsewhere } = circumstances;
+  const { attempts = ATTEMPTS_DEFAULT, backoffMs = BACKOFF_MS_DEFAULT } = record.policy;
+  const { error } = report;
+  if (isOfferedElsewhere) return { state: 'waiting', error };
+
   const failures = record.failures + 1;
   // `maybeExecuted` does not count, because the error may come from a call that the handler made.
-  const isSafe = isIdempotent(record);
-  if (!retryable || !isSafe || failures >= attempts) {
-    return { state: !isSafe && error.reason === 'DEADLINE' ? 'interrupted' : 'failed', atMs: wallMs, failures, error };
+  if (!isIdempotent(record)) {
+    return { state: error.reason === 'DEADLINE' ? 'interrupted' : 'failed', atMs: wallMs, failures, error };
   }
+
   const pauseMs = Math.min(backoffMs * 2 ** record.failures, Math.max(backoffMs, BACKOFF_MS_MAX)) * (1 + random / 4);
-  return { state: 'delayed', atMs: wallMs + Math.ceil(retryAfterMs ?? pauseMs), failures, error };
+  const retryAtMs = wallMs + Math.ceil(report.retryAfterMs ?? pauseMs);
+  // Any input of the batch may be the cause, so the failure only counts when the job has had it alone.
+  if (report.isShared === true && !record.isUnbatched) {
+    return { state: 'delayed', atMs: retryAtMs, error, isUnbatched: true };
+  }
+  if (!report.retryable || failures >= attempts) return { state: 'failed', atMs: wallMs, failures, error };
+  return { state: 'delayed', atMs: retryAtMs, failures, error };
+}
+
+/** The history of a running job, including the attempt that now ends. */
+function attemptsWith(
+  record: JobRecord,
+  outcome: JobAttempt['outcome'],
+  endedAtMs: number,
+  error?: JobAttemptError,
+): StoredAttempt[] {
+  const { worker, isIdempotent } = record.claim as StoredClaim;
+  const earlier = record.attempts.slice(1 - LIMITS.jobAttemptsKeptMax).map((each) => withoutStack(each, error?.stack));
+  return [...earlier, { startedAtMs: record.atMs, endedAtMs, worker, outcome, isIdempotent, error }];
+}
+
+/** A stack is larger than the rest of a record, so only the latest attempt keeps one that repeats. */
+function withoutStack(attempt: StoredAttempt, stack: string | undefined): StoredAttempt {
+  if (stack === undefined || attempt.error?.stack !== stack) return attempt;
+  return { ...attempt, error: { ...attempt.error, stack: undefined } };
+}
+
+function attemptError(error: JobError, stack?: string): JobAttemptError {
+  const { code, reason, message, cause } = withoutInput(error);
+  return {
+    code,
+    reason,
+    message: clip(message, LIMITS.jobAttemptErrorCharsMax),
+    cause: cause && clip(cause, LIMITS.jobAttemptErrorCharsMax),
+    stack,
+  };
 }
 
 /** A job that crashes its worker must not take down one worker after another forever. */
 const LOSSES_MAX = 5;
 const DECLINED_MS = 50;
 const DECLINED_MS_MAX = 5_000;
+const BACKOFF_MS_DEFAULT = 1_000;
 const BACKOFF_MS_MAX = 3_600_000;

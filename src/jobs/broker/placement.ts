@@ -1,66 +1,76 @@
-import { type Filter, parseFilter } from '../../client/index.js';
+import type { NodeId } from '../../base/index.js';
 import type { WorkerRecord } from '../../registry/index.js';
-import { methodRef } from '../../rpc/index.js';
-import { JobWorkerService } from '../protocol/messages.js';
 import type { BrokerDependencies } from './dependencies.js';
-import type { JobQueue } from './job-queue.js';
-import type { WorkerLink } from './worker-link.js';
+import { isSuspect, needsEmptyWorker } from './isolation.js';
+import type { JobEntry, JobQueue } from './job-queue.js';
+import { MethodHealth } from './method-health.js';
+import type { JobRecord } from './record.js';
+import type { Claim, WorkerLink } from './worker-link.js';
+import type { WorkerLinks } from './worker-links.js';
+import { type JobKind, WorkerPool } from './worker-pool.js';
 
-/** Chooses workers for jobs, round-robin among those with a free slot, and wakes the ones that are not asking for any. */
+/** Chooses the worker for a job: round-robin among those with a free slot, unless the job's earlier attempts rule some out. */
 export class Placement {
-  /** By name. */
-  readonly links = new Map<string, WorkerLink>();
   private readonly deps: BrokerDependencies;
-  /** By queue and filter. A pool may contain links that have no slot, which {@link pick} removes. */
-  private readonly pools = new WeakMap<JobQueue, Map<string, Pool>>();
+  private readonly links: WorkerLinks;
+  private readonly methods = new WeakMap<JobQueue, MethodWorkers>();
   private wokenMs = new WeakMap<JobQueue, number>();
-  private readonly waking = new Set<string>();
 
-  constructor(deps: BrokerDependencies) {
+  constructor(deps: BrokerDependencies, links: WorkerLinks) {
     this.deps = deps;
+    this.links = links;
   }
 
-  /** The worker that should get the next job with this filter. */
-  pick(queue: JobQueue, filter: string): WorkerLink | undefined {
-    const { free, matches } = this.poolOf(queue, filter);
-    for (const link of free) {
-      if (this.accepts(link, queue.method) && matches(this.recordOf(link)?.tags ?? {})) return link;
-      free.delete(link);
-    }
-    return undefined;
+  /** The worker for the next job of a kind, if {@link needsOf} returns nothing for that job. */
+  pick(queue: JobQueue, kind: JobKind): WorkerLink | undefined {
+    return this.poolOf(queue, kind).findFree();
   }
 
-  accepts(link: WorkerLink, method: string): boolean {
-    const { clock, liveness } = this.deps;
-    if (!link.hasSlot(method, clock.nowMs()) || this.recordOf(link)?.state !== 'active') return false;
-    return liveness.of(link.worker) !== 'failed' && !liveness.isBusy(link.worker);
+  /** The worker for any other job. @param waitedMs how long the job has been waiting for a suitable one */
+  pickFor(entry: JobEntry, record: JobRecord, waitedMs: number): WorkerLink | undefined {
+    const pool = this.poolOf(entry.queue, kindOf(record));
+    const isUntried = entry.rejectedBy && untriedFilter(pool, entry.rejectedBy, waitedMs);
+    if (isSuspect(record)) return this.pickForSuspect(pool, record, waitedMs, isUntried);
+    if (isUntried !== undefined) return pool.findFree(isUntried);
+    return pickForRetry(pool, this.healthOf(entry.queue), failedWorkers(record), waitedMs);
+  }
+
+  /** Notes that a worker has rejected a job's input, and returns whether the job should go to another one. */
+  offerElsewhere({ entry, record, link }: Claim): boolean {
+    const before = entry.rejectedBy ?? [];
+    // It has come back, because the other workers are gone or do not have its actor.
+    if (before.includes(link.name)) return false;
+    entry.rejectedBy = [...before, link.name];
+    return untriedFilter(this.poolOf(entry.queue, kindOf(record)), entry.rejectedBy, 0) !== undefined;
+  }
+
+  /** The link of the worker that has a job's actor, if it has a slot. No other worker could run it, so ejection is ignored. */
+  ownerOf(worker: string | undefined, queue: JobQueue, record: JobRecord): WorkerLink | undefined {
+    const registration = worker === undefined ? undefined : this.deps.registry.get(worker as NodeId);
+    const link = registration && this.links.of(registration);
+    const pool = this.poolOf(queue, { ...kindOf(record), filter: '' });
+    return link !== undefined && pool.hasSlot(link) ? link : undefined;
   }
 
   /** Moves a link that may have a free slot to the back of its pools. */
   offer(link: WorkerLink, queue: JobQueue): void {
-    const pools = this.pools.get(queue);
-    for (const [filter, { free }] of pools ?? []) {
-      free.delete(link);
-      free.add(link);
-      if (filter !== '' && !queue.filters.has(filter)) pools?.delete(filter);
-    }
+    const pools = this.methods.get(queue)?.pools;
+    if (pools === undefined) return;
+    dropUnused(pools, queue);
+    for (const pool of pools.values()) pool.offer(link);
   }
 
-  /** `undefined` if the process is not registered. */
-  recordOf({ worker, name }: WorkerLink): WorkerRecord | undefined {
-    const record = this.deps.registry.get(worker);
-    return record !== undefined && linkNameOf(record) === name ? record : undefined;
+  healthOf(queue: JobQueue): MethodHealth {
+    return this.workersOf(queue).health;
   }
 
   /** Wakes the workers of a method, at most once per second unless the registry has changed. */
   wakeFor(queue: JobQueue): void {
-    const { clock, registry } = this.deps;
-    const nowMs = clock.nowMs();
+    const nowMs = this.deps.clock.nowMs();
     if (nowMs - (this.wokenMs.get(queue) ?? Number.NEGATIVE_INFINITY) < WAKE_INTERVAL_MS) return;
     this.wokenMs.set(queue, nowMs);
-    for (const record of registry.snapshot().workers) {
-      if (record.state !== 'active' || this.links.get(linkNameOf(record))?.isAwake(nowMs)) continue;
-      if (record.methods.some(({ name }) => name === queue.method)) this.wake(record);
+    for (const record of this.registered(queue).values()) {
+      if (this.links.of(record)?.isAwake(nowMs) !== true) this.links.wake(record);
     }
   }
 
@@ -68,33 +78,117 @@ export class Placement {
     this.wokenMs = new WeakMap();
   }
 
-  wake({ id, address, instance }: WorkerRecord): void {
-    if (this.waking.has(instance)) return;
-    this.waking.add(instance);
-    void this.deps.channels
-      .ask({ address, role: 'worker', id }, WAKE, {}, { priority: 'control', timeoutMs: 5_000 })
-      .catch((error: unknown) => this.deps.logger.debug({ worker: id, error }, 'a worker cannot be woken for jobs'))
-      .finally(() => this.waking.delete(instance));
+  /** Prefers the worker on which a crash would hit the fewest other jobs. */
+  private pickForSuspect(
+    pool: WorkerPool,
+    record: JobRecord,
+    waitedMs: number,
+    isSuitable: LinkFilter = () => true,
+  ): WorkerLink | undefined {
+    const nowMs = this.deps.clock.nowMs();
+    let emptiest: WorkerLink | undefined;
+    for (const link of pool.withSlot()) {
+      if (!isSuitable(link) || !link.isolation.admitsSuspect(record, nowMs)) continue;
+      if (emptiest === undefined || link.activeClaims < emptiest.activeClaims) emptiest = link;
+    }
+    if (emptiest === undefined || emptiest.activeClaims === 0 || !needsEmptyWorker(record, waitedMs)) return emptiest;
+    emptiest.isolation.reserve(nowMs);
+    return undefined;
   }
 
-  private poolOf(queue: JobQueue, filter: string): Pool {
-    const known = this.pools.get(queue)?.get(filter);
+  private registered(queue: JobQueue): ReadonlyMap<string, WorkerRecord> {
+    return this.poolOf(queue, ORDINARY).registered();
+  }
+
+  private poolOf(queue: JobQueue, { filter, isChild }: JobKind): WorkerPool {
+    const { pools, health } = this.workersOf(queue);
+    const name = (isChild ? 'child ' : 'ordinary ') + filter;
+    const known = pools.get(name);
     if (known !== undefined) return known;
-    const pool = { matches: parseFilter(filter), free: new Set(this.links.values()) };
-    const used = [...(this.pools.get(queue) ?? [])].filter(([other]) => other === '' || queue.filters.has(other));
-    this.pools.set(queue, new Map(used).set(filter, pool));
+    dropUnused(pools, queue);
+    const pool = new WorkerPool(this.deps, this.links, health, queue.method, { filter, isChild });
+    pools.set(name, pool);
     return pool;
   }
+
+  private workersOf(queue: JobQueue): MethodWorkers {
+    const known = this.methods.get(queue);
+    if (known !== undefined) return known;
+    const health = new MethodHealth(this.deps, queue.method, () => this.registered(queue).size);
+    const workers: MethodWorkers = { health, pools: new Map() };
+    this.methods.set(queue, workers);
+    return workers;
+  }
 }
 
-export function linkNameOf({ id, certificate = id, instance }: WorkerRecord): string {
-  return `${certificate} ${instance}`;
+/** `undefined` for a job that any worker of its kind may run. Jobs with equal results can use the same workers. */
+export function needsOf({ rejectedBy }: JobEntry, record: JobRecord): string | undefined {
+  if (rejectedBy === undefined && !isSuspect(record) && record.failures === 0 && !record.isUnbatched) return undefined;
+  return JSON.stringify([kindOf(record), record.losses, rejectedBy, failedWorkers(record)]);
 }
 
-interface Pool {
-  readonly matches: Filter;
-  readonly free: Set<WorkerLink>;
+/**
+ * Prefers a worker on which the job has not failed, and then the one with the fewest failures since its last success. A
+ * broken worker fails quickly, so it is always free. The job therefore waits for a busy but better worker, and it waits
+ * longer the more failures the free one has had.
+ */
+function pickForRetry(
+  pool: WorkerPool,
+  health: MethodHealth,
+  failedOn: readonly string[],
+  waitedMs: number,
+): WorkerLink | undefined {
+  const untried = pool.findFree((link) => !failedOn.includes(link.worker) && health.consecutiveFailures(link) === 0);
+  if (untried !== undefined || pool.findFree() === undefined) return untried;
+  let fewestFailures = Number.POSITIVE_INFINITY;
+  for (const { link } of pool.available(waitedMs)) {
+    if (link !== undefined && health.isEjected(link)) continue;
+    fewestFailures = Math.min(fewestFailures, link === undefined ? 0 : health.consecutiveFailures(link));
+    if (fewestFailures === 0) break;
+  }
+  // When all workers fail about equally often, the cause is elsewhere, and waiting would not help.
+  const failuresMax = Math.max(2 * fewestFailures, waitedMs / WAIT_PER_FAILURE_MS);
+  const isAcceptable: LinkFilter = (link) => health.consecutiveFailures(link) <= failuresMax;
+  return (
+    pool.findFree((link) => isAcceptable(link) && !failedOn.includes(link.worker)) ??
+    pool.findFree((link) => isAcceptable(link) && link.worker !== failedOn.at(-1)) ??
+    pool.findFree(isAcceptable)
+  );
 }
 
-const WAKE = methodRef(JobWorkerService, 'wake');
+/**
+ * Selects the workers that may still accept a rejected input; `undefined` if there are none. An invalid job must not visit
+ * a whole large cluster, so after some rejections only the two ends of a rolling deploy remain: its oldest and newest worker.
+ */
+function untriedFilter(pool: WorkerPool, rejectedBy: readonly string[], waitedMs: number): LinkFilter | undefined {
+  const all = Array.from(pool.available(waitedMs), ({ name }) => name);
+  const offered = rejectedBy.length < REJECTIONS_MAX ? all : [...all.slice(0, 1), ...all.slice(-1)];
+  const untried = new Set(offered.filter((name) => !rejectedBy.includes(name)));
+  return untried.size === 0 ? undefined : ({ name }) => untried.has(name);
+}
+
+function dropUnused(pools: Map<string, WorkerPool>, { filters }: JobQueue): void {
+  for (const [name, { kind }] of pools) {
+    if (kind.filter !== '' && !filters.has(kind.filter)) pools.delete(name);
+  }
+}
+
+function failedWorkers({ attempts }: JobRecord): string[] {
+  return attempts.filter(({ outcome }) => outcome === 'failed').map(({ worker }) => worker);
+}
+
+function kindOf({ policy, parent }: JobRecord): JobKind {
+  return { filter: policy.filter ?? '', isChild: parent !== undefined };
+}
+
+type LinkFilter = (link: WorkerLink) => boolean;
+
+interface MethodWorkers {
+  readonly health: MethodHealth;
+  readonly pools: Map<string, WorkerPool>;
+}
+
+const ORDINARY: JobKind = { filter: '', isChild: false };
 const WAKE_INTERVAL_MS = 900;
+const WAIT_PER_FAILURE_MS = 30_000;
+const REJECTIONS_MAX = 8;

@@ -1,10 +1,20 @@
-import { type Clock, deferred, KeyedSemaphore, pause, waitAtMost } from '../../base/index.js';
+import { type Clock, deferred, KeyedSemaphore, pause, RpcError, waitAtMost } from '../../base/index.js';
 import type { CallPeer } from '../../rpc/index.js';
-import { BATCH_BYTES, HOLD_MS, type JobRef, type JobUpdate, type ListRequest } from '../protocol/messages.js';
+import {
+  BATCH_BYTES,
+  type GetRequest,
+  HOLD_MS,
+  type JobRef,
+  type JobUpdate,
+  LIST_LIMIT_DEFAULT,
+  type ListRequest,
+} from '../protocol/messages.js';
+import { ADMINISTER } from '../protocol/permissions.js';
 import { hasEnded, type JobQueueStatus, type JobStatus } from '../protocol/status.js';
+import { attemptsFor, mayInvestigate, missingPermission, statusFor, summaryFor } from './job-access.js';
 import type { JobEntry } from './job-queue.js';
 import type { JobTable } from './job-table.js';
-import { statusOf } from './record.js';
+import { type JobRecord, submitterOf } from './record.js';
 import type { Claim } from './worker-link.js';
 
 /** Answers the requests that change nothing. What it returns may not be committed yet. */
@@ -20,14 +30,30 @@ export class Queries {
     this.clock = clock;
   }
 
-  get(ref: JobRef, peer: CallPeer, at = 0): JobUpdate {
-    if (!peer.may(`call:${ref.method}`)) return { at, lacks: `call:${ref.method}` };
+  /** Everything that the peer may know about a job. @throws RpcError `FORBIDDEN` */
+  get(request: GetRequest, peer: CallPeer): JobUpdate {
+    const update = this.update(request, peer, 0);
+    if (update.lacks !== undefined) peer.demand(update.lacks);
+    const entry = this.table.find(request);
+    if (entry === undefined) return update;
+    const record = this.recordOf(entry);
+    const attempts = attemptsFor(peer, record);
+    if (request.withInput !== true) return { ...update, attempts };
+    if (!mayInvestigate(record, peer)) {
+      const message = `only ${submitterOf(record)} and administrators may read the input of this job`;
+      throw RpcError.of('FORBIDDEN', message, { details: { right: ADMINISTER } });
+    }
+    return {
+      ...update,
+      attempts,
+      input: entry.state === 'succeeded' ? undefined : this.table.messageOf(entry, record),
+    };
+  }
+
+  /** The reply to a change. */
+  brief(ref: JobRef, peer: CallPeer): JobUpdate {
     const entry = this.table.find(ref);
-    if (entry === undefined) return { at };
-    const record = this.table.read(entry);
-    const status = statusOf(entry, record, peer.may('administer'));
-    if (entry.state === 'succeeded') return { at, status, output: this.table.messageOf(entry, record) };
-    return { at, status, ...this.running.get(entry)?.progress };
+    return { at: 0, status: entry && this.summary(entry, peer) };
   }
 
   /** A job without `seen` has news only when it has ended. */
@@ -53,7 +79,7 @@ export class Queries {
     let bytes = 0;
     for (const [at, job] of jobs.entries()) {
       if (!hasNews(job)) continue;
-      const update = this.get(job, peer, at);
+      const update = this.update(job, peer, at);
       bytes += (update.output?.length ?? 0) + (update.status?.error === undefined ? STATUS_BYTES : ERROR_BYTES);
       if (bytes > BATCH_BYTES && updates.length > 0) break;
       updates.push(update);
@@ -71,11 +97,16 @@ export class Queries {
   }
 
   /** Visits all jobs of the method, and yields to the event loop on the way. */
-  private async scan({ method, state, after = 0, limit = 100 }: ListRequest, peer: CallPeer): Promise<JobStatus[]> {
-    const matches = (entry: JobEntry): boolean => entry.sequence > after && (state ?? entry.state) === entry.state;
+  private async scan(request: ListRequest, peer: CallPeer): Promise<JobStatus[]> {
+    const { method, state, fairnessKey, after = 0, limit = LIST_LIMIT_DEFAULT } = request;
+    const matches = (entry: JobEntry): boolean =>
+      entry.sequence > after &&
+      (state === undefined || entry.state === state) &&
+      (fairnessKey === undefined || entry.fairnessKey === fairnessKey);
     const first = (entries: JobEntry[]): JobEntry[] => entries.sort((a, b) => a.sequence - b.sequence).slice(0, limit);
     let found: JobEntry[] = [];
-    let [visited, lastSequence] = [0, Number.POSITIVE_INFINITY];
+    let visited = 0;
+    let lastSequence = Number.POSITIVE_INFINITY;
     for (const entry of this.table.queues.get(method)?.entries.values() ?? []) {
       if (entry.sequence < lastSequence && matches(entry)) found.push(entry);
       if (++visited % LIST_SLICE > 0) continue;
@@ -101,10 +132,25 @@ export class Queries {
       }));
   }
 
-  /** A status without the error's details, which may be large. */
+  private update(ref: JobRef, peer: CallPeer, at: number): JobUpdate {
+    if (!peer.may(`call:${ref.method}`)) return { at, lacks: `call:${ref.method}` };
+    const entry = this.table.find(ref);
+    if (entry === undefined) return { at };
+    const record = this.recordOf(entry);
+    const lacks = missingPermission(record, peer);
+    if (lacks !== undefined) return { at, lacks };
+    const status = statusFor(peer, entry, record);
+    if (entry.state === 'succeeded') return { at, status, output: this.table.messageOf(entry, record) };
+    return { at, status, ...this.running.get(entry)?.progress };
+  }
+
   private summary(entry: JobEntry, peer: CallPeer): JobStatus {
-    const status = statusOf(entry, this.table.read(entry), peer.may('administer'));
-    return status.error === undefined ? status : { ...status, error: { ...status.error, details: undefined } };
+    return summaryFor(peer, entry, this.recordOf(entry));
+  }
+
+  /** The record of a claim also has the permissions that came with its progress, which is not stored. */
+  private recordOf(entry: JobEntry): JobRecord {
+    return this.running.get(entry)?.record ?? this.table.read(entry);
   }
 }
 

@@ -9,18 +9,26 @@ export class ReadyJobs<Job> {
   lanes: readonly Lane<Job>[] = [];
   private perKeyMax = Number.POSITIVE_INFINITY;
   private readonly keys = new Map<string, KeyUse<Job>>();
+  /** The buckets that have left their ring because of {@link hold}, by submitter. */
+  private readonly held = new Map<string, Set<Bucket<Job>>>();
+
+  get hasKeysInUse(): boolean {
+    return this.keys.size > 0;
+  }
 
   /** Returns the job's position, for {@link remove}. The lowest `order` of a key is first. */
-  add(job: Job, order: number, { filter, priority, key, submitter, isSerial }: Ordering): Position<Job> {
-    let lane = this.lanes.find((each) => each.filter === filter && each.priority === priority);
+  add(job: Job, order: number, { filter, priority, key, submitter, isSerial, isChild }: Ordering): Position<Job> {
+    let lane = this.lanes.find(
+      (each) => each.filter === filter && each.priority === priority && each.isChild === isChild,
+    );
     if (lane === undefined) {
-      lane = { filter, priority, size: 0, buckets: new Map(), ring: new FixedQueue() };
+      lane = { filter, priority, isChild, size: 0, buckets: new Map(), ring: new FixedQueue() };
       this.lanes = [...this.lanes, lane].sort((a, b) => a.priority - b.priority);
     }
     const name = key === undefined ? submitter : ` ${key}`;
     let bucket = lane.buckets.get(name);
     if (bucket === undefined) {
-      bucket = { lane, name, key, isSerial, jobs: new DeadlineHeap() };
+      bucket = { lane, name, key, isSerial, jobs: new DeadlineHeap(), heldFor: undefined };
       lane.buckets.set(name, bucket);
       lane.ring.push(bucket);
     }
@@ -45,15 +53,18 @@ export class ReadyJobs<Job> {
     }
   }
 
-  /** The next job of a lane whose key is below its limit. The caller has to remove it. */
+  /** The next job of a lane whose key is below its limit. It stays until it is removed. */
   next(lane: Lane<Job>): Job | undefined {
     for (let bucket = lane.ring.shift(); bucket !== undefined; bucket = lane.ring.shift()) {
       const first = bucket.jobs.peek();
       if (first === undefined) continue;
+      if (bucket.heldFor !== undefined && this.held.has(bucket.heldFor)) {
+        this.held.get(bucket.heldFor)?.add(bucket);
+        continue;
+      }
+      bucket.heldFor = undefined;
       const use = bucket.key === undefined ? undefined : this.keys.get(bucket.key);
-      const limit = bucket.isSerial ? 1 : this.perKeyMax;
-      // With a limit of 1, later jobs also wait for one that is between two attempts.
-      if (use !== undefined && use.running + (limit === 1 ? use.retrying : 0) >= limit) {
+      if (use !== undefined && this.isAtLimit(bucket, use)) {
         use.parked.add(bucket);
         continue;
       }
@@ -65,18 +76,40 @@ export class ReadyJobs<Job> {
   }
 
   /** Counts a job that begins (1) or ends (-1) to use its key. */
-  count(key: string | undefined, kind: 'running' | 'retrying', by: 1 | -1): void {
+  count(key: string | undefined, kind: 'running' | 'retrying' | 'parents', by: 1 | -1): void {
     if (key === undefined) return;
-    const use = this.keys.get(key) ?? { running: 0, retrying: 0, parked: new Set() };
+    const use = this.keys.get(key) ?? { running: 0, retrying: 0, parents: 0, parked: new Set() };
     use[kind] += by;
     if (use.running + use.retrying === 0) this.keys.delete(key);
     else this.keys.set(key, use);
-    if (by === -1) unpark(use);
+    if (by === -1 || kind === 'parents') unpark(use);
+  }
+
+  /** Makes {@link next} skip a job, and those behind it in its bucket, until its submitter is released. */
+  hold({ bucket }: Position<Job>, submitter: string): void {
+    bucket.heldFor = submitter;
+    if (!this.held.has(submitter)) this.held.set(submitter, new Set());
+  }
+
+  releaseUnless(isStillHeld: (submitter: string) => boolean): void {
+    for (const [submitter, buckets] of this.held) {
+      if (isStillHeld(submitter)) continue;
+      this.held.delete(submitter);
+      for (const bucket of buckets) bucket.lane.ring.push(bucket);
+    }
   }
 
   setLimit(perKeyMax = Number.POSITIVE_INFINITY): void {
     if (perKeyMax > this.perKeyMax) for (const use of this.keys.values()) unpark(use);
     this.perKeyMax = perKeyMax;
+  }
+
+  private isAtLimit({ lane, isSerial }: Bucket<Job>, { running, retrying, parents }: KeyUse<Job>): boolean {
+    const limit = isSerial ? 1 : this.perKeyMax;
+    // A child inherits its parent's key, so it could never start while the waiting parent counted.
+    const active = lane.isChild ? running - parents : running;
+    // With a limit of 1, later jobs also wait for one that is between two attempts.
+    return active + (limit === 1 ? retrying : 0) >= limit;
   }
 
   private moveToBack(lane: Lane<Job>): void {
@@ -92,12 +125,14 @@ export interface Ordering {
   /** The jobs without a key are served round-robin by this. */
   readonly submitter: string;
   readonly isSerial: boolean;
+  readonly isChild: boolean;
 }
 
-/** The jobs with the same filter and priority. A job that waits for particular workers blocks no other lane. */
+/** The jobs of one priority that can use the same slots. A job that waits for particular ones blocks no other lane. */
 export interface Lane<Job> {
   readonly filter: string;
   readonly priority: number;
+  readonly isChild: boolean;
   size: number;
   readonly buckets: Map<string, Bucket<Job>>;
   /** The buckets that are not parked. It may contain empty ones. */
@@ -114,12 +149,15 @@ interface Bucket<Job> extends Pick<Ordering, 'key' | 'isSerial'> {
   readonly lane: Lane<Job>;
   readonly name: string;
   readonly jobs: DeadlineHeap<Job>;
+  heldFor: string | undefined;
 }
 
 interface KeyUse<Job> {
   running: number;
   retrying: number;
-  /** Buckets that wait until one of the counts falls. */
+  /** The part of `running` that waits for children. */
+  parents: number;
+  /** Buckets that wait until the counts change. */
   readonly parked: Set<Bucket<Job>>;
 }
 

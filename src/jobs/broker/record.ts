@@ -1,24 +1,26 @@
 /**
  * The stored form of jobs, under reserved keys:
  *
- * - `jobs/leader`: the format. Each leader rewrites it, and its other writes compare its revision.
+ * - `jobs/leader`: the format of the keys. Each leader rewrites it, and its other writes compare its revision.
  * - `jobs/methods/METHOD`: the settings that differ from the defaults, as a message.
- * - `jobs/j/METHOD/ID`: a {@link JobRecord}, as a message with an array.
+ * - `jobs/j/METHOD/ID`: a {@link JobRecord}; see `record-codec.ts`.
  * - `jobs/i/METHOD/ID`: a large input, so that it is not rewritten with each change of state.
+ * - `jobs/s/METHOD/ID`: a record with the claim of a cancelled job, until its worker has stopped the attempt.
  * - `jobs-restored`: when this cluster took over jobs from a backup, as decimal text, or 0. Backups omit it, which is how
  *   the first leader after a restore recognizes one.
  */
+import type { PeerIdentity } from '../../base/index.js';
 import { JOB_KEYS, keyOfText } from '../../metadata/index.js';
-import { type Headers, USER_HEADER } from '../../rpc/index.js';
-import { fromBytes, type JobPolicy, type JobRef, type Submitter, toBytes } from '../protocol/messages.js';
-import { JOB_STATES, type JobError, type JobState, type JobStatus } from '../protocol/status.js';
+import type { Headers } from '../../rpc/index.js';
+import type { JobPolicy, JobRef, Submitter } from '../protocol/messages.js';
+import type { JobAttempt, JobError, JobState } from '../protocol/status.js';
 
 export interface JobRecord {
   /** A `delayed` job stays so in the store when it becomes due. */
   state: JobState;
   readonly sequence: number;
   readonly submittedAtMs: number;
-  /** See {@link JobStatus.atMs}. */
+  /** See `JobStatus.atMs`. */
   atMs: number;
   readonly submitter: Submitter;
   readonly headers: Headers | undefined;
@@ -31,15 +33,56 @@ export interface JobRecord {
   /** The last claim. A waiting job that has one is the first of its key. */
   claim: StoredClaim | undefined;
   error: JobError | undefined;
+  /** The last attempts that have ended, oldest first. */
+  attempts: readonly StoredAttempt[];
+  /** The permissions that its handler has checked, and that were granted. */
+  permissions: readonly string[] | undefined;
+  /** See `SubmitRequest.requestId`. */
+  readonly requestId: number | undefined;
+  /** Identifies the transaction that was committed with the job. */
+  readonly transactionDigest: number | undefined;
+  parent: StoredParent | undefined;
+  restart: StoredRestart | undefined;
+  /** Whether it has failed together with a batch, and is no longer batched. */
+  isUnbatched: boolean;
+  /** Whether its result was stored although its submitter had no space left. */
+  isOverQuota: boolean;
 }
 
-/** `link` is the id of the worker's certificate, a space, and its instance. */
-export type StoredClaim = readonly [token: string, link: string, worker: string, isIdempotent: boolean];
+export interface StoredClaim {
+  readonly token: string;
+  /** The id of the worker's certificate, a space, and its instance. */
+  readonly link: string;
+  readonly worker: string;
+  /** According to that worker's definition of the method. */
+  readonly isIdempotent: boolean;
+}
+
+export interface StoredAttempt extends JobAttempt {
+  readonly isIdempotent: boolean;
+}
+
+/** The parent of a job, as it was when it last started that job. */
+export interface StoredParent extends JobRef {
+  /** The number of the child's ancestors. */
+  readonly depth: number;
+  /** When the parent was submitted, or last restarted with `retry()`. */
+  readonly sinceMs: number;
+  readonly failures: number;
+}
+
+/** The last time that a job was started again after an outcome. */
+export interface StoredRestart {
+  readonly atMs: number;
+  /** Who asked for it, unless that was the submitter or an administrator. */
+  readonly by?: Submitter | undefined;
+}
 
 export const JOBS_FORMAT = 1;
 export const RESTORED_KEY = `${JOB_KEYS.from.slice(0, -1)}-restored`;
 export const SETTINGS_PREFIX = `${JOB_KEYS.from}methods/`;
 export const RECORD_PREFIX = `${JOB_KEYS.from}j/`;
+export const STOPPING_PREFIX = `${JOB_KEYS.from}s/`;
 /** Larger inputs have their own key. */
 export const INLINE_BYTES_MAX = 512;
 
@@ -51,45 +94,13 @@ export function inputKey({ method, id }: JobRef): string {
   return `${JOB_KEYS.from}i/${method}/${keyOfText(id)}`;
 }
 
-export function refOf(key: string): JobRef {
-  const slash = key.indexOf('/', RECORD_PREFIX.length);
-  return { method: key.slice(RECORD_PREFIX.length, slash), id: Buffer.from(key.slice(slash + 1), 'latin1').toString() };
+export function stoppingKey({ method, id }: JobRef): string {
+  return `${STOPPING_PREFIX}${method}/${keyOfText(id)}`;
 }
 
-export function encodeRecord(record: JobRecord): Uint8Array {
-  const { state, sequence, submittedAtMs, atMs, submitter, headers, policy, message, failures, losses, claim, error } =
-    record;
-  const fixed = [
-    JOB_STATES.indexOf(state),
-    sequence,
-    submittedAtMs,
-    atMs,
-    submitter,
-    policy,
-    message,
-    failures,
-    losses,
-  ];
-  return toBytes([...fixed, headers ?? null, claim ?? null, error ?? null], 'job');
-}
-
-export function decodeRecord(bytes: Uint8Array): JobRecord {
-  const [state, sequence, submittedAtMs, atMs, submitter, policy, message, failures, losses, headers, claim, error] =
-    fromBytes(bytes) as unknown[];
-  return {
-    state: JOB_STATES[state as number],
-    sequence,
-    submittedAtMs,
-    atMs,
-    submitter,
-    headers: headers ?? undefined,
-    policy,
-    message,
-    failures,
-    losses,
-    claim: claim ?? undefined,
-    error: error ?? undefined,
-  } as JobRecord;
+export function refOf(key: string, prefix: string): JobRef {
+  const slash = key.indexOf('/', prefix.length);
+  return { method: key.slice(prefix.length, slash), id: Buffer.from(key.slice(slash + 1), 'latin1').toString() };
 }
 
 /** What a job uses of the quota, including an allowance for the indexes. */
@@ -98,29 +109,12 @@ export function sizeOf({ method, id }: JobRef, { message, policy }: JobRecord, e
   return indexBytes + method.length + id.length + encoded.length + (typeof message === 'number' ? message : 0);
 }
 
-export function submitterOf({ submitter }: Pick<JobRecord, 'submitter'>): string {
-  return `${submitter[0]}:${submitter[1]}`;
+/** `ROLE:ID`. */
+export function submitterOf({ submitter: [role, id] }: Pick<JobRecord, 'submitter'>): string {
+  return `${role}:${id}`;
 }
 
-export function statusOf(
-  { method, id, state }: JobRef & { readonly state: JobState },
-  record: JobRecord,
-  showsCause: boolean,
-): JobStatus {
-  const { sequence, submittedAtMs, atMs, policy, error } = record;
-  return {
-    method,
-    id,
-    sequence,
-    state,
-    fairnessKey: policy.fairnessKey,
-    priority: policy.priority ?? 'normal',
-    submitter: submitterOf(record),
-    user: record.headers?.[USER_HEADER],
-    submittedAtMs,
-    atMs,
-    failedAttempts: record.failures,
-    worker: state === 'running' ? record.claim?.[2] : undefined,
-    error: showsCause || error?.cause === undefined ? error : { ...error, cause: undefined },
-  };
+/** The same form as {@link submitterOf}. */
+export function nameOf({ role, id }: PeerIdentity): string {
+  return `${role}:${id}`;
 }

@@ -83,10 +83,22 @@ const error = v.object({
   cause: v.optional(text(LIMITS.jobErrorCharsMax)),
 });
 
+const permissions = v.optional(list(text(LIMITS.jobPermissionCharsMax), LIMITS.jobPermissionsMax));
+
 const report = v.variant('type', [
-  v.object({ token, type: v.picklist(['succeeded', 'progress']), output: message }),
-  v.object({ token, type: v.literal('failed'), error, retryable: v.boolean(), retryAfterMs: v.optional(count) }),
-  v.object({ token, type: v.picklist(['aborted', 'lost']), why: text(LIMITS.jobErrorCharsMax) }),
+  v.object({ token, permissions, type: v.picklist(['succeeded', 'progress']), output: message }),
+  v.object({
+    token,
+    permissions,
+    type: v.literal('failed'),
+    error,
+    retryable: v.boolean(),
+    retryAfterMs: v.optional(count),
+    stack: v.optional(text(LIMITS.jobStackCharsMax)),
+    isRejected: v.optional(v.boolean()),
+    isShared: v.optional(v.boolean()),
+  }),
+  v.object({ token, permissions, type: v.picklist(['aborted', 'lost']), why: text(LIMITS.jobErrorCharsMax) }),
   v.object({ token, type: v.picklist(['busy', 'declined']), owner: v.optional(token) }),
 ]);
 
@@ -94,14 +106,21 @@ const report = v.variant('type', [
 const tokens = list(token, 4 * LIMITS.jobsPerWorkerMax);
 
 const SCHEMAS: Record<JobOperation, v.GenericSchema> = {
-  submit: v.object({ method, jobs: list(submission, LIMITS.jobsPerRequestMax), transaction: v.optional(message) }),
+  submit: v.object({
+    method,
+    jobs: list(submission, LIMITS.jobsPerRequestMax),
+    transaction: v.optional(message),
+    requestId: v.optional(count),
+    parent: v.optional(v.object({ method, id, token })),
+  }),
   wait: v.object({
     jobs: list(v.object({ method: v.string(), id: v.string(), seen: v.optional(token) }), LIMITS.jobsPerRequestMax),
   }),
-  get: v.object({ method, id }),
+  get: v.object({ method, id, withInput: v.optional(v.boolean()) }),
   list: v.object({
     method,
     state: v.optional(v.picklist(JOB_STATES)),
+    fairnessKey: v.optional(text(LIMITS.fairnessKeyCharsMax)),
     after: v.optional(count),
     limit: v.optional(number(1, LIMITS.jobsPerRequestMax, true)),
   }),

@@ -1,5 +1,6 @@
 import { LIMITS, type NodeId, Tally } from '../../base/index.js';
 import { type AttemptOrder, BATCH_BYTES, type MethodOffer } from '../protocol/messages.js';
+import { WorkerIsolation } from './isolation.js';
 import type { JobEntry } from './job-queue.js';
 import type { JobRecord } from './record.js';
 
@@ -11,7 +12,9 @@ export interface Claim {
   readonly record: JobRecord;
   /** Whether the worker may have received it. */
   isSent: boolean;
-  progress?: { readonly output: Uint8Array; readonly seen: string };
+  /** Whether its job has children that have not ended. */
+  isParent: boolean;
+  progress: { readonly output: Uint8Array; readonly seen: string } | undefined;
 }
 
 /** What the leader knows about one worker process. */
@@ -21,12 +24,12 @@ export class WorkerLink {
   readonly session: string;
   readonly worker: NodeId;
   readonly claims = new Map<string, Claim>();
-  readonly claimsByMethod = new Tally();
+  /** The tokens of the claims with `isParent`. */
+  readonly parents = new Set<string>();
+  readonly isolation = new WorkerIsolation();
   /** The claims that are committed and not yet sent. */
   readonly outbox = new Set<Claim>();
   offers = new Map<string, MethodOffer>();
-  /** For each method whose slots other calls hold: when the leader tries it again unless the worker reports first. */
-  readonly busyUntilMs = new Map<string, number>();
   /** Halved whenever a reply with several attempts exceeds `rpc.messageBytesMax`. */
   batchBytes = BATCH_BYTES;
   sequence = 0;
@@ -36,6 +39,12 @@ export class WorkerLink {
   usedMs: number;
   /** Set while its `take` is held, and answers it. */
   answer: (() => void) | undefined;
+  private readonly claimsByMethod = new Tally();
+  private readonly parentsByMethod = new Tally();
+  /** For each method whose slots other calls hold: when the leader tries it again unless the worker reports first. */
+  private readonly busyUntilMs = new Map<string, number>();
+  /** The same, including the slots of parents. */
+  private readonly busyForChildrenUntilMs = new Map<string, number>();
 
   constructor(name: string, session: string, worker: NodeId, nowMs: number) {
     this.name = name;
@@ -54,12 +63,61 @@ export class WorkerLink {
     return this.sequence > 0 && (this.answer !== undefined || nowMs - this.heardMs < AWAKE_MS);
   }
 
-  hasSlot(method: string, nowMs: number): boolean {
-    if (this.isDraining || !this.isAwake(nowMs) || (this.busyUntilMs.get(method) ?? 0) > nowMs) return false;
-    return (
-      this.claims.size < LIMITS.jobsPerWorkerMax &&
-      this.claimsByMethod.of(method) < (this.offers.get(method)?.slots ?? 0)
-    );
+  /** The number of claims, without the parents that wait for children. */
+  get activeClaims(): number {
+    return this.claims.size - this.parents.size;
+  }
+
+  /** A child can also use the slot of any parent, because waiting parents could otherwise hold all slots forever. */
+  hasSlot(method: string, isChild: boolean, nowMs: number): boolean {
+    if (this.isDraining || !this.isAwake(nowMs)) return false;
+    const freeSlots = (this.offers.get(method)?.slots ?? 0) - this.claimsByMethod.of(method);
+    if (isChild && this.parents.size > 0) {
+      const isFull = this.activeClaims >= LIMITS.jobsPerWorkerMax || this.claims.size >= CLAIMS_WITH_PARENTS_MAX;
+      const isBusy = (this.busyForChildrenUntilMs.get(method) ?? 0) > nowMs;
+      return !isFull && !isBusy && freeSlots + this.parentsByMethod.of(method) > 0;
+    }
+    const isBusy = (this.busyUntilMs.get(method) ?? 0) > nowMs;
+    return this.claims.size < LIMITS.jobsPerWorkerMax && !isBusy && freeSlots > 0;
+  }
+
+  add(claim: Claim, nowMs: number): void {
+    this.claims.set(claim.token, claim);
+    this.claimsByMethod.add(claim.entry.method, 1);
+    this.isolation.onStart(claim, nowMs);
+  }
+
+  remove(claim: Claim, nowMs: number): void {
+    this.claims.delete(claim.token);
+    this.claimsByMethod.add(claim.entry.method, -1);
+    this.outbox.delete(claim);
+    this.isolation.onEnd(claim);
+    this.usedMs = nowMs;
+  }
+
+  setParent(claim: Claim, isParent: boolean): void {
+    claim.isParent = isParent;
+    this.parentsByMethod.add(claim.entry.method, isParent ? 1 : -1);
+    if (isParent) this.parents.add(claim.token);
+    else this.parents.delete(claim.token);
+    this.onSlotForChildren();
+  }
+
+  /** The worker has returned the claim, because other calls hold the slots of its method. */
+  onBusy({ entry, record }: Claim, nowMs: number): void {
+    this.busyUntilMs.set(entry.method, nowMs + BUSY_MS);
+    if (record.parent !== undefined) this.busyForChildrenUntilMs.set(entry.method, nowMs + BUSY_FOR_CHILDREN_MS);
+  }
+
+  /** The worker has a slot for the method again. Returns whether it was busy. */
+  onReady(method: string): boolean {
+    this.busyForChildrenUntilMs.delete(method);
+    return this.busyUntilMs.delete(method);
+  }
+
+  /** A parent's slot may have become free. Workers do not report that, and it may be shared by several methods. */
+  onSlotForChildren(): void {
+    if (this.busyForChildrenUntilMs.size > 0) this.busyForChildrenUntilMs.clear();
   }
 
   /** Takes as many claims from the outbox as one reply should carry. */
@@ -69,18 +127,7 @@ export class WorkerLink {
     for (const claim of this.outbox) {
       bytes += claim.entry.bytes;
       if (bytes > this.batchBytes && orders.length > 0) break;
-      const { token, entry, record } = claim;
-      const { submitter, headers, policy, failures } = record;
-      orders.push({
-        token,
-        method: entry.method,
-        id: entry.id,
-        attempt: failures + 1,
-        input: inputOf(claim),
-        submitter,
-        headers,
-        policy,
-      });
+      orders.push(orderOf(claim, inputOf(claim)));
       claim.isSent = true;
       this.outbox.delete(claim);
     }
@@ -88,5 +135,18 @@ export class WorkerLink {
   }
 }
 
+function orderOf({ token, entry, record }: Claim, input: Uint8Array): AttemptOrder {
+  const { method, id } = entry;
+  const { submitter, headers, policy, failures, restart, parent, isUnbatched } = record;
+  let order: AttemptOrder = { token, method, id, attempt: failures + 1, input, submitter, headers, policy };
+  if (restart?.by !== undefined) order = { ...order, restartedBy: restart.by };
+  if (parent !== undefined) order = { ...order, isChild: true };
+  if (isUnbatched) order = { ...order, isUnbatched };
+  return order;
+}
+
+const BUSY_MS = 30_000;
+const BUSY_FOR_CHILDREN_MS = 1_000;
+const CLAIMS_WITH_PARENTS_MAX = 3 * LIMITS.jobsPerWorkerMax;
 /** The time that a worker has between one reply and its next request. */
 const AWAKE_MS = 1_000;

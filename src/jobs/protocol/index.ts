@@ -1,4 +1,11 @@
 /** What clients, directors and workers share about durable jobs. It is the only part that every node loads. */
-export { type JobOperation, type JobRequest, JobService, JobWorkerService } from './messages.js';
+export {
+  fromBytes,
+  type JobOperation,
+  type JobRequest,
+  JobService,
+  type JobUpdate,
+  JobWorkerService,
+} from './messages.js';
 export { explainOldDirector, upgradeNeeded } from './old-directors.js';
-export { JOB_STATES, type JobQueueStatus } from './status.js';
+export { JOB_STATES, type JobAttempt, type JobQueueStatus, type JobStatus, REJECTED_INPUT_MESSAGE } from './status.js';

@@ -1,5 +1,5 @@
 /** The messages of durable jobs. Inputs and results are encoded messages, which directors do not decode. */
-import type { PeerIdentity } from '../../base/index.js';
+import type { NodeId, PeerIdentity } from '../../base/index.js';
 import {
   decodeMessage,
   defineService,
@@ -9,7 +9,7 @@ import {
   type MethodDefinition,
   unary,
 } from '../../rpc/index.js';
-import type { JobError, JobPriority, JobQueueStatus, JobSettings, JobState, JobStatus } from './status.js';
+import type { JobAttempt, JobError, JobPriority, JobQueueStatus, JobSettings, JobState, JobStatus } from './status.js';
 
 /** Every director serves it, and forwards to the leader. Each call may be retried. */
 export const JobService = defineService('flotilla.jobs', {
@@ -20,13 +20,9 @@ export const JobService = defineService('flotilla.jobs', {
     { readonly jobs: readonly (JobRef & { readonly seen?: string | undefined })[] },
     readonly JobUpdate[]
   >(),
-  get: ofUsers<JobRef, JobUpdate>(),
+  get: ofUsers<GetRequest, JobUpdate>(),
   list: ofUsers<ListRequest, readonly JobStatus[]>(),
-  /** `atMs` is that of the status on which the caller has decided, so that a repeated request retries a job only once. */
-  change: ofUsers<
-    JobRef & { readonly action: 'cancel' | 'retry' | 'remove'; readonly atMs?: number | undefined },
-    JobUpdate
-  >(),
+  change: ofUsers<ChangeRequest, JobUpdate>(),
   configure: ofUsers<{ readonly method: string; readonly settings: Partial<JobSettings> }, JobSettings>(),
   queues: ofUsers<object, readonly JobQueueStatus[]>(),
   take: { ...unary<TakeRequest, TakeReply>(), isServedByDirectors: true } as MethodDefinition<
@@ -73,6 +69,25 @@ export interface SubmitRequest {
   readonly jobs: readonly JobSubmission[];
   /** An encoded request with a transaction of the key-value store. */
   readonly transaction?: Uint8Array | undefined;
+  /** A random number, so that a request that is repeated after a lost reply is not reported as its own duplicate. */
+  readonly requestId?: number | undefined;
+  readonly parent?: ParentRef | undefined;
+}
+
+/** The attempt that submits children. */
+export interface ParentRef extends JobRef {
+  readonly token: string;
+}
+
+export interface GetRequest extends JobRef {
+  /** Also asks for the input. */
+  readonly withInput?: boolean | undefined;
+}
+
+export interface ChangeRequest extends JobRef {
+  readonly action: 'cancel' | 'retry' | 'remove';
+  /** That of the status on which the caller has decided to retry. */
+  readonly atMs?: number | undefined;
 }
 
 /** How a job runs; see `JobOptions`. */
@@ -98,6 +113,7 @@ export interface JobSubmission extends JobPolicy {
 export interface ListRequest {
   readonly method: string;
   readonly state?: JobState | undefined;
+  readonly fairnessKey?: string | undefined;
   readonly after?: number | undefined;
   readonly limit?: number | undefined;
 }
@@ -112,6 +128,9 @@ export interface JobUpdate {
   readonly seen?: string | undefined;
   /** The permission that the caller of `wait` lacks for this job. */
   readonly lacks?: string | undefined;
+  /** Only `get` returns these, to the submitter and to administrators. */
+  readonly attempts?: readonly JobAttempt[] | undefined;
+  readonly input?: Uint8Array | undefined;
 }
 
 /**
@@ -148,6 +167,10 @@ export interface TakeReply {
   readonly start: readonly AttemptOrder[];
   /** Attempts that were cancelled or have lost their claim. */
   readonly stop: readonly string[];
+  /** Those of `stop` that have lost their claim. */
+  readonly lost?: readonly string[];
+  /** The attempts whose job has children that have not ended. */
+  readonly parents?: readonly string[];
   readonly sleep?: boolean;
 }
 
@@ -159,6 +182,12 @@ export interface AttemptOrder extends JobRef {
   readonly submitter: Submitter;
   readonly headers: Headers | undefined;
   readonly policy: JobPolicy;
+  /** Another client that has restarted the job. The handler gets only the permissions that both have. */
+  readonly restartedBy?: Submitter;
+  /** Whether it may use the slot of a parent. */
+  readonly isChild?: true;
+  /** Whether it must not share a batch. */
+  readonly isUnbatched?: true;
 }
 
 /** The certificate that submitted a job, in its stored form. */
@@ -169,6 +198,14 @@ export type Submitter = readonly [
   notAfterMs: number,
   ...organizations: string[],
 ];
+
+export function toSubmitter({ role, id, fingerprint, notAfterMs, organizations = [] }: PeerIdentity): Submitter {
+  return [role, id, Buffer.from(fingerprint, 'hex'), notAfterMs, ...organizations];
+}
+
+export function identityOf([role, id, fingerprint, notAfterMs, ...organizations]: Submitter): PeerIdentity {
+  return { role, id: id as NodeId, fingerprint: Buffer.from(fingerprint).toString('hex'), notAfterMs, organizations };
+}
 
 export interface ReportRequest {
   readonly instance: string;
@@ -182,23 +219,39 @@ export interface ReportReply {
   readonly postponed: readonly string[];
 }
 
-export type AttemptReport = { readonly token: string } & (
-  | { readonly type: 'progress' | 'succeeded'; readonly output: Uint8Array }
-  | {
-      readonly type: 'failed';
-      readonly error: JobError;
-      readonly retryable: boolean;
-      readonly retryAfterMs?: number | undefined;
-    }
-  /** Ended early by a drain, a stop order or the loss of the directors. */
-  | { readonly type: 'aborted'; readonly why: string }
-  /** Its actor was deactivated. The leader ends the attempts of a silent worker in the same way. */
-  | { readonly type: 'lost'; readonly why: string }
-  /** Not started: other calls hold the method's slots. */
-  | { readonly type: 'busy' }
-  /** Not started, for another transient reason. `owner` is the worker that has the job's actor. */
-  | { readonly type: 'declined'; readonly owner?: string | undefined }
-);
+export type AttemptReport = FinalReport | (ReportBase & { readonly type: 'progress'; readonly output: Uint8Array });
+
+interface ReportBase {
+  readonly token: string;
+  /** The permissions that the handler has checked so far, and that were granted. */
+  readonly permissions?: readonly string[] | undefined;
+}
+
+export interface FailureReport extends ReportBase {
+  readonly type: 'failed';
+  readonly error: JobError;
+  readonly retryable: boolean;
+  readonly retryAfterMs?: number | undefined;
+  readonly stack?: string | undefined;
+  /** Whether the worker has rejected the input, so that the handler did not run. */
+  readonly isRejected?: boolean | undefined;
+  /** Whether it is the failure of a whole batch. */
+  readonly isShared?: boolean | undefined;
+}
+
+export type FinalReport = ReportBase &
+  (
+    | { readonly type: 'succeeded'; readonly output: Uint8Array }
+    | FailureReport
+    /** Ended early by a drain, a stop order or the loss of the directors. */
+    | { readonly type: 'aborted'; readonly why: string }
+    /** Its actor was deactivated. The leader ends the attempts of a silent worker in the same way. */
+    | { readonly type: 'lost'; readonly why: string }
+    /** Not started: other calls hold the method's slots. */
+    | { readonly type: 'busy' }
+    /** Not started, for another transient reason. `owner` is the worker that has the job's actor. */
+    | { readonly type: 'declined'; readonly owner?: string | undefined }
+  );
 
 /** @throws RpcError `INPUT_INVALID` for a value that no message can hold */
 export function toBytes(value: unknown, name: string): Uint8Array {
@@ -210,10 +263,17 @@ export function fromBytes(bytes: Uint8Array): unknown {
   return decodeMessage(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length), 0, bytes.length);
 }
 
+/** Truncates text, and keeps it well-formed. */
+export function clip(text: string, charsMax: number): string {
+  return String(text)
+    .slice(0, charsMax)
+    .replaceAll(/\p{Cs}/gu, '\ufffd');
+}
+
 /** How long the leader holds a long poll. */
 export const HOLD_MS = 2_000;
 /** Attempts, reports or results share a message up to about this size. */
 export const BATCH_BYTES = 60 * 1024;
 export const LEASE_MS_DEFAULT = 15_000;
-/** Tells a handler its job: the attempt, a space, and the percent-encoded id. */
-export const JOB_HEADER = 'flotilla-job';
+export const ATTEMPTS_DEFAULT = 3;
+export const LIST_LIMIT_DEFAULT = 100;

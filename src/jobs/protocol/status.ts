@@ -12,6 +12,14 @@ export function hasEnded(state: JobState): boolean {
   return state !== 'waiting' && state !== 'delayed' && state !== 'running';
 }
 
+/** Whether a job has an outcome after which it can be retried. */
+export function isUnsuccessful(state: JobState): boolean {
+  return hasEnded(state) && state !== 'succeeded';
+}
+
+/** The order is part of the stored format. */
+export const ATTEMPT_OUTCOMES = ['succeeded', 'failed', 'rejected', 'aborted', 'lost', 'cancelled'] as const;
+
 /** Times are milliseconds since the Unix epoch, by the clock of the leading director. */
 export interface JobStatus {
   /** `service.method`. */
@@ -35,6 +43,26 @@ export interface JobStatus {
   readonly worker?: string | undefined;
   /** Why the job or its last attempt did not succeed. */
   readonly error?: JobError | undefined;
+  /** The job that has submitted it with the option `parent`. */
+  readonly parent?: { readonly method: string; readonly id: string } | undefined;
+}
+
+/** An attempt of a job that has ended. */
+export interface JobAttempt {
+  readonly startedAtMs: number;
+  readonly endedAtMs: number;
+  readonly worker: string;
+  /**
+   * `rejected`: the worker did not accept the input. `aborted`: the worker shut down, or could not reach the leader.
+   * `lost`: the worker or the job's actor disappeared.
+   */
+  readonly outcome: (typeof ATTEMPT_OUTCOMES)[number];
+  readonly error?: JobAttemptError | undefined;
+}
+
+export interface JobAttemptError extends Pick<JobError, 'code' | 'reason' | 'message' | 'cause'> {
+  /** Where the handler threw. Only administrators receive it. Omitted if a later attempt has the same stack. */
+  readonly stack?: string | undefined;
 }
 
 export interface JobError {
@@ -45,6 +73,13 @@ export interface JobError {
   readonly details?: unknown;
   /** The message of an exception that is not an `RpcError`. Only administrators receive it. */
   readonly cause?: string | undefined;
+}
+
+export const REJECTED_INPUT_MESSAGE = 'an input was rejected; `flotilla jobs show` tells the submitter why';
+
+/** Schemas quote the values that they reject. This returns the error as it may appear in logs and lists. */
+export function withoutInput(error: JobError): JobError {
+  return error.reason === 'INPUT_INVALID' ? { ...error, message: REJECTED_INPUT_MESSAGE, details: undefined } : error;
 }
 
 /** The settings of all jobs of one method. */

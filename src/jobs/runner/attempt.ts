@@ -5,13 +5,35 @@ import {
   type Logger,
   messageOf,
   type NodeId,
-  RPC_CODES,
+  type PeerIdentity,
   RpcError,
   type Timer,
 } from '../../base/index.js';
 import type { ClusterClient } from '../../client/index.js';
-import { isRedirect, type LocalCall, type LocalCalls, redirectTarget, unreadyReasonOf } from '../../rpc/index.js';
-import { type AttemptOrder, type AttemptReport, fromBytes, JOB_HEADER, toBytes } from '../protocol/messages.js';
+import {
+  isRedirect,
+  type LocalCall,
+  type LocalCalls,
+  type LocalReceiver,
+  type LocalRequest,
+  redirectTarget,
+  unreadyReasonOf,
+} from '../../rpc/index.js';
+import { formatJobHeader, JOB_HEADER } from '../protocol/job-header.js';
+import {
+  ATTEMPTS_DEFAULT,
+  type AttemptOrder,
+  type AttemptReport,
+  clip,
+  type FinalReport,
+  fromBytes,
+  identityOf,
+  type Submitter,
+  toBytes,
+} from '../protocol/messages.js';
+import { withoutInput } from '../protocol/status.js';
+import { failureReport } from './failure-report.js';
+import { JobPeer } from './job-peer.js';
 
 /** What the runner uses of its worker. */
 export interface RunnerDependencies {
@@ -30,11 +52,13 @@ export class Attempt {
   /** Whether it has ended or been told to. */
   isEnding = false;
   private readonly deps: RunnerDependencies;
-  private readonly report = deferred<AttemptReport>();
+  private readonly report = deferred<FinalReport>();
   private readonly waitsForSlot: boolean;
+  private peer: JobPeer | undefined;
   private call: LocalCall | undefined;
   private timer: Timer | undefined;
   private stopReason: RpcError | undefined;
+  private hasEnded = false;
 
   /** @param waitsForSlot whether it waits here while other calls hold the slots, instead of ending as `busy` */
   constructor(deps: RunnerDependencies, order: AttemptOrder, waitsForSlot: boolean) {
@@ -43,75 +67,112 @@ export class Attempt {
     this.order = order;
   }
 
+  /** Whether the generator of a stream has returned a value. */
+  get hasReturnedValue(): boolean {
+    return this.call?.hasReturnedValue === true;
+  }
+
   /** Resolves with the final report. Never rejects. */
-  async run(onProgress: (report: AttemptReport) => void): Promise<AttemptReport> {
-    const { token } = this.order;
-    this.execute((output) => this.isEnding || onProgress({ token, type: 'progress', output })).then(
+  async run(onProgress: (report: AttemptReport) => void): Promise<FinalReport> {
+    const { token, method, id: job, attempt } = this.order;
+    const onMessage = (output: Uint8Array): void => {
+      if (!this.isEnding) onProgress({ token, type: 'progress', output, permissions: this.peer?.granted });
+    };
+    this.execute(onMessage).then(
       (output) => this.report.resolve({ token, type: 'succeeded', output }),
       (thrown: unknown) => this.report.resolve(this.reportOf(RpcError.from(thrown))),
     );
     const report = await this.report.promise;
     this.isEnding = true;
+    this.hasEnded = true;
     this.timer?.cancel();
     if (report.type === 'failed') {
-      const { method, id: job, attempt } = this.order;
-      this.deps.logger.warn(
-        { method, job, attempt, error: report.error.cause ?? report.error.message },
-        'an attempt of a job failed',
-      );
+      const { cause, message } = withoutInput(report.error);
+      this.deps.logger.warn({ method, job, attempt, error: cause ?? message }, 'an attempt of a job failed');
     }
-    return report;
+    const permissions = this.peer?.granted;
+    return permissions === undefined ? report : { ...report, permissions };
   }
 
-  /** Aborts the handler's signal. The attempt ends when the handler does, or after `graceMs`. */
+  /** Aborts the handler's signal. The attempt ends when the handler does, or is abandoned after `graceMs`. */
   stop(reason: RpcError, graceMs = GRACE_MS): void {
-    if (this.isEnding && graceMs === GRACE_MS) return;
+    // Only a shutdown shortens a grace period that has begun.
+    if (this.hasEnded || (this.isEnding && graceMs === GRACE_MS)) return;
     this.isEnding = true;
     this.stopReason ??= reason;
     this.timer?.cancel();
-    this.timer = this.deps.clock.setTimer(graceMs, () => this.report.resolve(this.reportOf(reason)), { unref: true });
+    this.timer = this.deps.clock.setTimer(graceMs, () => this.abandon(reason, graceMs), { unref: true });
     this.call?.abort(reason);
+  }
+
+  /** Says whether the job has children that have not ended, which may then use its slot. */
+  setParent(isParent: boolean): void {
+    this.call?.setParent(isParent);
+  }
+
+  private abandon(reason: RpcError, graceMs: number): void {
+    this.report.resolve(this.reportOf(reason));
+    // At a shutdown nothing needs the slot, and the drain still waits for the handler.
+    if (this.call === undefined || graceMs < GRACE_MS) return;
+    this.call.abandon();
+    const { method, id: job, attempt } = this.order;
+    this.deps.logger.warn(
+      { method, job, attempt, why: reason.message },
+      'abandoning an attempt of a job whose handler ignores context.signal: its slot is free, but it may still be running',
+    );
   }
 
   /** The result of a stream is its last message. */
   private async execute(onMessage: (output: Uint8Array) => void): Promise<Uint8Array> {
-    const { method, id, attempt, input, policy } = this.order;
-    const [role, submitter, digest, notAfterMs, ...organizations] = this.order.submitter;
-    const peer = {
-      role,
-      id: submitter as NodeId,
-      fingerprint: Buffer.from(digest).toString('hex'),
-      notAfterMs,
-      organizations,
-    };
-    if (this.deps.isDenied(peer.fingerprint)) {
-      throw RpcError.of('FORBIDDEN', `the certificate with which ${role} ${submitter} submitted the job is revoked`);
-    }
-    const headers = Object.assign({ [JOB_HEADER]: `${attempt} ${encodeURIComponent(id)}` }, this.order.headers);
-    const { fairnessKey, timeoutMs = 0 } = policy;
+    const { calls, clock } = this.deps;
+    const request = this.request();
     let last: Uint8Array | undefined;
-    const start = (): LocalCall =>
-      this.deps.calls.start(
-        { method, input: fromBytes(input), peer, headers, fairnessKey, timeoutMs },
-        (message, isOfStream) => {
-          last = encodeOutput(message);
-          if (isOfStream) onMessage(last);
-        },
-      );
+    const receive: LocalReceiver = (message, isOfStream) => {
+      last = encodeOutput(message);
+      if (isOfStream) onMessage(last);
+    };
     try {
-      this.call = start();
+      this.call = calls.start(request, receive);
     } catch (thrown) {
       if (!this.waitsForSlot || !this.isBusy(RpcError.from(thrown))) throw thrown;
-      await this.deps.calls.reserve(method);
+      await calls.reserve(request.method);
       if (this.isEnding) throw thrown;
-      this.call = start();
+      this.call = calls.start(request, receive);
     }
+    const { timeoutMs } = request;
     if (timeoutMs > 0) {
       const expire = (): void => this.stop(RpcError.of('DEADLINE', `the attempt took more than ${timeoutMs} ms`));
-      this.timer = this.deps.clock.setTimer(timeoutMs, expire, { unref: true });
+      this.timer = clock.setTimer(timeoutMs, expire, { unref: true });
     }
     await this.call.ended;
     return last ?? encodeOutput(undefined);
+  }
+
+  /** @throws RpcError `FORBIDDEN`, `MESSAGE_UNDECODABLE` */
+  private request(): LocalRequest {
+    const { calls } = this.deps;
+    const { method, id, token, attempt, input, policy, submitter, restartedBy } = this.order;
+    const { fairnessKey, timeoutMs = 0, attempts = ATTEMPTS_DEFAULT } = policy;
+    const restarter = restartedBy && this.unrevoked(restartedBy, 'retried');
+    this.peer = new JobPeer(this.unrevoked(submitter, 'submitted'), restarter, calls.access);
+    const isLastAttempt = attempt >= attempts || !calls.isIdempotent(method);
+    const header = formatJobHeader({ id, attempt, isLastAttempt, token });
+    return {
+      method,
+      input: fromBytes(input),
+      peer: this.peer,
+      headers: Object.assign({ [JOB_HEADER]: header }, this.order.headers),
+      fairnessKey,
+      timeoutMs,
+      isChild: this.order.isChild === true,
+      isUnbatched: this.order.isUnbatched === true,
+    };
+  }
+
+  private unrevoked(certificate: Submitter, action: string): PeerIdentity {
+    const peer = identityOf(certificate);
+    if (!this.deps.isDenied(peer.fingerprint)) return peer;
+    throw RpcError.of('FORBIDDEN', `the certificate with which ${peer.role} ${peer.id} ${action} the job is revoked`);
   }
 
   private isBusy({ reason }: RpcError): boolean {
@@ -121,36 +182,18 @@ export class Attempt {
     );
   }
 
-  private reportOf(thrown: RpcError): AttemptReport {
+  private reportOf(thrown: RpcError): FinalReport {
     const { token } = this.order;
     if (this.stopReason !== undefined && this.call === undefined) return { token, type: 'declined' };
     const error = this.stopReason ?? thrown;
-    const { code, reason, details, retryable, retryAfterMs = Number.NaN } = error;
-    const message = clip(error.message);
-    if (error === this.stopReason && reason !== 'DEADLINE') return { token, type: 'aborted', why: message };
-    if (reason === 'ACTOR_LOST') return { token, type: this.deps.calls.isDraining ? 'aborted' : 'lost', why: message };
+    const { reason, retryable, maybeExecuted } = error;
+    const why = clip(error.message, LIMITS.jobErrorCharsMax);
+    if (error === this.stopReason && reason !== 'DEADLINE') return { token, type: 'aborted', why };
+    if (reason === 'ACTOR_LOST') return { token, type: this.deps.calls.isDraining ? 'aborted' : 'lost', why };
     if (unreadyReasonOf(error) !== undefined) return { token, type: 'declined' };
-    if (
-      !error.maybeExecuted &&
-      (isRedirect(error) || reason === 'OVERLOADED' || (this.call === undefined && retryable))
-    ) {
-      return this.isBusy(error) ? { token, type: 'busy' } : { token, type: 'declined', owner: redirectTarget(error) };
-    }
-    const cause = reason === 'HANDLER_FAILED' && error.cause !== undefined ? clip(messageOf(error.cause)) : undefined;
-    return {
-      token,
-      type: 'failed',
-      error: {
-        code: RPC_CODES.includes(code) ? code : 'UNKNOWN',
-        reason,
-        message,
-        maybeExecuted: error.maybeExecuted !== false,
-        details: smallCopy(details),
-        cause,
-      },
-      retryable: retryable === true || reason === 'HANDLER_FAILED' || reason === 'DEADLINE',
-      retryAfterMs: retryAfterMs >= 0 ? Math.ceil(Math.min(retryAfterMs, RETRY_AFTER_MS_MAX)) : undefined,
-    };
+    const canStartLater = isRedirect(error) || reason === 'OVERLOADED' || (this.call === undefined && retryable);
+    if (maybeExecuted || !canStartLater) return failureReport(token, error, this.call);
+    return this.isBusy(error) ? { token, type: 'busy' } : { token, type: 'declined', owner: redirectTarget(error) };
   }
 }
 
@@ -167,23 +210,4 @@ function encodeOutput(message: unknown): Uint8Array {
   }
 }
 
-/** Details that the leader would reject are dropped, so that they cannot block the reports of other jobs. */
-function smallCopy(details: unknown): unknown {
-  try {
-    // The arrays stand for the levels of the report around them.
-    return toBytes([[[[[details]]]]], 'details').length <= LIMITS.jobDetailsBytesMax
-      ? fromBytes(toBytes(details, 'details'))
-      : undefined;
-  } catch {
-    return undefined;
-  }
-}
-
-function clip(text: string): string {
-  return String(text)
-    .slice(0, LIMITS.jobErrorCharsMax)
-    .replaceAll(/\p{Cs}/gu, '\ufffd');
-}
-
 const GRACE_MS = 5_000;
-const RETRY_AFTER_MS_MAX = 365 * 86_400_000;

@@ -1,47 +1,45 @@
-import { LIMITS, messageOf, pause, RpcError, type Timer, waitAtMost } from '../../base/index.js';
+import { pause, RpcError, type Timer, waitAtMost } from '../../base/index.js';
 import {
   type AttemptOrder,
-  type AttemptReport,
-  BATCH_BYTES,
-  HOLD_MS,
   JobService,
   LEASE_MS_DEFAULT,
   type MethodOffer,
-  type ReportReply,
   type TakeReply,
 } from '../protocol/messages.js';
 import { Attempt, type RunnerDependencies } from './attempt.js';
+import { LeaseClock, TICK_MS } from './lease-clock.js';
+import { Reporter } from './reporter.js';
 
 /**
- * Runs jobs on one worker. One loop takes attempts from the leader, and another reports them. An attempt is remembered
+ * Runs jobs on one worker. It takes attempts from the leader with a long poll. An attempt is remembered
  * until its report is acknowledged, so it survives a change of the leader.
  */
 export class JobRunner {
   private readonly deps: RunnerDependencies;
   /** By token. */
   private readonly attempts = new Map<string, Attempt>();
-  /** The latest unacknowledged report of each attempt. */
-  private readonly reports = new Map<string, AttemptReport>();
-  private readonly ready = new Set<string>();
+  private readonly reporter: Reporter;
+  private readonly warnings = new Set<string>();
   /** Methods reported as ready. Their next job is not returned, or slow directors would let calls starve the jobs. */
   private readonly promised = new Set<string>();
   private readonly closing = new AbortController();
   /** Ends the current long poll. */
   private polling = new AbortController();
   private taking: Promise<void> | undefined;
-  private isReporting = false;
-  private batchBytes = BATCH_BYTES;
   private isDraining = false;
   private session = '';
   private hasOffered = false;
   private tooLarge: string | undefined;
   private sequence = 0;
-  /** The time since the leader's last reply. It is counted in ticks, so that a blocked event loop does not use it up. */
-  private silentMs = 0;
+  /** See `TakeReply.parents`. */
+  private parents = new Set<string>();
+  private lease: LeaseClock;
   private timer: Timer | undefined;
 
   constructor(deps: RunnerDependencies) {
     this.deps = deps;
+    this.reporter = new Reporter(deps, this.closing.signal, (token) => this.attempts.delete(token));
+    this.lease = new LeaseClock(deps.clock.nowMs());
   }
 
   wake(): void {
@@ -86,7 +84,7 @@ export class JobRunner {
 
   private async takeAll(): Promise<void> {
     const { clock, logger } = this.deps;
-    this.silentMs = 0;
+    this.lease = new LeaseClock(clock.nowMs());
     this.tick();
     while (!this.closing.signal.aborted) {
       const isLast = !this.takesJobs && this.attempts.size === 0;
@@ -99,7 +97,7 @@ export class JobRunner {
         const { reason, message } = RpcError.from(thrown);
         if (reason === 'MESSAGE_TOO_LARGE') this.tooLarge = message;
         logger.debug({ error: message }, 'no jobs can be taken');
-        if (this.attempts.size === 0 && this.silentMs > GIVE_UP_MS) return;
+        if (this.attempts.size === 0 && this.lease.hasExpired(GIVE_UP_MS)) return;
         await pause(clock, RETRY_MS, this.closing.signal);
       }
     }
@@ -109,9 +107,14 @@ export class JobRunner {
   private async take(): Promise<TakeReply | undefined> {
     if (this.polling.signal.aborted) this.polling = new AbortController();
     const { signal } = this.polling;
+    const { clock } = this.deps;
     const client = await this.deps.client();
-    const [running, ending]: [string[], string[]] = [[], []];
-    for (const [token, { isEnding }] of this.attempts) (isEnding ? ending : running).push(token);
+    const running: string[] = [];
+    const ending: string[] = [];
+    for (const [token, { isEnding }] of this.attempts) {
+      if (isEnding) ending.push(token);
+      else running.push(token);
+    }
     const { session, tooLarge } = this;
     this.tooLarge = undefined;
     const offers = this.hasOffered ? undefined : this.offers();
@@ -125,7 +128,7 @@ export class JobRunner {
       tooLarge,
       offers,
     };
-    const [sentMs, silentBeforeMs] = [this.deps.clock.nowMs(), this.silentMs];
+    const sentMs = clock.nowMs();
     // A retry needs a new sequence number.
     const reply = await client
       .service(JobService)
@@ -133,110 +136,63 @@ export class JobRunner {
     this.hasOffered = reply.session === session;
     this.session = reply.session;
     if (!this.hasOffered || this.closing.signal.aborted) return undefined;
-    // The leader counts from when it sent the reply, which may have been delayed.
-    this.silentMs = Math.max(0, this.silentMs - silentBeforeMs - HOLD_MS);
-    for (const token of reply.stop) {
-      const attempt = this.attempts.get(token);
-      if (attempt?.isEnding === false)
-        attempt.stop(RpcError.of('JOB_CANCELLED', 'the job was cancelled, or the attempt has lost its claim'));
-    }
-    // After a pause, their claims may have expired. The next request does not name them, which returns them.
-    if (this.takesJobs && this.deps.clock.nowMs() - sentMs < TAKE_TIMEOUT_MS)
-      for (const order of reply.start) void this.run(order);
+    this.lease.onReply(sentMs, clock.nowMs());
+    this.stopRevoked(reply);
+    this.parents = new Set(reply.parents);
+    for (const [token, attempt] of this.attempts) attempt.setParent(this.parents.has(token));
+    // Suppose that the process is paused while the reply waits in its socket. The claims may have expired since, and the jobs
+    // may be running elsewhere. The next request does not name the attempts, which returns them.
+    if (!this.takesJobs || clock.nowMs() - sentMs >= TAKE_TIMEOUT_MS) return reply;
+    for (const order of reply.start) void this.run(order);
     return reply;
   }
 
+  private stopRevoked({ stop, lost }: TakeReply): void {
+    for (const token of stop) {
+      const attempt = this.attempts.get(token);
+      if (attempt?.isEnding === false) attempt.stop(revocationOf(token, lost));
+    }
+  }
+
   private async run(order: AttemptOrder): Promise<void> {
-    const attempt = new Attempt(this.deps, order, this.promised.delete(order.method));
-    this.attempts.set(order.token, attempt);
-    const report = await attempt.run((progress) => this.send(progress));
-    this.send(report);
+    const { reporter } = this;
+    const { calls } = this.deps;
+    const { method, token, policy } = order;
+    if ((policy.attempts ?? 1) > 1 && !calls.isIdempotent(method)) this.warnOnce(method, ATTEMPTS_IGNORED);
+    // A child must not wait for a slot that a parent releases only after the child has ended.
+    const waitsForSlot = this.promised.delete(method) && order.isChild !== true;
+    const attempt = new Attempt(this.deps, order, waitsForSlot);
+    this.attempts.set(token, attempt);
+    const running = attempt.run((progress) => reporter.send(progress));
+    // An earlier attempt may have left children.
+    attempt.setParent(this.parents.has(token));
+    const report = await running;
+    reporter.send(report);
+    if (attempt.hasReturnedValue) this.warnOnce(method, RETURN_VALUE_DROPPED);
     if (report.type !== 'busy') return;
-    this.ready.delete(order.method);
-    await this.deps.calls.reserve(order.method);
-    this.ready.add(order.method);
-    this.promised.add(order.method);
-    this.send();
+    reporter.setReady(method, false);
+    await calls.reserve(method);
+    this.promised.add(method);
+    reporter.setReady(method, true);
   }
 
-  private send(report?: AttemptReport): void {
-    if (report !== undefined) this.reports.set(report.token, report);
-    if (!this.isReporting) void this.reportAll();
-  }
-
-  private async reportAll(): Promise<void> {
-    const { clock, logger } = this.deps;
-    const { signal } = this.closing;
-    this.isReporting = true;
-    // The attempts that end in this event-loop iteration share the first report.
-    await new Promise<void>((resolve) =>
-      clock.defer === undefined ? clock.setTimer(0, resolve) : clock.defer(resolve),
-    );
-    while (!signal.aborted && this.reports.size + this.ready.size > 0) {
-      try {
-        await this.report();
-      } catch (thrown) {
-        logger.debug({ error: messageOf(thrown) }, 'jobs cannot be reported yet');
-        await pause(clock, RETRY_MS, signal);
-      }
-    }
-    this.isReporting = false;
-  }
-
-  private async report(): Promise<void> {
-    const client = await this.deps.client();
-    const reports: AttemptReport[] = [];
-    let bytes = 0;
-    for (const report of this.reports.values()) {
-      bytes +=
-        REPORT_BYTES +
-        ('output' in report ? report.output.length : Number('error' in report) * LIMITS.jobDetailsBytesMax);
-      if (bytes > this.batchBytes && reports.length > 0) break;
-      reports.push(report);
-    }
-    const ready = [...this.ready];
-    this.ready.clear();
-    const { postponed } = await client
-      .service(JobService)
-      .report({ instance: this.deps.instance, reports, ready }, { signal: this.closing.signal })
-      .catch((thrown: unknown) => this.replaceOversized(reports, RpcError.from(thrown)));
-    for (const report of reports) {
-      const latest = this.reports.get(report.token) as AttemptReport;
-      this.reports.delete(report.token);
-      if (latest !== report) this.reports.set(report.token, latest);
-      else if (postponed.includes(report.token))
-        this.deps.clock.setTimer(POSTPONED_MS, () => this.send(report), { unref: true });
-      else if (report.type !== 'progress') this.attempts.delete(report.token);
-    }
-    if (reports.length > 0 && reports.every(({ type }) => type === 'progress'))
-      await pause(this.deps.clock, PROGRESS_MS);
-  }
-
-  /** A result above the directors' `rpc.messageBytesMax` fails its job, instead of blocking all later reports. */
-  private replaceOversized(reports: readonly AttemptReport[], error: RpcError): ReportReply {
-    if (error.reason !== 'MESSAGE_TOO_LARGE') throw error;
-    if (reports.length !== 1) {
-      this.batchBytes /= 2;
-      throw error;
-    }
-    const [{ token, type }] = reports as [AttemptReport];
-    const { code, reason, message } = error;
-    if (type !== 'progress')
-      this.send({ token, type: 'failed', error: { code, reason, message, maybeExecuted: true }, retryable: false });
-    return { postponed: [] };
+  private warnOnce(method: string, message: string): void {
+    const key = `${method} ${message}`;
+    if (this.warnings.has(key)) return;
+    this.warnings.add(key);
+    this.deps.logger.warn({ method }, message);
   }
 
   /** Aborts the attempts whose claim the leader is about to give to another worker. */
   private tick(): void {
+    const { clock, id } = this.deps;
+    this.lease.tick(clock.nowMs());
     for (const attempt of this.attempts.values()) {
       const { leaseMs = LEASE_MS_DEFAULT } = attempt.order.policy;
-      if (this.silentMs < leaseMs || attempt.isEnding) continue;
-      attempt.stop(
-        RpcError.of('NO_LEADER', `worker ${this.deps.id} could not reach the leader for ${leaseMs} ms (leaseMs)`),
-      );
+      if (attempt.isEnding || !this.lease.hasExpired(leaseMs)) continue;
+      attempt.stop(RpcError.of('NO_LEADER', `worker ${id} could not reach the leader for ${leaseMs} ms (leaseMs)`));
     }
-    this.silentMs += TICK_MS;
-    this.timer = this.deps.clock.setTimer(TICK_MS, () => this.tick(), { unref: true });
+    this.timer = clock.setTimer(TICK_MS, () => this.tick(), { unref: true });
   }
 
   private offers(): MethodOffer[] {
@@ -251,10 +207,17 @@ export class JobRunner {
 const SLOTS_DEFAULT = 100;
 const TAKE_TIMEOUT_MS = 10_000;
 const RETRY_MS = 200;
-const TICK_MS = 500;
 /** A worker without attempts then waits to be woken again. */
 const GIVE_UP_MS = 30_000;
 const REPORT_RESERVE_MS = 2_000;
-const REPORT_BYTES = 100;
-const POSTPONED_MS = 5_000;
-const PROGRESS_MS = 20;
+const ATTEMPTS_IGNORED = 'the option attempts of a job is ignored, because only an idempotent method is retried';
+const RETURN_VALUE_DROPPED =
+  "a stream's return value is dropped: yield it instead, because a job's result is the last message";
+
+function revocationOf(token: string, lost: TakeReply['lost']): RpcError {
+  // A 0.4.0 leader does not tell the two apart.
+  if (lost === undefined)
+    return RpcError.of('JOB_CANCELLED', 'the job was cancelled, or the attempt has lost its claim');
+  if (lost.includes(token)) return RpcError.of('JOB_CLAIM_LOST', 'the attempt has lost its claim');
+  return RpcError.of('JOB_CANCELLED', 'the job was cancelled');
+}

@@ -14,6 +14,7 @@ import {
 import { expiredError } from '../overload/errors.js';
 import type { AnyMethod, BatchContext, BatchSettings, CallContext, UntypedHandler } from '../service.js';
 import { asRejection } from './handler-error.js';
+import { type JobCall, jobCallOf } from './job-call.js';
 import { MethodCapacity, type SlotPool } from './method-slots.js';
 
 /**
@@ -62,13 +63,19 @@ export class Batcher extends MethodCapacity {
     this.schedule();
   }
 
+  override countParent(by: 1 | -1, key: string): void {
+    super.countParent(by, key);
+    this.lend(by);
+  }
+
   /** The handler of a single call. */
   readonly add: UntypedHandler = (input, context) => {
     const { signal } = context;
     signal.throwIfAborted();
     const arrivedMs = this.host.clock.nowMs();
     const latestMs = arrivedMs + (context.remainingMs() ?? Number.POSITIVE_INFINITY) / 2;
-    const member: Member = { input, context, arrivedMs, latestMs, result: deferred(), onAbort: undefined };
+    const job = jobCallOf(context);
+    const member: Member = { input, context, job, arrivedMs, latestMs, result: deferred(), onAbort: undefined };
     signal.addEventListener('abort', () => {
       if (this.ready.delete(member)) member.result.reject(signal.reason);
       else member.onAbort?.();
@@ -128,10 +135,17 @@ export class Batcher extends MethodCapacity {
     if (this.ready.size === 0 || this.running >= this.limitFor('worker')) return;
     // Calls that have missed their batch cannot move to another worker, so they take a slot even if other methods hold all.
     if (this.forming === 0) this.addForming(1);
-    const members = [...this.ready].slice(0, this.settings.sizeMax);
-    const leftMs = members.length === this.settings.sizeMax ? 0 : this.dueMs(members) - clock.nowMs();
+    const members = this.nextMembers();
+    const isComplete = members.length === this.settings.sizeMax || members.some(isUnbatched);
+    const leftMs = isComplete ? 0 : this.dueMs(members) - clock.nowMs();
     if (leftMs > 0) this.timer = clock.setTimer(leftMs, () => this.schedule());
     else void this.run(members);
+  }
+
+  private nextMembers(): Member[] {
+    const ready = [...this.ready];
+    if (isUnbatched(ready[0] as Member)) return ready.slice(0, 1);
+    return ready.filter((member) => !isUnbatched(member)).slice(0, this.settings.sizeMax);
   }
 
   /** A handler that computes delays the timers of deadlines. */
@@ -167,7 +181,12 @@ export class Batcher extends MethodCapacity {
     if (this.ready.size > 0) this.schedule();
     try {
       const inputs = members.map(({ input }) => input);
-      answer(members, await this.handler(inputs, batchContext(members, this.host)));
+      const context = batchContext(members, this.host);
+      const abandoned = watchJobs(members, context.signal);
+      // If the handler throws synchronously, nothing else observes it.
+      abandoned?.catch(() => undefined);
+      const outputs = this.handler(inputs, context);
+      answer(members, await (abandoned === undefined ? outputs : Promise.race([outputs, abandoned])));
     } catch (error) {
       for (const { result } of members) result.reject(error);
     }
@@ -196,11 +215,32 @@ export interface BatchHost {
 interface Member {
   readonly input: unknown;
   readonly context: CallContext;
+  readonly job: JobCall | undefined;
   readonly arrivedMs: number;
   /** A call spends at most half of its remaining time waiting for others. */
   readonly latestMs: number;
   readonly result: Deferred<unknown>;
   onAbort: (() => void) | undefined;
+}
+
+function isUnbatched({ job }: Member): boolean {
+  return job?.isUnbatched === true;
+}
+
+/**
+ * Tells the jobs of a batch that it starts. If there are any, returns a promise that rejects when one of them is abandoned
+ * and no other call waits for the batch, so that a hung handler does not keep its slot.
+ */
+function watchJobs(members: readonly Member[], signal: AbortSignal): Promise<never> | undefined {
+  const jobs = members.flatMap(({ job }) => job ?? []);
+  if (jobs.length === 0) return undefined;
+  return new Promise((_resolve, reject) => {
+    const giveUp = (): void => reject(signal.reason);
+    for (const job of jobs) {
+      job.sharesOutcome = members.length > 1;
+      job.onAbandon = () => (signal.aborted ? giveUp() : signal.addEventListener('abort', giveUp));
+    }
+  });
 }
 
 /** @throws RpcError `OUTPUT_INVALID` */
@@ -213,7 +253,9 @@ function answer(members: readonly Member[], outputs: unknown): void {
       `the handler of ${members[0]?.context.method} must return ${expected}, not ${actual}`,
     );
   }
-  for (const [at, { result }] of members.entries()) {
+  for (const [at, { result, job, context }] of members.entries()) {
+    // A timeout is the fault of the whole batch, even if that has results afterwards.
+    if (job !== undefined && !context.signal.aborted) job.sharesOutcome = false;
     const output: unknown = outputs[at];
     if (isError(output)) result.reject(output);
     else result.resolve(output);

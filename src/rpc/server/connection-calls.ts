@@ -27,6 +27,7 @@ import type { CallStopper, StoppableCall } from './call-stopper.js';
 import type { CallerClock } from './caller-clock.js';
 import { endedByCaller } from './handler-error.js';
 import type { Heartbeats } from './heartbeats.js';
+import type { JobCall } from './job-call.js';
 import type { MethodCapacity } from './method-slots.js';
 import type { MethodTable, ServedMethod } from './method-table.js';
 import type { ServerCounters, ServerOptions } from './options.js';
@@ -39,7 +40,7 @@ import type { SlotGrants } from './slot-grants.js';
 export class ConnectionCalls implements MessageReceiver {
   readonly id = String(++lastConnectionId);
   readonly server: CallServer;
-  readonly connection: Connection;
+  readonly origin: CallOrigin;
   /** The caller, with the permissions that the server's rules grant. */
   readonly peer: CallPeer;
   /** The resource usage of all connections with this client's certificate. */
@@ -59,9 +60,9 @@ export class ConnectionCalls implements MessageReceiver {
   private pausedLanes = 0;
   private roundTrip = { ms: 0, validUntilMs: Number.NEGATIVE_INFINITY };
 
-  constructor(server: CallServer, connection: Connection, peer: PeerIdentity, hello: Hello, callerClock?: CallerClock) {
+  constructor(server: CallServer, origin: CallOrigin, peer: PeerIdentity, hello: Hello, callerClock?: CallerClock) {
     this.server = server;
-    this.connection = connection;
+    this.origin = origin;
     this.peer = new CallingPeer(peer, server.access);
     this.peerCalls = server.slots.join(peer.fingerprint);
     this.messageBytesMax = hello.messageBytesMax;
@@ -96,7 +97,7 @@ export class ConnectionCalls implements MessageReceiver {
   roundTripMs(): number {
     const nowMs = this.server.clock.nowMs();
     if (nowMs >= this.roundTrip.validUntilMs && !this.hasEnded) {
-      this.roundTrip = { ms: this.connection.rttMs(), validUntilMs: nowMs + ROUND_TRIP_VALID_MS };
+      this.roundTrip = { ms: this.origin.rttMs(), validUntilMs: nowMs + ROUND_TRIP_VALID_MS };
     }
     return this.roundTrip.ms;
   }
@@ -117,12 +118,14 @@ export class ConnectionCalls implements MessageReceiver {
    * Creates the call for the head of a REQUEST or OPEN frame. It holds the slot of a method with `concurrency` until
    * {@link finish}, but no other slot or memory yet.
    *
+   * @param isChild whether it is a job that may use the slot of a waiting parent
    * @throws RpcError why the call was rejected; the rejection is counted
    */
   admit(
     { methodName, methodNumber, sentMs, timeoutMs, headers }: CallHead,
     callId: number,
     trafficClass: TrafficClass,
+    isChild = false,
   ): ServerCall {
     const { server } = this;
     const served = server.methods.find(methodName, methodNumber);
@@ -138,7 +141,7 @@ export class ConnectionCalls implements MessageReceiver {
     if (served.right !== undefined && !this.peer.may(served.right))
       throw this.permissionError(served.name, served.right);
     this.requireReady(served);
-    if (this.connection.earlyData && served.definition.idempotent !== true) {
+    if (this.origin.earlyData && served.definition.idempotent !== true) {
       server.counters.refusedEarlyData++;
       throw RpcError.of('EARLY_DATA_REFUSED', `${served.name} is not idempotent and arrived in 0-RTT data`);
     }
@@ -149,7 +152,8 @@ export class ConnectionCalls implements MessageReceiver {
     const slotId = headers?.[SLOT_HEADER];
     const isGranted = slotId !== undefined && server.grants.redeem(slotId, served, this.peerCalls);
     const { capacity } = served;
-    if (capacity !== undefined) this.requireCapacity(served, capacity, key, isGranted);
+    const usesSlotOfParent = isChild && capacity?.allowsChild(key) === true;
+    if (capacity !== undefined && !usesSlotOfParent) this.requireCapacity(served, capacity, key, isGranted);
     this.requireFreeSlot(served, trafficClass);
     const ownHeaders = slotId === undefined && key === NO_KEY ? headers : withoutQueueHeaders(headers as Headers);
     const call = new ServerCall(this, served, callId, trafficClass, timeoutMs, ownHeaders);
@@ -283,7 +287,7 @@ export class ConnectionCalls implements MessageReceiver {
     if (error.reason !== 'FORBIDDEN') return;
     this.server.access.onForbidden?.({
       peer: this.peer,
-      remote: unmappedAddress(this.connection.remote),
+      remote: unmappedAddress(this.origin.remote),
       method,
       error,
     });
@@ -294,7 +298,7 @@ export class ConnectionCalls implements MessageReceiver {
   /** Closes the connection and returns false if the id is in use, or is 0, which marks frames without a call. */
   checkId(callId: number): boolean {
     if (callId !== 0 && !this.watched.has(callId)) return true;
-    if (!this.hasEnded) closeForViolation(this.server, this.connection, CALL_ID_IN_USE);
+    if (!this.hasEnded) closeForViolation(this.server, this.origin, CALL_ID_IN_USE);
     return false;
   }
 
@@ -416,6 +420,11 @@ export class ConnectionCalls implements MessageReceiver {
   }
 }
 
+/** Where calls come from: a connection, or this process. */
+export interface CallOrigin extends Pick<Connection, 'remote' | 'protocol' | 'earlyData' | 'unsentBytes' | 'rttMs'> {
+  readonly close?: Connection['close'];
+}
+
 /** The part of the server that the calls of its connections use. */
 export interface CallServer
   extends Pick<ServerOptions, 'identity' | 'clock' | 'logger' | 'limits' | 'compressor' | 'requestMemory'> {
@@ -440,9 +449,9 @@ export interface CallServer
 }
 
 /** Closes a connection whose client has violated the protocol, and counts it. */
-export function closeForViolation({ counters }: CallServer, connection: Connection, what: string): void {
+export function closeForViolation({ counters }: CallServer, origin: CallOrigin, what: string): void {
   counters.violations++;
-  connection.close(CLOSE_CODES.PROTOCOL_VIOLATION, what);
+  origin.close?.(CLOSE_CODES.PROTOCOL_VIOLATION, what);
 }
 
 /**
@@ -463,7 +472,9 @@ export class ServerCall implements CallContext {
   /** How long the handler took; 0 while it runs. */
   durationMs = 0;
   readonly earlyData: boolean;
-  readonly peer: CallPeer;
+  /** For a job, its submitter. */
+  peer: CallPeer;
+  jobCall: JobCall | undefined = undefined;
   replyHeaders: Record<string, string> | undefined = undefined;
   /**
    * Bytes of its messages that the handler holds or has not read yet. `countedBytes` of them count against the node's
@@ -509,7 +520,7 @@ export class ServerCall implements CallContext {
     this.headers = headers ?? NO_HEADERS;
     this.peer = calls.peer;
     this.startedMs = nowMs;
-    this.earlyData = calls.connection.earlyData;
+    this.earlyData = calls.origin.earlyData;
   }
 
   get method(): string {
@@ -522,16 +533,16 @@ export class ServerCall implements CallContext {
   }
 
   get remote(): SocketAddress {
-    return unmappedAddress(this.calls.connection.remote);
+    return unmappedAddress(this.calls.origin.remote);
   }
 
   get protocol(): 'quic' | 'tcp' {
-    return this.calls.connection.protocol ?? 'quic';
+    return this.calls.origin.protocol ?? 'quic';
   }
 
   get unsentBytes(): number {
-    const { connection, peerCalls } = this.calls;
-    return connection.unsentBytes + peerCalls.compressedBytes;
+    const { origin, peerCalls } = this.calls;
+    return origin.unsentBytes + peerCalls.compressedBytes;
   }
 
   get client(): CallContext['client'] {

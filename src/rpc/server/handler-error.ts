@@ -45,6 +45,14 @@ export function handlerError(
 }
 
 /**
+ * Whether an exception has failed a handler, or one of its nested calls at any depth. Each handler that passes the error on
+ * replaces its reason, so only the code and the message are left.
+ */
+export function isHandlerFailure({ reason, code, message }: RpcError): boolean {
+  return reason === 'HANDLER_FAILED' || (code === 'INTERNAL' && /^the handler of \S+ failed/.test(message));
+}
+
+/**
  * Marks an error with which a layer around an application handler rejects a call without running it. The caller gets it
  * unchanged.
  */

@@ -1,14 +1,12 @@
-import { type NodeId, type PeerIdentity, pause, RpcError, type SocketAddress } from '../../base/index.js';
-import type { Connection } from '../../transport/index.js';
-import { CallingPeer, forbidden } from '../access-policy.js';
+import { type NodeId, type PeerIdentity, RpcError, type SocketAddress } from '../../base/index.js';
+import { type AccessPolicy, type CallPeer, forbidden } from '../access-policy.js';
 import type { MethodRef } from '../caller.js';
 import { FAIRNESS_HEADER, NO_KEY } from '../fairness-key.js';
-import type { CallContext, Headers } from '../service.js';
-import { isRedirect } from '../sharding.js';
-import { SLOT_HEADER, type SlotGrant, SlotOutbox, type SlotRequest } from '../slot-service.js';
-import { type CallServer, ConnectionCalls, type ServerCall } from './connection-calls.js';
-import { handlerError } from './handler-error.js';
-import { validateMessage } from './method-table.js';
+import type { Headers } from '../service.js';
+import { SLOT_HEADER, SlotOutbox, type SlotRequest } from '../slot-service.js';
+import { type CallOrigin, type CallServer, ConnectionCalls } from './connection-calls.js';
+import { JobCall } from './job-call.js';
+import { LocalCall, type LocalReceiver } from './local-call.js';
 
 /**
  * Calls the methods of this node's own server in the name of other certificates, with the permissions, schemas, interceptors and
@@ -23,21 +21,13 @@ export class LocalCalls {
 
   /** @param remote what handlers see as the caller's address */
   constructor(server: CallServer, remote: SocketAddress) {
-    const self = {
-      id: 'local' as NodeId,
-      role: 'director',
-      notAfterMs: Number.POSITIVE_INFINITY,
-      fingerprint: 'local',
-    } as const;
-    // Only the code that reads and writes frames uses the rest of a connection.
-    const connection = { remote, earlyData: false, unsentBytes: 0 } as Connection;
+    const hello = { ...LOCAL_PEER, versions: [], features: [], messageBytesMax: 0 };
     this.server = server;
-    this.calls = new ConnectionCalls(server, connection, self, {
-      ...self,
-      versions: [],
-      features: [],
-      messageBytesMax: 0,
-    });
+    this.calls = new ConnectionCalls(server, localOrigin(remote), LOCAL_PEER, hello);
+  }
+
+  get access(): AccessPolicy {
+    return this.server.access;
   }
 
   get isDraining(): boolean {
@@ -54,16 +44,20 @@ export class LocalCalls {
     return methods.names.flatMap((name) => methods.find(name, 0) ?? []).filter(({ right }) => right !== undefined);
   }
 
+  isIdempotent(method: string): boolean {
+    return this.server.methods.find(method, 0)?.definition.idempotent === true;
+  }
+
   isAtKeyLimit(method: string, key = NO_KEY): boolean {
     return this.server.methods.find(method, 0)?.capacity?.allowsKey(key) === false;
   }
 
   /**
-   * Starts a unary or server-streaming call. `onMessage` gets each reply, and fails the call if it throws.
+   * Starts a unary or server-streaming call.
    *
    * @throws RpcError why the call was rejected
    */
-  start(request: LocalRequest, onMessage: (message: unknown, isOfStream: boolean) => void): LocalCall {
+  start(request: LocalRequest, receive: LocalReceiver): LocalCall {
     const { method, fairnessKey, timeoutMs, headers } = request;
     const { access } = this.server;
     const isAllowed = access.may(request.peer, `call:${method}`);
@@ -75,9 +69,10 @@ export class LocalCalls {
     if (slot !== undefined) all[SLOT_HEADER] = String(slot);
     if (fairnessKey !== undefined) all[FAIRNESS_HEADER] = fairnessKey;
     const head = { sentMs: Number.NaN, methodName: method, methodNumber: 0, timeoutMs, headers: all, payloadStart: 0 };
-    const call = Object.assign(this.calls.admit(head, 0, 'data'), { peer: new CallingPeer(request.peer, access) });
+    const call = this.calls.admit(head, 0, 'data', request.isChild);
+    call.peer = request.peer;
     this.calls.takeSlot(call);
-    return { ended: this.run(call, request.input, onMessage), abort: (reason) => call.abort(reason) };
+    return new LocalCall(this.calls, call, new JobCall(request), request.input, receive);
   }
 
   /**
@@ -95,76 +90,33 @@ export class LocalCalls {
     const { grants, clock } = this.server;
     const requests = new SlotOutbox<SlotRequest>();
     requests.put({ method, count: 1, priority: 'data', waitedMs: 0, isProbe: false, unused: [] });
-    const exchange = grants.service.handlers.exchange?.(requests, { peer: this.calls.peer } as CallContext);
-    const { value: grant } = await (exchange as AsyncGenerator<SlotGrant, undefined>).next();
-    if (grant?.slots[0] !== undefined) this.reserved.set(method, grant.slots[0]);
+    const grant = await grants.exchange(requests, this.calls.peer).next();
+    const [slot] = grant.done ? [] : grant.value.slots;
+    if (slot !== undefined) this.reserved.set(method, slot);
     clock.setTimer(RESERVED_MS, () => requests.close(), { unref: true });
-  }
-
-  private async run(call: ServerCall, input: unknown, onMessage: Parameters<LocalCalls['start']>[1]): Promise<void> {
-    const { server } = this;
-    try {
-      await this.execute(call, input, onMessage);
-      server.counters.callsSucceeded++;
-      call.served.calls.succeeded('data', server.clock.nowMs() - call.startedMs);
-    } catch (thrown) {
-      const error = call.done
-        ? RpcError.from(call.signal.reason)
-        : handlerError(thrown, call.method, server.logger, call.peer);
-      if (call.done) server.counters.callsCancelled++;
-      else if (!isRedirect(error)) server.countFailure('data');
-      if (!isRedirect(error)) call.served.calls.failed('data', error, server.clock.nowMs() - call.startedMs);
-      throw thrown instanceof RpcError ? error : error.copy({ cause: thrown });
-    } finally {
-      call.done = true;
-      this.calls.finish(call);
-    }
-  }
-
-  private async execute(
-    call: ServerCall,
-    input: unknown,
-    onMessage: Parameters<LocalCalls['start']>[1],
-  ): Promise<void> {
-    const { clock } = this.server;
-    const { handler, definition } = call.served;
-    const { kind, output: schema } = definition;
-    if (kind !== 'unary' && kind !== 'serverStream')
-      throw RpcError.of('INPUT_INVALID', `${call.method} takes a stream of messages`);
-    const checked = await validateMessage(definition.input, input, 'input');
-    if (call.done) throw call.signal.reason;
-    const output = await handler(checked, call);
-    // A handler that returns after its signal may have done only a part of its work.
-    if (call.done && kind === 'unary') throw call.signal.reason;
-    if (kind === 'unary') return onMessage(await validateMessage(schema, output, 'output'), false);
-    let yieldedMs = clock.nowMs();
-    for await (const message of output as AsyncIterable<unknown>) {
-      if (call.done) break;
-      onMessage(await validateMessage(schema, message, 'output'), true);
-      // Nothing else applies backpressure to the stream.
-      if (clock.nowMs() - yieldedMs < SLICE_MS) continue;
-      await pause(clock, 0);
-      yieldedMs = clock.nowMs();
-    }
-    if (call.done) throw call.signal.reason;
   }
 }
 
-export interface LocalRequest {
+export interface LocalRequest extends Pick<JobCall, 'isChild' | 'isUnbatched'> {
   readonly method: string;
   readonly input: unknown;
-  readonly peer: PeerIdentity;
+  readonly peer: CallPeer;
   readonly headers: Headers;
   readonly fairnessKey: string | undefined;
   /** Sets the deadline that the handler sees; 0 for none. The caller enforces it. */
   readonly timeoutMs: number;
 }
 
-export interface LocalCall {
-  /** Settles when the handler has ended. An exception other than an `RpcError` is the `cause` of the error. */
-  readonly ended: Promise<void>;
-  abort(reason: RpcError): void;
+/** Calls from the same process cross no network, so nothing is buffered or replayed, and there is nothing to close. */
+function localOrigin(remote: SocketAddress): CallOrigin {
+  return { remote, earlyData: false, unsentBytes: 0, rttMs: () => 0 };
 }
 
+/** The identity under which the calls are counted. It passes the server's check, because `start` checks the real caller. */
+const LOCAL_PEER: PeerIdentity = {
+  id: 'local' as NodeId,
+  role: 'director',
+  notAfterMs: Number.POSITIVE_INFINITY,
+  fingerprint: 'local',
+};
 const RESERVED_MS = 1_000;
-const SLICE_MS = 10;

@@ -15,6 +15,8 @@ export class SlotPool implements MethodSlots {
   forming = 0;
   /** The sum of its methods' loans. */
   loans = 0;
+  /** The number of running jobs that wait for their children. */
+  parents = 0;
   /** Calls and reservations by the fingerprint of their certificate. */
   readonly byCertificate = new Tally();
 
@@ -34,6 +36,7 @@ export class MethodCapacity {
   /** Calls and reservations by fairness key, except those without one. */
   readonly byKey = new Tally();
   private readonly perKeyMax: number;
+  private readonly parentsByKey = new Tally();
   private loans = 0;
 
   constructor(pool: SlotPool, perKeyMax = Number.POSITIVE_INFINITY) {
@@ -53,6 +56,19 @@ export class MethodCapacity {
 
   allowsKey(key: string): boolean {
     return key === NO_KEY || this.byKey.of(key) < this.perKeyMax;
+  }
+
+  /** Whether a child job can start. It ignores the parents, which could otherwise wait for it in all slots. */
+  allowsChild(key: string): boolean {
+    const { taken, parents, limit } = this.pool;
+    const isKeyFree = key === NO_KEY || this.byKey.of(key) - this.parentsByKey.of(key) < this.perKeyMax;
+    return taken - parents < limit && isKeyFree;
+  }
+
+  /** Counts a running job that begins (1) or ends (-1) to wait for children. */
+  countParent(by: 1 | -1, key: string): void {
+    this.pool.parents += by;
+    this.parentsByKey.add(key, by);
   }
 
   /** Counts a call or reservation that begins (1) or ends (-1). */

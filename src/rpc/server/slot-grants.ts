@@ -1,6 +1,7 @@
 import { type Clock, RpcError, type Timer } from '../../base/index.js';
+import type { CallPeer } from '../access-policy.js';
 import { NO_KEY } from '../fairness-key.js';
-import { type CallContext, type Implementation, implement } from '../service.js';
+import { type Implementation, implement } from '../service.js';
 import {
   type KeyRequest,
   SLOTS_PER_MESSAGE_MAX,
@@ -46,11 +47,11 @@ export class SlotGrants {
     const limits: DemandLimits<SlotDemand> = {
       allowsPeer: (peer, priority) => slots.reached(peer, 'users', priority) === undefined,
       allows: ({ request, served: { name, capacity }, key }) =>
-        (capacity === undefined || (capacity.isFreeFor(request.client.context.peer.role) && capacity.allowsKey(key))) &&
+        (capacity === undefined || (capacity.isFreeFor(request.client.caller.role) && capacity.allowsKey(key))) &&
         request.client.outbox.get(name)?.slots.length !== SLOTS_PER_MESSAGE_MAX,
     };
     this.demands = new SlotDemands(limits, order);
-    this.service = implement(SlotService, { exchange: (requests, context) => this.exchange(requests, context) });
+    this.service = implement(SlotService, { exchange: (requests, context) => this.exchange(requests, context.peer) });
   }
 
   /**
@@ -96,9 +97,10 @@ export class SlotGrants {
     for (const client of this.clients) this.remove(client);
   }
 
-  private async *exchange(requests: AsyncIterable<SlotRequest>, context: CallContext): AsyncGenerator<SlotGrant> {
-    const peer = this.slots.peerOf(context.peer.fingerprint);
-    const client: SlotClient = { context, peer, outbox: new SlotOutbox(), requests: new Map() };
+  /** Answers one client's requests for slots until they end. */
+  async *exchange(requests: AsyncIterable<SlotRequest>, caller: CallPeer): AsyncGenerator<SlotGrant> {
+    const peer = this.slots.peerOf(caller.fingerprint);
+    const client: SlotClient = { caller, peer, outbox: new SlotOutbox(), requests: new Map() };
     this.clients.add(client);
     void this.read(requests, client);
     yield* client.outbox;
@@ -136,7 +138,7 @@ export class SlotGrants {
     request.count = count;
     request.hasKeys = keys !== undefined;
     if (count === 0) request.seenMs = undefined;
-    const isAllowed = client.context.peer.may(served.right);
+    const isAllowed = client.caller.may(served.right);
     if (count > 0 && isAllowed) this.replaceDemands(request, keys ?? [{ key: NO_KEY, count, priority, waitedMs }]);
     else this.withdraw(request);
     // A client without the permission reserves nothing. It sends its calls, and they fail with the usual error.
@@ -257,7 +259,7 @@ export class SlotGrants {
 
 /** The other end of one exchange. */
 interface SlotClient {
-  readonly context: CallContext;
+  readonly caller: CallPeer;
   readonly peer: PeerCalls;
   readonly outbox: SlotOutbox<SlotGrant>;
   readonly requests: Map<ServedMethod, OpenRequest>;

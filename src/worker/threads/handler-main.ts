@@ -109,11 +109,18 @@ async function run([, id, method, packed, trace, facts, remainingMs]: CallStart)
   tasks -= 1;
 }
 
-/** A generator counts as running only while it computes its next message, because the worker may never resume it. */
-async function* stream(outputs: AsyncIterable<unknown>): AsyncGenerator<Transferred> {
+/**
+ * A generator counts as running only while it computes its next message, because the worker may never resume it. If it
+ * returns a value, about which a job warns, this returns true: the value itself may be impossible to send.
+ */
+async function* stream(outputs: AsyncIterable<unknown>): AsyncGenerator<Transferred, true | undefined> {
+  let returned: unknown;
+  async function* messages(): AsyncGenerator<unknown> {
+    returned = yield* outputs;
+  }
   tasks += 1;
   try {
-    for await (const output of outputs) {
+    for await (const output of messages()) {
       tasks -= 1;
       try {
         yield new Transferred(output);
@@ -121,6 +128,7 @@ async function* stream(outputs: AsyncIterable<unknown>): AsyncGenerator<Transfer
         tasks += 1;
       }
     }
+    return returned === undefined ? undefined : true;
   } finally {
     tasks -= 1;
   }

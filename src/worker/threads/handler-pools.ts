@@ -135,7 +135,7 @@ function pooledHandler(pool: Pool, method: string, definition: MethodDefinition)
   return async function* (input, context) {
     const call = submit(input, context);
     try {
-      yield* (await call.output.promise) as AsyncIterable<unknown>;
+      return yield* (await call.output.promise) as AsyncIterable<unknown>;
     } finally {
       call.end();
     }

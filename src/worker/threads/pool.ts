@@ -127,7 +127,7 @@ export class Pool implements RunnerHost, CallPool {
         this.dequeue(call);
         this.discipline.onStart();
         call.dequeuedMs = nowMs;
-      } else if (this.lenders.size === 0 && this.nestedStreams.size < this.size) return;
+      } else if (!this.canLendRunner()) return;
     }
   }
 
@@ -171,10 +171,28 @@ export class Pool implements RunnerHost, CallPool {
       call.begin(runner);
       return true;
     }
+    const lent = call.isChild ? this.runnerOfParents() : undefined;
+    if (lent !== undefined) {
+      call.begin(lent);
+      return true;
+    }
     for (const lender of this.lenders) if (lender.host(call)) return true;
     if (!this.isFullOfNestedStreams()) return false;
     for (const stream of this.nestedStreams) if (stream.hostSibling(call)) return true;
     return false;
+  }
+
+  /** Whether a call behind the first waiting one could start in a runner that is in use. */
+  private canLendRunner(): boolean {
+    return this.lenders.size > 0 || this.nestedStreams.size >= this.size || this.runnerOfParents() !== undefined;
+  }
+
+  /** A runner that has only jobs which wait for their children. */
+  private runnerOfParents(): Runner | undefined {
+    for (const runner of this.runners) {
+      if (runner.state === 'ready' && [...runner.calls.values()].every(({ isParent }) => isParent)) return runner;
+    }
+    return undefined;
   }
 
   /** Otherwise a runner becomes free without help, and a call can have it alone. */

@@ -5,6 +5,8 @@ import {
   asRejection,
   type BatchContext,
   type CallContext,
+  type JobCall,
+  jobCallOf,
   ServerCall,
   type TimedCall,
   unreadyError,
@@ -54,6 +56,7 @@ export class PooledCall implements RunningCall, TimedCall {
   private readonly definition: AnyMethod;
   private readonly input: unknown;
   readonly context: CallContext;
+  private readonly jobs: readonly JobCall[];
   private readonly trace = activeTrace();
   /** What the handler requests runs in the `AsyncLocalStorage` context of the interceptors. */
   private readonly scope = new AsyncResource('FlotillaPooledCall');
@@ -76,7 +79,18 @@ export class PooledCall implements RunningCall, TimedCall {
     this.startedAtMs = pool.clock.nowMs();
     this.deadlineMs = context.deadline ?? Number.POSITIVE_INFINITY;
     this.ignoreCancel = ServerCall.onAbort(context, this.onCancel);
+    this.jobs = this.calls().flatMap((call) => jobCallOf(call) ?? []);
+    for (const job of this.jobs) job.onParentChange = () => pool.dispatch();
     pool.submit(this);
+  }
+
+  /** Whether it is a job that waits for its children. */
+  get isParent(): boolean {
+    return this.jobs.some(({ isParent }) => isParent);
+  }
+
+  get isChild(): boolean {
+    return this.jobs.some(({ isChild }) => isChild);
   }
 
   begin(runner: Runner): void {
@@ -131,8 +145,11 @@ export class PooledCall implements RunningCall, TimedCall {
 
   /** @param id the worker; by default any */
   private isFromWorker(id?: string): boolean {
-    const calls = this.definition.batch ? (this.context as CallContext & BatchContext).calls : [this.context];
-    return calls.some(({ peer }) => peer.role === 'worker' && (id ?? peer.id) === peer.id);
+    return this.calls().some(({ peer }) => peer.role === 'worker' && (id ?? peer.id) === peer.id);
+  }
+
+  private calls(): readonly CallContext[] {
+    return this.definition.batch ? (this.context as CallContext & BatchContext).calls : [this.context];
   }
 
   get runner(): Runner | undefined {

@@ -19,6 +19,8 @@ export interface RunnerHost {
 export interface RunningCall {
   /** Whether its caller still waits, with a deadline. The runner is not stopped for another call until then. */
   readonly isAwaited: boolean;
+  /** Whether it is a job that waits for its children, one of which may share its runner. */
+  readonly isParent: boolean;
   receive(message: CallMessage): void;
   onRunnerLost(cause: unknown, mayHaveBegun: boolean): void;
 }

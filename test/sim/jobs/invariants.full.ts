@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { JobBroker } from '../../../src/jobs/broker/broker.js';
-import { Dispatcher } from '../../../src/jobs/broker/dispatcher.js';
+import { Claims } from '../../../src/jobs/broker/claims.js';
 import { JobQuota } from '../../../src/jobs/broker/job-quota.js';
 import { Queries } from '../../../src/jobs/broker/queries.js';
 import { JobRunner } from '../../../src/jobs/runner/job-runner.js';
@@ -25,7 +25,7 @@ const MUTANTS: readonly [name: string, breaks: RegExp, target: object, method: s
   [
     'lets any claim end a job',
     /a job has one outcome/,
-    Dispatcher.prototype,
+    Claims.prototype,
     'isCurrent',
     (_: Method, claim: unknown) => claim !== undefined,
   ],

@@ -1,0 +1,59 @@
+import type { Clock } from '../../base/index.js';
+import type { CallPeer } from '../../rpc/index.js';
+import type { ChangeRequest } from '../protocol/messages.js';
+import { hasEnded, isUnsuccessful } from '../protocol/status.js';
+import type { Claims } from './claims.js';
+import type { Families } from './families.js';
+import { restartedBy } from './job-access.js';
+import type { JobEntry } from './job-queue.js';
+import type { JobQuota } from './job-quota.js';
+import type { JobTable } from './job-table.js';
+
+/** Cancels, retries and removes jobs on a client's request. */
+export class Changes {
+  private readonly clock: Clock;
+  private readonly table: JobTable;
+  private readonly quota: JobQuota;
+  private readonly claims: Claims;
+  private readonly families: Families;
+
+  constructor(clock: Clock, table: JobTable, quota: JobQuota, claims: Claims, families: Families) {
+    this.clock = clock;
+    this.table = table;
+    this.quota = quota;
+    this.claims = claims;
+    this.families = families;
+  }
+
+  /** Does nothing if the job's state does not allow the action. @throws RpcError `FORBIDDEN`, `DISK_FULL`, `KV_FULL` */
+  async apply(request: ChangeRequest, peer: CallPeer): Promise<void> {
+    const { table } = this;
+    const { action } = request;
+    const entry = table.find(request);
+    if (entry === undefined) return;
+    const record = this.claims.running.get(entry)?.record ?? table.read(entry);
+    const missing = entry.queue.permissions.missingForChange(record, peer);
+    if (missing !== undefined) peer.demand(missing);
+    if (action !== 'remove' || table.children.has(entry)) this.quota.checkWrite();
+
+    if (action !== 'retry' && !hasEnded(entry.state)) this.claims.cancel(entry, 'the job was cancelled');
+    // The parent stays `cancelled` until its children are, so that the next leader could finish the work.
+    if (table.children.has(entry) && (action !== 'retry' || entry.state === 'cancelled')) {
+      await this.families.cancelChildren(entry);
+      await table.journal.flushed();
+      if (table.find(request) !== entry || !hasEnded(entry.state)) return await this.apply(request, peer);
+    }
+    if (action === 'remove') table.remove(entry);
+    else if (action === 'retry') this.retry(entry, request, peer);
+  }
+
+  private retry(entry: JobEntry, { atMs }: ChangeRequest, peer: CallPeer): void {
+    const { table } = this;
+    const record = table.read(entry);
+    // Suppose that the reply is lost, and the job fails again before the client repeats its request. It asked for one retry.
+    if (!isUnsuccessful(entry.state) || record.atMs !== atMs) return;
+    // The child of a cancelled parent becomes an ordinary job, or the next leader would cancel it again.
+    const parent = record.parent !== undefined && this.families.isCancelled(record.parent) ? undefined : record.parent;
+    table.update(entry, record, { ...restartedBy(peer, record, Math.floor(this.clock.wallMs())), parent });
+  }
+}

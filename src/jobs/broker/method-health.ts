@@ -1,0 +1,79 @@
+import { REASONS } from '../../base/index.js';
+import { newOutlierRecord, OutlierDetector, type OutlierRecord } from '../../client/index.js';
+import type { BrokerDependencies } from './dependencies.js';
+import type { AttemptEnd } from './outcomes.js';
+import type { WorkerLink } from './worker-link.js';
+
+/** Which workers keep failing the jobs of one method. They are ejected by the same rules and options as for calls. */
+export class MethodHealth {
+  private readonly deps: BrokerDependencies;
+  private readonly method: string;
+  private readonly workerCount: () => number;
+  private readonly detector: OutlierDetector;
+  private readonly workers = new WeakMap<WorkerLink, WorkerHealth>();
+  private readonly ejected = new Set<OutlierRecord>();
+
+  /** @param workerCount returns the number of workers that serve the method */
+  constructor(deps: BrokerDependencies, method: string, workerCount: () => number) {
+    this.deps = deps;
+    this.method = method;
+    this.workerCount = workerCount;
+    this.detector = new OutlierDetector(deps.outlier);
+  }
+
+  onEnd(link: WorkerLink, end: AttemptEnd): void {
+    if (end.type === 'succeeded') this.onSuccess(link);
+    else if (mayBeFaultOfWorker(end)) this.onFailure(link);
+  }
+
+  isEjected(link: WorkerLink): boolean {
+    const outlier = this.workers.get(link)?.outlier;
+    if (outlier === undefined) return false;
+    this.readmitWhenDue(outlier);
+    return this.ejected.has(outlier);
+  }
+
+  /** The number of attempts that have failed on the worker since the last one succeeded there. */
+  consecutiveFailures(link: WorkerLink): number {
+    return this.workers.get(link)?.consecutiveFailures ?? 0;
+  }
+
+  private onSuccess(link: WorkerLink): void {
+    const health = this.workers.get(link);
+    if (health === undefined) return;
+    health.consecutiveFailures = 0;
+    health.outlier.failures = 0;
+  }
+
+  private onFailure(link: WorkerLink): void {
+    const { clock, logger } = this.deps;
+    const health = this.workers.get(link) ?? { outlier: newOutlierRecord(), consecutiveFailures: 0 };
+    this.workers.set(link, health);
+    health.consecutiveFailures += 1;
+    // A worker that has left must not count as ejected forever.
+    for (const outlier of this.ejected) this.readmitWhenDue(outlier);
+    if (!this.detector.countFailure(health.outlier, this.workerCount(), clock.nowMs())) return;
+    this.ejected.add(health.outlier);
+    logger.warn(
+      { worker: link.worker, method: this.method, failures: health.consecutiveFailures },
+      'worker temporarily ejected after consecutive failed jobs',
+    );
+  }
+
+  private readmitWhenDue(outlier: OutlierRecord): void {
+    if (this.detector.readmitWhenDue(outlier, this.deps.clock.nowMs())) this.ejected.delete(outlier);
+  }
+}
+
+interface WorkerHealth {
+  readonly outlier: OutlierRecord;
+  /** Unlike the count in `outlier`, it is not reset at the end of an ejection. */
+  consecutiveFailures: number;
+}
+
+/** An error that is final, or that asks for a later retry, is the answer of a handler that works. */
+function mayBeFaultOfWorker(end: AttemptEnd): boolean {
+  if (end.type !== 'failed' || end.isShared === true || end.retryAfterMs !== undefined) return false;
+  const { reason } = end.error;
+  return end.retryable || (Object.hasOwn(REASONS, reason) && REASONS[reason].againstPeer);
+}

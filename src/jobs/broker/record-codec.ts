@@ -1,0 +1,147 @@
+/**
+ * A job record is a message with an array. Format 2 appends its number and further fields to those of format 1. A 0.4.0
+ * director ignores them, so it can still lead during a rolling upgrade or after a rollback.
+ */
+import { unsupportedFormat } from '../../base/index.js';
+import type { Headers } from '../../rpc/index.js';
+import { fromBytes, type JobPolicy, type Submitter, toBytes } from '../protocol/messages.js';
+import { ATTEMPT_OUTCOMES, JOB_STATES, type JobAttempt, type JobError, type JobState } from '../protocol/status.js';
+import type { JobRecord, StoredAttempt, StoredClaim, StoredParent, StoredRestart } from './record.js';
+
+export const RECORD_FORMAT = 2;
+
+export function encodeRecord(record: JobRecord): Uint8Array {
+  const fields: RecordFields = [
+    JOB_STATES.indexOf(record.state),
+    record.sequence,
+    record.submittedAtMs,
+    record.atMs,
+    record.submitter,
+    record.policy,
+    record.message,
+    record.failures,
+    record.losses,
+    record.headers ?? null,
+    record.claim === undefined ? null : encodeClaim(record.claim),
+    record.error ?? null,
+    RECORD_FORMAT,
+    record.attempts.map(encodeAttempt),
+    record.permissions ?? null,
+    record.requestId ?? null,
+    record.transactionDigest ?? null,
+    record.parent ?? null,
+    record.restart ?? null,
+    record.isUnbatched,
+    record.isOverQuota,
+  ];
+  return toBytes(fields, 'job');
+}
+
+/** @throws FlotillaError `FORMAT_UNSUPPORTED` */
+export function decodeRecord(bytes: Uint8Array): JobRecord {
+  const [
+    state,
+    sequence,
+    submittedAtMs,
+    atMs,
+    submitter,
+    policy,
+    message,
+    failures,
+    losses,
+    headers,
+    claim,
+    error,
+    format = 1,
+    attempts = [],
+    permissions,
+    requestId,
+    transactionDigest,
+    parent,
+    restart,
+    isUnbatched = false,
+    isOverQuota = false,
+  ] = fromBytes(bytes) as RecordFields;
+  if (format > RECORD_FORMAT) throw unsupportedFormat('a job record', format, RECORD_FORMAT);
+  return {
+    state: JOB_STATES[state] as JobState,
+    sequence,
+    submittedAtMs,
+    atMs,
+    submitter,
+    headers: headers ?? undefined,
+    policy,
+    message,
+    failures,
+    losses,
+    claim: claim === null ? undefined : decodeClaim(claim),
+    error: error ?? undefined,
+    attempts: attempts.map(decodeAttempt),
+    permissions: permissions ?? undefined,
+    requestId: requestId ?? undefined,
+    transactionDigest: transactionDigest ?? undefined,
+    parent: parent ?? undefined,
+    restart: restart ?? undefined,
+    isUnbatched,
+    isOverQuota,
+  };
+}
+
+function encodeClaim({ token, link, worker, isIdempotent }: StoredClaim): ClaimFields {
+  return [token, link, worker, isIdempotent];
+}
+
+function decodeClaim([token, link, worker, isIdempotent]: ClaimFields): StoredClaim {
+  return { token, link, worker, isIdempotent };
+}
+
+function encodeAttempt({ startedAtMs, endedAtMs, worker, outcome, isIdempotent, error }: StoredAttempt): AttemptFields {
+  return [startedAtMs, endedAtMs - startedAtMs, worker, ATTEMPT_OUTCOMES.indexOf(outcome), isIdempotent, error ?? null];
+}
+
+function decodeAttempt([startedAtMs, durationMs, worker, outcome, isIdempotent, error]: AttemptFields): StoredAttempt {
+  return {
+    startedAtMs,
+    endedAtMs: startedAtMs + durationMs,
+    worker,
+    outcome: ATTEMPT_OUTCOMES[outcome] as JobAttempt['outcome'],
+    isIdempotent,
+    error: error ?? undefined,
+  };
+}
+
+type RecordFields = readonly [
+  state: number,
+  sequence: number,
+  submittedAtMs: number,
+  atMs: number,
+  submitter: Submitter,
+  policy: JobPolicy,
+  message: Uint8Array | number,
+  failures: number,
+  losses: number,
+  headers: Headers | null,
+  claim: ClaimFields | null,
+  error: JobError | null,
+  // Format 1 ends here.
+  format?: number,
+  attempts?: readonly AttemptFields[],
+  permissions?: readonly string[] | null,
+  requestId?: number | null,
+  transactionDigest?: number | null,
+  parent?: StoredParent | null,
+  restart?: StoredRestart | null,
+  isUnbatched?: boolean,
+  isOverQuota?: boolean,
+];
+
+type ClaimFields = readonly [token: string, link: string, worker: string, isIdempotent: boolean];
+
+type AttemptFields = readonly [
+  startedAtMs: number,
+  durationMs: number,
+  worker: string,
+  outcome: number,
+  isIdempotent: boolean,
+  error: JobAttempt['error'] | null,
+];

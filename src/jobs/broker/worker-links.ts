@@ -1,0 +1,76 @@
+import { type NodeId, RpcError } from '../../base/index.js';
+import type { WorkerRecord } from '../../registry/index.js';
+import { methodRef } from '../../rpc/index.js';
+import { JobWorkerService } from '../protocol/messages.js';
+import type { BrokerDependencies } from './dependencies.js';
+import { WorkerLink } from './worker-link.js';
+
+/** The worker processes that ask for jobs or hold claims, and their registrations. */
+export class WorkerLinks {
+  readonly byName = new Map<string, WorkerLink>();
+  private readonly deps: BrokerDependencies;
+  private readonly waking = new Set<string>();
+  private readonly namePrefix: string;
+  private lastNumber = 0;
+
+  constructor(deps: BrokerDependencies) {
+    this.deps = deps;
+    this.namePrefix = Buffer.from(deps.random.bytes(6)).toString('base64url');
+  }
+
+  /**
+   * A name for a claim, a session or a progress message. It is random instead of a revision: a worker can outlive a cluster
+   * that is restored from a backup, where revisions repeat, and would then report its old result for another job.
+   */
+  uniqueName(): string {
+    return `${this.namePrefix}${++this.lastNumber}`;
+  }
+
+  /** Returns the link with this name, which is created if necessary. */
+  open(name: string, worker: NodeId): WorkerLink {
+    const link = this.byName.get(name) ?? new WorkerLink(name, this.uniqueName(), worker, this.deps.clock.nowMs());
+    this.byName.set(name, link);
+    return link;
+  }
+
+  /** @throws RpcError `STARTING` for a worker that is neither registered nor known */
+  ofCaller(name: string): WorkerLink {
+    const known = this.byName.get(name);
+    if (known !== undefined) return known;
+    const record = this.deps.registry.snapshot().workers.find((each) => linkNameOf(each) === name);
+    if (record === undefined) throw RpcError.of('STARTING', 'the worker is not registered');
+    return this.open(name, record.id);
+  }
+
+  of(record: WorkerRecord): WorkerLink | undefined {
+    return this.byName.get(linkNameOf(record));
+  }
+
+  /** `undefined` if the process is not registered. */
+  recordOf({ worker, name }: WorkerLink): WorkerRecord | undefined {
+    const record = this.deps.registry.get(worker);
+    return record !== undefined && linkNameOf(record) === name ? record : undefined;
+  }
+
+  forget(link: WorkerLink): void {
+    link.isDraining = true;
+    if (this.byName.get(link.name) === link) this.byName.delete(link.name);
+  }
+
+  /** Tells a worker to ask for jobs. */
+  wake({ id, address, instance }: WorkerRecord): void {
+    if (this.waking.has(instance)) return;
+    this.waking.add(instance);
+    void this.deps.channels
+      .ask({ address, role: 'worker', id }, WAKE, {}, { priority: 'control', timeoutMs: WAKE_TIMEOUT_MS })
+      .catch((error: unknown) => this.deps.logger.debug({ worker: id, error }, 'a worker cannot be woken for jobs'))
+      .finally(() => this.waking.delete(instance));
+  }
+}
+
+export function linkNameOf({ id, certificate = id, instance }: WorkerRecord): string {
+  return `${certificate} ${instance}`;
+}
+
+export const WAKE_TIMEOUT_MS = 5_000;
+const WAKE = methodRef(JobWorkerService, 'wake');

@@ -1,0 +1,20 @@
+/** Tells a handler its job. A header also reaches handlers in pools, and other copies of the package. */
+export const JOB_HEADER = 'flotilla-job';
+
+export interface JobHeader {
+  readonly id: string;
+  readonly attempt: number;
+  readonly isLastAttempt: boolean;
+  /** Identifies the claim. A 0.4.0 worker omits it. */
+  readonly token: string | undefined;
+}
+
+export function formatJobHeader({ id, attempt, isLastAttempt, token }: JobHeader): string {
+  return `${attempt} ${encodeURIComponent(id)} ${isLastAttempt ? 'last' : 'more'} ${token}`;
+}
+
+export function parseJobHeader(value: string | undefined): JobHeader | undefined {
+  const [attempt, id, remaining, token] = value?.split(' ') ?? [];
+  if (id === undefined) return undefined;
+  return { id: decodeURIComponent(id), attempt: Number(attempt), isLastAttempt: remaining === 'last', token };
+}

@@ -1,0 +1,31 @@
+import type { PeerIdentity } from '../../base/index.js';
+import { type AccessPolicy, CallingPeer } from '../../rpc/index.js';
+import { withPermissions } from '../protocol/permissions.js';
+
+/** The submitter of a job, as its handler sees it. The permissions that the handler checks then protect the job. */
+export class JobPeer extends CallingPeer {
+  readonly #restarter: CallingPeer | undefined;
+  #granted: readonly string[] | undefined;
+
+  /** @param restarter another client that has retried the job. A permission is only granted if it has it too. */
+  constructor(submitter: PeerIdentity, restarter: PeerIdentity | undefined, policy: AccessPolicy) {
+    super(submitter, policy);
+    this.#restarter = restarter && new CallingPeer(restarter, policy);
+  }
+
+  /** The permissions that were checked and granted. */
+  get granted(): readonly string[] | undefined {
+    return this.#granted;
+  }
+
+  override may(permission: string): boolean {
+    if (!super.may(permission) || this.#restarter?.may(permission) === false) return false;
+    if (!this.#granted?.includes(permission)) this.#granted = withPermissions(this.#granted, [permission]);
+    return true;
+  }
+
+  override demand(permission: string): void {
+    this.#restarter?.demand(permission);
+    super.demand(permission);
+  }
+}

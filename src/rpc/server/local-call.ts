@@ -1,0 +1,118 @@
+import { pause, RpcError } from '../../base/index.js';
+import { NO_KEY } from '../fairness-key.js';
+import { isRedirect } from '../sharding.js';
+import type { ConnectionCalls, ServerCall } from './connection-calls.js';
+import { handlerError } from './handler-error.js';
+import type { JobCall } from './job-call.js';
+import { validateMessage } from './method-table.js';
+
+/** Receives each reply, and fails the call if it throws. */
+export type LocalReceiver = (message: unknown, isOfStream: boolean) => void;
+
+/** A unary or server-streaming call that `LocalCalls` has admitted. */
+export class LocalCall {
+  /** Settles when the handler has ended. */
+  readonly ended: Promise<void>;
+  readonly job: JobCall;
+  /** Whether the input was accepted, so that the interceptors and the handler were called. */
+  hasBegun = false;
+  /** Whether the generator of a stream has returned a value, which is not a message. */
+  hasReturnedValue = false;
+  /** What the handler has thrown, before it was turned into the error for a caller. */
+  thrown: unknown;
+  private readonly calls: ConnectionCalls;
+  private readonly call: ServerCall;
+  private isReleased = false;
+
+  constructor(calls: ConnectionCalls, call: ServerCall, job: JobCall, input: unknown, receive: LocalReceiver) {
+    this.calls = calls;
+    this.call = call;
+    this.job = job;
+    call.jobCall = job;
+    this.ended = this.run(input, receive);
+  }
+
+  abort(reason: RpcError): void {
+    this.call.abort(reason);
+  }
+
+  /** Frees the slot and the key of an aborted call whose handler has not ended. */
+  abandon(): void {
+    this.release();
+    this.job.onAbandon?.();
+  }
+
+  /** While it is a parent, the call lends its slot to children. */
+  setParent(isParent: boolean): void {
+    const { call, job } = this;
+    if (job.isParent === isParent || this.isReleased) return;
+    job.isParent = isParent;
+    call.capacity?.countParent(isParent ? 1 : -1, call.fairnessKey ?? NO_KEY);
+    call.setWaiting(isParent);
+    job.onParentChange?.();
+  }
+
+  private release(): void {
+    this.setParent(false);
+    this.isReleased = true;
+    this.call.done = true;
+    this.calls.finish(this.call);
+  }
+
+  private async run(input: unknown, receive: LocalReceiver): Promise<void> {
+    const { call } = this;
+    const { server } = this.calls;
+    try {
+      await this.execute(input, receive);
+      server.counters.callsSucceeded++;
+      call.served.calls.succeeded('data', server.clock.nowMs() - call.startedMs);
+    } catch (thrown) {
+      this.thrown = thrown;
+      const error = call.done
+        ? RpcError.from(call.signal.reason)
+        : handlerError(thrown, call.method, server.logger, call.peer);
+      if (call.done) server.counters.callsCancelled++;
+      else if (!isRedirect(error)) server.countFailure('data');
+      if (!isRedirect(error)) call.served.calls.failed('data', error, server.clock.nowMs() - call.startedMs);
+      throw error;
+    } finally {
+      this.release();
+    }
+  }
+
+  private async execute(input: unknown, receive: LocalReceiver): Promise<void> {
+    const { call } = this;
+    const { handler, definition } = call.served;
+    if (definition.kind !== 'unary' && definition.kind !== 'serverStream') {
+      throw RpcError.of('INPUT_INVALID', `${call.method} takes a stream of messages`);
+    }
+    const checked = await validateMessage(definition.input, input, 'input');
+    if (call.done) throw call.signal.reason;
+    this.hasBegun = true;
+    const output = await handler(checked, call);
+    if (definition.kind === 'serverStream') await this.readStream(output as AsyncIterable<unknown>, receive);
+    // A handler that returns after its signal may have done only a part of its work.
+    if (call.done) throw call.signal.reason;
+    if (definition.kind === 'unary') receive(await validateMessage(definition.output, output, 'output'), false);
+  }
+
+  private async readStream(messages: AsyncIterable<unknown>, receive: LocalReceiver): Promise<void> {
+    const { call } = this;
+    const { clock } = this.calls.server;
+    let yieldedMs = clock.nowMs();
+    for await (const message of this.notingReturnValue(messages)) {
+      if (call.done) break;
+      receive(await validateMessage(call.served.definition.output, message, 'output'), true);
+      // Nothing else applies backpressure to the stream.
+      if (clock.nowMs() - yieldedMs < SLICE_MS) continue;
+      await pause(clock, 0);
+      yieldedMs = clock.nowMs();
+    }
+  }
+
+  private async *notingReturnValue(messages: AsyncIterable<unknown>): AsyncGenerator<unknown> {
+    this.hasReturnedValue = (yield* messages) !== undefined;
+  }
+}
+
+const SLICE_MS = 10;
