@@ -179,7 +179,9 @@ export class Claims {
   }
 
   private add(token: string, link: WorkerLink, entry: JobEntry, record: JobRecord): Claim {
-    const claim: Claim = { token, link, entry, record, isSent: false, isParent: false, progress: undefined };
+    // Jobs that each need a whole batch must wait here. On the worker, their time limit would already be running.
+    const slots = record.isUnbatched ? (link.offers.get(entry.method)?.batchSize ?? 1) : 1;
+    const claim: Claim = { token, link, entry, record, slots, isSent: false, isParent: false, progress: undefined };
     link.add(claim, this.deps.clock.nowMs());
     entry.queue.ready.count(entry.fairnessKey, 'running', 1);
     return claim;

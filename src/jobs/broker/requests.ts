@@ -144,7 +144,16 @@ const SCHEMAS: Record<JobOperation, v.GenericSchema> = {
     isDraining: v.boolean(),
     tooLarge: v.optional(text(LIMITS.jobErrorCharsMax)),
     offers: v.optional(
-      list(v.object({ method, slots: count, perKey: v.optional(count), idempotent: v.boolean() }), 10_000),
+      list(
+        v.object({
+          method,
+          slots: count,
+          batchSize: v.optional(count),
+          perKey: v.optional(count),
+          idempotent: v.boolean(),
+        }),
+        10_000,
+      ),
     ),
   }),
   report: v.object({

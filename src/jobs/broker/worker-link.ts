@@ -10,6 +10,8 @@ export interface Claim {
   readonly link: WorkerLink;
   readonly entry: JobEntry;
   readonly record: JobRecord;
+  /** The number of its method's slots that it takes. */
+  readonly slots: number;
   /** Whether the worker may have received it. */
   isSent: boolean;
   /** Whether its job has children that have not ended. */
@@ -39,8 +41,8 @@ export class WorkerLink {
   usedMs: number;
   /** Set while its `take` is held, and answers it. */
   answer: (() => void) | undefined;
-  private readonly claimsByMethod = new Tally();
-  private readonly parentsByMethod = new Tally();
+  private readonly slotsByMethod = new Tally();
+  private readonly parentSlotsByMethod = new Tally();
   /** For each method whose slots other calls hold: when the leader tries it again unless the worker reports first. */
   private readonly busyUntilMs = new Map<string, number>();
   /** The same, including the slots of parents. */
@@ -71,11 +73,11 @@ export class WorkerLink {
   /** A child can also use the slot of any parent, because waiting parents could otherwise hold all slots forever. */
   hasSlot(method: string, isChild: boolean, nowMs: number): boolean {
     if (this.isDraining || !this.isAwake(nowMs)) return false;
-    const freeSlots = (this.offers.get(method)?.slots ?? 0) - this.claimsByMethod.of(method);
+    const freeSlots = (this.offers.get(method)?.slots ?? 0) - this.slotsByMethod.of(method);
     if (isChild && this.parents.size > 0) {
       const isFull = this.activeClaims >= LIMITS.jobsPerWorkerMax || this.claims.size >= CLAIMS_WITH_PARENTS_MAX;
       const isBusy = (this.busyForChildrenUntilMs.get(method) ?? 0) > nowMs;
-      return !isFull && !isBusy && freeSlots + this.parentsByMethod.of(method) > 0;
+      return !isFull && !isBusy && freeSlots + this.parentSlotsByMethod.of(method) > 0;
     }
     const isBusy = (this.busyUntilMs.get(method) ?? 0) > nowMs;
     return this.claims.size < LIMITS.jobsPerWorkerMax && !isBusy && freeSlots > 0;
@@ -83,13 +85,13 @@ export class WorkerLink {
 
   add(claim: Claim, nowMs: number): void {
     this.claims.set(claim.token, claim);
-    this.claimsByMethod.add(claim.entry.method, 1);
+    this.slotsByMethod.add(claim.entry.method, claim.slots);
     this.isolation.onStart(claim, nowMs);
   }
 
   remove(claim: Claim, nowMs: number): void {
     this.claims.delete(claim.token);
-    this.claimsByMethod.add(claim.entry.method, -1);
+    this.slotsByMethod.add(claim.entry.method, -claim.slots);
     this.outbox.delete(claim);
     this.isolation.onEnd(claim);
     this.usedMs = nowMs;
@@ -97,7 +99,7 @@ export class WorkerLink {
 
   setParent(claim: Claim, isParent: boolean): void {
     claim.isParent = isParent;
-    this.parentsByMethod.add(claim.entry.method, isParent ? 1 : -1);
+    this.parentSlotsByMethod.add(claim.entry.method, isParent ? claim.slots : -claim.slots);
     if (isParent) this.parents.add(claim.token);
     else this.parents.delete(claim.token);
     this.onSlotForChildren();

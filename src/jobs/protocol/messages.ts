@@ -158,6 +158,8 @@ export interface TakeRequest {
 export interface MethodOffer {
   readonly method: string;
   readonly slots: number;
+  /** How many of the slots one batch has. */
+  readonly batchSize?: number | undefined;
   readonly perKey?: number | undefined;
   readonly idempotent: boolean;
 }

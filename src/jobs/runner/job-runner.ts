@@ -198,7 +198,13 @@ export class JobRunner {
   private offers(): MethodOffer[] {
     return this.deps.calls.methods.map(({ name: method, definition }) => {
       const { batch, concurrency = batch === undefined ? SLOTS_DEFAULT : 1, concurrencyPerKey: perKey } = definition;
-      return { method, slots: concurrency * (batch?.sizeMax ?? 1), perKey, idempotent: definition.idempotent === true };
+      return {
+        method,
+        slots: concurrency * (batch?.sizeMax ?? 1),
+        batchSize: batch?.sizeMax,
+        perKey,
+        idempotent: definition.idempotent === true,
+      };
     });
   }
 }

@@ -75,6 +75,7 @@ export class Batcher extends MethodCapacity {
     const arrivedMs = this.host.clock.nowMs();
     const latestMs = arrivedMs + (context.remainingMs() ?? Number.POSITIVE_INFINITY) / 2;
     const job = jobCallOf(context);
+    if (job !== undefined) job.sharesOutcome = true;
     const member: Member = { input, context, job, arrivedMs, latestMs, result: deferred(), onAbort: undefined };
     signal.addEventListener('abort', () => {
       if (this.ready.delete(member)) member.result.reject(signal.reason);

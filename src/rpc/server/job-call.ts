@@ -8,7 +8,7 @@ export class JobCall {
   readonly isUnbatched: boolean;
   /** Whether it waits for children. */
   isParent = false;
-  /** Set while it runs in a batch with others, and stays set if that batch fails as a whole. */
+  /** Set while it waits for a batch or shares one, and stays set if that batch fails as a whole. */
   sharesOutcome = false;
   onParentChange: (() => void) | undefined;
   /** Called when nobody waits any longer for a handler that has ignored its signal. */
