@@ -5,7 +5,7 @@ import { JobTable } from '../../../src/jobs/broker/job-table.js';
 import { jobs } from '../../../src/jobs/index.js';
 import { testIdentity } from '../../../src/testing/index.js';
 import { rejects } from '../../support/rejects.js';
-import { jobCluster, Work } from './job-cluster.js';
+import { itemsOf, jobCluster, outcomesOf, Work } from './job-cluster.js';
 
 describe('a running job', () => {
   it('continues through a change of the leader', async () => {
@@ -74,6 +74,63 @@ describe('a running job', () => {
     await rejects(run(short.result()), /was lost, and the method is not idempotent/);
     expect(await run(long.result())).to.equal('1');
   });
+
+  it('is aborted before its successor starts, although its worker is cut off and its timers are late', async () => {
+    const { cluster, work, run, start, advance, setConnected, runs } = await jobCluster();
+    const worker = start();
+    await run(work.safe({ ms: 1e9 }));
+    await cluster.until(() => runs.length === 1);
+    start();
+    setConnected(worker, false);
+    for (let step = 0; step < 100 && runs.length === 1; step += 1) {
+      cluster.pause(worker);
+      await advance(1_500);
+      cluster.resume(worker);
+      await advance(1);
+    }
+    expect(runs.map(({ context }) => context.signal.reason?.reason)).to.deep.equal(['NO_LEADER', undefined]);
+  });
+
+  it('survives a pause of its registered worker that is longer than its lease', async () => {
+    const { cluster, work, run, start, advance, runs } = await jobCluster('blocked', 1, { lease: { ttlMs: 60_000 } });
+    const worker = start();
+    const job = await run(work.once({ ms: 40_000 }));
+    await cluster.until(() => runs.length === 1);
+    cluster.pause(worker);
+    await advance(25_000);
+    cluster.resume(worker);
+    expect(await run(job.result())).to.equal('0');
+  });
+
+  it('can tell a lost claim from a cancellation', async () => {
+    const { cluster, work, run, start, advance, runs } = await jobCluster();
+    const worker = start();
+    const job = await run(work.safe({ ms: 1e9 }));
+    await cluster.until(() => runs.length === 1);
+    start();
+    cluster.pause(worker);
+    await cluster.until(() => runs.length === 2);
+    cluster.resume(worker);
+    await advance(5_000);
+    await run(job.cancel());
+    await advance(100);
+    expect(runs.map(({ context }) => context.signal.reason?.reason)).to.deep.equal(['JOB_CLAIM_LOST', 'JOB_CANCELLED']);
+  });
+
+  for (const action of ['cancel', 'remove'] as const) {
+    it(`holds its key after ${action}() and a change of the leader, until it is aborted`, async () => {
+      const { cluster, work, run, start, setConnected, kill, leader, runs } = await jobCluster('key', 3);
+      const worker = start();
+      const [first] = await run(work.ordered.all(itemsOf(2, { ms: 1e9 }), { fairnessKey: 'a' }));
+      await cluster.until(() => runs.length === 1);
+      await run(start().ready(10_000));
+      setConnected(worker, false);
+      await run<unknown>(first![action]());
+      kill(leader()!);
+      await cluster.until(() => runs.length === 2);
+      expect(runs[0]?.context.signal.aborted).to.equal(true);
+    });
+  }
 
   it('is not confused with a job of the cluster that replaces its own', async () => {
     const { cluster, directors, work, run, start, kill, runs } = await jobCluster();
@@ -148,19 +205,24 @@ describe('a cluster with jobs', () => {
     expect(takes()).to.not.equal(before);
   });
 
-  it('leaves results beyond the quota on their worker until there is space, and serves others meanwhile', async () => {
+  it('stores results beyond the quota, and holds back only that method of their submitter at twice the quota', async () => {
     const { operator, work, run, start, advance, runs } = await jobCluster('results', 1, {
       metadata: { jobBytesMax: '1MiB' },
     });
-    const all = await run(work.once.all(Array.from({ length: 5 }, () => ({ input: { resultBytes: 400_000 } }))));
-    const results = Promise.all(all.map((job) => job.result()));
-    start();
+    const all = await run(work.single.all(itemsOf(8, { resultBytes: 400_000 })));
+    const small = await run(work.once({}, { delayMs: '10s' }));
+    const outcomes = outcomesOf(all);
+    const worker = start();
     await advance(5_000);
-    expect((await run(jobs(operator).queues()))[0]?.counts).to.include({ succeeded: 2, running: 3 });
-    await run((await run(jobs(operator).service(Work).once({ resultBytes: 1_000 }))).result());
-    await run(work.once.configure({ keepCount: 0 }));
-    await run(results);
-    expect(runs).to.have.length(6);
+    await run(worker.drain({ timeoutMs: 2_000 }));
+    start();
+    await run(small.result());
+    expect((await run(jobs(operator).queues()))[1]?.counts).to.include({ succeeded: 6, running: 0, waiting: 2 });
+    await rejects(run(work.once({})), /would exceed its/);
+    await run((await run(jobs(operator).service(Work).single({ resultBytes: 1_000 }))).result());
+    await run(work.single.configure({ keepCount: 0 }));
+    expect(await run(outcomes)).to.deep.equal(all.map(() => 'succeeded'));
+    expect(runs).to.have.length(10);
   });
 
   it('fails a job whose result exceeds rpc.messageBytesMax, and reports the next', async () => {

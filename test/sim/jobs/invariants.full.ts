@@ -1,8 +1,12 @@
 import { expect } from 'chai';
 import { JobBroker } from '../../../src/jobs/broker/broker.js';
 import { Claims } from '../../../src/jobs/broker/claims.js';
+import { Families } from '../../../src/jobs/broker/families.js';
 import { JobQuota } from '../../../src/jobs/broker/job-quota.js';
+import { MethodHealth } from '../../../src/jobs/broker/method-health.js';
+import { Placement } from '../../../src/jobs/broker/placement.js';
 import { Queries } from '../../../src/jobs/broker/queries.js';
+import type { WorkerPool } from '../../../src/jobs/broker/worker-pool.js';
 import { JobRunner } from '../../../src/jobs/runner/job-runner.js';
 import { LocalCalls } from '../../../src/rpc/index.js';
 import { expose, seedsUpTo } from '../mutant-seeds.js';
@@ -52,6 +56,15 @@ const MUTANTS: readonly [name: string, breaks: RegExp, target: object, method: s
     'wait',
     (wait: Queries['wait'], ...[jobs, peer]: Parameters<Queries['wait']>) => wait(jobs, { ...peer, may: () => true }),
   ],
+  ['ignores where jobs fail', /a broken worker fails no job/, MethodHealth.prototype, 'onEnd', () => undefined],
+  [
+    'restarts lost jobs together',
+    /a poison job fails no other/,
+    Placement.prototype,
+    'pickForSuspect',
+    (_: Method, pool: WorkerPool) => [...pool.withSlot()][0],
+  ],
+  ['leaves children running', /children are cancelled/, Families.prototype, 'cancelChildren', () => undefined],
   ['has no quota', /stays within its quota/, JobQuota.prototype, 'checkSubmit', () => undefined],
 ];
 

@@ -7,10 +7,11 @@ import {
   type Options,
   RpcError,
   serverStream,
+  silentLogger,
   unary,
   type Worker,
 } from '../../../src/index.js';
-import { jobOf, jobs } from '../../../src/jobs/index.js';
+import { type Job, jobOf, jobs } from '../../../src/jobs/index.js';
 import { loadJobRunner } from '../../../src/worker/jobs.js';
 import { SimulatedCluster } from '../cluster/simulated-cluster.js';
 
@@ -23,6 +24,13 @@ export interface Task {
   readonly ignoresSignal?: boolean;
   readonly resultBytes?: number;
   readonly data?: Uint8Array;
+  /** It demands this permission. */
+  readonly permission?: string;
+  /** It throws immediately on the workers in `broken`. */
+  readonly needsBrowser?: boolean;
+  /** It first submits these, with the ids `ID/0` and so on, and waits for them. By default they have its own method. */
+  readonly children?: readonly Task[];
+  readonly childMethod?: string;
 }
 
 export const Work = defineService('work', {
@@ -36,6 +44,7 @@ export const Work = defineService('work', {
 export interface Run {
   readonly id: string;
   readonly attempt: number;
+  readonly isLastAttempt?: boolean;
   readonly atMs: number;
   readonly worker: Worker;
   readonly context: CallContext;
@@ -50,10 +59,15 @@ export interface Run {
 export async function jobCluster(seed = 'jobs', directorCount = 1, options: Options = {}, segmentBytes?: number) {
   await Promise.all([loadJobBroker(), loadJobRunner()]);
   const cluster = new SimulatedCluster(seed, options, segmentBytes);
+  const warnings: string[] = [];
+  const warn = (fields: object, message: string) => void warnings.push(`${message} ${JSON.stringify(fields)}`);
+  const logger = { ...silentLogger, warn, child: () => logger };
+  cluster.logger = logger;
   const directors = await cluster.directors(directorCount);
   const client = cluster.client();
   const runs: Run[] = [];
   const hooks = { onRun(_run: Run) {} };
+  const broken = new Set<Worker>();
   let count = 0;
   function start(director = 1, others: readonly Implementation[] = []): Worker {
     const sleep = (ms: number, signal?: AbortSignal) =>
@@ -61,7 +75,9 @@ export async function jobCluster(seed = 'jobs', directorCount = 1, options: Opti
         cluster.process(worker).setTimer(ms, resolve);
         signal?.addEventListener('abort', () => reject(signal.reason));
       });
-    async function handle({ ms = 0, failures = 0, error, ignoresSignal, resultBytes = 0 }: Task, context: CallContext) {
+    async function handle(task: Task, context: CallContext) {
+      const { ms = 0, failures = 0, error, ignoresSignal, resultBytes = 0 } = task;
+      if (task.permission !== undefined) context.peer.demand(task.permission);
       const run = {
         id: 'call',
         attempt: 1,
@@ -73,6 +89,11 @@ export async function jobCluster(seed = 'jobs', directorCount = 1, options: Opti
       };
       hooks.onRun(run);
       const position = runs.push(run) - 1;
+      if (task.needsBrowser && broken.has(worker)) {
+        run.hasEnded = true;
+        throw new Error('the browser has been closed');
+      }
+      if (task.children !== undefined) await runChildren(run, task);
       await sleep(ms, ignoresSignal ? undefined : context.signal).finally(() => Object.assign(run, { hasEnded: true }));
       if (run.attempt > failures) return `${position}`.padEnd(resultBytes);
       if (error === 'final') throw new RpcError('NOT_FOUND', 'no such video', { details: { video: 7 } });
@@ -92,6 +113,8 @@ export async function jobCluster(seed = 'jobs', directorCount = 1, options: Opti
     client,
     runs,
     hooks,
+    broken,
+    warnings,
     start,
     operator: cluster.client('operator'),
     work: jobs(client).service(Work),
@@ -107,4 +130,34 @@ export async function jobCluster(seed = 'jobs', directorCount = 1, options: Opti
       for (const { address } of directors) cluster.network[isConnected ? 'heal' : 'cut'](worker.address, address);
     },
   };
+}
+
+async function runChildren(run: Run, { children = [], childMethod }: Task): Promise<void> {
+  const { context } = run;
+  const items = children.map((input, at) => ({ id: `${run.id}/${at}`, input }));
+  try {
+    const method = jobs(context.client).method(childMethod ?? context.method);
+    const submitted = await method.all(items, { parent: context, attempts: 1 });
+    await Promise.all(submitted.map((child) => child.result()));
+  } catch (error) {
+    run.hasEnded = true;
+    throw error;
+  }
+}
+
+/** `count` items for `all`. */
+export function itemsOf<Input>(count: number, input: Input): { input: Input }[] {
+  return Array.from({ length: count }, () => ({ input }));
+}
+
+/** For each job, `succeeded` or the reason of its error. */
+export function outcomesOf(all: readonly Job[]): Promise<string[]> {
+  return Promise.all(
+    all.map((job) =>
+      job.result().then(
+        () => 'succeeded',
+        ({ reason }) => reason,
+      ),
+    ),
+  );
 }

@@ -222,6 +222,36 @@ describe('a durable job', () => {
     ]);
   });
 
+  it('applies the transaction of a submit without jobs, and warns when a duplicate skips another one', async () => {
+    const { client, work, run, warnings } = await jobCluster();
+    const put = (value: string) => ({ do: [{ put: 'order', value }] });
+    await run(work.once.all([], { transaction: put('open') }));
+    expect((await run(client.metadata.get('order')))?.version).to.equal(1);
+    for (const _ of [1, 2]) await run(work.once({}, { id: 'a', transaction: put('paid') }));
+    expect(warnings.join()).to.not.include('transaction');
+    expect((await run(work.once({}, { id: 'a', transaction: put('refunded') }))).isDuplicate).to.equal(true);
+    expect(warnings.join()).to.include('a transaction was skipped');
+  });
+
+  it('says whether its submit was a duplicate, and a repeated request is none', async () => {
+    const { client, work, run } = await jobCluster();
+    await run(work.once({}, { id: 'a' }));
+    const unary: JobCaller['unary'] = (...call) => client.unary(...call).then(() => client.unary(...call));
+    const repeating = jobs({ unary } as JobCaller).service(Work);
+    const all = await run(repeating.once.all(['a', 'b', 'b'].map((id) => ({ id, input: {} }))));
+    expect(all.map(({ isDuplicate }) => isDuplicate)).to.deep.equal([true, false, true]);
+  });
+
+  it('knows its last attempt, and warns once that attempts need an idempotent method', async () => {
+    const { work, run, start, advance, runs, warnings } = await jobCluster();
+    start();
+    await run((await run(work.safe({ failures: 1 }, { attempts: 2 }))).result());
+    await run(work.once.all([{ input: {} }, { input: {} }], { attempts: 8 }));
+    await advance(1_000);
+    expect(runs.map(({ isLastAttempt }) => isLastAttempt)).to.deep.equal([false, true, true, true]);
+    expect(warnings.filter((line) => /attempts.*idempotent/.test(line))).to.have.length(1);
+  });
+
   it('shares the slots of its method with direct calls', async () => {
     const { client, work, run, start, ids } = await jobCluster();
     await run(start().ready(10_000));

@@ -2,16 +2,21 @@ import { expect } from 'chai';
 import { Prng, RpcError } from '../../../src/base/index.js';
 import { type Job, jobs } from '../../../src/jobs/index.js';
 import type { Worker } from '../../../src/worker/index.js';
-import { jobCluster, type Run, Work } from './job-cluster.js';
+import { itemsOf, jobCluster, outcomesOf, type Run, Work } from './job-cluster.js';
 
 /**
- * Submits and cancels jobs while workers are killed, drained, paused and cut off, and leaders are paused and isolated.
- * Meanwhile, a greedy client fills its quota and then loses its permission. Each check names a guarantee.
+ * Submits and cancels jobs while workers are killed, drained, paused, cut off and broken, a poison job crashes them, and
+ * leaders are paused and isolated. Meanwhile, a greedy client fills its quota and then loses its permission.
+ * Each check names a guarantee.
  */
 export async function simulateJobs(seed: number): Promise<void> {
   const world = new World(await jobCluster(`jobs-${seed}`, 3, { metadata: { jobBytesMax: '4MiB' } }), new Prng(seed));
   await world.flood();
-  for (let step = 0; step < 8; step += 1) await world.fault();
+  for (let step = 0; step < 8; step += 1) {
+    await world.fault();
+    if (step === seed % 8) await world.breakWorker();
+    if (step === (3 * seed + 1) % 8) await world.poison();
+  }
   await world.check();
 }
 
@@ -30,6 +35,7 @@ class World {
     this.random = random;
     this.workers = [sim.start(1), sim.start(2)];
     sim.hooks.onRun = (run) => {
+      if (run.id === 'poison') sim.cluster.clock.setTimer(random.int(2_000), () => this.crash(run.worker));
       const rivals = sim.runs.filter(
         (other) => other.id === run.id || (run.context.fairnessKey ?? 0) === other.context.fairnessKey,
       );
@@ -50,6 +56,7 @@ class World {
     ).to.have.length(4);
     expect(await run(safe.list()), 'a rejected submit stores nothing').to.have.length(7);
     await run(operator.admin.setAccess('client:greedy', []));
+    await run(operator.admin.setAccess('worker:*', ['call:*']));
     await advance(1_000);
     // The result of its own job would be `FORBIDDEN` even if it could read it.
     const reads = [safe.get('greedy0').status(), safe.get('other').result(), safe.list()];
@@ -61,7 +68,10 @@ class World {
   async fault(): Promise<void> {
     const { sim, random, workers } = this;
     const { cluster } = sim;
+    const parent = await sim.run(sim.work.safe({ children: [{ children: [{ ms: 1e9 }] }, { ms: 1e9 }] }));
     await this.submitFor(3_000);
+    const cancel = (): Promise<unknown> => parent.cancel().catch(cancel);
+    const cancelled = new Promise<void>((resolve) => cluster.clock.setTimer(random.int(3_000), resolve)).then(cancel);
     const at = random.int(workers.length);
     const [worker, kind] = [workers[at]!, random.int(6)];
     const leader = sim.leader() ?? sim.directors[0]!;
@@ -85,6 +95,27 @@ class World {
       await lasting();
       for (const other of others) cluster.network.heal(address, other);
     }
+    await sim.run(cancelled);
+  }
+
+  /** One worker fails every job of a method immediately, while the other needs a second for each. */
+  async breakWorker(): Promise<void> {
+    const { work, broken, run } = this.sim;
+    await this.submitFor(15_000);
+    broken.add(this.workers[this.random.int(2)]!);
+    const all = await run(work.single.all(itemsOf(20, { ms: 1_000, needsBrowser: true }), { attempts: 2 }));
+    expect(await run(outcomesOf(all)), 'a broken worker fails no job').to.deep.equal(all.map(() => 'succeeded'));
+    broken.clear();
+  }
+
+  /** One job crashes every worker on which it starts. */
+  async poison(): Promise<void> {
+    const { work, run } = this.sim;
+    await this.submitFor(15_000);
+    const all = await run(work.safe.all([{ id: 'poison', input: { ms: 3_000 } }, ...itemsOf(80, { ms: 3_000 })]));
+    const [poison, ...harmless] = await run(outcomesOf(all));
+    expect(poison, 'a poison job ends').to.equal('JOB_INTERRUPTED');
+    expect(harmless, 'a poison job fails no other').to.deep.equal(harmless.map(() => 'succeeded'));
   }
 
   async check(): Promise<void> {
@@ -102,6 +133,10 @@ class World {
       expect(outcome, `a fault uses no attempt: ${job.id}`).to.match(/^\d+$/);
       expect(runs[Number(outcome)]?.id, 'a result belongs to its job').to.equal(job.id);
     }
+    const children = (await run(this.sim.work.safe.list({ limit: 1_000 }))).filter(({ parent }) => parent);
+    expect([...new Set(children.map(({ state }) => state))], 'children are cancelled with their parent').to.deep.equal([
+      'cancelled',
+    ]);
     expect(this.overlaps, 'an attempt is aborted before the next of its job or key starts').to.deep.equal([]);
     expect(
       runs.filter(({ id }) => id.startsWith('greedy')).length,
@@ -129,6 +164,12 @@ class World {
         .catch(() => undefined);
       await sim.advance(random.int(durationMs / 5));
     }
+  }
+
+  private crash(worker: Worker): void {
+    this.sim.kill(worker);
+    this.gone.add(worker);
+    this.workers[this.workers.indexOf(worker)] = this.sim.start(1 + this.random.int(3));
   }
 
   private isActive({ hasEnded, worker, context }: Run): boolean {

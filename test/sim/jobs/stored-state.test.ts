@@ -2,11 +2,12 @@ import { Readable } from 'node:stream';
 import { expect } from 'chai';
 import { openBackup } from '../../../src/director/backup/backup.js';
 import { stepOf } from '../../../src/jobs/broker/journal.js';
+import { jobs } from '../../../src/jobs/index.js';
 import { encodeRequest, KvMachine, prefixRange } from '../../../src/metadata/index.js';
 import { systemCrc32 } from '../../../src/system/index.js';
 import { rejects } from '../../support/rejects.js';
 import { readProjectFile } from '../../unit/project/project-root.js';
-import { jobCluster } from './job-cluster.js';
+import { jobCluster, Work } from './job-cluster.js';
 
 describe('stored jobs', () => {
   /** The values are in base64. */
@@ -55,6 +56,39 @@ describe('stored jobs', () => {
     await run(work.once.get('due1').retry());
     await run(work.once.get('later').result());
     expect(ids()).to.equal('safe new due1 later');
+  });
+
+  it('are recognized after a restore on a director whose clock is behind', async () => {
+    const old = await jobCluster();
+    await old.advance(100_000);
+    await old.run(old.work.once({}, { id: 'old' }));
+    const { work, run, start, ids } = await withKeys(await old.run(keysOf(old.operator.admin.backup())));
+    start();
+    await rejects(run(work.once.get('old').result()), /may have run since the backup/);
+    await run((await run(work.once({}, { id: 'new' }))).result());
+    expect(ids()).to.equal('new');
+  });
+
+  it('are read in record format 2, with their attempts, permissions, parents and stopping claims', async () => {
+    const { operator, work, run, start, advance, ids } = await withKeys(
+      JSON.parse(readProjectFile('test/compat/formats/jobs-2.json')),
+    );
+    const admin = jobs(operator).service(Work);
+    const { attempts = [] } = (await run(admin.safe.get('bad').status()))!;
+    expect(attempts.map(({ worker, outcome, error }) => [worker, outcome, error?.cause])).to.deep.equal([
+      ['w1', 'failed', 'no space'],
+      ['w1', 'failed', 'no space'],
+    ]);
+    expect(attempts[1]?.error?.stack).to.equal('at handle (file:///app/work.js:1:1)');
+    await rejects(run(work.safe.get('secret').result()), /needs the permission payroll/);
+    await run(work.safe.get('parent').cancel());
+    await rejects(run(work.safe.get('parent/0').result()), /cancelled with its parent/);
+    start();
+    await rejects(run(admin.safe.get('restarted').result()), /client c1 has no right "audit"/);
+    await advance(10_000);
+    expect(ids()).to.equal('');
+    await advance(10_000);
+    expect(ids()).to.equal('next');
   });
 
   it('are left alone in a later format', async () => {

@@ -89,6 +89,7 @@ class World {
       machine: new KvMachine(crc32),
       leaseMs: lease.ttlMs,
       jobBytesMax: 2 ** 20,
+      outlier: settings.outlier,
       queuedCallsMax: 100_000,
       ticketRotationMs: 0,
       heartbeatMs: 500,

@@ -1,0 +1,30 @@
+import { expect } from 'chai';
+import { Cluster, silentLogger } from '../../../src/index.js';
+import { jobs } from '../../../src/jobs/index.js';
+import { inProcesses, inThreads } from '../../../src/worker/index.js';
+import { Book, book } from './pooled-handlers.js';
+
+const HANDLERS = new URL('./pooled-handlers.js', import.meta.url);
+
+describe('jobs', () => {
+  for (const [where, service, protocol] of [
+    ['the main thread', book, 'quic'],
+    ['a pool of one thread', inThreads(Book, HANDLERS, { threads: 1 }), 'quic'],
+    ['a pool of one process', inProcesses(Book, HANDLERS, { processes: 1 }), 'tcp'],
+  ] as const) {
+    it(`in ${where} wait for their children over ${protocol}, and warn of a stream's return value`, async () => {
+      const warnings: string[] = [];
+      const logger = { ...silentLogger, warn: (_fields: object, message: string) => void warnings.push(message) };
+      await using cluster = await Cluster.local({ workers: 0, logger: silentLogger, transport: { protocol } });
+      await cluster.addWorker({ services: [service], logger });
+      const { build, print } = jobs(await cluster.client()).service(Book);
+      const parents = await build.all([{ input: 3 }, { input: 2 }]);
+      expect(await Promise.all(parents.map((job) => job.result()))).to.deep.equal([
+        [1, 2, 3],
+        [1, 2],
+      ]);
+      for (const _ of [1, 2]) expect(await (await print(undefined)).result()).to.equal('half');
+      expect(warnings.filter((message) => message.includes('return value is dropped'))).to.have.length(1);
+    });
+  }
+});

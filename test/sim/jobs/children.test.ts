@@ -1,0 +1,107 @@
+import { expect } from 'chai';
+import { Families } from '../../../src/jobs/broker/families.js';
+import { rejects } from '../../support/rejects.js';
+import { itemsOf, jobCluster, outcomesOf, Work } from './job-cluster.js';
+
+describe('a job with children', () => {
+  async function family(directors = 1) {
+    const sim = await jobCluster('family', directors);
+    await sim.run(sim.operator.admin.setAccess('worker:*', ['call:*']));
+    sim.start();
+    return sim;
+  }
+  const TREE = { children: [{ children: [{ ms: 100 }, { ms: 100 }] }, { ms: 100 }] };
+  const ENDLESS = { children: [{ children: [{ ms: 1e9 }] }, { ms: 1e9 }] };
+
+  for (const method of ['single', 'ordered'] as const) {
+    it(`lends its key and the only slot of ${method} to them, but not to other jobs`, async () => {
+      const { work, run, ids, runs } = await family();
+      const all = await run(
+        work[method].all(
+          ['a', 'b'].map((id) => ({ id, input: TREE })),
+          { fairnessKey: 'acme' },
+        ),
+      );
+      expect(await run(outcomesOf(all))).to.deep.equal(['succeeded', 'succeeded']);
+      expect(ids()).to.equal('a a/0 a/0/0 a/0/1 a/1 b b/0 b/0/0 b/0/1 b/1');
+      expect(runs.map(({ context }) => context.fairnessKey)).to.deep.equal(runs.map(() => 'acme'));
+      expect((await run(work[method].get('a/0/1').status()))?.parent).to.deep.equal({
+        method: `work.${method}`,
+        id: 'a/0',
+      });
+    });
+  }
+
+  it('ends when there are more parents than slots', async () => {
+    const { work, run } = await family();
+    const all = await run(work.safe.all(itemsOf(120, TREE)));
+    expect(await run(outcomesOf(all))).to.deep.equal(all.map(() => 'succeeded'));
+  });
+
+  it('does not raise the concurrency of another method', async () => {
+    const { work, run, runs } = await family();
+    await run(
+      outcomesOf(await run(work.safe.all(itemsOf(3, { children: [{ ms: 1_000 }], childMethod: 'work.single' })))),
+    );
+    expect(runs[5]!.atMs - runs[3]!.atMs).to.be.at.least(2_000);
+  });
+
+  it('finds them again after its worker has died', async () => {
+    const { work, run, advance, runs, kill, start, ids } = await family();
+    const job = await run(work.single({ children: [{}, { ms: 5_000 }] }, { id: 'a' }));
+    await advance(2_000);
+    kill(runs[0]!.worker);
+    start();
+    await run(job.result());
+    expect(ids().split(' ').sort()).to.deep.equal(['a', 'a', 'a/0', 'a/1', 'a/1']);
+  });
+
+  for (const action of ['cancel', 'remove'] as const) {
+    it(`cancels them and theirs on ${action}(), and cannot submit more`, async () => {
+      const { cluster, work, run, advance, runs } = await family();
+      const job = await run(work.safe(ENDLESS));
+      await cluster.until(() => runs.length === 4);
+      await run<unknown>(job[action]());
+      await advance(100);
+      expect(runs.map(({ context }) => context.signal.reason?.reason)).to.deep.equal(Array(4).fill('JOB_CANCELLED'));
+      await rejects(run(work.safe({}, { parent: runs[0]!.context })), /cannot submit children/);
+    });
+  }
+
+  it('has them cancelled by the next leader, if its own has crashed in between', async () => {
+    const { cluster, work, run, runs, kill, leader } = await family(3);
+    const job = await run(work.safe(ENDLESS, { id: 'a' }));
+    await cluster.until(() => runs.length === 4);
+    const { cancelChildren } = Families.prototype;
+    Families.prototype.cancelChildren = async () => undefined;
+    await run(job.cancel()).finally(() => Object.assign(Families.prototype, { cancelChildren }));
+    kill(leader()!);
+    await rejects(run(work.safe.get('a/0/0').result()), /cancelled with its parent/);
+  });
+
+  it('starts a failed child again in its next attempt, and keeps the results of the others', async () => {
+    const { work, run, broken, hooks, ids } = await family();
+    hooks.onRun = ({ id, attempt, worker }) => {
+      if (id === 'a') broken[attempt === 1 ? 'add' : 'delete'](worker);
+    };
+    await run((await run(work.safe({ children: [{}, { needsBrowser: true }] }, { id: 'a' }))).result());
+    expect(ids()).to.equal('a a/0 a/1 a a/1');
+  });
+
+  it('starts a child that is not idempotent again only after retry()', async () => {
+    const { work, run, ids } = await family();
+    const job = await run(
+      work.safe({ children: [{ failures: 1 }], childMethod: 'work.once' }, { id: 'a', attempts: 2 }),
+    );
+    await rejects(run(job.result()), /work.once failed/);
+    await run(job.retry().then(() => outcomesOf([job])));
+    expect(ids()).to.equal('a a/0 a a a/0 a');
+  });
+
+  it('also works as a direct call, whose key they inherit', async () => {
+    const { client, run, runs, advance } = await family();
+    await advance(1_000);
+    await run(client.service(Work).safe({ children: [{}] }, { fairnessKey: 'acme' }));
+    expect(runs[1]?.context.fairnessKey).to.equal('acme');
+  });
+});

@@ -1,0 +1,180 @@
+import { expect } from 'chai';
+import * as v from 'valibot';
+import { batched, type CallContext, defineService, implement, RpcError, unary } from '../../../src/index.js';
+import { jobOf, jobs } from '../../../src/jobs/index.js';
+import { itemsOf, jobCluster, outcomesOf } from './job-cluster.js';
+
+describe('a worker that fails every job', () => {
+  it('fails none for good, and is ejected', async () => {
+    const { work, run, start, broken, runs, warnings } = await jobCluster();
+    broken.add(start());
+    start();
+    const all = await run(work.single.all(itemsOf(200, { ms: 100, needsBrowser: true }), { attempts: 2 }));
+    expect(await run(outcomesOf(all))).to.deep.equal(all.map(() => 'succeeded'));
+    expect(runs.filter(({ worker }) => broken.has(worker)).length).to.be.within(5, 30);
+    expect(warnings.join()).to.match(/ejected after consecutive failed jobs {"worker":"w1"/);
+  });
+
+  it('gets jobs again when it has recovered', async () => {
+    const { work, run, start, advance, broken, runs } = await jobCluster();
+    broken.add(start());
+    start();
+    const all = await run(work.single.all(itemsOf(60, { ms: 500, needsBrowser: true })));
+    await advance(5_000);
+    broken.clear();
+    await run(outcomesOf(all));
+    expect(runs.slice(-20).filter(({ worker }) => worker.id === 'w1').length).to.be.within(9, 11);
+  });
+
+  it('still gets the jobs that no other worker may run', async () => {
+    const { work, run, start, advance, runs } = await jobCluster();
+    start();
+    start();
+    await advance(1_000);
+    await run(work.single.all(itemsOf(20, { failures: 1 }), { filter: 'name=w1', backoffMs: 0 }));
+    await advance(900);
+    expect(runs).to.have.length(40);
+  });
+});
+
+describe('a retry that waits for a busy worker', () => {
+  async function withWaitingRetry() {
+    const sim = await jobCluster();
+    sim.start();
+    sim.start();
+    await sim.run(sim.work.single({ ms: 1e9 }, { id: 'long' }));
+    await sim.run(sim.work.single({ failures: 1 }, { id: 'retry' }));
+    await sim.advance(10_000);
+    expect(sim.ids()).to.equal('long retry');
+    return sim;
+  }
+
+  it('blocks no later job, and returns to its worker when that has completed one', async () => {
+    const { work, run, advance, ids } = await withWaitingRetry();
+    await run(work.single({}, { id: 'later' }));
+    await advance(500);
+    expect(ids()).to.equal('long retry later retry');
+  });
+
+  it('does not wait forever', async () => {
+    const { advance, ids } = await withWaitingRetry();
+    await advance(25_000);
+    expect(ids()).to.equal('long retry retry');
+  });
+});
+
+describe('a job whose input a worker rejects', () => {
+  const version = (input: v.GenericSchema) =>
+    implement(defineService('pages', { render: unary({ input, concurrency: 1 }) }), { render: () => 'done' });
+
+  for (const oldWorkers of [1, 12]) {
+    it(`finds the one new worker among ${oldWorkers} old ones, and fails if none accepts it`, async () => {
+      const { cluster, client, run, advance } = await jobCluster();
+      for (let at = 0; at < oldWorkers; at += 1) cluster.worker(`old${at}`, [version(v.string())]);
+      await advance(1_000);
+      await run(cluster.worker('new', [version(v.number())]).ready(10_000));
+      const all = await run(
+        jobs(client)
+          .method('pages.render')
+          .all([{ input: null }, ...itemsOf(20, 7)]),
+      );
+      expect(await run(outcomesOf(all))).to.deep.equal(['INPUT_INVALID', ...Array(20).fill('succeeded')]);
+    });
+  }
+
+  it('does not run again if the rejection comes from a call that its handler made', async () => {
+    const { cluster, client, operator, run, advance } = await jobCluster();
+    await run(operator.admin.setAccess('worker:*', ['call:*']));
+    let runs = 0;
+    const mail = implement(defineService('mail', { send: unary() }), {
+      send: (_input, context) => context.client.callWorker('pages.render', ++runs),
+    });
+    for (const id of ['w1', 'w2']) cluster.worker(id, [mail, version(v.string())]);
+    await advance(1_000);
+    const job = await run(jobs(client).method('mail.send')(1));
+    expect([await run(outcomesOf([job])), runs]).to.deep.equal([['INPUT_INVALID'], 1]);
+  });
+});
+
+describe('a bad job', () => {
+  for (const [crashMs, harmlessMs, harmless] of [
+    [500, 3_000, 20],
+    [40_000, 50_000, 3],
+  ] as const) {
+    it(`that crashes the only worker after ${crashMs} ms is the only one that fails`, async () => {
+      const { cluster, work, run, start, kill, hooks } = await jobCluster();
+      hooks.onRun = ({ id, worker }) => {
+        if (id === 'poison') cluster.clock.setTimer(crashMs, () => [kill(worker), start()]);
+      };
+      start();
+      const all = await run(
+        work.safe.all([{ id: 'poison', input: { ms: 1e9 } }, ...itemsOf(harmless, { ms: harmlessMs })]),
+      );
+      expect(await run(outcomesOf(all))).to.deep.equal(['JOB_INTERRUPTED', ...Array(harmless).fill('succeeded')]);
+    });
+  }
+
+  for (const fault of ['throws', 'hangs']) {
+    it(`for which a whole batch ${fault} is the only one that fails`, async () => {
+      const { cluster, client, run } = await jobCluster();
+      const Texts = defineService('texts', { embed: batched<string, string>({ sizeMax: 8, idempotent: true }) });
+      const items = ['a', 'bad', 'c', 'd'].map((input) => ({ input }));
+      const all = await run(
+        jobs(client).service(Texts).embed.all(items, { attempts: 1, timeoutMs: '20s', backoffMs: 0 }),
+      );
+      function embed(texts: readonly string[]) {
+        if (!texts.includes('bad')) return [...texts];
+        if (fault === 'hangs') return new Promise<never>(() => undefined);
+        throw new RpcError('INVALID_ARGUMENT', 'bad text');
+      }
+      cluster.worker('w1', [implement(Texts, { embed })]);
+      const reason = fault === 'hangs' ? 'DEADLINE' : 'APPLICATION';
+      expect(await run(outcomesOf(all))).to.deep.equal(['succeeded', reason, 'succeeded', 'succeeded']);
+    });
+  }
+
+  for (const method of ['single', 'ordered'] as const) {
+    it(`that hangs in ${method} is abandoned with a warning, and frees its slot and its key`, async () => {
+      const { work, run, start, warnings } = await jobCluster();
+      start();
+      const items = [{ id: 'hung', input: { ms: 1e9, ignoresSignal: true } }, { input: {} }];
+      const all = await run(work[method].all(items, { timeoutMs: '1s', fairnessKey: 'a' }));
+      expect(await run(outcomesOf(all))).to.deep.equal(['DEADLINE', 'succeeded']);
+      expect(warnings.filter((line) => /^abandoning.*"job":"hung"/.test(line))).to.have.length(3);
+    });
+  }
+
+  it('whose error cannot be reported blocks no other report', async () => {
+    const { cluster, client, run } = await jobCluster();
+    const Odd = defineService('odd', { run: unary<number, void>() });
+    const thrown = [
+      Object.create(null),
+      Object.assign(new RpcError('ABORTED', 'x'), { retryAfterMs: 'soon', code: 7 }),
+    ];
+    const all = await run(
+      jobs(client)
+        .service(Odd)
+        .run.all([0, 1, 2].map((input) => ({ input }))),
+    );
+    cluster.worker('w1', [implement(Odd, { run: (at) => (at < 2 ? Promise.reject(thrown[at]) : undefined) })]);
+    expect(await run(outcomesOf(all))).to.deep.equal(['HANDLER_FAILED', 'APPLICATION', 'succeeded']);
+  });
+
+  it('is retried after an exception in a nested call of any depth', async () => {
+    const { cluster, client, operator, run } = await jobCluster();
+    await run(operator.admin.setAccess('worker:*', ['call:*']));
+    const Deep = defineService('deep', { call: unary<number, void>({ idempotent: true }) });
+    async function call(depth: number, context: CallContext): Promise<void> {
+      if (jobOf(context)?.attempt === 3) return;
+      if (depth === 0) throw new Error('connect ECONNREFUSED');
+      await context.client.service(Deep).call(depth - 1);
+    }
+    cluster.worker('w1', [implement(Deep, { call })]);
+    const all = await run(
+      jobs(client)
+        .service(Deep)
+        .call.all([0, 1, 3].map((input) => ({ input }))),
+    );
+    expect(await run(outcomesOf(all))).to.deep.equal(all.map(() => 'succeeded'));
+  });
+});
