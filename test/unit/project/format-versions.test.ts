@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import { JOBS_FORMAT } from '../../../src/jobs/broker/record.js';
+import { RECORD_FORMAT } from '../../../src/jobs/broker/record-codec.js';
 import { COMMAND_LEVEL } from '../../../src/metadata/index.js';
 import { SCHEDULE_FORMAT } from '../../../src/schedule/state.js';
 import { SEGMENT_VERSION } from '../../../src/storage/wal/segment-header.js';
@@ -26,6 +27,8 @@ describe('the storage page', () => {
       ['actor state', constant('src/actors/store.ts', 'UNVERSIONED')],
       ['actor state', constant('src/actors/store.ts', 'VERSIONED')],
       ['jobs', String(JOBS_FORMAT)],
+      ['job record', '1'],
+      ['job record', String(RECORD_FORMAT)],
       ['schedule state', '1'],
       ['schedule state', String(SCHEDULE_FORMAT)],
       ['command level', '1'],
