@@ -15,7 +15,12 @@ describe('jobs', () => {
     it(`in ${where} wait for their children over ${protocol}, and warn of a stream's return value`, async () => {
       const warnings: string[] = [];
       const logger = { ...silentLogger, warn: (_fields: object, message: string) => void warnings.push(message) };
-      await using cluster = await Cluster.local({ workers: 0, logger: silentLogger, transport: { protocol } });
+      await using cluster = await Cluster.local({
+        workers: 0,
+        services: [],
+        logger: silentLogger,
+        transport: { protocol },
+      });
       await cluster.addWorker({ services: [service], logger });
       const { build, print } = jobs(await cluster.client()).service(Book);
       const parents = await build.all([{ input: 3 }, { input: 2 }]);
