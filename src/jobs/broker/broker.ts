@@ -1,12 +1,11 @@
 import { RpcError, type Timer } from '../../base/index.js';
-import { requiredTags } from '../../client/index.js';
 import { type Metric, single } from '../../observability/index.js';
 import type { CallPeer, Headers } from '../../rpc/index.js';
 import type { JobRequest } from '../protocol/messages.js';
 import { hasEnded, JOB_STATES, type JobState } from '../protocol/status.js';
 import { Changes } from './changes.js';
 import { Claims } from './claims.js';
-import type { BrokerDependencies, QueueRow } from './dependencies.js';
+import type { BrokerDependencies } from './dependencies.js';
 import { Dispatcher } from './dispatcher.js';
 import { Families } from './families.js';
 import type { JobQueue } from './job-queue.js';
@@ -15,6 +14,7 @@ import { JobTable } from './job-table.js';
 import { Journal } from './journal.js';
 import { Placement } from './placement.js';
 import { Queries } from './queries.js';
+import { queueRows } from './queue-rows.js';
 import { type CheckedRequest, checkRequest } from './requests.js';
 import { Submissions } from './submissions.js';
 import { WorkerLinks } from './worker-links.js';
@@ -193,38 +193,11 @@ export class JobBroker {
     if (isSweep) {
       this.sweptMs = deps.clock.nowMs();
       this.workers.expire();
-      deps.reportQueues(this.queueRows(wallMs));
+      deps.reportQueues(queueRows(table.queues.values(), this.claims, this.links, wallMs));
       if (journal.outOfSpace !== undefined) journal.probe().catch(() => undefined);
     }
     if (!isSweep || this.links.byName.size > 0 || journal.outOfSpace !== undefined) this.tickIn(SWEEP_MS);
     this.dispatch();
-  }
-
-  /** Paused jobs do not count, because more workers would not start them. */
-  private queueRows(wallMs: number): QueueRow[] {
-    const rows = new Map<string, QueueRow>();
-    const add = ({ method, waitingSinceMs }: JobQueue, filter: string, waiting: number, busySlots: number): void => {
-      const row = rows.get(`${method} ${filter}`) ?? {
-        method,
-        tags: requiredTags(filter),
-        waiting: 0,
-        oldestWaitMs: 0,
-        busySlots: 0,
-      };
-      const oldestWaitMs = waiting === 0 ? row.oldestWaitMs : Math.max(0, Math.round(wallMs - waitingSinceMs));
-      rows.set(`${method} ${filter}`, {
-        method,
-        tags: row.tags,
-        waiting: row.waiting + waiting,
-        oldestWaitMs,
-        busySlots: row.busySlots + busySlots,
-      });
-    };
-    for (const queue of this.table.queues.values()) {
-      if (!queue.settings.paused) for (const { filter, size } of queue.ready.lanes) add(queue, filter, size, 0);
-    }
-    for (const { entry, record } of this.claims.running.values()) add(entry.queue, record.policy.filter ?? '', 0, 1);
-    return [...rows.values()];
   }
 }
 

@@ -26,6 +26,8 @@ export interface QueueRow {
   readonly method: string;
   /** What the filter of these jobs requires, as `name=value`. */
   readonly tags: readonly string[];
+  /** Their submitter, whose share of the series they use. */
+  readonly certificate: string;
   readonly waiting: number;
   readonly oldestWaitMs: number;
   readonly busySlots: number;

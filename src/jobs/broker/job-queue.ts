@@ -1,6 +1,7 @@
 import { type Deadline, DeadlineHeap, Tally, TokenBucket } from '../../base/index.js';
 import { hasEnded, JOB_PRIORITIES, type JobSettings, type JobState } from '../protocol/status.js';
 import { UsualPermissions } from './job-access.js';
+import { JobCounts } from './job-counts.js';
 import { type Position, ReadyJobs } from './ready-jobs.js';
 import { type JobRecord, submitterOf } from './record.js';
 
@@ -25,6 +26,7 @@ export class JobQueue {
     interrupted: 0,
     cancelled: 0,
   };
+  readonly waitingCounts = new JobCounts();
   /** The outcomes since this director began to lead. */
   readonly outcomes = new Tally();
   /** The jobs that have not ended, by filter. */
@@ -135,8 +137,10 @@ export class JobQueue {
     return [this.succeeded, this.unsuccessful].find((heap) => this.expiryMs(heap) <= wallMs)?.peek()?.value;
   }
 
-  private count({ state }: JobEntry, { policy: { filter } }: JobRecord, by: 1 | -1): void {
+  private count({ state }: JobEntry, record: JobRecord, by: 1 | -1): void {
+    const { filter } = record.policy;
     this.counts[state] += by;
+    if (state === 'waiting') this.waitingCounts.add(record, by);
     if (filter === undefined || hasEnded(state)) return;
     const count = (this.filters.get(filter) ?? 0) + by;
     if (count === 0) this.filters.delete(filter);

@@ -1,7 +1,7 @@
 import { type Clock, FairTable, formatAddress, type NodeId, roundRobin } from '../../base/index.js';
 import type { CallContext, CallPeer } from '../../rpc/index.js';
 import type { ClientReport } from '../messages.js';
-import { QueueReports } from './queue-reports.js';
+import { type CertificateQueue, QueueReports } from './queue-reports.js';
 import type { RegistryStore } from './registry-store.js';
 
 /** A method that clients call although no worker serves it. */
@@ -83,9 +83,7 @@ export class ClientReports {
   }
 
   /** Replaces the leader's durable jobs in the gauges. `tags` are those that a row's filter requires. */
-  setJobs(
-    rows: readonly (Parameters<QueueReports['setOwn']>[0][number] & { readonly tags: readonly string[] })[],
-  ): void {
+  setJobs(rows: readonly (CertificateQueue & { readonly tags: readonly string[] })[]): void {
     this.tagQueues.setOwn(rows.flatMap((row) => row.tags.map((tag) => ({ ...row, tag }))));
     this.queues.setOwn(rows);
   }

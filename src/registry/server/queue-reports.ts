@@ -14,7 +14,7 @@ export class QueueReports {
   private readonly reports = new Map<string, Report>();
   private readonly rows = new Quota(ROWS_MAX);
   private readonly listeners = new Listeners();
-  private own: readonly Omit<Row, 'seenMs'>[] = [];
+  private own: readonly CertificateQueue[] = [];
 
   /** @param waitingMax the number of waiting calls that count per process and method */
   constructor(clock: Pick<Clock, 'nowMs'>, waitingMax: number) {
@@ -35,10 +35,18 @@ export class QueueReports {
     if (!isOfDirector) this.listeners.emit();
   }
 
-  /** Replaces the queues of the director itself. They count like those of a client, but without limits. */
-  setOwn(queues: Queues): void {
+  /** Replaces the queues of the director itself. They count like those that their certificates report, but without limits. */
+  setOwn(queues: readonly CertificateQueue[]): void {
     if (queues.length + this.own.length === 0) return;
-    this.own = queues.map((queue) => ({ ...queue, certificate: '' }));
+    // Each row uses up a round of its certificate, so the rows of one series are merged first.
+    const merged = new Map<string, Sum & CertificateQueue>();
+    for (const queue of queues) {
+      const id = `${queue.certificate} ${idOf(queue)}`;
+      const sum = merged.get(id);
+      if (sum === undefined) merged.set(id, { ...queue });
+      else addTo(sum, queue);
+    }
+    this.own = [...merged.values()];
     this.listeners.emit();
   }
 
@@ -129,19 +137,23 @@ export class QueueReports {
 }
 
 /** Adds up the rows by method and tag. Certificates add new sums round-robin, until there are {@link METHODS_MAX}. */
-function sumsOf(rows: readonly Omit<Row, 'seenMs'>[]): Map<string, Sum> {
+function sumsOf(rows: readonly CertificateQueue[]): Map<string, Sum> {
   const sums = new Map<string, Sum>();
   for (const row of roundRobin(rows, ({ certificate }) => certificate)) {
-    const { method, tag, waiting, oldestWaitMs, busySlots } = row;
+    const { method, tag } = row;
     const id = idOf(row);
     if (!sums.has(id) && sums.size >= METHODS_MAX) continue;
     const sum = sums.get(id) ?? (tag === undefined ? emptySum(method) : { tag, ...emptySum(method) });
     sums.set(id, sum);
-    sum.waiting = Math.min(sum.waiting + waiting, Number.MAX_SAFE_INTEGER);
-    sum.busySlots = Math.min(sum.busySlots + busySlots, Number.MAX_SAFE_INTEGER);
-    sum.oldestWaitMs = Math.max(sum.oldestWaitMs, oldestWaitMs);
+    addTo(sum, row);
   }
   return sums;
+}
+
+function addTo(sum: Sum, { waiting, oldestWaitMs, busySlots }: Readonly<Sum>): void {
+  sum.waiting = Math.min(sum.waiting + waiting, Number.MAX_SAFE_INTEGER);
+  sum.busySlots = Math.min(sum.busySlots + busySlots, Number.MAX_SAFE_INTEGER);
+  sum.oldestWaitMs = Math.max(sum.oldestWaitMs, oldestWaitMs);
 }
 
 interface Report {
@@ -151,8 +163,12 @@ interface Report {
   readonly atMs: number;
 }
 
-interface Row extends Readonly<Sum> {
+/** One certificate's part of a queue. */
+export interface CertificateQueue extends Readonly<Sum> {
   readonly certificate: string;
+}
+
+interface Row extends CertificateQueue {
   /** Since when the process has reported waiting calls of the method without a break. */
   readonly seenMs: number;
 }
