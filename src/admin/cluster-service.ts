@@ -79,7 +79,7 @@ export interface QueueStatus {
   readonly oldestWaitMs: number;
   /** Slots that are running client calls. */
   readonly busySlots: number;
-  /** The sum of the method's `concurrency` over all active workers. */
+  /** The sum of the method's `concurrency` over all active workers. While it has jobs, the slots that those can use. */
   readonly slots: number;
 }
 

@@ -59,7 +59,7 @@ function queueMetrics(prefix: string, queues: readonly QueueStatus[]): Metric[] 
     of('waiting_calls', 'Calls waiting for a slot or a worker, across all clients.', ({ waiting }) => waiting),
     of('oldest_wait_seconds', 'How long the oldest waiting call has waited.', (queue) => queue.oldestWaitMs / 1_000),
     of('busy_slots', 'Slots with a running call, across all workers.', ({ busySlots }) => busySlots),
-    of('slots', 'Sum of the concurrency of all active workers.', ({ slots }) => slots),
+    of('slots', 'Concurrent calls or jobs that all active workers can run.', ({ slots }) => slots),
   ];
 }
 

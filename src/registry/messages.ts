@@ -75,6 +75,8 @@ const queueSchema = v.object({
   waiting: countSchema,
   oldestWaitMs: durationSchema,
   busySlots: countSchema,
+  /** Sent by the leader, and ignored unless it comes from a director. */
+  jobsPerWorker: v.optional(countSchema),
 });
 const tagQueueSchema = v.object({
   ...queueSchema.entries,

@@ -31,4 +31,6 @@ export interface QueueRow {
   readonly waiting: number;
   readonly oldestWaitMs: number;
   readonly busySlots: number;
+  /** How many of the method's jobs one worker runs concurrently, if that is fewer than its calls. */
+  readonly jobsPerWorker: number | undefined;
 }

@@ -1,22 +1,27 @@
+import { LIMITS } from '../../base/index.js';
 import { requiredTags } from '../../client/index.js';
 import type { QueueRow } from './dependencies.js';
 import type { Dispatcher } from './dispatcher.js';
 import { JobCounts } from './job-counts.js';
 import type { JobQueue } from './job-queue.js';
+import type { Placement } from './placement.js';
 
 /** The jobs' part of the queue gauges. Paused jobs do not count, because more workers would not start them. */
 export function queueRows(queues: Iterable<JobQueue>, dispatcher: Dispatcher, wallMs: number): QueueRow[] {
+  const limits = jobLimitsByMethod(dispatcher.placement);
   const rows: QueueRow[] = [];
   for (const { method, settings, waitingCounts, waitingSinceMs } of queues) {
     if (settings.paused) continue;
     const oldestWaitMs = Math.max(0, Math.round(wallMs - waitingSinceMs));
+    const jobsPerWorker = limits.get(method);
     for (const { tags, certificate, count } of groupsOf(waitingCounts)) {
-      rows.push({ method, tags, certificate, waiting: count, oldestWaitMs, busySlots: 0 });
+      rows.push({ method, tags, certificate, waiting: count, oldestWaitMs, busySlots: 0, jobsPerWorker });
     }
   }
   for (const [method, counts] of runningByMethod(dispatcher)) {
+    const jobsPerWorker = limits.get(method);
     for (const { tags, certificate, count } of groupsOf(counts)) {
-      rows.push({ method, tags, certificate, waiting: 0, oldestWaitMs: 0, busySlots: count });
+      rows.push({ method, tags, certificate, waiting: 0, oldestWaitMs: 0, busySlots: count, jobsPerWorker });
     }
   }
   return rows;
@@ -38,4 +43,23 @@ function runningByMethod({ running }: Dispatcher): Map<string, JobCounts> {
     byMethod.set(entry.method, counts);
   }
   return byMethod;
+}
+
+/**
+ * The slots per worker of the methods that run fewer jobs than calls, such as those without `concurrency`. The registry has
+ * only the limit for calls. The largest offer counts, so that one worker cannot hide the slots of the others.
+ */
+function jobLimitsByMethod(placement: Placement): Map<string, number> {
+  const largest = new Map<string, number>();
+  const limited = new Set<string>();
+  for (const link of placement.links.values()) {
+    for (const { name, concurrency = Number.POSITIVE_INFINITY } of placement.recordOf(link)?.methods ?? []) {
+      const offer = link.offers.get(name);
+      if (offer === undefined) continue;
+      const slots = Math.min(offer.slots, LIMITS.jobsPerWorkerMax);
+      largest.set(name, Math.max(slots, largest.get(name) ?? 0));
+      if (slots < concurrency) limited.add(name);
+    }
+  }
+  return new Map([...largest].filter(([method]) => limited.has(method)));
 }

@@ -61,7 +61,7 @@ export class QueueReports {
   }
 
   /** The sums of the whole cluster, for each method that has slots or waiting calls, sorted by method. */
-  ofCluster(workers: readonly WorkerRecord[]): (Sum & { readonly slots: number })[] {
+  ofCluster(workers: readonly WorkerRecord[]): QueueGauges[] {
     const sums = this.clusterSums();
     const slots = new Map<string, number>();
     const busyMax = new Map<string, number>();
@@ -69,30 +69,32 @@ export class QueueReports {
     for (const { id, certificate = id, state, unready, methods } of workers) {
       for (const { name, concurrency } of methods) {
         if (sums.has(name)) busyMax.set(name, (busyMax.get(name) ?? 0) + (concurrency ?? LIMITS.outstandingCallsMax));
-        if (concurrency === undefined || state !== 'active' || unready !== undefined) continue;
+        const ownSlots = slotsOf(concurrency, sums.get(name));
+        if (ownSlots === 0 || state !== 'active' || unready !== undefined) continue;
         if (!slots.has(name)) pools.push({ name, certificate });
-        slots.set(name, (slots.get(name) ?? 0) + concurrency);
+        slots.set(name, (slots.get(name) ?? 0) + ownSlots);
       }
     }
     const shown = [...roundRobin(pools, ({ certificate }) => certificate)].slice(0, POOLS_MAX);
     return [...new Set([...sums.keys(), ...shown.map(({ name }) => name)])].sort().map((method) => {
       const sum = sums.get(method) ?? emptySum(method);
-      return { ...sum, busySlots: Math.min(sum.busySlots, busyMax.get(method) ?? 0), slots: slots.get(method) ?? 0 };
+      return gaugesOf(sum, slots.get(method) ?? 0, busyMax.get(method) ?? 0);
     });
   }
 
   /** The sums of the whole cluster for each reported method and tag, with the slots of the workers that have the tag. */
-  ofTags(workers: readonly WorkerRecord[]): (Sum & { readonly slots: number })[] {
+  ofTags(workers: readonly WorkerRecord[]): QueueGauges[] {
     return Array.from(this.clusterSums().values(), (sum) => {
       const [, name = '', value = ''] = /^(.*?)=(.*)$/s.exec(sum.tag ?? '') ?? [];
       let slots = 0;
       let busyMax = 0;
       for (const { tags, methods, state, unready } of workers) {
         const method = tags[name] === value ? methods.find((each) => each.name === sum.method) : undefined;
-        if (method !== undefined) busyMax += method.concurrency ?? LIMITS.outstandingCallsMax;
-        if (state === 'active' && unready === undefined) slots += method?.concurrency ?? 0;
+        if (method === undefined) continue;
+        busyMax += method.concurrency ?? LIMITS.outstandingCallsMax;
+        if (state === 'active' && unready === undefined) slots += slotsOf(method.concurrency, sum);
       }
-      return { ...sum, busySlots: Math.min(sum.busySlots, busyMax), slots };
+      return gaugesOf(sum, slots, busyMax);
     });
   }
 
@@ -110,6 +112,7 @@ export class QueueReports {
       const seenMs = seen.get(id) ?? nowMs;
       const row = { ...queue, certificate, seenMs };
       if (isOfDirector) return row;
+      row.jobsPerWorker = undefined;
       row.waiting = Math.min(waiting, this.waitingMax);
       row.oldestWaitMs = waiting === 0 ? 0 : Math.min(oldestWaitMs, nowMs - seenMs + VALID_MS);
       return row;
@@ -150,10 +153,25 @@ function sumsOf(rows: readonly CertificateQueue[]): Map<string, Sum> {
   return sums;
 }
 
-function addTo(sum: Sum, { waiting, oldestWaitMs, busySlots }: Readonly<Sum>): void {
+function addTo(sum: Sum, { waiting, oldestWaitMs, busySlots, jobsPerWorker }: Readonly<Sum>): void {
   sum.waiting = Math.min(sum.waiting + waiting, Number.MAX_SAFE_INTEGER);
   sum.busySlots = Math.min(sum.busySlots + busySlots, Number.MAX_SAFE_INTEGER);
   sum.oldestWaitMs = Math.max(sum.oldestWaitMs, oldestWaitMs);
+  if (jobsPerWorker !== undefined) sum.jobsPerWorker = jobsPerWorker;
+}
+
+/** One worker's slots for a method, or 0 without a limit. While the method has jobs, only the slots that they can use count. */
+function slotsOf(concurrency: number | undefined, sum: Sum | undefined): number {
+  if (sum?.jobsPerWorker === undefined) return concurrency ?? 0;
+  return Math.min(concurrency ?? Number.POSITIVE_INFINITY, sum.jobsPerWorker);
+}
+
+function gaugesOf({ jobsPerWorker: _, ...sum }: Sum, slots: number, busyMax: number): QueueGauges {
+  return { ...sum, busySlots: Math.min(sum.busySlots, busyMax), slots };
+}
+
+interface QueueGauges extends Omit<Sum, 'jobsPerWorker'> {
+  readonly slots: number;
 }
 
 interface Report {
@@ -179,6 +197,8 @@ interface Sum {
   waiting: number;
   oldestWaitMs: number;
   busySlots: number;
+  /** Set while the queue has jobs, if a worker runs fewer of them concurrently than calls. */
+  jobsPerWorker?: number | undefined;
 }
 
 function idOf({ method, tag }: Sum): string {

@@ -1,6 +1,8 @@
 import { expect } from 'chai';
-import type { Director } from '../../../src/index.js';
+import { batched, type Director, defineService, implement, unary } from '../../../src/index.js';
 import { jobs } from '../../../src/jobs/index.js';
+import { RegistryService } from '../../../src/registry/index.js';
+import { methodRef } from '../../../src/rpc/index.js';
 import { jobCluster } from './job-cluster.js';
 
 describe('the queue gauges of jobs', () => {
@@ -47,6 +49,53 @@ describe('the queue gauges of jobs', () => {
     expect(await waitingAndBusy()).to.deep.equal([1, 1]);
     await advance(20_000);
     expect(await waitingAndBusy()).to.deep.equal([0, 0]);
+  });
+});
+
+describe('the slots in the queue gauges', () => {
+  const Reports = defineService('reports', {
+    plain: unary<number, number>(),
+    keyed: unary<number, number>({ concurrencyPerKey: 3 }),
+    limited: unary<number, number>({ concurrency: 105 }),
+    batch: batched<number, number>({ sizeMax: 8, concurrency: 2, waitMs: 100 }),
+    wide: unary<number, number>({ concurrency: 5_000 }),
+  });
+  const hang = () => new Promise<never>(() => {});
+  const reports = implement(Reports, { plain: hang, keyed: hang, limited: hang, batch: hang, wide: hang });
+
+  for (const { name, slots, running } of [
+    { name: 'plain', slots: 100, running: 100 },
+    { name: 'keyed', slots: 100, running: 100 },
+    { name: 'limited', slots: 105, running: 105 },
+    { name: 'batch', slots: 16, running: 16 },
+    { name: 'wide', slots: 2_000, running: 110 },
+  ]) {
+    it(`are those that the jobs of a ${name} method can use, on every director`, async () => {
+      const { cluster, directors, client, run, advance } = await jobCluster('gauges', 2);
+      for (const id of ['w1', 'w2']) cluster.worker(id, [reports]);
+      const method = `reports.${name}`;
+      const submit = jobs(client).method(method);
+      await run(submit.all(times(110, (input) => ({ input, fairnessKey: `tenant-${input}`, filter: 'name=w1' }))));
+      await advance(4_000);
+      expect(gauge(directors, 'queue_busy_slots', method)).to.deep.equal([running, running]);
+      expect(gauge(directors, 'tag_queue_slots', method)).to.deep.equal([slots, slots]);
+      expect(gauge(directors, 'queue_slots', method)).to.deep.equal([2 * slots, 2 * slots]);
+      const { queues = [] } = await run(client.status());
+      expect(queues.find((queue) => queue.method === method)?.slots).to.equal(2 * slots);
+    });
+  }
+
+  it('are those of calls while a method has no jobs, whatever a client reports', async () => {
+    const { cluster, directors, run, advance } = await jobCluster();
+    cluster.worker('w1', [reports]);
+    await advance(1_000);
+    const queues = [{ method: 'reports.keyed', waiting: 1, oldestWaitMs: 0, busySlots: 0, jobsPerWorker: 1 }];
+    const { id, address } = directors[0]!;
+    const director = { id, address, role: 'director' } as const;
+    const report = { missing: [], ejected: [], queues };
+    await run(cluster.channels().ask(director, methodRef(RegistryService, 'report'), report, {}));
+    expect(gauge(directors, 'queue_waiting_calls', 'reports.keyed')).to.deep.equal([1]);
+    expect(gauge(directors, 'queue_slots', 'reports.keyed')).to.deep.equal([8_192]);
   });
 });
 
