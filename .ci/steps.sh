@@ -137,7 +137,10 @@ step_application() {
   application matrixai --events deploy,kill,cut-worker,no-directors --outage 7 --directors 1
 }
 
-step_mutants() { run_tests "${RUNNER[@]}" --tier full --only deterministic; }
+step_mutants() {
+  tools promtool
+  run_tests "${RUNNER[@]}" --tier full --only deterministic
+}
 
 step_seeds() {
   local kind properties

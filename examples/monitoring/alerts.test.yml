@@ -134,3 +134,51 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, instance: gateway }
             exp_annotations: { summary: "gateway sheds calls that cannot meet their deadline" }
+  # Of 4 slow methods, one is a stream and one runs jobs. The jobs of a third have ended long ago.
+  - interval: 1m
+    input_series:
+      - series: 'flotilla_server_call_duration_seconds_bucket{method="text.count",class="data",le="4"}'
+        values: "0x20"
+      - series: 'flotilla_server_call_duration_seconds_bucket{method="text.count",class="data",le="+Inf"}'
+        values: "0+10x20"
+      - series: 'flotilla_server_call_duration_seconds_bucket{method="flotilla.jobs.submit",class="data",le="4"}'
+        values: "0x20"
+      - series: 'flotilla_server_call_duration_seconds_bucket{method="flotilla.jobs.submit",class="data",le="+Inf"}'
+        values: "0+10x20"
+      - series: 'flotilla_server_call_duration_seconds_bucket{method="text.follow",class="data",le="4"}'
+        values: "0x20"
+      - series: 'flotilla_server_call_duration_seconds_bucket{method="text.follow",class="data",le="+Inf"}'
+        values: "0+10x20"
+      - series: 'flotilla_server_call_duration_seconds_bucket{method="pdf.render",class="data",le="4"}'
+        values: "0x20"
+      - series: 'flotilla_server_call_duration_seconds_bucket{method="pdf.render",class="data",le="+Inf"}'
+        values: "0+10x20"
+      - { series: 'flotilla_server_method_info{method="text.count",kind="unary"}', values: "1x20" }
+      - { series: 'flotilla_server_method_info{method="text.follow",kind="serverStream"}', values: "1x20" }
+      - { series: 'flotilla_jobs_ended_total{method="pdf.render",state="succeeded"}', values: "0+10x20" }
+      - { series: 'flotilla_jobs_ended_total{method="text.count",state="succeeded"}', values: "7x20" }
+    alert_rule_test:
+      - { eval_time: 9m, alertname: FlotillaCallsSlow }
+      - eval_time: 15m
+        alertname: FlotillaCallsSlow
+        exp_alerts:
+          - exp_labels: { severity: warning, method: text.count }
+            exp_annotations: { summary: "calls of text.count take 4s (p99)" }
+          - exp_labels: { severity: warning, method: flotilla.jobs.submit }
+            exp_annotations: { summary: "calls of flotilla.jobs.submit take 4s (p99)" }
+  - interval: 1m
+    input_series:
+      - series: 'flotilla_server_call_duration_seconds_count{method="flotilla.jobs.wait",code="UNAVAILABLE"}'
+        values: "0+10x10"
+      - series: 'flotilla_server_call_duration_seconds_count{method="flotilla.jobs.wait",code="INTERNAL"}'
+        values: "0+10x10"
+      - series: 'flotilla_server_call_duration_seconds_count{method="text.count",code="UNAVAILABLE"}'
+        values: "0+10x10"
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: FlotillaCallsFail
+        exp_alerts:
+          - exp_labels: { severity: warning, method: flotilla.jobs.wait }
+            exp_annotations: { summary: "50% of the calls of flotilla.jobs.wait fail" }
+          - exp_labels: { severity: warning, method: text.count }
+            exp_annotations: { summary: "100% of the calls of text.count fail" }

@@ -76,17 +76,22 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.instance }} sheds calls that cannot meet their deadline" }
+      # A long poll for jobs ends with UNAVAILABLE whenever its caller exits.
       - alert: FlotillaCallsFail
         expr: >
-          sum by (method) (rate(flotilla_server_call_duration_seconds_count{code!~"OK|CANCELLED|INVALID_ARGUMENT|NOT_FOUND"}[5m]))
+          sum by (method) (rate(flotilla_server_call_duration_seconds_count{code!~"OK|CANCELLED|INVALID_ARGUMENT|NOT_FOUND"}[5m])
+          unless rate(flotilla_server_call_duration_seconds_count{code="UNAVAILABLE",method=~"flotilla.jobs.(take|wait|forward|forwardWork)"}[5m]))
           / sum by (method) (rate(flotilla_server_call_duration_seconds_count[5m])) > 0.05
         for: 5m
         labels: { severity: warning }
         annotations: { summary: "{{ $value | humanizePercentage }} of the calls of {{ $labels.method }} fail" }
+      # Long polls, streams and jobs take long by design. Exclude your own slow methods in the same way as the polls.
       - alert: FlotillaCallsSlow
         expr: >
           histogram_quantile(0.99, sum by (method, le)
-          (rate(flotilla_server_call_duration_seconds_bucket{class="data"}[5m]))) > 1
+          (rate(flotilla_server_call_duration_seconds_bucket{class="data",method!~"flotilla.jobs.(take|wait|forward|forwardWork)"}[5m]))) > 1
+          unless on (method) last_over_time(flotilla_server_method_info{kind!="unary"}[5m])
+          unless on (method) increase(flotilla_jobs_ended_total[10m]) > 0
         for: 10m
         labels: { severity: warning }
         annotations: { summary: "calls of {{ $labels.method }} take {{ $value | humanizeDuration }} (p99)" }

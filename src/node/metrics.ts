@@ -33,6 +33,7 @@ export function serverMetrics(server: RpcServer): Metric[] {
     single('gauge', 'backlog_calls', 'Calls waiting for the event loop.', server.backlog.size),
     single('gauge', 'connections', 'Open client connections.', server.connectionCount),
     callDurations('server_call_duration_seconds', 'Duration of served calls.', server.methods.latencies()),
+    methodInfo(server),
     ...(batches.length === 0 ? [] : [sizes('server_batch_calls', 'Calls per batch of a batched method.', batches)]),
     ...countersOf(server.counters),
   ];
@@ -43,6 +44,15 @@ export function callDurations(name: string, help: string, calls: readonly Method
     return { labels: { method, class: trafficClass, code }, latency };
   });
   return durations(name, help, labelled);
+}
+
+/** Lets a query omit streams, whose duration is not a latency. */
+function methodInfo({ methods }: RpcServer): Metric {
+  const samples = methods.names
+    .flatMap((name) => methods.find(name, 0) ?? [])
+    .map(({ name, definition }): Sample => ({ labels: { method: name, kind: definition.kind }, value: 1 }));
+  const help = 'Always 1; the labels give the kind of each served method.';
+  return { name: 'server_method_info', type: 'gauge', help, samples };
 }
 
 function info(name: string, help: string, labels: Readonly<Record<string, string>>): Metric {
