@@ -1,5 +1,5 @@
 /**
- * Resizes an image to 6 sizes on a worker with 2 slots, and cancels a seventh job.
+ * Resizes an image to 6 sizes on a worker with 2 slots, and cancels a seventh call.
  *
  * Usage: `node dist/examples/image-service/main.js [FOLDER]`
  */
@@ -27,7 +27,7 @@ async function resize(width: number): Promise<void> {
   }
 }
 
-// Two jobs run, and the others wait for a slot.
+// Two calls run, and the others wait for a slot.
 await Promise.all([32, 64, 96, 128, 192, 256].map(resize));
 // ANCHOR_END: client
 console.log(`wrote 6 images to ${folder}`);

@@ -11,11 +11,11 @@ const image = v.pipe(
 export type Image = { readonly width: number; readonly height: number; readonly pixels: Uint8Array };
 
 // ANCHOR: service
-type Job = { image: Image; width: number };
+type Resize = { image: Image; width: number };
 type Update = { percent: number } | { png: Uint8Array };
 
 export const Images = defineService('images', {
   /** Reports the progress, and then sends the result. Each worker resizes at most 2 images concurrently. */
-  resize: serverStream<Job, Update>({ input: v.object({ image, width: side }), concurrency: 2, idempotent: true }),
+  resize: serverStream<Resize, Update>({ input: v.object({ image, width: side }), concurrency: 2, idempotent: true }),
 });
 // ANCHOR_END: service

@@ -1,6 +1,6 @@
 /**
  * Adds the stored form of each permission that names locks or elections, whose names are percent-encoded in their keys.
- * `flotilla/locks/jobs/1/*` then covers the lock `jobs/1` and the locks whose names begin with `jobs/1/`.
+ * `flotilla/locks/orders/1/*` then covers the lock `orders/1` and the locks whose names begin with `orders/1/`.
  */
 export function withEncodedNames(permissions: readonly string[]): readonly string[] {
   let all = cache.get(permissions);

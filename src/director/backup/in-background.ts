@@ -1,7 +1,7 @@
 import { type Clock, pause } from '../../base/index.js';
 
 /**
- * Throttles a long-running job. After each millisecond of work it pauses for three times as long, so the event loop is
+ * Throttles a long-running task. After each millisecond of work it pauses for three times as long, so the event loop is
  * free for calls most of the time. Each part must take less than a millisecond.
  *
  * @param work whether the CPU time goes into `making` the parts or `using` them. The other side only waits for a disk

@@ -158,13 +158,13 @@ export class PeerNetwork implements RaftNetwork, PeerOwner, AsyncDisposable {
   ): Promise<void> {
     if (this.isClosed) return Promise.reject(RpcError.of('CLOSED', `${this.node} is closing`));
     const key = `${group} ${to}`;
-    const job = { to, group, from, message, store };
+    const request = { to, group, from, message, store };
     const present = this.sending.get(key);
     if (present !== undefined) {
-      present.sender.renew(job);
+      present.sender.renew(request);
       return present.ended;
     }
-    const sender = new SnapshotSender(this.transfers, job);
+    const sender = new SnapshotSender(this.transfers, request);
     const ended = sender.run().finally(() => this.sending.delete(key));
     this.sending.set(key, { sender, ended });
     return ended;

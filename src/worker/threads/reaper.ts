@@ -11,7 +11,7 @@ export class Reaper {
   private readonly logger: Logger;
   private readonly scopes = new Map<number, KillScope>();
   private child: ChildProcess | undefined;
-  /** On Windows, Node.js puts children in a job that ends with their parent. */
+  /** On Windows, Node.js puts children in a Job Object that ends with their parent. */
   private isOff = process.platform === 'win32';
 
   constructor(logger: Logger) {

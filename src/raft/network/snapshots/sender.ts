@@ -35,7 +35,7 @@ export interface SnapshotSenderHost {
 }
 
 /** A snapshot to send, and its receiver. */
-export interface SnapshotJob {
+export interface SnapshotRequest {
   readonly to: NodeId;
   readonly group: GroupId;
   readonly from: MemberId;
@@ -46,7 +46,7 @@ export interface SnapshotJob {
 /** Transfers a snapshot to one member. It resumes the transfer when a connection breaks. */
 export class SnapshotSender {
   private readonly host: SnapshotSenderHost;
-  private job: SnapshotJob;
+  private request: SnapshotRequest;
   /** Aborted when the transfer is abandoned. */
   private readonly ending = new AbortController();
   /** Aborted when a newer message replaces the one of the current attempt. */
@@ -58,9 +58,9 @@ export class SnapshotSender {
   /** The error of this member's own snapshot store, which ends the transfer. */
   private unreadable: unknown;
 
-  constructor(host: SnapshotSenderHost, job: SnapshotJob) {
+  constructor(host: SnapshotSenderHost, request: SnapshotRequest) {
     this.host = host;
-    this.job = job;
+    this.request = request;
   }
 
   /**
@@ -84,7 +84,7 @@ export class SnapshotSender {
         if (failures >= host.transfer.attemptsMax || !this.isRetryable(error)) throw error;
         host.counters.snapshotRetries += 1;
         host.logger.debug(
-          { peer: this.job.to, receivedBytes: this.receivedBytes, error: error.message },
+          { peer: this.request.to, receivedBytes: this.receivedBytes, error: error.message },
           'the transfer of a snapshot was interrupted',
         );
         const pauseMs = error.retryAfterMs ?? backoffMs(RETRY, failures - 1, host.random.float());
@@ -97,10 +97,10 @@ export class SnapshotSender {
    * The leader has sent the message again. When it has a newer term or a newer snapshot, it replaces the one in
    * progress.
    */
-  renew(job: SnapshotJob): void {
-    const { term, meta } = this.job.message;
-    if (job.message.term <= term && job.message.meta.index <= meta.index) return;
-    this.job = job;
+  renew(request: SnapshotRequest): void {
+    const { term, meta } = this.request.message;
+    if (request.message.term <= term && request.message.meta.index <= meta.index) return;
+    this.request = request;
     this.stored = undefined;
     this.renewal.abort(RpcError.of('CANCELLED_BY_CALLER', 'a newer snapshot is sent instead'));
   }
@@ -111,7 +111,7 @@ export class SnapshotSender {
   }
 
   private async findStored(): Promise<StoredSnapshot> {
-    const { store, message } = this.job;
+    const { store, message } = this.request;
     const stored = await store.latest('ends');
     if (stored !== undefined && stored.meta.index >= message.meta.index) return stored;
     throw new FlotillaError('SNAPSHOT_CORRUPT', `snapshot ${message.meta.index} is damaged or missing`);
@@ -122,10 +122,10 @@ export class SnapshotSender {
   }
 
   private async attempt(stored: StoredSnapshot): Promise<void> {
-    const { host, job, ending } = this;
+    const { host, request, ending } = this;
     if (ending.signal.aborted) throw ending.signal.reason;
-    const channel = host.channelTo(job.to);
-    if (channel === undefined) throw RpcError.of('NOT_CONNECTED', `the address of ${job.to} is not known`);
+    const channel = host.channelTo(request.to);
+    if (channel === undefined) throw RpcError.of('NOT_CONNECTED', `the address of ${request.to} is not known`);
     const stalled = new AbortController();
     const signal = AbortSignal.any([ending.signal, this.renewal.signal, stalled.signal]);
     /** The start offset from the receiver; `undefined` when the attempt ends before that. */
@@ -144,7 +144,7 @@ export class SnapshotSender {
       for await (const frame of channel.bidiStream(SNAPSHOT, frames, options)) {
         const progress = decodeProgress(frame);
         if (progress === undefined)
-          throw RpcError.of('PEER_VIOLATION', `${job.to} answered a chunk with an unknown frame`);
+          throw RpcError.of('PEER_VIOLATION', `${request.to} answered a chunk with an unknown frame`);
         if (progress.receivedBytes === undefined) {
           host.counters.snapshotsSent += 1;
           return;
@@ -154,7 +154,7 @@ export class SnapshotSender {
         this.receivedBytes = progress.receivedBytes;
         start.resolve(progress.receivedBytes);
       }
-      throw RpcError.of('CONNECTION_LOST', `${job.to} ended the transfer before the snapshot was complete`);
+      throw RpcError.of('CONNECTION_LOST', `${request.to} ended the transfer before the snapshot was complete`);
     } finally {
       idle.stop();
       first.cancel();
@@ -168,9 +168,9 @@ export class SnapshotSender {
     start: Promise<number | undefined>,
     idle: IdleTimer,
   ): AsyncGenerator<Uint8Array, void, void> {
-    const { host, job } = this;
-    const message: InstallSnapshot = { ...job.message, meta: stored.meta };
-    yield encodeBegin({ clusterId: host.clusterId, group: job.group, from: job.from, message });
+    const { host, request } = this;
+    const message: InstallSnapshot = { ...request.message, meta: stored.meta };
+    yield encodeBegin({ clusterId: host.clusterId, group: request.group, from: request.from, message });
     let offset = await start;
     if (offset === undefined) return;
     if (offset > 0) host.counters.snapshotsResumed += 1;
@@ -199,7 +199,7 @@ export class SnapshotSender {
 
   /** Reads the snapshot, and remembers errors of the store, which no further attempt can avoid. */
   private async *read(stored: StoredSnapshot, offset: number): AsyncGenerator<SnapshotPart, void, void> {
-    const { store } = this.job;
+    const { store } = this.request;
     try {
       if (store.readParts !== undefined) yield* store.readParts(stored.meta, offset);
       else for await (const bytes of store.read(stored.meta, offset)) yield { bytes };
