@@ -1,11 +1,11 @@
-/** What an operator does to a job. Each function needs the permissions on `flotilla/schedules/NAME/*` that workers need. */
+/** What an operator does to a schedule. Each function needs the permissions on `flotilla/schedules/NAME/*` that workers need. */
 import { RpcError } from '../base/index.js';
 import type { Metadata } from '../metadata/index.js';
-import { JobStore } from './job-store.js';
-import { type JobState, listSchedules, PROBE_MS } from './state.js';
+import { ScheduleStore } from './schedule-store.js';
+import { listSchedules, PROBE_MS, type ScheduleState } from './state.js';
 
 /**
- * Requests one extra run, also of a paused job. It starts when a worker is available and the current run has ended.
+ * Requests one extra run, also of a paused schedule. It starts when a worker is available and the current run has ended.
  * Requests that are made before it starts share it.
  *
  * @returns the run's `scheduledAt`
@@ -30,7 +30,7 @@ export async function pauseSchedule(metadata: Metadata, name: string): Promise<v
 }
 
 /**
- * Ends a pause. The job's option `missed` applies to the occurrences that passed during it.
+ * Ends a pause. The schedule's option `missed` applies to the occurrences that passed during it.
  *
  * @throws RpcError `SCHEDULE_UNKNOWN`
  */
@@ -39,15 +39,18 @@ export async function resumeSchedule(metadata: Metadata, name: string): Promise<
 }
 
 /**
- * Deletes the state of a job that no worker defines any more. Workers have 12 s to object.
+ * Deletes the state of a schedule that no worker defines any more. Workers have 12 s to object.
  *
- * @throws RpcError `SCHEDULE_UNKNOWN`; `SCHEDULE_IN_USE` if a running worker defines the job and would create it again
+ * @throws RpcError `SCHEDULE_UNKNOWN`; `SCHEDULE_IN_USE` if a running worker defines the schedule and would create it again
  */
 export async function removeSchedule(metadata: Metadata, name: string): Promise<void> {
   const { clock } = metadata;
-  const store = new JobStore(metadata, name);
+  const store = new ScheduleStore(metadata, name);
   const inUse = (): RpcError =>
-    RpcError.of('SCHEDULE_IN_USE', `a running worker defines the job ${name}: pause it, or deploy workers without it`);
+    RpcError.of(
+      'SCHEDULE_IN_USE',
+      `a running worker defines the schedule ${name}: pause it, or deploy workers without it`,
+    );
   const modRevision = await change(metadata, name, (state, isClaimed) => {
     if (isClaimed) throw inUse();
     return { ...state, probedAtMs: Math.floor(clock.wallMs()) };
@@ -60,13 +63,13 @@ export async function removeSchedule(metadata: Metadata, name: string): Promise<
 async function change(
   metadata: Metadata,
   name: string,
-  apply: (state: JobState, isClaimed: boolean) => JobState,
+  apply: (state: ScheduleState, isClaimed: boolean) => ScheduleState,
 ): Promise<number> {
-  const revision = await new JobStore(metadata, name).update(
+  const revision = await new ScheduleStore(metadata, name).update(
     ({ state, isClaimed }) => state && apply(state, isClaimed),
   );
   if (revision !== undefined) return revision;
   const names = (await listSchedules(metadata).catch(() => [])).map((status) => status.name);
-  const known = names.length === 0 ? '' : `; known jobs: ${names.slice(0, 20).join(', ')}`;
-  throw RpcError.of('SCHEDULE_UNKNOWN', `no worker has scheduled a job ${JSON.stringify(name)}${known}`);
+  const known = names.length === 0 ? '' : `; known schedules: ${names.slice(0, 20).join(', ')}`;
+  throw RpcError.of('SCHEDULE_UNKNOWN', `no worker has defined a schedule ${JSON.stringify(name)}${known}`);
 }

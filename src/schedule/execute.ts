@@ -1,6 +1,6 @@
 import { linkSignals, messageOf, RpcError, waitAtMost } from '../base/index.js';
 import type { WorkerHost } from '../worker/index.js';
-import type { Job, JobContext } from './job.js';
+import type { JobContext, ScheduleDefinition } from './definition.js';
 
 export interface RunResult {
   readonly outcome: 'succeeded' | 'failed' | 'interrupted';
@@ -8,13 +8,13 @@ export interface RunResult {
 }
 
 /**
- * Calls the handler of a job and enforces its timeout. Never rejects.
+ * Calls the handler of a schedule and enforces its timeout. Never rejects.
  *
  * @param context its signal is aborted when the run is interrupted
  * @param isInterrupted also true if that abort is overdue, because the process was paused
  */
 export async function execute(
-  { name, handler, timeoutMs, timetable }: Job,
+  { name, handler, timeoutMs, timetable }: ScheduleDefinition,
   { clock, logger }: WorkerHost,
   context: JobContext,
   isInterrupted: () => boolean,
@@ -24,7 +24,7 @@ export async function execute(
   const { signal, unlink } = linkSignals(context.signal, timeout.signal);
   const nowMs = Math.floor(clock.wallMs());
   const overdueMs = Math.max(OVERDUE_MS_MIN, (timetable.next(nowMs) ?? nowMs) - nowMs);
-  const warn = (): void => logger.warn(fields, 'a scheduled job is still running and delays its next occurrence');
+  const warn = (): void => logger.warn(fields, 'a schedule is still running and delays its next occurrence');
   const overdue = clock.setTimer(overdueMs, warn, { unref: true });
   try {
     const work = (async (): Promise<unknown> => await handler({ ...context, signal }))();
@@ -33,7 +33,7 @@ export async function execute(
       timeout.abort(RpcError.of('DEADLINE', `the run took more than ${timeoutMs} ms`));
       if (!(await waitAtMost(clock, CLEANUP_MS, work))) {
         logger.warn({ ...fields, timeoutMs }, MAY_OVERLAP);
-        const logEnd = (): void => logger.warn(fields, 'an abandoned run of a scheduled job has ended');
+        const logEnd = (): void => logger.warn(fields, 'an abandoned run of a schedule has ended');
         work.then(logEnd, logEnd);
         throw RpcError.of('DEADLINE', `the run ignored its signal after ${timeoutMs} ms, and was abandoned`);
       }
@@ -41,7 +41,7 @@ export async function execute(
     return { outcome: 'succeeded' };
   } catch (err) {
     const outcome = isInterrupted() ? 'interrupted' : 'failed';
-    logger.error({ err, ...fields, outcome }, 'a scheduled job did not succeed');
+    logger.error({ err, ...fields, outcome }, 'a scheduled run did not succeed');
     return { outcome, error: messageOf(signal.aborted ? signal.reason : err).slice(0, ERROR_CHARS_MAX) };
   } finally {
     overdue.cancel();
@@ -50,7 +50,7 @@ export async function execute(
 }
 
 const MAY_OVERLAP =
-  'a scheduled job is still running after its timeout and loses its claim, so the next run may overlap it: ' +
+  'a schedule is still running after its timeout and loses its claim, so the next run may overlap it: ' +
   'stop when the signal is aborted, or remove timeoutMs';
 /** How long a handler that has timed out keeps its claim in order to clean up. */
 const CLEANUP_MS = 5_000;

@@ -1,8 +1,8 @@
-/** The transitions of a job's state, as pure functions. */
-import { type Attempt, type JobState, lostClaim, type RunStatus } from './state.js';
+/** The transitions of a schedule's state, as pure functions. */
+import { type Attempt, lostClaim, type RunStatus, type ScheduleState } from './state.js';
 import { joinTimetables, latestOccurrence, type Timetable } from './timetable.js';
 
-/** The validated job options that decide which occurrences run. */
+/** The validated schedule options that decide which occurrences run. */
 export interface OccurrencePolicy {
   readonly timetable: Timetable;
   readonly missed: 'latest' | 'all' | 'skip';
@@ -17,15 +17,15 @@ export interface Skipped {
   readonly count: number;
 }
 
-/** A state to store. With `run`, the same transaction claims the job. */
+/** A state to store. With `run`, the same transaction claims the schedule. */
 export interface Transition {
-  readonly state: JobState;
+  readonly state: ScheduleState;
   readonly run?: Attempt;
   readonly skipped?: Skipped | undefined;
 }
 
-/** Decides the next step for a job that no worker is running: a transition, or the time until which to wait. */
-export function planNext(state: JobState, policy: OccurrencePolicy, nowMs: number): Transition | number {
+/** Decides the next step for a schedule that no worker is running: a transition, or the time until which to wait. */
+export function planNext(state: ScheduleState, policy: OccurrencePolicy, nowMs: number): Transition | number {
   const { lastRun, requestedAtMs } = state;
   if (lastRun?.outcome === 'running')
     return { state: lostClaim(state), skipped: skippedByInterruption(lastRun, policy) };
@@ -39,7 +39,7 @@ export function planNext(state: JobState, policy: OccurrencePolicy, nowMs: numbe
   return planReturned(state, policy, nowMs) ?? planOccurrence(state, policy, nowMs);
 }
 
-function planOccurrence(state: JobState, policy: OccurrencePolicy, nowMs: number): Transition | number {
+function planOccurrence(state: ScheduleState, policy: OccurrencePolicy, nowMs: number): Transition | number {
   const timetable = joinTimetables(state.earlier, policy.timetable);
   const firstMs = timetable.next(state.settledUntilMs) ?? Number.POSITIVE_INFINITY;
   if (firstMs > nowMs) return firstMs;
@@ -53,7 +53,7 @@ function planOccurrence(state: JobState, policy: OccurrencePolicy, nowMs: number
 }
 
 /** A returned occurrence is late, so `missed` applies to it. */
-function planReturned(state: JobState, policy: OccurrencePolicy, nowMs: number): Transition | undefined {
+function planReturned(state: ScheduleState, policy: OccurrencePolicy, nowMs: number): Transition | undefined {
   const [run, ...rest] = state.returned ?? [];
   if (run === undefined) return undefined;
   const { scheduledAtMs: firstMs } = run;
@@ -72,7 +72,7 @@ export function skippedByInterruption(run: Attempt, policy: OccurrencePolicy): S
 }
 
 /** Makes `timetable` apply from `fromMs`. Occurrences of the stored one that are due by then remain due. */
-export function withTimetable(state: JobState | undefined, timetable: Timetable, fromMs: number): JobState {
+export function withTimetable(state: ScheduleState | undefined, timetable: Timetable, fromMs: number): ScheduleState {
   if (state === undefined) return settled({ timetable: timetable.text, settledUntilMs: fromMs }, timetable, fromMs);
   const earlier = [...(state.earlier ?? []), { timetable: state.timetable, untilMs: fromMs }];
   const changed = { ...state, timetable: timetable.text, replaced: state.timetable, earlier, probedAtMs: undefined };
@@ -86,11 +86,11 @@ export function withTimetable(state: JobState | undefined, timetable: Timetable,
  * @returns `undefined` if the claim was never stored, or another worker has retried the occurrence
  */
 export function withReturned(
-  state: JobState,
-  before: JobState,
+  state: ScheduleState,
+  before: ScheduleState,
   run: RunStatus,
   policy: OccurrencePolicy,
-): JobState | undefined {
+): ScheduleState | undefined {
   const { scheduledAtMs, attempt } = run;
   const isLast = isSameRun(state.lastRun, run);
   const isSkipped = isSameRun(state.lastLost, run) && skippedByInterruption(run, policy) !== undefined;
@@ -111,12 +111,12 @@ export function isSameRun(one: RunStatus | undefined, other: RunStatus): boolean
 }
 
 /** Marks the occurrences up to `untilMs` as used, and drops the earlier timetables when they have none left. */
-function settled(state: JobState, timetable: Timetable, untilMs: number): JobState {
+function settled(state: ScheduleState, timetable: Timetable, untilMs: number): ScheduleState {
   const nextAtMs = joinTimetables(state.earlier, timetable).next(untilMs);
   const changedAtMs = Math.max(untilMs, ...(state.earlier ?? []).map((each) => each.untilMs));
   if (nextAtMs !== undefined && nextAtMs <= changedAtMs) return { ...state, settledUntilMs: untilMs, nextAtMs };
   return { ...state, settledUntilMs: changedAtMs, nextAtMs, earlier: undefined };
 }
 
-/** A job that crashes its worker must not take down one worker after another. */
+/** A handler that crashes its worker must not take down one worker after another. */
 const ATTEMPTS_MAX = 3;

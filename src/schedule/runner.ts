@@ -3,9 +3,8 @@ import type { ClusterClient } from '../client/index.js';
 import type { MetadataLease } from '../metadata/index.js';
 import type { Metric } from '../observability/index.js';
 import { type Attachment, grantCommand, type WorkerHost } from '../worker/index.js';
+import type { ScheduleDefinition } from './definition.js';
 import { execute } from './execute.js';
-import type { Job } from './job.js';
-import { type JobSnapshot, JobStore } from './job-store.js';
 import {
   isSameRun,
   planNext,
@@ -15,21 +14,22 @@ import {
   withReturned,
   withTimetable,
 } from './plan.js';
-import { type Attempt, type JobState, PROBE_MS, type RunStatus, SCHEDULE_PERMISSIONS } from './state.js';
+import { type ScheduleSnapshot, ScheduleStore } from './schedule-store.js';
+import { type Attempt, PROBE_MS, type RunStatus, SCHEDULE_PERMISSIONS, type ScheduleState } from './state.js';
 
 /** What one step of the runner works with. */
 interface Step {
   readonly client: ClusterClient;
-  readonly store: JobStore;
-  readonly snapshot: JobSnapshot;
+  readonly store: ScheduleStore;
+  readonly snapshot: ScheduleSnapshot;
 }
 
 /**
- * Runs a job on one worker. It watches the job's state until an occurrence is due, and competes for it with a
- * compare-and-swap, so a job causes no requests between runs.
+ * Runs a schedule on one worker. It watches the schedule's state until an occurrence is due, and competes for it with a
+ * compare-and-swap, so a schedule causes no requests between runs.
  */
-export class JobRunner implements Attachment {
-  private readonly job: Job;
+export class ScheduleRunner implements Attachment {
+  private readonly schedule: ScheduleDefinition;
   private readonly host: WorkerHost;
   /** Ends the competition for occurrences. */
   private readonly stopping = new AbortController();
@@ -40,13 +40,13 @@ export class JobRunner implements Attachment {
   private isStarting = true;
   private loop: Promise<void> = Promise.resolve();
 
-  constructor(job: Job, host: WorkerHost) {
-    this.job = job;
+  constructor(schedule: ScheduleDefinition, host: WorkerHost) {
+    this.schedule = schedule;
     this.host = host;
   }
 
   start(): void {
-    const { name, warning } = this.job;
+    const { name, warning } = this.schedule;
     if (warning !== undefined) this.host.logger.warn({ job: name }, warning);
     this.loop = this.runLoop();
   }
@@ -54,16 +54,16 @@ export class JobRunner implements Attachment {
   metrics(): readonly Metric[] {
     const counter = (name: string, help: string, label: string, counts: Record<string, number>): Metric => {
       const samples = Object.entries(counts).map(([key, value]) => ({
-        labels: { schedule: this.job.name, [label]: key },
+        labels: { schedule: this.schedule.name, [label]: key },
         value,
       }));
       return { name, type: 'counter', help, samples };
     };
     return [
-      counter('schedule_runs_total', 'Runs of scheduled jobs that have ended.', 'outcome', this.runs),
+      counter('schedule_runs_total', 'Runs of schedules that have ended.', 'outcome', this.runs),
       counter(
         'schedule_skipped_total',
-        'Occurrences that a job skipped, by the option that applied.',
+        'Occurrences that a schedule skipped, by the option that applied.',
         'reason',
         this.skipped,
       ),
@@ -103,15 +103,15 @@ export class JobRunner implements Attachment {
   }
 
   private async step(client: ClusterClient): Promise<void> {
-    const { job, host } = this;
-    const store = new JobStore(client.metadata, job.name);
+    const { schedule, host } = this;
+    const store = new ScheduleStore(client.metadata, schedule.name);
     const snapshot = await store.read(this.stopping.signal);
     const step = { client, store, snapshot };
     const { state } = snapshot;
     const nowMs = Math.floor(host.clock.wallMs());
-    const isCurrent = state?.timetable === job.timetable.text;
+    const isCurrent = state?.timetable === schedule.timetable.text;
     // A worker that starts with the timetable that was last replaced may be an old one that restarts during a deploy.
-    const isNewer = state?.replaced === job.timetable.text ? state.isFallback === true : this.isStarting;
+    const isNewer = state?.replaced === schedule.timetable.text ? state.isFallback === true : this.isStarting;
     if (state === undefined || (!isCurrent && isNewer)) {
       return await this.announce(step, nowMs);
     }
@@ -122,7 +122,7 @@ export class JobRunner implements Attachment {
       await store.replace(snapshot, { ...state, probedAtMs: undefined });
       return;
     }
-    const plan = planNext(state, job, nowMs);
+    const plan = planNext(state, schedule, nowMs);
     if (typeof plan === 'number') await this.wait(step, 'state', plan);
     else if (this.isUnready) await this.wait(step, 'state', nowMs + UNREADY_RECHECK_MS);
     else if (plan.run === undefined) await this.commit(step, plan);
@@ -136,20 +136,20 @@ export class JobRunner implements Attachment {
   }
 
   private async announce({ store, snapshot }: Step, fromMs: number, isFallback?: true): Promise<void> {
-    const { name, timetable } = this.job;
+    const { name, timetable } = this.schedule;
     const { state } = snapshot;
     if ((await store.replace(snapshot, { ...withTimetable(state, timetable, fromMs), isFallback })) === undefined)
       return;
     this.isStarting = false;
     if (state === undefined) return;
-    this.host.logger.info({ job: name, from: state.timetable, to: timetable.text }, 'a job has a new timetable');
+    this.host.logger.info({ job: name, from: state.timetable, to: timetable.text }, 'a schedule has a new timetable');
   }
 
   /**
-   * Only workers with the stored timetable run a job. The others probe whether one of those is left, and otherwise
+   * Only workers with the stored timetable run a schedule. The others probe whether one of those is left, and otherwise
    * store their own: a deploy that is rolled back need not start any worker.
    */
-  private async standBy(step: Step, state: JobState, nowMs: number): Promise<void> {
+  private async standBy(step: Step, state: ScheduleState, nowMs: number): Promise<void> {
     const { store, snapshot } = step;
     if (await store.changed('state', snapshot.revision, nowMs + PROBE_MS, this.stopping.signal)) return;
     if (state.probedAtMs === undefined) await store.replace(snapshot, { ...state, probedAtMs: nowMs });
@@ -172,9 +172,9 @@ export class JobRunner implements Attachment {
     }
   }
 
-  private async claim(step: Step, before: JobState, plan: Transition, due: Attempt): Promise<void> {
-    const { host, job } = this;
-    const lease = await step.client.metadata.lease(job.leaseMs);
+  private async claim(step: Step, before: ScheduleState, plan: Transition, due: Attempt): Promise<void> {
+    const { host, schedule } = this;
+    const lease = await step.client.metadata.lease(schedule.leaseMs);
     const run: RunStatus = {
       ...due,
       worker: host.id,
@@ -183,7 +183,7 @@ export class JobRunner implements Attachment {
     };
     // If the claim is not stored yet, it may still be on its way. Rewriting the state makes it fail.
     const giveBack = (): Promise<unknown> =>
-      this.persist(step, (state) => withReturned(state, before, run, job) ?? state);
+      this.persist(step, (state) => withReturned(state, before, run, schedule) ?? state);
     try {
       if (this.stopping.signal.aborted) return;
       const claimed = { ...plan, state: { ...plan.state, lastRun: run } };
@@ -201,7 +201,7 @@ export class JobRunner implements Attachment {
   }
 
   private async run(step: Step, run: RunStatus, lease: MetadataLease, fencingToken: number): Promise<void> {
-    const { host, job } = this;
+    const { host, schedule } = this;
     const { client, store } = step;
     const { scheduledAtMs, attempt } = run;
     const { signal, unlink } = linkSignals(lease.lost, this.aborting.signal);
@@ -213,7 +213,7 @@ export class JobRunner implements Attachment {
       key: store.keys.claim,
       client,
     };
-    const { outcome, error } = await execute(job, host, context, () => signal.aborted || !lease.isHeld);
+    const { outcome, error } = await execute(schedule, host, context, () => signal.aborted || !lease.isHeld);
     unlink();
     this.runs[outcome] += 1;
     const lastRun = { ...run, outcome, endedAtMs: Math.floor(host.clock.wallMs()) };
@@ -228,11 +228,11 @@ export class JobRunner implements Attachment {
         lastError: error === undefined ? state.lastError : { scheduledAtMs, message: error },
       };
     });
-    if (outcome === 'interrupted' && !isReported) this.report(skippedByInterruption(run, job));
+    if (outcome === 'interrupted' && !isReported) this.report(skippedByInterruption(run, schedule));
   }
 
   /** Retries until the worker shuts down, because a claim that ends without this change counts as interrupted. */
-  private async persist({ store }: Step, change: (state: JobState) => JobState | undefined): Promise<void> {
+  private async persist({ store }: Step, change: (state: ScheduleState) => ScheduleState | undefined): Promise<void> {
     const backoff = new Backoff(this.host, BACKOFF);
     for (;;) {
       try {
@@ -250,19 +250,19 @@ export class JobRunner implements Attachment {
     const { reason, count, firstMs } = skipped;
     this.skipped[reason] += count;
     const fields = {
-      job: this.job.name,
+      job: this.schedule.name,
       reason,
-      policy: this.job[reason],
+      policy: this.schedule[reason],
       count,
       first: new Date(firstMs).toISOString(),
     };
-    this.host.logger.warn(fields, 'a scheduled job skipped occurrences');
+    this.host.logger.warn(fields, 'a schedule skipped occurrences');
   }
 
   private warn(thrown: unknown): void {
     const isForbidden = thrown instanceof RpcError && thrown.reason === 'FORBIDDEN';
     const remedy = isForbidden ? `; run ${grantCommand(SCHEDULE_PERMISSIONS)}` : '';
-    this.host.logger.warn({ job: this.job.name, error: messageOf(thrown) }, `a job cannot be scheduled${remedy}`);
+    this.host.logger.warn({ job: this.schedule.name, error: messageOf(thrown) }, `a schedule cannot run${remedy}`);
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * A job's records in the key-value store. `flotilla/schedules/NAME/state` is its {@link JobState} as JSON.
- * `flotilla/schedules/NAME/claim` exists, under a lease, while a worker runs the job. One transaction writes both, so a
+ * A schedule's records in the key-value store. `flotilla/schedules/NAME/state` is its {@link ScheduleState} as JSON.
+ * `flotilla/schedules/NAME/claim` exists, under a lease, while a worker runs the schedule. One transaction writes both, so a
  * run that has not ended and has no claim was interrupted.
  */
 import { isRecord, RpcError, unsupportedFormat } from '../base/index.js';
@@ -9,14 +9,14 @@ import type { EarlierTimetable } from './timetable.js';
 
 const SCHEDULE_PREFIX = 'flotilla/schedules/';
 export const SCHEDULE_FORMAT = 2;
-/** How long workers have to answer a probe; see {@link JobState.probedAtMs}. */
+/** How long workers have to answer a probe; see {@link ScheduleState.probedAtMs}. */
 export const PROBE_MS = 10_000;
 export const SCHEDULE_PERMISSIONS: readonly string[] = ['read', 'write', 'watch'].map(
   (verb) => `${verb}:${SCHEDULE_PREFIX}*`,
 );
 
 /**
- * One attempt to run a job for one of its scheduled times (an occurrence). Times are milliseconds since the Unix epoch,
+ * One attempt to run a schedule for one of its scheduled times (an occurrence). Times are milliseconds since the Unix epoch,
  * by the worker's clock.
  */
 export interface RunStatus {
@@ -35,7 +35,7 @@ export interface ScheduleStatus {
   readonly name: string;
   /** The interval, or the cron expression with its time zone. */
   readonly timetable: string;
-  /** The first occurrence that no worker has claimed. It can be in the past if no running worker defines the job. */
+  /** The first occurrence that no worker has claimed. It can be in the past if no running worker defines the schedule. */
   readonly nextAtMs?: number | undefined;
   readonly lastRun?: RunStatus | undefined;
   /** The last run that failed or was interrupted. Later successes do not clear it. */
@@ -46,7 +46,7 @@ export interface ScheduleStatus {
   readonly requestedAtMs?: number | undefined;
 }
 
-export interface JobState extends Omit<ScheduleStatus, 'name'> {
+export interface ScheduleState extends Omit<ScheduleStatus, 'name'> {
   /** Occurrences up to this time are claimed or skipped. It never decreases. */
   readonly settledUntilMs: number;
   /** Replaced timetables, oldest first, while one of them has occurrences left. */
@@ -69,7 +69,7 @@ export function keysOf(name: string): { readonly prefix: string; readonly state:
 }
 
 /** @throws FlotillaError `FORMAT_UNSUPPORTED`; RpcError `KV_INVALID` if something else has written the key */
-export function decodeState(entry: MetadataEntry): JobState {
+export function decodeState(entry: MetadataEntry): ScheduleState {
   const value = parseEntry(entry);
   if (isRecord(value) && typeof value.format === 'number' && value.format > SCHEDULE_FORMAT) {
     throw unsupportedFormat(entry.key, value.format, SCHEDULE_FORMAT);
@@ -77,20 +77,20 @@ export function decodeState(entry: MetadataEntry): JobState {
   if (!isRecord(value) || !Number.isFinite(value.settledUntilMs) || typeof value.timetable !== 'string') {
     throw RpcError.of('KV_INVALID', `${entry.key} does not hold the state of a schedule: delete the key`);
   }
-  return value as unknown as JobState;
+  return value as unknown as ScheduleState;
 }
 
 /**
  * Format 2 has the fields that a worker must not ignore. A state without them has format 1, so that workers of 0.3.0
- * run the job during an upgrade and after a rollback.
+ * run the schedule during an upgrade and after a rollback.
  */
-export function encodeState(state: JobState): object {
+export function encodeState(state: ScheduleState): object {
   const isPlain = (state.paused ?? state.requestedAtMs ?? state.returned ?? state.earlier) === undefined;
   return { ...state, format: isPlain ? 1 : SCHEDULE_FORMAT };
 }
 
-/** The state of a job without a claim: a run that has not ended was interrupted. */
-export function lostClaim(state: JobState): JobState {
+/** The state of a schedule without a claim: a run that has not ended was interrupted. */
+export function lostClaim(state: ScheduleState): ScheduleState {
   const { lastRun } = state;
   if (lastRun?.outcome !== 'running') return state;
   const lastError = { scheduledAtMs: lastRun.scheduledAtMs, message: `worker ${lastRun.worker} lost its claim` };
@@ -98,7 +98,7 @@ export function lostClaim(state: JobState): JobState {
   return { ...state, lastRun: lastLost, lastLost, lastError };
 }
 
-/** Returns the last and next run of every stored job, sorted by name. Includes jobs that no worker defines any more. */
+/** Returns the last and next run of every stored schedule, sorted by name. Includes schedules that no worker defines any more. */
 export async function listSchedules(metadata: Metadata): Promise<ScheduleStatus[]> {
   const list: ScheduleStatus[] = [];
   let previousKey = '';
@@ -106,7 +106,7 @@ export async function listSchedules(metadata: Metadata): Promise<ScheduleStatus[
     const name = entry.key.slice(SCHEDULE_PREFIX.length, entry.key.lastIndexOf('/'));
     const keys = keysOf(name);
     if (entry.key === keys.state) {
-      // The claim of a job sorts directly before its state.
+      // The claim of a schedule sorts directly before its state.
       const state = previousKey === keys.claim ? decodeState(entry) : lostClaim(decodeState(entry));
       const { timetable, nextAtMs, lastRun, lastError, paused, requestedAtMs } = state;
       const controls = { ...(paused && { paused }), ...(requestedAtMs && { requestedAtMs }) };

@@ -2,7 +2,7 @@ import { Cron } from 'croner';
 import { formatDuration, parseDuration } from '../base/index.js';
 import { rejectOtherDialects } from './cron-dialects.js';
 
-/** The occurrences of a job. Times are milliseconds since the Unix epoch. */
+/** The occurrences of a schedule. Times are milliseconds since the Unix epoch. */
 export interface Timetable {
   /** Describes the timetable to operators. Equal texts mean equal timetables. */
   readonly text: string;

@@ -260,13 +260,13 @@ export const CONSENSUS_REASONS = {
   SCHEDULE_UNKNOWN: {
     code: 'NOT_FOUND',
     ...FINAL_REJECTION,
-    meaning: 'no worker has scheduled a job of this name',
+    meaning: 'no worker has defined a schedule of this name',
     remedy: 'see `flotilla schedules`',
   },
   SCHEDULE_IN_USE: {
     code: 'FAILED_PRECONDITION',
     ...FINAL_REJECTION,
-    meaning: 'a running worker defines the job',
+    meaning: 'a running worker defines the schedule',
     remedy: 'pause it, or deploy workers without it',
   },
 } as const satisfies Record<string, ReasonRow>;

@@ -38,7 +38,7 @@ async function runSchedules(flags: ConnectFlags): Promise<number> {
   const { listSchedules } = await import('../../schedule/index.js');
   const schedules = await withClient(flags, {}, ({ metadata }) => listSchedules(metadata));
   if (flags.json) printJson(schedules);
-  else print(schedules.length === 0 ? NO_JOBS : formatTable(COLUMNS, schedules));
+  else print(schedules.length === 0 ? NO_SCHEDULES : formatTable(COLUMNS, schedules));
   return EXIT_OK;
 }
 
@@ -75,4 +75,5 @@ function nextRunOf({ requestedAtMs, paused, nextAtMs }: ScheduleStatus): string 
   return paused ? 'paused' : formatTime(nextAtMs);
 }
 
-const NO_JOBS = 'No worker has scheduled a job. A worker that lacks permission for its jobs says so in its log.';
+const NO_SCHEDULES =
+  'No worker has defined a schedule. A worker that lacks permission for its schedules says so in its log.';

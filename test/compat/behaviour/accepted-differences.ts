@@ -163,6 +163,21 @@ export const ACCEPTED_DIFFERENCES: readonly Difference[] = [
     ],
   },
   {
+    reason: 'Reworded: messages call a schedule a "schedule", because a job is a stored call.',
+    tests: [
+      {
+        file: '0.4.0/test/sim/schedule/deploys.slow.ts',
+        title: 'removes a job only when no worker defines it',
+        error: 'a running worker defines the job',
+      },
+      {
+        file: '0.4.0/test/process/examples/schedule.slow.ts',
+        title: 'shows and controls its jobs',
+        error: 'known jobs: heartbeat, report',
+      },
+    ],
+  },
+  {
     reason: 'Reworded: the description of a director that does not respond.',
     tests: [
       {

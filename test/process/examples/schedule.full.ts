@@ -9,9 +9,9 @@ describe('the schedule example', () => {
   const sandbox = new Sandbox();
   afterEach(() => sandbox.clean());
 
-  it('runs under flotilla up without set-up, and flotilla schedules shows and controls its jobs', async () => {
-    const jobs = fileURLToPath(new URL('../../../examples/schedule/jobs.js', import.meta.url));
-    const up = sandbox.start(['up', '--listen', '127.0.0.1:0', '--workers', '2', '--service', jobs]);
+  it('runs under flotilla up without set-up, and flotilla schedules shows and controls it', async () => {
+    const example = fileURLToPath(new URL('../../../examples/schedule/schedules.js', import.meta.url));
+    const up = sandbox.start(['up', '--listen', '127.0.0.1:0', '--workers', '2', '--service', example]);
     const env = { FLOTILLA_CONNECT: (await up.sees(/role=cluster id=local address=(\S+)/))[1] ?? '' };
     await up.sees(/heartbeat for[\s\S]*heartbeat for/);
     await until(async () => {
@@ -28,13 +28,13 @@ describe('the schedule example', () => {
     expect((await control()).stdout).to.match(/^heartbeat .* paused/m);
     const { scheduledAtMs } = JSON.parse((await control('run', 'heartbeat', '--json')).stdout);
     await up.sees(new RegExp(`heartbeat for ${new Date(scheduledAtMs).toISOString()}`));
-    expect((await control('resume', 'hartbeat')).stderr).to.contain('known jobs: heartbeat, report');
+    expect((await control('resume', 'hartbeat')).stderr).to.contain('known schedules: heartbeat, report');
   });
 
   it('runs in Cluster.local without set-up', async () => {
     const tokens: number[] = [];
-    const job = schedule('job', { every: 100 }, ({ fencingToken }) => tokens.push(fencingToken));
-    await using _cluster = await Cluster.local({ ...PATIENT_TIMEOUTS, workers: 2, services: [job] });
+    const tick = schedule('tick', { every: 100 }, ({ fencingToken }) => tokens.push(fencingToken));
+    await using _cluster = await Cluster.local({ ...PATIENT_TIMEOUTS, workers: 2, services: [tick] });
     await until(() => tokens.length >= 2);
     expect(tokens[1]).to.be.above(tokens[0] as number);
   });

@@ -5,7 +5,7 @@ import { pauseSchedule, removeSchedule, resumeSchedule, runSchedule } from '../.
 import { rejects } from '../../support/rejects.js';
 import { withJob } from './scheduled-cluster.js';
 
-describe('a job whose timetable changes', () => {
+describe('a schedule whose timetable changes', () => {
   for (const [missed, expected, count] of [
     ['all', ['20/1', '40/1', '60/1', '90/1'], 0],
     ['latest', ['20/1', '60/1', '90/1'], 1],
@@ -118,7 +118,7 @@ describe('an occurrence whose handler never started', () => {
 });
 
 describe('an operator', () => {
-  it('pauses a job across a deploy, runs it once, and resumes it', async () => {
+  it('pauses a schedule across a deploy, runs it once, and resumes it', async () => {
     const { cluster, operator, start, kill, until, runs, status, skipped } = await withJob({ every: '10s' });
     const old = start();
     await until(15);
@@ -148,16 +148,16 @@ describe('an operator', () => {
     expect(runs).to.deep.equal(['5/1', '7/1']);
   });
 
-  it('removes a job only when no worker defines it', async () => {
+  it('removes a schedule only when no worker defines it', async () => {
     const { cluster, operator, start, kill, until, status } = await withJob({ every: '1h' });
     const remove = () => cluster.run(removeSchedule(operator.metadata, 'job'));
     const worker = start();
     await until(5);
     await cluster.run(pauseSchedule(operator.metadata, 'job'));
-    await rejects(remove(), /a running worker defines the job/);
+    await rejects(remove(), /a running worker defines the schedule/);
     kill(worker);
     await remove();
     expect(await status()).to.equal(undefined);
-    await rejects(remove(), /no worker has scheduled a job "job"/);
+    await rejects(remove(), /no worker has defined a schedule "job"/);
   });
 });

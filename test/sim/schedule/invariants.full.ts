@@ -40,7 +40,7 @@ describe('the invariants of schedules', () => {
   for (let seed = first; seed < first + seeds; seed += 1) it(`hold for seed ${seed}`, () => simulateSchedule(seed));
 
   for (const { name, breaks, ...methods } of MUTANTS) {
-    it(`fail for a job that ${name}`, async () => {
+    it(`fail for a schedule that ${name}`, async () => {
       Object.assign(Metadata.prototype, methods);
       const { error } = await expose(`schedules: ${name}`, seedsUpTo(20), simulateSchedule);
       expect(error).to.match(breaks);

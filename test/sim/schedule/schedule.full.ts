@@ -3,7 +3,7 @@ import { type JobContext, schedule } from '../../../src/schedule/index.js';
 import { SCHEDULE_PERMISSIONS } from '../../../src/schedule/state.js';
 import { withJob } from './scheduled-cluster.js';
 
-describe('a scheduled job', () => {
+describe('a schedule', () => {
   it('runs each occurrence once, however many workers have it', async () => {
     const { start, until, runs, status, secondOf } = await withJob({ every: '10s' }, 1_000);
     for (let count = 0; count < 5; count += 1) start();

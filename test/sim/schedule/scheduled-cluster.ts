@@ -5,7 +5,7 @@ import { SCHEDULE_PERMISSIONS } from '../../../src/schedule/state.js';
 import type { Worker } from '../../../src/worker/index.js';
 import { SimulatedCluster } from '../cluster/simulated-cluster.js';
 
-/** A simulated cluster whose workers may schedule jobs. */
+/** A simulated cluster whose workers may run schedules. */
 export async function scheduledCluster(seed: string, directorCount = 1, rights = SCHEDULE_PERMISSIONS) {
   const cluster = new SimulatedCluster(seed);
   const directors: Director[] = await cluster.directors(directorCount);
@@ -45,7 +45,7 @@ export async function scheduledCluster(seed: string, directorCount = 1, rights =
   };
 }
 
-/** A cluster whose job takes `runMs`, and the runs as "occurrence/attempt". */
+/** A cluster whose schedule takes `runMs`, and the runs as "occurrence/attempt". */
 export async function withJob(options: ScheduleOptions, runMs = 0, rights = SCHEDULE_PERMISSIONS) {
   const sim = await scheduledCluster('schedule', 1, rights);
   const runs: string[] = [];

@@ -14,7 +14,7 @@ interface Run {
 }
 
 /**
- * Runs a job on three workers under kills, drains, pauses, partitions, clock drift and jumps of the wall clock, and checks that no
+ * Runs a schedule on three workers under kills, drains, pauses, partitions, clock drift and jumps of the wall clock, and checks that no
  * attempt is claimed twice, runs do not overlap, fenced writes are in order, and no occurrence is lost.
  */
 export async function simulateSchedule(seed: number): Promise<void> {
@@ -87,7 +87,7 @@ class World {
     const seconds = [...new Set(runs.map(({ second }) => second))].sort((a, b) => a - b);
     const [first = 0] = seconds;
     expect(seconds, 'no occurrence is lost').to.deep.equal(seconds.map((_, index) => first + 3 * index));
-    expect(seconds.at(-1), 'the job catches up').to.be.above(sim.secondOf(cluster.clock.wallMs()) - 15);
+    expect(seconds.at(-1), 'the schedule catches up').to.be.above(sim.secondOf(cluster.clock.wallMs()) - 15);
   }
 
   private start(): Worker {
@@ -101,7 +101,7 @@ class World {
         this.runs.push(run);
         signal.addEventListener('abort', () => Object.assign(run, { isLive: false }));
         try {
-          // The job ignores its signal, so only the token protects its write.
+          // The handler ignores its signal, so only the token protects its write.
           await sleep(this.random.int(this.random.int(5) === 0 ? 5_000 : 1_000));
           const write = { if: [{ key, createRevision: token }], do: [{ put: RESULT, value: '' }] };
           const { succeeded, revision } = await client.metadata.txn(write);

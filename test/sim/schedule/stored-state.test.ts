@@ -4,11 +4,11 @@ import { rejects } from '../../support/rejects.js';
 import { readProjectFile } from '../../unit/project/project-root.js';
 import { scheduledCluster } from './scheduled-cluster.js';
 
-describe('the stored state of a job', () => {
+describe('the stored state of a schedule', () => {
   const KEY = 'flotilla/schedules/job/state';
   const captured = JSON.parse(readProjectFile('test/compat/formats/schedule-state-1.json'));
 
-  it('is read in format 1, and its job continues after the last claimed occurrence', async () => {
+  it('is read in format 1, and its schedule continues after the last claimed occurrence', async () => {
     const { cluster, operator, start, status, until, secondOf } = await scheduledCluster('stored');
     await cluster.run(operator.metadata.put(KEY, { json: captured }));
     const { timetable, nextAtMs, lastRun, lastError } = captured;

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { pause, silentLogger } from '../../../src/base/index.js';
+import { checkSchedule, type JobContext } from '../../../src/schedule/definition.js';
 import { execute } from '../../../src/schedule/execute.js';
-import { checkJob, type JobContext } from '../../../src/schedule/job.js';
 import { SimulatedClock } from '../../../src/testing/index.js';
 import type { WorkerHost } from '../../../src/worker/index.js';
 import { settle } from '../../support/settle.js';
@@ -12,8 +12,10 @@ describe('a scheduled run that ignores its timeout', () => {
     const warnings: string[] = [];
     const logger = { ...silentLogger, warn: (_fields: object, message: string) => warnings.push(message) };
     const context = { scheduledAt: new Date(0), signal: new AbortController().signal } as JobContext;
-    const job = checkJob('job', { every: '1s', timeoutMs: '1s' }, () => pause(clock, durationMs, context.signal));
-    const result = execute(job, { clock, logger } as unknown as WorkerHost, context, () => false);
+    const definition = checkSchedule('report', { every: '1s', timeoutMs: '1s' }, () =>
+      pause(clock, durationMs, context.signal),
+    );
+    const result = execute(definition, { clock, logger } as unknown as WorkerHost, context, () => false);
     await settle(clock, result);
     return { clock, warnings };
   }
@@ -23,7 +25,7 @@ describe('a scheduled run that ignores its timeout', () => {
     expect(warnings).to.have.length(1);
     expect(warnings[0]).to.include('the next run may overlap it');
     await clock.advance(12_000);
-    expect(warnings.slice(1)).to.deep.equal(['an abandoned run of a scheduled job has ended']);
+    expect(warnings.slice(1)).to.deep.equal(['an abandoned run of a schedule has ended']);
   });
 
   it('causes no warning if it ends while it has its claim', async () => {

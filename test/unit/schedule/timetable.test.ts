@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { FlotillaError } from '../../../src/base/index.js';
+import { checkSchedule } from '../../../src/schedule/definition.js';
 import { type ScheduleOptions, schedule } from '../../../src/schedule/index.js';
-import { checkJob } from '../../../src/schedule/job.js';
 import { cronTimetable, intervalTimetable, latestOccurrence } from '../../../src/schedule/timetable.js';
 
 describe('a timetable', () => {
@@ -75,7 +75,7 @@ describe('schedule', () => {
       '5-59/15 * * * *',
       '@daily',
     ]) {
-      expect(checkJob('job', { cron }, () => {}).warning, cron).to.equal(undefined);
+      expect(checkSchedule('report', { cron }, () => {}).warning, cron).to.equal(undefined);
     }
   });
 
@@ -93,7 +93,7 @@ describe('schedule', () => {
   });
 
   it('warns of a weekday number that Quartz reads differently', () => {
-    expect(checkJob('job', { cron: '0 0 12 ? * 6L' }, () => {}).warning).to.contain('in Quartz it is Sunday');
+    expect(checkSchedule('report', { cron: '0 0 12 ? * 6L' }, () => {}).warning).to.contain('in Quartz it is Sunday');
   });
 
   it('rejects a name that is not one segment of a key', () => {

@@ -4,18 +4,18 @@ import type { Feature } from '../history.js';
 
 const INTERVAL_MS = 2_000;
 
-/** Every occurrence runs or is logged as skipped, a hung run does not stop its job, and a new timetable stays. */
+/** Every occurrence runs or is logged as skipped, a hung run does not stop its schedule, and a new timetable stays. */
 export const schedules: Feature = async ({ client, history, deployment }) => {
-  const runsOf = (job: string) =>
-    deployment.executed().flatMap((line) => (line.startsWith(`${job} `) ? [Number(line.split(' ')[1])] : []));
-  const skipsOf = (job: string) =>
+  const runsOf = (name: string) =>
+    deployment.executed().flatMap((line) => (line.startsWith(`${name} `) ? [Number(line.split(' ')[1])] : []));
+  const skipsOf = (name: string) =>
     deployment
       .logs()
       .filter(({ line }) => line.includes('skipped occurrences'))
       .map(({ line }) => JSON.parse(line))
-      .filter((fields) => fields.job === job)
+      .filter((fields) => fields.job === name)
       .flatMap(({ first, count }) => Array.from({ length: count }, (_, at) => Date.parse(first) + INTERVAL_MS * at));
-  for (const job of ['complete', 'latest']) history.track(`job ${job}`, () => runsOf(job).at(-1) ?? 0);
+  for (const name of ['complete', 'latest']) history.track(`schedule ${name}`, () => runsOf(name).at(-1) ?? 0);
   return async () => {
     const latest = runsOf('latest');
     expect(gapsIn(runsOf('complete')), "occurrences lost despite missed: 'all'").to.deep.equal([]);

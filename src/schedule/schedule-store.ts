@@ -1,17 +1,17 @@
 import { type Clock, linkSignals } from '../base/index.js';
 import type { Metadata, MetadataLease } from '../metadata/index.js';
-import { decodeState, encodeState, type JobState, keysOf } from './state.js';
+import { decodeState, encodeState, keysOf, type ScheduleState } from './state.js';
 
-/** The keys of a job at one revision. */
-export interface JobSnapshot {
-  readonly state: JobState | undefined;
+/** The keys of a schedule at one revision. */
+export interface ScheduleSnapshot {
+  readonly state: ScheduleState | undefined;
   readonly modRevision: number;
   readonly isClaimed: boolean;
   readonly revision: number;
 }
 
-/** Reads and changes the keys of one job. Every change is a compare-and-swap on its state. */
-export class JobStore {
+/** Reads and changes the keys of one schedule. Every change is a compare-and-swap on its state. */
+export class ScheduleStore {
   readonly keys: ReturnType<typeof keysOf>;
   private readonly metadata: Metadata;
   private readonly clock: Clock;
@@ -22,7 +22,7 @@ export class JobStore {
     this.keys = keysOf(name);
   }
 
-  async read(signal?: AbortSignal): Promise<JobSnapshot> {
+  async read(signal?: AbortSignal): Promise<ScheduleSnapshot> {
     const { keys, metadata } = this;
     const { items, revision } = await metadata.range({ prefix: keys.prefix }, { consistency: 'linearizable', signal });
     const entry = items.find(({ key }) => key === keys.state);
@@ -31,13 +31,13 @@ export class JobStore {
   }
 
   /**
-   * Replaces the state, or deletes it for `undefined`. With a `claim`, it also claims the job.
+   * Replaces the state, or deletes it for `undefined`. With a `claim`, it also claims the schedule.
    *
    * @returns the revision of the change; `undefined` if the state has changed since `modRevision`
    */
   async replace(
-    { modRevision }: Pick<JobSnapshot, 'modRevision'>,
-    state: JobState | undefined,
+    { modRevision }: Pick<ScheduleSnapshot, 'modRevision'>,
+    state: ScheduleState | undefined,
     claim?: { readonly value: string; readonly lease: MetadataLease },
   ): Promise<number | undefined> {
     const key = this.keys.state;
@@ -48,7 +48,7 @@ export class JobStore {
   }
 
   /** Applies `change` to the latest snapshot until the result is stored. It returns `undefined` to store nothing. */
-  async update(change: (snapshot: JobSnapshot) => JobState | undefined): Promise<number | undefined> {
+  async update(change: (snapshot: ScheduleSnapshot) => ScheduleState | undefined): Promise<number | undefined> {
     for (;;) {
       const snapshot = await this.read();
       const state = change(snapshot);

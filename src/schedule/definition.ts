@@ -21,7 +21,7 @@ export interface ScheduleOptions {
   readonly graceMs?: Duration | undefined;
   /**
    * What happens to a run whose worker crashed, lost its lease or shut down: `skip` (the default) runs an occurrence at most once,
-   * and `retry` starts it up to three times. A job that throws has failed, and is not retried.
+   * and `retry` starts it up to three times. A run that throws has failed, and is not retried.
    */
   readonly interrupted?: 'skip' | 'retry' | undefined;
   /**
@@ -29,18 +29,19 @@ export interface ScheduleOptions {
    * one can start and may overlap it. Default: no limit.
    */
   readonly timeoutMs?: Duration | undefined;
-  /** How long a claim outlives its worker, from 1 s. A job must not block the event loop for more than half of it. Default 10 s. */
+  /** How long a claim outlives its worker, from 1 s. A handler must not block the event loop for more than half of it. Default 10 s. */
   readonly leaseMs?: Duration | undefined;
 }
 
+/** What the handler of a schedule receives for one run. It is unrelated to the durable jobs of `flotilla-rpc/jobs`. */
 export interface JobContext {
   /** The occurrence. It is the same for all attempts, which makes it an idempotency key. */
   readonly scheduledAt: Date;
   /** 1, or more with `interrupted: 'retry'`. */
   readonly attempt: number;
-  /** Aborted before another worker can start the job, when a drain runs out of time, and after `timeoutMs`. */
+  /** Aborted before another worker can start a run, when a drain runs out of time, and after `timeoutMs`. */
   readonly signal: AbortSignal;
-  /** Larger than that of every earlier run of this job. A resource that rejects smaller tokens is safe from a paused worker. */
+  /** Larger than that of every earlier run of this schedule. A resource that rejects smaller tokens is safe from a paused worker. */
   readonly fencingToken: number;
   /** A metadata key whose `createRevision` equals `fencingToken` while the run holds its claim. Compare them in transactions. */
   readonly key: string;
@@ -50,7 +51,7 @@ export interface JobContext {
 
 export type JobHandler = (context: JobContext) => unknown;
 
-export interface Job extends OccurrencePolicy {
+export interface ScheduleDefinition extends OccurrencePolicy {
   readonly name: string;
   readonly timeoutMs: number;
   readonly leaseMs: number;
@@ -60,7 +61,7 @@ export interface Job extends OccurrencePolicy {
 }
 
 /** @throws FlotillaError `OPTION_INVALID` */
-export function checkJob(name: string, options: ScheduleOptions, handler: JobHandler): Job {
+export function checkSchedule(name: string, options: ScheduleOptions, handler: JobHandler): ScheduleDefinition {
   try {
     if (typeof name !== 'string' || !NAME.test(name)) {
       throw new Error('a name has 1 to 48 letters, digits, - and _, and begins with a letter');

@@ -1,9 +1,9 @@
 /**
- * Two scheduled jobs.
+ * Two schedules.
  *
- * Usage: `flotilla up --service dist/examples/schedule/jobs.js`, and then `flotilla schedules`
+ * Usage: `flotilla up --service dist/examples/schedule/schedules.js`, and then `flotilla schedules`
  */
-// ANCHOR: jobs
+// ANCHOR: schedules
 import { writeFile } from 'node:fs/promises';
 import { schedule } from 'flotilla-rpc/schedule';
 
@@ -18,4 +18,4 @@ export const report = schedule(
     await writeFile(`report-${scheduledAt.toISOString().slice(0, 10)}.txt`, 'The weekly report.', { signal });
   },
 );
-// ANCHOR_END: jobs
+// ANCHOR_END: schedules
