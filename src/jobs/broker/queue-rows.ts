@@ -1,14 +1,14 @@
 import { LIMITS } from '../../base/index.js';
 import { requiredTags } from '../../client/index.js';
+import type { Claims } from './claims.js';
 import type { QueueRow } from './dependencies.js';
-import type { Dispatcher } from './dispatcher.js';
 import { JobCounts } from './job-counts.js';
 import type { JobQueue } from './job-queue.js';
-import type { Placement } from './placement.js';
+import type { WorkerLinks } from './worker-links.js';
 
 /** The jobs' part of the queue gauges. Paused jobs do not count, because more workers would not start them. */
-export function queueRows(queues: Iterable<JobQueue>, dispatcher: Dispatcher, wallMs: number): QueueRow[] {
-  const limits = jobLimitsByMethod(dispatcher.placement);
+export function queueRows(queues: Iterable<JobQueue>, claims: Claims, links: WorkerLinks, wallMs: number): QueueRow[] {
+  const limits = jobLimitsByMethod(links);
   const rows: QueueRow[] = [];
   for (const { method, settings, waitingCounts, waitingSinceMs } of queues) {
     if (settings.paused) continue;
@@ -18,7 +18,7 @@ export function queueRows(queues: Iterable<JobQueue>, dispatcher: Dispatcher, wa
       rows.push({ method, tags, certificate, waiting: count, oldestWaitMs, busySlots: 0, jobsPerWorker });
     }
   }
-  for (const [method, counts] of runningByMethod(dispatcher)) {
+  for (const [method, counts] of runningByMethod(claims)) {
     const jobsPerWorker = limits.get(method);
     for (const { tags, certificate, count } of groupsOf(counts)) {
       rows.push({ method, tags, certificate, waiting: 0, oldestWaitMs: 0, busySlots: count, jobsPerWorker });
@@ -34,8 +34,7 @@ function* groupsOf(counts: JobCounts): Generator<Pick<QueueRow, 'tags' | 'certif
   }
 }
 
-/** Counts claims instead of states, because a cancelled job keeps its slot until its handler has ended. */
-function runningByMethod({ running }: Dispatcher): Map<string, JobCounts> {
+function runningByMethod({ running }: Claims): Map<string, JobCounts> {
   const byMethod = new Map<string, JobCounts>();
   for (const { entry, record } of running.values()) {
     const counts = byMethod.get(entry.method) ?? new JobCounts();
@@ -49,11 +48,11 @@ function runningByMethod({ running }: Dispatcher): Map<string, JobCounts> {
  * The slots per worker of the methods that run fewer jobs than calls, such as those without `concurrency`. The registry has
  * only the limit for calls. The largest offer counts, so that one worker cannot hide the slots of the others.
  */
-function jobLimitsByMethod(placement: Placement): Map<string, number> {
+function jobLimitsByMethod(links: WorkerLinks): Map<string, number> {
   const largest = new Map<string, number>();
   const limited = new Set<string>();
-  for (const link of placement.links.values()) {
-    for (const { name, concurrency = Number.POSITIVE_INFINITY } of placement.recordOf(link)?.methods ?? []) {
+  for (const link of links.byName.values()) {
+    for (const { name, concurrency = Number.POSITIVE_INFINITY } of links.recordOf(link)?.methods ?? []) {
       const offer = link.offers.get(name);
       if (offer === undefined) continue;
       const slots = Math.min(offer.slots, LIMITS.jobsPerWorkerMax);
