@@ -12,8 +12,16 @@ import { JobRoutes } from './job-routes.js';
 import { type GatewayOptions, type GatewaySettings, readSettings } from './options.js';
 import { admitOrigin } from './origin.js';
 import { endedResponse, streamResponse } from './reply-stream.js';
-import { acceptsEvents, type Format, formatOf, mediaTypeOf, readInput, readInputs } from './request-body.js';
-import { wholeResponse } from './response-body.js';
+import {
+  acceptsEvents,
+  type Format,
+  formatOf,
+  isGetOrHead,
+  mediaTypeOf,
+  readInput,
+  readInputs,
+} from './request-body.js';
+import { wholeResponse, withoutBody } from './response-body.js';
 
 export type FetchHandler = (request: Request) => Promise<Response>;
 
@@ -27,10 +35,7 @@ export function createGateway(client: ClusterClient, options: GatewayOptions): F
   const settings = readSettings(options);
   const exposure = new Exposure(client, settings.services);
   const jobs = new JobRoutes(client, exposure, settings.jobs);
-  return async (request) => {
-    if (typeof request?.headers?.get !== 'function') {
-      throw new TypeError('the gateway takes a Fetch Request; for node:http or Express, use toNodeListener(gateway)');
-    }
+  const serve: FetchHandler = async (request) => {
     const exchange = new HttpExchange(request, settings);
     try {
       const url = new URL(request.url);
@@ -48,6 +53,13 @@ export function createGateway(client: ClusterClient, options: GatewayOptions): F
       exchange.end();
       return failedResponse(exchange, error);
     }
+  };
+  return async (request) => {
+    if (typeof request?.headers?.get !== 'function') {
+      throw new TypeError('the gateway takes a Fetch Request; for node:http or Express, use toNodeListener(gateway)');
+    }
+    const response = await serve(request);
+    return request.method === 'HEAD' ? withoutBody(response) : response;
   };
 }
 
@@ -108,6 +120,8 @@ async function respondWithStream(call: GatewayCall, isDefined: boolean): Promise
     return { headers: await withMessage(request, resumed(first), authenticate), input: first };
   });
   const framing = format === 'connect' ? new Envelopes(exchange) : new Events(exchange, method, input);
+  // The status and headers of a stream do not depend on its handler.
+  if (request.method === 'HEAD') return streamResponse(exchange, framing, noReplies());
   const isResumed = framing.reconnects && (hasIds || format === 'connect');
   if (isResumed) headers[RESUME_HEADER] = needsPositions ? method.name : '';
   // Without workers, a subscription waits in the queue, where an autoscaler sees it. At capacity it fails instead.
@@ -115,6 +129,8 @@ async function respondWithStream(call: GatewayCall, isDefined: boolean): Promise
   const options = Object.assign(exchange.callOptions(headers), { waitForReady, pausesHandler: true });
   return streamResponse(exchange, framing, client.serverStream(method, resumed(input), options));
 }
+
+async function* noReplies(): AsyncGenerator<never> {}
 
 /**
  * An event id can replace any part of the input, so `authenticate` must see the message that the handler will get. It also needs
@@ -139,7 +155,7 @@ function failedResponse(exchange: HttpExchange, error: RpcError): Response {
     return endedResponse(exchange, [], isRetried ? error.copy({ retryable: true }) : error);
   }
   // An `EventSource` never reconnects after a status other than 200.
-  if (request.method === 'GET' && acceptsEvents(request) && mayRecover) {
+  if (isGetOrHead(request) && acceptsEvents(request) && mayRecover) {
     return wholeResponse(exchange, EVENTS_TYPE, interruptedEvent(error));
   }
   return errorResponse(error, exchange.finalHeaders());

@@ -1,5 +1,5 @@
 import { createHash, randomUUID } from 'node:crypto';
-import { FlotillaError, REASONS, RpcError } from '../base/index.js';
+import { FlotillaError, LIMITS, REASONS, RpcError } from '../base/index.js';
 import type { ClusterClient } from '../client/index.js';
 import type { JobError, JobMethod, JobSnapshot } from '../jobs/index.js';
 import { USER_HEADER } from '../rpc/index.js';
@@ -7,7 +7,7 @@ import { toJsonForm } from './browser/json-form.js';
 import { errorJson, publicError, Rejection } from './errors.js';
 import type { HttpExchange } from './exchange.js';
 import type { Exposure } from './exposure.js';
-import { formatOf, readInput } from './request-body.js';
+import { formatOf, isGetOrHead, isStreamRequest, readInput } from './request-body.js';
 import { wholeResponse } from './response-body.js';
 
 /** Submits calls with `Prefer: respond-async` as durable jobs, and serves them at `/SERVICE/METHOD/jobs/TOKEN`. */
@@ -38,13 +38,13 @@ export class JobRoutes {
     if (!this.names.includes(name)) return undefined;
     exchange.method = name;
     if (token !== undefined) return this.follow(exchange, name, token, authenticate);
-    return RESPOND_ASYNC.test(request.headers.get('prefer') ?? '')
-      ? this.submit(exchange, name, authenticate)
-      : undefined;
+    // A preference that cannot be met is ignored (RFC 7240, section 2). A job stores one JSON message, and the client of a
+    // stream could not read a 202.
+    if (!prefersAsync(request) || isStreamRequest(request) || this.takesStream(name)) return undefined;
+    return this.submit(exchange, name, authenticate);
   }
 
   private async submit(exchange: HttpExchange, name: string, authenticate: Authenticate): Promise<Response> {
-    if (this.takesStream(name)) throw new Rejection('KIND_MISMATCH', 'a job cannot take a stream of messages');
     const format = formatOf(exchange.request, { kind: 'unary' });
     const { headers, input } = await exchange.prepare(async () => ({
       headers: await authenticate(name),
@@ -58,7 +58,9 @@ export class JobRoutes {
     }
     const token = digest(user, key);
     const { fairnessKey, signal } = exchange.callOptions(headers);
-    const { id } = await (await this.jobsOf(name))(input, { id: idOf(name, token), fairnessKey, headers, signal });
+    const submitJob = await this.jobsOf(name);
+    const options = { id: idOf(name, token), fairnessKey, headers, signal };
+    const { id } = await submitJob(input, options).catch(rejectOversized);
     exchange.release();
     // Relative, because a framework or proxy may have removed a prefix.
     exchange.headers.set('location', `${name.split('.').at(-1)}/jobs/${token}`);
@@ -77,7 +79,9 @@ export class JobRoutes {
   ): Promise<Response> {
     const { method } = exchange.request;
     exchange.headers.set('allow', 'GET, DELETE');
-    if (method !== 'GET' && method !== 'DELETE') throw new Rejection('KIND_MISMATCH', 'use GET or DELETE', 405);
+    if (!isGetOrHead(exchange.request) && method !== 'DELETE') {
+      throw new Rejection('KIND_MISMATCH', 'use GET or DELETE', 405);
+    }
     const user = (await exchange.prepare(() => authenticate(name)))[USER_HEADER];
     const job = (await this.jobsOf(name)).get(idOf(name, token));
     const read = async (): Promise<JobSnapshot> => {
@@ -106,6 +110,18 @@ export class JobRoutes {
 /** Returns the headers for the handler, with the user. */
 type Authenticate = (method: string) => Promise<Record<string, string>>;
 
+function prefersAsync({ headers }: Request): boolean {
+  // The quoted value of another preference may contain commas and any word.
+  return RESPOND_ASYNC.test((headers.get('prefer') ?? '').replace(QUOTED_STRING, ''));
+}
+
+/** Gives an input that is too large to store the status 413, and rethrows any other error. */
+function rejectOversized(error: unknown): never {
+  if (!(error instanceof RpcError) || error.reason !== 'MESSAGE_TOO_LARGE') throw error;
+  const limits = `${LIMITS.jobMessageBytesMax} bytes or the cluster's messageBytesMax`;
+  throw new Rejection('MESSAGE_TOO_LARGE', `the input of the job exceeds ${limits}`, 413);
+}
+
 /** One-way, so that no URL leads to a job that was submitted elsewhere, even with the id of another method's job. */
 function idOf(method: string, token: string): string {
   return `http-${digest(method, token)}`;
@@ -123,4 +139,5 @@ function shownError({ code, message, reason, details, maybeExecuted }: JobError,
 }
 
 const PATH = /^\/([\w.]+)\/(\w+)(?:\/jobs\/([^/]+))?$/;
-const RESPOND_ASYNC = /(?:^|,)\s*respond-async\s*(?:$|[,;])/i;
+const RESPOND_ASYNC = /(?:^|,)\s*respond-async\s*(?:=\s*)?(?:$|[,;])/i;
+const QUOTED_STRING = /"(?:[^"\\]|\\.)*"?/g;

@@ -19,7 +19,7 @@ export function formatOf(request: Request, { kind, idempotent }: MethodDefinitio
   const { method, headers } = request;
   if (kind === 'bidiStream') throw new Rejection('METHOD_UNKNOWN', 'the gateway serves no bidirectional streams');
   const isEvents = kind === 'serverStream' && acceptsEvents(request);
-  if (method === 'GET' && isEvents && idempotent === true) return 'query';
+  if (isGetOrHead(request) && isEvents && idempotent === true) return 'query';
   if (method !== 'POST') {
     const message = 'use POST; GET needs an idempotent server stream and the header accept: text/event-stream';
     throw new Rejection('KIND_MISMATCH', message, 405);
@@ -33,8 +33,19 @@ export function formatOf(request: Request, { kind, idempotent }: MethodDefinitio
   if (type === 'application/json' && (kind === 'unary' || isEvents)) return 'json';
   if (type === ENVELOPES_TYPE && kind !== 'unary') return 'connect';
   if (LINES_TYPE.test(type) && kind === 'clientStream') return 'lines';
-  if (type === 'application/octet-stream' && kind === 'clientStream') return 'bytes';
+  if (type === BYTES_TYPE && kind === 'clientStream') return 'bytes';
   throw new Rejection('KIND_MISMATCH', `the content-type of a ${kind} method is ${CONTENT_TYPES[kind]}`, 415);
+}
+
+/** Whether a request has a form that only streaming methods accept. */
+export function isStreamRequest(request: Request): boolean {
+  if (isGetOrHead(request)) return acceptsEvents(request);
+  const type = mediaTypeOf(request);
+  return type === ENVELOPES_TYPE || type === BYTES_TYPE || LINES_TYPE.test(type);
+}
+
+export function isGetOrHead({ method }: Request): boolean {
+  return method === 'GET' || method === 'HEAD';
 }
 
 export function acceptsEvents({ headers }: Request): boolean {
@@ -181,6 +192,7 @@ function undecodable(error: unknown, subject: string): RpcError {
   return new Rejection('MESSAGE_UNDECODABLE', `${subject} cannot be read: ${messageOf(error)}`);
 }
 
+const BYTES_TYPE = 'application/octet-stream';
 const LINES_TYPE = /^application\/(?:x-)?(?:ndjson|jsonl|jsonlines)$/;
 const PIECE_BYTES = 64 * 1024;
 const CONTENT_TYPES = {

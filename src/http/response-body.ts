@@ -52,6 +52,12 @@ export function wholeResponse(exchange: HttpExchange, contentType: string, bytes
   return new Response(bytes.length > PIECE_BYTES ? responseBody(exchange, [bytes].values()) : bytes, { headers });
 }
 
+/** Turns the response to a GET into that to a HEAD. */
+export function withoutBody({ status, headers, body }: Response): Response {
+  body?.cancel().catch(() => undefined);
+  return new Response(null, { status, headers });
+}
+
 /** Starts `chunks` now, and inserts `keepAlive` first and after each `intervalMs` of silence. */
 export function withKeepAlive(
   chunks: AsyncIterator<Uint8Array>,

@@ -7,6 +7,7 @@ import { until } from '../cluster/support.js';
 import { post, Site, Web } from './support.js';
 
 const ASYNC = { prefer: 'wait=1, Respond-Async' };
+const EVENTS = { accept: 'text/event-stream' };
 const ADA = { 'x-user': 'ada' };
 const BOB = { 'x-user': 'bob' };
 const ORIGIN = 'https://app.example.com';
@@ -92,6 +93,48 @@ describe('durable jobs through the gateway', () => {
   it('makes an ordinary call unless both sides opt in', async () => {
     expect((await post(`${open}/test.web/echo`)).status).to.equal(200);
     expect((await post(`${open}/test.web/about`, '{}', ASYNC)).status).to.equal(200);
+  });
+
+  it('ignores the preference of a request that cannot become a job', async () => {
+    const headers = { ...ASYNC, ...ADA };
+    const events = await fetch(`${url}/count?message={"to":1}`, { headers: { ...headers, ...EVENTS } });
+    const connect = await post(`${url}/count`, '\0\0\0\0\x08{"to":1}', {
+      ...headers,
+      'content-type': 'application/connect+json',
+    });
+    for (const response of [events, connect]) {
+      expect(response.status).to.equal(200);
+      expect(response.headers.has('preference-applied')).to.equal(false);
+      expect(await response.text()).to.include('{"n":1}');
+    }
+    const upload = await post(`${open}/absent/makeReport`, '1\n', { ...ASYNC, 'content-type': 'application/x-ndjson' });
+    expect(await upload.text()).to.include('NO_WORKER');
+  });
+
+  it('parses quoted and empty values of preferences', async () => {
+    const statusFor = async (prefer: string) => (await post(`${open}/test.web/echo`, '1', { prefer })).status;
+    expect(await statusFor('note="a, respond-async, b"')).to.equal(200);
+    expect(await statusFor('note="a\\"", respond-async=""')).to.equal(202);
+  });
+
+  it('answers HEAD as GET, without the body', async () => {
+    const job = await submit(`${open}/test.web/echo`);
+    await readWhen(job, 'result');
+    // Unlike `node:http`, another server may send whatever body the handler returns.
+    const gateway = createGateway(site.client, { services: [Web], jobs: names });
+    for (const to of [job, `${job}-unknown`, `${open}/test.web/count?message={"to":1,"after":"hang"}`]) {
+      const get = await gateway(new Request(to, { headers: EVENTS }));
+      await get.body?.cancel();
+      const head = await gateway(new Request(to, { method: 'HEAD', headers: EVENTS }));
+      expect(head).to.include({ status: get.status, body: null });
+      expect([...head.headers]).to.deep.equal([...get.headers]);
+    }
+  });
+
+  it('answers 413 to an input that is too large for a job', async () => {
+    const response = await post(`${open}/test.web/echo`, `"${'x'.repeat(600_000)}"`, ASYNC);
+    expect(response.status).to.equal(413);
+    expect(await response.text()).to.include('524288 bytes');
   });
 
   it('rejects bad requests, and stores nothing', async () => {
