@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
-import { formatDuration, LIMITS } from '../../base/index.js';
+import { escapeText, formatDuration, LIMITS, nearest } from '../../base/index.js';
+import type { ClusterClient } from '../../client/index.js';
 import {
   type JobListOptions,
   type JobMethod,
@@ -13,6 +14,7 @@ import {
 } from '../../jobs/index.js';
 import { JOB_STATES } from '../../jobs/protocol/index.js';
 import { toJson } from '../../observability/index.js';
+import { INTERNAL_PREFIX } from '../../rpc/index.js';
 import { withClient } from '../connect-client.js';
 import { CommandFailure, EXIT_OK, type Finish, UsageError } from '../failure.js';
 import { durationWithUnit, oneOf, positiveNumber, wholeNumber } from '../input/flags.js';
@@ -28,7 +30,8 @@ export function addJobs(program: Command, finish: Finish): void {
       name === 'list' ? '[METHOD]' : '<METHOD>',
       'SERVICE.METHOD',
     );
-  const run = (action: (all: Jobs) => Promise<Answer>): Promise<void> => finish(runJobs(command.opts(), action));
+  const run = (method: string | undefined, action: Action): Promise<void> =>
+    finish(runJobs(command.opts(), method, action));
   const count = wholeNumber(0, Number.MAX_SAFE_INTEGER);
   add('list', 'List the methods that have jobs, or the jobs of one, oldest first.')
     .option('--state <STATE>', `only jobs that are ${JOB_STATES.join(', ')} (default: all)`, oneOf(JOB_STATES))
@@ -37,13 +40,13 @@ export function addJobs(program: Command, finish: Finish): void {
     .action((method: string | undefined, { state, after, limit }: JobListOptions) => {
       if (method === undefined && (state ?? after ?? limit) !== undefined)
         throw new UsageError('--state, --after and --limit need a METHOD');
-      return run((all) =>
+      return run(method, (all) =>
         method === undefined ? listQueues(all) : list(all.method(method), { state, after, limit: limit ?? PAGE }),
       );
     });
   add('show', 'Show a job with its progress, result or error.')
     .argument('<ID>', 'id of the job')
-    .action((method: string, id: string) => run((all) => show(all.method(method), id)));
+    .action((method: string, id: string) => run(method, (all) => show(all.method(method), id)));
   add('retry', 'Start a failed, interrupted or cancelled job again.')
     .argument('[ID]', 'id of the job')
     .option(
@@ -54,21 +57,21 @@ export function addJobs(program: Command, finish: Finish): void {
     .action((method: string, id: string | undefined, { all: state }: { all?: JobState }) => {
       if ((id === undefined) === (state === undefined))
         throw new UsageError('give either an ID, or --all failed or --all interrupted');
-      return run((all) =>
+      return run(method, (all) =>
         id === undefined ? retryAll(all.method(method), state) : change(all.method(method), id, 'retry'),
       );
     });
   add('cancel', 'Cancel a job, even if it is running.')
     .argument('<ID>', 'id of the job')
-    .action((method: string, id: string) => run((all) => change(all.method(method), id, 'cancel')));
+    .action((method: string, id: string) => run(method, (all) => change(all.method(method), id, 'cancel')));
   add('remove', 'Cancel and delete a job, which frees its id.')
     .argument('<ID>', 'id of the job')
-    .action((method: string, id: string) => run((all) => remove(all.method(method), id)));
+    .action((method: string, id: string) => run(method, (all) => remove(all.method(method), id)));
   add('pause', 'Start no jobs of a method until it is resumed.').action((method: string) =>
-    run((all) => configure(all, method, { paused: true })),
+    run(method, (all) => configure(all, method, { paused: true })),
   );
   add('resume', 'Resume a paused method.').action((method: string) =>
-    run((all) => configure(all, method, { paused: false })),
+    run(method, (all) => configure(all, method, { paused: false })),
   );
   add('configure', "Set and show the rate limit and retention of a method's jobs.")
     .option('--rate <N>', 'starts per second; 0 for no limit (default: unchanged)', (text) =>
@@ -77,17 +80,36 @@ export function addJobs(program: Command, finish: Finish): void {
     .option('--keep <DURATION>', 'how long ended jobs are kept, from 30s (default: unchanged)', durationWithUnit)
     .option('--keep-count <N>', 'how many successes are kept, and how many other outcomes (default: unchanged)', count)
     .action((method: string, { rate, keep, keepCount }) =>
-      run((all) => configure(all, method, { ratePerSecond: rate, keepMs: keep, keepCount })),
+      run(method, (all) => configure(all, method, { ratePerSecond: rate, keepMs: keep, keepCount })),
     );
 }
 
 type Answer = readonly [json: unknown, text: string];
+type Action = (all: Jobs) => Promise<Answer>;
 
-async function runJobs(flags: ConnectFlags, action: (all: Jobs) => Promise<Answer>): Promise<number> {
-  const [json, text] = await withClient(flags, {}, (client) => action(jobs(client)));
+async function runJobs(flags: ConnectFlags, method: string | undefined, action: Action): Promise<number> {
+  const [json, text] = await withClient(flags, {}, async (client) => {
+    if (method !== undefined) await warnIfUnknown(client, method);
+    return await action(jobs(client));
+  });
   if (flags.json) printJson(json);
   else print(text);
   return EXIT_OK;
+}
+
+/** An unknown method is not an error, because a method may be paused or configured before it is deployed. */
+async function warnIfUnknown(client: ClusterClient, method: string): Promise<void> {
+  const served = client.workers().flatMap(({ methods }) => methods.map(({ name }) => name));
+  if (served.includes(method)) return;
+  // Settings alone prove nothing: an earlier command with the same typo may have stored them.
+  const withJobs = (await jobs(client).queues())
+    .filter(({ counts }) => JOB_STATES.some((state) => counts[state] > 0))
+    .map((queue) => queue.method);
+  if (withJobs.includes(method)) return;
+  const known = [...new Set([...served, ...withJobs])].filter((name) => !name.startsWith(INTERNAL_PREFIX));
+  const similar = nearest(method, known);
+  const advice = similar === undefined ? 'check its name' : `did you mean ${similar}?`;
+  printError(escapeText(`flotilla: warning: ${method} has no jobs yet, and no worker serves it; ${advice}`));
 }
 
 async function listQueues(all: Jobs): Promise<Answer> {
@@ -151,10 +173,8 @@ async function retryAll(method: JobMethod, state: JobState | undefined): Promise
 }
 
 async function configure(all: Jobs, method: string, changes: JobSettingsChange): Promise<Answer> {
-  const isKnown = (await all.queues()).some((queue) => queue.method === method);
   const settings = await all.method(method).configure(changes);
   const { paused, ratePerSecond, keepMs, keepCount } = settings;
-  if (!isKnown) printError(`flotilla: ${method} has no jobs yet; check its name`);
   const rate = ratePerSecond === 0 ? 'no rate limit' : `at most ${ratePerSecond} starts per second`;
   const kept = `keeps ${formatCount(keepCount)} ended jobs for ${formatDuration(keepMs)}`;
   return [settings, `${method}: ${paused ? 'paused' : 'active'}, ${rate}, ${kept}`];
