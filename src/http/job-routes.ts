@@ -60,13 +60,13 @@ export class JobRoutes {
     const { fairnessKey, signal } = exchange.callOptions(headers);
     const submitJob = await this.jobsOf(name);
     const options = { id: idOf(name, token), fairnessKey, headers, signal };
-    const { id } = await submitJob(input, options).catch(rejectOversized);
+    const { id, isDuplicate } = await submitJob(input, options).catch(rejectOversized);
     exchange.release();
     // Relative, because a framework or proxy may have removed a prefix.
     exchange.headers.set('location', `${name.split('.').at(-1)}/jobs/${token}`);
     exchange.headers.set('preference-applied', 'respond-async');
     return Response.json(
-      { id, path: `/${name.replace(/\.(?=\w+$)/, '/')}/jobs/${token}` },
+      { id, path: `/${name.replace(/\.(?=\w+$)/, '/')}/jobs/${token}`, isDuplicate },
       { status: 202, headers: exchange.headers },
     );
   }

@@ -70,6 +70,12 @@ describe('durable jobs through the gateway', () => {
     expect((await fetch(job.replace(url, `${open}/test.web`))).status).to.equal(404);
   });
 
+  it('reports whether a submit was a duplicate', async () => {
+    const send = async () => (await post(`${url}/echo`, '1', { ...ASYNC, ...ADA, 'idempotency-key': 'twice' })).json();
+    expect(await send()).to.include({ isDuplicate: false });
+    expect(await send()).to.include({ isDuplicate: true });
+  });
+
   it('reports errors as for calls', async () => {
     const crashed = await readWhen(await submit(`${url}/fail`), 'error');
     expect(crashed.error).to.deep.equal(await (await post(`${url}/fail`, '{}', ADA)).json());
