@@ -1,5 +1,5 @@
-import type { Command } from 'commander';
-import { escapeText, formatDuration, LIMITS, nearest } from '../../base/index.js';
+import { type Command, InvalidArgumentError } from 'commander';
+import { escapeText, formatDuration, LIMITS, nearest, RpcError } from '../../base/index.js';
 import type { ClusterClient } from '../../client/index.js';
 import {
   type JobListOptions,
@@ -8,7 +8,6 @@ import {
   type JobSettingsChange,
   type JobSnapshot,
   type JobState,
-  type JobStatus,
   type Jobs,
   jobs,
 } from '../../jobs/index.js';
@@ -19,54 +18,88 @@ import { withClient } from '../connect-client.js';
 import { CommandFailure, EXIT_OK, type Finish, UsageError } from '../failure.js';
 import { durationWithUnit, oneOf, positiveNumber, wholeNumber } from '../input/flags.js';
 import { addConnect, type ConnectFlags } from '../input/shared-options.js';
-import { formatBytes, formatCount, formatPairs, formatTable, formatTime, type TableColumn } from '../output/format.js';
+import { formatBytes, formatCount, formatTable, type TableColumn } from '../output/format.js';
+import { formatJob, JOB_COLUMNS } from '../output/format-job.js';
 import { print, printError, printJson } from '../output/print.js';
 
 export function addJobs(program: Command, finish: Finish): void {
   // This command consumes the connection flags of its subcommands, wherever they stand.
   const command = addConnect(program.command('jobs').description('List and control durable jobs.'));
-  const add = (name: string, description: string): Command =>
+  const add: AddCommand = (name, description) =>
     addConnect(command.command(name, { isDefault: name === 'list' }).description(description)).argument(
       name === 'list' ? '[METHOD]' : '<METHOD>',
       'SERVICE.METHOD',
     );
-  const run = (method: string | undefined, action: Action): Promise<void> =>
-    finish(runJobs(command.opts(), method, action));
-  const count = wholeNumber(0, Number.MAX_SAFE_INTEGER);
+  const run: Run = (method, action) => finish(runJobs(command.opts(), method, action));
+  addQueries(add, run);
+  addChanges(add, run);
+  addSettings(add, run);
+}
+
+type AddCommand = (name: string, description: string) => Command;
+type Run = (method: string | undefined, action: Action) => Promise<void>;
+
+function addQueries(add: AddCommand, run: Run): void {
   add('list', 'List the methods that have jobs, or the jobs of one, oldest first.')
     .option('--state <STATE>', `only jobs that are ${JOB_STATES.join(', ')} (default: all)`, oneOf(JOB_STATES))
+    .option('--fairness-key <KEY>', 'only jobs with this fairness key (default: all)', nonEmptyKey)
     .option('--after <SEQUENCE>', 'continue a list after this job (default: from the start)', count)
     .option('--limit <N>', `maximum number of jobs (default: ${PAGE})`, wholeNumber(1, LIMITS.jobsPerRequestMax))
-    .action((method: string | undefined, { state, after, limit }: JobListOptions) => {
-      if (method === undefined && (state ?? after ?? limit) !== undefined)
-        throw new UsageError('--state, --after and --limit need a METHOD');
+    .action((method: string | undefined, { state, fairnessKey, after, limit }: JobListOptions) => {
+      if (method === undefined && (state ?? fairnessKey ?? after ?? limit) !== undefined)
+        throw new UsageError('--state, --fairness-key, --after and --limit need a METHOD');
       return run(method, (all) =>
-        method === undefined ? listQueues(all) : list(all.method(method), { state, after, limit: limit ?? PAGE }),
+        method === undefined
+          ? listQueues(all)
+          : list(all.method(method), { state, fairnessKey, after, limit: limit ?? PAGE }),
       );
     });
-  add('show', 'Show a job with its progress, result or error.')
+  add('show', 'Show a job with its input, last attempts, and progress, result or error.')
     .argument('<ID>', 'id of the job')
     .action((method: string, id: string) => run(method, (all) => show(all.method(method), id)));
+}
+
+function addChanges(add: AddCommand, run: Run): void {
+  const changeSelected =
+    (verb: Verb, usage: string) => (method: string, id: string | undefined, flags: SelectionFlags) => {
+      const { all: state, fairnessKey } = flags;
+      const hasFilter = state !== undefined || fairnessKey !== undefined;
+      if (id !== undefined && !hasFilter) return run(method, (all) => change(all.method(method), id, verb));
+      if (id === undefined && hasFilter) return run(method, (all) => changeAll(all.method(method), flags, verb));
+      throw new UsageError(usage);
+    };
   add('retry', 'Start a failed, interrupted or cancelled job again.')
     .argument('[ID]', 'id of the job')
     .option(
       '--all <STATE>',
-      'retry all failed, or all interrupted jobs (default: only ID)',
-      oneOf(['failed', 'interrupted']),
+      'retry all failed, interrupted or cancelled jobs (default: only ID)',
+      oneOf(['failed', 'interrupted', 'cancelled']),
     )
-    .action((method: string, id: string | undefined, { all: state }: { all?: JobState }) => {
-      if ((id === undefined) === (state === undefined))
-        throw new UsageError('give either an ID, or --all failed or --all interrupted');
-      return run(method, (all) =>
-        id === undefined ? retryAll(all.method(method), state) : change(all.method(method), id, 'retry'),
-      );
-    });
+    .option(
+      '--fairness-key <KEY>',
+      "retry this key's failed jobs, or those in the state of --all (default: any key)",
+      nonEmptyKey,
+    )
+    .action(changeSelected('retry', 'give either an ID, or a filter such as --all failed or --fairness-key KEY'));
   add('cancel', 'Cancel a job, even if it is running.')
-    .argument('<ID>', 'id of the job')
-    .action((method: string, id: string) => run(method, (all) => change(all.method(method), id, 'cancel')));
+    .argument('[ID]', 'id of the job')
+    .option(
+      '--all <STATE>',
+      'cancel all waiting, delayed or running jobs (default: only ID)',
+      oneOf(['waiting', 'delayed', 'running']),
+    )
+    .option(
+      '--fairness-key <KEY>',
+      "cancel this key's unfinished jobs, or those in the state of --all (default: any key)",
+      nonEmptyKey,
+    )
+    .action(changeSelected('cancel', 'give either an ID, or a filter such as --all waiting or --fairness-key KEY'));
   add('remove', 'Cancel and delete a job, which frees its id.')
     .argument('<ID>', 'id of the job')
     .action((method: string, id: string) => run(method, (all) => remove(all.method(method), id)));
+}
+
+function addSettings(add: AddCommand, run: Run): void {
   add('pause', 'Start no jobs of a method until it is resumed.').action((method: string) =>
     run(method, (all) => configure(all, method, { paused: true })),
   );
@@ -84,6 +117,18 @@ export function addJobs(program: Command, finish: Finish): void {
     );
 }
 
+/** An unset shell variable must not select the jobs of all keys. */
+function nonEmptyKey(text: string): string {
+  if (text === '') throw new InvalidArgumentError('A fairness key cannot be empty.');
+  return text;
+}
+
+interface SelectionFlags {
+  readonly all?: JobState;
+  readonly fairnessKey?: string;
+}
+
+type Verb = 'retry' | 'cancel';
 type Answer = readonly [json: unknown, text: string];
 type Action = (all: Jobs) => Promise<Answer>;
 
@@ -130,13 +175,19 @@ async function list(method: JobMethod, options: JobListOptions): Promise<Answer>
 
 async function show(method: JobMethod, id: string): Promise<Answer> {
   const status = await statusOf(method, id);
-  const { submitter, submittedAtMs, user, fairnessKey, priority, error, progress, result } = status;
-  const more = { submitter, submitted: formatTime(submittedAtMs), user, 'fairness key': fairnessKey, priority };
-  const pairs = JOB_COLUMNS.map(({ title, value }) => [title.toLowerCase(), value(status)] as const);
-  for (const [name, value] of Object.entries({ details: error?.details, ...more, progress, result })) {
-    if (value !== undefined) pairs.push([name, typeof value === 'string' ? value : toJson(value)]);
+  const input = status.state === 'succeeded' ? undefined : await inputOf(method, id);
+  return [{ ...status, input }, formatJob(status, input)];
+}
+
+/** The status is still shown if this client may not read the input, or the leader is too old to send it. */
+async function inputOf(method: JobMethod, id: string): Promise<unknown> {
+  try {
+    return await method.get(id).input();
+  } catch (error) {
+    if (!(error instanceof RpcError)) throw error;
+    printError(`flotilla: the input is not shown: ${escapeText(error.message)}`);
+    return undefined;
   }
-  return [status, formatPairs(pairs)];
 }
 
 async function statusOf(method: JobMethod, id: string): Promise<JobSnapshot> {
@@ -146,30 +197,26 @@ async function statusOf(method: JobMethod, id: string): Promise<JobSnapshot> {
   return status;
 }
 
-async function change(method: JobMethod, id: string, verb: 'retry' | 'cancel'): Promise<Answer> {
+async function change(method: JobMethod, id: string, verb: Verb): Promise<Answer> {
   if (!(await method.get(id)[verb]()))
     throw new CommandFailure(`cannot ${verb} a job whose state is ${(await statusOf(method, id)).state}`);
-  return verb === 'retry' ? [{ retried: 1 }, 'Retried 1 job.'] : [{ cancelled: 1 }, 'Cancelled 1 job.'];
+  return changed(verb, 1);
+}
+
+async function changeAll(method: JobMethod, { all: state, fairnessKey }: SelectionFlags, verb: Verb): Promise<Answer> {
+  const filter = { state, fairnessKey };
+  return changed(verb, await (verb === 'retry' ? method.retryAll(filter) : method.cancelAll(filter)));
+}
+
+function changed(verb: Verb, total: number): Answer {
+  const amount = `${formatCount(total)} ${total === 1 ? 'job' : 'jobs'}`;
+  return verb === 'retry' ? [{ retried: total }, `Retried ${amount}.`] : [{ cancelled: total }, `Cancelled ${amount}.`];
 }
 
 async function remove(method: JobMethod, id: string): Promise<Answer> {
   await statusOf(method, id);
   await method.get(id).remove();
   return [{ removed: 1 }, 'Removed 1 job.'];
-}
-
-/** A job keeps its sequence, so one that fails again is not retried twice. */
-async function retryAll(method: JobMethod, state: JobState | undefined): Promise<Answer> {
-  let retried = 0;
-  for (let after: number | undefined = 0; after !== undefined; ) {
-    const page = await method.list({ state, after, limit: PAGE });
-    for (const outcome of await Promise.allSettled(page.map(({ id }) => method.get(id).retry()))) {
-      if (outcome.status === 'fulfilled') retried += Number(outcome.value);
-      else if (outcome.reason.reason !== 'JOB_UNKNOWN') throw outcome.reason;
-    }
-    after = page[PAGE - 1]?.sequence;
-  }
-  return [{ retried }, `Retried ${formatCount(retried)} ${retried === 1 ? 'job' : 'jobs'}.`];
 }
 
 async function configure(all: Jobs, method: string, changes: JobSettingsChange): Promise<Answer> {
@@ -180,6 +227,7 @@ async function configure(all: Jobs, method: string, changes: JobSettingsChange):
   return [settings, `${method}: ${paused ? 'paused' : 'active'}, ${rate}, ${kept}`];
 }
 
+const count = wholeNumber(0, Number.MAX_SAFE_INTEGER);
 const PAGE = 100;
 const QUEUE_COLUMNS: readonly TableColumn<JobQueueStatus>[] = [
   { title: 'METHOD', value: ({ method }) => method },
@@ -192,12 +240,4 @@ const QUEUE_COLUMNS: readonly TableColumn<JobQueueStatus>[] = [
   ),
   { title: 'SIZE', value: ({ bytes }) => formatBytes(bytes), align: 'right' },
   { title: 'RATE LIMIT', value: ({ paused, ratePerSecond: rate }) => (paused ? 'paused' : String(rate || '-')) },
-];
-const JOB_COLUMNS: readonly TableColumn<JobStatus>[] = [
-  { title: 'ID', value: ({ id }) => id },
-  { title: 'STATE', value: ({ state }) => state },
-  { title: 'AT', value: ({ atMs }) => formatTime(atMs) },
-  { title: 'FAILURES', value: ({ failedAttempts }) => String(failedAttempts), align: 'right' },
-  { title: 'WORKER', value: ({ worker }) => worker ?? '-' },
-  { title: 'LAST ERROR', value: ({ error }) => (error ? `${error.code}: ${error.cause ?? error.message}` : '-') },
 ];
