@@ -4,15 +4,16 @@ import { displacedBy, FlotillaError, messageOf, RpcError, type Timer } from '../
 import { certificateOf, type HttpPages, remoteOf } from '../observability/index.js';
 import { buildHistory } from './build-history.js';
 import { buildSnapshot } from './build-snapshot.js';
+import { findJobs, type JobReader } from './job-requests.js';
 import { changeKey, type KeyReader, listKeys, readKey } from './key-requests.js';
 import { NodeAnswers } from './node-answers.js';
 import type { MetadataAccess } from './snapshot.js';
 import type { DashboardSource } from './source.js';
-import { readStoredWork, type WorkReader } from './stored-work.js';
+import { readStoredWork } from './stored-work.js';
 
 /**
- * The dashboard on a director's HTTP endpoint: static files, a stream of cluster updates, and key requests. It polls
- * the other nodes only while a browser is connected.
+ * The dashboard on a director's HTTP endpoint: static files, a stream of cluster updates, and requests for keys and
+ * jobs. It polls the other nodes only while a browser is connected.
  */
 export class Dashboard implements HttpPages {
   private readonly source: DashboardSource;
@@ -34,7 +35,7 @@ export class Dashboard implements HttpPages {
   }
 
   has(path: string): boolean {
-    return path === LIVE || path === KEYS || path === KEY || path === WORK || isAsset(path);
+    return [LIVE, KEYS, KEY, WORK, JOBS, JOB].includes(path) || isAsset(path);
   }
 
   isPublic(path: string): boolean {
@@ -45,6 +46,7 @@ export class Dashboard implements HttpPages {
     try {
       if (isAsset(path)) sendAsset(request, response, assetAt(path));
       else if (path === LIVE) this.subscribe(request, response);
+      else if (path === JOBS || path === JOB) await this.answerJobs(request, response, path);
       else await this.answerKeys(request, response, path);
     } catch (thrown) {
       const error = RpcError.from(thrown);
@@ -130,7 +132,9 @@ export class Dashboard implements HttpPages {
       sendJson(
         response,
         200,
-        await (path === KEYS ? listKeys(metadata, reader, query) : readStoredWork(metadata, reader)),
+        await (path === KEYS
+          ? listKeys(metadata, reader, query)
+          : readStoredWork(metadata, reader, this.jobReaderOf(request, response))),
       );
       return;
     }
@@ -145,6 +149,32 @@ export class Dashboard implements HttpPages {
       throw RpcError.of('FORBIDDEN', 'keys can be changed only from the dashboard');
     await changeKey(metadata, reader, request, key);
     sendJson(response, 200, {});
+  }
+
+  private async answerJobs(request: IncomingMessage, response: ServerResponse, path: string): Promise<void> {
+    if (this.metadataAccess === 'none') {
+      throw RpcError.of('FORBIDDEN', 'no permission to read jobs: see --http-metadata', { details: { right: 'read' } });
+    }
+    const query = new URL(request.url ?? '', 'http://director').searchParams;
+    const reader = this.jobReaderOf(request, response);
+    if (path === JOBS) {
+      sendJson(response, 200, await findJobs(reader, query));
+      return;
+    }
+    const job = await reader?.open(query.get('method') ?? '', query.get('id') ?? '');
+    sendJson(
+      response,
+      job === undefined ? 404 : 200,
+      job ?? { error: 'this job does not exist, or is no longer kept' },
+    );
+  }
+
+  /** Jobs are stored values, so a dashboard that shows no keys shows no jobs. */
+  private jobReaderOf(request: IncomingMessage, response: ServerResponse): JobReader | undefined {
+    if (this.metadataAccess === 'none') return undefined;
+    const closed = new AbortController();
+    response.once('close', () => closed.abort());
+    return this.source.jobs(certificateOf(request)?.raw, closed.signal);
   }
 
   /** Disconnects a browser of the sender that has the most, unless this one has its share. */
@@ -166,14 +196,13 @@ export class Dashboard implements HttpPages {
     const access = this.metadataAccess;
     return {
       isAccepted: () => certificate === undefined || this.source.accepts(certificate),
-      jobs: async () => (access === 'none' ? [] : await this.source.jobs(certificate)),
       mayRead: (key) => access !== 'none' && has('read', key),
       mayWrite: (key) => access === 'write' && has('write', key),
     };
   }
 }
 
-interface Reader extends WorkReader {
+interface Reader extends KeyReader {
   /** Whether the reader's certificate is still valid. Readers without one have presented a token, or are local. */
   isAccepted(): boolean;
 }
@@ -259,6 +288,8 @@ const LIVE = '/dashboard/live';
 const KEYS = '/dashboard/keys';
 const KEY = '/dashboard/key';
 const WORK = '/dashboard/work';
+const JOBS = '/dashboard/jobs';
+const JOB = '/dashboard/job';
 const ROUND_MS = 2_000;
 const PAUSE_MS_MIN = 500;
 const HISTORY_MS = 15_000;

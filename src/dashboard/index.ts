@@ -1,4 +1,14 @@
 export { Dashboard } from './dashboard.js';
 export { EventFeed } from './event-feed.js';
-export type { EventView, MetadataAccess } from './snapshot.js';
+export type { JobReader, JobsQuery } from './job-requests.js';
+export type {
+  EventView,
+  JobDetails,
+  JobErrorView,
+  JobSummary,
+  JobsPage,
+  JobValueView,
+  MetadataAccess,
+  StoredWork,
+} from './snapshot.js';
 export type { DashboardSource } from './source.js';

@@ -199,6 +199,59 @@ export interface StoredWork {
   }[];
 }
 
+export interface JobName {
+  readonly method: string;
+  readonly id: string;
+}
+
+export interface JobsPage {
+  readonly jobs: readonly JobSummary[];
+  /** Whether more jobs follow the last one. */
+  readonly more: boolean;
+}
+
+/** The fields are those of `JobStatus`. */
+export interface JobSummary extends JobName {
+  readonly sequence: number;
+  readonly state: string;
+  readonly atMs: number;
+  readonly failedAttempts: number;
+  readonly fairnessKey: string | undefined;
+}
+
+export interface JobDetails extends JobSummary {
+  readonly submitter: string;
+  readonly submittedAtMs: number;
+  readonly user: string | undefined;
+  readonly priority: string;
+  readonly worker: string | undefined;
+  readonly parent: JobName | undefined;
+  readonly error: JobErrorView | undefined;
+  /** A job that has succeeded no longer has its input. */
+  readonly input: JobValueView | undefined;
+  /** The result, or the latest message of a running stream. */
+  readonly output: JobValueView | undefined;
+  /** Oldest first. Empty if the viewer may not read them. */
+  readonly attempts: readonly {
+    readonly startedAtMs: number;
+    readonly endedAtMs: number;
+    readonly worker: string;
+    readonly outcome: string;
+    readonly error: JobErrorView | undefined;
+  }[];
+}
+
+/** A value, or why it is not shown. */
+export type JobValueView = { readonly json: string } | { readonly omitted: string };
+
+export interface JobErrorView {
+  readonly code: string;
+  readonly reason: string;
+  readonly message: string;
+  readonly detailsJson?: string | undefined;
+  readonly stack?: string | undefined;
+}
+
 export interface KeyView {
   readonly key: string;
   /** The value as text, or in base64 if it is not UTF-8. Truncated at 64 KiB. */

@@ -3,7 +3,8 @@ import type { Clock, Logger, NodeId } from '../base/index.js';
 import type { Metadata } from '../metadata/index.js';
 import type { NodeActivity } from '../node/index.js';
 import type { CallPeer, ChannelPool, ForbiddenCall } from '../rpc/index.js';
-import type { EventView, StoredWork } from './snapshot.js';
+import type { JobReader } from './job-requests.js';
+import type { EventView } from './snapshot.js';
 
 /** What the dashboard reads from the director that serves it. */
 export interface DashboardSource {
@@ -19,8 +20,12 @@ export interface DashboardSource {
   activity(): NodeActivity;
   /** `undefined` while the director bootstraps or joins its cluster. */
   metadata(): Metadata | undefined;
-  /** The jobs of the methods that the holder of a DER certificate may call; without one, all. */
-  jobs(certificate: Uint8Array | undefined): Promise<StoredWork['jobs']>;
+  /**
+   * The jobs that the holder of a DER certificate may see; without one, all. `undefined` if the cluster has never had a job.
+   *
+   * @param signal ends the reader's requests
+   */
+  jobs(certificate: Uint8Array | undefined, signal: AbortSignal): JobReader | undefined;
   /** The holder of a DER client certificate, with its permissions; `undefined` for any other certificate. */
   holderOf(certificate: Uint8Array): Pick<CallPeer, 'id' | 'may'> | undefined;
   /** Whether a DER client certificate is still valid: neither expired nor revoked. */

@@ -1,4 +1,5 @@
 import type { Metadata } from '../metadata/index.js';
+import type { JobReader } from './job-requests.js';
 import type { KeyReader } from './key-requests.js';
 import type { StoredWork } from './snapshot.js';
 
@@ -7,8 +8,12 @@ import type { StoredWork } from './snapshot.js';
  *
  * @throws RpcError as a linearizable read; FlotillaError `FORMAT_UNSUPPORTED`
  */
-export async function readStoredWork(metadata: Metadata, reader: WorkReader): Promise<StoredWork> {
-  const jobs = (await reader.jobs()).slice(0, ROWS_MAX);
+export async function readStoredWork(
+  metadata: Metadata,
+  reader: KeyReader,
+  jobReader: JobReader | undefined,
+): Promise<StoredWork> {
+  const jobs = (await jobReader?.queues())?.slice(0, ROWS_MAX) ?? [];
   if (!reader.mayRead('')) return { jobs, actors: [], schedules: [] };
   const [actors, schedules] = await Promise.all([
     import('../actors/index.js').then(({ listActorTypes }) => listActorTypes(metadata)),
@@ -19,10 +24,6 @@ export async function readStoredWork(metadata: Metadata, reader: WorkReader): Pr
     actors: actors.filter(({ name }) => reader.mayRead(`flotilla/actors/${name}/`)).slice(0, ROWS_MAX),
     schedules: schedules.filter(({ name }) => reader.mayRead(`flotilla/schedules/${name}/state`)).slice(0, ROWS_MAX),
   };
-}
-
-export interface WorkReader extends KeyReader {
-  jobs(): Promise<StoredWork['jobs']>;
 }
 
 const ROWS_MAX = 200;

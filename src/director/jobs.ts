@@ -68,7 +68,7 @@ export class DirectorJobs {
   }
 
   /** Answers a request, wherever the leader is. */
-  async request(request: JobRequest, context?: CallContext): Promise<unknown> {
+  async request(request: JobRequest, context?: Pick<CallContext, 'signal'>): Promise<unknown> {
     const { metadata, calls, node } = this.deps;
     const { leader = node } = metadata.group.leadership;
     if (leader === node) return await this.serve(request, context);
@@ -95,7 +95,7 @@ export class DirectorJobs {
     this.stop();
   }
 
-  private async serve(request: JobRequest, context: CallContext | undefined): Promise<unknown> {
+  private async serve(request: JobRequest, context: Pick<CallContext, 'signal'> | undefined): Promise<unknown> {
     const { metadata, access } = this.deps;
     const { operation, peer } = request;
     try {

@@ -54,7 +54,7 @@ function Page() {
           <div class="column">
             <Workers nodes={snapshot.nodes} nodesLeftOut={snapshot.nodesLeftOut} history={history} />
             <Queues queues={snapshot.queues} />
-            {snapshot.metadata !== 'none' && <StoredWorkPanels />}
+            <StoredWorkPanels />
             <Methods methods={snapshot.methods} />
             <Keys access={snapshot.metadata} />
           </div>

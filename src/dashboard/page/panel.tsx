@@ -1,4 +1,5 @@
 import type { ComponentChildren } from 'preact';
+import { useEffect, useRef } from 'preact/hooks';
 
 /** One section of the page, with its heading. */
 export function Panel(props: {
@@ -17,6 +18,43 @@ export function Panel(props: {
       </header>
       {children}
     </section>
+  );
+}
+
+/** A part of a panel that the user has opened. It takes the focus once it has loaded, because it may be off screen. */
+export function Subpanel(props: {
+  readonly id: string;
+  readonly title: string;
+  readonly isLoaded: boolean;
+  /** Why it could not be loaded. */
+  readonly trouble: string | undefined;
+  readonly onRefresh: () => void;
+  readonly onClose: () => void;
+  readonly children: ComponentChildren;
+}) {
+  const { id, title, isLoaded, trouble, onRefresh, onClose, children } = props;
+  const heading = useRef<HTMLHeadingElement>(null);
+  const isLoading = !isLoaded && trouble === undefined;
+  useEffect(() => {
+    if (!isLoading) heading.current?.focus();
+  }, [isLoading]);
+  return (
+    <div id={id} class="subpanel">
+      <div class="filter">
+        <h3 ref={heading} tabIndex={-1}>
+          {title}
+        </h3>
+        <button type="button" onClick={onRefresh}>
+          Refresh
+        </button>
+        <button type="button" onClick={onClose}>
+          Close
+        </button>
+      </div>
+      {isLoading && <p class="note">Loading…</p>}
+      {trouble !== undefined && <p class="mark bad">{trouble}</p>}
+      {isLoaded && children}
+    </div>
   );
 }
 

@@ -2,6 +2,7 @@ import { Fragment } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { StoredWork } from '../snapshot.js';
 import { count, dateTime } from './format.js';
+import { Jobs } from './jobs.js';
 import { ask, problemOf } from './live.js';
 import { Mark, Panel, Table } from './panel.js';
 
@@ -33,34 +34,6 @@ export function StoredWorkPanels() {
       {work.actors.length > 0 && <Actors actors={work.actors} note={note} />}
       {work.schedules.length > 0 && <Schedules schedules={work.schedules} note={note} />}
     </>
-  );
-}
-
-function Jobs({ jobs, note }: Pick<StoredWork, 'jobs'> & { readonly note: string }) {
-  return (
-    <Panel id="jobs" title="Jobs" note={note || 'stored jobs, and the latest failures'}>
-      <Table columns={['Method', ...JOB_STATES]}>
-        {jobs.map(({ method, paused, counts, failures }) => (
-          <Fragment key={method}>
-            <tr>
-              <th scope="row">
-                {method} {paused && <Mark level="warn">paused</Mark>}
-              </th>
-              {JOB_STATES.map((state) => (
-                <td key={state}>{count(counts[state.toLowerCase()] ?? 0)}</td>
-              ))}
-            </tr>
-            {failures.map(({ id, state, atMs, error }) => (
-              <tr key={id}>
-                <td colSpan={1 + JOB_STATES.length} class="tags all bad">
-                  {id} {state}, {dateTime(atMs)}: {error?.cause ?? error?.message}
-                </td>
-              </tr>
-            ))}
-          </Fragment>
-        ))}
-      </Table>
-    </Panel>
   );
 }
 
@@ -109,5 +82,4 @@ function Schedules({ schedules, note }: Pick<StoredWork, 'schedules'> & { readon
   );
 }
 
-const JOB_STATES = ['Waiting', 'Delayed', 'Running', 'Succeeded', 'Failed', 'Interrupted', 'Cancelled'];
 const REFRESH_MS = 3_000;

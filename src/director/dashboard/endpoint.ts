@@ -2,12 +2,12 @@ import type { AccessControl } from '../../access/index.js';
 import type { ClusterStatus } from '../../admin/index.js';
 import { nodeId } from '../../base/index.js';
 import { Dashboard, type DashboardSource, type MetadataAccess } from '../../dashboard/index.js';
-import type { JobQueueStatus } from '../../jobs/protocol/index.js';
 import { type HttpOption, type NodeReporter, type NodeRuntime, serveHttp } from '../../node/index.js';
 import type { HttpEndpoint } from '../../observability/index.js';
 import { CallingPeer, type ChannelPool } from '../../rpc/index.js';
 import { readPeerCertificate, type TlsOptions } from '../../transport/index.js';
 import { type ClusterHandlersDependencies, membersOf } from '../cluster-handlers.js';
+import { LeaderJobReader } from './job-reader.js';
 
 /** The option `http` of a director. */
 export type DirectorHttpOption =
@@ -15,7 +15,7 @@ export type DirectorHttpOption =
   | (Exclude<HttpOption, string> & {
       /**
        * What the dashboard may do with metadata keys: `none`, `read` (default) or `write`. With client certificates,
-       * the permissions of each certificate limit it further.
+       * the permissions of each certificate limit it further. `none` also hides jobs, with their inputs and results.
        */
       readonly metadata?: MetadataAccess | undefined;
     });
@@ -49,17 +49,12 @@ export async function openDirectorHttp(
     members: () => membersOf(status),
     activity: () => reporter.activity(),
     metadata: () => status.cluster()?.userMetadata,
-    jobs: async (certificate) => {
+    jobs: (certificate, signal) => {
       const jobs = status.cluster()?.jobs;
       const facts = certificate === undefined ? { identity } : readPeerCertificate(certificate);
       // A request would start the broker.
-      if (!jobs?.areUsed || typeof facts === 'string') return [];
-      return (await jobs.request({
-        operation: 'queues',
-        input: {},
-        peer: facts.identity,
-        headers: {},
-      })) as JobQueueStatus[];
+      if (!jobs?.areUsed || typeof facts === 'string') return undefined;
+      return new LeaderJobReader(jobs, facts.identity, signal);
     },
     holderOf: (certificate) => {
       const facts = readPeerCertificate(certificate);

@@ -156,6 +156,27 @@ describe('the dashboard in a browser', () => {
     await text('#jobs tbody', /^sick\.fail 0100100<i>a\\u202e<\/i> failed, .*sick$/);
   });
 
+  it("opens a job from the failures, from a method's list and by its id", async () => {
+    await using client = await connect();
+    const items = Array.from({ length: 21 }, (_, at) => ({ id: `r&${at}`, input: `<b>${at}\u202e</b>` }));
+    await jobs(client).method('reports.build').all(items);
+    const click = (name: string) => page.locator('#jobs').getByRole('button', { name, exact: true }).click();
+    await click('<i>a\\u202e</i>');
+    await text('#job dd', /on w1: failed after .*sick/);
+    await page.locator('#job summary').first().click();
+    await text('#job pre', 'sick.mjs');
+    await click('reports.build');
+    await click('Newer');
+    await click('r&20');
+    await text('#job pre', '"<b>20\\u202e</b>"');
+    await page.fill('#job-id', 'r&7');
+    await click('Search');
+    await text('#job pre', '"<b>7\\u202e</b>"');
+    await page.fill('#job-id', 'nothing');
+    await click('Search');
+    await text('#job-list', 'No such jobs.');
+  });
+
   it('gives each traffic class its own line in the legend', async () => {
     await text('#traffic .u-legend', 'bulk');
     const styles = await page.evaluate<string[]>(

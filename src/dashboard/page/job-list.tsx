@@ -1,0 +1,70 @@
+import { useEffect, useState } from 'preact/hooks';
+import type { JobName, JobsPage } from '../snapshot.js';
+import { count, dateTime } from './format.js';
+import { JobLink } from './open-job.js';
+import { Subpanel, Table } from './panel.js';
+import { useAnswer } from './use-answer.js';
+
+/** A search, or the jobs of a method. An empty `state` selects all of them. */
+export type JobSelection = { readonly id: string } | { readonly method: string; readonly state: string };
+
+/** Lists jobs, one page at a time. A search with one match also opens it. */
+export function JobList(props: {
+  readonly selection: JobSelection;
+  readonly onOpen: (name: JobName) => void;
+  readonly onClose: () => void;
+}) {
+  const { selection, onOpen, onClose } = props;
+  // The sequence of the last job on each earlier page.
+  const [pageEnds, setPageEnds] = useState<readonly number[]>([]);
+  const query = new URLSearchParams({ ...selection, after: String(pageEnds.at(-1) ?? 0) });
+  const { body: page, trouble, refresh } = useAnswer<JobsPage>(`/dashboard/jobs?${query}`);
+  const jobs = page?.jobs ?? [];
+  const last = jobs.at(-1);
+  const isSearch = 'id' in selection;
+  useEffect(() => {
+    if (isSearch && last !== undefined && jobs.length === 1) onOpen(last);
+  }, [page]);
+  const title = isSearch
+    ? `Jobs with the id ${selection.id}`
+    : `${selection.method}: ${selection.state || 'all'} jobs, oldest first`;
+  return (
+    <Subpanel
+      id="job-list"
+      title={title}
+      isLoaded={page !== undefined}
+      trouble={trouble}
+      onRefresh={refresh}
+      onClose={onClose}
+    >
+      {jobs.length === 0 ? (
+        <p class="note">No such jobs.</p>
+      ) : (
+        <Table columns={['Id', 'Method', 'Fairness key', 'State', 'At', 'Failures']}>
+          {jobs.map((job) => (
+            <tr key={`${job.method} ${job.id}`}>
+              <th scope="row">
+                <JobLink name={job} onOpen={onOpen} />
+              </th>
+              <td>{job.method}</td>
+              <td>{job.fairnessKey ?? '–'}</td>
+              <td>{job.state}</td>
+              <td>{dateTime(job.atMs)}</td>
+              <td>{count(job.failedAttempts)}</td>
+            </tr>
+          ))}
+        </Table>
+      )}
+      {pageEnds.length > 0 && (
+        <button type="button" onClick={() => setPageEnds(pageEnds.slice(0, -1))}>
+          Older
+        </button>
+      )}
+      {page?.more === true && last !== undefined && (
+        <button type="button" onClick={() => setPageEnds([...pageEnds, last.sequence])}>
+          Newer
+        </button>
+      )}
+    </Subpanel>
+  );
+}

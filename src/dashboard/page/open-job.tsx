@@ -1,0 +1,121 @@
+import type { ComponentChildren } from 'preact';
+import type { JobDetails, JobErrorView, JobName, JobValueView } from '../snapshot.js';
+import { count, dateTime } from './format.js';
+import { Subpanel } from './panel.js';
+import { useAnswer } from './use-answer.js';
+
+interface JobProps {
+  readonly name: JobName;
+  readonly onOpen: (name: JobName) => void;
+}
+
+/** One job with its input, outcome and last attempts. */
+export function OpenJob({ name, onOpen, onClose }: JobProps & { readonly onClose: () => void }) {
+  const { method, id } = name;
+  const {
+    body: job,
+    trouble,
+    refresh,
+  } = useAnswer<JobDetails>(`/dashboard/job?${new URLSearchParams({ method, id })}`);
+  return (
+    <Subpanel
+      id="job"
+      title={`Job ${id} of ${method}`}
+      isLoaded={job !== undefined}
+      trouble={trouble}
+      onRefresh={refresh}
+      onClose={onClose}
+    >
+      {job !== undefined && <Fields job={job} onOpen={onOpen} />}
+    </Subpanel>
+  );
+}
+
+/** The id of a job, which opens it. */
+export function JobLink({ name, onOpen }: JobProps) {
+  return (
+    <button type="button" class="open job-id" onClick={() => onOpen(name)}>
+      {name.id}
+    </button>
+  );
+}
+
+function Fields({ job, onOpen }: { readonly job: JobDetails } & Pick<JobProps, 'onOpen'>) {
+  const { parent, input, output, error } = job;
+  return (
+    <dl>
+      <Field name="State">
+        {job.state}, {dateTime(job.atMs)}
+      </Field>
+      <Field name="Submitted">
+        {dateTime(job.submittedAtMs)} by {job.submitter}
+      </Field>
+      <Field name="User">{job.user}</Field>
+      <Field name="Fairness key">{job.fairnessKey}</Field>
+      <Field name="Priority">{job.priority}</Field>
+      <Field name="Worker">{job.worker}</Field>
+      {parent && (
+        <Field name="Parent">
+          <JobLink name={parent} onOpen={onOpen} /> of {parent.method}
+        </Field>
+      )}
+      <Field name="Input">{input && <Value value={input} />}</Field>
+      <Field name={job.state === 'succeeded' ? 'Result' : 'Progress'}>{output && <Value value={output} />}</Field>
+      <Field name="Error">{error && <Failure error={error} />}</Field>
+      {job.attempts.map((attempt) => (
+        <Attempt key={attempt.startedAtMs} attempt={attempt} />
+      ))}
+    </dl>
+  );
+}
+
+function Attempt({ attempt }: { readonly attempt: JobDetails['attempts'][number] }) {
+  const { startedAtMs, endedAtMs, worker, outcome, error } = attempt;
+  // After a change of leader, the two times come from different clocks.
+  const durationMs = Math.max(0, Math.round(endedAtMs - startedAtMs));
+  return (
+    <Field name="Attempt">
+      {dateTime(startedAtMs)} on {worker}: {outcome} after {count(durationMs)} ms
+      {error && <Failure error={error} />}
+    </Field>
+  );
+}
+
+/** A field without a value is hidden. */
+function Field({ name, children }: { readonly name: string; readonly children: ComponentChildren }) {
+  if (children === undefined) return null;
+  return (
+    <>
+      <dt>{name}</dt>
+      <dd>{children}</dd>
+    </>
+  );
+}
+
+function Failure({ error }: { readonly error: JobErrorView }) {
+  const { code, reason, message, detailsJson, stack } = error;
+  return (
+    <>
+      <p class="bad">
+        {code} ({reason}): {message}
+      </p>
+      {detailsJson !== undefined && <Value value={{ json: detailsJson }} />}
+      {stack !== undefined && (
+        <details>
+          <summary>Stack</summary>
+          <TextBlock text={stack} />
+        </details>
+      )}
+    </>
+  );
+}
+
+function Value({ value }: { readonly value: JobValueView }) {
+  if ('omitted' in value) return <span class="note">not shown: {value.omitted}</span>;
+  return <TextBlock text={JSON.stringify(JSON.parse(value.json), null, 2)} />;
+}
+
+function TextBlock({ text }: { readonly text: string }) {
+  // biome-ignore lint/a11y/noNoninteractiveTabindex: the text must be scrollable with the keyboard
+  return <pre tabIndex={0}>{text}</pre>;
+}

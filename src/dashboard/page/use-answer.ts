@@ -1,0 +1,32 @@
+import { useEffect, useState } from 'preact/hooks';
+import { ask, problemOf } from './live.js';
+
+/** Neither field is set while the first request is in flight. */
+interface Answer<Body> {
+  readonly body?: Body;
+  readonly trouble?: string;
+}
+
+/** Requests JSON from the director whenever `path` changes or `refresh` is called. */
+export function useAnswer<Body>(path: string): Answer<Body> & { readonly refresh: () => void } {
+  const [latest, setLatest] = useState<{ readonly path: string; readonly answer: Answer<Body> } | undefined>(undefined);
+  const [round, setRound] = useState(0);
+  useEffect(() => {
+    const outdated = new AbortController();
+    void load<Body>(path, outdated.signal).then((answer) => {
+      if (!outdated.signal.aborted) setLatest({ path, answer });
+    });
+    return () => outdated.abort();
+  }, [path, round]);
+  const answer = latest?.path === path ? latest.answer : {};
+  return { ...answer, refresh: () => setRound(round + 1) };
+}
+
+async function load<Body>(path: string, signal: AbortSignal): Promise<Answer<Body>> {
+  try {
+    const response = await ask(path, { signal });
+    return response.ok ? { body: (await response.json()) as Body } : { trouble: await problemOf(response) };
+  } catch {
+    return { trouble: 'the director does not answer' };
+  }
+}
