@@ -7,7 +7,7 @@ import { toJsonForm } from './browser/json-form.js';
 import { errorJson, publicError, Rejection } from './errors.js';
 import type { HttpExchange } from './exchange.js';
 import type { Exposure } from './exposure.js';
-import { formatOf, isGetOrHead, isStreamRequest, readInput } from './request-body.js';
+import { formatOf, isGetOrHead, isStreamRequest, readInput, rejectQueryMessage } from './request-body.js';
 import { wholeResponse } from './response-body.js';
 
 /** Submits calls with `Prefer: respond-async` as durable jobs, and serves them at `/SERVICE/METHOD/jobs/TOKEN`. */
@@ -46,6 +46,8 @@ export class JobRoutes {
 
   private async submit(exchange: HttpExchange, name: string, authenticate: Authenticate): Promise<Response> {
     const format = formatOf(exchange.request, { kind: 'unary' });
+    // Without workers, the kind of a method that is exposed by name is unknown.
+    if (this.exposure.kindOf(name) !== 'unary') rejectQueryMessage(exchange.request);
     const { headers, input } = await exchange.prepare(async () => ({
       headers: await authenticate(name),
       input: await readInput(exchange, format),

@@ -24,10 +24,7 @@ export function formatOf(request: Request, { kind, idempotent }: MethodDefinitio
     const message = 'use POST; GET needs an idempotent server stream and the header accept: text/event-stream';
     throw new Rejection('KIND_MISMATCH', message, 405);
   }
-  // Otherwise `authenticate` or a proxy could check one message while the handler gets another.
-  if (kind === 'serverStream' && new URL(request.url).searchParams.has('message')) {
-    throw new Rejection('INPUT_INVALID', 'a POST has its message in the body, not in the query');
-  }
+  if (kind === 'serverStream') rejectQueryMessage(request);
   checkEncoding(headers);
   const type = mediaTypeOf(request);
   if (type === 'application/json' && (kind === 'unary' || isEvents)) return 'json';
@@ -35,6 +32,13 @@ export function formatOf(request: Request, { kind, idempotent }: MethodDefinitio
   if (LINES_TYPE.test(type) && kind === 'clientStream') return 'lines';
   if (type === BYTES_TYPE && kind === 'clientStream') return 'bytes';
   throw new Rejection('KIND_MISMATCH', `the content-type of a ${kind} method is ${CONTENT_TYPES[kind]}`, 415);
+}
+
+/** Checks the POST of a server stream. Otherwise `authenticate` or a proxy could check one message while the handler gets another. */
+export function rejectQueryMessage({ url }: Request): void {
+  if (new URL(url).searchParams.has('message')) {
+    throw new Rejection('INPUT_INVALID', 'a POST has its message in the body, not in the query');
+  }
 }
 
 /** Whether a request has a form that only streaming methods accept. */

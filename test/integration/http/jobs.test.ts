@@ -156,6 +156,10 @@ describe('durable jobs through the gateway', () => {
     expect(await stored()).to.deep.equal(before);
   });
 
+  it("rejects a stream's job with a second message in its query, as it does the call", async () => {
+    expect((await post(`${url}/count?message={"to":1}`, '{"to":2}', { ...ASYNC, ...ADA })).status).to.equal(400);
+  });
+
   it('lets the pages of listed origins read the location and cancel', async () => {
     const { headers } = await post(`${url}/echo`, '1', { ...ASYNC, ...ADA, origin: ORIGIN });
     expect(headers.get('access-control-expose-headers')).to.include('location');
