@@ -36,11 +36,13 @@ function causeOf(thrown: unknown): string | undefined {
   }
 }
 
-/** The stack without the message, which is stored separately. */
+/** The error's class and its frames. The message is stored separately. */
 function framesOf(thrown: unknown): string | undefined {
   if (!isError(thrown) || typeof thrown.stack !== 'string') return undefined;
   const frames = thrown.stack.split('\n').filter((line) => line.startsWith('    at '));
-  return frames.length === 0 ? undefined : clip(frames.map((line) => line.trim()).join('\n'), LIMITS.jobStackCharsMax);
+  return frames.length === 0
+    ? undefined
+    : clip([thrown.name, ...frames.map((line) => line.trim())].join('\n'), LIMITS.jobStackCharsMax);
 }
 
 /** Details that the leader would reject are dropped. */

@@ -95,7 +95,7 @@ describe('a failed job', () => {
       });
     }
     const [admin, other] = [operator, cluster.client('other')].map((each) => jobs(each).service(Work).safe.get('a'));
-    expect((await run(admin!.status()))?.attempts?.at(-1)?.error?.stack).to.match(/^at .*job-cluster/);
+    expect((await run(admin!.status()))?.attempts?.at(-1)?.error?.stack).to.match(/^Error\nat .*job-cluster/);
     expect(await run(admin!.input())).to.deep.equal(input);
     expect(await run(other!.status())).to.not.have.property('attempts');
     await rejects(run(other!.input()), /only client:c1 and administrators/);
