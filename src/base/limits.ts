@@ -188,6 +188,8 @@ export const LIMITS = {
   jobPermissionsMax: 16,
   /** Length of such a permission, with the same consequence. */
   jobPermissionCharsMax: 128,
+  /** Ancestors of a job. */
+  jobDepthMax: 16,
   /** Jobs per request. */
   jobsPerRequestMax: 1_000,
   /** Running jobs per worker. Children can run in addition to the parents that wait for them, up to 3 times this in total. */

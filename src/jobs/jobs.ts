@@ -87,7 +87,10 @@ export interface CurrentJob {
   readonly id: string;
   /** Counts from 1. An attempt that was lost or aborted is repeated with the same number. */
   readonly attempt: number;
-  /** Whether an error ends the job, because it has used its `attempts`, or because its method is not idempotent. */
+  /**
+   * Whether an error ends the job, because it has used its `attempts`, or because its method is not idempotent. The failure of
+   * a whole batch is not the job's own error.
+   */
   readonly isLastAttempt: boolean;
 }
 

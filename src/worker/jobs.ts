@@ -1,11 +1,12 @@
 import { RpcError } from '../base/index.js';
-import { JobWorkerService } from '../jobs/protocol/index.js';
+import { fromBytes, JobWorkerService } from '../jobs/protocol/index.js';
 import type { JobRunner, RunnerDependencies } from '../jobs/runner/index.js';
 import { type Implementation, implement } from '../rpc/index.js';
 
 /** A worker's durable jobs. Their code is loaded when the leader first wakes the worker. */
 export class WorkerJobs {
   readonly service: Implementation;
+  private deps: RunnerDependencies | undefined;
   private runner: JobRunner | undefined;
   private isStopping = false;
 
@@ -15,9 +16,15 @@ export class WorkerJobs {
         if (peer.role !== 'director') throw RpcError.of('FORBIDDEN', 'only directors assign jobs');
         const { JobRunner } = await loadJobRunner();
         if (this.isStopping) return {};
-        this.runner ??= new JobRunner(dependencies());
+        this.deps ??= dependencies();
+        this.runner ??= new JobRunner(this.deps);
         this.runner.wake();
         return {};
+      },
+      accepts: async ({ method, input }, { peer }) => {
+        if (peer.role !== 'director') throw RpcError.of('FORBIDDEN', 'only directors assign jobs');
+        this.deps ??= dependencies();
+        return await this.deps.calls.accepts(method, fromBytes(input));
       },
     });
   }

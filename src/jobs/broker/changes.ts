@@ -31,7 +31,7 @@ export class Changes {
     const { action } = request;
     const entry = table.find(request);
     if (entry === undefined) return;
-    const record = this.claims.running.get(entry)?.record ?? table.read(entry);
+    const record = this.claims.recordOf(entry);
     const missing = entry.queue.permissions.missingForChange(record, peer);
     if (missing !== undefined) peer.demand(missing);
     if (action !== 'remove' || table.children.has(entry)) this.quota.checkWrite();
@@ -53,7 +53,7 @@ export class Changes {
     // Suppose that the reply is lost, and the job fails again before the client repeats its request. It asked for one retry.
     if (!isUnsuccessful(entry.state) || record.atMs !== atMs) return;
     // The child of a cancelled parent becomes an ordinary job, or the next leader would cancel it again.
-    const parent = record.parent !== undefined && this.families.isCancelled(record.parent) ? undefined : record.parent;
+    const parent = this.families.hasCancelledAncestor(record) ? undefined : record.parent;
     table.update(entry, record, { ...restartedBy(peer, record, Math.floor(this.clock.wallMs())), parent });
   }
 }

@@ -2,11 +2,15 @@ import type { JobRef } from '../protocol/messages.js';
 import type { JobEntry } from './job-queue.js';
 import { recordKey } from './record.js';
 
-/** The children that have not ended, by parent. A parent may have ended, or be gone. */
+/** The children that have not ended or have such descendants, by parent. A parent may have ended, or be gone. */
 export class ChildIndex {
-  /** Called when a parent gets its first such child, and when it loses its last. */
-  onChange: ((parent: JobRef) => void) | undefined;
+  private readonly onChange: (parent: JobRef) => void;
   private readonly families = new Map<string, { readonly parent: JobRef; readonly children: Set<JobEntry> }>();
+
+  /** @param onChange called when a parent gets its first such child, and when it loses its last */
+  constructor(onChange: (parent: JobRef) => void) {
+    this.onChange = onChange;
+  }
 
   has(parent: JobRef): boolean {
     return this.families.size > 0 && this.families.has(recordKey(parent));
@@ -29,7 +33,7 @@ export class ChildIndex {
       return;
     }
     this.families.set(key, { parent, children: new Set([child]) });
-    this.onChange?.(parent);
+    this.onChange(parent);
   }
 
   delete(parent: JobRef, child: JobEntry): void {
@@ -38,6 +42,6 @@ export class ChildIndex {
     children?.delete(child);
     if (children?.size !== 0) return;
     this.families.delete(key);
-    this.onChange?.(parent);
+    this.onChange(parent);
   }
 }

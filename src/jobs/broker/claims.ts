@@ -14,7 +14,15 @@ import {
   isRejection,
 } from './outcomes.js';
 import type { Placement } from './placement.js';
-import { type JobRecord, refOf, STOPPING_PREFIX, type StoredClaim, stoppingKey, submitterOf } from './record.js';
+import {
+  depthOf,
+  type JobRecord,
+  refOf,
+  STOPPING_PREFIX,
+  type StoredClaim,
+  stoppingKey,
+  submitterOf,
+} from './record.js';
 import { decodeRecord, encodeRecord } from './record-codec.js';
 import type { Claim, WorkerLink } from './worker-link.js';
 import type { WorkerLinks } from './worker-links.js';
@@ -35,7 +43,7 @@ export class Claims {
     this.table = table;
     this.links = links;
     this.placement = placement;
-    table.children.onChange = (parent) => this.onChildrenChange(parent);
+    table.onChildrenChange = (parent) => this.onChildrenChange(parent);
   }
 
   /** Loads the jobs, and continues the claims of earlier leaders. */
@@ -57,6 +65,11 @@ export class Claims {
    */
   isCurrent(claim: Claim | undefined): boolean {
     return claim !== undefined && this.running.get(claim.entry) === claim;
+  }
+
+  /** The record to change: that of the claim while the job runs, which is stored when the claim ends. */
+  recordOf(entry: JobEntry): JobRecord {
+    return this.running.get(entry)?.record ?? this.table.read(entry);
   }
 
   /** Whether a cancelled attempt with this id may still be running. */
@@ -94,7 +107,7 @@ export class Claims {
   /** Ends a job that has no outcome yet. A running attempt keeps its slot and its key until its worker has stopped it. */
   cancel(entry: JobEntry, why: string): void {
     const claim = this.running.get(entry);
-    const record = claim?.record ?? this.table.read(entry);
+    const record = this.recordOf(entry);
     const writes = claim?.isSent === true ? this.keepUntilStopped(claim) : [];
     if (claim !== undefined) this.setParent(claim, false);
     this.running.delete(entry);
@@ -118,7 +131,7 @@ export class Claims {
     const owner = end.type === 'declined' ? this.placement.ownerOf(end.owner, entry.queue, record) : undefined;
     if (owner !== undefined) this.sendWhenCommitted([this.begin(entry, record, owner)]);
     else this.table.update(entry, record, this.changesAfter(claim, end));
-    if (end.type === 'lost') {
+    if (end.type === 'lost' || end.type === 'workerLost') {
       const fields = { method: entry.method, job: entry.id, why: end.why, state: entry.state };
       this.deps.logger.warn(fields, 'a job has lost an attempt');
     }
@@ -214,9 +227,9 @@ export class Claims {
 
   private setParent(claim: Claim, isParent: boolean): void {
     if (claim.isParent === isParent) return;
-    const { link, entry } = claim;
+    const { link, entry, record } = claim;
     link.setParent(claim, isParent);
-    entry.queue.ready.count(entry.fairnessKey, 'parents', isParent ? 1 : -1);
+    entry.queue.ready.countParent(entry.fairnessKey, depthOf(record), isParent ? 1 : -1);
     if (isParent) this.offerAll(link);
   }
 

@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/index.js';
 import type { Claims } from './claims.js';
 import { isSuspect } from './isolation.js';
-import type { JobEntry, JobQueue } from './job-queue.js';
+import type { JobEntry, JobQueue, SetAsideJob } from './job-queue.js';
 import type { JobQuota } from './job-quota.js';
 import type { JobTable } from './job-table.js';
 import { interruptedByRestore } from './outcomes.js';
@@ -45,7 +45,7 @@ export class Dispatcher {
 
   private startSetAside(round: Round, priority: number): void {
     // When a job finds no worker, later ones with the same needs do not either.
-    const unmet = new Set<string>();
+    const unmet = new Set<SetAsideJob['needs']>();
     for (const [entry, job] of round.queue.setAside) {
       if (job.priority !== priority || unmet.has(job.needs)) continue;
       if (!mayContinue(round)) return;
@@ -87,10 +87,17 @@ export class Dispatcher {
     const needs = needsOf(entry, record);
     const chosen = needs === undefined ? link : this.placement.pickFor(entry, record, 0);
     if (chosen !== undefined) this.start(round, entry, record, chosen);
-    else if (needs !== undefined && (isSuspect(record) || queue.setAside.size < SET_ASIDE_MAX)) {
+    else if (isSuspect(record) || queue.setAside.size < SET_ASIDE_MAX) {
       round.skipped += 1;
-      queue.putAside(entry, { record, needs, priority: lane.priority, sinceMs: nowMs });
+      void this.putAside(entry, { record, needs, priority: lane.priority, sinceMs: nowMs });
     } else round.blocked.push(lane);
+  }
+
+  private async putAside(entry: JobEntry, job: SetAsideJob): Promise<void> {
+    entry.queue.putAside(entry, job);
+    if (entry.rejectedBy === undefined) return;
+    await this.placement.checkInput(entry, job.record, this.table.messageOf(entry, job.record));
+    job.needs = needsOf(entry, job.record);
   }
 
   private start(round: Round, entry: JobEntry, record: JobRecord, link: WorkerLink): void {

@@ -1,12 +1,12 @@
-import { type Clock, RpcError, WorkSlices } from '../../base/index.js';
+import { type Clock, LIMITS, RpcError, WorkSlices } from '../../base/index.js';
 import type { CallPeer } from '../../rpc/index.js';
 import type { JobRef, ParentRef } from '../protocol/messages.js';
-import { isUnsuccessful } from '../protocol/status.js';
+import { hasEnded } from '../protocol/status.js';
 import type { Claims } from './claims.js';
 import { restartedBy } from './job-access.js';
 import type { JobEntry } from './job-queue.js';
 import type { JobTable } from './job-table.js';
-import type { JobRecord, StoredParent } from './record.js';
+import { depthOf, type JobRecord, type StoredParent } from './record.js';
 
 /** The rules for jobs that are submitted with `parent`: they are cancelled with it, and started again when it is retried. */
 export class Families {
@@ -38,8 +38,13 @@ export class Families {
     // A parent lends its slot, so a client must not attach children to the jobs of other tenants.
     if (peer.role !== 'worker') peer.demand(`call:${ref.method}`);
     const { parent, restart, submittedAtMs, failures } = claim.record;
-    const depth = (parent?.depth ?? 0) + 1;
-    return { method: ref.method, id: ref.id, depth, sinceMs: restart?.atMs ?? submittedAtMs, failures };
+    const depth = depthOf(claim.record) + 1;
+    if (depth > LIMITS.jobDepthMax) {
+      throw new RpcError('OUT_OF_RANGE', `a job can have ${LIMITS.jobDepthMax} ancestors`, { maybeExecuted: false });
+    }
+    const retriedAtMs = restart === undefined || restart.isByParent === true ? 0 : restart.atMs;
+    const requestedAtMs = Math.max(retriedAtMs, parent?.requestedAtMs ?? submittedAtMs);
+    return { method: ref.method, id: ref.id, depth, requestedAtMs, sinceMs: restart?.atMs ?? submittedAtMs, failures };
   }
 
   /** Whether a job that was running has been cancelled or removed. */
@@ -48,12 +53,27 @@ export class Families {
     return entry === undefined || entry.state === 'cancelled';
   }
 
+  hasCancelledAncestor(record: JobRecord): boolean {
+    let { parent } = record;
+    for (let left = depthOf(record); left > 0 && parent !== undefined; left -= 1) {
+      const entry = this.table.find(parent);
+      if (entry?.state === 'cancelled') return true;
+      parent = entry && this.table.read(entry).parent;
+    }
+    return false;
+  }
+
   /** Handles the submit of a child whose id exists. A retried parent must not just meet its child's old failure. */
   onDuplicate(child: JobEntry, parent: StoredParent, peer: CallPeer): void {
-    if (this.table.find(child) !== child || !isUnsuccessful(child.state)) return;
-    const record = this.table.read(child);
-    if (!startsAgain(record, parent)) return;
-    this.table.update(child, record, { ...restartedBy(peer, record, Math.floor(this.clock.wallMs())), parent });
+    const { table } = this;
+    if (table.find(child) !== child || child.state === 'succeeded') return;
+    const record = this.claims.recordOf(child);
+    if (child.queue.permissions.missingForChange(record, peer) !== undefined) return;
+    if (!hasEnded(child.state)) {
+      if (this.canAdopt(child, record, parent)) table.update(child, record, { parent });
+    } else if (startsAgain(record, parent)) {
+      table.update(child, record, { ...restartedBy(peer, record, Math.floor(this.clock.wallMs()), true), parent });
+    }
   }
 
   /** Cancels the children of a job that have not ended, and theirs. Yields to the event loop if there are many. */
@@ -61,11 +81,11 @@ export class Families {
     const { children, journal } = this.table;
     const slices = new WorkSlices(this.clock);
     // Grows during the loop.
-    const parents = [root];
+    const parents = new Set([root]);
     for (const parent of parents) {
       for (const child of children.of(parent)) {
-        this.claims.cancel(child, 'the job was cancelled with its parent');
-        if (children.has(child)) parents.push(child);
+        if (!hasEnded(child.state)) this.claims.cancel(child, 'the job was cancelled with its parent');
+        if (children.has(child)) parents.add(child);
         if (slices.isOver) await Promise.all([slices.next(), journal.flushed()]);
       }
     }
@@ -77,6 +97,14 @@ export class Families {
       if (this.table.find(parent)?.state === 'cancelled') await this.cancelChildren(parent);
     }
   }
+
+  /** An unfinished job without a parent becomes a child, or it might never get the slot in which the parent waits for it. */
+  private canAdopt(job: JobEntry, record: JobRecord, parent: StoredParent): boolean {
+    // Rewriting the record would hide that it comes from a backup.
+    if (record.parent !== undefined || job.mayHaveRunSinceBackup) return false;
+    const mayBeAncestor = this.table.find(parent) === job || this.table.children.has(job);
+    return !mayBeAncestor;
+  }
 }
 
 /** @param child has ended without success @param parent as it is now */
@@ -85,8 +113,8 @@ function startsAgain(child: JobRecord, parent: StoredParent): boolean {
   if (before?.method !== parent.method || before.id !== parent.id) return false;
   // An interrupted job may be half done, or crash workers, so somebody has to check it first.
   if (child.state === 'interrupted') return false;
-  const wasRetriedOnRequest = before.sinceMs !== parent.sinceMs;
-  if (wasRetriedOnRequest) return true;
+  // The client that has asked for the retry could know of this outcome.
+  if (parent.requestedAtMs > before.requestedAtMs && parent.requestedAtMs >= child.atMs) return true;
   const isSafe = child.attempts.every(({ isIdempotent, outcome }) => isIdempotent || outcome === 'rejected');
-  return isSafe && parent.failures > before.failures;
+  return isSafe && (parent.sinceMs !== before.sinceMs || parent.failures > before.failures);
 }

@@ -3,15 +3,16 @@
  * loss all jobs restart immediately. After two, a job is a suspect, and suspects start one at a time on each worker. After
  * three, it also gets a worker to itself. The periods are limited, so that one long job cannot idle a worker.
  */
+import { LOSSES_MAX } from './outcomes.js';
 import type { JobRecord } from './record.js';
 
-export function isSuspect({ losses }: JobRecord): boolean {
-  return losses >= SUSPECT_LOSSES;
+export function isSuspect({ workerLosses }: JobRecord): boolean {
+  return workerLosses >= SUSPECT_LOSSES;
 }
 
 /** Whether the job should still wait for a worker that runs nothing else. */
-export function needsEmptyWorker({ losses }: JobRecord, waitedMs: number): boolean {
-  return losses >= ISOLATED_LOSSES && waitedMs < ISOLATION_MS;
+export function needsEmptyWorker(record: JobRecord, waitedMs: number): boolean {
+  return isIsolated(record) && waitedMs < ISOLATION_MS;
 }
 
 /** The suspects that run on one worker. A parent that waits for its children is ignored, because they must run. */
@@ -19,10 +20,17 @@ export class WorkerIsolation {
   /** With the time of their start. */
   private readonly suspects = new Map<RunningJob, number>();
   private reservedUntilMs = Number.NEGATIVE_INFINITY;
+  private closedSinceMs = Number.NEGATIVE_INFINITY;
+
+  get suspectCount(): number {
+    return this.suspects.size;
+  }
 
   onStart(job: RunningJob, nowMs: number): void {
     if (!isSuspect(job.record)) return;
     this.suspects.set(job, nowMs);
+    // However many such jobs follow each other, the worker is open to other jobs half of the time.
+    if (isIsolated(job.record) && nowMs - this.closedSinceMs >= 2 * ISOLATION_MS) this.closedSinceMs = nowMs;
     this.reservedUntilMs = Number.NEGATIVE_INFINITY;
   }
 
@@ -37,20 +45,29 @@ export class WorkerIsolation {
 
   admitsOrdinaryJobs(nowMs: number): boolean {
     if (nowMs < this.reservedUntilMs) return false;
-    for (const [{ record, isParent }, startedMs] of this.suspects) {
-      if (!isParent && record.losses >= ISOLATED_LOSSES && nowMs - startedMs < ISOLATION_MS) return false;
-    }
-    return true;
+    if (nowMs - this.closedSinceMs >= ISOLATION_MS) return true;
+    return [...this.suspects.keys()].every(({ record, isParent }) => isParent || !isIsolated(record));
   }
 
-  admitsSuspect({ losses }: JobRecord, nowMs: number): boolean {
-    if (losses < ISOLATED_LOSSES && !this.admitsOrdinaryJobs(nowMs)) return false;
+  admits(job: JobRecord, nowMs: number): boolean {
+    if (!isIsolated(job) && !this.admitsOrdinaryJobs(nowMs)) return false;
+    if (!isSuspect(job)) return true;
     for (const [{ record, isParent }, startedMs] of this.suspects) {
-      const areBothIsolated = losses >= ISOLATED_LOSSES && record.losses >= ISOLATED_LOSSES;
-      if (!isParent && (areBothIsolated || nowMs - startedMs < SUSPECT_INTERVAL_MS)) return false;
+      if (!isParent && nowMs - startedMs < headStartMs(record, job)) return false;
     }
     return true;
   }
+}
+
+function isIsolated({ workerLosses }: JobRecord): boolean {
+  return workerLosses >= ISOLATED_LOSSES;
+}
+
+/** How long a running suspect keeps the next one away. If another loss would end both, it must outlive its lost attempts. */
+function headStartMs(running: JobRecord, next: JobRecord): number {
+  if (Math.min(running.workerLosses, next.workerLosses) < LOSSES_MAX - 1) return SUSPECT_INTERVAL_MS;
+  const lost = running.attempts.filter(({ outcome }) => outcome === 'lost');
+  return Math.max(SUSPECT_INTERVAL_MS, ...lost.map(({ startedAtMs, endedAtMs }) => endedAtMs - startedAtMs));
 }
 
 interface RunningJob {

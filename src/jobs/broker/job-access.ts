@@ -23,9 +23,9 @@ export function missingPermission(record: JobRecord, peer: CallPeer): string | u
 }
 
 /** The changes that start an ended job again. Another client's request must not borrow the submitter's permissions. */
-export function restartedBy(peer: CallPeer, record: JobRecord, atMs: number): Partial<JobRecord> {
-  const restart = mayInvestigate(record, peer) ? { atMs } : { atMs, by: toSubmitter(peer) };
-  return { state: 'waiting', atMs, failures: 0, losses: 0, restart };
+export function restartedBy(peer: CallPeer, record: JobRecord, atMs: number, isByParent = false): Partial<JobRecord> {
+  const restart = { atMs, isByParent, by: mayInvestigate(record, peer) ? undefined : toSubmitter(peer) };
+  return { state: 'waiting', atMs, failures: 0, losses: 0, workerLosses: 0, restart };
 }
 
 /** The status for a request that names the job. */

@@ -3,7 +3,7 @@ import { hasEnded, JOB_PRIORITIES, type JobSettings, type JobState } from '../pr
 import { UsualPermissions } from './job-access.js';
 import { JobCounts } from './job-counts.js';
 import { type Position, ReadyJobs } from './ready-jobs.js';
-import { type JobRecord, submitterOf } from './record.js';
+import { depthOf, type JobRecord, submitterOf } from './record.js';
 
 /** The leader's index of the jobs of one method. The records themselves stay in the store. */
 export class JobQueue {
@@ -74,7 +74,7 @@ export class JobQueue {
 
   /** Adds an entry to the indexes of its record's state. */
   index(entry: JobEntry, record: JobRecord): void {
-    const { state, atMs, claim, parent } = record;
+    const { state, atMs, claim } = record;
     const { fairnessKey: key, filter = '', priority = 'normal', isSerial = false } = record.policy;
     entry.state = state;
     entry.time = this.heapOf(state)?.add(atMs, entry);
@@ -86,7 +86,7 @@ export class JobQueue {
         key,
         submitter: submitterOf(record),
         isSerial,
-        isChild: parent !== undefined,
+        depth: depthOf(record),
       };
       entry.position = this.ready.add(entry, orderOf(record), ordering);
     } else if (state === 'delayed' && claim !== undefined) {
@@ -189,21 +189,15 @@ export class JobEntry {
 export interface SetAsideJob {
   readonly record: JobRecord;
   /** See `needsOf`. */
-  readonly needs: string;
+  needs: string | undefined;
   readonly priority: number;
   readonly sinceMs: number;
 }
 
-/**
- * The position of a waiting job within its key, lowest first. Deeper children come first, so that few parents wait at a
- * time. At each depth, the jobs that have started before precede the others.
- */
-function orderOf({ sequence, claim, parent }: JobRecord): number {
-  const rank = 2 * (parent?.depth ?? 0) + (claim === undefined ? 0 : 1);
-  return sequence - rank * SEQUENCES_PER_RANK;
+/** The position of a waiting job within its key, lowest first. The jobs that have started before precede the others. */
+function orderOf({ sequence, claim }: JobRecord): number {
+  return claim === undefined ? sequence : sequence - Number.MAX_SAFE_INTEGER;
 }
-
-const SEQUENCES_PER_RANK = 2 ** 40;
 
 export const DEFAULT_SETTINGS: JobSettings = {
   paused: false,

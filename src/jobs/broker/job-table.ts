@@ -23,7 +23,9 @@ export class JobTable {
   readonly queues = new Map<string, JobQueue>();
   /** The queues in which a job may have become able to start. */
   readonly touched = new Set<JobQueue>();
-  readonly children = new ChildIndex();
+  readonly children = new ChildIndex((parent) => this.reindexParent(parent));
+  /** Called when {@link children} begins or ends to have a parent. */
+  onChildrenChange: ((parent: JobRef) => void) | undefined;
   bytes = 0;
   readonly bytesBySubmitter = new Tally();
   /** By submitter, a space, and the gateway's user. */
@@ -107,6 +109,7 @@ export class JobTable {
   /** Applies `changes` to the job's record, and stores it together with `writes`. */
   update(entry: JobEntry, record: JobRecord, changes: Partial<JobRecord>, writes: readonly Write[] = []): void {
     const deletions = changes.message === undefined ? [] : inputDeletion(entry, record);
+    if (record.parent !== undefined && 'parent' in changes) this.children.delete(record.parent, entry);
     Object.assign(record, changes);
     const isOver = hasEnded(record.state);
     if (isOver) record.claim = undefined;
@@ -136,6 +139,7 @@ export class JobTable {
     this.resize(entry, record, 0);
     entry.queue.unindex(entry, record);
     entry.queue.entries.delete(entry.id);
+    if (record.parent !== undefined) this.children.delete(record.parent, entry);
   }
 
   configure(queue: JobQueue, changes: Partial<JobSettings>): void {
@@ -173,8 +177,15 @@ export class JobTable {
 
   private indexChild(entry: JobEntry, { parent, state }: JobRecord): void {
     if (parent === undefined) return;
-    if (hasEnded(state)) this.children.delete(parent, entry);
+    if (hasEnded(state) && !this.children.has(entry)) this.children.delete(parent, entry);
     else this.children.add(parent, entry);
+  }
+
+  /** A child that has failed stays in the index while its own children run, so that a cancellation reaches those. */
+  private reindexParent(parent: JobRef): void {
+    const entry = this.find(parent);
+    if (entry !== undefined && hasEnded(entry.state)) this.indexChild(entry, this.read(entry));
+    this.onChildrenChange?.(parent);
   }
 
   /** Only a succeeded job can be over the quota, so its size no longer changes. */

@@ -38,6 +38,17 @@ export class MethodHealth {
     return this.workers.get(link)?.consecutiveFailures ?? 0;
   }
 
+  /** Whether a failing worker should get one job, to find out if it has recovered. */
+  isProbeDue(link: WorkerLink): boolean {
+    const health = this.workers.get(link);
+    return health !== undefined && this.deps.clock.nowMs() - health.triedMs >= PROBE_INTERVAL_MS;
+  }
+
+  onProbe(link: WorkerLink): void {
+    const health = this.workers.get(link);
+    if (health !== undefined) health.triedMs = this.deps.clock.nowMs();
+  }
+
   private onSuccess(link: WorkerLink): void {
     const health = this.workers.get(link);
     if (health === undefined) return;
@@ -47,9 +58,10 @@ export class MethodHealth {
 
   private onFailure(link: WorkerLink): void {
     const { clock, logger } = this.deps;
-    const health = this.workers.get(link) ?? { outlier: newOutlierRecord(), consecutiveFailures: 0 };
+    const health = this.workers.get(link) ?? { outlier: newOutlierRecord(), consecutiveFailures: 0, triedMs: 0 };
     this.workers.set(link, health);
     health.consecutiveFailures += 1;
+    health.triedMs = clock.nowMs();
     // A worker that has left must not count as ejected forever.
     for (const outlier of this.ejected) this.readmitWhenDue(outlier);
     if (!this.detector.countFailure(health.outlier, this.workerCount(), clock.nowMs())) return;
@@ -69,11 +81,15 @@ interface WorkerHealth {
   readonly outlier: OutlierRecord;
   /** Unlike the count in `outlier`, it is not reset at the end of an ejection. */
   consecutiveFailures: number;
+  /** The time of its last failure or probe. */
+  triedMs: number;
 }
+
+const PROBE_INTERVAL_MS = 5_000;
 
 /** An error that is final, or that asks for a later retry, is the answer of a handler that works. */
 function mayBeFaultOfWorker(end: AttemptEnd): boolean {
-  if (end.type !== 'failed' || end.isShared === true || end.retryAfterMs !== undefined) return false;
+  if (end.type !== 'failed' || end.retryAfterMs !== undefined) return false;
   const { reason } = end.error;
   return end.retryable || (Object.hasOwn(REASONS, reason) && REASONS[reason].againstPeer);
 }

@@ -4,8 +4,11 @@ import { ATTEMPTS_DEFAULT, clip, type FailureReport, type FinalReport } from '..
 import { type JobAttempt, type JobAttemptError, type JobError, withoutInput } from '../protocol/status.js';
 import type { JobRecord, StoredAttempt, StoredClaim } from './record.js';
 
-/** Besides what workers report: the worker has never received the attempt. */
-export type AttemptEnd = FinalReport | { readonly type: 'undelivered' };
+/** Besides what workers report: the worker has never received the attempt, or has disappeared. */
+export type AttemptEnd =
+  | FinalReport
+  | { readonly type: 'undelivered' }
+  | { readonly type: 'workerLost'; readonly why: string };
 
 export interface Circumstances {
   readonly wallMs: number;
@@ -31,8 +34,10 @@ export function changesAfter(record: JobRecord, end: AttemptEnd, circumstances: 
       return { ...afterFailure(record, end, circumstances), attempts };
     }
     case 'aborted':
-    case 'lost': {
-      const attempts = attemptsWith(record, end.type, wallMs, attemptError(errorOf('JOB_INTERRUPTED', end.why)));
+    case 'lost':
+    case 'workerLost': {
+      const outcome = end.type === 'aborted' ? 'aborted' : 'lost';
+      const attempts = attemptsWith(record, outcome, wallMs, attemptError(errorOf('JOB_INTERRUPTED', end.why)));
       return { ...afterInterruption(record, end, wallMs), attempts };
     }
     case 'declined':
@@ -79,8 +84,9 @@ function afterInterruption(
   wallMs: number,
 ): Partial<JobRecord> {
   if (!isIdempotent(record)) return interrupted(`${why}, and the method is not idempotent`, wallMs);
-  const losses = type === 'lost' ? record.losses + 1 : record.losses;
-  if (losses < LOSSES_MAX) return { state: 'waiting', losses };
+  const losses = type === 'aborted' ? record.losses : record.losses + 1;
+  const workerLosses = type === 'workerLost' ? record.workerLosses + 1 : record.workerLosses;
+  if (losses < LOSSES_MAX) return { state: 'waiting', losses, workerLosses };
   return interrupted(`${LOSSES_MAX} attempts were lost, the last because ${why}`, wallMs);
 }
 
@@ -100,7 +106,9 @@ function afterFailure(record: JobRecord, report: FailureReport, circumstances: C
   const retryAtMs = wallMs + Math.ceil(report.retryAfterMs ?? pauseMs);
   // Any input of the batch may be the cause, so the failure only counts when the job has had it alone.
   if (report.isShared === true && !record.isUnbatched) {
-    return { state: 'delayed', atMs: retryAtMs, error, isUnbatched: true };
+    // Single jobs are much slower, so a failure that may be transient gets one more batch.
+    const isUnbatched = !report.retryable || record.attempts.some(({ outcome }) => outcome === 'failed');
+    return { state: 'delayed', atMs: retryAtMs, error, isUnbatched };
   }
   if (!report.retryable || failures >= attempts) return { state: 'failed', atMs: wallMs, failures, error };
   return { state: 'delayed', atMs: retryAtMs, failures, error };
@@ -136,7 +144,7 @@ function attemptError(error: JobError, stack?: string): JobAttemptError {
 }
 
 /** A job that crashes its worker must not take down one worker after another forever. */
-const LOSSES_MAX = 5;
+export const LOSSES_MAX = 5;
 const DECLINED_MS = 50;
 const DECLINED_MS_MAX = 5_000;
 const BACKOFF_MS_DEFAULT = 1_000;

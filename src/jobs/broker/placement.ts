@@ -1,10 +1,12 @@
-import type { NodeId } from '../../base/index.js';
+import { LIMITS, type NodeId } from '../../base/index.js';
 import type { WorkerRecord } from '../../registry/index.js';
+import { ATTEMPTS_DEFAULT } from '../protocol/messages.js';
 import type { BrokerDependencies } from './dependencies.js';
 import { isSuspect, needsEmptyWorker } from './isolation.js';
 import type { JobEntry, JobQueue } from './job-queue.js';
 import { MethodHealth } from './method-health.js';
-import type { JobRecord } from './record.js';
+import { depthOf, type JobRecord } from './record.js';
+import { checkInput, REJECTIONS_MAX, untriedWorker } from './rejections.js';
 import type { Claim, WorkerLink } from './worker-link.js';
 import type { WorkerLinks } from './worker-links.js';
 import { type JobKind, WorkerPool } from './worker-pool.js';
@@ -29,10 +31,19 @@ export class Placement {
   /** The worker for any other job. @param waitedMs how long the job has been waiting for a suitable one */
   pickFor(entry: JobEntry, record: JobRecord, waitedMs: number): WorkerLink | undefined {
     const pool = this.poolOf(entry.queue, kindOf(record));
-    const isUntried = entry.rejectedBy && untriedFilter(pool, entry.rejectedBy, waitedMs);
+    const { rejectedBy = [] } = entry;
+    const untried = rejectedBy.length === 0 ? undefined : untriedWorker(pool, entry, waitedMs);
+    if (untried !== undefined && rejectedBy.length >= REJECTIONS_MAX) return this.ifFree(pool, untried.link, record);
+    const isUntried: LinkFilter | undefined = untried && (({ name }) => !rejectedBy.includes(name));
     if (isSuspect(record)) return this.pickForSuspect(pool, record, waitedMs, isUntried);
     if (isUntried !== undefined) return pool.findFree(isUntried);
-    return pickForRetry(pool, this.healthOf(entry.queue), failedWorkers(record), waitedMs);
+    const health = this.healthOf(entry.queue);
+    return pickForRetry(pool, health, failedWorkers(record), waitedMs) ?? pickForProbe(pool, health, record);
+  }
+
+  /** Finds out whether the busy workers for which a rejected job waits would reject it too. Never rejects. */
+  checkInput(entry: JobEntry, record: JobRecord, input: Uint8Array): Promise<void> {
+    return checkInput(this.deps.channels, this.poolOf(entry.queue, kindOf(record)), entry, input);
   }
 
   /** Notes that a worker has rejected a job's input, and returns whether the job should go to another one. */
@@ -41,7 +52,7 @@ export class Placement {
     // It has come back, because the other workers are gone or do not have its actor.
     if (before.includes(link.name)) return false;
     entry.rejectedBy = [...before, link.name];
-    return untriedFilter(this.poolOf(entry.queue, kindOf(record)), entry.rejectedBy, 0) !== undefined;
+    return untriedWorker(this.poolOf(entry.queue, kindOf(record)), entry, 0) !== undefined;
   }
 
   /** The link of the worker that has a job's actor, if it has a slot. No other worker could run it, so ejection is ignored. */
@@ -49,7 +60,7 @@ export class Placement {
     const registration = worker === undefined ? undefined : this.deps.registry.get(worker as NodeId);
     const link = registration && this.links.of(registration);
     const pool = this.poolOf(queue, { ...kindOf(record), filter: '' });
-    return link !== undefined && pool.hasSlot(link) ? link : undefined;
+    return this.ifFree(pool, link, record);
   }
 
   /** Moves a link that may have a free slot to the back of its pools. */
@@ -69,13 +80,18 @@ export class Placement {
     const nowMs = this.deps.clock.nowMs();
     if (nowMs - (this.wokenMs.get(queue) ?? Number.NEGATIVE_INFINITY) < WAKE_INTERVAL_MS) return;
     this.wokenMs.set(queue, nowMs);
-    for (const record of this.registered(queue).values()) {
+    for (const record of this.registered(queue)) {
       if (this.links.of(record)?.isAwake(nowMs) !== true) this.links.wake(record);
     }
   }
 
   onRegistryChange(): void {
     this.wokenMs = new WeakMap();
+  }
+
+  private ifFree(pool: WorkerPool, link: WorkerLink | undefined, record: JobRecord): WorkerLink | undefined {
+    if (link === undefined || !pool.hasSlot(link)) return undefined;
+    return link.isolation.admits(record, this.deps.clock.nowMs()) ? link : undefined;
   }
 
   /** Prefers the worker on which a crash would hit the fewest other jobs. */
@@ -88,25 +104,25 @@ export class Placement {
     const nowMs = this.deps.clock.nowMs();
     let emptiest: WorkerLink | undefined;
     for (const link of pool.withSlot()) {
-      if (!isSuitable(link) || !link.isolation.admitsSuspect(record, nowMs)) continue;
-      if (emptiest === undefined || link.activeClaims < emptiest.activeClaims) emptiest = link;
+      if (!isSuitable(link) || !link.isolation.admits(record, nowMs)) continue;
+      if (emptiest === undefined || riskOf(link) < riskOf(emptiest)) emptiest = link;
     }
     if (emptiest === undefined || emptiest.activeClaims === 0 || !needsEmptyWorker(record, waitedMs)) return emptiest;
     emptiest.isolation.reserve(nowMs);
     return undefined;
   }
 
-  private registered(queue: JobQueue): ReadonlyMap<string, WorkerRecord> {
+  private registered(queue: JobQueue): readonly WorkerRecord[] {
     return this.poolOf(queue, ORDINARY).registered();
   }
 
-  private poolOf(queue: JobQueue, { filter, isChild }: JobKind): WorkerPool {
+  private poolOf(queue: JobQueue, { filter, depth }: JobKind): WorkerPool {
     const { pools, health } = this.workersOf(queue);
-    const name = (isChild ? 'child ' : 'ordinary ') + filter;
+    const name = `${depth} ${filter}`;
     const known = pools.get(name);
     if (known !== undefined) return known;
     dropUnused(pools, queue);
-    const pool = new WorkerPool(this.deps, this.links, health, queue.method, { filter, isChild });
+    const pool = new WorkerPool(this.deps, this.links, health, queue.method, { filter, depth });
     pools.set(name, pool);
     return pool;
   }
@@ -114,7 +130,7 @@ export class Placement {
   private workersOf(queue: JobQueue): MethodWorkers {
     const known = this.methods.get(queue);
     if (known !== undefined) return known;
-    const health = new MethodHealth(this.deps, queue.method, () => this.registered(queue).size);
+    const health = new MethodHealth(this.deps, queue.method, () => this.registered(queue).length);
     const workers: MethodWorkers = { health, pools: new Map() };
     this.methods.set(queue, workers);
     return workers;
@@ -123,8 +139,15 @@ export class Placement {
 
 /** `undefined` for a job that any worker of its kind may run. Jobs with equal results can use the same workers. */
 export function needsOf({ rejectedBy }: JobEntry, record: JobRecord): string | undefined {
-  if (rejectedBy === undefined && !isSuspect(record) && record.failures === 0 && !record.isUnbatched) return undefined;
-  return JSON.stringify([kindOf(record), record.losses, rejectedBy, failedWorkers(record)]);
+  if (rejectedBy === undefined && !isSuspect(record) && !record.attempts.some(({ outcome }) => outcome === 'failed'))
+    return undefined;
+  return JSON.stringify([
+    kindOf(record),
+    record.workerLosses,
+    isLastAttempt(record),
+    rejectedBy,
+    failedWorkers(record),
+  ]);
 }
 
 /**
@@ -156,15 +179,22 @@ function pickForRetry(
   );
 }
 
-/**
- * Selects the workers that may still accept a rejected input; `undefined` if there are none. An invalid job must not visit
- * a whole large cluster, so after some rejections only the two ends of a rolling deploy remain: its oldest and newest worker.
- */
-function untriedFilter(pool: WorkerPool, rejectedBy: readonly string[], waitedMs: number): LinkFilter | undefined {
-  const all = Array.from(pool.available(waitedMs), ({ name }) => name);
-  const offered = rejectedBy.length < REJECTIONS_MAX ? all : [...all.slice(0, 1), ...all.slice(-1)];
-  const untried = new Set(offered.filter((name) => !rejectedBy.includes(name)));
-  return untried.size === 0 ? undefined : ({ name }) => untried.has(name);
+/** After an outage the backlog may consist of retries, so a worker with many failures could never show that it has recovered. */
+function pickForProbe(pool: WorkerPool, health: MethodHealth, record: JobRecord): WorkerLink | undefined {
+  if (isLastAttempt(record)) return undefined;
+  const previous = failedWorkers(record).at(-1);
+  const link = pool.findFree((each) => each.worker !== previous && health.isProbeDue(each));
+  if (link !== undefined) health.onProbe(link);
+  return link;
+}
+
+function isLastAttempt({ failures, policy }: JobRecord): boolean {
+  return failures + 1 >= (policy.attempts ?? ATTEMPTS_DEFAULT);
+}
+
+/** Fewer is better. Another suspect counts most, even if it is a parent that only waits. */
+function riskOf({ isolation, activeClaims }: WorkerLink): number {
+  return isolation.suspectCount * LIMITS.jobsPerWorkerMax + activeClaims;
 }
 
 function dropUnused(pools: Map<string, WorkerPool>, { filters }: JobQueue): void {
@@ -177,8 +207,8 @@ function failedWorkers({ attempts }: JobRecord): string[] {
   return attempts.filter(({ outcome }) => outcome === 'failed').map(({ worker }) => worker);
 }
 
-function kindOf({ policy, parent }: JobRecord): JobKind {
-  return { filter: policy.filter ?? '', isChild: parent !== undefined };
+function kindOf(record: JobRecord): JobKind {
+  return { filter: record.policy.filter ?? '', depth: depthOf(record) };
 }
 
 type LinkFilter = (link: WorkerLink) => boolean;
@@ -188,7 +218,6 @@ interface MethodWorkers {
   readonly pools: Map<string, WorkerPool>;
 }
 
-const ORDINARY: JobKind = { filter: '', isChild: false };
+const ORDINARY: JobKind = { filter: '', depth: 0 };
 const WAKE_INTERVAL_MS = 900;
 const WAIT_PER_FAILURE_MS = 30_000;
-const REJECTIONS_MAX = 8;

@@ -1,4 +1,5 @@
 import { type Deadline, DeadlineHeap, FixedQueue } from '../../base/index.js';
+import { LentSlots } from './lent-slots.js';
 
 /**
  * The due jobs of one method, in the order in which they start: by priority, then round-robin by fairness key, then by
@@ -17,12 +18,10 @@ export class ReadyJobs<Job> {
   }
 
   /** Returns the job's position, for {@link remove}. The lowest `order` of a key is first. */
-  add(job: Job, order: number, { filter, priority, key, submitter, isSerial, isChild }: Ordering): Position<Job> {
-    let lane = this.lanes.find(
-      (each) => each.filter === filter && each.priority === priority && each.isChild === isChild,
-    );
+  add(job: Job, order: number, { filter, priority, key, submitter, isSerial, depth }: Ordering): Position<Job> {
+    let lane = this.lanes.find((each) => each.filter === filter && each.priority === priority && each.depth === depth);
     if (lane === undefined) {
-      lane = { filter, priority, isChild, size: 0, buckets: new Map(), ring: new FixedQueue() };
+      lane = { filter, priority, depth, size: 0, startsLeft: 0, buckets: new Map(), ring: new FixedQueue() };
       this.lanes = [...this.lanes, lane].sort((a, b) => a.priority - b.priority);
     }
     const name = key === undefined ? submitter : ` ${key}`;
@@ -69,20 +68,29 @@ export class ReadyJobs<Job> {
         continue;
       }
       lane.ring.push(bucket);
-      if (this.lanes.length > 1) this.moveToBack(lane);
+      if (this.lanes.length > 1) this.countStart(lane);
       return first.value;
     }
     return undefined;
   }
 
   /** Counts a job that begins (1) or ends (-1) to use its key. */
-  count(key: string | undefined, kind: 'running' | 'retrying' | 'parents', by: 1 | -1): void {
+  count(key: string | undefined, kind: 'running' | 'retrying', by: 1 | -1): void {
     if (key === undefined) return;
-    const use = this.keys.get(key) ?? { running: 0, retrying: 0, parents: 0, parked: new Set() };
+    const use = this.keys.get(key) ?? { running: 0, retrying: 0, lent: undefined, parked: new Set() };
     use[kind] += by;
     if (use.running + use.retrying === 0) this.keys.delete(key);
     else this.keys.set(key, use);
-    if (by === -1 || kind === 'parents') unpark(use);
+    if (by === -1) unpark(use);
+  }
+
+  /** Counts a running job that begins (1) or ends (-1) to wait for children. */
+  countParent(key: string | undefined, depth: number, by: 1 | -1): void {
+    const use = key === undefined ? undefined : this.keys.get(key);
+    if (use === undefined) return;
+    use.lent ??= new LentSlots();
+    use.lent.add(depth, by);
+    unpark(use);
   }
 
   /** Makes {@link next} skip a job, and those behind it in its bucket, until its submitter is released. */
@@ -104,15 +112,19 @@ export class ReadyJobs<Job> {
     this.perKeyMax = perKeyMax;
   }
 
-  private isAtLimit({ lane, isSerial }: Bucket<Job>, { running, retrying, parents }: KeyUse<Job>): boolean {
+  private isAtLimit({ lane, isSerial }: Bucket<Job>, { running, retrying, lent }: KeyUse<Job>): boolean {
     const limit = isSerial ? 1 : this.perKeyMax;
     // A child inherits its parent's key, so it could never start while the waiting parent counted.
-    const active = lane.isChild ? running - parents : running;
+    const active = running - (lent?.availableAt(lane.depth) ?? 0);
     // With a limit of 1, later jobs also wait for one that is between two attempts.
     return active + (limit === 1 ? retrying : 0) >= limit;
   }
 
-  private moveToBack(lane: Lane<Job>): void {
+  /** A lane moves to the back when each of its keys has started a job, so a key gains nothing from having a lane to itself. */
+  private countStart(lane: Lane<Job>): void {
+    if (lane.startsLeft === 0) lane.startsLeft = lane.ring.length;
+    lane.startsLeft -= 1;
+    if (lane.startsLeft > 0) return;
     this.lanes = [...this.lanes.filter((each) => each !== lane), lane].sort((a, b) => a.priority - b.priority);
   }
 }
@@ -125,15 +137,17 @@ export interface Ordering {
   /** The jobs without a key are served round-robin by this. */
   readonly submitter: string;
   readonly isSerial: boolean;
-  readonly isChild: boolean;
+  readonly depth: number;
 }
 
 /** The jobs of one priority that can use the same slots. A job that waits for particular ones blocks no other lane. */
 export interface Lane<Job> {
   readonly filter: string;
   readonly priority: number;
-  readonly isChild: boolean;
+  readonly depth: number;
   size: number;
+  /** Until the next lane of its priority is served. */
+  startsLeft: number;
   readonly buckets: Map<string, Bucket<Job>>;
   /** The buckets that are not parked. It may contain empty ones. */
   readonly ring: FixedQueue<Bucket<Job>>;
@@ -156,7 +170,7 @@ interface KeyUse<Job> {
   running: number;
   retrying: number;
   /** The part of `running` that waits for children. */
-  parents: number;
+  lent: LentSlots | undefined;
   /** Buckets that wait until the counts change. */
   readonly parked: Set<Bucket<Job>>;
 }

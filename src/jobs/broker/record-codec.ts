@@ -33,6 +33,7 @@ export function encodeRecord(record: JobRecord): Uint8Array {
     record.restart ?? null,
     record.isUnbatched,
     record.isOverQuota,
+    record.workerLosses,
   ];
   return toBytes(fields, 'job');
 }
@@ -61,6 +62,7 @@ export function decodeRecord(bytes: Uint8Array): JobRecord {
     restart,
     isUnbatched = false,
     isOverQuota = false,
+    workerLosses = losses,
   ] = fromBytes(bytes) as RecordFields;
   if (format > RECORD_FORMAT) throw unsupportedFormat('a job record', format, RECORD_FORMAT);
   return {
@@ -74,6 +76,7 @@ export function decodeRecord(bytes: Uint8Array): JobRecord {
     message,
     failures,
     losses,
+    workerLosses,
     claim: claim === null ? undefined : decodeClaim(claim),
     error: error ?? undefined,
     attempts: attempts.map(decodeAttempt),
@@ -133,6 +136,7 @@ type RecordFields = readonly [
   restart?: StoredRestart | null,
   isUnbatched?: boolean,
   isOverQuota?: boolean,
+  workerLosses?: number,
 ];
 
 type ClaimFields = readonly [token: string, link: string, worker: string, isIdempotent: boolean];

@@ -28,8 +28,10 @@ export interface JobRecord {
   /** A small input, or the size of a large one. A succeeded job has its result here instead. */
   message: Uint8Array | number;
   failures: number;
-  /** The attempts whose worker was lost. */
+  /** The attempts whose worker or actor was lost. */
   losses: number;
+  /** Those of them whose worker was lost. */
+  workerLosses: number;
   /** The last claim. A waiting job that has one is the first of its key. */
   claim: StoredClaim | undefined;
   error: JobError | undefined;
@@ -66,7 +68,9 @@ export interface StoredAttempt extends JobAttempt {
 export interface StoredParent extends JobRef {
   /** The number of the child's ancestors. */
   readonly depth: number;
-  /** When the parent was submitted, or last restarted with `retry()`. */
+  /** When a client last asked for this work: by submitting the first ancestor, or by retrying any of them. */
+  readonly requestedAtMs: number;
+  /** When the parent was submitted or last restarted, and its failures since. */
   readonly sinceMs: number;
   readonly failures: number;
 }
@@ -74,6 +78,8 @@ export interface StoredParent extends JobRef {
 /** The last time that a job was started again after an outcome. */
 export interface StoredRestart {
   readonly atMs: number;
+  /** Set if its parent has restarted it, instead of a client with `retry()`. */
+  readonly isByParent?: boolean | undefined;
   /** Who asked for it, unless that was the submitter or an administrator. */
   readonly by?: Submitter | undefined;
 }
@@ -107,6 +113,11 @@ export function refOf(key: string, prefix: string): JobRef {
 export function sizeOf({ method, id }: JobRef, { message, policy }: JobRecord, encoded: Uint8Array): number {
   const indexBytes = policy.fairnessKey === undefined ? 128 : 512;
   return indexBytes + method.length + id.length + encoded.length + (typeof message === 'number' ? message : 0);
+}
+
+/** The number of a job's ancestors. */
+export function depthOf({ parent }: JobRecord): number {
+  return parent?.depth ?? 0;
 }
 
 /** `ROLE:ID`. */

@@ -159,6 +159,7 @@ const SCHEMAS: Record<JobOperation, v.GenericSchema> = {
   report: v.object({
     instance: token,
     reports: list(report, LIMITS.jobsPerRequestMax),
+    checks: v.optional(list(v.object({ token, permissions }), LIMITS.jobsPerRequestMax)),
     ready: list(method, LIMITS.jobMethodsMax),
   }),
 };

@@ -144,6 +144,7 @@ export class Submissions {
       message: isInline ? input : input.length,
       failures: 0,
       losses: 0,
+      workerLosses: 0,
       claim: undefined,
       error: undefined,
       attempts: [],

@@ -2,7 +2,8 @@ import { LIMITS, type NodeId, Tally } from '../../base/index.js';
 import { type AttemptOrder, BATCH_BYTES, type MethodOffer } from '../protocol/messages.js';
 import { WorkerIsolation } from './isolation.js';
 import type { JobEntry } from './job-queue.js';
-import type { JobRecord } from './record.js';
+import { LentSlots } from './lent-slots.js';
+import { depthOf, type JobRecord } from './record.js';
 
 /** One attempt of a job on one worker. It holds a slot of the worker and of its key, even after a cancellation. */
 export interface Claim {
@@ -42,7 +43,8 @@ export class WorkerLink {
   /** Set while its `take` is held, and answers it. */
   answer: (() => void) | undefined;
   private readonly slotsByMethod = new Tally();
-  private readonly parentSlotsByMethod = new Tally();
+  private readonly lentClaims = new LentSlots();
+  private readonly lentSlotsByMethod = new Map<string, LentSlots>();
   /** For each method whose slots other calls hold: when the leader tries it again unless the worker reports first. */
   private readonly busyUntilMs = new Map<string, number>();
   /** The same, including the slots of parents. */
@@ -70,17 +72,15 @@ export class WorkerLink {
     return this.claims.size - this.parents.size;
   }
 
-  /** A child can also use the slot of any parent, because waiting parents could otherwise hold all slots forever. */
-  hasSlot(method: string, isChild: boolean, nowMs: number): boolean {
+  /** A child can also use the slots of parents, which could otherwise wait for it in all slots. */
+  hasSlot(method: string, depth: number, nowMs: number): boolean {
     if (this.isDraining || !this.isAwake(nowMs)) return false;
-    const freeSlots = (this.offers.get(method)?.slots ?? 0) - this.slotsByMethod.of(method);
-    if (isChild && this.parents.size > 0) {
-      const isFull = this.activeClaims >= LIMITS.jobsPerWorkerMax || this.claims.size >= CLAIMS_WITH_PARENTS_MAX;
-      const isBusy = (this.busyForChildrenUntilMs.get(method) ?? 0) > nowMs;
-      return !isFull && !isBusy && freeSlots + this.parentSlotsByMethod.of(method) > 0;
-    }
-    const isBusy = (this.busyUntilMs.get(method) ?? 0) > nowMs;
-    return this.claims.size < LIMITS.jobsPerWorkerMax && !isBusy && freeSlots > 0;
+    const lentClaims = this.lentClaims.availableAt(depth);
+    if (this.claims.size >= Math.min(LIMITS.jobsPerWorkerMax + lentClaims, CLAIMS_WITH_PARENTS_MAX)) return false;
+    const busyUntilMs = lentClaims > 0 ? this.busyForChildrenUntilMs : this.busyUntilMs;
+    if ((busyUntilMs.get(method) ?? 0) > nowMs) return false;
+    const lentSlots = this.lentSlotsByMethod.get(method)?.availableAt(depth) ?? 0;
+    return this.slotsByMethod.of(method) - lentSlots < (this.offers.get(method)?.slots ?? 0);
   }
 
   add(claim: Claim, nowMs: number): void {
@@ -99,7 +99,11 @@ export class WorkerLink {
 
   setParent(claim: Claim, isParent: boolean): void {
     claim.isParent = isParent;
-    this.parentSlotsByMethod.add(claim.entry.method, isParent ? claim.slots : -claim.slots);
+    const { entry, record, slots } = claim;
+    const lentSlots = this.lentSlotsByMethod.get(entry.method) ?? new LentSlots();
+    this.lentSlotsByMethod.set(entry.method, lentSlots);
+    lentSlots.add(depthOf(record), isParent ? slots : -slots);
+    this.lentClaims.add(depthOf(record), isParent ? 1 : -1);
     if (isParent) this.parents.add(claim.token);
     else this.parents.delete(claim.token);
     this.onSlotForChildren();

@@ -8,8 +8,18 @@ import { linkNameOf, WAKE_TIMEOUT_MS, type WorkerLinks } from './worker-links.js
 /** What decides which workers and slots a job can use. */
 export interface JobKind {
   readonly filter: string;
-  readonly isChild: boolean;
+  /** The number of its ancestors. */
+  readonly depth: number;
 }
+
+export interface AvailableWorker {
+  readonly record: WorkerRecord;
+  /** The name of its link, which it has only while it asks for jobs. */
+  readonly name: string;
+  readonly link: WorkerLink | undefined;
+}
+
+type Order = 'oldestFirst' | 'newestFirst';
 
 /** The workers that can run one kind of a method's jobs. */
 export class WorkerPool {
@@ -22,7 +32,7 @@ export class WorkerPool {
   /** In round-robin order. It may contain links that have no slot, which {@link findFree} removes. */
   private readonly free: Set<WorkerLink>;
   private readonly matching = new WeakMap<WorkerRecord, boolean>();
-  private cache: { readonly revision: number; readonly workers: ReadonlyMap<string, WorkerRecord> } | undefined;
+  private cache: ({ readonly revision: number } & Record<Order, readonly WorkerRecord[]>) | undefined;
 
   constructor(deps: BrokerDependencies, links: WorkerLinks, health: MethodHealth, method: string, kind: JobKind) {
     this.kind = kind;
@@ -58,33 +68,34 @@ export class WorkerPool {
 
   hasSlot(link: WorkerLink): boolean {
     const { clock, liveness } = this.deps;
-    if (!link.hasSlot(this.method, this.kind.isChild, clock.nowMs())) return false;
+    if (!link.hasSlot(this.method, this.kind.depth, clock.nowMs())) return false;
     const record = this.links.recordOf(link);
     if (record === undefined || !this.includes(record)) return false;
     return liveness.of(link.worker) !== 'failed' && !liveness.isBusy(link.worker);
   }
 
-  /** By the name of their link, in the order in which their registrations last changed. */
-  registered(): ReadonlyMap<string, WorkerRecord> {
+  /** In the order in which their registrations last changed. */
+  registered(order: Order = 'oldestFirst'): readonly WorkerRecord[] {
     const { registry } = this.deps;
-    if (this.cache?.revision === registry.revision) return this.cache.workers;
-    const records = registry.snapshot().workers.filter((record) => this.includes(record));
-    records.sort((a, b) => a.revision - b.revision);
-    const workers = new Map(records.map((record) => [linkNameOf(record), record]));
-    this.cache = { revision: registry.revision, workers };
-    return workers;
+    if (this.cache?.revision !== registry.revision) {
+      const records = registry.snapshot().workers.filter((record) => this.includes(record));
+      records.sort((a, b) => a.revision - b.revision);
+      this.cache = { revision: registry.revision, oldestFirst: records, newestFirst: records.toReversed() };
+    }
+    return this.cache[order];
   }
 
   /**
    * The workers that are worth waiting for, even if they are busy. One that does not ask for jobs counts only until the job
    * has waited for as long as waking it can take.
    */
-  *available(waitedMs: number): Generator<{ readonly name: string; readonly link: WorkerLink | undefined }> {
-    for (const [name, { id, unready }] of this.registered()) {
-      if (unready !== undefined || this.deps.liveness.of(id) === 'failed') continue;
+  *available(waitedMs: number, order?: Order): Generator<AvailableWorker> {
+    for (const record of this.registered(order)) {
+      if (record.unready !== undefined || this.deps.liveness.of(record.id) === 'failed') continue;
+      const name = linkNameOf(record);
       const link = this.links.byName.get(name);
       if (link?.isDraining === true) continue;
-      if (link?.offers.has(this.method) === true || waitedMs < WAKE_TIMEOUT_MS) yield { name, link };
+      if (link?.offers.has(this.method) === true || waitedMs < WAKE_TIMEOUT_MS) yield { record, name, link };
     }
   }
 

@@ -66,7 +66,7 @@ export class WorkerRequests {
     return { session, start, stop, lost, parents: [...link.parents], sleep };
   }
 
-  async report({ instance, reports, ready }: ReportRequest, peer: CallPeer): Promise<ReportReply> {
+  async report({ instance, reports, checks = [], ready }: ReportRequest, peer: CallPeer): Promise<ReportReply> {
     const { journal } = this.table;
     const link = this.links.byName.get(`${peer.id} ${instance}`);
     const postponed: string[] = [];
@@ -84,6 +84,7 @@ export class WorkerRequests {
       else if (this.claims.isCurrent(claim) && !this.quota.allowsOutcomes()) postponed.push(report.token);
       else this.onEnd(claim, report);
     }
+    for (const { token, permissions = [] } of checks) this.storePermissions(link?.claims.get(token), permissions);
     for (const method of ready) {
       if (link?.onReady(method)) this.claims.offer(link, method);
     }
@@ -113,7 +114,7 @@ export class WorkerRequests {
       const { leaseMs = LEASE_MS_DEFAULT } = claim.record.policy;
       if (!claim.isSent) this.claims.end(claim, { type: 'undelivered' });
       else if (registration === undefined && silentMs > leaseMs + MARGIN_MS) {
-        this.claims.end(claim, { token: claim.token, type: 'lost', why: `worker ${link.worker} was lost` });
+        this.claims.end(claim, { type: 'workerLost', why: `worker ${link.worker} was lost` });
       }
     }
     if (link.claims.size === 0) this.links.forget(link);
@@ -131,6 +132,14 @@ export class WorkerRequests {
   /** The running attempts that no longer have the current claim of their job. */
   private revoked(link: WorkerLink, { running }: TakeRequest): string[] {
     return running.filter((token) => !this.claims.isCurrent(link.claims.get(token)));
+  }
+
+  /** They protect the job while it runs, and also if its worker is lost. */
+  private storePermissions(claim: Claim | undefined, permissions: readonly string[]): void {
+    if (claim === undefined || !this.claims.isCurrent(claim)) return;
+    const { entry, record } = claim;
+    record.permissions = withPermissions(record.permissions, permissions);
+    if (this.quota.allowsOutcomes()) this.table.update(entry, record, {});
   }
 
   private onProgress(claim: Claim, output: Uint8Array): void {

@@ -40,9 +40,12 @@ export const JobService = defineService('flotilla.jobs', {
   forwardWork: unary<JobRequest, unknown>(),
 });
 
-/** The leader calls it on workers for which it has jobs. They then call `take` until they are told to sleep. */
+/** The leader calls it on workers for which it has jobs. */
 export const JobWorkerService = defineService('flotilla.jobWorker', {
+  /** The worker then calls `take` until it is told to sleep. */
   wake: unary<object, object>({ idempotent: true }),
+  /** Whether the method's schema accepts an input that another worker has rejected. */
+  accepts: unary<{ readonly method: string; readonly input: Uint8Array }, boolean>({ idempotent: true }),
 });
 
 function ofUsers<In, Out>(): MethodDefinition<'unary', In, Out> {
@@ -212,6 +215,8 @@ export function identityOf([role, id, fingerprint, notAfterMs, ...organizations]
 export interface ReportRequest {
   readonly instance: string;
   readonly reports: readonly AttemptReport[];
+  /** The running attempts whose handlers have checked further permissions. */
+  readonly checks?: readonly ReportBase[] | undefined;
   /** Methods that were `busy` and have a slot again. */
   readonly ready: readonly string[];
 }
@@ -223,7 +228,7 @@ export interface ReportReply {
 
 export type AttemptReport = FinalReport | (ReportBase & { readonly type: 'progress'; readonly output: Uint8Array });
 
-interface ReportBase {
+export interface ReportBase {
   readonly token: string;
   /** The permissions that the handler has checked so far, and that were granted. */
   readonly permissions?: readonly string[] | undefined;
@@ -247,7 +252,7 @@ export type FinalReport = ReportBase &
     | FailureReport
     /** Ended early by a drain, a stop order or the loss of the directors. */
     | { readonly type: 'aborted'; readonly why: string }
-    /** Its actor was deactivated. The leader ends the attempts of a silent worker in the same way. */
+    /** Its actor was deactivated. */
     | { readonly type: 'lost'; readonly why: string }
     /** Not started: other calls hold the method's slots. */
     | { readonly type: 'busy' }

@@ -28,6 +28,7 @@ import {
   type FinalReport,
   fromBytes,
   identityOf,
+  type ReportBase,
   type Submitter,
   toBytes,
 } from '../protocol/messages.js';
@@ -46,6 +47,12 @@ export interface RunnerDependencies {
   isDenied(fingerprint: string): boolean;
 }
 
+/** Receives the news of an attempt that is still running. */
+export interface AttemptListener {
+  send(progress: AttemptReport): void;
+  sendPermissions(check: ReportBase): void;
+}
+
 /** One attempt of a job on this worker: an ordinary call, made in the name of the job's submitter. */
 export class Attempt {
   readonly order: AttemptOrder;
@@ -58,6 +65,7 @@ export class Attempt {
   private call: LocalCall | undefined;
   private timer: Timer | undefined;
   private stopReason: RpcError | undefined;
+  private endWait: (() => void) | undefined;
   private hasEnded = false;
 
   /** @param waitsForSlot whether it waits here while other calls hold the slots, instead of ending as `busy` */
@@ -73,12 +81,13 @@ export class Attempt {
   }
 
   /** Resolves with the final report. Never rejects. */
-  async run(onProgress: (report: AttemptReport) => void): Promise<FinalReport> {
+  async run(listener: AttemptListener): Promise<FinalReport> {
     const { token, method, id: job, attempt } = this.order;
     const onMessage = (output: Uint8Array): void => {
-      if (!this.isEnding) onProgress({ token, type: 'progress', output, permissions: this.peer?.granted });
+      if (!this.isEnding) listener.send({ token, type: 'progress', output, permissions: this.peer?.granted });
     };
-    this.execute(onMessage).then(
+    const onGrant = (): void => listener.sendPermissions({ token, permissions: this.peer?.granted });
+    this.execute(onMessage, onGrant).then(
       (output) => this.report.resolve({ token, type: 'succeeded', output }),
       (thrown: unknown) => this.report.resolve(this.reportOf(RpcError.from(thrown))),
     );
@@ -110,6 +119,11 @@ export class Attempt {
     this.call?.setParent(isParent);
   }
 
+  /** Makes an attempt that waits for a slot try once more, and otherwise end as `busy`. */
+  stopWaiting(): void {
+    this.endWait?.();
+  }
+
   private abandon(reason: RpcError, graceMs: number): void {
     this.report.resolve(this.reportOf(reason));
     // At a shutdown nothing needs the slot, and the drain still waits for the handler.
@@ -123,9 +137,9 @@ export class Attempt {
   }
 
   /** The result of a stream is its last message. */
-  private async execute(onMessage: (output: Uint8Array) => void): Promise<Uint8Array> {
+  private async execute(onMessage: (output: Uint8Array) => void, onGrant: () => void): Promise<Uint8Array> {
     const { calls, clock } = this.deps;
-    const request = this.request();
+    const request = this.request(onGrant);
     let last: Uint8Array | undefined;
     const receive: LocalReceiver = (message, isOfStream) => {
       last = encodeOutput(message);
@@ -135,7 +149,10 @@ export class Attempt {
       this.call = calls.start(request, receive);
     } catch (thrown) {
       if (!this.waitsForSlot || !this.isBusy(RpcError.from(thrown))) throw thrown;
-      await calls.reserve(request.method);
+      await new Promise<void>((resolve, reject) => {
+        this.endWait = resolve;
+        calls.reserve(request.method).then(resolve, reject);
+      });
       if (this.isEnding) throw thrown;
       this.call = calls.start(request, receive);
     }
@@ -149,12 +166,12 @@ export class Attempt {
   }
 
   /** @throws RpcError `FORBIDDEN`, `MESSAGE_UNDECODABLE` */
-  private request(): LocalRequest {
+  private request(onGrant: () => void): LocalRequest {
     const { calls } = this.deps;
     const { method, id, token, attempt, input, policy, submitter, restartedBy } = this.order;
     const { fairnessKey, timeoutMs = 0, attempts = ATTEMPTS_DEFAULT } = policy;
     const restarter = restartedBy && this.unrevoked(restartedBy, 'retried');
-    this.peer = new JobPeer(this.unrevoked(submitter, 'submitted'), restarter, calls.access);
+    this.peer = new JobPeer(this.unrevoked(submitter, 'submitted'), restarter, calls.access, onGrant);
     const isLastAttempt = attempt >= attempts || !calls.isIdempotent(method);
     const header = formatJobHeader({ id, attempt, isLastAttempt, token });
     return {

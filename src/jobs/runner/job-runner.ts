@@ -138,13 +138,21 @@ export class JobRunner {
     if (!this.hasOffered || this.closing.signal.aborted) return undefined;
     this.lease.onReply(sentMs, clock.nowMs());
     this.stopRevoked(reply);
-    this.parents = new Set(reply.parents);
-    for (const [token, attempt] of this.attempts) attempt.setParent(this.parents.has(token));
+    this.setParents(reply);
     // Suppose that the process is paused while the reply waits in its socket. The claims may have expired since, and the jobs
     // may be running elsewhere. The next request does not name the attempts, which returns them.
     if (!this.takesJobs || clock.nowMs() - sentMs >= TAKE_TIMEOUT_MS) return reply;
     for (const order of reply.start) void this.run(order);
     return reply;
+  }
+
+  private setParents({ parents }: TakeReply): void {
+    this.parents = new Set(parents);
+    for (const [token, attempt] of this.attempts) {
+      attempt.setParent(this.parents.has(token));
+      // It may be waiting for a parent's slot, while its claim keeps the leader from sending that parent's child.
+      if (this.parents.size > 0) attempt.stopWaiting();
+    }
   }
 
   private stopRevoked({ stop, lost }: TakeReply): void {
@@ -159,11 +167,10 @@ export class JobRunner {
     const { calls } = this.deps;
     const { method, token, policy } = order;
     if ((policy.attempts ?? 1) > 1 && !calls.isIdempotent(method)) this.warnOnce(method, ATTEMPTS_IGNORED);
-    // A child must not wait for a slot that a parent releases only after the child has ended.
-    const waitsForSlot = this.promised.delete(method) && order.isChild !== true;
+    const waitsForSlot = this.promised.delete(method) && this.parents.size === 0;
     const attempt = new Attempt(this.deps, order, waitsForSlot);
     this.attempts.set(token, attempt);
-    const running = attempt.run((progress) => reporter.send(progress));
+    const running = attempt.run(reporter);
     // An earlier attempt may have left children.
     attempt.setParent(this.parents.has(token));
     const report = await running;

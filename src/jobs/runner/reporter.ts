@@ -1,14 +1,22 @@
 import { LIMITS, messageOf, pause, REASONS, RpcError, type RpcReason } from '../../base/index.js';
-import { type AttemptReport, BATCH_BYTES, clip, JobService, type ReportReply } from '../protocol/messages.js';
-import type { RunnerDependencies } from './attempt.js';
+import {
+  type AttemptReport,
+  BATCH_BYTES,
+  clip,
+  JobService,
+  type ReportBase,
+  type ReportReply,
+} from '../protocol/messages.js';
+import type { AttemptListener, RunnerDependencies } from './attempt.js';
 
 /** Sends the reports of a worker's attempts to the leader in batches, and repeats each one until it is acknowledged. */
-export class Reporter {
+export class Reporter implements AttemptListener {
   private readonly deps: RunnerDependencies;
   private readonly closed: AbortSignal;
   private readonly onAcknowledged: (token: string) => void;
   /** The latest unacknowledged report of each attempt, by token. */
   private readonly reports = new Map<string, AttemptReport>();
+  private readonly checks = new Map<string, ReportBase>();
   private readonly ready = new Set<string>();
   private isReporting = false;
   private batchBytes = BATCH_BYTES;
@@ -22,6 +30,13 @@ export class Reporter {
 
   send(report: AttemptReport): void {
     this.reports.set(report.token, report);
+    // A final report includes the permissions.
+    if (report.type !== 'progress') this.checks.delete(report.token);
+    if (!this.isReporting) void this.reportAll();
+  }
+
+  sendPermissions(check: ReportBase): void {
+    this.checks.set(check.token, check);
     if (!this.isReporting) void this.reportAll();
   }
 
@@ -39,7 +54,7 @@ export class Reporter {
     await new Promise<void>((resolve) =>
       clock.defer === undefined ? clock.setTimer(0, resolve) : clock.defer(resolve),
     );
-    while (!this.closed.aborted && this.reports.size + this.ready.size > 0) {
+    while (!this.closed.aborted && this.reports.size + this.checks.size + this.ready.size > 0) {
       try {
         await this.report();
       } catch (thrown) {
@@ -53,13 +68,17 @@ export class Reporter {
   private async report(): Promise<void> {
     const { clock, instance } = this.deps;
     const client = await this.deps.client();
-    const reports = this.nextBatch();
+    const reports = firstBatch(this.reports.values(), this.batchBytes);
+    const checks = firstBatch(this.checks.values(), this.batchBytes * CHECKS_SHARE);
     const ready = [...this.ready];
     this.ready.clear();
     const { postponed } = await client
       .service(JobService)
-      .report({ instance, reports, ready }, { signal: this.closed })
+      .report({ instance, reports, checks, ready }, { signal: this.closed })
       .catch((thrown: unknown) => this.replaceRejected(reports, RpcError.from(thrown)));
+    for (const check of checks) {
+      if (this.checks.get(check.token) === check) this.checks.delete(check.token);
+    }
     for (const report of reports) {
       const latest = this.reports.get(report.token) as AttemptReport;
       this.reports.delete(report.token);
@@ -69,17 +88,6 @@ export class Reporter {
       else if (report.type !== 'progress') this.onAcknowledged(report.token);
     }
     if (reports.length > 0 && reports.every(({ type }) => type === 'progress')) await pause(clock, PROGRESS_MS);
-  }
-
-  private nextBatch(): AttemptReport[] {
-    const reports: AttemptReport[] = [];
-    let bytes = 0;
-    for (const report of this.reports.values()) {
-      bytes += estimatedBytes(report);
-      if (bytes > this.batchBytes && reports.length > 0) break;
-      reports.push(report);
-    }
-    return reports;
   }
 
   /**
@@ -98,19 +106,40 @@ export class Reporter {
       const reason: RpcReason = error.reason === 'MESSAGE_TOO_LARGE' ? error.reason : 'OUTPUT_INVALID';
       const { code } = REASONS[reason];
       const failure = { code, reason, message: clip(error.message, LIMITS.jobErrorCharsMax), maybeExecuted: true };
-      this.send({ token: report.token, type: 'failed', error: failure, retryable: false, isRejected: false });
+      this.send({
+        token: report.token,
+        permissions: report.permissions,
+        type: 'failed',
+        error: failure,
+        retryable: false,
+        isRejected: false,
+      });
     }
     return { postponed: [] };
   }
 }
 
-function estimatedBytes(report: AttemptReport): number {
+/** As many as fit, but at least one. */
+function firstBatch<Report extends ReportBase>(reports: Iterable<Report>, bytesMax: number): Report[] {
+  const batch: Report[] = [];
+  let bytes = 0;
+  for (const report of reports) {
+    bytes += estimatedBytes(report);
+    if (bytes > bytesMax && batch.length > 0) break;
+    batch.push(report);
+  }
+  return batch;
+}
+
+function estimatedBytes(report: AttemptReport | ReportBase): number {
   const bytes = REPORT_BYTES + (report.permissions?.join().length ?? 0);
-  if (report.type === 'failed') return bytes + LIMITS.jobDetailsBytesMax;
+  if ('error' in report) return bytes + LIMITS.jobDetailsBytesMax;
   return 'output' in report ? bytes + report.output.length : bytes;
 }
 
 const UNDELIVERABLE: readonly RpcReason[] = ['MESSAGE_TOO_LARGE', 'INPUT_INVALID', 'MESSAGE_UNDECODABLE'];
+/** Checks get this fraction of a batch in addition. */
+const CHECKS_SHARE = 1 / 8;
 const RETRY_MS = 200;
 const REPORT_BYTES = 100;
 const POSTPONED_MS = 5_000;

@@ -7,6 +7,7 @@ import { SLOT_HEADER, SlotOutbox, type SlotRequest } from '../slot-service.js';
 import { type CallOrigin, type CallServer, ConnectionCalls } from './connection-calls.js';
 import { JobCall } from './job-call.js';
 import { LocalCall, type LocalReceiver } from './local-call.js';
+import { validateMessage } from './method-table.js';
 
 /**
  * Calls the methods of this node's own server in the name of other certificates, with the permissions, schemas, interceptors and
@@ -46,6 +47,16 @@ export class LocalCalls {
 
   isIdempotent(method: string): boolean {
     return this.server.methods.find(method, 0)?.definition.idempotent === true;
+  }
+
+  /** Whether the method's schema accepts an input. */
+  async accepts(method: string, input: unknown): Promise<boolean> {
+    try {
+      await validateMessage(this.server.methods.find(method, 0)?.definition.input, input, 'input');
+      return true;
+    } catch {
+      return false;
+    }
   }
 
   isAtKeyLimit(method: string, key = NO_KEY): boolean {

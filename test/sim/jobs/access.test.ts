@@ -52,6 +52,16 @@ describe('a job whose handler checks a permission', () => {
     expect(runs.map(({ context }) => context.peer.id)).to.deep.equal(['ann']);
   });
 
+  it('is protected while it runs, and after its worker has died', async () => {
+    const { ann, work, run, advance, kill, runs } = await payroll();
+    const job = await run(ann.once({ permission: 'payroll', ms: 1e9 }, { id: 'a' }));
+    await advance(1_000);
+    await rejects(run(work.once.get('a').cancel()), /no right "payroll"/);
+    kill(runs[0]!.worker);
+    await run(outcomesOf([job]));
+    await rejects(run(work.once.get('a').remove()), /no right "payroll"/);
+  });
+
   it('hides its progress', async () => {
     const { cluster, all, client, run } = await payroll();
     const Slips = defineService('slips', { print: serverStream<void, string>() });

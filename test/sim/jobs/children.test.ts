@@ -1,7 +1,9 @@
 import { expect } from 'chai';
+import { defineService, implement, unary } from '../../../src/index.js';
 import { Families } from '../../../src/jobs/broker/families.js';
+import { jobs } from '../../../src/jobs/index.js';
 import { rejects } from '../../support/rejects.js';
-import { itemsOf, jobCluster, outcomesOf, Work } from './job-cluster.js';
+import { itemsOf, jobCluster, outcomesOf, type Task, Work } from './job-cluster.js';
 
 describe('a job with children', () => {
   async function family(directors = 1) {
@@ -96,6 +98,105 @@ describe('a job with children', () => {
     await rejects(run(job.result()), /work.once failed/);
     await run(job.retry().then(() => outcomesOf([job])));
     expect(ids()).to.equal('a a/0 a a a/0 a');
+  });
+
+  it('does not repeat a grandchild that is not idempotent', async () => {
+    const { work, run, ids } = await family();
+    const task = { children: [{ children: [{ failures: 1 }], childMethod: 'work.once' }] };
+    await run(outcomesOf([await run(work.safe(task, { id: 'a' }))]));
+    expect(ids()).to.equal('a a/0 a/0/0 a a/0 a a/0');
+  });
+
+  it('does not repeat such a child if it has failed after the retry()', async () => {
+    const { work, run, ids } = await family();
+    const task = { children: [{ failures: 1, ms: 4_000 }], childMethod: 'work.once' };
+    const job = await run(work.safe(task, { id: 'a', timeoutMs: 1_500, backoffMs: 100, attempts: 2 }));
+    await run(outcomesOf([job]));
+    await run(job.retry().then(() => outcomesOf([job])));
+    expect(ids()).to.equal('a a/0 a a a');
+  });
+
+  it('cancels the grandchildren of a child that has failed', async () => {
+    const { work, run, advance } = await family();
+    const job = await run(work.safe({ children: [{ children: [{ failures: 1 }, { ms: 1e9 }] }] }, { backoffMs: '1m' }));
+    await advance(2_000);
+    await run(job.cancel());
+    expect((await run(work.safe.list())).map(({ state }) => state).join()).to.equal(
+      'cancelled,failed,failed,cancelled',
+    );
+  });
+
+  it('adopts a waiting job that has the id of its child', async () => {
+    const { work, run, ids } = await family();
+    await run(
+      outcomesOf(
+        await run(
+          work.single.all([
+            { id: 'a', input: { children: [{}] } },
+            { id: 'a/0', input: {} },
+          ]),
+        ),
+      ),
+    );
+    expect(ids()).to.equal('a a/0');
+  });
+
+  it('does not lend its slot to its siblings', async () => {
+    const { work, run, advance, ids } = await family();
+    await run(work.once.configure({ paused: true }));
+    await run(work.single({ children: Array(5).fill({ children: [{}], childMethod: 'work.once' }) }, { id: 'a' }));
+    await advance(5_000);
+    expect(ids()).to.equal('a a/0');
+  });
+
+  it('gets no more starts for them than any other key', async () => {
+    const { work, run, advance, runs } = await family();
+    await run(work.single.configure({ paused: true }));
+    await run(work.safe({ children: Array(9).fill({}), childMethod: 'work.single' }, { fairnessKey: 'p' }));
+    for (const fairnessKey of 'abc') await run(work.single.all(itemsOf(3, {}), { fairnessKey }));
+    await advance(1_000);
+    await run(work.single.configure({ paused: false }));
+    await advance(1_000);
+    expect(
+      runs
+        .slice(1, 13)
+        .map(({ context }) => context.fairnessKey)
+        .sort()
+        .join(''),
+    ).to.equal('aaabbbcccppp');
+  });
+
+  it('is not blocked by an ordinary job that waits on the worker for its slot', async () => {
+    const { cluster, client, run, advance } = await family();
+    const sleep = (ms: number) => new Promise<void>((resolve) => cluster.clock.setTimer(ms, resolve));
+    const pooled = () => ({ ...unary<number, void>({ concurrency: 1 }), slotGroup: 'pool' });
+    const Pool = defineService('pool', { parent: pooled(), child: pooled() });
+    const pool = implement(Pool, {
+      child: sleep,
+      async parent(ms, context): Promise<void> {
+        await sleep(ms);
+        await (await jobs(context.client).service(Pool).child(1, { parent: context })).result();
+      },
+    });
+    cluster.worker('pool', [pool]);
+    const { parent, child } = jobs(client).service(Pool);
+    // A job that was returned as busy makes the next one wait on the worker.
+    const call = client.service(Pool).child(3_000, { waitForReady: true });
+    await advance(1_000);
+    const returned = await run(child(1));
+    await advance(1_000);
+    await run(Promise.all([returned.cancel(), call]));
+    await advance(3_000);
+    const first = await run(parent(2_000));
+    await advance(500);
+    expect(await run(outcomesOf([first, await run(child(1))]))).to.deep.equal(['succeeded', 'succeeded']);
+  });
+
+  it('fails beyond 16 levels', async () => {
+    const { work, run, runs } = await family();
+    const chain = (depth: number): Task => (depth === 0 ? {} : { children: [chain(depth - 1)] });
+    await rejects(run((await run(work.single(chain(17)))).result()), /can have 16 ancestors/);
+    expect(runs).to.have.length(17);
   });
 
   it('also works as a direct call, whose key they inherit', async () => {

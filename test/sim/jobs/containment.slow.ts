@@ -26,6 +26,32 @@ describe('a worker that fails every job', () => {
     expect(runs.slice(-20).filter(({ worker }) => worker.id === 'w1').length).to.be.within(9, 11);
   });
 
+  it('shows that it has recovered, although the backlog has only retries', async () => {
+    const { work, run, start, advance, broken, runs } = await jobCluster();
+    for (const _ of [1, 2, 3]) broken.add(start());
+    await run(work.single.all(itemsOf(90, { ms: 1_000, needsBrowser: true }), { attempts: 10 }));
+    await advance(5_000);
+    broken.clear();
+    await advance(20_000);
+    expect(runs.filter(({ hasEnded }) => !hasEnded)).to.have.length(3);
+  });
+
+  it('does not split the batches of the other workers', async () => {
+    const { cluster, client, run, advance } = await jobCluster();
+    const Texts = defineService('texts', { embed: batched<number, number>({ sizeMax: 8, idempotent: true }) });
+    let batches = 0;
+    const embed = (texts: readonly number[]) =>
+      new Promise<number[]>((resolve) => cluster.clock.setTimer(500, () => resolve(texts.map(() => batches)))).finally(
+        () => batches++,
+      );
+    cluster.worker('good', [implement(Texts, { embed })]);
+    cluster.worker('broken', [implement(Texts, { embed: () => Promise.reject(new Error('no GPU')) })]);
+    await advance(1_000);
+    const all = await run(jobs(client).service(Texts).embed.all(itemsOf(160, 1)));
+    expect(await run(outcomesOf(all))).to.deep.equal(all.map(() => 'succeeded'));
+    expect(batches).to.be.within(20, 25);
+  });
+
   it('still gets the jobs that no other worker may run', async () => {
     const { work, run, start, advance, runs } = await jobCluster();
     start();
@@ -82,6 +108,20 @@ describe('a job whose input a worker rejects', () => {
     });
   }
 
+  it('fails without waiting for a busy worker that would reject it too', async () => {
+    const { cluster, client, run, advance } = await jobCluster();
+    const Pages = defineService('pages', { render: unary({ input: v.number(), concurrency: 1 }) });
+    const render = (ms: number) => new Promise<void>((resolve) => cluster.clock.setTimer(ms, resolve));
+    for (const id of ['w1', 'w2']) cluster.worker(id, [implement(Pages, { render })]);
+    await advance(1_000);
+    const items = [{ input: 1e9 }, ...itemsOf(110, 'text'), { input: 1 }];
+    const [, ...all] = await run(jobs(client).method('pages.render').all(items));
+    expect(await cluster.run(outcomesOf(all), 10_000)).to.deep.equal([
+      ...Array(110).fill('INPUT_INVALID'),
+      'succeeded',
+    ]);
+  });
+
   it('does not run again if the rejection comes from a call that its handler made', async () => {
     const { cluster, client, operator, run, advance } = await jobCluster();
     await run(operator.admin.setAccess('worker:*', ['call:*']));
@@ -113,6 +153,19 @@ describe('a bad job', () => {
       expect(await run(outcomesOf(all))).to.deep.equal(['JOB_INTERRUPTED', ...Array(harmless).fill('succeeded')]);
     });
   }
+
+  it('is only suspected for a while, so long jobs run together again after three crashes', async () => {
+    const { work, run, start, advance, kill } = await jobCluster();
+    await run(work.safe.all(itemsOf(3, { ms: 1e9 })));
+    for (const lifeMs of [2_000, 25_000, 85_000]) {
+      const worker = start();
+      await advance(lifeMs);
+      kill(worker);
+    }
+    start();
+    await advance(120_000);
+    expect(await run(work.safe.list({ state: 'running' }))).to.have.length(3);
+  });
 
   for (const fault of ['throws', 'hangs']) {
     it(`for which a whole batch ${fault} is the only one that fails`, async () => {

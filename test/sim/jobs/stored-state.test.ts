@@ -79,7 +79,7 @@ describe('stored jobs', () => {
       ['w1', 'failed', 'no space'],
       ['w1', 'failed', 'no space'],
     ]);
-    expect(attempts[1]?.error?.stack).to.equal('at handle (file:///app/work.js:1:1)');
+    expect(attempts[1]?.error?.stack).to.equal('Error\nat handle (file:///app/work.js:1:1)');
     await rejects(run(work.safe.get('secret').result()), /needs the permission payroll/);
     await run(work.safe.get('parent').cancel());
     await rejects(run(work.safe.get('parent/0').result()), /cancelled with its parent/);
