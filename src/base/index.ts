@@ -85,6 +85,7 @@ export { type KeyAccess, type KeyInterval, parseRangePermission, rangePermission
 export { isDate, isError, isPromise, isRangeError, typeOf } from './realms.js';
 export {
   Attempts,
+  abortError,
   Backoff,
   type BackoffOptions,
   backoffMs,
@@ -93,6 +94,8 @@ export {
   type RetryExceptions,
   type RetryPolicy,
   retryTransient,
+  type Wait,
+  type WaitOptions,
 } from './retry-policy.js';
 export { Rotation } from './rotation.js';
 export { Tally } from './tally.js';

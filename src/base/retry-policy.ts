@@ -3,6 +3,7 @@
  */
 import type { RpcReason } from './errors/error-table.js';
 import { type FailedAttempt, RpcError, rowOf } from './errors/errors.js';
+import { type AbortSource, offAbort, onAbort } from './linked-signals.js';
 import type { Random } from './random.js';
 import type { Clock } from './time/clock.js';
 import { pause } from './time/waiting.js';
@@ -16,6 +17,8 @@ export interface RetryPolicy {
   readonly exceptions?: RetryExceptions | undefined;
   /** Restricts retries to some of the transient errors. Default: all. */
   readonly only?: ((error: RpcError) => boolean) | undefined;
+  /** Whether the final error lists the failed attempts. Default true. */
+  readonly listsAttempts?: boolean | undefined;
 }
 
 /** Reasons that count as transient (true) or as final (false), whatever the error table says. */
@@ -41,11 +44,18 @@ export class Attempts {
   /** Failed attempts that may have been executed. */
   private executions = 0;
   private readonly failedAttempts: FailedAttempt[] = [];
+  /** The error with which a {@link wait} has ended the operation. */
+  private finalError: RpcError | undefined;
 
   /** @param deadlineMs the clock time after which no attempt starts */
   constructor(policy: RetryPolicy, deadlineMs: number) {
     this.policy = policy;
     this.deadlineMs = deadlineMs;
+  }
+
+  /** For an operation that waits, but leaves any retry to another layer. */
+  static single(deadlineMs: number): Attempts {
+    return new Attempts(NO_RETRY, deadlineMs);
   }
 
   /** Records a failed attempt. `node` is where it was sent, if that varies. */
@@ -152,11 +162,55 @@ export class Attempts {
   }
 
   /**
+   * Waits before an attempt, and watches the deadline and the signal meanwhile. Its timer keeps the process alive.
+   *
+   * @param done called at most once: with `undefined` after the pause, or with the operation's {@link outcome}
+   * @returns `undefined` if the signal is already aborted, in which case `done` has been called
+   */
+  wait(clock: Clock, options: WaitOptions, done: (error: RpcError | undefined) => void): Wait | undefined {
+    const { pauseMs = Number.POSITIVE_INFINITY, signal, timeoutError } = options;
+    let isWaiting = true;
+    const stop = (): void => {
+      isWaiting = false;
+      timer?.cancel();
+      offAbort(signal, abort);
+    };
+    const fail = (error: RpcError): void => {
+      if (!isWaiting) return;
+      stop();
+      this.finalError = this.outcome(error);
+      done(this.finalError);
+    };
+    const abort = (): void => fail(abortError(signal as AbortSource, false));
+    const onTimer = (): void => {
+      // A timer can be late. An attempt without time left would only replace the cause with `DEADLINE`.
+      if (pauseMs >= leftMs || this.deadlineMs - clock.nowMs() < TIMER_RESOLUTION_MS) {
+        fail(timeoutError());
+        return;
+      }
+      stop();
+      done(undefined);
+    };
+    const leftMs = Math.max(0, this.deadlineMs - clock.nowMs());
+    const delayMs = Math.min(pauseMs, leftMs);
+    const timer = Number.isFinite(delayMs) ? clock.setTimer(delayMs, onTimer) : undefined;
+    if (signal?.aborted === true) {
+      abort();
+      return undefined;
+    }
+    onAbort(signal, abort);
+    return { stop, fail };
+  }
+
+  /**
    * Returns the error with which the operation ends. After several attempts it lists them. A handler's message is
    * unchanged.
    */
   outcome(error: RpcError): RpcError {
-    if (this.failures < 2) return this.maybeExecuted ? error.asMaybeExecuted() : error;
+    if (error === this.finalError) return error;
+    if (this.failures < 2 || this.policy.listsAttempts === false) {
+      return this.maybeExecuted ? error.asMaybeExecuted() : error;
+    }
     const names = this.failedAttempts.map(({ node, reason }) => (node === undefined ? reason : `${reason} at ${node}`));
     if (this.failures > names.length) names.splice(-1, 0, '...');
     const list = error.reason === 'APPLICATION' ? '' : ` (${this.failures} attempts: ${names.join(', ')})`;
@@ -166,6 +220,31 @@ export class Attempts {
 }
 
 export type RetryCost = 'token' | 'free' | 'unlimited' | 'uncounted';
+
+export interface WaitOptions {
+  /** Default: until the wait is stopped. */
+  readonly pauseMs?: number | undefined;
+  readonly signal: AbortSource | undefined;
+  /** Returns the error for the deadline, which names what the operation has waited for. */
+  readonly timeoutError: () => RpcError;
+}
+
+/** A running {@link Attempts.wait}. Its methods do nothing once it has ended. */
+export interface Wait {
+  /** Ends the wait without calling `done`, because the operation continues. */
+  stop(): void;
+  /** Ends the operation, for example because its client is closed. */
+  fail(error: RpcError): void;
+}
+
+/** The error of an aborted call. An abort reason that is an `RpcError`, such as a context's deadline, is kept. */
+export function abortError({ reason: cause }: AbortSource, maybeExecuted: boolean): RpcError {
+  if (cause instanceof RpcError) {
+    const { code, message, reason, details } = cause;
+    return new RpcError(code, message, { reason, details, maybeExecuted, cause });
+  }
+  return RpcError.of('CANCELLED_BY_CALLER', 'the caller cancelled the call', { maybeExecuted, cause });
+}
 
 /**
  * Calls `attempt` until it succeeds, fails for a reason that is not transient, or has no time left. Then it throws the last error.
@@ -249,4 +328,6 @@ export class Backoff {
 }
 
 const CONSTANT_BACKOFF: RetryPolicy = { backoff: { baseMs: 100, maxMs: 100 } };
+const NO_RETRY: RetryPolicy = { attemptsMax: 1, backoff: { baseMs: 0, maxMs: 0 } };
+const TIMER_RESOLUTION_MS = 1;
 const LISTED_MAX = 10;

@@ -1,7 +1,16 @@
 import type { DirectorCaller } from '../admin/index.js';
-import { Attempts, isTransient, KeyedSemaphore, type RetryPolicy, RpcError, waitAtMost } from '../base/index.js';
+import {
+  type AbortSource,
+  Attempts,
+  abortError,
+  isTransient,
+  KeyedSemaphore,
+  type RetryPolicy,
+  RpcError,
+  waitAtMost,
+} from '../base/index.js';
 import type { RegistryWatcher } from '../registry/index.js';
-import type { CallOptions, MethodRef, NodeChannel } from '../rpc/index.js';
+import { type CallOptions, type MethodRef, type NodeChannel, watchSignals } from '../rpc/index.js';
 import type { CallEnvironment } from './calls/environment.js';
 import { causedNoLoad } from './calls/placement.js';
 
@@ -34,10 +43,10 @@ export class CurrentDirector implements DirectorCaller {
    * false, and fails with `NO_LEADER` at its timeout. A burst waits here, so that it leaves the director's slots to other calls.
    */
   async leader(method: MethodRef, input: unknown, given: CallOptions): Promise<unknown> {
-    const { timeoutMs = LEADER_WAIT_MS, idempotent = true, context, signal } = given;
+    const { timeoutMs = LEADER_WAIT_MS, idempotent = true, context } = given;
     // Without `idempotent`, no call is sent as 0-RTT data.
     const options = { ...given, timeoutMs, idempotent: false };
-    if (!this.slots.tryAcquire(method.name)) await this.waitForSlot(method.name, timeoutMs, signal);
+    if (!this.slots.tryAcquire(method.name)) await this.waitForSlot(method.name, timeoutMs, watchSignals(given));
     const attempts = new Attempts(LEADER_RETRY, this.env.clock.nowMs() + timeoutMs);
     try {
       for (;;) {
@@ -49,10 +58,8 @@ export class CurrentDirector implements DirectorCaller {
           const error = RpcError.from(thrown);
           attempts.failed(error);
           const isOver = context?.signal.aborted === true || context?.remainingMs() === 0;
-          if (isOver || !idempotent || !isTransient(error, LEADER_RETRY.exceptions)) throw finalError(error, attempts);
-          if (await this.pauseForRetry(error, true, attempts, options)) continue;
-          const { maybeExecuted } = attempts;
-          throw RpcError.of('NO_LEADER', `no leader has answered: ${error.message}`, { maybeExecuted, cause: error });
+          if (isOver || !idempotent || !isTransient(error, LEADER_RETRY.exceptions)) throw attempts.outcome(error);
+          await this.backOff(attempts, error, true, options, () => noLeader(error, attempts));
         }
       }
     } finally {
@@ -61,17 +68,15 @@ export class CurrentDirector implements DirectorCaller {
   }
 
   /** Waits for as long as the leader answers the calls ahead. @throws RpcError `NO_LEADER`, `CANCELLED_BY_CALLER` */
-  private async waitForSlot(name: string, timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
+  private async waitForSlot(name: string, timeoutMs: number, signal: AbortSource | undefined): Promise<void> {
     const { clock } = this.env;
     const acquired = this.slots.acquire(name);
     do {
       if (await waitAtMost(clock, timeoutMs, acquired, signal)) return;
     } while (signal?.aborted !== true && clock.nowMs() - this.leaderHeardMs < timeoutMs);
     void acquired.then(() => this.slots.release(name));
-    const reason = signal?.aborted ? 'CANCELLED_BY_CALLER' : 'NO_LEADER';
-    throw RpcError.of(reason, 'the call was still waiting for the leader to answer earlier ones', {
-      maybeExecuted: false,
-    });
+    const message = 'the call was still waiting for the leader to answer earlier ones';
+    throw signal?.aborted === true ? abortError(signal, false).copy({}, message) : RpcError.of('NO_LEADER', message);
   }
 
   /** The stream may be retried as long as no reply has been delivered. */
@@ -87,7 +92,8 @@ export class CurrentDirector implements DirectorCaller {
         return;
       } catch (thrown) {
         const error = RpcError.from(thrown);
-        if (delivered || !(await this.pauseForRetry(error, false, attempts, options))) throw error;
+        if (delivered) throw error;
+        await this.backOff(attempts, error, false, options);
       }
     }
   }
@@ -105,7 +111,7 @@ export class CurrentDirector implements DirectorCaller {
       } catch (thrown) {
         const error = RpcError.from(thrown);
         attempts.failed(error);
-        if (!(await this.pauseForRetry(error, isIdempotent, attempts, options))) throw finalError(error, attempts);
+        await this.backOff(attempts, error, isIdempotent, options);
       }
     }
   }
@@ -121,24 +127,24 @@ export class CurrentDirector implements DirectorCaller {
   }
 
   /**
-   * Resolves to true when the call may be sent again, or immediately to false if it is not retried.
+   * Resolves when the call may be sent again after `error`.
    *
-   * @throws RpcError `CANCELLED_BY_CALLER`, `CLOSED`
+   * @param lastError returns the error of a call that is not retried or has no time left
+   * @throws RpcError the final error of the call
    */
-  private async pauseForRetry(
+  private async backOff(
+    attempts: Attempts,
     error: RpcError,
     isIdempotent: boolean,
-    attempts: Attempts,
-    { signal }: CallOptions,
-  ): Promise<boolean> {
+    options: CallOptions,
+    lastError = () => error,
+  ): Promise<void> {
     const { clock, waiting } = this.env;
     const pauseMs = attempts.retryDelayMs(error, isIdempotent, clock.nowMs());
-    if (pauseMs === undefined) return false;
-    return await new Promise<boolean>((resolve, reject) => {
-      // The pause ends before the deadline. A timer for the deadline could still fire first, and would hide `error`.
-      const wait = { pauseMs, deadlineMs: Number.POSITIVE_INFINITY, signal };
-      waiting.wait(wait, (ended) => (ended === undefined ? resolve(true) : reject(finalError(ended, attempts))));
-    });
+    if (pauseMs === undefined) throw attempts.outcome(lastError());
+    const signal = watchSignals(options);
+    const finalError = await waiting.pause(attempts, { pauseMs, signal, timeoutError: lastError });
+    if (finalError !== undefined) throw finalError;
   }
 
   private attemptsFor({ timeoutMs = WAIT_MS }: CallOptions): Attempts {
@@ -155,9 +161,8 @@ export class CurrentDirector implements DirectorCaller {
   }
 }
 
-/** An earlier attempt may have been executed, even if the last one was not. */
-function finalError(error: RpcError, attempts: Attempts): RpcError {
-  return attempts.maybeExecuted ? error.asMaybeExecuted() : error;
+function noLeader(cause: RpcError, { maybeExecuted }: Attempts): RpcError {
+  return RpcError.of('NO_LEADER', `no leader has answered: ${cause.message}`, { maybeExecuted, cause });
 }
 
 /**
@@ -167,8 +172,13 @@ function finalError(error: RpcError, attempts: Attempts): RpcError {
 const RETRY: RetryPolicy = {
   backoff: { baseMs: 50, maxMs: 50 },
   only: (error) => causedNoLoad(error) || error.reason === 'CONNECTION_LOST' || error.reason === 'PROPOSAL_UNKNOWN',
+  listsAttempts: false,
 };
-const LEADER_RETRY: RetryPolicy = { backoff: { baseMs: 50, maxMs: 400 }, exceptions: { DEADLINE: true } };
+const LEADER_RETRY: RetryPolicy = {
+  backoff: { baseMs: 50, maxMs: 400 },
+  exceptions: { DEADLINE: true },
+  listsAttempts: false,
+};
 const LEADER_WAIT_MS = 20_000;
 const LEADER_CALLS_MAX = 256;
 /** How long a call without `timeoutMs` waits for a director. */

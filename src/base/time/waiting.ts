@@ -1,5 +1,5 @@
 import { deferred } from '../deferred.js';
-import { offAbort, onAbort } from '../linked-signals.js';
+import { type AbortSource, offAbort, onAbort } from '../linked-signals.js';
 import type { Clock, Timer } from './clock.js';
 
 /** Resolves after `delayMs`, or immediately when `signal` is aborted. Does not keep the process alive. */
@@ -27,7 +27,7 @@ export async function waitAtMost(
   clock: Clock,
   timeoutMs: number,
   work: Promise<unknown> | undefined,
-  signal?: AbortSignal,
+  signal?: AbortSource,
 ): Promise<boolean> {
   const { promise, resolve, reject } = deferred<boolean>();
   const giveUp = (): void => resolve(false);

@@ -1,4 +1,4 @@
-import { type Attempts, backoffMs, type RpcError } from '../../base/index.js';
+import { backoffMs, type RpcError } from '../../base/index.js';
 import { watchSignals } from '../../rpc/index.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
 import { ABSENCE_MS_MAX, LostWorkers, mayRiskAnother } from './lost-workers.js';
@@ -140,11 +140,11 @@ export class Interruption {
    * Returns a function that ends the wait, and returns whether the call is still running.
    */
   private suspend(onEnd: () => void): () => boolean {
-    const { env, deadlineMs, options } = this.call;
+    const { env, attempts, options } = this.call;
     let isRunning = true;
     env.interrupted.count += 1;
     const timeoutError = (): RpcError => this.explained('no worker could be reached before the deadline');
-    const stop = env.waiting.watch(deadlineMs, watchSignals(options), timeoutError, (error) => {
+    const stop = env.waiting.watch(attempts, watchSignals(options), timeoutError, (error) => {
       isRunning = false;
       env.interrupted.count -= 1;
       onEnd();
@@ -186,8 +186,7 @@ export function isUnreachable(error: RpcError): boolean {
   return reason === 'CONNECTION_LOST' || reason === 'NOT_CONNECTED' || reason === 'CONNECT_FAILED' || isStarting(error);
 }
 
-interface InterruptedCall extends Omit<PlacedCall, 'attempts' | 'failedAt'> {
-  readonly attempts: Attempts;
+interface InterruptedCall extends Omit<PlacedCall, 'failedAt'> {
   readonly placement: CallPlacement;
   failedAt: RemoteWorker[] | undefined;
 }

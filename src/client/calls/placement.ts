@@ -95,7 +95,7 @@ export interface PlacedCall {
   readonly deadlineMs: number;
   /** The workers where the call has failed since its last backoff. */
   readonly failedAt: readonly RemoteWorker[] | undefined;
-  readonly attempts: Pick<Attempts, 'resetCount'>;
+  readonly attempts: Attempts;
   /** The workers that serve the method and match the filter. */
   route(): WorkerRoute<RemoteWorker>;
   /** Replaces the placement of this call, and returns the new one. */

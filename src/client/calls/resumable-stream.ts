@@ -1,6 +1,7 @@
-import { backoffMs, RpcError } from '../../base/index.js';
+import { Attempts, backoffMs, RpcError } from '../../base/index.js';
 import { type AnyMethod, type ClusterCallOptions, RESUME_HEADER, watchSignals } from '../../rpc/index.js';
 import type { CallEnvironment } from './environment.js';
+import { pauseTimeout } from './waiting-calls.js';
 
 /** A server stream that is reopened after transient errors. All its parts share the timeout in `options`. */
 export async function* resumableStream(
@@ -33,9 +34,7 @@ export async function* resumableStream(
       if (clock.nowMs() - openedMs > BACKOFF.maxMs) failures = 0;
       const pauseMs = Math.max(error.retryAfterMs ?? 0, backoffMs(BACKOFF, failures, random.float()));
       const signal = watchSignals(options);
-      const ended = await new Promise<RpcError | undefined>((done) =>
-        waiting.wait({ pauseMs, deadlineMs, signal }, done),
-      );
+      const ended = await waiting.pause(Attempts.single(deadlineMs), { pauseMs, signal, timeoutError: pauseTimeout });
       if (ended !== undefined) throw ended.copy({ maybeExecuted: true, cause: error });
       // The retries of an idempotent call guard against a stream that crashes its workers. Without workers the stream waits in
       // the queue, where an autoscaler sees it.

@@ -14,6 +14,7 @@ import {
   type PlacedCall,
   type Placement,
 } from './placement.js';
+import { pauseTimeout } from './waiting-calls.js';
 
 /**
  * Executes the decisions of {@link CallRetries}. Every `begin` and `retry` leads to exactly one of the two callbacks.
@@ -218,16 +219,15 @@ export class CallRetries implements PlacedCall {
     const { clock, random } = this.env;
     this.failedAt = undefined;
     const pauseMs = this.attempts.pauseMs(error, clock.nowMs(), random.float());
-    // The timer of the deadline can fire before that of a slightly shorter pause, and must not hide the cause.
     const timeoutError = (): RpcError => error;
     if (pauseMs === undefined) this.giveUp(error);
     else this.pause(pauseMs, () => this.begin(), timeoutError);
   }
 
-  pause(pauseMs: number, next = () => this.begin(), timeoutError?: () => RpcError): void {
-    const { options, deadlineMs } = this;
+  pause(pauseMs: number, next = () => this.begin(), timeoutError = pauseTimeout): void {
+    const { options, attempts } = this;
     const signal = watchSignals(options);
-    this.env.waiting.wait({ pauseMs, deadlineMs, signal, timeoutError }, (error) =>
+    this.env.waiting.wait(attempts, { pauseMs, signal, timeoutError }, (error) =>
       error === undefined ? next() : this.giveUp(error),
     );
   }

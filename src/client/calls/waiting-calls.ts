@@ -1,13 +1,11 @@
-import { type AbortSource, type Clock, offAbort, onAbort, RpcError } from '../../base/index.js';
-
-export interface PauseOptions {
-  readonly pauseMs: number;
-  /** The call's deadline on the clock; `Infinity` for none. */
-  readonly deadlineMs: number;
-  readonly signal: AbortSource | undefined;
-  /** Returns the error for the deadline. Default: `DEADLINE`. */
-  readonly timeoutError?: (() => RpcError) | undefined;
-}
+import {
+  type AbortSource,
+  type Attempts,
+  type Clock,
+  RpcError,
+  type Wait,
+  type WaitOptions,
+} from '../../base/index.js';
 
 /**
  * Calls that back off before their next attempt or are in the queue. Each wait ends exactly once: the call continues,
@@ -15,8 +13,8 @@ export interface PauseOptions {
  */
 export class WaitingCalls {
   private readonly clock: Clock;
-  /** Ends each wait with an error. */
-  private readonly waits = new Set<(error: RpcError) => void>();
+  /** The waits, by the function that stops them. */
+  private readonly waits = new Map<() => void, Wait>();
   private isClosed = false;
 
   constructor(clock: Clock) {
@@ -28,59 +26,46 @@ export class WaitingCalls {
   }
 
   /**
-   * Delays a call.
-   *
-   * @param done called once: with `undefined` if the call may continue, otherwise with the error that ends it
+   * Runs {@link Attempts.wait}, and ends it when the client is closed. Returns a function that stops the wait, or
+   * `undefined` when the call has failed immediately.
    */
-  wait(options: PauseOptions, done: (error: RpcError | undefined) => void): void {
-    const { pauseMs, deadlineMs, signal, timeoutError = pauseTimeout } = options;
-    const stop = this.watch(deadlineMs, signal, timeoutError, (error) => {
-      timer?.cancel();
+  wait(
+    attempts: Attempts,
+    options: WaitOptions,
+    done: (error: RpcError | undefined) => void,
+  ): (() => void) | undefined {
+    const stop = (): void => {
+      this.waits.get(stop)?.stop();
+      this.waits.delete(stop);
+    };
+    const wait = attempts.wait(this.clock, options, (error) => {
+      this.waits.delete(stop);
       done(error);
     });
-    const proceed = (): void => {
-      stop?.();
-      done(undefined);
-    };
-    const timer = stop === undefined ? undefined : this.clock.setTimer(pauseMs, proceed);
+    if (this.isClosed) wait?.fail(closedError());
+    if (this.isClosed || wait === undefined) return undefined;
+    this.waits.set(stop, wait);
+    return stop;
   }
 
-  /**
-   * Watches a call's deadline and signal until the returned function is called. Returns `undefined` when the call has
-   * failed immediately.
-   *
-   * @param timeoutError creates the error for the deadline
-   */
+  /** Like {@link wait}, as a promise of the error that ends the call, or of `undefined` if it may continue. */
+  pause(attempts: Attempts, options: WaitOptions): Promise<RpcError | undefined> {
+    return new Promise((done) => this.wait(attempts, options, done));
+  }
+
+  /** Like {@link wait} without a pause: the call waits until the returned function is called, or until it fails. */
   watch(
-    deadlineMs: number,
+    attempts: Attempts,
     signal: AbortSource | undefined,
     timeoutError: () => RpcError,
     fail: (error: RpcError) => void,
   ): (() => void) | undefined {
-    if (this.isClosed || signal?.aborted === true) {
-      fail(this.isClosed ? closedError() : abortError(signal?.reason));
-      return undefined;
-    }
-    const stop = (): void => {
-      this.waits.delete(end);
-      timer?.cancel();
-      offAbort(signal, cancel);
-    };
-    const end = (error: RpcError): void => {
-      stop();
-      fail(error);
-    };
-    const cancel = (): void => end(abortError(signal?.reason));
-    const leftMs = Math.max(0, deadlineMs - this.clock.nowMs());
-    const timer = Number.isFinite(leftMs) ? this.clock.setTimer(leftMs, () => end(timeoutError())) : undefined;
-    this.waits.add(end);
-    onAbort(signal, cancel);
-    return stop;
+    return this.wait(attempts, { signal, timeoutError }, (error) => fail(error as RpcError));
   }
 
   close(): void {
     this.isClosed = true;
-    for (const end of this.waits) end(closedError());
+    for (const wait of this.waits.values()) wait.fail(closedError());
   }
 }
 
@@ -88,12 +73,7 @@ function closedError(): RpcError {
   return RpcError.of('CLOSED', 'the client was closed');
 }
 
-function pauseTimeout(): RpcError {
+/** The error of a call whose deadline passes during a pause, if no failure explains it better. */
+export function pauseTimeout(): RpcError {
   return RpcError.of('DEADLINE', 'the call timed out waiting for a worker', { maybeExecuted: false });
-}
-
-/** Returns the error of a waiting call whose signal was aborted. The reason may be the error of a handler's own call. */
-function abortError(reason: unknown): RpcError {
-  if (reason instanceof RpcError) return reason.maybeExecuted ? reason.copy({ maybeExecuted: false }) : reason;
-  return RpcError.of('CANCELLED_BY_CALLER', 'the caller cancelled the call', { maybeExecuted: false, cause: reason });
 }

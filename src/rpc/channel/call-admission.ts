@@ -1,6 +1,6 @@
-import { type AbortSource, offAbort, onAbort, RpcError, type Timer } from '../../base/index.js';
+import { type AbortSource, Attempts, abortError, RpcError, type Wait } from '../../base/index.js';
 import { type CallOptions, isIdempotent, type MethodRef } from '../caller.js';
-import { abortError, watchSignals } from './call.js';
+import { watchSignals } from './call.js';
 import { type ClientConnection, targetName } from './connection.js';
 import type { ConnectionManager } from './connection-manager.js';
 import type { ChannelOptions } from './options.js';
@@ -13,8 +13,7 @@ export class CallAdmission {
   private readonly options: ChannelOptions;
   private readonly connections: ConnectionManager;
   private readonly onDequeued: () => void;
-  /** The waiting calls, each with the function that removes its timer and its listener. */
-  private readonly waiters = new Map<CallAwaitingConnection, () => void>();
+  private readonly waiters = new Map<CallAwaitingConnection, Wait>();
 
   /** @param onDequeued is called after a waiting call was sent or has failed */
   constructor(options: ChannelOptions, connections: ConnectionManager, onDequeued: () => void) {
@@ -56,18 +55,13 @@ export class CallAdmission {
   /** Lets a call wait until {@link release}, its deadline or its signal. */
   wait(call: CallAwaitingConnection): void {
     const { signal, deadlineMs } = call;
-    const { clock } = this.options;
-    let timer: Timer | undefined;
-    const cancel = () => this.fail(call, abortError(signal as AbortSource, false));
-    this.waiters.set(call, () => {
-      timer?.cancel();
-      offAbort(signal, cancel);
+    const timeoutError = (): RpcError => this.notConnected(call.timeoutReason);
+    const wait = Attempts.single(deadlineMs).wait(this.options.clock, { signal, timeoutError }, (error) => {
+      this.waiters.delete(call);
+      call.fail(error as RpcError);
+      this.onDequeued();
     });
-    if (deadlineMs !== Number.POSITIVE_INFINITY) {
-      const delayMs = Math.max(0, deadlineMs - clock.nowMs());
-      timer = clock.setTimer(delayMs, () => this.fail(call, this.notConnected(call.timeoutReason)));
-    }
-    onAbort(signal, cancel);
+    if (wait !== undefined) this.waiters.set(call, wait);
   }
 
   /** Sends the waiting calls, or only the idempotent ones. */
@@ -79,7 +73,8 @@ export class CallAdmission {
 
   /** Sends one call, if it still waits. */
   proceed(call: CallAwaitingConnection): void {
-    if (!this.remove(call)) return;
+    this.waiters.get(call)?.stop();
+    if (!this.waiters.delete(call)) return;
     call.proceed();
     this.onDequeued();
   }
@@ -132,14 +127,7 @@ export class CallAdmission {
 
   /** Fails one call, if it still waits. */
   fail(call: CallAwaitingConnection, error: RpcError): void {
-    if (!this.remove(call)) return;
-    call.fail(error);
-    this.onDequeued();
-  }
-
-  private remove(call: CallAwaitingConnection): boolean {
-    this.waiters.get(call)?.();
-    return this.waiters.delete(call);
+    this.waiters.get(call)?.fail(error);
   }
 }
 

@@ -108,15 +108,6 @@ export function watchSignals(options: CallOptions | undefined): AbortSource | un
   return eitherSignal(options?.signal, options?.context?.signal);
 }
 
-/** The error of an aborted call. An abort reason that is an `RpcError`, such as a context's deadline, is kept. */
-export function abortError(signal: AbortSource, maybeExecuted: boolean): RpcError {
-  const { reason } = signal;
-  if (reason instanceof RpcError) {
-    return new RpcError(reason.code, reason.message, { reason: reason.reason, maybeExecuted, cause: reason });
-  }
-  return RpcError.of('CANCELLED_BY_CALLER', 'the caller cancelled the call', { maybeExecuted, cause: reason });
-}
-
 export interface HasDeadline {
   /** A clock time; `Infinity` when there is no deadline. */
   readonly deadlineMs: number;

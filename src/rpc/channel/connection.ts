@@ -1,4 +1,5 @@
 import {
+  abortError,
   CLOSE_CODES,
   certifies,
   DeadlineTimer,
@@ -42,7 +43,7 @@ import type { FrameFault } from '../wire/frame-reader.js';
 import { dialectOf, FEATURES, type HelloAck, PAUSE_FEATURE, PROTOCOL_VERSIONS, parseHelloAck } from '../wire/hello.js';
 import { DIALECT, type Dialect } from '../wire/marks.js';
 import { decodeMessage, type EncodedMessage, encodedBytes, encodeMessage } from '../wire/message.js';
-import { abortError, CallTable, ClientCall, type InFlightCall, watchSignals } from './call.js';
+import { CallTable, ClientCall, type InFlightCall, watchSignals } from './call.js';
 import { type ClientLane, type ClientLaneOwner, ClientLanes, ReplyStream } from './lane.js';
 import type { ChannelOptions } from './options.js';
 

@@ -1,14 +1,4 @@
-import {
-  type AbortSource,
-  Attempts,
-  type Clock,
-  offAbort,
-  onAbort,
-  type Random,
-  type RpcError,
-  type Settle,
-  type Timer,
-} from '../../base/index.js';
+import { Attempts, type Clock, type Random, type RpcError, type Settle, type Wait } from '../../base/index.js';
 import { type CallOptions, isIdempotent, type MethodRef } from '../caller.js';
 import { watchSignals } from './call.js';
 import type { RetryOptions } from './options.js';
@@ -19,7 +9,7 @@ export interface RetryHost {
   readonly random: Random;
   readonly retry: RetryOptions;
   /** The calls that are backing off between attempts. */
-  readonly backingOff: Set<RetriedCall>;
+  readonly backingOff: Map<RetriedCall, Wait>;
   /** Makes one attempt. It fails immediately if the call is aborted or timed out, or if the channel is closed. */
   attempt(
     method: MethodRef,
@@ -51,8 +41,6 @@ export class RetriedCall implements Settle {
   private readonly request: RetriedCallRequest;
   /** Created at the first failure. */
   private attempts: Attempts | undefined;
-  private timer: Timer | undefined;
-  private signal: AbortSource | undefined;
 
   constructor(host: RetryHost, request: RetriedCallRequest) {
     this.host = host;
@@ -70,7 +58,7 @@ export class RetriedCall implements Settle {
   }
 
   reject(error: RpcError): void {
-    const { clock, random, retry } = this.host;
+    const { clock, random, retry, backingOff } = this.host;
     const { method, options, deadlineMs } = this.request;
     this.attempts ??= new Attempts(retry, deadlineMs);
     if (this.attempts.resendsAfterHandshake(error)) {
@@ -85,22 +73,21 @@ export class RetriedCall implements Settle {
         ? undefined
         : this.attempts.retryDelayMs(error, idempotent, clock.nowMs(), random);
     if (pauseMs === undefined) {
-      this.request.settle.reject(this.attempts.outcome(error));
-      this.host.onEnd();
+      this.giveUp(this.attempts.outcome(error));
       return;
     }
     this.host.onRetry();
-    this.host.backingOff.add(this);
-    this.timer = clock.setTimer(pauseMs, this.retryNow);
-    this.signal = watchSignals(options);
-    onAbort(this.signal, this.retryNow);
+    const pause = { pauseMs, signal: watchSignals(options), timeoutError: () => error };
+    const wait = this.attempts.wait(clock, pause, (finalError) => {
+      backingOff.delete(this);
+      if (finalError === undefined) this.start();
+      else this.giveUp(finalError);
+    });
+    if (wait !== undefined) backingOff.set(this, wait);
   }
 
-  /** Ends the backoff and makes the next attempt, which fails immediately if the call was aborted meanwhile. */
-  readonly retryNow = (): void => {
-    this.timer?.cancel();
-    offAbort(this.signal, this.retryNow);
-    this.host.backingOff.delete(this);
-    this.start();
-  };
+  private giveUp(error: RpcError): void {
+    this.request.settle.reject(error);
+    this.host.onEnd();
+  }
 }

@@ -244,7 +244,7 @@ export class CompleteRpcChannel implements Caller {
       connection.calls.clear((call) => call.fail(this.admission.closedError(call.withdraw()))),
     );
     this.admission.failAll(this.admission.closedError());
-    for (const call of [...this.retries.backingOff]) call.retryNow();
+    for (const wait of [...this.retries.backingOff.values()]) wait.fail(this.admission.closedError());
     this.idleWaiters.wake();
   }
 
@@ -278,7 +278,7 @@ export class CompleteRpcChannel implements Caller {
       clock,
       random,
       retry,
-      backingOff: new Set(),
+      backingOff: new Map(),
       attempt: (method, input, options, deadlineMs, settle) => this.attempt(method, input, options, deadlineMs, settle),
       onRetry: () => {
         this.connections.counters.retries++;

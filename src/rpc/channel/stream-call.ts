@@ -1,4 +1,4 @@
-import { type AbortSource, CLOSE_CODES, offAbort, onAbort, RpcError } from '../../base/index.js';
+import { type AbortSource, abortError, CLOSE_CODES, offAbort, onAbort, RpcError } from '../../base/index.js';
 import {
   SILENT_STREAM_HANDLER,
   type Stream,
@@ -14,7 +14,7 @@ import type { Headers } from '../service.js';
 import { readErrorBody } from '../wire/error-body.js';
 import { FRAME, readHeaders, STREAM_KIND, streamLengthMax, UNDECIDED_CLASS, writePreamble } from '../wire/frame.js';
 import { type FrameSink, RpcFrameReader } from '../wire/frame-reader.js';
-import { abortError, type InFlightCall, watchSignals } from './call.js';
+import { type InFlightCall, watchSignals } from './call.js';
 import type { ClientConnection } from './connection.js';
 
 /**

@@ -74,7 +74,7 @@ export class StreamCalls {
       reject: (error) => admission.fail(waiter, error),
     };
     admission.wait(waiter);
-    uploads.add(upload);
+    if (waiter.signal?.aborted !== true) uploads.add(upload);
   }
 
   private startUnary(main: ClientConnection, call: LargeCall, wasQueued: boolean): void {

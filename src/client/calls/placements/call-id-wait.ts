@@ -16,7 +16,7 @@ export function waitsForCallId(call: PlacedCall, error: RpcError, worker: Remote
     waiters.delete(call);
     call.giveUp(cause);
   };
-  const stop = waiting.watch(call.deadlineMs, watchSignals(call.options), () => error, fail);
+  const stop = waiting.watch(call.attempts, watchSignals(call.options), () => error, fail);
   if (stop !== undefined) waiters.set(call, stop);
   return true;
 }

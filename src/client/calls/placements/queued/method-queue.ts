@@ -87,7 +87,7 @@ export class MethodQueue {
     const { call } = queued;
     const entry = new QueueEntry(queued);
     entry.stopWaiting = this.deps.waiting.watch(
-      call.deadlineMs,
+      call.attempts,
       watchSignals(call.options),
       () => this.timeoutError(call),
       (error) => {

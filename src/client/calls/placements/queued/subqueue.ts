@@ -1,4 +1,4 @@
-import { Rotation, type RpcError } from '../../../../base/index.js';
+import { type Attempts, Rotation, type RpcError } from '../../../../base/index.js';
 import {
   type ClusterCallOptions,
   fairnessKeyOf,
@@ -18,6 +18,7 @@ export interface QueuedCall {
     readonly options: ClusterCallOptions | undefined;
     readonly startedAtMs: number;
     readonly deadlineMs: number;
+    readonly attempts: Attempts;
     giveUp(error: RpcError): void;
   };
   /** Orders calls of the same priority and start time. A requeued call keeps its position. */
