@@ -1,4 +1,4 @@
-import { linkSignals, messageOf, type NodeId, RpcError, type Timer, waitAtMost } from '../base/index.js';
+import { isTransient, linkSignals, messageOf, type NodeId, RpcError, type Timer, waitAtMost } from '../base/index.js';
 import type { BrokerDependencies, JobBroker } from '../jobs/broker/index.js';
 import {
   explainOldDirector,
@@ -16,6 +16,7 @@ import {
   CallingPeer,
   type Implementation,
   methodRef,
+  ServerCall,
   type UntypedHandler,
 } from '../rpc/index.js';
 import type { DirectorCalls } from './director-calls.js';
@@ -46,11 +47,13 @@ export class DirectorJobs {
       handlers[operation] = (input, context) =>
         this.request({ operation, input, peer: context.peer, headers: context.headers }, context);
     }
-    handlers.forward = (request, context) => {
-      if (context.peer.role !== 'director') throw RpcError.of('FORBIDDEN', 'only directors forward requests');
-      return this.serve(request as JobRequest, context);
+    handlers.forward = (input, context) => {
+      const request = forwardedRequest(input, context);
+      // Otherwise all clients of a follower would share the slots of its certificate.
+      if (context instanceof ServerCall) context.chargeTo(request.peer.fingerprint);
+      return this.serve(request, context);
     };
-    handlers.forwardWork = handlers.forward;
+    handlers.forwardWork = (input, context) => this.serve(forwardedRequest(input, context), context);
     this.service = { service: JobService, handlers };
   }
 
@@ -98,6 +101,7 @@ export class DirectorJobs {
   private async serve(request: JobRequest, context: Pick<CallContext, 'signal'> | undefined): Promise<unknown> {
     const { metadata, access } = this.deps;
     const { operation, peer } = request;
+    let mayHaveWritten = false;
     try {
       if (!metadata.group.leadership.isLeading || access.may(peer, 'administer') === undefined) {
         throw RpcError.of('NO_LEADER', 'the directors have no leader');
@@ -112,13 +116,17 @@ export class DirectorJobs {
         return { session: (request.input as { readonly session?: unknown } | undefined)?.session, start: [], stop: [] };
       }
       const broker = this.broker ?? (await this.open());
+      mayHaveWritten = operation === 'submit' || operation === 'change' || operation === 'configure';
       return await broker.handle(
         request,
         new CallingPeer(peer, access),
         operation === 'wait' || operation === 'list' ? context?.signal : undefined,
       );
     } catch (thrown) {
-      throw RpcError.from(thrown);
+      const error = RpcError.from(thrown);
+      // A transient error describes only the broker's last step. For example, a write is committed, and then the leader
+      // is deposed before it can confirm its reply.
+      throw mayHaveWritten && isTransient(error) ? error.asMaybeExecuted() : error;
     }
   }
 
@@ -167,6 +175,12 @@ export class DirectorJobs {
     this.opening = undefined;
     this.broker = undefined;
   }
+}
+
+/** @throws RpcError `FORBIDDEN` unless a director has sent it */
+function forwardedRequest(input: unknown, { peer }: CallContext): JobRequest {
+  if (peer.role !== 'director') throw RpcError.of('FORBIDDEN', 'only directors forward requests');
+  return input as JobRequest;
 }
 
 /** A simulation calls this first, because an import takes real time. */

@@ -38,6 +38,13 @@ export class CallSlots {
 
   /** The counts of a certificate, which all of its connections share. Call {@link leave} when the connection ends. */
   join(fingerprint: string): PeerCalls {
+    const peer = this.peerOf(fingerprint);
+    peer.connections += 1;
+    return peer;
+  }
+
+  /** The counts of a certificate that has an in-flight call, or is about to take a slot. */
+  peerOf(fingerprint: string): PeerCalls {
     let peer = this.byPeer.get(fingerprint);
     if (peer === undefined) {
       peer = {
@@ -53,13 +60,7 @@ export class CallSlots {
       };
       this.byPeer.set(fingerprint, peer);
     }
-    peer.connections += 1;
     return peer;
-  }
-
-  /** The counts of a certificate that has an in-flight call. */
-  peerOf(fingerprint: string): PeerCalls {
-    return this.byPeer.get(fingerprint) as PeerCalls;
   }
 
   leave(peer: PeerCalls): void {

@@ -25,7 +25,7 @@ import type { Backlog } from './backlog.js';
 import type { CallKind, CallSlots, PeerCalls } from './call-slots.js';
 import type { CallStopper, StoppableCall } from './call-stopper.js';
 import type { CallerClock } from './caller-clock.js';
-import { endedByCaller } from './handler-error.js';
+import { asRejection, endedByCaller } from './handler-error.js';
 import type { Heartbeats } from './heartbeats.js';
 import type { JobCall } from './job-call.js';
 import type { MethodCapacity } from './method-slots.js';
@@ -201,6 +201,20 @@ export class ConnectionCalls implements MessageReceiver {
     if (!call.hasHandler || call.hasSlot !== isWaiting || this.hasEnded) return;
     call.hasSlot = !isWaiting;
     this.countSlot(isWaiting ? -1 : 1, call);
+  }
+
+  /** See {@link ServerCall.chargeTo}. */
+  chargeTo(call: ServerCall, fingerprint: string): void {
+    const { slots, counters, identity, limits } = this.server;
+    if (!call.hasSlot) return;
+    this.countSlot(-1, call);
+    call.chargedPeer = slots.peerOf(fingerprint);
+    const reached = slots.reached(call.chargedPeer, this.kindOf(call.served, call.trafficClass), call.trafficClass);
+    // A rejected call also keeps its slot until it is finished.
+    this.countSlot(1, call);
+    if (reached === undefined) return;
+    counters.refusedOverload++;
+    throw asRejection(overloaded(`${identity.id} has ${reached}`, limits.retryAfterMs));
   }
 
   /** Counts the call's handler as running until {@link finish}. */
@@ -386,9 +400,9 @@ export class ConnectionCalls implements MessageReceiver {
     throw overloaded(`${identity.id} has reached the ${limit} of ${served.name}`, limits.retryAfterMs, { concurrency });
   }
 
-  private countSlot(by: 1 | -1, { served, trafficClass }: ServerCall): void {
+  private countSlot(by: 1 | -1, { served, trafficClass, chargedPeer = this.peerCalls }: ServerCall): void {
     if (served.isOfUsers) this.userCalls += by;
-    this.server.slots.count(by, this.peerCalls, this.kindOf(served, trafficClass), trafficClass);
+    this.server.slots.count(by, chargedPeer, this.kindOf(served, trafficClass), trafficClass);
   }
 
   private kindOf({ isOfUsers, definition, right, slots }: ServedMethod, trafficClass: TrafficClass): CallKind {
@@ -492,6 +506,8 @@ export class ServerCall implements CallContext {
   hasStream = false;
   capacity: MethodCapacity | undefined = undefined;
   fairnessKey: string | undefined = undefined;
+  /** The certificate whose slot the call has, if not the caller's. @internal */
+  chargedPeer: PeerCalls | undefined = undefined;
   /** Whether a slot was reserved for the call before it was sent. */
   isGranted = false;
   /** Set for a call that has come from the backlog. */
@@ -584,6 +600,16 @@ export class ServerCall implements CallContext {
   /** Frees the call's slot while it waits in a queue that has its own limit, such as a mailbox, and takes it back afterwards. */
   setWaiting(isWaiting: boolean): void {
     this.calls.setWaiting(this, isWaiting);
+  }
+
+  /**
+   * Counts the slot of a forwarded call against the certificate of its original caller, instead of the forwarding node's.
+   *
+   * @throws RpcError `OVERLOADED` if that certificate has no free slot; the rejection is counted
+   * @internal
+   */
+  chargeTo(fingerprint: string): void {
+    this.calls.chargeTo(this, fingerprint);
   }
 
   /** Notifies the handler that the caller has stopped waiting. */
