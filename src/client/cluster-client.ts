@@ -37,6 +37,7 @@ import { streamReplies, streamReply } from './calls/stream.js';
 import { openParts } from './connect.js';
 import { CurrentDirector } from './current-director.js';
 import { type DrainOptions, drainTimeoutMs } from './drain.js';
+import { JobPolls, type PollRequest } from './job-polls.js';
 import { type ClusterClientOptions, clientNumbers } from './options.js';
 import { type ClientStats, clientMetrics, clientStats } from './stats.js';
 import type { WorkerRegistry } from './worker-registry.js';
@@ -66,6 +67,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   private readonly methods: CalledMethods;
   private readonly director: CurrentDirector;
   private openedMetadata: Metadata | undefined;
+  private jobPolls: JobPolls | undefined;
   private readonly invoke: ClientInvoke<ClusterCallOptions>;
   private readonly services = new WeakMap<Service, unknown>();
 
@@ -334,6 +336,10 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
 
   /** Interceptors see the submits of jobs, so that the headers that they add reach the handler. */
   private callDirectors(method: MethodRef, input: unknown, options: ClusterCallOptions): Promise<unknown> {
+    if (method.definition.isSharedPoll === true) {
+      this.jobPolls ??= new JobPolls(method, this.director, this.env);
+      return this.jobPolls.wait(input as PollRequest, options);
+    }
     if (!method.name.endsWith('.submit')) return this.director.leader(method, input, options);
     return this.invoke({ method, input, options }) as Promise<unknown>;
   }

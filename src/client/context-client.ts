@@ -20,8 +20,8 @@ declare module '../rpc/service.js' {
   interface CallContext {
     /**
      * Calls other services and uses the cluster's metadata with this node's certificate. Its operations end with the
-     * handler's own call, at the deadline or on cancellation. Workers need permissions for them (`flotilla access
-     * set`).
+     * handler's own call, at the deadline or on cancellation, except those that cancel or remove a job. Workers need
+     * permissions for them (`flotilla access set`).
      */
     readonly client: ContextClient;
   }
@@ -89,7 +89,12 @@ export class ContextClient implements Caller<ClusterCallOptions> {
   }
 
   async unary(method: MethodRef, input: unknown, options?: ClusterCallOptions): Promise<unknown> {
-    if (this.node.isReady) return await this.node.client.unary(method, input, this.within(options));
+    const { node } = this;
+    const { isCleanup, isSharedPoll } = method.definition;
+    if (isCleanup === true) return await (await node.ready()).unary(method, input, options);
+    // A poll needs no list of workers, and outlasts any failure to connect.
+    if (isSharedPoll === true && !node.isReady) node.ready().catch(() => undefined);
+    if (isSharedPoll === true || node.isReady) return await node.client.unary(method, input, this.within(options));
     return await this.whenReady('unary', input, options, (client, captured, within) =>
       client.unary(method, captured, within),
     );

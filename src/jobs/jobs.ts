@@ -11,8 +11,8 @@ import {
   methodRef,
   type OutputOf,
   type Service,
-  serviceClient,
 } from '../rpc/index.js';
+import { directorsOf } from './directors.js';
 import { type Job, JobHandle } from './job.js';
 import {
   type JobListOptions,
@@ -25,8 +25,7 @@ import {
   submissionOf,
 } from './options.js';
 import { JOB_HEADER, parseJobHeader } from './protocol/job-header.js';
-import { JobService, type ParentRef } from './protocol/messages.js';
-import { explainOldDirector } from './protocol/old-directors.js';
+import type { ParentRef } from './protocol/messages.js';
 import type { JobQueueStatus, JobSettings, JobStatus } from './protocol/status.js';
 import { changeJobs, listJobs } from './selection.js';
 import { type JobServiceClient, JobUpdates } from './updates.js';
@@ -143,18 +142,6 @@ export interface JobMethod<In = unknown, Out = unknown> {
 
 export interface JobItem<In> extends JobOptions {
   readonly input: In;
-}
-
-function directorsOf(client: JobCaller): JobServiceClient {
-  const unary: JobCaller['unary'] = async (method, input, options) => {
-    try {
-      return await client.unary(method, input, options);
-    } catch (error) {
-      throw explainOldDirector(error);
-    }
-  };
-  // The service has only unary methods.
-  return serviceClient(JobService, { unary } as JobCaller);
 }
 
 function jobMethod(ref: MethodRef, directors: JobServiceClient, updates: JobUpdates): JobMethod {

@@ -1,88 +1,35 @@
-import { LIMITS, messageOf, offAbort, onAbort, RpcError } from '../base/index.js';
-import type { ClusterCallOptions, ServiceClient } from '../rpc/index.js';
-import type { JobRef, JobService, JobUpdate } from './protocol/messages.js';
+import { messageOf, RpcError } from '../base/index.js';
+import type { JobServiceClient } from './directors.js';
+import type { JobRef, JobUpdate } from './protocol/messages.js';
 
-export type JobServiceClient = ServiceClient<typeof JobService.methods, ClusterCallOptions>;
+export type { JobServiceClient };
 
-/** Waits for news of any number of jobs with a few long polls, through any outage of the directors. */
+/** Waits for news of jobs. The client merges the waits and carries them through outages: see `src/client/job-polls.ts`. */
 export class JobUpdates {
   private readonly service: JobServiceClient;
-  private readonly unsent = new Set<Waiter>();
-  private readonly polls = new Set<Poll>();
 
   constructor(service: JobServiceClient) {
     this.service = service;
   }
 
   /** Resolves when the job has ended or is gone, and with `seen` also when it has other progress. */
-  next({ method, id }: JobRef, seen: string | undefined, signal: AbortSignal | undefined): Promise<JobUpdate> {
-    return new Promise((resolve, reject) => {
-      const abort = (): void => {
-        const cause = signal?.reason;
-        waiter.settle(
-          RpcError.of('CANCELLED_BY_CALLER', `the wait has ended, but not the job: ${messageOf(cause)}`, { cause }),
-        );
-      };
-      const waiter: Waiter = {
-        job: { method, id, seen },
-        isSettled: false,
-        settle(outcome) {
-          waiter.isSettled = true;
-          offAbort(signal, abort);
-          if (outcome instanceof RpcError) reject(outcome);
-          else resolve(outcome);
-        },
-      };
-      if (signal?.aborted === true) abort();
-      else onAbort(signal, abort);
-      this.add([waiter]);
-    });
-  }
-
-  private add(waiters: readonly Waiter[]): void {
-    // The waits that begin together share a poll.
-    if (this.unsent.size === 0) process.nextTick(() => this.send());
-    for (const waiter of waiters) if (!waiter.isSettled) this.unsent.add(waiter);
-  }
-
-  private send(): void {
-    const waiters = [...this.unsent];
-    this.unsent.clear();
-    const small = [...this.polls].filter((poll) => poll.waiters.length < LIMITS.jobsPerRequestMax / 4);
-    // Their waiters return together, and are merged.
-    if (small.length >= SMALL_POLLS_MAX) for (const poll of small) poll.ending.abort();
-    while (waiters.length > 0)
-      void this.poll({ waiters: waiters.splice(0, LIMITS.jobsPerRequestMax), ending: new AbortController() });
-  }
-
-  private async poll(poll: Poll): Promise<void> {
-    const {
-      waiters,
-      ending: { signal },
-    } = poll;
-    this.polls.add(poll);
-    try {
-      const updates = await this.service.wait({ jobs: waiters.map(({ job }) => job) }, { signal });
-      for (const update of updates) waiters[update.at]?.settle(update);
-    } catch (thrown) {
-      const error = RpcError.from(thrown);
-      // The client has retried a transient error until its timeout.
-      if (!signal.aborted && error.reason !== 'NO_LEADER') for (const waiter of waiters) waiter.settle(error);
+  async next({ method, id }: JobRef, seen: string | undefined, signal: AbortSignal | undefined): Promise<JobUpdate> {
+    // A client from a 0.4.0 copy of the package makes only one poll, which may have no news or time out.
+    for (;;) {
+      try {
+        const [update] = await this.service.wait({ jobs: [{ method, id, seen }] }, { signal });
+        if (update !== undefined) return update;
+      } catch (error) {
+        if (signal?.aborted === true) throw waitEnded(signal.reason);
+        if (!OLD_CLIENT_TIMEOUT.test(messageOf(error))) throw error;
+      }
     }
-    this.polls.delete(poll);
-    this.add(waiters);
   }
 }
 
-interface Waiter {
-  readonly job: JobRef & { readonly seen: string | undefined };
-  isSettled: boolean;
-  settle(outcome: JobUpdate | RpcError): void;
+function waitEnded(cause: unknown): RpcError {
+  return RpcError.of('CANCELLED_BY_CALLER', `the wait has ended, but not the job: ${messageOf(cause)}`, { cause });
 }
 
-interface Poll {
-  readonly waiters: readonly Waiter[];
-  readonly ending: AbortController;
-}
-
-const SMALL_POLLS_MAX = 16;
+/** Any other `NO_LEADER` may be immediate, so that retrying it would be a busy loop. */
+const OLD_CLIENT_TIMEOUT = /^(no leader has answered|the call was still waiting for the leader)/;

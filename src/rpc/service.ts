@@ -62,6 +62,10 @@ export interface MethodDefinition<
   readonly forUsers?: boolean;
   /** Set if a `ClusterClient` sends the calls to its director instead of a worker. @internal */
   readonly isServedByDirectors?: boolean;
+  /** Set for the long poll for one job, which a `ClusterClient` merges with others and repeats until it has news. @internal */
+  readonly isSharedPoll?: boolean;
+  /** Set if `context.client` makes the calls without the handler's deadline and signal. @internal */
+  readonly isCleanup?: boolean;
   /** Methods of a worker with the same group share their slots. @internal */
   readonly slotGroup?: string;
   /**
