@@ -19,6 +19,7 @@ export function needsEmptyWorker(record: JobRecord, waitedMs: number): boolean {
 export class WorkerIsolation {
   /** With the time of their start. */
   private readonly suspects = new Map<RunningJob, number>();
+  private reservedSinceMs = Number.NEGATIVE_INFINITY;
   private reservedUntilMs = Number.NEGATIVE_INFINITY;
   private closedSinceMs = Number.NEGATIVE_INFINITY;
 
@@ -29,8 +30,7 @@ export class WorkerIsolation {
   onStart(job: RunningJob, nowMs: number): void {
     if (!isSuspect(job.record)) return;
     this.suspects.set(job, nowMs);
-    // However many such jobs follow each other, the worker is open to other jobs half of the time.
-    if (isIsolated(job.record) && nowMs - this.closedSinceMs >= 2 * ISOLATION_MS) this.closedSinceMs = nowMs;
+    if (isIsolated(job.record) && nowMs - this.closedSinceMs >= ISOLATION_INTERVAL_MS) this.closedSinceMs = nowMs;
     this.reservedUntilMs = Number.NEGATIVE_INFINITY;
   }
 
@@ -38,9 +38,12 @@ export class WorkerIsolation {
     this.suspects.delete(job);
   }
 
-  /** Keeps new jobs away, so that the worker becomes empty. It lapses unless it is repeated. */
-  reserve(nowMs: number): void {
+  /** Keeps new jobs away, so that the worker becomes empty. It lapses unless it is repeated. Returns false if the time is up. */
+  reserve(nowMs: number): boolean {
+    if (nowMs - this.reservedSinceMs >= ISOLATION_INTERVAL_MS) this.reservedSinceMs = nowMs;
+    if (nowMs - this.reservedSinceMs >= ISOLATION_MS) return false;
     this.reservedUntilMs = nowMs + RESERVATION_MS;
+    return true;
   }
 
   admitsOrdinaryJobs(nowMs: number): boolean {
@@ -81,5 +84,7 @@ const ISOLATED_LOSSES = 3;
 const SUSPECT_INTERVAL_MS = 30_000;
 /** How long a job waits for an empty worker, and how long it then has that worker to itself. */
 const ISOLATION_MS = 60_000;
+/** A worker does each of the two once in this time, so that other jobs run however many suspects follow each other. */
+const ISOLATION_INTERVAL_MS = 4 * ISOLATION_MS;
 /** Longer than the interval at which a queue with waiting jobs is dispatched. */
 const RESERVATION_MS = 2_000;

@@ -108,8 +108,7 @@ export class Placement {
       if (emptiest === undefined || riskOf(link) < riskOf(emptiest)) emptiest = link;
     }
     if (emptiest === undefined || emptiest.activeClaims === 0 || !needsEmptyWorker(record, waitedMs)) return emptiest;
-    emptiest.isolation.reserve(nowMs);
-    return undefined;
+    return emptiest.isolation.reserve(nowMs) ? undefined : emptiest;
   }
 
   private registered(queue: JobQueue): readonly WorkerRecord[] {

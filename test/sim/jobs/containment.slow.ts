@@ -163,7 +163,7 @@ describe('a bad job', () => {
       kill(worker);
     }
     start();
-    await advance(120_000);
+    await advance(180_000);
     expect(await run(work.safe.list({ state: 'running' }))).to.have.length(3);
   });
 
