@@ -384,6 +384,8 @@ interface Attachment {
     start(): void;
 }
 
+const ATTEMPT_OUTCOMES: readonly ['succeeded', 'failed', 'rejected', 'aborted', 'lost', 'cancelled'];
+
 interface AuditEntry {
     readonly fingerprint: string;
     readonly from: string;
@@ -1316,6 +1318,12 @@ interface CredentialTexts {
     readonly ca: string;
     readonly cert: string;
     readonly key: string;
+}
+
+interface CurrentJob {
+    readonly attempt: number;
+    readonly id: string;
+    readonly isLastAttempt: boolean;
 }
 
 type DataDirUser = Pick<ProcessName, 'pid' | 'host'>;
@@ -2476,6 +2484,8 @@ interface IssueOptions {
 interface Job<Out = unknown> {
     cancel(): Promise<boolean>;
     readonly id: string;
+    input(): Promise<unknown>;
+    readonly isDuplicate?: boolean | undefined;
     readonly method: string;
     progress(options?: JobWaitOptions): AsyncGenerator<Out, void>;
     remove(): Promise<void>;
@@ -2487,6 +2497,18 @@ interface Job<Out = unknown> {
 const JOB_PRIORITIES: readonly ['high', 'normal', 'low'];
 
 const JOB_STATES: readonly ['waiting', 'delayed', 'running', 'succeeded', 'failed', 'interrupted', 'cancelled'];
+
+interface JobAttempt {
+    readonly endedAtMs: number;
+    readonly error?: JobAttemptError | undefined;
+    readonly outcome: (typeof ATTEMPT_OUTCOMES)[number];
+    readonly startedAtMs: number;
+    readonly worker: string;
+}
+
+interface JobAttemptError extends Pick<JobError, 'code' | 'reason' | 'message' | 'cause'> {
+    readonly stack?: string | undefined;
+}
 
 type JobCaller = Caller<ClusterCallOptions>;
 
@@ -2518,24 +2540,22 @@ interface JobItem<In> extends JobOptions {
     readonly input: In;
 }
 
-interface JobListOptions {
+interface JobListOptions extends JobSelection {
     readonly after?: number | undefined;
     readonly limit?: number | undefined;
-    readonly state?: JobState | undefined;
 }
 
 interface JobMethod<In = unknown, Out = unknown> {
     (input: In, options?: SubmitOptions): Promise<Job<Out>>;
     all(items: Iterable<JobItem<In>>, options?: Omit<SubmitOptions, 'id'>): Promise<Job<Out>[]>;
+    cancelAll(selection: JobSelection): Promise<number>;
     configure(settings: JobSettingsChange): Promise<JobSettings>;
     get(id: string): Job<Out>;
     list(options?: JobListOptions): Promise<readonly JobStatus[]>;
+    retryAll(selection: JobSelection): Promise<number>;
 }
 
-function jobOf(input: Pick<CallContext, 'headers'>): {
-    readonly id: string;
-    readonly attempt: number;
-} | undefined;
+function jobOf(input: Pick<CallContext, 'headers'>): CurrentJob | undefined;
 
 interface JobOptions {
     readonly attempts?: number | undefined;
@@ -2549,6 +2569,8 @@ interface JobOptions {
     readonly startAt?: Date | undefined;
     readonly timeoutMs?: Duration | undefined;
 }
+
+type JobParent = Pick<CallContext, 'method' | 'headers' | 'fairnessKey'>;
 
 type JobPriority = (typeof JOB_PRIORITIES)[number];
 
@@ -2570,12 +2592,15 @@ declare namespace jobs {
         Job,
         JobSnapshot,
         JobWaitOptions,
+        JobAttempt,
+        JobAttemptError,
         JobError,
         JobPriority,
         JobQueueStatus,
         JobSettings,
         JobState,
         JobStatus,
+        CurrentJob,
         JobCaller,
         JobClient,
         JobItem,
@@ -2585,6 +2610,8 @@ declare namespace jobs {
         jobs_2 as jobs,
         JobListOptions,
         JobOptions,
+        JobParent,
+        JobSelection,
         JobSettingsChange,
         JobTransaction,
         SubmitOptions
@@ -2593,6 +2620,11 @@ declare namespace jobs {
 export { jobs }
 
 function jobs_2(client: JobCaller): Jobs;
+
+interface JobSelection {
+    readonly fairnessKey?: string | undefined;
+    readonly state?: JobState | undefined;
+}
 
 interface JobSettings {
     readonly keepCount: number;
@@ -2606,6 +2638,7 @@ type JobSettingsChange = Partial<Omit<JobSettings, 'keepMs'> & {
 }>;
 
 interface JobSnapshot<Out = unknown> extends JobStatus {
+    readonly attempts?: readonly JobAttempt[];
     readonly progress?: Out;
     readonly result?: Out;
 }
@@ -2619,6 +2652,10 @@ interface JobStatus {
     readonly fairnessKey?: string | undefined;
     readonly id: string;
     readonly method: string;
+    readonly parent?: {
+        readonly method: string;
+        readonly id: string;
+    } | undefined;
     readonly priority: JobPriority;
     readonly sequence: number;
     readonly state: JobState;
@@ -5927,6 +5964,16 @@ const RPC_REASONS: {
         readonly meaning: 'the job may have run in part, and is not started again automatically';
         readonly remedy: 'check its effects, then `flotilla jobs retry`';
     };
+    readonly JOB_CLAIM_LOST: {
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly retryable: false;
+        readonly passing: 'no';
+        readonly code: 'CANCELLED';
+        readonly maybeExecuted: true;
+        readonly meaning: 'the leader has given up this attempt of a job, which may continue on another worker';
+        readonly remedy: "stop working, and leave the job's children running";
+    };
     readonly JOB_CANCELLED: {
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
@@ -5944,7 +5991,7 @@ const RPC_REASONS: {
         readonly retryable: false;
         readonly passing: 'no';
         readonly code: 'NOT_FOUND';
-        readonly meaning: 'no worker has scheduled a job of this name';
+        readonly meaning: 'no worker has defined a schedule of this name';
         readonly remedy: 'see `flotilla schedules`';
     };
     readonly SCHEDULE_IN_USE: {
@@ -5954,7 +6001,7 @@ const RPC_REASONS: {
         readonly retryable: false;
         readonly passing: 'no';
         readonly code: 'FAILED_PRECONDITION';
-        readonly meaning: 'a running worker defines the job';
+        readonly meaning: 'a running worker defines the schedule';
         readonly remedy: 'pause it, or deploy workers without it';
     };
     readonly APPLICATION: {
@@ -6901,6 +6948,7 @@ interface SubjectName {
 
 interface SubmitOptions extends JobOptions {
     readonly headers?: Headers_2 | undefined;
+    readonly parent?: JobParent | undefined;
     readonly signal?: AbortSignal | undefined;
     readonly transaction?: JobTransaction | undefined;
 }
