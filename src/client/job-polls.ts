@@ -1,4 +1,4 @@
-import { Attempts, LIMITS, type RpcCode, RpcError } from '../base/index.js';
+import { Attempts, type Clock, LIMITS, type RpcCode, RpcError, type Wait } from '../base/index.js';
 import { type CallOptions, type MethodRef, watchSignals } from '../rpc/index.js';
 import type { CallEnvironment } from './calls/environment.js';
 import type { CurrentDirector } from './current-director.js';
@@ -28,26 +28,8 @@ export class JobPolls {
    */
   wait({ jobs: [job] }: PollRequest, options: CallOptions): Promise<readonly Update[]> {
     return new Promise((resolve, reject) => {
-      const waiter: Waiter = {
-        job,
-        poll: undefined,
-        isSettled: false,
-        answer(update) {
-          wait?.stop();
-          waiter.isSettled = true;
-          update.at = 0;
-          resolve([update]);
-        },
-        fail: (error) => wait?.fail(error),
-      };
-      const attempts = Attempts.single(options.context?.deadline ?? Number.POSITIVE_INFINITY);
-      // The job continues, so a handler that passes the error on must not appear to have done nothing.
-      attempts.maybeExecuted = true;
-      const wait = attempts.wait(this.env.clock, { signal: watchSignals(options), timeoutError }, (error) => {
-        waiter.isSettled = true;
-        if (waiter.poll !== undefined) leave(waiter.poll);
-        reject(error);
-      });
+      const waiter = new Waiter(job, resolve, reject);
+      if (options.signal !== undefined || options.context !== undefined) waiter.watch(this.env.clock, options);
       this.enqueue(waiter);
     });
   }
@@ -87,7 +69,7 @@ export class JobPolls {
   /** Sends a poll until it is answered, and passes on the updates. Returns the error if it is aborted or fails permanently. */
   private async request({ waiters, ending: { signal } }: Poll): Promise<RpcError | undefined> {
     const { random, waiting } = this.env;
-    const request: PollRequest = { jobs: waiters.map(({ job }) => job) };
+    const request = { jobs: waiters.map(({ job }) => job), isBrief: true };
     for (;;) {
       try {
         const updates = (await this.director.leader(this.method, request, { signal })) as readonly Update[];
@@ -124,12 +106,43 @@ interface Update {
   at: number;
 }
 
-interface Waiter {
+/** The wait for one job. A client may have hundreds of thousands, so one without a signal allocates nothing else. */
+class Waiter {
   readonly job: unknown;
-  poll: Poll | undefined;
-  isSettled: boolean;
-  answer(update: Update): void;
-  fail(error: RpcError): void;
+  poll: Poll | undefined = undefined;
+  isSettled = false;
+  private readonly resolve: (updates: readonly Update[]) => void;
+  private readonly reject: (error: RpcError) => void;
+  private wait: Wait | undefined = undefined;
+
+  constructor(job: unknown, resolve: Waiter['resolve'], reject: Waiter['reject']) {
+    this.job = job;
+    this.resolve = resolve;
+    this.reject = reject;
+  }
+
+  /** Lets the signal and the context end the wait. */
+  watch(clock: Clock, options: CallOptions): void {
+    const attempts = Attempts.single(options.context?.deadline ?? Number.POSITIVE_INFINITY);
+    const fail = (error: RpcError | undefined): void => this.fail(error as RpcError);
+    this.wait = attempts.wait(clock, { signal: watchSignals(options), timeoutError }, fail);
+  }
+
+  answer(update: Update): void {
+    this.wait?.stop();
+    this.isSettled = true;
+    update.at = 0;
+    this.resolve([update]);
+  }
+
+  fail(error: RpcError): void {
+    if (this.isSettled) return;
+    this.wait?.stop();
+    this.isSettled = true;
+    if (this.poll !== undefined) leave(this.poll);
+    // The job continues, so a handler that passes the error on must not appear to have done nothing.
+    this.reject(error.asMaybeExecuted());
+  }
 }
 
 interface Poll {

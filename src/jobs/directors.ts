@@ -6,15 +6,13 @@ export type JobServiceClient = ServiceClient<typeof JobService.methods, ClusterC
 
 /** Returns the directors' job service as the handles of jobs use it. Its `wait` takes exactly one job. */
 export function directorsOf(client: Caller<ClusterCallOptions>): JobServiceClient {
-  const unary: typeof client.unary = async (method, input, options) => {
-    try {
-      return await client.unary(method, input, options);
-    } catch (error) {
-      throw explainOldDirector(error);
-    }
-  };
+  const unary: typeof client.unary = (method, input, options) => client.unary(method, input, options).catch(explain);
   // The service has only unary methods.
   return serviceClient(SERVICE, { unary } as typeof client);
+}
+
+function explain(error: unknown): never {
+  throw explainOldDirector(error);
 }
 
 const SERVICE: typeof JobService = {

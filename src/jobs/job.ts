@@ -1,7 +1,7 @@
 import { REASONS, RpcError } from '../base/index.js';
 import { readOptions } from './options.js';
 import { fromBytes, type JobRef, type JobUpdate } from './protocol/messages.js';
-import { isUnsuccessful, type JobAttempt, type JobStatus } from './protocol/status.js';
+import { isUnsuccessful, type JobAttempt, type JobError, type JobStatus } from './protocol/status.js';
 import type { JobServiceClient, JobUpdates } from './updates.js';
 
 /**
@@ -135,8 +135,9 @@ export class JobHandle<Out> implements Job<Out> {
   }
 
   private outputOf(update: JobUpdate): Uint8Array {
-    const { error } = this.statusOf(update);
-    if (update.output !== undefined || error === undefined) return update.output as Uint8Array;
+    if (update.output !== undefined) return update.output;
+    // A job that has news but no output has ended with an error.
+    const error = this.statusOf(update).error as JobError;
     const { code, message, details, maybeExecuted, cause } = error;
     const reason = Object.hasOwn(REASONS, error.reason) ? error.reason : 'APPLICATION';
     throw new RpcError(code, message, { reason, details, maybeExecuted, retryable: false, cause });

@@ -160,9 +160,12 @@ function jobMethod(ref: MethodRef, directors: JobServiceClient, updates: JobUpda
       submissionOf(ref, input, Object.assign({}, defaults, readOptions('job', own)), parent),
     );
     const transaction = given && encodeRequest({ command: txnCommandOf(given), origin: 'user', session: undefined });
-    const request = { method, jobs: all, transaction, requestId: randomInt(2 ** 32), parent: parentRefOf(parent) };
+    // A generated id cannot be a duplicate.
+    const hasIds = defaults.id !== undefined || items.some(({ id }) => id !== undefined);
+    const requestId = hasIds ? randomInt(2 ** 32) : undefined;
+    const request = { method, jobs: all, transaction, requestId, parent: parentRefOf(parent) };
     const areNew = await directors.submit(request, { headers, signal });
-    return all.map(({ id }, at) => new JobHandle({ method, id }, directors, updates, areNew[at] === false));
+    return all.map(({ id }, at) => new JobHandle({ method, id }, directors, updates, hasIds && areNew[at] === false));
   };
   const one = async (input: unknown, options?: SubmitOptions): Promise<Job> =>
     (await submit([{ input }], options))[0] as Job;

@@ -137,7 +137,7 @@ export class JobBroker {
   ): unknown {
     const { queries, submissions } = this;
     if (operation === 'submit') return submissions.submit(input, peer, headers);
-    if (operation === 'wait') return queries.wait(input.jobs, peer, signal);
+    if (operation === 'wait') return queries.wait(input, peer, signal);
     if (operation === 'get') return queries.get(input, peer);
     if (operation === 'list') return queries.list(input, peer, signal);
     if (operation === 'change') return this.changes.apply(input, peer).then(() => queries.brief(input, peer));

@@ -8,6 +8,7 @@ import {
   type JobUpdate,
   LIST_LIMIT_DEFAULT,
   type ListRequest,
+  type WaitRequest,
 } from '../protocol/messages.js';
 import { ADMINISTER } from '../protocol/permissions.js';
 import { hasEnded, type JobQueueStatus, type JobStatus } from '../protocol/status.js';
@@ -57,11 +58,7 @@ export class Queries {
   }
 
   /** A job without `seen` has news only when it has ended. */
-  async wait(
-    jobs: readonly (JobRef & { readonly seen?: string | undefined })[],
-    peer: CallPeer,
-    signal?: AbortSignal,
-  ): Promise<JobUpdate[]> {
+  async wait({ jobs, isBrief }: WaitRequest, peer: CallPeer, signal?: AbortSignal): Promise<JobUpdate[]> {
     const hasNews = (job: (typeof jobs)[number]): boolean => {
       const entry = this.table.find(job);
       if (entry === undefined || hasEnded(entry.state) || !peer.may(`call:${job.method}`)) return true;
@@ -79,7 +76,7 @@ export class Queries {
     let bytes = 0;
     for (const [at, job] of jobs.entries()) {
       if (!hasNews(job)) continue;
-      const update = this.update(job, peer, at);
+      const update = this.update(job, peer, at, isBrief);
       bytes += (update.output?.length ?? 0) + (update.status?.error === undefined ? STATUS_BYTES : ERROR_BYTES);
       if (bytes > BATCH_BYTES && updates.length > 0) break;
       updates.push(update);
@@ -132,13 +129,14 @@ export class Queries {
       }));
   }
 
-  private update(ref: JobRef, peer: CallPeer, at: number): JobUpdate {
+  private update(ref: JobRef, peer: CallPeer, at: number, isBrief = false): JobUpdate {
     if (!peer.may(`call:${ref.method}`)) return { at, lacks: `call:${ref.method}` };
     const entry = this.table.find(ref);
     if (entry === undefined) return { at };
     const record = this.recordOf(entry);
     const lacks = missingPermission(record, peer);
     if (lacks !== undefined) return { at, lacks };
+    if (isBrief && entry.state === 'succeeded') return { at, output: this.table.messageOf(entry, record) };
     const status = statusFor(peer, entry, record);
     if (entry.state === 'succeeded') return { at, status, output: this.table.messageOf(entry, record) };
     return { at, status, ...this.running.get(entry)?.progress };

@@ -25,16 +25,18 @@ export function encodeRecord(record: JobRecord): Uint8Array {
     record.claim === undefined ? null : encodeClaim(record.claim),
     record.error ?? null,
     RECORD_FORMAT,
-    record.attempts.map(encodeAttempt),
+    record.attempts.length === 0 ? null : record.attempts.map(encodeAttempt),
     record.permissions ?? null,
     record.requestId ?? null,
     record.transactionDigest ?? null,
     record.parent ?? null,
     record.restart ?? null,
-    record.isUnbatched,
-    record.isOverQuota,
-    record.workerLosses,
+    record.isUnbatched || null,
+    record.isOverQuota || null,
+    record.workerLosses === record.losses ? null : record.workerLosses,
   ];
+  // Most jobs have the defaults in the last fields.
+  while (fields.at(-1) === null) fields.pop();
   return toBytes(fields, 'job');
 }
 
@@ -54,15 +56,15 @@ export function decodeRecord(bytes: Uint8Array): JobRecord {
     claim,
     error,
     format = 1,
-    attempts = [],
+    attempts,
     permissions,
     requestId,
     transactionDigest,
     parent,
     restart,
-    isUnbatched = false,
-    isOverQuota = false,
-    workerLosses = losses,
+    isUnbatched,
+    isOverQuota,
+    workerLosses,
   ] = fromBytes(bytes) as RecordFields;
   if (format > RECORD_FORMAT) throw unsupportedFormat('a job record', format, RECORD_FORMAT);
   return {
@@ -76,17 +78,17 @@ export function decodeRecord(bytes: Uint8Array): JobRecord {
     message,
     failures,
     losses,
-    workerLosses,
+    workerLosses: workerLosses ?? losses,
     claim: claim === null ? undefined : decodeClaim(claim),
     error: error ?? undefined,
-    attempts: attempts.map(decodeAttempt),
+    attempts: attempts?.map(decodeAttempt) ?? [],
     permissions: permissions ?? undefined,
     requestId: requestId ?? undefined,
     transactionDigest: transactionDigest ?? undefined,
     parent: parent ?? undefined,
     restart: restart ?? undefined,
-    isUnbatched,
-    isOverQuota,
+    isUnbatched: isUnbatched ?? false,
+    isOverQuota: isOverQuota ?? false,
   };
 }
 
@@ -113,7 +115,7 @@ function decodeAttempt([startedAtMs, durationMs, worker, outcome, isIdempotent, 
   };
 }
 
-type RecordFields = readonly [
+type RecordFields = [
   state: number,
   sequence: number,
   submittedAtMs: number,
@@ -128,15 +130,15 @@ type RecordFields = readonly [
   error: JobError | null,
   // Format 1 ends here.
   format?: number,
-  attempts?: readonly AttemptFields[],
+  attempts?: readonly AttemptFields[] | null,
   permissions?: readonly string[] | null,
   requestId?: number | null,
   transactionDigest?: number | null,
   parent?: StoredParent | null,
   restart?: StoredRestart | null,
-  isUnbatched?: boolean,
-  isOverQuota?: boolean,
-  workerLosses?: number,
+  isUnbatched?: true | null,
+  isOverQuota?: true | null,
+  workerLosses?: number | null,
 ];
 
 type ClaimFields = readonly [token: string, link: string, worker: string, isIdempotent: boolean];

@@ -120,10 +120,13 @@ export function depthOf({ parent }: JobRecord): number {
   return parent?.depth ?? 0;
 }
 
-/** `ROLE:ID`. */
+/** `ROLE:ID`. It is the key of several maps, so consecutive jobs reuse one string, whose hash is computed only once. */
 export function submitterOf({ submitter: [role, id] }: Pick<JobRecord, 'submitter'>): string {
-  return `${role}:${id}`;
+  if (lastSubmitter?.id !== id || lastSubmitter.role !== role) lastSubmitter = { role, id, name: `${role}:${id}` };
+  return lastSubmitter.name;
 }
+
+let lastSubmitter: { readonly role: string; readonly id: string; readonly name: string } | undefined;
 
 /** The same form as {@link submitterOf}. */
 export function nameOf({ role, id }: PeerIdentity): string {

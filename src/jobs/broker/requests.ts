@@ -114,6 +114,7 @@ const SCHEMAS: Record<JobOperation, v.GenericSchema> = {
     parent: v.optional(v.object({ method, id, token })),
   }),
   wait: v.object({
+    isBrief: v.optional(v.boolean()),
     jobs: list(v.object({ method: v.string(), id: v.string(), seen: v.optional(token) }), LIMITS.jobsPerRequestMax),
   }),
   get: v.object({ method, id, withInput: v.optional(v.boolean()) }),

@@ -16,10 +16,7 @@ export const JobService = defineService('flotilla.jobs', {
   /** The headers of this call become those of the jobs. Replies whether each job is new. */
   submit: ofUsers<SubmitRequest, readonly boolean[]>(),
   /** Replies when one of the jobs has ended or has other progress than `seen`, or after {@link HOLD_MS}. */
-  wait: ofUsers<
-    { readonly jobs: readonly (JobRef & { readonly seen?: string | undefined })[] },
-    readonly JobUpdate[]
-  >(),
+  wait: ofUsers<WaitRequest, readonly JobUpdate[]>(),
   get: ofUsers<GetRequest, JobUpdate>(),
   list: ofUsers<ListRequest, readonly JobStatus[]>(),
   change: ofUsers<ChangeRequest, JobUpdate>(),
@@ -82,6 +79,12 @@ export interface ParentRef extends JobRef {
   readonly token: string;
 }
 
+export interface WaitRequest {
+  readonly jobs: readonly (JobRef & { readonly seen?: string | undefined })[];
+  /** Asks for results without their status, which is usually much larger. */
+  readonly isBrief?: boolean | undefined;
+}
+
 export interface GetRequest extends JobRef {
   /** Also asks for the input. */
   readonly withInput?: boolean | undefined;
@@ -124,7 +127,7 @@ export interface ListRequest {
 export interface JobUpdate {
   /** The position of the job in the request. */
   readonly at: number;
-  /** Missing if there is no such job. */
+  /** Missing if there is no such job, and with a result for a request with `isBrief`. */
   readonly status?: JobStatus | undefined;
   /** The result, or else the latest message of a running stream, which `seen` identifies. */
   readonly output?: Uint8Array | undefined;
