@@ -6,7 +6,6 @@ import { JobQuota } from '../../../src/jobs/broker/job-quota.js';
 import { MethodHealth } from '../../../src/jobs/broker/method-health.js';
 import { Placement } from '../../../src/jobs/broker/placement.js';
 import { Queries } from '../../../src/jobs/broker/queries.js';
-import type { Claim } from '../../../src/jobs/broker/worker-link.js';
 import type { WorkerPool } from '../../../src/jobs/broker/worker-pool.js';
 import { JobRunner } from '../../../src/jobs/runner/job-runner.js';
 import { LocalCalls } from '../../../src/rpc/index.js';
@@ -31,17 +30,14 @@ const MUTANTS: readonly [name: string, breaks: RegExp, target: object, method: s
     'lets any claim end a job',
     /a job has one outcome/,
     Claims.prototype,
-    'isCurrent',
-    (_: Method, claim: Claim | undefined) => {
-      if (claim === undefined) return false;
-      // A cancellation has cleared it.
-      claim.record.claim ??= {
-        token: claim.token,
-        link: claim.link.name,
-        worker: claim.link.worker,
-        isIdempotent: false,
-      };
-      return true;
+    'end',
+    function (this: Claims, end: Claims['end'], ...[claim, report]: Parameters<Claims['end']>) {
+      const { token, link, entry, record } = claim;
+      if (entry.state === 'cancelled' && report.type === 'aborted') {
+        record.claim = { token, link: link.name, worker: link.worker, isIdempotent: false };
+        this.running.set(entry, claim);
+      }
+      end(claim, report);
     },
   ],
   ['keeps running without a claim', /an attempt is aborted before/, JobRunner.prototype, 'tick', () => undefined],
