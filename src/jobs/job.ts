@@ -140,6 +140,10 @@ export class JobHandle<Out> implements Job<Out> {
     const error = this.statusOf(update).error as JobError;
     const { code, message, details, maybeExecuted, cause } = error;
     const reason = Object.hasOwn(REASONS, error.reason) ? error.reason : 'APPLICATION';
-    throw new RpcError(code, message, { reason, details, maybeExecuted, retryable: false, cause });
+    const failure = new RpcError(code, message, { reason, details, maybeExecuted, retryable: false, cause });
+    // The message is the handler's own. The stack tells which of a parent's many children has failed.
+    const frame = `\n    at job ${this.method} ${JSON.stringify(this.id)}`;
+    failure.stack = String(failure.stack).replace(/(?=\n {4}at )|$/, () => frame);
+    throw failure;
   }
 }

@@ -30,17 +30,6 @@ import type { JobQueueStatus, JobSettings, JobStatus } from './protocol/status.j
 import { changeJobs, listJobs } from './selection.js';
 import { type JobServiceClient, JobUpdates } from './updates.js';
 
-export type {
-  JobAttempt,
-  JobAttemptError,
-  JobError,
-  JobPriority,
-  JobQueueStatus,
-  JobSettings,
-  JobState,
-  JobStatus,
-} from './protocol/status.js';
-
 /**
  * Returns the durable jobs of a client's cluster. A job is an ordinary call that the directors store first, so it outlives its
  * caller, its worker and a restart of the cluster.
@@ -205,7 +194,11 @@ function parentRefOf(context: JobParent | undefined): ParentRef | undefined {
 /** A key that is accidentally `undefined` must not select the jobs of all tenants. */
 function readSelection(given: JobSelection): JobSelection {
   const selection = readOptions('selection', given);
-  if (selection.fairnessKey !== undefined || selection.state !== undefined) return selection;
+  if (selection.fairnessKey !== undefined) return selection;
+  if (isRecord(given) && 'fairnessKey' in given) {
+    throw RpcError.of('INPUT_INVALID', 'fairnessKey has no value: leave it out to select the jobs of all keys');
+  }
+  if (selection.state !== undefined) return selection;
   throw RpcError.of('INPUT_INVALID', 'select the jobs by fairnessKey, by state, or by both');
 }
 

@@ -204,7 +204,7 @@ async function change(method: JobMethod, id: string, verb: Verb): Promise<Answer
 }
 
 async function changeAll(method: JobMethod, { all: state, fairnessKey }: SelectionFlags, verb: Verb): Promise<Answer> {
-  const filter = { state, fairnessKey };
+  const filter = fairnessKey === undefined ? { state } : { state, fairnessKey };
   return changed(verb, await (verb === 'retry' ? method.retryAll(filter) : method.cancelAll(filter)));
 }
 

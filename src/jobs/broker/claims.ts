@@ -125,7 +125,7 @@ export class Claims {
       return;
     }
     this.running.delete(entry);
-    this.placement.healthOf(entry.queue).onEnd(claim.link, end);
+    this.placement.healthOf(entry.queue).onEnd(claim, end);
     entry.declines = end.type === 'declined' ? entry.declines + 1 : 0;
 
     const owner = end.type === 'declined' ? this.placement.ownerOf(end.owner, entry.queue, record) : undefined;

@@ -2,7 +2,7 @@ import { REASONS } from '../../base/index.js';
 import { newOutlierRecord, OutlierDetector, type OutlierRecord } from '../../client/index.js';
 import type { BrokerDependencies } from './dependencies.js';
 import type { AttemptEnd } from './outcomes.js';
-import type { WorkerLink } from './worker-link.js';
+import type { Claim, WorkerLink } from './worker-link.js';
 
 /** Which workers keep failing the jobs of one method. They are ejected by the same rules and options as for calls. */
 export class MethodHealth {
@@ -21,9 +21,9 @@ export class MethodHealth {
     this.detector = new OutlierDetector(deps.outlier);
   }
 
-  onEnd(link: WorkerLink, end: AttemptEnd): void {
+  onEnd({ link, entry }: Claim, end: AttemptEnd): void {
     if (end.type === 'succeeded') this.onSuccess(link);
-    else if (mayBeFaultOfWorker(end)) this.onFailure(link);
+    else if (mayBeFaultOfWorker(end)) this.onFailure(link, entry.id);
   }
 
   isEjected(link: WorkerLink): boolean {
@@ -56,12 +56,19 @@ export class MethodHealth {
     health.outlier.failures = 0;
   }
 
-  private onFailure(link: WorkerLink): void {
+  private onFailure(link: WorkerLink, job: string): void {
     const { clock, logger } = this.deps;
-    const health = this.workers.get(link) ?? { outlier: newOutlierRecord(), consecutiveFailures: 0, triedMs: 0 };
+    const health: WorkerHealth = this.workers.get(link) ?? {
+      outlier: newOutlierRecord(),
+      consecutiveFailures: 0,
+      triedMs: 0,
+    };
     this.workers.set(link, health);
     health.consecutiveFailures += 1;
     health.triedMs = clock.nowMs();
+    // One job that fails again and again says nothing new about the worker.
+    if (health.lastFailedJob === job) return;
+    health.lastFailedJob = job;
     // A worker that has left must not count as ejected forever.
     for (const outlier of this.ejected) this.readmitWhenDue(outlier);
     if (!this.detector.countFailure(health.outlier, this.workerCount(), clock.nowMs())) return;
@@ -83,6 +90,7 @@ interface WorkerHealth {
   consecutiveFailures: number;
   /** The time of its last failure or probe. */
   triedMs: number;
+  lastFailedJob?: string;
 }
 
 const PROBE_INTERVAL_MS = 5_000;

@@ -75,7 +75,8 @@ export interface JobError {
   readonly cause?: string | undefined;
 }
 
-export const REJECTED_INPUT_MESSAGE = 'an input was rejected; `flotilla jobs show` tells the submitter why';
+export const REJECTED_INPUT_MESSAGE =
+  'an input was rejected; the reason is omitted here, because it may quote the input';
 
 /** Schemas quote the values that they reject. This returns the error as it may appear in logs and lists. */
 export function withoutInput(error: JobError): JobError {

@@ -2,6 +2,7 @@
 import { isError, LIMITS, messageOf, RPC_CODES, RpcError } from '../../base/index.js';
 import { isHandlerFailure, type LocalCall } from '../../rpc/index.js';
 import { clip, type FailureReport, fromBytes, toBytes } from '../protocol/messages.js';
+import { REJECTED_INPUT_MESSAGE } from '../protocol/status.js';
 
 /** @param call `undefined` if the server has not admitted it */
 export function failureReport(token: string, error: RpcError, call: LocalCall | undefined): FailureReport {
@@ -22,7 +23,7 @@ export function failureReport(token: string, error: RpcError, call: LocalCall | 
     },
     retryable: retryable === true || reason === 'DEADLINE' || isHandlerFailure(error),
     retryAfterMs: retryAfterMs >= 0 ? Math.ceil(Math.min(retryAfterMs, RETRY_AFTER_MS_MAX)) : undefined,
-    stack: hasBegun && reason !== 'INPUT_INVALID' ? framesOf(thrown) : undefined,
+    stack: hasBegun && reason !== 'INPUT_INVALID' ? stackOf(thrown) : undefined,
     isRejected: !hasBegun && reason === 'INPUT_INVALID',
     isShared: call?.job.sharesOutcome,
   };
@@ -36,13 +37,23 @@ function causeOf(thrown: unknown): string | undefined {
   }
 }
 
-/** The error's class and its frames. The message is stored separately. */
-function framesOf(thrown: unknown): string | undefined {
+/** The error's class, its causes and its frames. Its own message is stored separately. */
+function stackOf(thrown: unknown): string | undefined {
   if (!isError(thrown) || typeof thrown.stack !== 'string') return undefined;
   const frames = thrown.stack.split('\n').filter((line) => line.startsWith('    at '));
-  return frames.length === 0
-    ? undefined
-    : clip([thrown.name, ...frames.map((line) => line.trim())].join('\n'), LIMITS.jobStackCharsMax);
+  const lines = [thrown.name, ...causesOf(thrown), ...frames.map((line) => line.trim())];
+  return clip(lines.join('\n'), LIMITS.jobStackCharsMax);
+}
+
+/** For example, the message of a failed `fetch` says nothing without them. */
+function causesOf(error: Error): string[] {
+  const lines: string[] = [];
+  for (let { cause } = error; isError(cause) && lines.length < CAUSES_MAX; cause = cause.cause) {
+    const isRejection = cause instanceof RpcError && cause.reason === 'INPUT_INVALID';
+    const message = isRejection ? REJECTED_INPUT_MESSAGE : clip(cause.message, LIMITS.jobAttemptErrorCharsMax);
+    lines.push(`caused by ${cause.name}: ${message}`);
+  }
+  return lines;
 }
 
 /** Details that the leader would reject are dropped. */
@@ -56,4 +67,5 @@ function smallCopy(details: unknown): unknown {
   }
 }
 
+const CAUSES_MAX = 3;
 const RETRY_AFTER_MS_MAX = 365 * 86_400_000;

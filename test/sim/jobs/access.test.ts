@@ -111,6 +111,26 @@ describe('a failed job', () => {
     await rejects(run(other!.input()), /only client:c1 and administrators/);
   });
 
+  it('names the child that has failed it, and the cause of an exception', async () => {
+    const { cluster, operator, run, start } = await jobCluster();
+    await run(operator.admin.setAccess('worker:*', ['call:*']));
+    const Hooks = defineService('hooks', { send: unary() });
+    const send = () => Promise.reject(new TypeError('fetch failed', { cause: new Error('connect ECONNREFUSED') }));
+    cluster.worker('hooks', [implement(Hooks, { send })]);
+    start();
+    const parent = await run(
+      jobs(operator)
+        .service(Work)
+        .once({ children: [{}], childMethod: 'hooks.send' }, { id: 'a' }),
+    );
+    await run(outcomesOf([parent]));
+    const statuses = await run(Promise.all([parent.status(), jobs(operator).service(Hooks).send.get('a/0').status()]));
+    expect(statuses.map((status) => status?.attempts?.[0]?.error?.stack?.split('\n', 2))).to.deep.equal([
+      ['RpcError', 'at job hooks.send "a/0"'],
+      ['TypeError', 'caused by Error: connect ECONNREFUSED'],
+    ]);
+  });
+
   it('quotes a rejected input only to its submitter, and in no log or list', async () => {
     const { cluster, client, operator, run, warnings } = await jobCluster();
     const Pay = defineService('pay', { charge: unary({ input: v.number() }) });
@@ -134,7 +154,8 @@ describe('the jobs of a fairness key', () => {
     expect((await run(work.safe.list({ fairnessKey: 'a', limit: 2 }))).map(({ sequence }) => sequence)).to.deep.equal([
       4, 5,
     ]);
-    await rejects(work.safe.cancelAll({ fairnessKey: undefined }), /select the jobs by/);
+    await rejects(work.safe.cancelAll({}), /select the jobs by/);
+    await rejects(work.safe.cancelAll({ fairnessKey: undefined, state: 'waiting' }), /fairnessKey has no value/);
     expect(await run(work.safe.cancelAll({ fairnessKey: 'a' }))).to.equal(300);
     expect(await run(work.safe.list({ state: 'waiting' }))).to.have.length(3);
     expect(await run(work.safe.retryAll({ fairnessKey: 'a' }))).to.equal(0);

@@ -197,6 +197,14 @@ describe('a bad job', () => {
     });
   }
 
+  it('gets no worker ejected with its retries', async () => {
+    const { work, run, start, runs, warnings } = await jobCluster();
+    start();
+    start();
+    await run(outcomesOf([await run(work.safe({ failures: 20 }, { attempts: 20, backoffMs: 0 }))]));
+    expect([runs.length, warnings.filter((line) => line.includes('ejected'))]).to.deep.equal([20, []]);
+  });
+
   it('whose error cannot be reported blocks no other report', async () => {
     const { cluster, client, run } = await jobCluster();
     const Odd = defineService('odd', { run: unary<number, void>() });
