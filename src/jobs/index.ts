@@ -1,5 +1,15 @@
 /** Durable jobs, which are calls that outlive their caller: the export `flotilla-rpc/jobs`. */
 export type { Job, JobSnapshot, JobWaitOptions } from './job.js';
+export type {
+  JobAttempt,
+  JobAttemptError,
+  JobError,
+  JobPriority,
+  JobQueueStatus,
+  JobSettings,
+  JobState,
+  JobStatus,
+} from './jobs.js';
 export {
   type CurrentJob,
   type JobCaller,
@@ -19,13 +29,3 @@ export type {
   JobTransaction,
   SubmitOptions,
 } from './options.js';
-export type {
-  JobAttempt,
-  JobAttemptError,
-  JobError,
-  JobPriority,
-  JobQueueStatus,
-  JobSettings,
-  JobState,
-  JobStatus,
-} from './protocol/status.js';

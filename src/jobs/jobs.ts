@@ -30,6 +30,17 @@ import type { JobQueueStatus, JobSettings, JobStatus } from './protocol/status.j
 import { changeJobs, listJobs } from './selection.js';
 import { type JobServiceClient, JobUpdates } from './updates.js';
 
+export type {
+  JobAttempt,
+  JobAttemptError,
+  JobError,
+  JobPriority,
+  JobQueueStatus,
+  JobSettings,
+  JobState,
+  JobStatus,
+} from './protocol/status.js';
+
 /**
  * Returns the durable jobs of a client's cluster. A job is an ordinary call that the directors store first, so it outlives its
  * caller, its worker and a restart of the cluster.
