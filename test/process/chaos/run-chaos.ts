@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Prng } from '../../../src/base/index.js';
 import type { ClusterClient } from '../../../src/index.js';
+import { isShed } from '../../../src/rpc/index.js';
 import { ChaosCluster } from './chaos-cluster.js';
 import { mayFailEarly, reachableWorker } from './early-failures.js';
 import { FAULT_KINDS, type FaultKind, Faults } from './faults.js';
@@ -224,10 +225,12 @@ class ChaosRun {
     const { workers = [] } = this.cluster ?? {};
     const drainedInstances = workers.flatMap((node) => node.drainedInstances);
     const endedWorkers = this.endedWorkers(timeoutMs);
-    if (leftMs > TIMER_SLACK_MS && !mayFailEarly({ error, activeInstances, drainedInstances, endedWorkers })) {
+    // A call that is shed shortly before its deadline is judged like a timeout.
+    const isOutOfTime = leftMs <= (isShed(error) ? SHED_SLACK_MS : TIMER_SLACK_MS);
+    if (!isOutOfTime && !mayFailEarly({ error, activeInstances, drainedInstances, endedWorkers })) {
       this.fail(`the idempotent call ${id} (${method}) failed with ${Math.round(leftMs)} ms left: ${why}`);
     }
-    if (leftMs <= TIMER_SLACK_MS && (timeoutMs < PATIENT_MS || this.clock.nowMs - startedMs < timeoutMs * 0.9)) return;
+    if (isOutOfTime && (timeoutMs < PATIENT_MS || this.clock.nowMs - startedMs < timeoutMs * 0.9)) return;
     const worker = workers.find(({ id: one }) => this.majoritySinceMs(one) < startedMs - SETTLED_MS);
     if (worker === undefined) return;
     this.fail(`the idempotent call ${id} (${method}) failed although ${worker.id} was healthy: ${why}`);
@@ -369,3 +372,4 @@ const WRITE_MS = 15_000;
 const BACK_MS = 30_000;
 /** The longest timeout, plus a margin. */
 const LAST_MS = PATIENT_MS + 10_000;
+const SHED_SLACK_MS = 1_000;
