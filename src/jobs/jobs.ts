@@ -164,7 +164,9 @@ function jobMethod(ref: MethodRef, directors: JobServiceClient, updates: JobUpda
     const hasIds = defaults.id !== undefined || items.some(({ id }) => id !== undefined);
     const requestId = hasIds ? randomInt(2 ** 32) : undefined;
     const request = { method, jobs: all, transaction, requestId, parent: parentRefOf(parent) };
-    const areNew = await directors.submit(request, { headers, signal });
+    // Only the id of a job tells the leader that it has applied a transaction already.
+    const idempotent = all.length === 0 && transaction !== undefined ? false : undefined;
+    const areNew = await directors.submit(request, { headers, signal, idempotent });
     return all.map(({ id }, at) => new JobHandle({ method, id }, directors, updates, hasIds && areNew[at] === false));
   };
   const one = async (input: unknown, options?: SubmitOptions): Promise<Job> =>

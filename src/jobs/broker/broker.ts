@@ -54,7 +54,7 @@ export class JobBroker {
     this.workers = new WorkerRequests(deps, table, quota, this.links, claims);
     this.submissions = new Submissions(deps, table, quota, this.families);
     this.changes = new Changes(clock, table, quota, claims, this.families);
-    this.queries = new Queries(table, claims.running, clock);
+    this.queries = new Queries(table, claims, clock);
   }
 
   /**

@@ -67,7 +67,7 @@ export class Claims {
     return claim !== undefined && this.running.get(claim.entry) === claim;
   }
 
-  /** The record to change: that of the claim while the job runs, which is stored when the claim ends. */
+  /** The job's latest record. While it runs, that is the claim's copy, which may have permissions that are not stored yet. */
   recordOf(entry: JobEntry): JobRecord {
     return this.running.get(entry)?.record ?? this.table.read(entry);
   }

@@ -24,7 +24,7 @@ export class JobTable {
   /** The queues in which a job may have become able to start. */
   readonly touched = new Set<JobQueue>();
   readonly children = new ChildIndex((parent) => this.reindexParent(parent));
-  /** Called when {@link children} begins or ends to have a parent. */
+  /** Called when a job gets its first unfinished descendant, and when the last one ends. */
   onChildrenChange: ((parent: JobRef) => void) | undefined;
   bytes = 0;
   readonly bytesBySubmitter = new Tally();

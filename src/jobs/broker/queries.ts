@@ -12,22 +12,22 @@ import {
 } from '../protocol/messages.js';
 import { ADMINISTER } from '../protocol/permissions.js';
 import { hasEnded, type JobQueueStatus, type JobStatus } from '../protocol/status.js';
+import type { Claims } from './claims.js';
 import { attemptsFor, mayInvestigate, missingPermission, statusFor, summaryFor } from './job-access.js';
 import type { JobEntry } from './job-queue.js';
 import type { JobTable } from './job-table.js';
-import { type JobRecord, submitterOf } from './record.js';
-import type { Claim } from './worker-link.js';
+import { submitterOf } from './record.js';
 
 /** Answers the requests that change nothing. What it returns may not be committed yet. */
 export class Queries {
   private readonly table: JobTable;
-  private readonly running: ReadonlyMap<JobEntry, Claim>;
+  private readonly claims: Claims;
   private readonly clock: Clock;
   private readonly scans = new KeyedSemaphore();
 
-  constructor(table: JobTable, running: ReadonlyMap<JobEntry, Claim>, clock: Clock) {
+  constructor(table: JobTable, claims: Claims, clock: Clock) {
     this.table = table;
-    this.running = running;
+    this.claims = claims;
     this.clock = clock;
   }
 
@@ -37,7 +37,7 @@ export class Queries {
     if (update.lacks !== undefined) peer.demand(update.lacks);
     const entry = this.table.find(request);
     if (entry === undefined) return update;
-    const record = this.recordOf(entry);
+    const record = this.claims.recordOf(entry);
     const attempts = attemptsFor(peer, record);
     if (request.withInput !== true) return { ...update, attempts };
     if (!mayInvestigate(record, peer)) {
@@ -62,7 +62,7 @@ export class Queries {
     const hasNews = (job: (typeof jobs)[number]): boolean => {
       const entry = this.table.find(job);
       if (entry === undefined || hasEnded(entry.state) || !peer.may(`call:${job.method}`)) return true;
-      return job.seen !== undefined && (this.running.get(entry)?.progress?.seen ?? job.seen) !== job.seen;
+      return job.seen !== undefined && (this.claims.running.get(entry)?.progress?.seen ?? job.seen) !== job.seen;
     };
     if (!jobs.some(hasNews)) {
       const entries = jobs.map((job) => this.table.find(job) as JobEntry);
@@ -133,22 +133,17 @@ export class Queries {
     if (!peer.may(`call:${ref.method}`)) return { at, lacks: `call:${ref.method}` };
     const entry = this.table.find(ref);
     if (entry === undefined) return { at };
-    const record = this.recordOf(entry);
+    const record = this.claims.recordOf(entry);
     const lacks = missingPermission(record, peer);
     if (lacks !== undefined) return { at, lacks };
     if (isBrief && entry.state === 'succeeded') return { at, output: this.table.messageOf(entry, record) };
     const status = statusFor(peer, entry, record);
     if (entry.state === 'succeeded') return { at, status, output: this.table.messageOf(entry, record) };
-    return { at, status, ...this.running.get(entry)?.progress };
+    return { at, status, ...this.claims.running.get(entry)?.progress };
   }
 
   private summary(entry: JobEntry, peer: CallPeer): JobStatus {
-    return summaryFor(peer, entry, this.recordOf(entry));
-  }
-
-  /** The record of a claim also has the permissions that came with its progress, which is not stored. */
-  private recordOf(entry: JobEntry): JobRecord {
-    return this.running.get(entry)?.record ?? this.table.read(entry);
+    return summaryFor(peer, entry, this.claims.recordOf(entry));
   }
 }
 

@@ -56,7 +56,7 @@ export class Submissions {
 
     const { parent } = origin;
     if (parent === undefined) return areNew;
-    // That can have happened while the transaction was committed.
+    // The parent may have been cancelled while the transaction was committed.
     if (families.isCancelled(parent)) await families.cancelChildren(parent);
     else for (const child of existing) families.onDuplicate(child, parent, peer);
     return areNew;

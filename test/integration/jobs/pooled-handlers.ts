@@ -9,6 +9,7 @@ export const Book = defineService('book', {
 
 export const book = implement(Book, {
   async build(pages, context): Promise<number[]> {
+    context.peer.demand('call:book.page');
     const items = Array.from({ length: pages }, (_, input) => ({ input }));
     const children = await jobs(context.client).service(Book).page.all(items, { parent: context });
     return await Promise.all(children.map((child) => child.result()));

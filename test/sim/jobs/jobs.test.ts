@@ -2,6 +2,7 @@ import { expect } from 'chai';
 import * as v from 'valibot';
 import { type Actor, defineActor, implementActor } from '../../../src/actors/index.js';
 import { batched, type CallContext, defineService, implement, RpcError, unary } from '../../../src/index.js';
+import { JobBroker } from '../../../src/jobs/broker/index.js';
 import { type JobCaller, jobOf, jobs } from '../../../src/jobs/index.js';
 import type { DirectorDirectory } from '../../../src/registry/index.js';
 import { rejects } from '../../support/rejects.js';
@@ -225,12 +226,27 @@ describe('a durable job', () => {
   it('applies the transaction of a submit without jobs, and warns when a duplicate skips another one', async () => {
     const { client, work, run, warnings } = await jobCluster();
     const put = (value: string) => ({ do: [{ put: 'order', value }] });
+    await run(work.once.list());
     await run(work.once.all([], { transaction: put('open') }));
     expect((await run(client.metadata.get('order')))?.version).to.equal(1);
     for (const _ of [1, 2]) await run(work.once({}, { id: 'a', transaction: put('paid') }));
     expect(warnings.join()).to.not.include('transaction');
     expect((await run(work.once({}, { id: 'a', transaction: put('refunded') }))).isDuplicate).to.equal(true);
     expect(warnings.join()).to.include('a transaction was skipped');
+  });
+
+  it('does not repeat the transaction of a submit without jobs after a lost reply', async () => {
+    const { client, work, run } = await jobCluster();
+    await run(work.once.list());
+    const { handle } = JobBroker.prototype;
+    JobBroker.prototype.handle = async function (...request) {
+      JobBroker.prototype.handle = handle;
+      await handle.apply(this, request);
+      throw RpcError.of('NO_LEADER', 'the leader has changed');
+    };
+    const submit = work.once.all([], { transaction: { do: [{ put: 'order', value: 'paid' }] } });
+    expect(await run(submit.catch((error) => error))).to.include({ reason: 'NO_LEADER', maybeExecuted: true });
+    expect((await run(client.metadata.get('order')))?.version).to.equal(1);
   });
 
   it('says whether its submit was a duplicate, and a repeated request is none', async () => {
