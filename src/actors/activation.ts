@@ -1,3 +1,4 @@
+import { AsyncResource } from 'node:async_hooks';
 import { deferred, FlotillaError, isPermanentRejection, RpcError } from '../base/index.js';
 import type { ChainedContext } from '../client/index.js';
 import { asRejection, type CallContext, isThenable } from '../rpc/index.js';
@@ -123,7 +124,15 @@ export class Activation {
 
   /** Runs a call immediately, or queues it. A synchronous handler that does not save allocates no promise. */
   call(method: ActorMethod, input: unknown, context: ChainedContext): unknown {
-    if (this.isBusy) return this.enqueue({ method, input, context, answer: deferred() });
+    if (this.isBusy) {
+      return this.enqueue({
+        method,
+        input,
+        context,
+        answer: deferred(),
+        scope: new AsyncResource('FlotillaActorCall'),
+      });
+    }
     const output = this.begin(method, input, context);
     if (this.saving === undefined && !isThenable(output)) {
       this.endTurn(context);
@@ -268,7 +277,11 @@ export class Activation {
     const { mailboxes } = this.shard.host;
     const call = mailboxes.callsOf(this).length > 0 && this.confirmOwnership() ? mailboxes.takeNext(this) : undefined;
     if (call === undefined) this.setIdle();
-    else void this.finish(call.answer, this.begin(call.method, call.input, call.context), call.context);
+    else call.scope.runInAsyncScope(() => this.runQueued(call));
+  }
+
+  private runQueued({ method, input, context, answer }: MailboxCall): void {
+    void this.finish(answer, this.begin(method, input, context), context);
   }
 
   private setBusy(): void {

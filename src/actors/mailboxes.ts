@@ -1,3 +1,4 @@
+import type { AsyncResource } from 'node:async_hooks';
 import { type Clock, type deferred, displacedBy, LIMITS, RpcError } from '../base/index.js';
 import { CHAIN_HEADER, type ChainedContext } from '../client/index.js';
 import {
@@ -17,6 +18,8 @@ export interface MailboxCall {
   /** The optional members are those of the server's own context. */
   readonly context: ChainedContext & { readonly messageBytes?: number; setWaiting?(isWaiting: boolean): void };
   readonly answer: ReturnType<typeof deferred<unknown>>;
+  /** The async context of the call. It is started from that of the previous one. */
+  readonly scope: AsyncResource;
 }
 
 /** The part of an `Activation` that its mailbox uses. */
@@ -70,12 +73,12 @@ export class Mailboxes {
   }
 
   /** Queues a call. Beyond a limit, it or another call is rejected with `OVERLOADED`. */
-  add(actor: MailboxOwner, { method, input, context, answer }: MailboxCall): void {
+  add(actor: MailboxOwner, { method, input, context, answer, scope }: MailboxCall): void {
     const mailbox = this.byActor.get(actor) ?? emptyMailbox();
     const keepsSlot = method.isOfStream || (actor.loading !== undefined && mailbox.calls.length === 0);
     const weightBytes = keepsSlot ? 0 : Math.max(CALL_BYTES_MIN, context.messageBytes ?? 0);
     const deadlineMs = (method.isOfStream ? undefined : context.deadline) ?? Number.POSITIVE_INFINITY;
-    const call = { method, input, context, answer, weightBytes, startedAtMs: this.clock.nowMs(), deadlineMs };
+    const call = { method, input, context, answer, scope, weightBytes, startedAtMs: this.clock.nowMs(), deadlineMs };
     this.byActor.set(actor, mailbox);
     mailbox.calls.push(call);
     this.count(1, mailbox, call);

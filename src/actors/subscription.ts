@@ -1,6 +1,6 @@
 import { deferred, offAbort, onAbort, RpcError } from '../base/index.js';
 import { CHAIN_HEADER } from '../client/index.js';
-import type { CallContext } from '../rpc/index.js';
+import { type CallContext, HandlerOutput, type MessageSource } from '../rpc/index.js';
 import type { Activation, StateSubscriber } from './activation.js';
 import type { ActorMethod, StreamingActor } from './api.js';
 import { copyOf } from './state/index.js';
@@ -26,9 +26,11 @@ export async function* subscribe(
   const { handler } = method;
   const subscription = new Subscription(actor, method, context, holdsShard);
   const cancel = (): void => subscription.end(RpcError.from(context.signal.reason));
+  let source = undefined as MessageSource | undefined;
   const messages = (async function* (): AsyncGenerator<unknown, void, undefined> {
     try {
-      yield* handler(subscription, input, context) as AsyncIterable<unknown>;
+      source = HandlerOutput.of(context).add(handler(subscription, input, context));
+      yield* source;
     } catch (error) {
       actor.memory.endLoan(subscription, method, !context.signal.aborted);
       throw error;
@@ -57,6 +59,7 @@ export async function* subscribe(
     actor.subscribers?.delete(subscription);
     if (actor.subscribers?.size === 0) actor.subscribers = undefined;
     actor.usedAt = actor.shard.host.sweeps;
+    void source?.close();
     const returned = messages.return().catch(() => undefined);
     if (holdsShard) void releaseShard(actor, subscription, returned);
   }

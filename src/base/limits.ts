@@ -52,6 +52,8 @@ export const LIMITS = {
   messageProgressBytesMin: 1 * KiB,
   /** Time for a whole message to arrive. */
   messageMsMax: 600_000,
+  /** Time for the handler of a stream to end after its call, before it is abandoned. */
+  streamHandlerGraceMs: 5_000,
   /** Minimum size of a datagram that opens a connection (RFC 9000, section 14.1). */
   initialDatagramBytesMin: 1_200,
   /** Bytes sent to an unvalidated address per byte received (RFC 9000, section 8.1). */

@@ -22,22 +22,22 @@ export function linkSignals(...sources: readonly (AbortSignal | undefined)[]): L
   return { signal: controller.signal, unlink };
 }
 
-/** What cancels a call: one signal, or the first of two. */
+/** What cancels a call: one signal, or the first of several. */
 export type AbortSource = AbortSignal | SignalPair;
 
 /**
  * Combines two signals for {@link onAbort}. Unlike {@link linkSignals}, it registers nothing until a listener is
  * added.
  */
-export function eitherSignal(first: AbortSignal | undefined, second: AbortSignal | undefined): AbortSource | undefined {
+export function eitherSignal(first: AbortSource | undefined, second: AbortSource | undefined): AbortSource | undefined {
   return first === undefined || second === undefined ? (first ?? second) : new SignalPair(first, second);
 }
 
 class SignalPair {
-  readonly first: AbortSignal;
-  readonly second: AbortSignal;
+  readonly first: AbortSource;
+  readonly second: AbortSource;
 
-  constructor(first: AbortSignal, second: AbortSignal) {
+  constructor(first: AbortSource, second: AbortSource) {
     this.first = first;
     this.second = second;
   }

@@ -21,6 +21,7 @@ import {
   type MethodRef,
   type Methods,
   methodRef,
+  ownStream,
   type Service,
   type ServiceClient,
   serviceClient,
@@ -233,7 +234,10 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
       const own = CALL_OPTIONS.read(options);
       const checked = placement.prepare?.(own, input) ?? own;
       if (resume === undefined) return open(input, checked);
-      return resumableStream(this.env, resume, copyInput('serverStream', input), checked, open);
+      const first = copyInput('serverStream', input);
+      const start: ClientInvoke<ClusterCallOptions> = (owned) =>
+        resumableStream(this.env, resume, first, owned.options, open);
+      return ownStream({ method, input: first, options: checked }, start) as AsyncIterable<unknown>;
     } catch (error) {
       return failedStream(error);
     }

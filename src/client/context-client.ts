@@ -3,12 +3,14 @@ import {
   CALL_OPTIONS,
   type CallContext,
   type Caller,
+  type ClientRequest,
   type ClusterCallOptions,
   failedStream,
   type Messages,
   type MethodKind,
   type MethodRef,
   type Methods,
+  ownStream,
   type Service,
   type ServiceClient,
   serviceClient,
@@ -100,20 +102,22 @@ export class ContextClient implements Caller<ClusterCallOptions> {
     );
   }
 
-  async clientStream(method: MethodRef, inputs: Messages, options?: ClusterCallOptions): Promise<unknown> {
-    return await this.whenReady('clientStream', inputs, options, (client, captured, within) =>
-      client.clientStream(method, captured as Messages, within),
+  async clientStream(method: MethodRef, inputs: Messages, options: ClusterCallOptions = {}): Promise<unknown> {
+    return await ownStream({ method, input: inputs, options }, (owned) =>
+      this.whenReady('clientStream', inputs, owned.options, (client, captured, within) =>
+        client.clientStream(method, captured as Messages, within),
+      ),
     );
   }
 
-  serverStream(method: MethodRef, input: unknown, options?: ClusterCallOptions): AsyncGenerator<unknown> {
-    return this.replies('serverStream', input, options, (client, captured, within) =>
+  serverStream(method: MethodRef, input: unknown, options: ClusterCallOptions = {}): AsyncGenerator<unknown> {
+    return this.replies('serverStream', { method, input, options }, (client, captured, within) =>
       client.serverStream(method, captured, within),
     );
   }
 
-  bidiStream(method: MethodRef, inputs: Messages, options?: ClusterCallOptions): AsyncGenerator<unknown> {
-    return this.replies('bidiStream', inputs, options, (client, captured, within) =>
+  bidiStream(method: MethodRef, inputs: Messages, options: ClusterCallOptions = {}): AsyncGenerator<unknown> {
+    return this.replies('bidiStream', { method, input: inputs, options }, (client, captured, within) =>
       client.bidiStream(method, captured as Messages, within),
     );
   }
@@ -135,19 +139,20 @@ export class ContextClient implements Caller<ClusterCallOptions> {
   /** Like {@link whenReady}, for a call that begins when its first reply is read. */
   private replies(
     kind: MethodKind,
-    input: unknown,
-    options: ClusterCallOptions | undefined,
+    request: ClientRequest<ClusterCallOptions>,
     call: ClientOperation<AsyncIterable<unknown>>,
   ): AsyncGenerator<unknown> {
     const { node } = this;
     async function* read(captured: unknown, within: ClusterCallOptions): AsyncGenerator<unknown> {
       yield* call(await node.ready(), captured, within);
     }
-    try {
-      return read(node.client.capture(kind, input), this.within(options));
-    } catch (error) {
-      return failedStream(error);
-    }
+    return ownStream(request, ({ input, options }) => {
+      try {
+        return read(node.client.capture(kind, input), this.within(options));
+      } catch (error) {
+        return failedStream(error);
+      }
+    }) as AsyncGenerator<unknown>;
   }
 
   /** @throws RpcError `INPUT_INVALID` */

@@ -1,4 +1,11 @@
-import { type NodeId, type NodeRole, RpcError, type Settle, type SocketAddress } from '../base/index.js';
+import {
+  type AbortSource,
+  type NodeId,
+  type NodeRole,
+  RpcError,
+  type Settle,
+  type SocketAddress,
+} from '../base/index.js';
 import type { DatagramSize, TrafficClass } from '../transport/index.js';
 import type { ClassLatency } from './latency.js';
 import {
@@ -62,6 +69,13 @@ export interface CallOptions {
    * @internal
    */
   readonly isTimeoutUntrusted?: boolean | undefined;
+  /**
+   * Ends a streaming call whose input has failed, or whose reader has left. It is separate from `signal`, which
+   * interceptors read and replace.
+   *
+   * @internal
+   */
+  readonly ownerSignal?: AbortSource | undefined;
 }
 
 /** The connection of a call. */

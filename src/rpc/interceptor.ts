@@ -1,6 +1,6 @@
 import { isPromise } from '../base/index.js';
 import type { CallOptions, ClusterCallOptions, MethodRef } from './caller.js';
-import type { MethodKind, UntypedHandler } from './service.js';
+import type { CallContext, MethodKind, UntypedHandler } from './service.js';
 
 /** A call, as a client interceptor gets it. To change the call, pass on a changed copy. */
 export interface ClientRequest<Options extends CallOptions = CallOptions> {
@@ -52,17 +52,32 @@ export function chainClient<Options extends CallOptions>(
   }, innermost);
 }
 
-/** Composes interceptors around a handler; the first is the outermost. */
+/**
+ * Composes interceptors around a handler; the first is the outermost.
+ *
+ * @param onStream is called with the stream that the handler or an interceptor has returned, and with the promise that it
+ *   stands for, if any
+ */
 export function chainServer(
   interceptors: readonly ServerInterceptor[],
   handler: UntypedHandler,
   method: MethodRef,
+  onStream?: (context: CallContext, stream: unknown, promise: Promise<unknown> | undefined) => void,
 ): UntypedHandler {
-  const isStream = hasStreamResult(method.definition.kind);
-  return interceptors.reduceRight((next, interceptor) => {
-    const wrapped = interceptor(next, method);
-    return isStream ? (input, context) => streamOf(wrapped(input, context)) : wrapped;
-  }, handler);
+  const asLayer = (inner: UntypedHandler): UntypedHandler => {
+    if (!hasStreamResult(method.definition.kind)) return inner;
+    return (input, context) => {
+      const result = inner(input, context);
+      const stream = streamOf(result);
+      onStream?.(context, stream, isPromise(result) ? result : undefined);
+      return stream;
+    };
+  };
+  return interceptors.reduceRight((next, interceptor) => asLayer(interceptor(next, method)), asLayer(handler));
+}
+
+export function hasStreamInput(kind: MethodKind): boolean {
+  return kind === 'clientStream' || kind === 'bidiStream';
 }
 
 export function hasStreamResult(kind: MethodKind): boolean {

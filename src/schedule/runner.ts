@@ -2,6 +2,7 @@ import { Backoff, isTransient, linkSignals, messageOf, pause, RpcError } from '.
 import type { ClusterClient } from '../client/index.js';
 import type { MetadataLease } from '../metadata/index.js';
 import type { Metric } from '../observability/index.js';
+import { RootContext } from '../rpc/index.js';
 import { type Attachment, grantCommand, type WorkerHost } from '../worker/index.js';
 import type { ScheduleDefinition } from './definition.js';
 import { execute } from './execute.js';
@@ -34,6 +35,7 @@ export class ScheduleRunner implements Attachment {
   /** Ends the competition for occurrences. */
   private readonly stopping = new AbortController();
   /** Ends the current run. */
+  private readonly rootContext = new RootContext();
   private readonly aborting = new AbortController();
   private readonly runs = { succeeded: 0, failed: 0, interrupted: 0 };
   private readonly skipped = { missed: 0, interrupted: 0 };
@@ -213,7 +215,9 @@ export class ScheduleRunner implements Attachment {
       key: store.keys.claim,
       client,
     };
-    const { outcome, error } = await execute(schedule, host, context, () => signal.aborted || !lease.isHeld);
+    const { outcome, error } = await this.rootContext.run(() =>
+      execute(schedule, host, context, () => signal.aborted || !lease.isHeld),
+    );
     unlink();
     this.runs[outcome] += 1;
     const lastRun = { ...run, outcome, endedAtMs: Math.floor(host.clock.wallMs()) };

@@ -8,7 +8,9 @@ import {
   type ClientInvoke,
   type ClientRequest,
   type ClusterCallOptions,
+  HandlerOutput,
   isRedirect,
+  MessageSource,
   type MethodRef,
   type UntypedHandler,
 } from '../rpc/index.js';
@@ -49,7 +51,10 @@ function traceClient(api: OpenTelemetry, next: ClientInvoke<ClusterCallOptions>)
     const begin = () => new CallSpan(api, parent, request.method, api.SpanKind.CLIENT, {}, () => true);
     const { kind } = request.method.definition;
     if (kind === 'serverStream' || kind === 'bidiStream') {
-      return streamWithin(begin, (span) => next(withTraceContext(api, request, span)) as AsyncIterable<unknown>);
+      return streamWithin(
+        begin,
+        (span) => new MessageSource(next(withTraceContext(api, request, span)) as AsyncIterable<unknown>),
+      );
     }
     const span = begin();
     return untilSettled(
@@ -108,7 +113,7 @@ function traceServer(api: OpenTelemetry, next: UntypedHandler, method: MethodRef
     return (input, call) =>
       streamWithin(
         () => begin(call),
-        () => next(input, call) as AsyncIterable<unknown>,
+        () => HandlerOutput.of(call).open(next(input, call)),
       );
   }
   return (input, call) => {
@@ -221,34 +226,32 @@ async function untilSettled<Result>(span: CallSpan, result: PromiseLike<Result>)
 /** Reads a stream within a span, which begins with the first read and ends with the stream. */
 async function* streamWithin(
   begin: () => CallSpan,
-  open: (span: CallSpan) => AsyncIterable<unknown> | Iterable<unknown>,
+  open: (span: CallSpan) => MessageSource | Promise<MessageSource>,
 ): AsyncGenerator<unknown, void, undefined> {
   const span = begin();
-  let stop: (() => unknown) | undefined;
+  let unfinished: MessageSource | undefined;
   try {
-    const iterator = span.within(() => iteratorOf(open(span)));
-    stop = () => iterator.return?.();
+    const source = await span.within(() => open(span));
+    unfinished = source;
     for (;;) {
-      const result = await span.within(() => iterator.next());
+      // The source was created within the span, and within the contexts that inner interceptors have set.
+      const result = await source.scope.runInAsyncScope(source.next, source);
+      if (source.isClosed) return;
       if (result.done === true) break;
       yield result.value;
     }
-    stop = undefined;
+    unfinished = undefined;
     span.succeed();
   } catch (error) {
-    stop = undefined;
+    unfinished = undefined;
     span.fail(error);
     throw error;
   } finally {
-    if (stop !== undefined) {
+    if (unfinished !== undefined) {
       span.stop();
-      await stop();
+      await unfinished.close();
     }
   }
-}
-
-function iteratorOf(messages: AsyncIterable<unknown> | Iterable<unknown>): AsyncIterator<unknown> | Iterator<unknown> {
-  return Symbol.asyncIterator in messages ? messages[Symbol.asyncIterator]() : messages[Symbol.iterator]();
 }
 
 type OpenTelemetry = typeof import('@opentelemetry/api');

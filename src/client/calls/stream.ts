@@ -1,5 +1,11 @@
-import { atCaller, type FlotillaError, RpcError } from '../../base/index.js';
-import { type ClientRequest, type ClusterCallOptions, type Messages, RESUME_HEADER } from '../../rpc/index.js';
+import { atCaller, eitherSignal, type FlotillaError, offAbort, onAbort, RpcError } from '../../base/index.js';
+import {
+  type ClientRequest,
+  type ClusterCallOptions,
+  MessageSource,
+  type Messages,
+  RESUME_HEADER,
+} from '../../rpc/index.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
 import { recordFailure, recordSuccess } from './call.js';
 import type { CallEnvironment } from './environment.js';
@@ -15,7 +21,7 @@ export async function streamReply(
   request: StreamRequest,
 ): Promise<unknown> {
   const stream = new StreamAttempts(env, placement, request, env.classTimeoutsMs[request.options.priority ?? 'data']);
-  const inputs = new TrackedInputs(request.input as Messages);
+  const inputs = new MessageSource(request.input as Messages);
   for (;;) {
     let worker: RemoteWorker;
     try {
@@ -28,7 +34,7 @@ export async function streamReply(
       stream.succeeded(worker);
       return value;
     } catch (error) {
-      stream.failed(worker, RpcError.from(error), !inputs.wereRead);
+      stream.failed(worker, RpcError.from(error), !inputs.isOpened);
     }
   }
 }
@@ -44,7 +50,8 @@ export async function* streamReplies(
 ): AsyncGenerator<unknown, void, undefined> {
   const { method, input } = request;
   const stream = new StreamAttempts(env, placement, request, 0);
-  const inputs = method.definition.kind === 'bidiStream' ? new TrackedInputs(input as Messages) : undefined;
+  const signal = eitherSignal(request.options.signal, request.options.context?.signal);
+  const inputs = method.definition.kind === 'bidiStream' ? new MessageSource(input as Messages) : undefined;
   for (;;) {
     let worker: RemoteWorker;
     try {
@@ -54,6 +61,8 @@ export async function* streamReplies(
     }
     let delivered = false;
     const openedMs = env.clock.nowMs();
+    // A reader that has aborted the call may never ask for another reply.
+    const abandon = (): void => stream.abandoned(worker);
     try {
       const options = stream.open(worker);
       const replies =
@@ -61,6 +70,7 @@ export async function* streamReplies(
           ? worker.channel.serverStream(method, input, options)
           : worker.channel.bidiStream(method, inputs, options);
       for await (const message of replies) {
+        if (!delivered) onAbort(signal, abandon);
         delivered = true;
         yield message;
       }
@@ -69,9 +79,10 @@ export async function* streamReplies(
     } catch (error) {
       const isResumed = request.options.headers?.[RESUME_HEADER] !== undefined;
       delivered ||= isResumed && env.clock.nowMs() - openedMs > ESTABLISHED_MS;
-      stream.failed(worker, RpcError.from(error), !delivered && inputs?.wereRead !== true);
+      stream.failed(worker, RpcError.from(error), !delivered && inputs?.isOpened !== true);
     } finally {
-      stream.abandoned(worker);
+      offAbort(signal, abandon);
+      abandon();
     }
   }
 }
@@ -138,20 +149,5 @@ class StreamAttempts implements AttemptHandler {
       this.attempt = resolve;
       this.giveUp = reject;
     });
-  }
-}
-
-/** Forwards inputs and records whether iteration has started. They cannot be read twice. */
-class TrackedInputs implements AsyncIterable<unknown> {
-  wereRead = false;
-  private readonly inputs: Messages;
-
-  constructor(inputs: Messages) {
-    this.inputs = inputs;
-  }
-
-  async *[Symbol.asyncIterator](): AsyncGenerator<unknown, void, undefined> {
-    this.wereRead = true;
-    yield* this.inputs;
   }
 }

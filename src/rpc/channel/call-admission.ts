@@ -100,7 +100,7 @@ export class CallAdmission {
 
   /** Returns the error of a call that is aborted or timed out before it is sent; otherwise `undefined`. */
   rejection(options: CallOptions, deadlineMs: number): RpcError | undefined {
-    const signal = options.signal?.aborted === true ? options.signal : options.context?.signal;
+    const signal = watchSignals(options);
     if (signal?.aborted === true) return abortError(signal, false);
     if (deadlineMs <= this.options.clock.nowMs()) {
       return RpcError.of('DEADLINE', 'the call timed out before it was sent', { maybeExecuted: false });

@@ -1,3 +1,4 @@
+import { AsyncResource } from 'node:async_hooks';
 import {
   LIMITS,
   OPTION,
@@ -25,10 +26,11 @@ export const CALL_OPTIONS = new OptionReader('INPUT_INVALID', {
   waitForReady: OPTION.flag,
   compress: { expected: `true, false, ${SIZE_FORMS}`, parse: parseCompress },
   context: { expected: 'the context of a handler', parse: (value) => (isObject(value) ? value : undefined) },
-  onHeaders: OPTION.callback,
+  onHeaders: { expected: OPTION.callback.expected, parse: parseHeadersCallback },
   onCarrier: OPTION.callback,
   pausesHandler: OPTION.flag,
   isTimeoutUntrusted: OPTION.flag,
+  ownerSignal: { expected: OPTION.signal.expected, parse: (value) => value },
   filter: { expected: 'a string such as "zone=a"', parse: (value) => (typeof value === 'string' ? value : undefined) },
   hedgeAfterMs: OPTION.duration,
   hashKey: OPTION.key,
@@ -37,6 +39,13 @@ export const CALL_OPTIONS = new OptionReader('INPUT_INVALID', {
     parse: parseFairnessKey,
   },
 } satisfies Record<keyof ClusterCallOptions, OptionRule>);
+
+/** Binds the callback to the caller's async context. It is called from a socket's, which all calls share. */
+function parseHeadersCallback(value: unknown): unknown {
+  if (typeof value !== 'function') return undefined;
+  const scope = new AsyncResource('FlotillaHeaders');
+  return (headers: unknown): unknown => scope.runInAsyncScope(() => value(headers));
+}
 
 function parseCompress(value: unknown): unknown {
   if (typeof value === 'number') return Number.isNaN(value) ? undefined : value;

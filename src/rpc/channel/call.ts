@@ -103,9 +103,9 @@ export class ClientCall implements InFlightCall {
 /** Receives the result of `readHeaders`. All calls share it, because it is consumed immediately. */
 const replyHead: { headers: Headers | undefined; payloadStart: number } = { headers: undefined, payloadStart: 0 };
 
-/** The signal that ends a call. It combines the caller's signal and that of the context in which the call is made. */
+/** The signal that ends a call. It combines those of the caller, of the context in which the call is made, and of a stream's owner. */
 export function watchSignals(options: CallOptions | undefined): AbortSource | undefined {
-  return eitherSignal(options?.signal, options?.context?.signal);
+  return eitherSignal(eitherSignal(options?.signal, options?.context?.signal), options?.ownerSignal);
 }
 
 export interface HasDeadline {

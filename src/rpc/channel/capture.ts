@@ -4,11 +4,18 @@
  */
 import { isDate, LIMITS, RpcError, typeOf } from '../../base/index.js';
 import type { CallOptions } from '../caller.js';
-import { type ClientInterceptor, type ClientInvoke, chainClient, hasStreamResult } from '../interceptor.js';
+import {
+  type ClientInterceptor,
+  type ClientInvoke,
+  chainClient,
+  hasStreamInput,
+  hasStreamResult,
+} from '../interceptor.js';
 import type { MethodKind } from '../service.js';
 import { isTypedArray, setOwn } from '../wire/marks.js';
 import { captureMessage } from '../wire/message.js';
 import { CALL_OPTIONS } from './call-options.js';
+import { failedStream, ownStream } from './owned-stream.js';
 
 /**
  * Returns the entry point for calls that go through `interceptors`. `start` receives validated options and an encoded
@@ -26,7 +33,7 @@ function withPreparedInput<Options extends CallOptions>(
   prepare: (kind: MethodKind, input: unknown) => unknown,
   next: ClientInvoke<Options>,
 ): ClientInvoke<Options> {
-  return ({ method, input, options }) => {
+  const start: ClientInvoke<Options> = ({ method, input, options }) => {
     const { kind } = method.definition;
     let request: Parameters<typeof next>[0];
     try {
@@ -36,6 +43,7 @@ function withPreparedInput<Options extends CallOptions>(
     }
     return next(request);
   };
+  return (request) => ownStream(request, start);
 }
 
 /**
@@ -59,12 +67,6 @@ export function captureInput(kind: MethodKind, input: unknown): unknown {
 /** Copies the input of a call for interceptors, which need a value and may read it after an `await`. */
 export function copyInput(kind: MethodKind, input: unknown): unknown {
   return hasStreamInput(kind) && !isCollection(input) ? input : copyData(input, new Map(), 0);
-}
-
-/** A stream that throws `error` to its reader. */
-// biome-ignore lint/correctness/useYield: it fails before its first message
-export async function* failedStream(error: unknown): AsyncGenerator<never, void, undefined> {
-  throw RpcError.from(error);
 }
 
 /** Class instances are not copied, because a copy would lack their private fields. */
@@ -98,10 +100,6 @@ function copyData(value: unknown, copies: Map<object, unknown>, depth: number): 
   const copy: Record<string, unknown> = remember(Object.setPrototypeOf({ ...value }, prototype));
   for (const key of Object.keys(copy)) setOwn(copy, key, copyOf(copy[key]));
   return copy;
-}
-
-function hasStreamInput(kind: MethodKind): boolean {
-  return kind === 'clientStream' || kind === 'bidiStream';
 }
 
 function isCollection(input: unknown): input is Iterable<unknown> {

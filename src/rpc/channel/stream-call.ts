@@ -1,4 +1,12 @@
-import { type AbortSource, abortError, CLOSE_CODES, offAbort, onAbort, RpcError } from '../../base/index.js';
+import {
+  type AbortSource,
+  abortError,
+  CLOSE_CODES,
+  eitherSignal,
+  offAbort,
+  onAbort,
+  RpcError,
+} from '../../base/index.js';
 import {
   SILENT_STREAM_HANDLER,
   type Stream,
@@ -104,6 +112,8 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
     if (connection.ack === undefined) connection.awaitingHello.push(this.writer);
     options?.onCarrier?.(connection);
     this.signal = watchSignals(options);
+    // The replies that precede an error of the input are still delivered.
+    this.replies.signal = eitherSignal(options?.signal, options?.context?.signal);
     onAbort(this.signal, this.onAbort);
   }
 

@@ -1,4 +1,12 @@
-import { type Clock, FixedQueue, RpcError, stallTolerantTimer, type Timer } from '../../base/index.js';
+import {
+  type AbortSource,
+  abortError,
+  type Clock,
+  FixedQueue,
+  RpcError,
+  stallTolerantTimer,
+  type Timer,
+} from '../../base/index.js';
 import type { Stream } from '../../transport/index.js';
 
 /** The stream is paused when more unread bytes or messages than this wait. QUIC's windows limit what the peer still sends. */
@@ -16,6 +24,8 @@ const BACKLOG_BYTES_MAX = 256 * 2 ** 20;
 export class MessageQueue implements AsyncIterableIterator<unknown> {
   /** Tried before flow control. Returns whether the sender could be asked. */
   setSenderPaused: ((isPaused: boolean) => boolean) | undefined;
+  /** When it is aborted, the reader gets its error instead of the waiting messages, even if the stream has ended. */
+  signal: AbortSource | undefined;
   private readonly stream: Stream;
   private readonly onAbandoned: () => void;
   private readonly unread: UnreadStreams | undefined;
@@ -87,7 +97,14 @@ export class MessageQueue implements AsyncIterableIterator<unknown> {
     this.settleEnd(waiter.resolve, waiter.reject);
   }
 
+  /** Like {@link finish}, but discards the waiting messages. */
+  abort(error: RpcError): void {
+    this.finish(error);
+    if (this.values.length > 0) this.evict(error);
+  }
+
   next(): Promise<IteratorResult<unknown>> {
+    if (this.values.length > 0 && this.signal?.aborted === true) this.evict(abortError(this.signal, true));
     if (this.lastBytes > 0) this.onFreed(this.lastBytes);
     this.lastBytes = 0;
     if (this.values.length > 0) {

@@ -4,6 +4,7 @@ import { beginFrame, endFrame, FLAG, FRAME } from '../wire/frame.js';
 import { DIALECT, type Dialect } from '../wire/marks.js';
 import { captureMessage, encodedBytes, encodeMessage } from '../wire/message.js';
 import { appendMessage, type Compression, compressMessage, tooLarge } from './payload.js';
+import { MessageSource } from './source.js';
 
 /** A writer that never has to wait checks the clock after this many messages. */
 const CLOCK_CHECK_MESSAGES = 64;
@@ -27,6 +28,7 @@ export class MessageWriter {
   private readonly bytesMax: number;
   private readonly compression: Compression | undefined;
   private wake: (() => void) | undefined;
+  private source: MessageSource | undefined;
   private closed = false;
   private messagesSinceCheck = 0;
   private yieldedMs: number;
@@ -111,6 +113,7 @@ export class MessageWriter {
   /** Call it when the stream has ended. It also ends the wait for {@link drained}. */
   close(): void {
     this.closed = true;
+    void this.source?.close();
     this.onDrained();
   }
 
@@ -137,11 +140,12 @@ export class MessageWriter {
   }
 
   /**
-   * Writes all messages of an iterable, as fast as the peer accepts them. When the stream ends, it stops and calls the
-   * iterator's `return`.
+   * Writes all messages of an iterable, as fast as the peer accepts them. When the stream ends, it stops and closes them.
    */
   async writeAll(messages: AsyncIterable<unknown> | Iterable<unknown>): Promise<void> {
-    for await (const message of messages) {
+    if (this.closed) return;
+    this.source = messages instanceof MessageSource ? messages : new MessageSource(messages);
+    for await (const message of this.source) {
       if (this.closed) return;
       for (let unsent = message; !this.write(unsent); ) {
         unsent = captureMessage(unsent, this.name);

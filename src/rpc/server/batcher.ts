@@ -1,4 +1,3 @@
-import { AsyncResource } from 'node:async_hooks';
 import {
   type Clock,
   type Deferred,
@@ -13,6 +12,7 @@ import {
 } from '../../base/index.js';
 import { expiredError } from '../overload/errors.js';
 import type { AnyMethod, BatchContext, BatchSettings, CallContext, UntypedHandler } from '../service.js';
+import { RootContext } from './async-context.js';
 import { asRejection } from './handler-error.js';
 import { type JobCall, jobCallOf } from './job-call.js';
 import { MethodCapacity, type SlotPool } from './method-slots.js';
@@ -28,6 +28,8 @@ export class Batcher extends MethodCapacity {
   private readonly settings: BatchSettings;
   private readonly handler: UntypedHandler;
   private readonly host: BatchHost;
+  /** A batch belongs to none of its calls, and so not to the trace or the `AsyncLocalStorage` of the one that triggers it. */
+  private readonly rootContext = new RootContext();
   /** The calls that have passed their schema and the interceptors, the oldest first. */
   private readonly ready = new Set<Member>();
   /** Calls and reservations that are in no running batch. Too low while a batch is being answered. */
@@ -44,8 +46,7 @@ export class Batcher extends MethodCapacity {
   constructor(pool: SlotPool, { batch, concurrencyPerKey }: AnyMethod, handler: UntypedHandler, host: BatchHost) {
     super(pool, concurrencyPerKey);
     this.settings = batch as BatchSettings;
-    // Otherwise a batch would run in the trace and the `AsyncLocalStorage` of whichever call has triggered it.
-    this.handler = AsyncResource.bind(handler);
+    this.handler = handler;
     this.host = host;
   }
 
@@ -79,7 +80,7 @@ export class Batcher extends MethodCapacity {
     const member: Member = { input, context, job, arrivedMs, latestMs, result: deferred(), onAbort: undefined };
     signal.addEventListener('abort', () => {
       if (this.ready.delete(member)) member.result.reject(signal.reason);
-      else member.onAbort?.();
+      else this.rootContext.run(() => member.onAbort?.());
     });
     this.ready.add(member);
     this.schedule();
@@ -140,7 +141,7 @@ export class Batcher extends MethodCapacity {
     const isComplete = members.length === this.settings.sizeMax || members.some(isUnbatched);
     const leftMs = isComplete ? 0 : this.dueMs(members) - clock.nowMs();
     if (leftMs > 0) this.timer = clock.setTimer(leftMs, () => this.schedule());
-    else void this.run(members);
+    else void this.rootContext.run(() => this.run(members));
   }
 
   private nextMembers(): Member[] {

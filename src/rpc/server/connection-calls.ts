@@ -1,3 +1,4 @@
+import { AsyncResource } from 'node:async_hooks';
 import {
   CLOSE_CODES,
   DeadlineTimer,
@@ -21,11 +22,14 @@ import { unreadyError } from '../unready.js';
 import type { CallHead } from '../wire/frame.js';
 import { dialectOf, type Hello } from '../wire/hello.js';
 import type { Dialect } from '../wire/marks.js';
+import type { AbandonedHandlers } from './abandoned-handlers.js';
+import type { RootContext } from './async-context.js';
 import type { Backlog } from './backlog.js';
 import type { CallKind, CallSlots, PeerCalls } from './call-slots.js';
 import type { CallStopper, StoppableCall } from './call-stopper.js';
 import type { CallerClock } from './caller-clock.js';
 import { asRejection, endedByCaller } from './handler-error.js';
+import type { HandlerOutput } from './handler-output.js';
 import type { Heartbeats } from './heartbeats.js';
 import type { JobCall } from './job-call.js';
 import type { MethodCapacity } from './method-slots.js';
@@ -279,20 +283,18 @@ export class ConnectionCalls implements MessageReceiver {
   /** Frees all that a call uses. Call it when the handler has finished, or will not start. Idempotent. */
   finish(call: ServerCall): void {
     if (call.messageBytes > 0) this.hold(call, -call.messageBytes);
-    if (call.hasStream) this.streams[call.trafficClass] -= 1;
-    if (call.hasSlot) this.countSlot(-1, call);
-    if (call.hasHandler) {
-      this.runningHandlers -= 1;
-      this.server.countHandler(-1, call.trafficClass);
-      call.served.running?.count(-1);
-    }
-    call.onFinish?.();
-    call.onFinish = undefined;
-    call.hasStream = false;
-    call.hasSlot = false;
-    call.hasHandler = false;
+    this.stopCounting(call);
     call.capacity?.count(-1, this.peer.fingerprint, call.fairnessKey ?? NO_KEY);
     call.capacity = undefined;
+    this.server.grants.grantFree();
+  }
+
+  /**
+   * Stops counting a handler that outlives its call against the limits on calls and against a drain. Until {@link finish}, it
+   * keeps what it still uses: the memory of its messages, and its slot of the method's `concurrency`.
+   */
+  abandon(call: ServerCall): void {
+    this.stopCounting(call);
     this.server.grants.grantFree();
   }
 
@@ -400,6 +402,21 @@ export class ConnectionCalls implements MessageReceiver {
     throw overloaded(`${identity.id} has reached the ${limit} of ${served.name}`, limits.retryAfterMs, { concurrency });
   }
 
+  private stopCounting(call: ServerCall): void {
+    if (call.hasStream) this.streams[call.trafficClass] -= 1;
+    if (call.hasSlot) this.countSlot(-1, call);
+    if (call.hasHandler) {
+      this.runningHandlers -= 1;
+      this.server.countHandler(-1, call.trafficClass);
+      call.served.running?.count(-1);
+    }
+    call.onFinish?.();
+    call.onFinish = undefined;
+    call.hasStream = false;
+    call.hasSlot = false;
+    call.hasHandler = false;
+  }
+
   private countSlot(by: 1 | -1, { served, trafficClass, chargedPeer = this.peerCalls }: ServerCall): void {
     if (served.isOfUsers) this.userCalls += by;
     this.server.slots.count(by, chargedPeer, this.kindOf(served, trafficClass), trafficClass);
@@ -447,6 +464,8 @@ export interface CallServer
   readonly slots: CallSlots;
   readonly grants: SlotGrants;
   readonly backlog: Backlog;
+  readonly rootContext: RootContext;
+  readonly abandoned: AbandonedHandlers;
   readonly counters: ServerCounters;
   /** How long the handlers of unary calls took. */
   readonly handlerLatency: ClassLatency;
@@ -489,6 +508,8 @@ export class ServerCall implements CallContext {
   /** For a job, its submitter. */
   peer: CallPeer;
   jobCall: JobCall | undefined = undefined;
+  /** Set for a call whose handler returns a stream. @internal */
+  handlerOutput: HandlerOutput | undefined = undefined;
   replyHeaders: Record<string, string> | undefined = undefined;
   /**
    * Bytes of its messages that the handler holds or has not read yet. `countedBytes` of them count against the node's
@@ -516,6 +537,8 @@ export class ServerCall implements CallContext {
   heartbeats: Heartbeats | undefined = undefined;
   private readonly calls: ConnectionCalls;
   private controller: AbortController | undefined = undefined;
+  /** The async context in which the signal was first used. An abort comes from a shared one, or from another call's. */
+  private signalScope: AsyncResource | undefined = undefined;
   private contextValues: Map<unknown, unknown> | undefined = undefined;
   private abortListener: (() => void) | undefined = undefined;
 
@@ -572,6 +595,7 @@ export class ServerCall implements CallContext {
   get signal(): AbortSignal {
     if (this.controller === undefined) {
       this.controller = new AbortController();
+      this.signalScope = new AsyncResource('FlotillaSignal');
       if (this.abortReason !== undefined) this.controller.abort(this.abortReason);
     }
     return this.controller.signal;
@@ -617,7 +641,7 @@ export class ServerCall implements CallContext {
     if (this.done) return;
     this.done = true;
     this.abortReason = reason;
-    this.controller?.abort(reason);
+    this.signalScope?.runInAsyncScope(() => this.controller?.abort(reason));
     this.abortListener?.();
   }
 

@@ -3,6 +3,7 @@ import { NO_KEY } from '../fairness-key.js';
 import { isRedirect } from '../sharding.js';
 import type { ConnectionCalls, ServerCall } from './connection-calls.js';
 import { handlerError } from './handler-error.js';
+import { HandlerOutput } from './handler-output.js';
 import type { JobCall } from './job-call.js';
 import { validateMessage } from './method-table.js';
 
@@ -29,11 +30,12 @@ export class LocalCall {
     this.call = call;
     this.job = job;
     call.jobCall = job;
-    this.ended = this.run(input, receive);
+    this.ended = calls.server.rootContext.run(() => this.run(input, receive));
   }
 
   abort(reason: RpcError): void {
     this.call.abort(reason);
+    void this.call.handlerOutput?.cancel();
   }
 
   /** Frees the slot and the key of an aborted call whose handler has not ended. */
@@ -89,29 +91,27 @@ export class LocalCall {
     const checked = await validateMessage(definition.input, input, 'input');
     if (call.done) throw call.signal.reason;
     this.hasBegun = true;
-    const output = await handler(checked, call);
-    if (definition.kind === 'serverStream') await this.readStream(output as AsyncIterable<unknown>, receive);
+    const output = await (definition.kind === 'unary' ? handler(checked, call) : this.readStream(checked, receive));
     // A handler that returns after its signal may have done only a part of its work.
     if (call.done) throw call.signal.reason;
     if (definition.kind === 'unary') receive(await validateMessage(definition.output, output, 'output'), false);
   }
 
-  private async readStream(messages: AsyncIterable<unknown>, receive: LocalReceiver): Promise<void> {
+  private async readStream(input: unknown, receive: LocalReceiver): Promise<void> {
     const { call } = this;
+    const { handler, definition } = call.served;
     const { clock } = this.calls.server;
     let yieldedMs = clock.nowMs();
-    for await (const message of this.notingReturnValue(messages)) {
-      if (call.done) break;
-      receive(await validateMessage(call.served.definition.output, message, 'output'), true);
+    const deliver = async (message: unknown): Promise<void> => {
+      receive(await validateMessage(definition.output, message, 'output'), true);
       // Nothing else applies backpressure to the stream.
-      if (clock.nowMs() - yieldedMs < SLICE_MS) continue;
+      if (clock.nowMs() - yieldedMs < SLICE_MS) return;
       await pause(clock, 0);
       yieldedMs = clock.nowMs();
-    }
-  }
-
-  private async *notingReturnValue(messages: AsyncIterable<unknown>): AsyncGenerator<unknown> {
-    this.hasReturnedValue = (yield* messages) !== undefined;
+    };
+    call.handlerOutput = new HandlerOutput();
+    await call.handlerOutput.read(() => handler(input, call), deliver);
+    this.hasReturnedValue = call.handlerOutput.returned !== undefined;
   }
 }
 

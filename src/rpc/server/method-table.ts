@@ -15,6 +15,7 @@ import {
 import { SlotService } from '../slot-service.js';
 import type { Backlog } from './backlog.js';
 import { Batcher, type BatchHost } from './batcher.js';
+import { HandlerOutput } from './handler-output.js';
 import type { MethodBacklog } from './method-backlog.js';
 import { MethodCapacity, type MethodSlots, SlotPool } from './method-slots.js';
 import type { ServerOptions } from './options.js';
@@ -133,7 +134,13 @@ function intercepted(
   handler: UntypedHandler,
   ref: MethodRef,
 ): UntypedHandler {
-  return interceptors.length === 0 ? handler : chainServer(interceptors, unlessAbandoned(handler), ref);
+  return interceptors.length === 0 ? handler : chainServer(interceptors, unlessAbandoned(handler), ref, addToOutput);
+}
+
+function addToOutput(context: CallContext, stream: unknown, promise: Promise<unknown> | undefined): void {
+  const output = HandlerOutput.of(context);
+  if (promise === undefined) output.add(stream);
+  else output.addDelegate(stream, promise);
 }
 
 /** Wraps a handler that may be reached after its deadline or cancellation, through an asynchronous interceptor or schema. */

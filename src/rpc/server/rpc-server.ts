@@ -5,6 +5,8 @@ import { IdleWaiters } from '../idle-waiters.js';
 import { ClassLatency } from '../latency.js';
 import type { CompressionPolicy } from '../messages/payload.js';
 import { unreadyError } from '../unready.js';
+import { AbandonedHandlers } from './abandoned-handlers.js';
+import { RootContext } from './async-context.js';
 import { Backlog } from './backlog.js';
 import { CallSlots } from './call-slots.js';
 import { CallStopper } from './call-stopper.js';
@@ -74,6 +76,10 @@ export class CompleteRpcServer {
   readonly grants: SlotGrants;
   /** @internal */
   readonly backlog: Backlog;
+  /** @internal */
+  readonly rootContext = new RootContext();
+  /** @internal */
+  readonly abandoned: AbandonedHandlers;
   /** @deprecated Internal. @hidden */
   readonly stopper: CallStopper;
   /** @deprecated The server sends every reply immediately, so there is none to send later. @hidden */
@@ -95,6 +101,7 @@ export class CompleteRpcServer {
     this.slots = new CallSlots(options.limits);
     this.places = this.slots;
     this.stopper = new CallStopper(options.clock);
+    this.abandoned = new AbandonedHandlers(options.clock, options.logger);
     this.access = options.access ?? ALLOW_ALL;
     this.access.onChange?.(() => {
       for (const connection of this.open) connection.stopForbidden();

@@ -16,6 +16,7 @@ import {
   type TrafficClass,
 } from '../../transport/index.js';
 import { RESUME_HEADER } from '../headers.js';
+import { hasStreamResult } from '../interceptor.js';
 import type { DelayProbes } from '../messages/delay-probes.js';
 import { compressionOf, messageBytes, readPayload } from '../messages/payload.js';
 import { MessageQueue } from '../messages/queue.js';
@@ -31,6 +32,7 @@ import type { StoppableCall } from './call-stopper.js';
 import type { ConnectionCalls, ServerCall } from './connection-calls.js';
 import { backlogFor, DeferredCall } from './deferred-call.js';
 import { endedByCaller, handlerError, outputError } from './handler-error.js';
+import { HandlerOutput } from './handler-output.js';
 import type { Heartbeats } from './heartbeats.js';
 import { writeHeadersOf } from './lane.js';
 import { validateMessage } from './method-table.js';
@@ -64,6 +66,8 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   private positions: { input?: unknown } | undefined;
   /** Set while the caller has paused the replies. */
   private continued: Deferred<void> | undefined;
+  /** Set while the handler runs. */
+  private execution: Promise<void> | undefined;
   private receivedBytes = 0;
   private receivedMessages = 0;
   private started = false;
@@ -150,9 +154,11 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     if (call !== undefined) {
       this.calls.server.counters.callsCancelled++;
       this.calls.forget(call.callId, this);
-      call.abort(error);
+      this.abortHandler(call, error);
     }
-    this.inputs?.finish(error);
+    // What has arrived before a connection was lost is still delivered, because the caller has not withdrawn it.
+    if (error.reason === 'CONNECTION_LOST' || call?.served.right === undefined) this.inputs?.finish(error);
+    else this.inputs?.abort(error);
     if (error.reason === 'DEADLINE') this.answerError(error);
     else if (error.reason === 'FORBIDDEN' || error.reason === 'DRAINING') this.rejectInput(error);
     else {
@@ -239,7 +245,10 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     if (this.positions !== undefined)
       this.positions.input = readPayload(flags, bytes, start, end, this.calls.server.limits.messageBytesMax);
     const number = this.inputs === undefined ? undefined : ++this.receivedMessages;
-    const checked = validateMessage(definition.input, message, 'input', number);
+    const checked =
+      definition.input === undefined
+        ? message
+        : this.calls.server.rootContext.run(() => validateMessage(definition.input, message, 'input', number));
     if (this.inputs !== undefined) {
       // With an asynchronous schema, a message could overtake an earlier one.
       if (isPromise(checked))
@@ -341,7 +350,11 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
 
   private start(call: ServerCall, kind: MethodKind, input: unknown): void {
     this.started = true;
-    this.execute(call, kind, input).then(
+    this.execution = this.calls.server.rootContext.run(() => this.executeAndAnswer(call, kind, input));
+  }
+
+  private executeAndAnswer(call: ServerCall, kind: MethodKind, input: unknown): Promise<void> {
+    return this.execute(call, kind, input).then(
       () => {
         this.measure(call, kind);
         this.finish();
@@ -357,6 +370,20 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     );
   }
 
+  /** Notifies the handler that its call has ended, and closes the streams that it has returned. */
+  private abortHandler(call: ServerCall, error: RpcError): void {
+    if (call.done) return;
+    call.abort(error);
+    const closed = call.handlerOutput?.cancel();
+    // Only the streams of the application have a permission.
+    if (this.execution === undefined || this.streamPermission === undefined) return;
+    void this.calls.server.abandoned.watch(call.served, Promise.all([this.execution, closed]), () => {
+      this.stopWaiting();
+      this.heartbeats.stopFor(call.callId);
+      this.calls.abandon(call);
+    });
+  }
+
   /** Only unary calls are measured, because the duration of a stream depends on its reader. */
   private measure(call: ServerCall, kind: MethodKind): void {
     const { clock, handlerLatency } = this.calls.server;
@@ -364,37 +391,44 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   }
 
   private async execute(call: ServerCall, kind: MethodKind, input: unknown): Promise<void> {
-    const { handler, definition } = call.served;
-    const writer = this.writer as MessageWriter;
-    const { clock, backlog } = this.calls.server;
-    const beforeMs = clock.nowMs();
-    const output = handler(input, call);
-    if (call.served.right !== undefined) backlog.onHandlerReturned(clock.nowMs() - beforeMs);
-    if (kind === 'unary' || kind === 'clientStream') {
-      const reply = await validateMessage(definition.output, await output, 'output');
-      if (this.answered) return;
-      this.send(call, writer, reply);
+    const { output: schema } = call.served.definition;
+    if (!hasStreamResult(kind)) {
+      const reply = await validateMessage(schema, await this.callHandler(call, input), 'output');
+      if (!this.answered) this.send(call, reply);
       return;
     }
-    for await (const message of output as AsyncIterable<unknown>) {
-      if (this.answered) return;
-      const reply =
-        definition.output === undefined ? message : await validateMessage(definition.output, message, 'output');
-      if (this.answered) return;
-      const { positions } = this;
-      this.send(call, writer, positions === undefined ? reply : [reply, definition.resume?.(positions.input, reply)]);
-      const pause = writer.pause() ?? this.continued?.promise;
-      if (pause !== undefined) await pause.then(() => this.continued?.promise);
-      if (this.answered) return;
-    }
+    const deliver = (reply: unknown): Promise<void> | undefined => this.deliver(call, reply);
+    call.handlerOutput = new HandlerOutput();
+    await call.handlerOutput.read(
+      () => this.callHandler(call, input),
+      schema === undefined ? deliver : async (message) => deliver(await validateMessage(schema, message, 'output')),
+    );
     this.writeReplyHeaders(call);
   }
 
-  private send(call: ServerCall, writer: MessageWriter, message: unknown): void {
+  private callHandler(call: ServerCall, input: unknown): unknown {
+    const { handler, right } = call.served;
+    const { clock, backlog } = this.calls.server;
+    const beforeMs = clock.nowMs();
+    const output = handler(input, call);
+    if (right !== undefined) backlog.onHandlerReturned(clock.nowMs() - beforeMs);
+    return output;
+  }
+
+  /** Sends a message of a stream. Returns a promise if the next one has to wait. */
+  private deliver(call: ServerCall, reply: unknown): Promise<void> | undefined {
+    if (this.answered) return undefined;
+    const { positions } = this;
+    this.send(call, positions === undefined ? reply : [reply, call.served.definition.resume?.(positions.input, reply)]);
+    const pause = this.writer?.pause() ?? this.continued?.promise;
+    return pause?.then(() => this.continued?.promise);
+  }
+
+  private send(call: ServerCall, message: unknown): void {
     this.takeSlot(call);
     try {
       this.writeReplyHeaders(call);
-      writer.write(message);
+      this.writer?.write(message);
       this.heartbeats.hasSent = true;
     } catch (error) {
       throw outputError(error);
@@ -440,7 +474,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
       if (error.reason !== 'DRAINING' && !hasMoved)
         call.served.calls.failed(this.trafficClass, error, this.calls.server.clock.nowMs() - call.startedMs);
       this.calls.reportForbidden(call.method, error);
-      call.abort(error);
+      this.abortHandler(call, error);
     }
     this.inputs?.finish(error);
     const mark = beginFrame(this.stream.out, FRAME.ERROR, 0, call?.callId ?? 0);
@@ -491,6 +525,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   private finish(): void {
     const { call } = this;
     if (call === undefined) return;
+    this.execution = undefined;
     this.stopWaiting();
     this.calls.finish(call);
     this.calls.forget(call.callId, this);

@@ -74,7 +74,9 @@ export class UnaryCalls {
       this.reject(lane, call.callId, RpcError.from(thrown));
       return;
     }
-    this.run(lane, call, input);
+    // Internal methods run no code of the application.
+    if (call.served.right === undefined) this.run(lane, call, input);
+    else this.calls.server.rootContext.run(() => this.run(lane, call, input));
   }
 
   /** Answers a call whose handler has not started. */

@@ -3,10 +3,13 @@ import {
   type CallContext,
   type Caller,
   type CallPeer,
+  type ClientRequest,
   type ClusterCallOptions,
   failedStream,
+  MessageSource,
   type Messages,
   type MethodRef,
+  ownStream,
   type Service,
   serviceClient,
 } from '../../rpc/index.js';
@@ -98,11 +101,14 @@ function threadClient(client: ContextClient): ContextClient {
   const { unary, serverStream, clientStream, bidiStream } = client;
   const caller: Caller<ClusterCallOptions> = {
     unary: async (method, input, options) => await unary(withoutSchemas(method), input, options),
-    serverStream: (method, input, options) => replies(() => serverStream(withoutSchemas(method), input, options)),
-    clientStream: async (method, inputs, options) =>
-      await clientStream(withoutSchemas(method), forMainThread(inputs), options),
-    bidiStream: (method, inputs, options) =>
-      replies(() => bidiStream(withoutSchemas(method), forMainThread(inputs), options)),
+    serverStream: (method, input, options = {}) =>
+      replies({ method, input, options }, (owned) => serverStream(withoutSchemas(method), input, owned)),
+    clientStream: async (method, input, options = {}) =>
+      await ownStream({ method, input, options }, (owned) =>
+        clientStream(withoutSchemas(method), forMainThread(input), owned.options),
+      ),
+    bidiStream: (method, input, options = {}) =>
+      replies({ method, input, options }, (owned) => bidiStream(withoutSchemas(method), forMainThread(input), owned)),
   };
   return Object.defineProperties(
     client,
@@ -117,17 +123,22 @@ function withoutSchemas({ name, definition: given }: MethodRef): MethodRef {
 }
 
 /** Makes the call immediately, so that its input is captured. An error surfaces when the replies are read. */
-function replies(call: () => AsyncIterable<unknown>): AsyncGenerator<unknown> {
-  try {
-    return asStream(call());
-  } catch (error) {
-    return failedStream(error);
-  }
+function replies(
+  request: ClientRequest<ClusterCallOptions>,
+  call: (options: ClusterCallOptions) => AsyncIterable<unknown>,
+): AsyncIterable<unknown> {
+  return ownStream(request, ({ options }) => {
+    try {
+      return asStream(call(options));
+    } catch (error) {
+      return failedStream(error);
+    }
+  }) as AsyncIterable<unknown>;
 }
 
 /** An array is copied as it is now; other inputs are read as the call proceeds. */
 function forMainThread(inputs: Messages): Messages {
-  return Array.isArray(inputs) ? inputs : asStream(inputs);
+  return Array.isArray(inputs) ? inputs : new MessageSource(inputs);
 }
 
 async function* asStream(inputs: Messages): AsyncGenerator<unknown> {

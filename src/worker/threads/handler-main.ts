@@ -2,12 +2,14 @@
 import type { ChildProcess, SpawnOptions } from 'node:child_process';
 import { subscribe } from 'node:diagnostics_channel';
 import { isMainThread, workerData } from 'node:worker_threads';
-import { FlotillaError, isError, messageOf } from '../../base/index.js';
+import { FlotillaError, isError, messageOf, offAbort, onAbort } from '../../base/index.js';
 import {
   type Implementation,
   implement,
+  MessageSource,
   type MethodDefinition,
   methodName,
+  RootContext,
   type UntypedHandler,
 } from '../../rpc/index.js';
 import { systemClock } from '../../system/index.js';
@@ -27,6 +29,8 @@ import { linkOfProcess, linkOfThread } from './worker-link.js';
 
 const methods = new Map<string, { readonly definition: MethodDefinition; readonly handler: UntypedHandler }>();
 const channels = new Map<number, CallChannel>();
+/** Messages arrive in a shared async context, or in that of a handler that waits for one. */
+const rootContext = new RootContext();
 const link = isMainThread ? linkOfProcess(process.argv[3] as KillScope, receive) : linkOfThread(workerData, receive);
 let lastCall = 0;
 let failure: PackedError | undefined;
@@ -76,10 +80,10 @@ async function reportReadiness(exported: readonly Implementation[]): Promise<voi
 }
 
 function receive(message: ToRunner): void {
-  if (message[0] === 'call') void run(message);
+  if (message[0] === 'call') void rootContext.run(() => run(message));
   else if (message[0] === 'exit') exitThread?.();
   else {
-    channels.get(message[1])?.receive(message);
+    rootContext.run(() => channels.get(message[1])?.receive(message));
     if (message[0] === 'close') channels.delete(message[1]);
   }
 }
@@ -98,10 +102,14 @@ async function run([, id, method, packed, trace, facts, remainingMs]: CallStart)
     }
     const { kind, batch } = served.definition;
     const context = handlerContext(channel, facts, remainingMs, batch !== undefined);
-    const output = await withinTrace(trace, () => served.handler(channel.unpack(packed), context));
+    const output = await rootContext.run(() =>
+      withinTrace(trace, () => served.handler(channel.unpack(packed), context)),
+    );
     const isStream = kind === 'serverStream' || kind === 'bidiStream';
     if (batch !== undefined && Array.isArray(output)) channel.finishBatch(output);
-    else channel.finish('resolve', isStream ? stream(output as AsyncIterable<unknown>) : new Transferred(output));
+    else if (isStream)
+      channel.finish('resolve', stream(new MessageSource(output as AsyncIterable<unknown>), channel.signal));
+    else channel.finish('resolve', new Transferred(output));
   } catch (error) {
     channel.finish('reject', error);
   }
@@ -113,23 +121,25 @@ async function run([, id, method, packed, trace, facts, remainingMs]: CallStart)
  * A generator counts as running only while it computes its next message, because the worker may never resume it. If it
  * returns a value, about which a job warns, this returns true: the value itself may be impossible to send.
  */
-async function* stream(outputs: AsyncIterable<unknown>): AsyncGenerator<Transferred, true | undefined> {
-  let returned: unknown;
-  async function* messages(): AsyncGenerator<unknown> {
-    returned = yield* outputs;
-  }
+async function* stream(outputs: MessageSource, signal: AbortSignal): AsyncGenerator<Transferred, true | undefined> {
+  const close = (): void => void outputs.close();
+  onAbort(signal, close);
   tasks += 1;
   try {
-    for await (const output of messages()) {
+    if (signal.aborted) return undefined;
+    for (;;) {
+      const { done, value } = await outputs.next();
+      if (done === true) return value === undefined ? undefined : true;
       tasks -= 1;
       try {
-        yield new Transferred(output);
+        yield new Transferred(value);
       } finally {
         tasks += 1;
       }
     }
-    return returned === undefined ? undefined : true;
   } finally {
+    offAbort(signal, close);
+    await outputs.close();
     tasks -= 1;
   }
 }

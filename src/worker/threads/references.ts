@@ -1,5 +1,5 @@
 import { types } from 'node:util';
-import { isError, offAbort, onAbort, RpcError } from '../../base/index.js';
+import { isError, offAbort, onAbort, RpcError, typeOf } from '../../base/index.js';
 import { MetadataEntry, MetadataLeadership, MetadataLease, MetadataLock, MetadataWatch } from '../../metadata/index.js';
 import { fromWire, isData, type PackedError, packError, toWire, unpackError } from './values.js';
 
@@ -28,7 +28,12 @@ export type Reference =
   /** `own` is a value of the receiver, whose proxy the sender has passed back. */
   | { readonly kind: 'own' | 'function' | 'promise' | 'stream'; readonly id: number }
   | { readonly kind: 'signal'; readonly id: number; readonly reason: PackedError | undefined }
-  | { readonly kind: 'object'; readonly id: number; readonly members: readonly ProxyMember[] };
+  | {
+      readonly kind: 'object';
+      readonly id: number;
+      readonly members: readonly ProxyMember[];
+      readonly isGenerator: boolean;
+    };
 
 interface ProxyMember {
   readonly name: string;
@@ -116,9 +121,9 @@ export class References {
         return this.register(target, reference.id);
       }
       case 'stream':
-        return Object.assign(this.proxy(reference.id, ITERATOR), { [Symbol.asyncIterator]: returnThis });
+        return Object.assign(this.proxy(reference.id, ITERATOR), GENERATOR_TAG, { [Symbol.asyncIterator]: returnThis });
       case 'object':
-        return this.proxy(reference.id, reference.members);
+        return Object.assign(this.proxy(reference.id, reference.members), reference.isGenerator ? GENERATOR_TAG : {});
     }
   };
 
@@ -165,9 +170,7 @@ export class References {
   discard(value: unknown): void {
     if (!this.other.isMain) return;
     if (isLeased(value) || value instanceof MetadataWatch) value[Symbol.asyncDispose]().catch(() => undefined);
-    else if (types.isGeneratorObject(value) && Symbol.asyncIterator in value) {
-      Promise.resolve(value.return(undefined)).catch(() => undefined);
-    }
+    else if (isAsyncGenerator(value)) value.return(undefined).catch(() => undefined);
   }
 
   private expose(value: object): number {
@@ -178,7 +181,12 @@ export class References {
 
   private share(object: object): Reference {
     this.shared.add(object);
-    return { kind: 'object', id: this.expose(object), members: membersOf(object) };
+    return {
+      kind: 'object',
+      id: this.expose(object),
+      members: membersOf(object),
+      isGenerator: isAsyncGenerator(object),
+    };
   }
 
   private exposePromise(promise: Promise<unknown>): Reference {
@@ -273,10 +281,16 @@ function isLeased(value: unknown): value is MetadataLease | MetadataLock | Metad
   return value instanceof MetadataLease || value instanceof MetadataLock || value instanceof MetadataLeadership;
 }
 
+function isAsyncGenerator(value: unknown): value is AsyncGenerator<unknown> {
+  return typeOf(value) === 'AsyncGenerator';
+}
+
 function returnThis(this: unknown): unknown {
   return this;
 }
 
+/** Like a generator, the proxy of a stream needs no closing until it is read: the end that has exposed the stream owns it. */
+const GENERATOR_TAG = { [Symbol.toStringTag]: 'AsyncGenerator' };
 const ITERATOR = ['next', 'return'].map((name): ProxyMember => ({ name, isMethod: true, enumerable: false }));
 /** The symbols that can name a member, by their string form. */
 const SYMBOLS: ReadonlyMap<string, symbol> = new Map(

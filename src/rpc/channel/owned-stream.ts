@@ -1,0 +1,165 @@
+/** Ties a streaming call to both of its ends in the calling program: the input that it sends, and the reader of its replies. */
+import { type AbortSource, eitherSignal, offAbort, onAbort, RpcError } from '../../base/index.js';
+import type { CallOptions, Messages } from '../caller.js';
+import { type ClientInvoke, type ClientRequest, hasStreamInput, hasStreamResult } from '../interceptor.js';
+import { iteratorOf } from '../messages/source.js';
+import { INTERNAL_PREFIX } from '../service.js';
+import { watchSignals } from './call.js';
+import { CALL_OPTIONS } from './call-options.js';
+import { HeldInput } from './held-input.js';
+
+/**
+ * Makes a call with `start`. Wherever the call waits, an error of its input fails it, and `return` on its replies cancels it.
+ * Its input is closed however it ends.
+ */
+export function ownStream<Options extends CallOptions>(
+  request: ClientRequest<Options>,
+  start: ClientInvoke<Options>,
+): Promise<unknown> | AsyncIterable<unknown> {
+  const { method, input } = request;
+  const { kind } = method.definition;
+  if (kind === 'unary' || method.name.startsWith(INTERNAL_PREFIX)) return start(request);
+  const held = hasStreamInput(kind) ? HeldInput.of(input as Messages) : undefined;
+  const hasOwner = request.options?.ownerSignal !== undefined;
+  if (held === undefined && (hasOwner || kind === 'clientStream')) return start(request);
+  const owner = new StreamOwner(held);
+  let options: Options;
+  try {
+    options = owner.begin(request.options);
+  } catch (error) {
+    owner.end();
+    return hasStreamResult(kind) ? failedStream(error) : Promise.reject(RpcError.from(error));
+  }
+  try {
+    const result = start({ method, input, options });
+    return hasStreamResult(kind) ? new Replies(owner, result as AsyncIterable<unknown>) : replyOf(owner, result);
+  } catch (error) {
+    owner.end();
+    throw error;
+  }
+}
+
+/** A stream that throws `error` to its reader. */
+// biome-ignore lint/correctness/useYield: it fails before its first message
+export async function* failedStream(error: unknown): AsyncGenerator<never, void, undefined> {
+  throw RpcError.from(error);
+}
+
+class StreamOwner {
+  private readonly controller = new AbortController();
+  private readonly input: HeldInput | undefined;
+  private callerSignal: AbortSource | undefined;
+  private inputError: RpcError | undefined;
+
+  constructor(input: HeldInput | undefined) {
+    this.input = input;
+  }
+
+  /** Returns the options of the call. @throws RpcError if they or the input are invalid */
+  begin<Options extends CallOptions>(given: Options): Options {
+    this.input?.hold(this.onInputError);
+    const options = CALL_OPTIONS.read(given);
+    if (this.input !== undefined) {
+      // Nobody may read the replies of an aborted call, and so see it end.
+      this.callerSignal = watchSignals(options);
+      onAbort(this.callerSignal, this.end);
+      if (this.callerSignal?.aborted === true) this.end();
+    }
+    return Object.assign(options, { ownerSignal: eitherSignal(options.ownerSignal, this.controller.signal) });
+  }
+
+  cancel(): void {
+    this.controller.abort();
+  }
+
+  /** Returns the error for the caller. If the input has failed, its `cause` is the input's own error. */
+  errorFor(thrown: unknown): unknown {
+    const { inputError } = this;
+    const isOfInput = inputError !== undefined && thrown instanceof RpcError && thrown.cause === inputError;
+    return isOfInput ? thrown.copy({ cause: inputError.cause }) : thrown;
+  }
+
+  /** Idempotent. */
+  readonly end = (): void => {
+    offAbort(this.callerSignal, this.end);
+    this.input?.release(this.onInputError);
+  };
+
+  private readonly onInputError = (error: unknown): void => {
+    this.inputError = RpcError.from(error);
+    this.controller.abort(this.inputError);
+  };
+}
+
+async function replyOf(owner: StreamOwner, reply: unknown): Promise<unknown> {
+  try {
+    return await reply;
+  } catch (error) {
+    throw owner.errorFor(error);
+  } finally {
+    owner.end();
+  }
+}
+
+/** Behaves like a generator, except that `return` does not wait for a pending `next`, which a quiet stream may never settle. */
+class Replies implements AsyncGenerator<unknown> {
+  private readonly owner: StreamOwner;
+  private readonly replies: AsyncIterable<unknown>;
+  private iterator: AsyncIterator<unknown> | undefined;
+  private pendingReads = 0;
+  private isReturned = false;
+
+  constructor(owner: StreamOwner, replies: AsyncIterable<unknown>) {
+    this.owner = owner;
+    this.replies = replies;
+  }
+
+  get [Symbol.toStringTag](): string {
+    return 'AsyncGenerator';
+  }
+
+  next(): Promise<IteratorResult<unknown>> {
+    if (this.isReturned) return Promise.resolve({ done: true, value: undefined });
+    this.pendingReads += 1;
+    return Promise.resolve(this.open().next()).then(this.onResult, this.onError);
+  }
+
+  async return(value?: unknown): Promise<IteratorResult<unknown>> {
+    this.isReturned = true;
+    if (this.pendingReads > 0) this.owner.cancel();
+    this.owner.end();
+    await this.open().return?.();
+    return { done: true, value };
+  }
+
+  async throw(error: unknown): Promise<IteratorResult<unknown>> {
+    await this.return();
+    throw error;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.return();
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  private open(): AsyncIterator<unknown> {
+    this.iterator ??= iteratorOf(this.replies);
+    return this.iterator;
+  }
+
+  private readonly onResult = (result: IteratorResult<unknown>): IteratorResult<unknown> => {
+    this.pendingReads -= 1;
+    if (result.done === true) this.owner.end();
+    return result;
+  };
+
+  private readonly onError = (error: unknown): IteratorResult<unknown> => {
+    this.pendingReads -= 1;
+    this.owner.end();
+    if (this.isReturned) return { done: true, value: undefined };
+    throw this.owner.errorFor(error);
+  };
+}

@@ -1,0 +1,161 @@
+import { AsyncResource } from 'node:async_hooks';
+import type { Readable } from 'node:stream';
+import { typeOf } from '../../base/index.js';
+import type { Messages } from '../caller.js';
+
+/**
+ * Reads the messages that an application provides: the input of a call, or the output of a handler. Unlike a `for await` loop,
+ * it can close them while they are quiet. Only a generator cannot be interrupted; it ends at its next `yield`.
+ */
+export class MessageSource implements AsyncIterableIterator<unknown> {
+  /** The async context in which the messages were provided. */
+  readonly scope = new AsyncResource('FlotillaMessages');
+  private readonly messages: Messages;
+  private iterator: AsyncIterator<unknown> | undefined;
+  private isGenerator = false;
+  /** Whether the iterator has ended by itself, after which its `return` must not be called. */
+  private hasEnded = false;
+  private endRead: ((result: IteratorResult<unknown>) => void) | undefined;
+  private closing: Promise<void> | undefined;
+
+  constructor(messages: Messages) {
+    this.messages = messages;
+    // A file can fail to open before it is read, or after it is closed. The reader gets the error from the iterator.
+    if (isNodeStream(messages) && !messages.listeners('error').includes(ignore)) messages.on('error', ignore);
+  }
+
+  /** The source that has begun to read these messages, and so is responsible for closing them. */
+  static readerOf(messages: object): MessageSource | undefined {
+    return readers.get(messages);
+  }
+
+  get isClosed(): boolean {
+    return this.closing !== undefined;
+  }
+
+  /** Whether reading has begun. The messages cannot be read twice. */
+  get isOpened(): boolean {
+    return this.iterator !== undefined;
+  }
+
+  next(): Promise<IteratorResult<unknown>> {
+    if (this.closing !== undefined) return Promise.resolve(END);
+    const result = (this.iterator ?? this.open()).next();
+    if (this.isGenerator) return result;
+    // The `return` of a hand-written iterator often leaves its last `next` pending.
+    return new Promise((resolve, reject) => {
+      this.endRead = resolve;
+      Promise.resolve(result).then(
+        (read) => {
+          this.hasEnded = read?.done === true;
+          resolve(read);
+        },
+        (error: unknown) => {
+          this.hasEnded = true;
+          reject(error);
+        },
+      );
+    });
+  }
+
+  async return(): Promise<IteratorResult<unknown>> {
+    await this.close();
+    return END;
+  }
+
+  /** Resolves when the messages have ended. Idempotent. Errors are ignored, because the call already has its outcome. */
+  close(): Promise<void> {
+    this.closing ??= this.scope.runInAsyncScope(() => this.release()).catch(ignore);
+    return this.closing;
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  private open(): AsyncIterator<unknown> {
+    const { messages } = this;
+    this.iterator = iteratorOf(messages);
+    this.isGenerator = typeOf(this.iterator) === 'AsyncGenerator';
+    if (isOpenBeforeRead(messages)) readers.set(messages, this);
+    return this.iterator;
+  }
+
+  private async release(): Promise<void> {
+    const { messages } = this;
+    if (isNodeStream(messages) && !carriesResponse(messages)) messages.destroy();
+    const iterator = this.iterator ?? unreadIterator(messages);
+    if (this.hasEnded || iterator?.return === undefined) return;
+    try {
+      await iterator.return();
+    } finally {
+      this.endRead?.(END);
+    }
+  }
+}
+
+export function isNodeStream(value: unknown): value is Readable {
+  return hasMethod(value, 'pipe') && hasMethod(value, 'destroy') && hasMethod(value, 'listeners');
+}
+
+export function isWebStream(value: unknown): value is ReadableStream<unknown> {
+  return hasMethod(value, 'getReader');
+}
+
+/** Whether messages can hold resources before they are read, as a file or the iterator of `events.on` does. */
+export function isOpenBeforeRead(value: unknown): boolean {
+  return isNodeStream(value) || isWebStream(value) || (isIterator(value) && !typeOf(value).endsWith('Generator'));
+}
+
+function isIterator(value: unknown): value is AsyncIterator<unknown> {
+  return hasMethod(value, 'next') && hasMethod(value, 'return');
+}
+
+/** Destroying an HTTP request or a socket would prevent the application from reporting the outcome of the call on it. */
+function carriesResponse(stream: Readable): boolean {
+  const { method, httpVersion, remoteAddress } = stream as Readable & Record<string, unknown>;
+  const isRequest = typeof method === 'string' && httpVersion !== undefined;
+  return isRequest || remoteAddress !== undefined || hasMethod(stream, 'respond');
+}
+
+/** What closes messages that no source has read. */
+function unreadIterator(messages: Messages): AsyncIterator<unknown> | undefined {
+  if (isWebStream(messages)) return webIterator(messages);
+  return isIterator(messages) ? messages : undefined;
+}
+
+export function iteratorOf(messages: Messages): AsyncIterator<unknown> {
+  if (isWebStream(messages)) return webIterator(messages);
+  if (hasMethod(messages, Symbol.asyncIterator)) return (messages as AsyncIterable<unknown>)[Symbol.asyncIterator]();
+  return asAsync(messages as Iterable<unknown>);
+}
+
+async function* asAsync(messages: Iterable<unknown>): AsyncGenerator<unknown> {
+  return yield* messages;
+}
+
+/** The `return` of a web stream's own iterator waits for the pending read. */
+function webIterator(stream: ReadableStream<unknown>): AsyncIterator<unknown> {
+  const reader = stream.getReader();
+  return {
+    async next() {
+      const { done, value } = await reader.read();
+      if (done) reader.releaseLock();
+      return { done, value };
+    },
+    async return() {
+      await reader.cancel();
+      reader.releaseLock();
+      return END;
+    },
+  };
+}
+
+function hasMethod(value: unknown, name: PropertyKey): boolean {
+  return typeof (value as Record<PropertyKey, unknown> | null | undefined)?.[name] === 'function';
+}
+
+function ignore(): void {}
+
+const readers = new WeakMap<object, MessageSource>();
+const END: IteratorReturnResult<undefined> = Object.freeze({ done: true, value: undefined });

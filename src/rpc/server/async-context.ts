@@ -1,0 +1,28 @@
+import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
+
+/**
+ * The async context in which it was created, from which each call gets a copy.
+ *
+ * Calls start in callbacks that they share, such as a socket's, or in a timer that another call has set. What one of them
+ * stores with `AsyncLocalStorage` would otherwise reach the others.
+ */
+export class RootContext {
+  private readonly resource = new AsyncResource('FlotillaRoot');
+
+  /** Runs `work` in a copy of the root context. It sees nothing of the current context, and leaves nothing in it. */
+  run<Result>(work: () => Result): Result {
+    if (HAS_IMMUTABLE_CONTEXTS) return this.resource.runInAsyncScope(work);
+    return this.resource.runInAsyncScope(newResource).runInAsyncScope(work);
+  }
+}
+
+function newResource(): AsyncResource {
+  return new AsyncResource('FlotillaCall');
+}
+
+/**
+ * Before Node.js 24, `enterWith` modifies the current resource, so each call needs its own. That implementation, which
+ * `--no-async-context-frame` restores, has the property `enabled`.
+ */
+const HAS_IMMUTABLE_CONTEXTS =
+  Number.parseInt(process.versions.node, 10) >= 24 && !('enabled' in new AsyncLocalStorage());
