@@ -127,6 +127,8 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
       await this.writer.writeAll(messages);
       if (!this.ended) this.endSide();
     } catch (error) {
+      // Closing an input that the server no longer reads can fail its pending read, and the reply is still to come.
+      if (this.writer.isClosed) return;
       // The handler may have run, because it starts before the first message arrives.
       this.end(RpcError.from(error).asMaybeExecuted());
     }
