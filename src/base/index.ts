@@ -70,6 +70,7 @@ export {
   parseIdentityUri,
   serverNameOf,
 } from './identity.js';
+export { interruptible } from './interruptible.js';
 export { isRecord } from './is-record.js';
 export { KeyedSemaphore } from './keyed-semaphore.js';
 export { LatencyHistogram, type LatencySummary } from './latency-histogram.js';

@@ -1,4 +1,4 @@
-import { OPTION, OptionReader, offAbort, onAbort, type Random, RpcError } from '../base/index.js';
+import { interruptible, OPTION, OptionReader, offAbort, onAbort, type Random, RpcError } from '../base/index.js';
 import {
   type RegistryWatcher,
   type WorkerChange,
@@ -104,12 +104,19 @@ export class WorkerRegistry implements AsyncDisposable {
    * Yields the workers known now as `added`, then every change. It ends when the loop is left, `signal` is aborted or
    * the registry is closed. Changes that have not been read yet are kept in memory.
    */
-  async *watch(options: { readonly signal?: AbortSignal } = {}): AsyncGenerator<WorkerChange, void, undefined> {
+  watch(options: { readonly signal?: AbortSignal } = {}): AsyncGenerator<WorkerChange, void, undefined> {
+    return interruptible((left) => this.changes(options, left));
+  }
+
+  private async *changes(
+    options: { readonly signal?: AbortSignal },
+    left: AbortSignal,
+  ): AsyncGenerator<WorkerChange, void, undefined> {
     const { table, watcher, watches = { count: 0 } } = this.deps;
     const unread: WorkerChange[] = table.list().map((worker) => ({ type: 'added', worker }));
     let wake: () => void = () => undefined;
     const given = OPTIONS.read(options).signal;
-    const signals = given === undefined ? [watcher.closed] : [watcher.closed, given];
+    const signals = given === undefined ? [watcher.closed, left] : [watcher.closed, left, given];
     const wakeUp = (): void => wake();
     const stop = table.onChange((change) => {
       unread.push(change);

@@ -1,4 +1,4 @@
-import { REASONS, RpcError } from '../base/index.js';
+import { interruptible, linkSignals, REASONS, RpcError } from '../base/index.js';
 import { readOptions } from './options.js';
 import { fromBytes, type JobRef, type JobUpdate } from './protocol/messages.js';
 import { isUnsuccessful, type JobAttempt, type JobError, type JobStatus } from './protocol/status.js';
@@ -93,11 +93,16 @@ export class JobHandle<Out> implements Job<Out> {
     ) as Out;
   }
 
-  async *progress(options?: JobWaitOptions): AsyncGenerator<Out, void> {
+  progress(options?: JobWaitOptions): AsyncGenerator<Out, void> {
+    return interruptible((left) => this.outputs(options, left));
+  }
+
+  private async *outputs(options: JobWaitOptions | undefined, left: AbortSignal): AsyncGenerator<Out, void> {
     const { signal } = readOptions('wait', options);
     let last: Uint8Array | undefined;
     for (let seen: string | undefined = ''; seen !== undefined; ) {
-      const update: JobUpdate = await this.#updates.next(this, seen, signal);
+      const either = linkSignals(signal, left);
+      const update: JobUpdate = await this.#updates.next(this, seen, either.signal).finally(either.unlink);
       const output = this.outputOf(update);
       if (last === undefined || Buffer.compare(last, output) !== 0) yield fromBytes(output) as Out;
       last = output;

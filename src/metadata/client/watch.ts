@@ -1,4 +1,12 @@
-import { Backoff, brandClass, type Clock, linkSignals, type Random, RpcError } from '../../base/index.js';
+import {
+  Backoff,
+  brandClass,
+  type Clock,
+  interruptible,
+  linkSignals,
+  type Random,
+  RpcError,
+} from '../../base/index.js';
 import { withRequiredPermissions } from '../../rpc/index.js';
 import type { MetadataBackend, MetadataWatchRequest } from '../backend.js';
 import { textOfKey } from '../protocol/key-text.js';
@@ -108,17 +116,12 @@ export class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposa
   }
 
   /** Yields the available events in batches of whole revisions. */
-  async *batches(): AsyncGenerator<MetadataEventBatch, void, undefined> {
-    try {
-      if (this.beginning !== undefined) await this.beginning;
-      for await (const batch of this.source) if (batch.events.length > 0) yield batch;
-    } finally {
-      await this.close();
-    }
+  batches(): AsyncGenerator<MetadataEventBatch, void, undefined> {
+    return this.closedWith(this.readBatches());
   }
 
-  async *[Symbol.asyncIterator](): AsyncGenerator<MetadataEvent, void, undefined> {
-    for await (const { events } of this.batches()) yield* events;
+  [Symbol.asyncIterator](): AsyncGenerator<MetadataEvent, void, undefined> {
+    return this.closedWith(this.readEvents());
   }
 
   /** Ends the watch. Idempotent. */
@@ -129,6 +132,36 @@ export class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposa
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
+  }
+
+  /** Closes the watch when the reader leaves `generator`, also before its first `next()`. */
+  private closedWith<T>(generator: AsyncGenerator<T, void, undefined>): AsyncGenerator<T, void, undefined> {
+    return interruptible((left) => {
+      left.addEventListener('abort', () => this.close().catch(() => undefined));
+      return generator;
+    });
+  }
+
+  private async *readBatches(): AsyncGenerator<MetadataEventBatch, void, undefined> {
+    try {
+      if (this.beginning !== undefined) await this.beginning;
+      for await (const batch of this.source) if (batch.events.length > 0) yield batch;
+    } finally {
+      await this.close();
+    }
+  }
+
+  private async *readEvents(): AsyncGenerator<MetadataEvent, void, undefined> {
+    for await (const { events } of this.readBatches()) {
+      for (const event of events) {
+        if (this.signal.aborted) {
+          // `revision` must not cover the events that are dropped.
+          this.nextRevision = event.revision;
+          return;
+        }
+        yield event;
+      }
+    }
   }
 
   private async begin(): Promise<number> {
@@ -180,6 +213,7 @@ export class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposa
     let held: readonly WatchEvent[] = [];
     const request = { ...this.request, fromRevision: this.nextRevision };
     for await (const message of this.host.backend.watch(request, this.signal)) {
+      if (this.signal.aborted) return;
       if (message.type === 'compacted') throw compacted(this.revision + 1, message.oldestRevision);
       if (message.type === 'started') {
         this.nextRevision ??= message.revision + 1;

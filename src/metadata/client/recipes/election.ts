@@ -1,6 +1,7 @@
-import { brandClass, type Clock, RpcError } from '../../../base/index.js';
+import { brandClass, type Clock, interruptible, linkSignals, RpcError } from '../../../base/index.js';
 import type { MetadataApi } from '../api.js';
 import type { MetadataEntry, MetadataValue } from '../entry.js';
+import { WATCH_OPTIONS } from '../options.js';
 import { acquire, lostSignal } from './lock.js';
 import { LockQueue, leaseLost, type QueuePlace } from './lock-queue.js';
 
@@ -52,15 +53,31 @@ export class MetadataElection {
    * Yields the leader, and again after every change of the leader or of its value; `undefined` while there is none.
    * Ends when the loop exits or the signal is aborted. A leader that is replaced quickly may be skipped.
    */
-  async *observe(
+  observe(
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): AsyncGenerator<MetadataEntry | undefined, void, undefined> {
-    const { signal } = options;
+    return interruptible((left) => this.observeUntil(options.signal, left));
+  }
+
+  private async *observeUntil(
+    given: AbortSignal | undefined,
+    left: AbortSignal,
+  ): AsyncGenerator<MetadataEntry | undefined, void, undefined> {
+    const { signal, unlink } = linkSignals(WATCH_OPTIONS.read({ signal: given }).signal, left);
+    try {
+      yield* this.changes(signal);
+    } finally {
+      unlink();
+    }
+  }
+
+  private async *changes(signal: AbortSignal): AsyncGenerator<MetadataEntry | undefined, void, undefined> {
     let lastYielded = NOTHING_YIELDED;
-    while (signal?.aborted !== true) {
+    while (!signal.aborted) {
       const { entries, revision } = await this.queue.entries(signal);
       try {
         for await (const leader of this.leaders(entries, revision + 1, signal)) {
+          if (signal.aborted) return;
           const change = leader?.modRevision ?? 0;
           if (change !== lastYielded) yield leader;
           lastYielded = change;
