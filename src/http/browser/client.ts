@@ -1,7 +1,10 @@
 import type { RpcCode, RpcReason } from '../../base/index.js';
+import { interruptible } from '../../base/interruptible.js';
+import { linkSignals } from '../../base/linked-signals.js';
 import type { AnyMethod, Methods, Service, ServiceClient } from '../../rpc/index.js';
 import { chunksOf, END_STREAM, ENVELOPES_TYPE, encodeEnvelope, KEEP_ALIVE, readEnvelopes } from './envelope.js';
 import { type ErrorJson, errorFromJson, GatewayError, isTransient } from './gateway-error.js';
+import { type Inputs, openInputs } from './inputs.js';
 import { parseMessage, stringifyMessage } from './json-form.js';
 
 export interface BrowserCallOptions {
@@ -45,7 +48,15 @@ function serviceClient<M extends Methods>(
     const { kind, resume } = method;
     const start = (input: unknown, options?: BrowserCallOptions): AsyncIterable<unknown> => {
       const headers = { ...shared.headers, ...options?.headers };
-      return (resume ? subscribe : call)(`${service.name}/${name}`, method, input, { ...shared, ...options, headers });
+      const all = { ...shared, ...options, headers };
+      return interruptible(async function* (left) {
+        const { signal, unlink } = linkSignals(all.signal ?? undefined, left);
+        try {
+          yield* (resume ? subscribe : call)(`${service.name}/${name}`, method, input, { ...all, signal });
+        } finally {
+          unlink();
+        }
+      });
     };
     const single = async (input: unknown, options?: BrowserCallOptions): Promise<unknown> => {
       let reply: unknown;
@@ -118,10 +129,13 @@ async function* call(
   const hasTimeout = timeoutMs !== undefined && timeoutMs < DELAY_MS_MAX;
   const timer = hasTimeout ? setTimeout(abort, timeoutMs) : undefined;
   let isSent = false;
+  let inputs: Inputs | undefined;
   signal?.addEventListener('abort', abort);
   try {
+    inputs = inputsOf(method, input);
+    signal?.throwIfAborted();
     const all = headersOf(method, headers, hasTimeout ? timeoutMs : undefined);
-    const body = await bodyOf(kind, input, controller.signal);
+    const body = inputs === undefined ? stringifyMessage(input) : await bodyOf(inputs, controller.signal);
     signal?.throwIfAborted();
     isSent = true;
     const init = { method: 'POST', headers: all, body, signal: controller.signal };
@@ -140,6 +154,8 @@ async function* call(
   } finally {
     clearTimeout(timer);
     signal?.removeEventListener('abort', abort);
+    // Not awaited, because a generator that is waiting ends only at its next `yield`.
+    inputs?.close().catch(() => undefined);
   }
 }
 
@@ -156,13 +172,18 @@ function headersOf(
   return headers;
 }
 
-async function bodyOf(kind: string, input: unknown, signal: AbortSignal): Promise<Blob | string> {
-  if (kind === 'unary') return stringifyMessage(input);
+/** The messages of a request with envelopes. A unary call has none. */
+function inputsOf({ kind }: AnyMethod, input: unknown): Inputs | undefined {
+  if (kind === 'unary') return undefined;
+  return openInputs(kind === 'serverStream' ? [input] : input);
+}
+
+async function bodyOf(inputs: Inputs, signal: AbortSignal): Promise<Blob> {
   const parts: Uint8Array<ArrayBuffer>[] = [];
   const collect = async (): Promise<void> => {
-    for await (const message of kind === 'serverStream' ? [input] : (input as AsyncIterable<unknown>)) {
+    for (let next = await inputs.next(); !next.done; next = await inputs.next()) {
       signal.throwIfAborted();
-      parts.push(encodeEnvelope(0, stringifyMessage(message)));
+      parts.push(encodeEnvelope(0, stringifyMessage(next.value)));
     }
   };
   // The call ends at its deadline even if the source of its messages stalls.

@@ -1,0 +1,62 @@
+/** The messages of a client stream, which its call owns. */
+export interface Inputs {
+  next(): Promise<Step>;
+  /** Releases the source, also during a pending `next()`. */
+  close(): Promise<void>;
+}
+
+interface Step {
+  readonly done?: boolean | undefined;
+  readonly value?: unknown;
+}
+
+/** A web stream, a Node.js stream or any iterable. */
+interface Source extends Iterable<unknown>, Partial<AsyncIterable<unknown>> {
+  getReader?(): ReadableStreamDefaultReader<unknown>;
+  on?(event: 'error', listener: () => void): void;
+  pipe?: unknown;
+  method?: string;
+  httpVersionMajor?: number;
+  socket?: unknown;
+  destroy?(): void;
+}
+
+/**
+ * Streams are closed directly, because `return()` on their iterators waits for a pending `next()`.
+ *
+ * @throws TypeError if `input` is not iterable, or is a locked stream
+ */
+export function openInputs(input: unknown): Inputs {
+  const source = input as Source;
+  const reader = source.getReader?.();
+  if (reader !== undefined) {
+    return {
+      next: () => reader.read(),
+      async close() {
+        reader.cancel().catch(() => undefined);
+        reader.releaseLock();
+      },
+    };
+  }
+  const iterator = source[Symbol.asyncIterator]?.() ?? source[Symbol.iterator]();
+  let isDone = false;
+  return {
+    async next() {
+      const { done, value } = await iterator.next();
+      isDone = done === true;
+      // As in `for await`, an array may hold promises.
+      return { done, value: await value };
+    },
+    async close() {
+      if (isDone) return;
+      if (source.pipe !== undefined) {
+        // A file that cannot be opened reports that even after it is destroyed.
+        source.on?.('error', () => undefined);
+        // Destroying the request of an HTTP server would also close the socket that its response needs.
+        if (source.method && source.httpVersionMajor === 1) source.socket = null;
+        source.destroy?.();
+      }
+      await iterator.return?.();
+    },
+  };
+}
