@@ -7,7 +7,6 @@ import {
   USER_HEADER,
 } from '../rpc/index.js';
 import { systemClock } from '../system/index.js';
-import { chunksOf } from './browser/envelope.js';
 import { publicError, Rejection } from './errors.js';
 import { headerValue } from './header-value.js';
 import type { GatewaySettings } from './options.js';
@@ -34,6 +33,7 @@ export class HttpExchange {
   private deadlineMs: number | undefined;
   /** Set for an upload without a deadline: how long the worker may take to read on, or to reply. */
   private workerTimeoutMs: number | undefined;
+  private reader: ReadableStreamDefaultReader<Uint8Array> | undefined;
   private isReleased = false;
   /** Why the gateway has aborted the call. */
   private cause: RpcError | undefined;
@@ -60,13 +60,16 @@ export class HttpExchange {
     return result;
   }
 
-  /** The request's body. It may take any time as long as it makes progress. */
+  /** The request's body. It may take any time as long as it makes progress. Reading fails once the call has ended. */
   async *body(): AsyncGenerator<Uint8Array> {
+    this.signal.throwIfAborted();
     const { stallTimeoutMs } = this.settings;
+    const reader = this.request.body?.getReader();
+    this.reader = reader;
     this.expect('more of the request body', stallTimeoutMs);
-    for await (const chunk of chunksOf(this.request.body)) {
+    for (let next = await reader?.read(); next?.done === false; next = await reader?.read()) {
       this.expect('the worker to read the upload', this.workerTimeoutMs);
-      yield chunk;
+      yield next.value;
       this.expect('more of the request body', stallTimeoutMs);
     }
     this.expect('the reply to the upload', this.workerTimeoutMs);
@@ -129,6 +132,9 @@ export class HttpExchange {
   /** Call this when the call has ended. */
   release(): void {
     this.isReleased = true;
+    // This ends a pending read, and leaves the rest of the body to the server. Cancelling it could close the socket before the
+    // response is sent, or cause an uncaught exception in `Readable.toWeb`.
+    this.reader?.releaseLock();
     this.deadlineTimer?.cancel();
     this.stallTimer?.cancel();
     this.request.signal.removeEventListener('abort', this.end);

@@ -1,3 +1,4 @@
+import { AsyncResource } from 'node:async_hooks';
 import { RpcError } from '../base/index.js';
 import type { ClusterClient } from '../client/index.js';
 import { type CallContext, type MethodRef, RESUME_HEADER, USER_HEADER } from '../rpc/index.js';
@@ -58,7 +59,8 @@ export function createGateway(client: ClusterClient, options: GatewayOptions): F
     if (typeof request?.headers?.get !== 'function') {
       throw new TypeError('the gateway takes a Fetch Request; for node:http or Express, use toNodeListener(gateway)');
     }
-    const response = await serve(request);
+    // The requests of a connection share an async context, where `enterWith` in `authenticate` would reach the next one.
+    const response = await new AsyncResource('FlotillaGateway').runInAsyncScope(serve, undefined, request);
     return request.method === 'HEAD' ? withoutBody(response) : response;
   };
 }
