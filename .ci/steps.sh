@@ -184,7 +184,7 @@ step_versions() {
   # Packing and installing takes minutes, so only the oldest and the newest version do it, unless `slow` runs on that major
   # version. The others run the built package.
   if contains "${VERSIONS%% *} ${VERSIONS##* }" "versions-$1" && [[ $(node --version) != "v$1".* ]]; then
-    tests+=(test/process/package/package.slow.ts)
+    tests+=(test/process/package/package.slow.ts test/process/cli/load-errors.full.ts)
   fi
   tools "node-$1" promtool || return
   PATH=$NODE_FOLDER:$PATH run_tests "${RUNNER[@]}" "${DEFAULT_ENGINE[@]}" "${tests[@]}"

@@ -21,5 +21,6 @@ export {
   THREADS_MAX,
   type ThreadOptions,
 } from './threads/in-threads.js';
+export { addLocation } from './threads/load-error.js';
 export { killTree } from './threads/process-tree.js';
 export { Worker, type WorkerCounters } from './worker.js';

@@ -7,6 +7,7 @@ import { formatAddress, isLoopback, isRecord, messageOf, parseAddress, waitAtMos
 import type { ClusterClient } from '../../client/index.js';
 import type { GatewayOptions } from '../../http/index.js';
 import { listenOn, systemClock } from '../../system/index.js';
+import { addLocation } from '../../worker/index.js';
 import { withClient } from '../connect-client.js';
 import { CommandFailure, EXIT_OK, type Finish, UsageError } from '../failure.js';
 import { httpAddress } from '../input/flags.js';
@@ -93,6 +94,7 @@ async function loadOptions(file: string | undefined, client: ClusterClient): Pro
     const options: unknown = typeof exported === 'function' ? await exported(client) : exported;
     if (isRecord(options)) return options;
   } catch (error) {
+    addLocation(error);
     throw new CommandFailure(`--options ${file} cannot be loaded: ${messageOf(error)}`);
   }
   throw new CommandFailure(

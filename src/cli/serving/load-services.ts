@@ -69,14 +69,6 @@ async function load(file: string, url: URL): Promise<Readonly<Record<string, unk
   try {
     return await importModule(url.href);
   } catch (error) {
-    throw new CommandFailure(`--service ${file} cannot be loaded: ${messageOf(error)}${locationOf(error)}`);
+    throw new CommandFailure(`--service ${file} cannot be loaded: ${messageOf(error)}`);
   }
-}
-
-/** Where the application's own code has thrown, if the stack shows it. */
-function locationOf(error: unknown): string {
-  const frames = String(Object(error).stack).matchAll(/^ +at (?:.* \()?((?:file:|\/|\w:\\).*:\d+):\d+\)?$/gm);
-  const own = new URL('../..', import.meta.url).href;
-  const place = [...frames].find(([, at = '']) => !at.includes('node_modules') && !at.startsWith(own))?.[1];
-  return place === undefined ? '' : ` (at ${place})`;
 }

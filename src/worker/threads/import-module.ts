@@ -2,10 +2,13 @@ import { existsSync } from 'node:fs';
 import nodeModule, { createRequire } from 'node:module';
 import { pathToFileURL } from 'node:url';
 import { isRecord, messageOf } from '../../base/index.js';
+import { addLocation } from './load-error.js';
 
 /**
  * Imports a module of the application by its file URL. TypeScript is loaded with the project's tsx if it has one, and
  * otherwise by Node.js. As in TypeScript's own imports, `name.js` also stands for `name.ts`.
+ *
+ * @throws Error whose message names the file and line, if they are known
  */
 export async function importModule(given: string): Promise<Readonly<Record<string, unknown>>> {
   const url = sourceOf(given) ?? given;
@@ -17,9 +20,9 @@ export async function importModule(given: string): Promise<Readonly<Record<strin
     // Node.js does not find all names that a CommonJS module exports.
     return isRecord(exports.default) && exports.default.__esModule === true ? exports.default : exports;
   } catch (cause) {
-    if (!lacksTsx || !needsCompiler(cause)) throw cause;
-    const advice = `if Node.js ${process.versions.node} cannot run this TypeScript, run \`npm install --save-dev tsx\``;
-    throw new Error(`${messageOf(cause)}; ${advice}, and Flotilla will use it`, { cause });
+    const location = addLocation(cause);
+    const advice = lacksTsx ? adviceWithoutTsx(cause, location) : undefined;
+    throw advice === undefined ? cause : new Error(`${messageOf(cause)}; ${advice}`, { cause });
   }
 }
 
@@ -55,7 +58,35 @@ function resolveToSources(): void {
   (nodeModule as { registerHooks?(hooks: object): void }).registerHooks?.({ resolve });
 }
 
-function needsCompiler(error: unknown): boolean {
-  const { code = '', name } = Object(error) as NodeJS.ErrnoException;
-  return name === 'SyntaxError' || /^ERR_(?:UNKNOWN_FILE_EXTENSION|UNSUPPORTED_|MODULE_NOT_FOUND)/.test(code);
+/** What to do about valid TypeScript that Node.js cannot run. A mistake that tsx would also reject gets no advice. */
+function adviceWithoutTsx(error: unknown, location = ''): string | undefined {
+  const { code, name, url } = Object(error) as NodeJS.ErrnoException & { readonly url?: string };
+  const message = messageOf(error);
+  switch (code) {
+    case 'ERR_UNSUPPORTED_TYPESCRIPT_SYNTAX':
+    case 'ERR_UNSUPPORTED_NODE_MODULES_TYPE_STRIPPING':
+    case 'ERR_UNSUPPORTED_DIR_IMPORT':
+      return INSTALL_TSX;
+    case 'ERR_UNKNOWN_FILE_EXTENSION':
+      return /"\.(?:[cm]?ts|[jt]sx)"/.test(message) ? INSTALL_TSX : undefined;
+    case 'ERR_MODULE_NOT_FOUND':
+      return lacksExtension(url) || PATH_ALIAS.test(message) ? INSTALL_TSX : undefined;
+  }
+  // An error without a code comes from V8, after Node's TypeScript parser has accepted the file.
+  if (name !== 'SyntaxError' || code !== undefined || !/\.[cm]?ts:\d+$/.test(location)) return undefined;
+  if (MISSING_EXPORT.test(message)) return 'if it is a type, use `import type` or `export type`';
+  return UNCOMPILED_SYNTAX.test(message) && !/\bJSON\b/.test(message) ? INSTALL_TSX : undefined;
 }
+
+function lacksExtension(url: string | undefined): boolean {
+  if (url === undefined) return false;
+  const stem = url.replace(/\.js$/, '');
+  return ['.ts', '.tsx', '.js', '.jsx', '.json'].some((extension) => existsSync(new URL(stem + extension)));
+}
+
+const INSTALL_TSX = `if Node.js ${process.versions.node} cannot run this TypeScript, run \`npm install --save-dev tsx\`, and Flotilla will use it`;
+/** The usual prefixes of `paths` in tsconfig.json, which no package has. */
+const PATH_ALIAS = /^Cannot find package '(?:@\/|~)/;
+const MISSING_EXPORT = /does not provide an export named|^Named export .* not found|^Export .* is not defined/;
+/** How V8 rejects decorators, `using`, and `import` or `export` in CommonJS. */
+const UNCOMPILED_SYNTAX = /^(?:Unexpected |Invalid or unexpected token|Cannot use import statement)/;
