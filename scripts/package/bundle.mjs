@@ -34,7 +34,7 @@ export async function bundle(root, dependencies) {
   // The watchdog thread shares no file with the library, which would fill its small heap.
   const watchdog = await rollup({ ...options, input: compiled('src/system/watchdog-thread') });
   const { output: watchdogOutput } = await watchdog.write({ dir, format: 'es', sourcemap: true });
-  // Nor does the reaper, which is one more process for each worker.
+  // Nor does the reaper, which is one more process for each worker. Under Plug'n'Play, neither could import a file.
   const reaper = await rollup({ ...options, input: compiled('src/worker/threads/reaper-main') });
   const { output: reaperOutput } = await reaper.write({ dir, format: 'es', sourcemap: true });
   // The module for browsers is one file without imports, because the shared files import Node.js.

@@ -1,4 +1,5 @@
 export { crc32 as systemCrc32 } from 'node:zlib';
+export { archivedSource } from './archived-source.js';
 export type { BlockedPeriod, WatchedWorker } from './busy-detector.js';
 export { BUSY_NOTICE_BYTE, isAuthenticNotice, readBusyNotice } from './busy-notice.js';
 export { ChunkScheduler } from './chunk-scheduler.js';

@@ -1,6 +1,7 @@
 import { url as inspectorUrl } from 'node:inspector';
 import { Worker } from 'node:worker_threads';
 import { transportMark } from '../base/index.js';
+import { archivedSource } from './archived-source.js';
 import { type BlockedPeriod, BUSY_CHECK_MS, type WatchedWorker } from './busy-detector.js';
 
 export interface WatchdogOptions {
@@ -121,7 +122,11 @@ class WatchdogThread {
 
   private start(): Worker {
     const extension = import.meta.url.slice(import.meta.url.lastIndexOf('.'));
-    const worker = new Worker(new URL(`./watchdog-thread${extension}`, import.meta.url), {
+    const file = new URL(`./watchdog-thread${extension}`, import.meta.url);
+    const source = archivedSource(file);
+    const worker = new Worker(source ?? file, {
+      // Node.js detects whether the source is an ES module or CommonJS.
+      eval: source !== undefined,
       workerData: { heartbeat: this.heartbeat, transportMark } satisfies WatchdogThreadData,
       // The thread needs 6 MB. V8 terminates it at the limit, so the limit is generous.
       resourceLimits: { maxOldGenerationSizeMb: 64, maxYoungGenerationSizeMb: 2 },

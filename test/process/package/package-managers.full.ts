@@ -10,6 +10,7 @@ import {
   NPX,
   read,
 } from './installation.js';
+import { expectWorkingPools } from './pools.js';
 import { type Command, Project, removeProjects } from './project.js';
 import { makeSources, type Sources } from './sources.js';
 import { unnameableTypes } from './unnameable-types.js';
@@ -71,6 +72,7 @@ describe('the package works after an installation with', function () {
     const project = new Project();
     await project.run(...pnpm, 'add', sources.tarball);
     await expectWorking(project, NODE, [...pnpm, 'exec', 'flotilla']);
+    await expectWorkingPools(project, NODE);
   });
 
   it('pnpm from git', async () => {
@@ -101,6 +103,7 @@ describe('the package works after an installation with', function () {
       );
       await expectWorking(project, [...yarn4, 'node'], [...yarn4, 'flotilla']);
       await expectSeparateMsgpackr(project, [...yarn4, 'node'], 'msgpackr');
+      if (source === 'tarball') await expectWorkingPools(project, [...yarn4, 'node']);
     });
   }
 });
