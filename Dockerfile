@@ -13,6 +13,7 @@ COPY --from=build /src /src
 RUN --mount=type=cache,target=/root/.cache/flotilla node /src/lib/flotilla.js engine build --out /addons
 
 FROM node:22-bookworm-slim
+RUN apt-get update && apt-get install -y --no-install-recommends tini && rm -rf /var/lib/apt/lists/*
 WORKDIR /usr/local/lib/node_modules/flotilla-rpc
 COPY package.json package-lock.json LICENSE ./
 RUN --mount=type=cache,target=/root/.npm npm ci --omit=dev --ignore-scripts
@@ -33,5 +34,7 @@ WORKDIR /data
 VOLUME /data
 # QUIC with its TCP fallback, the second port for large messages, and probes with metrics.
 EXPOSE 7401/udp 7401/tcp 7402/udp 7402/tcp 9100/tcp
-ENTRYPOINT ["flotilla"]
+# Node.js does not reap orphans, so the programs that are killed with a runner would remain as zombies. tini reaps them, with -s
+# also when it is not PID 1. It forwards signals only to flotilla, so the programs of handlers keep running during a drain.
+ENTRYPOINT ["tini", "-s", "--", "flotilla"]
 CMD ["--help"]

@@ -30,6 +30,7 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: POD_IP
               valueFrom: { fieldRef: { fieldPath: status.podIP } }
+          # Setting `command` would replace the image's init, which reaps the programs of stopped handlers.
           args:
             - worker
             - --id=$(POD)

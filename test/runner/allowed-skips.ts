@@ -33,6 +33,7 @@ export const ALLOWED_SKIPS: readonly AllowedSkip[] = [
     { file: 'test/process/benches/rpc-suite.smoke.ts', title: 'network namespaces' },
     { file: 'test/process/cli/data-dir-lock.full.ts' },
     { file: 'test/process/cli/watchdog.full.ts', title: 'process 1' },
+    { file: 'test/process/deployment/init.full.ts' },
     { file: 'test/process/network/address-matrix.full.ts' },
     { file: 'test/process/network/fallback.full.ts' },
     { file: 'test/process/network/paths.full.ts' },

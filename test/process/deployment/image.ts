@@ -35,7 +35,7 @@ export class Image {
     symlinkSync(PROJECT_ROOT, build.path('/src'));
     symlinkSync(process.execPath, build.path('/usr/local/bin/node'));
     const engineStage = stages.find((stage) => / AS engine$/m.test(stage)) ?? '';
-    if (withAddon) await engine.replay(engineStage.replace(/^RUN apt-get .*/m, ''), PROJECT_ROOT, { build });
+    if (withAddon) await engine.replay(engineStage, PROJECT_ROOT, { build });
     else mkdirSync(engine.path(/--out (\S+)/.exec(engineStage)?.[1] ?? ''));
     await image.replay(stages.at(-1) ?? '', PROJECT_ROOT, { build, engine });
     return image;
@@ -51,6 +51,8 @@ export class Image {
         const from = /--from=(\S+)/.exec(flags)?.[1];
         this.copy(from === undefined ? context : (stages[from]?.root ?? ''), text.split(' '));
       } else if (instruction === 'RUN') {
+        // `.ci/tool` installs the system packages.
+        if (text.startsWith('apt-get ')) continue;
         // This machine has no user `node`.
         await this.run(text.replaceAll(' -o node -g node', '').replaceAll(/ && chown \S+ \S+/g, ''));
       } else if (instruction === 'ENV') {

@@ -51,6 +51,26 @@ describe('the examples of deployments', () => {
     });
   }
 
+  it('let systemd signal only the node, and wait 10 s longer than its drain', () => {
+    for (const [path = ''] of Object.values(FILES)) {
+      const unit = readProjectFile(path);
+      const drainMs = Number(/--drain-timeout (\d+)/.exec(unit)?.[1] ?? 10_000);
+      expect(unit).to.match(/^KillMode=mixed$/m);
+      expect(Number(/^TimeoutStopSec=(\d+)$/m.exec(unit)?.[1]) * 1_000).to.be.at.least(drainMs + 10_000);
+    }
+  });
+
+  it('install an init in the image, and do not replace it', () => {
+    const lastStage = readProjectFile('Dockerfile')
+      .split(/^FROM /m)
+      .at(-1);
+    expect(lastStage)
+      .to.match(/apt-get install .* tini /)
+      .and.match(/^ENTRYPOINT \["tini",.* "flotilla"\]$/m);
+    expect(readProjectFile('examples/docker/Dockerfile')).to.not.match(/^ENTRYPOINT/m);
+    for (const [, path = ''] of Object.values(FILES)) expect(readProjectFile(path)).to.not.match(/^ +command:/m);
+  });
+
   it('have alerts that the runbook covers', () => {
     const alerts = [...readProjectFile('examples/monitoring/alerts.yml').matchAll(/- alert: (\w+)/g)].map(
       ([, name]) => name,
