@@ -6,6 +6,7 @@ import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_thread
 import { releaseFlagLock } from './addon-stack.js';
 import type { PoolSettings } from './in-threads.js';
 import { encodeFrame, FrameReader, type FromRunner, type Link, postToPort, SHARED, type ToRunner } from './messages.js';
+import { inheritedEnvironment, inheritedFlags, threadEntry } from './node-flags.js';
 import { childrenOf, killTree } from './process-tree.js';
 import type { Reaper } from './reaper.js';
 import { ThreadStopper } from './thread-stopper.js';
@@ -31,7 +32,8 @@ export function startThread({ module, killPrograms }: PoolSettings, { onMessage,
   const { port1: port, port2 } = new MessageChannel();
   const shared = new Int32Array(new SharedArrayBuffer(Object.keys(SHARED).length * Int32Array.BYTES_PER_ELEMENT));
   const workerData: ThreadData = { module, port: port2, shared, flagLock };
-  const thread = new Worker(entryPoint(), { workerData, transferList: [port2] });
+  const { url, argv } = threadEntry(entryPoint());
+  const thread = new Worker(url, { argv, workerData, transferList: [port2] });
   const { threadId } = thread;
   const stopper = new ThreadStopper(thread, shared);
   let failure: unknown;
@@ -77,6 +79,7 @@ export function startProcess(
     // A process group holds all that the handlers start, and does not receive the worker's Ctrl-C.
     detached: process.platform !== 'win32',
     windowsHide: true,
+    env: inheritedEnvironment(process.env),
   });
   const { pid } = child;
   // Without free file descriptors, there is no `stdio`.
@@ -117,15 +120,6 @@ export function startProcess(
     children: () => [],
     stop,
   };
-}
-
-/** Keeps loaders and memory limits, and drops the Node.js flags that select a program or take a port. */
-export function inheritedFlags(flags: readonly string[]): string[] {
-  let isDropped = false;
-  return flags.filter((flag) => {
-    if (flag.startsWith('-')) isDropped = /^(?:-[epi]+$|--(?:eval|print|input-type|inspect|watch|test))/.test(flag);
-    return !isDropped;
-  });
 }
 
 /** The CommonJS build uses this file too: runners use the Node.js loader, which loads the ES modules. */

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { encodeFrame, FrameReader } from '../../../../src/worker/threads/messages.js';
-import { inheritedFlags } from '../../../../src/worker/threads/runtimes.js';
+import { inheritedEnvironment, inheritedFlags } from '../../../../src/worker/threads/node-flags.js';
 import { smallJson } from '../../../../src/worker/threads/values.js';
 
 describe('a handler process', () => {
@@ -35,5 +35,12 @@ describe('a handler process', () => {
   it('inherits loaders and limits, but neither the program nor the debugger of its worker', () => {
     const flags = ['--inspect=9229', '--import', 'tsx', '--input-type', 'module', '-e', 'start()', '--expose-gc'];
     expect(inheritedFlags(flags)).to.deep.equal(['--import', 'tsx', '--expose-gc']);
+  });
+
+  it('inherits the same from NODE_OPTIONS, and a debugger that takes a free port', () => {
+    const kept = '--require "/a \\" --watch  b.js" --inspect=127.0.0.1:0';
+    const NODE_OPTIONS = `--input_type module "--inspect-brk=9230" ${kept} --watch`;
+    expect(inheritedEnvironment({ NODE_OPTIONS, HOME: '/' })).to.deep.equal({ NODE_OPTIONS: kept, HOME: '/' });
+    expect(inheritedEnvironment({ HOME: '/' })).to.deep.equal({ HOME: '/' });
   });
 });
