@@ -54,7 +54,7 @@ export { isThenable, PendingAnswer } from './pending-answer.js';
 export { type BackoffOptions, backoffMs, RetryBudget } from './retry.js';
 export { RootContext } from './server/async-context.js';
 export { ServerCall } from './server/connection-calls.js';
-export { asRejection, isHandlerFailure } from './server/handler-error.js';
+export { asRejection, isHandlerFailure, withPublicDetail } from './server/handler-error.js';
 export { HandlerOutput } from './server/handler-output.js';
 export { type JobCall, jobCallOf } from './server/job-call.js';
 export type { LocalCall, LocalReceiver } from './server/local-call.js';

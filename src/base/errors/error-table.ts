@@ -27,7 +27,7 @@ export const RPC_REASONS = {
     arrived: 'atHandler',
     againstPeer: true,
     passing: 'unknown',
-    meaning: 'the handler threw an error that is not an RpcError',
+    meaning: 'the handler threw an error that is not an RpcError, or its thread or process crashed',
     remedy: 'see the server log; the error text is not sent to callers',
   },
   CANCELLED_BY_CALLER: {

@@ -28,8 +28,10 @@ export function handlerError(
   peer?: Pick<PeerIdentity, 'role' | 'id'>,
 ): RpcError {
   if (!(thrown instanceof RpcError)) {
-    logger.error({ method, caller: peer && `${peer.role}:${peer.id}`, err: thrown }, 'handler failed');
-    return RpcError.of('HANDLER_FAILED', `the handler of ${method} failed`);
+    const detail = publicDetails.get(thrown as object);
+    const fields = { method, caller: peer && `${peer.role}:${peer.id}`, err: thrown };
+    logger.error(detail === undefined ? fields : { detail, ...fields }, 'handler failed');
+    return RpcError.of('HANDLER_FAILED', `the handler of ${method} failed${detail === undefined ? '' : `: ${detail}`}`);
   }
   if (Object.hasOwn(thrown, REJECTION)) return thrown;
   const { reason, code, message, details, retryable, retryAfterMs } = thrown;
@@ -43,6 +45,17 @@ export function handlerError(
   const retryAfter = retryAfterMs === undefined ? {} : { retryAfterMs };
   return new RpcError(code, message, { reason: 'APPLICATION', details, retryable, maybeExecuted: true, ...retryAfter });
 }
+
+/**
+ * Lets the caller learn `detail` if `error`, which is not an `RpcError`, fails a handler. The detail must not contain text
+ * from the application.
+ */
+export function withPublicDetail(error: Error, detail: string): Error {
+  publicDetails.set(error, detail);
+  return error;
+}
+
+const publicDetails = new WeakMap<object, string>();
 
 /**
  * Whether an exception has failed a handler, or one of its nested calls at any depth. Each handler that passes the error on

@@ -20,11 +20,11 @@ import { CallChannel } from './call-channel.js';
 import { handlerContext } from './handler-context.js';
 import { importModule } from './import-module.js';
 import { exportedImplementations, isThreaded, RUNNER_MODULE } from './in-threads.js';
-import { type CallStart, handlerKind, type Implemented, type ToRunner } from './messages.js';
+import { type CallStart, handlerKind, type Implemented, type ToRunner, type Uncaught } from './messages.js';
 import type { KillScope } from './process-tree.js';
 import { prepareThreadExit } from './thread-exit.js';
 import { withinTrace } from './trace.js';
-import { type PackedError, packError, Transferred } from './values.js';
+import { packError, Transferred } from './values.js';
 import { linkOfProcess, linkOfThread } from './worker-link.js';
 
 const methods = new Map<string, { readonly definition: MethodDefinition; readonly handler: UntypedHandler }>();
@@ -33,18 +33,18 @@ const channels = new Map<number, CallChannel>();
 const rootContext = new RootContext();
 const link = isMainThread ? linkOfProcess(process.argv[3] as KillScope, receive) : linkOfThread(workerData, receive);
 let lastCall = 0;
-let failure: PackedError | undefined;
+let uncaught: Uncaught | undefined;
 /** The running handlers, and at first the loading of the module. */
 let tasks = 1;
 /** A process is killed instead. */
 const exitThread = isMainThread ? undefined : prepareThreadExit(workerData, () => tasks > 0);
 
-process.on('uncaughtException', (error) => {
+process.on('uncaughtException', (error, origin) => {
   // The module may have its own listener.
-  if (process.listenerCount('uncaughtException') === 1) crash(error);
+  if (process.listenerCount('uncaughtException') === 1) crash(error, origin);
 });
-process.on('exit', () => {
-  link.post(['exiting', lastCall, failure]);
+process.on('exit', (code) => {
+  link.post(['exiting', lastCall, Number(code), uncaught]);
 });
 subscribe('child_process', (event) => reportChild((event as { process: NewChild }).process));
 load(isMainThread ? process.argv[2] : workerData.module).then((implemented) => {
@@ -144,8 +144,8 @@ async function* stream(outputs: MessageSource, signal: AbortSignal): AsyncGenera
   }
 }
 
-function crash(error: unknown): void {
-  failure = packError(isError(error) ? error : new Error(messageOf(error)));
+function crash(error: unknown, origin: Uncaught['origin'] = 'uncaughtException'): void {
+  uncaught = { error: packError(isError(error) ? error : new Error(messageOf(error))), origin };
   process.exit(1);
 }
 

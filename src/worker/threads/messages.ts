@@ -14,7 +14,13 @@ export type FromRunner =
   | readonly [type: 'unready', reason: string | undefined]
   | readonly [type: 'spawned', pid: number, isDetached: boolean]
   | readonly [type: 'reaped', pid: number]
-  | readonly [type: 'exiting', lastCall: number, error: PackedError | undefined];
+  | readonly [type: 'exiting', lastCall: number, exitCode: number, uncaught: Uncaught | undefined];
+
+/** The error that has crashed a runner. */
+export interface Uncaught {
+  readonly error: PackedError;
+  readonly origin: NodeJS.UncaughtExceptionOrigin;
+}
 
 export type CallStart = readonly [
   type: 'call',

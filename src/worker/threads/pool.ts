@@ -20,6 +20,7 @@ import {
 } from '../../rpc/index.js';
 import type { UnreadyCauses } from '../readiness/causes.js';
 import { usableCores } from './cpu-limit.js';
+import type { Death } from './death.js';
 import type { PoolSettings } from './in-threads.js';
 import type { Implemented } from './messages.js';
 import type { CallPool, PooledCall } from './pooled-call.js';
@@ -135,7 +136,7 @@ export class Pool implements RunnerHost, CallPool {
     this.causes.set(runner, reason);
   }
 
-  onLost(runner: Runner, crash: unknown): void {
+  onLost(runner: Runner, crash: Death | undefined): void {
     const { module, kind } = this.settings;
     this.runners.delete(runner);
     this.exiting.add(runner);
@@ -143,7 +144,9 @@ export class Pool implements RunnerHost, CallPool {
       this.reportFailure();
       this.causes.set(runner, undefined);
     }
-    if (crash !== undefined) this.logger.error({ module, err: crash }, `an idle ${kind} has crashed`);
+    if (crash !== undefined) {
+      this.logger.error({ module, err: crash.cause, detail: `it ${crash.summary}` }, `an idle ${kind} has crashed`);
+    }
     void runner.exited.promise.then(() => {
       this.exiting.delete(runner);
       if (crash === undefined) this.refill();
@@ -157,7 +160,8 @@ export class Pool implements RunnerHost, CallPool {
     this.state = 'closed';
     this.retry?.cancel();
     this.failWaiting(new Error(CLOSED));
-    for (const runner of this.runners) runner.stop(new Error(CLOSED));
+    for (const runner of this.runners)
+      runner.stop({ summary: `was stopped, because ${CLOSED}`, cause: new Error(CLOSED) });
     await Promise.all([...this.exiting].map(({ exited }) => exited.promise));
   }
 

@@ -10,9 +10,11 @@ import {
   ServerCall,
   type TimedCall,
   unreadyError,
+  withPublicDetail,
 } from '../../rpc/index.js';
 import { CALL_ID, CallChannel } from './call-channel.js';
 import { contextAccess, contextFacts } from './context-access.js';
+import type { Death } from './death.js';
 import type { PoolSettings } from './in-threads.js';
 import type { CallMessage } from './messages.js';
 import type { Runner, RunningCall } from './runner.js';
@@ -171,12 +173,13 @@ export class PooledCall implements RunningCall, TimedCall {
     this.running?.channel.close(error);
   }
 
-  onRunnerLost(cause: unknown, mayHaveBegun: boolean): void {
+  onRunnerLost({ summary, cause }: Death, mayHaveBegun: boolean): void {
     const { signal } = this.context;
     const { kind } = this.pool.settings;
     if (signal.aborted) this.fail(signal.reason);
     else if (mayHaveBegun) {
-      this.fail(new Error(`the ${kind} that ran ${this.method} has crashed: ${messageOf(cause)}`, { cause }));
+      const error = new Error(`the ${kind} that ran ${this.method} has crashed: ${messageOf(cause)}`, { cause });
+      this.fail(withPublicDetail(error, `its ${kind} ${summary}`));
     } else if (this.rejection !== undefined) this.fail(this.rejection);
     else {
       // The cause is code that an earlier handler has left running.
@@ -261,7 +264,10 @@ export class PooledCall implements RunningCall, TimedCall {
     }
     const advice = 'check context.signal in the handler';
     pool.logger.warn({ method, graceMs }, `replacing a ${kind} that is still busy after its call has ended: ${advice}`);
-    runner.stop(new Error(`it was stopped, because ${method} ignored a cancellation`));
+    runner.stop({
+      summary: 'was stopped, because another call ignored a cancellation',
+      cause: new Error(`it was stopped, because ${method} ignored a cancellation`),
+    });
   }
 }
 

@@ -1,4 +1,5 @@
 import { type Clock, deferred, type Timer } from '../../base/index.js';
+import { type Death, deathByError } from './death.js';
 import type { PoolSettings } from './in-threads.js';
 import type { CallMessage, FromRunner, Implemented } from './messages.js';
 import { isInScope, killTree } from './process-tree.js';
@@ -13,7 +14,7 @@ export interface RunnerHost {
   /** The module in the runner has reported that it is unready, or ready. */
   onUnready(runner: Runner, reason: string | undefined): void;
   /** The runner takes no more calls. `crash` is set if nobody has stopped it, and no call reports the cause. */
-  onLost(runner: Runner, crash: unknown): void;
+  onLost(runner: Runner, crash: Death | undefined): void;
 }
 
 export interface RunningCall {
@@ -22,7 +23,7 @@ export interface RunningCall {
   /** Whether it is a job that waits for its children, one of which may share its runner. */
   readonly isParent: boolean;
   receive(message: CallMessage): void;
-  onRunnerLost(cause: unknown, mayHaveBegun: boolean): void;
+  onRunnerLost(death: Death, mayHaveBegun: boolean): void;
 }
 
 /** A thread or child process that runs handlers, and the processes that those have started. */
@@ -40,7 +41,7 @@ export class Runner {
   private listing: Timer | undefined;
   private lastCall = 0;
   /** What the runner has reported as it exited. A killed one reports nothing. */
-  private ending: { readonly lastCall: number; readonly error: Error | undefined } | undefined;
+  private ending: { readonly lastCall: number; readonly death: Death | undefined } | undefined;
 
   constructor(host: RunnerHost) {
     const start = host.settings.kind === 'process' ? startProcess : startThread;
@@ -63,12 +64,12 @@ export class Runner {
     return this.lastCall;
   }
 
-  /** Fails its calls with `cause`. */
-  stop(cause: Error): void {
+  /** Fails its calls with `death`. */
+  stop(death: Death): void {
     if (this.state === 'lost') return;
     this.killChildren();
     this.runtime.stop();
-    this.lose(cause, undefined);
+    this.lose(death, undefined);
   }
 
   killChildren(): void {
@@ -106,29 +107,32 @@ export class Runner {
         this.reported.delete(message[1]);
         this.host.reaper.delete(message[1]);
         break;
-      case 'exiting':
-        this.ending = { lastCall: message[1], error: message[2] && unpackError(message[2]) };
+      case 'exiting': {
+        const [, lastCall, _exitCode, uncaught] = message;
+        const death = uncaught && deathByError(unpackError(uncaught.error), uncaught.origin);
+        this.ending = { lastCall, death };
         break;
+      }
       default:
         this.calls.get(message[1])?.receive(message);
     }
   };
 
-  private readonly onExit = (exit: unknown): void => {
-    const cause = this.ending?.error ?? exit;
+  private readonly onExit = (observed: Death): void => {
+    const death = this.ending?.death ?? observed;
     const isIdle = this.state === 'ready' && ![...this.calls.keys()].some((id) => this.mayHaveBegun(id));
     this.listing?.cancel();
     if (living.delete(this) && living.size === 0) process.off('exit', killAllChildren);
     this.killChildren();
-    if (this.state !== 'lost') this.lose(cause, isIdle ? cause : undefined);
+    if (this.state !== 'lost') this.lose(death, isIdle ? death : undefined);
     this.exited.resolve();
   };
 
-  private lose(cause: unknown, crash: unknown): void {
+  private lose(death: Death, crash: Death | undefined): void {
     this.state = 'lost';
-    this.loaded.reject(cause);
+    this.loaded.reject(death.cause);
     this.host.onLost(this, crash);
-    for (const [id, call] of [...this.calls]) call.onRunnerLost(cause, this.mayHaveBegun(id));
+    for (const [id, call] of [...this.calls]) call.onRunnerLost(death, this.mayHaveBegun(id));
   }
 
   private mayHaveBegun(call: number): boolean {

@@ -4,6 +4,7 @@ import type { Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_threads';
 import { releaseFlagLock } from './addon-stack.js';
+import { type Death, deathByExit, deathBySignal, deathOfThread } from './death.js';
 import type { PoolSettings } from './in-threads.js';
 import { encodeFrame, FrameReader, type FromRunner, type Link, postToPort, SHARED, type ToRunner } from './messages.js';
 import { inheritedEnvironment, inheritedFlags, threadEntry } from './node-flags.js';
@@ -25,7 +26,7 @@ export interface RuntimeEvents {
   /** The process has died, and its group is about to be killed. Descendants outside the group can still be found. */
   onDied(): void;
   /** Called once, after the last message. */
-  onExit(cause: unknown): void;
+  onExit(death: Death): void;
 }
 
 export function startThread({ module, killPrograms }: PoolSettings, { onMessage, onExit }: RuntimeEvents): Runtime {
@@ -36,15 +37,15 @@ export function startThread({ module, killPrograms }: PoolSettings, { onMessage,
   const thread = new Worker(url, { argv, workerData, transferList: [port2] });
   const { threadId } = thread;
   const stopper = new ThreadStopper(thread, shared);
-  let failure: unknown;
+  let failure: Death | undefined;
   port.on('message', onMessage).unref();
   thread.on('error', (error) => {
-    failure = error;
+    failure = deathOfThread(error);
   });
   thread.on('exit', (code) => {
     releaseFlagLock(flagLock, threadId);
     for (let next = receiveMessageOnPort(port); next; next = receiveMessageOnPort(port)) onMessage(next.message);
-    onExit(failure ?? new Error(`exit code ${code}`));
+    onExit(failure ?? deathByExit(code));
   });
   return {
     sharesMemory: true,
@@ -86,16 +87,21 @@ export function startProcess(
   const [input, output] = (child.stdio?.slice(3) ?? []) as Socket[];
   const frames = new FrameReader((message: FromRunner) => {
     // `process.exit()` waits for Node's own threads, which can be blocked or deadlocked.
-    if (message[0] === 'exiting') setTimeout(stop, EXIT_TIMEOUT_MS).unref();
+    if (message[0] === 'exiting') setTimeout(onExitOverdue, EXIT_TIMEOUT_MS, message[2]).unref();
     onMessage(message);
   });
-  let failure: unknown;
+  let failure: Death | undefined;
   let isKilled = false;
   const stop = (): void => {
     if (pid === undefined || isKilled) return;
     isKilled = true;
     killTree(pid, killPrograms);
     reaper.delete(pid);
+  };
+  const onExitOverdue = (code: number): void => {
+    const summary = `hung while it exited with code ${code}`;
+    failure ??= { summary, cause: new Error(`it ${summary}`) };
+    stop();
   };
   if (pid !== undefined) reaper.add(pid, killPrograms);
   input?.on('error', () => undefined);
@@ -104,15 +110,17 @@ export function startProcess(
       frames.push(chunk);
     } catch (error) {
       // Native code can write to any file descriptor.
-      failure = error;
+      failure = { summary: 'was killed, because it sent invalid data to its worker', cause: error };
       output.destroy(error as Error);
     }
   });
   child.on('error', (error) => {
-    failure = error;
+    failure = { summary: 'could not be started', cause: error };
   });
   child.on('exit', onDied).on('exit', stop);
-  child.on('close', (code, signal) => onExit(failure ?? new Error(signal ?? `exit code ${code}`)));
+  child.on('close', (code, signal) =>
+    onExit(failure ?? (signal === null ? deathByExit(Number(code)) : deathBySignal(signal))),
+  );
   return {
     sharesMemory: false,
     post: (message) => void input?.write(encodeFrame(message)),
