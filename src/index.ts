@@ -39,6 +39,7 @@ export {
   type AttachedImplementation,
   inProcesses,
   inThreads,
+  onRunnerExit,
   type ProcessOptions,
   type Readiness,
   type ReadinessOptions,

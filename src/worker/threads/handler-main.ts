@@ -21,10 +21,12 @@ import { handlerContext } from './handler-context.js';
 import { importModule } from './import-module.js';
 import { exportedImplementations, isThreaded, RUNNER_MODULE } from './in-threads.js';
 import { type CallStart, handlerKind, type Implemented, type ToRunner, type Uncaught } from './messages.js';
+import { makeOutputSynchronous, outputWritten } from './output.js';
 import type { KillScope } from './process-tree.js';
+import { hasTeardowns, runTeardowns } from './teardown.js';
 import { prepareThreadExit } from './thread-exit.js';
 import { withinTrace } from './trace.js';
-import { packError, Transferred } from './values.js';
+import { type PackedError, packError, Transferred } from './values.js';
 import { linkOfProcess, linkOfThread } from './worker-link.js';
 
 const methods = new Map<string, { readonly definition: MethodDefinition; readonly handler: UntypedHandler }>();
@@ -34,18 +36,17 @@ const rootContext = new RootContext();
 const link = isMainThread ? linkOfProcess(process.argv[3] as KillScope, receive) : linkOfThread(workerData, receive);
 let lastCall = 0;
 let uncaught: Uncaught | undefined;
-/** The running handlers, and at first the loading of the module. */
+/** The running handlers, the loading of the module, and its teardown. */
 let tasks = 1;
-/** A process is killed instead. */
-const exitThread = isMainThread ? undefined : prepareThreadExit(workerData, () => tasks > 0);
+let isExiting = false;
+let readiness: ReadinessMonitor | undefined;
+const exit = isMainThread ? exitProcess : prepareThreadExit(workerData, () => tasks > 0);
 
 process.on('uncaughtException', (error, origin) => {
   // The module may have its own listener.
   if (process.listenerCount('uncaughtException') === 1) crash(error, origin);
 });
-process.on('exit', (code) => {
-  link.post(['exiting', lastCall, Number(code), uncaught]);
-});
+process.on('exit', reportExit);
 subscribe('child_process', (event) => reportChild((event as { process: NewChild }).process));
 load(isMainThread ? process.argv[2] : workerData.module).then((implemented) => {
   link.post(['loaded', implemented]);
@@ -73,7 +74,8 @@ async function load(module: string): Promise<Implemented> {
 /** Reports nothing before the first checks have ended, or every replacement would make the worker unready. */
 async function reportReadiness(exported: readonly Implementation[]): Promise<void> {
   const causes = new UnreadyCauses();
-  await new ReadinessMonitor(exported, causes, systemClock).checked;
+  readiness = new ReadinessMonitor(exported, causes, systemClock);
+  await readiness.checked;
   const report = (): void => link.post(['unready', causes.reason]);
   causes.onChange(report);
   report();
@@ -81,7 +83,8 @@ async function reportReadiness(exported: readonly Implementation[]): Promise<voi
 
 function receive(message: ToRunner): void {
   if (message[0] === 'call') void rootContext.run(() => run(message));
-  else if (message[0] === 'exit') exitThread?.();
+  else if (message[0] === 'shutdown') void shutDown();
+  else if (message[0] === 'exit') exit();
   else {
     rootContext.run(() => channels.get(message[1])?.receive(message));
     if (message[0] === 'close') channels.delete(message[1]);
@@ -144,9 +147,39 @@ async function* stream(outputs: MessageSource, signal: AbortSignal): AsyncGenera
   }
 }
 
+async function shutDown(): Promise<void> {
+  // A health check could reopen what a teardown has closed.
+  readiness?.close();
+  if (hasTeardowns()) {
+    link.post(['step', 'teardown']);
+    tasks += 1;
+    await runTeardowns((error) => link.post(['teardownFailed', packThrown(error)]));
+    tasks -= 1;
+  }
+  link.post(['step', 'output']);
+  await outputWritten();
+  link.post(['step', 'exit']);
+}
+
+function exitProcess(): void {
+  makeOutputSynchronous();
+  process.exit();
+}
+
 function crash(error: unknown, origin: Uncaught['origin'] = 'uncaughtException'): void {
-  uncaught = { error: packError(isError(error) ? error : new Error(messageOf(error))), origin };
+  uncaught ??= { error: packThrown(error), origin };
+  // An `exit` listener has thrown, and the event is not emitted again.
+  if (isExiting) reportExit(1);
   process.exit(1);
+}
+
+function reportExit(code: number | string): void {
+  isExiting = true;
+  link.post(['exiting', lastCall, Number(code), uncaught]);
+}
+
+function packThrown(thrown: unknown): PackedError {
+  return packError(isError(thrown) ? thrown : new Error(messageOf(thrown)));
 }
 
 /** Node.js announces a child before it calls `spawn`, so the child has neither an id nor options yet. */

@@ -1,4 +1,4 @@
-import { type Clock, FlotillaError, type Logger, type Timer } from '../../base/index.js';
+import { type Clock, FlotillaError, type Logger } from '../../base/index.js';
 import {
   type CallContext,
   type Implementation,
@@ -21,6 +21,7 @@ export class HandlerPools {
   lendSlot: ((method: string) => () => void) | undefined;
   private readonly runtime: PoolRuntime;
   private readonly pools: { readonly key: string; readonly pool: Pool; readonly started: Promise<Implemented> }[] = [];
+  private closing: Promise<void> | undefined;
 
   /** @param causes where the pools and their runners report that they cannot work */
   constructor({ clock, logger }: { readonly clock: Clock; readonly logger: Logger }, causes = new UnreadyCauses()) {
@@ -71,15 +72,14 @@ export class HandlerPools {
     return this.pools.map(({ pool }) => pool.stuck()).find(Boolean);
   }
 
-  /** Stops the runners. A thread that is inside native code exits when that returns, which is not awaited. */
-  async close(): Promise<void> {
-    if (this.pools.length === 0) return;
-    let timer: Timer | undefined;
-    await new Promise<unknown>((resolve) => {
-      timer = this.runtime.clock.setTimer(CLOSE_TIMEOUT_MS, () => resolve(undefined));
-      void Promise.all(this.pools.splice(0).map(({ pool }) => pool.close())).then(resolve);
-    });
-    timer?.cancel();
+  /** Lets the idle runners exit, stops the others, and waits for all that can be ended. Idempotent. */
+  close(): Promise<void> {
+    this.closing ??= this.closePools();
+    return this.closing;
+  }
+
+  private async closePools(): Promise<void> {
+    await Promise.all(this.pools.splice(0).map(({ pool }) => pool.close()));
     this.runtime.reaper.close();
   }
 
@@ -141,5 +141,3 @@ function pooledHandler(pool: Pool, method: string, definition: MethodDefinition)
     }
   };
 }
-
-const CLOSE_TIMEOUT_MS = 1_000;

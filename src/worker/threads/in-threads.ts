@@ -18,7 +18,10 @@ export interface ThreadOptions {
    * that the process may use, which in a container is its CPU limit, rounded up.
    */
   readonly threads?: number | undefined;
-  /** Time for a handler to return after its call is cancelled, before its thread is replaced. Default 2 s. */
+  /**
+   * Time for a handler to return after its call is cancelled, before its thread is replaced. It also limits the teardowns
+   * of `onRunnerExit`. Default 2 s.
+   */
   readonly graceMs?: Duration | undefined;
   /**
    * Which of the programs that a thread has started are killed when it ends. Default `attached`: all except those started
@@ -30,7 +33,10 @@ export interface ThreadOptions {
 export interface ProcessOptions {
   /** Number of child processes, 1 to 1,024. They run calls as `ThreadOptions.threads` do, and have the same default. */
   readonly processes?: number | undefined;
-  /** Time for a handler to return after its call is cancelled, before its process is killed. Default 2 s. */
+  /**
+   * Time for a handler to return after its call is cancelled, before its process is killed. It also limits the teardowns
+   * of `onRunnerExit`. Default 2 s.
+   */
   readonly graceMs?: Duration | undefined;
   /** As `ThreadOptions.killPrograms`, but the default is `all`. */
   readonly killPrograms?: ThreadOptions['killPrograms'];

@@ -6,7 +6,7 @@ import type { TraceCarrier } from './trace.js';
 import type { Packed, PackedError } from './values.js';
 
 /** Messages are tuples, which are cheaper to clone than objects. */
-export type ToRunner = CallStart | CallMessage | readonly [type: 'exit'];
+export type ToRunner = CallStart | CallMessage | readonly [type: 'shutdown'] | readonly [type: 'exit'];
 
 export type FromRunner =
   | CallMessage
@@ -14,7 +14,12 @@ export type FromRunner =
   | readonly [type: 'unready', reason: string | undefined]
   | readonly [type: 'spawned', pid: number, isDetached: boolean]
   | readonly [type: 'reaped', pid: number]
+  | readonly [type: 'step', step: ShutdownStep]
+  | readonly [type: 'teardownFailed', error: PackedError]
   | readonly [type: 'exiting', lastCall: number, exitCode: number, uncaught: Uncaught | undefined];
+
+/** After the message `shutdown`, a runner runs its teardowns, writes its output, and waits for the message `exit`. */
+export type ShutdownStep = 'teardown' | 'output' | 'exit';
 
 /** The error that has crashed a runner. */
 export interface Uncaught {

@@ -1,6 +1,7 @@
 import { basename } from 'node:path';
 import {
   type Clock,
+  deferred,
   FlotillaError,
   formatDuration,
   type Logger,
@@ -23,9 +24,11 @@ import { usableCores } from './cpu-limit.js';
 import type { Death } from './death.js';
 import type { PoolSettings } from './in-threads.js';
 import type { Implemented } from './messages.js';
+import { outputWritten } from './output.js';
 import type { CallPool, PooledCall } from './pooled-call.js';
 import type { Reaper } from './reaper.js';
 import { Runner, type RunnerHost } from './runner.js';
+import { outputTimeoutMs } from './shutdown.js';
 
 export interface PoolRuntime {
   readonly clock: Clock;
@@ -155,14 +158,27 @@ export class Pool implements RunnerHost, CallPool {
     this.clock.setTimer(RETRY_MS, () => this.refill(), { unref: true });
   }
 
-  /** Resolves when all runners have exited. */
+  /** Resolves when all runners have exited, except those that are stuck in native code. */
   async close(): Promise<void> {
     this.state = 'closed';
     this.retry?.cancel();
     this.failWaiting(new Error(CLOSED));
-    for (const runner of this.runners)
-      runner.stop({ summary: `was stopped, because ${CLOSED}`, cause: new Error(CLOSED) });
-    await Promise.all([...this.exiting].map(({ exited }) => exited.promise));
+    const death = { summary: `was stopped, because ${CLOSED}`, cause: new Error(CLOSED) };
+    await Promise.all([...this.runners].map((runner) => runner.close(death)));
+    await this.waitForStopped();
+    // The output of threads passes through this process, which may exit next.
+    if (this.settings.kind === 'thread') await waitAtMost(this.clock, outputTimeoutMs(this.settings), outputWritten());
+  }
+
+  private async waitForStopped(): Promise<void> {
+    const { module, kind } = this.settings;
+    const overdue = deferred<void>();
+    // Unlike `waitAtMost`, this timer keeps the process alive, which a stopped thread may not do.
+    const timer = this.clock.setTimer(STOPPED_TIMEOUT_MS[kind], () => overdue.resolve());
+    await Promise.race([overdue.promise, Promise.all([...this.exiting].map(({ exited }) => exited.promise))]);
+    timer.cancel();
+    const count = this.exiting.size;
+    if (count > 0) this.logger.warn({ module, count }, `a ${kind} is stuck in native code, and outlives its worker`);
   }
 
   private dequeue(call: PooledCall): void {
@@ -302,4 +318,6 @@ const PROBATION_MS = 1_000;
 /** A replacement is overdue after this many times the pool's start, but not before `LOAD_MS_MIN`. */
 const LOAD_FACTOR = 3;
 const LOAD_MS_MIN = 30_000;
+/** A killed process can take seconds to release its memory or GPU. A thread in native code may never end. */
+const STOPPED_TIMEOUT_MS = { process: 10_000, thread: 1_000 } as const;
 const CLOSED = 'the worker is closed';

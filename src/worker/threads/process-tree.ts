@@ -7,15 +7,19 @@ export type KillScope = 'all' | 'attached' | 'none';
 export function killTree(pid: number, scope: KillScope = 'all'): void {
   // A stopped process cannot start children while they are listed.
   if (pid !== process.pid) signal(pid, 'SIGSTOP');
-  for (const thread of attempt(() => readdirSync(`/proc/${pid}/task`)) ?? []) {
-    for (const child of childrenOf(pid, Number(thread), scope)) killTree(child, scope);
-  }
+  for (const child of childrenOfProcess(pid, scope)) killTree(child, scope);
   if (scope !== 'none') signal(-pid, 'SIGKILL');
   signal(pid, 'SIGKILL');
 }
 
 export function isInScope(scope: KillScope, isDetached: boolean): boolean {
   return scope === 'all' || (scope === 'attached' && !isDetached);
+}
+
+/** The processes within `scope` that any thread of a process has started. Empty except on Linux. */
+export function childrenOfProcess(pid: number, scope: KillScope): number[] {
+  const threads = attempt(() => readdirSync(`/proc/${pid}/task`)) ?? [];
+  return threads.flatMap((thread) => childrenOf(pid, Number(thread), scope));
 }
 
 /** The processes within `scope` that one thread has started. Empty except on Linux. */

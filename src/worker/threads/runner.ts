@@ -1,15 +1,13 @@
-import { type Clock, deferred, type Timer } from '../../base/index.js';
+import { deferred, type Timer } from '../../base/index.js';
 import { type Death, deathByError } from './death.js';
-import type { PoolSettings } from './in-threads.js';
 import type { CallMessage, FromRunner, Implemented } from './messages.js';
 import { isInScope, killTree } from './process-tree.js';
 import type { Reaper } from './reaper.js';
 import { type Runtime, startProcess, startThread } from './runtimes.js';
+import { Shutdown, type ShutdownHost } from './shutdown.js';
 import { unpackError } from './values.js';
 
-export interface RunnerHost {
-  readonly settings: PoolSettings;
-  readonly clock: Clock;
+export interface RunnerHost extends ShutdownHost {
   readonly reaper: Reaper;
   /** The module in the runner has reported that it is unready, or ready. */
   onUnready(runner: Runner, reason: string | undefined): void;
@@ -34,11 +32,12 @@ export class Runner {
   /** Rejects if the runner is lost before it has loaded the module. */
   readonly loaded = deferred<Implemented>();
   readonly exited = deferred<void>();
-  state: 'loading' | 'ready' | 'lost' = 'loading';
+  state: 'loading' | 'ready' | 'closing' | 'lost' = 'loading';
   private readonly host: RunnerHost;
   private readonly reported = new Set<number>();
   private listed: readonly number[] = [];
   private listing: Timer | undefined;
+  private shutdown: Shutdown | undefined;
   private lastCall = 0;
   /** What the runner has reported as it exited. A killed one reports nothing. */
   private ending: { readonly lastCall: number; readonly death: Death | undefined } | undefined;
@@ -46,7 +45,7 @@ export class Runner {
   constructor(host: RunnerHost) {
     const start = host.settings.kind === 'process' ? startProcess : startThread;
     this.host = host;
-    const events = { onMessage: this.onMessage, onDied: () => this.killChildren(), onExit: this.onExit };
+    const events = { onMessage: this.onMessage, onEnding: () => this.killChildren(), onExit: this.onExit };
     this.runtime = start(host.settings, events, host.reaper);
     if (living.add(this).size === 1) process.on('exit', killAllChildren);
     this.listChildren();
@@ -62,6 +61,17 @@ export class Runner {
     this.lastCall += 1;
     this.calls.set(this.lastCall, call);
     return this.lastCall;
+  }
+
+  /** Lets an idle runner exit in order, and stops any other with `death`. Resolves when it has exited or was stopped. */
+  async close(death: Death): Promise<void> {
+    if (this.state === 'ready' && this.calls.size === 0) {
+      this.state = 'closing';
+      this.shutdown = new Shutdown(this.host, () => this.runtime.finishShutdown());
+      this.runtime.beginShutdown();
+      await this.shutdown.ended.promise;
+    }
+    this.stop(death);
   }
 
   /** Fails its calls with `death`. */
@@ -95,7 +105,7 @@ export class Runner {
         this.loaded.resolve(message[1]);
         break;
       case 'unready':
-        if (this.state !== 'lost') this.host.onUnready(this, message[1]);
+        if (this.state === 'loading' || this.state === 'ready') this.host.onUnready(this, message[1]);
         break;
       case 'spawned':
         if (!isInScope(this.host.settings.killPrograms, message[2])) break;
@@ -106,6 +116,12 @@ export class Runner {
       case 'reaped':
         this.reported.delete(message[1]);
         this.host.reaper.delete(message[1]);
+        break;
+      case 'step':
+        this.shutdown?.onStep(message[1]);
+        break;
+      case 'teardownFailed':
+        this.shutdown?.onTeardownFailed(unpackError(message[1]));
         break;
       case 'exiting': {
         const [, lastCall, _exitCode, uncaught] = message;
@@ -125,6 +141,7 @@ export class Runner {
     if (living.delete(this) && living.size === 0) process.off('exit', killAllChildren);
     this.killChildren();
     if (this.state !== 'lost') this.lose(death, isIdle ? death : undefined);
+    this.shutdown?.onExit(death);
     this.exited.resolve();
   };
 

@@ -1,6 +1,7 @@
 /** The two ways to start a runner. */
 import { spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_threads';
 import { releaseFlagLock } from './addon-stack.js';
@@ -8,7 +9,7 @@ import { type Death, deathByExit, deathBySignal, deathOfThread } from './death.j
 import type { PoolSettings } from './in-threads.js';
 import { encodeFrame, FrameReader, type FromRunner, type Link, postToPort, SHARED, type ToRunner } from './messages.js';
 import { inheritedEnvironment, inheritedFlags, threadEntry } from './node-flags.js';
-import { childrenOf, killTree } from './process-tree.js';
+import { childrenOf, childrenOfProcess, killTree } from './process-tree.js';
 import type { Reaper } from './reaper.js';
 import { ThreadStopper } from './thread-stopper.js';
 import type { ThreadData } from './worker-link.js';
@@ -18,24 +19,32 @@ export interface Runtime extends Link<ToRunner> {
   canInterrupt(): Promise<boolean>;
   /** Child processes to kill with the runner, including those that the runner cannot report (`execSync`). */
   children(): readonly number[];
+  /** Asks an idle runner to prepare its exit. */
+  beginShutdown(): void;
+  /** Lets the runner exit when it has prepared that. */
+  finishShutdown(): void;
   stop(): void;
 }
 
 export interface RuntimeEvents {
   onMessage(message: FromRunner): void;
-  /** The process has died, and its group is about to be killed. Descendants outside the group can still be found. */
-  onDied(): void;
+  /** The runner's programs must be killed now: before a thread exits, or before the group of a dead process is killed. */
+  onEnding(): void;
   /** Called once, after the last message. */
   onExit(death: Death): void;
 }
 
-export function startThread({ module, killPrograms }: PoolSettings, { onMessage, onExit }: RuntimeEvents): Runtime {
+export function startThread(
+  { module, killPrograms }: PoolSettings,
+  { onMessage, onEnding, onExit }: RuntimeEvents,
+): Runtime {
   const { port1: port, port2 } = new MessageChannel();
   const shared = new Int32Array(new SharedArrayBuffer(Object.keys(SHARED).length * Int32Array.BYTES_PER_ELEMENT));
   const workerData: ThreadData = { module, port: port2, shared, flagLock };
   const { url, argv } = threadEntry(entryPoint());
   const thread = new Worker(url, { argv, workerData, transferList: [port2] });
   const { threadId } = thread;
+  const outputs = [thread.stdout, thread.stderr];
   const stopper = new ThreadStopper(thread, shared);
   let failure: Death | undefined;
   port.on('message', onMessage).unref();
@@ -45,6 +54,8 @@ export function startThread({ module, killPrograms }: PoolSettings, { onMessage,
   thread.on('exit', (code) => {
     releaseFlagLock(flagLock, threadId);
     for (let next = receiveMessageOnPort(port); next; next = receiveMessageOnPort(port)) onMessage(next.message);
+    // Reading passes the rest to the worker's own streams, even if those are full.
+    for (const output of outputs) while (output.read() !== null);
     onExit(failure ?? deathByExit(code));
   });
   return {
@@ -56,6 +67,18 @@ export function startThread({ module, killPrograms }: PoolSettings, { onMessage,
     },
     canInterrupt: () => stopper.canInterrupt(),
     children: () => childrenOf(process.pid, Atomics.load(shared, SHARED.systemThreadId), killPrograms),
+    beginShutdown() {
+      // If a stream of the worker has failed, Node.js has stopped reading that of the thread.
+      for (const output of outputs) output.resume();
+      this.post(['shutdown']);
+    },
+    async finishShutdown() {
+      onEnding();
+      // Only this thread can collect its killed children, which would otherwise remain as zombies.
+      const endMs = performance.now() + SHUTDOWN_COLLECT_MS;
+      while (this.children().length > 0 && performance.now() < endMs) await sleep(COLLECT_POLL_MS);
+      this.post(['exit']);
+    },
     stop() {
       this.post(['exit']);
       // The thread first collects its killed children, which would otherwise remain as zombies.
@@ -70,7 +93,7 @@ export function startThread({ module, killPrograms }: PoolSettings, { onMessage,
 
 export function startProcess(
   { module, killPrograms }: PoolSettings,
-  { onMessage, onDied, onExit }: RuntimeEvents,
+  { onMessage, onEnding, onExit }: RuntimeEvents,
   reaper: Reaper,
 ): Runtime {
   const args = [...inheritedFlags(process.execArgv), fileURLToPath(entryPoint()), module, killPrograms];
@@ -92,6 +115,7 @@ export function startProcess(
   });
   let failure: Death | undefined;
   let isKilled = false;
+  let lastChildren: readonly number[] = [];
   const stop = (): void => {
     if (pid === undefined || isKilled) return;
     isKilled = true;
@@ -117,7 +141,8 @@ export function startProcess(
   child.on('error', (error) => {
     failure = { summary: 'could not be started', cause: error };
   });
-  child.on('exit', onDied).on('exit', stop);
+  // Descendants outside the group can be found only until the group is killed.
+  child.on('exit', onEnding).on('exit', stop);
   child.on('close', (code, signal) =>
     onExit(failure ?? (signal === null ? deathByExit(Number(code)) : deathBySignal(signal))),
   );
@@ -125,7 +150,15 @@ export function startProcess(
     sharesMemory: false,
     post: (message) => void input?.write(encodeFrame(message)),
     canInterrupt: async () => true,
-    children: () => [],
+    children: () => lastChildren,
+    beginShutdown() {
+      this.post(['shutdown']);
+    },
+    finishShutdown() {
+      // After the exit, nothing leads to the detached programs that an addon or a nested thread has started.
+      if (pid !== undefined) lastChildren = childrenOfProcess(pid, killPrograms);
+      this.post(['exit']);
+    },
     stop,
   };
 }
@@ -137,5 +170,7 @@ function entryPoint(): URL {
 
 const flagLock = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
 const COLLECT_MS = 200;
+const SHUTDOWN_COLLECT_MS = 1_000;
+const COLLECT_POLL_MS = 5;
 /** Leaves time for the module's `exit` listeners. */
-const EXIT_TIMEOUT_MS = 3_000;
+export const EXIT_TIMEOUT_MS = 3_000;

@@ -1,6 +1,7 @@
 import { AddonActivity } from './addon-activity.js';
 import { prepareStackProbe, probeStack, type Verdict } from './addon-stack.js';
 import { CAN_INTERRUPT, PHASE, SHARED } from './messages.js';
+import { makeThreadOutputSynchronous } from './output.js';
 import type { ThreadData } from './worker-link.js';
 
 /**
@@ -14,6 +15,7 @@ export function prepareThreadExit({ port, shared, flagLock }: ThreadData, isBusy
   prepareStackProbe();
   const assess = (): Verdict => (addons.canInterrupt() ? probeStack(flagLock) : 'unsafe');
   Reflect.set(globalThis, Symbol.for(CAN_INTERRUPT), assess);
+  process.prependListener('exit', makeThreadOutputSynchronous);
   afterExitListeners(() => endInspections(shared));
 
   let delayMs = 0;
