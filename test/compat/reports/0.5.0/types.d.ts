@@ -2210,6 +2210,7 @@ declare namespace index {
         AttachedImplementation,
         inProcesses,
         inThreads,
+        onRunnerExit,
         ProcessOptions,
         Readiness,
         ReadinessOptions,
@@ -3614,6 +3615,8 @@ interface NodeView extends MeasuredNode {
     notReady(): string | undefined;
     status(): unknown;
 }
+
+function onRunnerExit(teardown: () => unknown): () => void;
 
 type OpenChannel = (target: ChannelTarget) => NodeChannel;
 
@@ -6021,7 +6024,7 @@ const RPC_REASONS: {
         readonly arrived: 'atHandler';
         readonly againstPeer: true;
         readonly passing: 'unknown';
-        readonly meaning: 'the handler threw an error that is not an RpcError';
+        readonly meaning: 'the handler threw an error that is not an RpcError, or its thread or process crashed';
         readonly remedy: 'see the server log; the error text is not sent to callers';
     };
     readonly CANCELLED_BY_CALLER: {

@@ -1,0 +1,5 @@
+import { describeEndings } from './endings.js';
+
+describeEndings('main');
+describeEndings('threads');
+describeEndings('processes');

@@ -1,0 +1,51 @@
+import { createHook } from 'node:async_hooks';
+import { readdirSync, readlinkSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect } from 'chai';
+
+/** The process has one watchdog and one check for unclosed clients, and the transports have their own tests. */
+const OF_NO_CALL = /watchdog\.js|unclosed-clients\.js|transport\/tcp\/(endpoint|stream-set)\.js/;
+
+/** Records the timers, threads and processes that the product creates and has not released, and uncaught errors. */
+export class Leftovers implements Disposable {
+  readonly uncaught: unknown[] = [];
+  private readonly resources = new Map<number, string>();
+  private readonly onUncaught = (error: unknown) => this.uncaught.push(error);
+  private readonly hook = createHook({
+    init: (id, type) => {
+      if (!['Timeout', 'WORKER', 'PROCESSWRAP'].includes(type)) return;
+      const { stack = '' } = new Error(type);
+      if (stack.includes('/dist/src/') && !OF_NO_CALL.test(stack)) this.resources.set(id, stack);
+    },
+    destroy: (id) => this.resources.delete(id),
+  }).enable();
+
+  constructor() {
+    process.on('uncaughtException', this.onUncaught).on('unhandledRejection', this.onUncaught);
+  }
+
+  list(): string[] {
+    return [...this.resources.values()];
+  }
+
+  [Symbol.dispose](): void {
+    this.hook.disable();
+    process.off('uncaughtException', this.onUncaught).off('unhandledRejection', this.onUncaught);
+  }
+}
+
+/** Waits until nothing remains, or fails with what does. The wait is far shorter than any timeout of the calls. */
+export async function expectNone(what: string, remaining: () => readonly unknown[]): Promise<void> {
+  for (let polls = 0; polls < 2_000 && remaining().length > 0; polls++) await sleep(10);
+  expect(remaining(), `${what}: ${remaining().join('\n')}`).to.deep.equal([]);
+}
+
+export function openFiles(): string[] {
+  return readdirSync('/proc/self/fd').flatMap((fd) => {
+    try {
+      return [readlinkSync(`/proc/self/fd/${fd}`)];
+    } catch {
+      return [];
+    }
+  });
+}

@@ -1,0 +1,245 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { EventEmitter, on, once } from 'node:events';
+import { createReadStream, readFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { Readable } from 'node:stream';
+import { setImmediate as nextIteration } from 'node:timers/promises';
+import { expect } from 'chai';
+import { LIMITS } from '../../../src/base/index.js';
+import {
+  bidiStream,
+  clientStream,
+  defineService,
+  implement,
+  RpcError,
+  serverStream,
+  silentLogger,
+} from '../../../src/index.js';
+import { type Handlers, type ServerInterceptor, serviceClient } from '../../../src/rpc/index.js';
+import { errorOf } from '../cluster/support.js';
+import { collect, Gate, MemoryWorld } from '../rpc/world.js';
+import { QUIET_SOURCES, SOURCE_FORMS } from './sources.js';
+
+const Streams = defineService('streams', {
+  upload: clientStream<unknown, unknown>(),
+  echo: bidiStream<unknown, unknown>(),
+  feed: serverStream<void, unknown>(),
+  exclusive: serverStream<void, unknown>({ concurrency: 1 }),
+});
+const ABORTED = { signal: AbortSignal.abort() };
+
+describe('the ends of a stream', () => {
+  let world: MemoryWorld;
+  let warnings: object[];
+  beforeEach(() => {
+    world = new MemoryWorld();
+    warnings = [];
+  });
+  afterEach(() => world.close());
+
+  const connect = () => serviceClient(Streams, world.channel());
+
+  function serve(handlers: Partial<Handlers<typeof Streams.methods>> = {}, interceptors: ServerInterceptor[] = []) {
+    const logger = { ...silentLogger, warn: (fields: object) => void warnings.push(fields) };
+    const service = implement(Streams, {
+      upload: (inputs) => collect(inputs),
+      echo: (inputs) => inputs,
+      feed: () => [],
+      exclusive: () => [],
+      ...handlers,
+    });
+    world.serve(service, { interceptors, logger });
+    return connect();
+  }
+
+  /** Waits for a message that does not come, and leaves. */
+  async function visit(replies: AsyncIterable<unknown>) {
+    const iterator = replies[Symbol.asyncIterator]();
+    const reads = collect({ [Symbol.asyncIterator]: () => iterator });
+    await world.pass(100);
+    await iterator.return?.();
+    await reads;
+    await world.pass(100);
+  }
+
+  describe('an input', () => {
+    it('that cannot be opened fails a call that is waiting for its connection, and later ones', async () => {
+      const file = createReadStream('/no/such/file');
+      const { upload, echo } = connect();
+      for (const call of [() => upload(file, { waitForReady: true }), () => collect(echo(file))]) {
+        const error = await errorOf(call());
+        expect(error).to.include({ code: 'UNKNOWN', maybeExecuted: false, cause: file.errored });
+      }
+    });
+
+    it('that is a web stream fails a waiting call with its error', async () => {
+      const { messages, fail } = QUIET_SOURCES['a web stream'](() => undefined);
+      const call = errorOf(connect().upload(messages, { waitForReady: true }));
+      fail(new Error('reset'));
+      expect((await call).message).to.equal('reset');
+    });
+
+    for (const form of SOURCE_FORMS) {
+      it(`that is ${form} is closed once if the options are invalid, or if the replies are never read`, async () => {
+        const { upload, echo } = serve();
+        let closed = 0;
+        const all = new Gate();
+        const open = () => QUIET_SOURCES[form](() => ++closed === 3 && all.open()).messages;
+        const abort = new AbortController();
+        await errorOf(upload(open(), { timeoutMs: 'soon' as never }));
+        await echo(open())[Symbol.asyncIterator]().return?.();
+        echo(open(), { signal: abort.signal });
+        abort.abort();
+        await all.promise;
+        await nextIteration();
+        expect(closed).to.equal(3);
+      });
+    }
+
+    it('that is a generator ends at its next yield', async () => {
+      const { upload } = serve({ upload: (inputs) => collect(inputs, 1) });
+      const [resumed, ended] = [new Gate(), new Gate()];
+      async function* inputs() {
+        try {
+          yield 1;
+          for (;;) yield await resumed.promise;
+        } finally {
+          ended.open();
+        }
+      }
+      expect(await world.run(upload(inputs()))).to.deep.equal([1]);
+      resumed.open();
+      await ended.promise;
+    });
+
+    it('that was not read can be used again immediately, and a generator at any time', async () => {
+      const { upload } = serve();
+      const stream = Readable.from([1, 2]);
+      expect(await world.run(upload(stream, ABORTED).catch(() => upload(stream)))).to.deep.equal([1, 2]);
+      const file = createReadStream(new URL(import.meta.url));
+      expect(await upload(file, ABORTED).catch(() => collect(file))).to.deep.equal([readFileSync(file.path)]);
+      const generator = (async function* () {
+        yield 3;
+      })();
+      await errorOf(upload(generator, ABORTED));
+      await nextIteration();
+      expect(await world.run(upload(generator))).to.deep.equal([3]);
+    });
+
+    it('that an earlier call has closed is rejected, and not sent as an empty stream', async () => {
+      const { upload } = serve();
+      const { messages } = QUIET_SOURCES['a web stream'](() => undefined);
+      await errorOf(upload(messages, ABORTED));
+      await nextIteration();
+      expect((await errorOf(world.run(upload(messages)))).reason).to.equal('INPUT_INVALID');
+    });
+
+    it('that is an HTTP request can still be answered', async () => {
+      const { upload } = serve();
+      await using server = createServer(async (request, response) => {
+        const { code } = await errorOf(upload(request, ABORTED));
+        await nextIteration();
+        response.setHeader('connection', 'close').end(code);
+      }).listen(0, '127.0.0.1');
+      await once(server, 'listening');
+      const { port } = server.address() as AddressInfo;
+      const response = await fetch(`http://127.0.0.1:${port}`, { method: 'POST', body: 'frames' });
+      expect(await response.text()).to.equal('CANCELLED');
+    });
+  });
+
+  describe('after an abort', () => {
+    it('the caller gets none of the replies that have arrived', async () => {
+      const abort = new AbortController();
+      const replies = serve({ feed: () => [1, 2, 3] })
+        .feed(undefined, { signal: abort.signal })
+        [Symbol.asyncIterator]();
+      await world.run(replies.next());
+      await world.pass(100);
+      abort.abort();
+      expect((await errorOf(replies.next())).reason).to.equal('CANCELLED_BY_CALLER');
+    });
+
+    it('the handler gets none of the inputs that have arrived', async () => {
+      const [resumed, read] = [new Gate(), new Gate<unknown>()];
+      const { upload } = serve({
+        upload: (inputs) => resumed.promise.then(() => collect(inputs, 1)).then(read.open, read.open),
+      });
+      const abort = new AbortController();
+      const call = errorOf(upload([1, 2, 3], { signal: abort.signal }));
+      await world.pass(100);
+      abort.abort();
+      await Promise.all([call, world.pass(100)]);
+      resumed.open();
+      expect(await read.promise).to.include({ reason: 'CANCELLED_BY_CALLER' });
+    });
+  });
+
+  describe("a handler's stream", () => {
+    it('is closed inside the generator of an interceptor', async () => {
+      const bus = new EventEmitter();
+      const wrap: ServerInterceptor = (next) =>
+        async function* (input, context) {
+          for await (const message of next(input, context) as AsyncIterable<unknown>) yield message;
+        };
+      await visit(serve({ feed: () => on(bus, 'event') }, [wrap]).feed());
+      expect([bus.listenerCount('event'), world.rpc.inFlight]).to.deep.equal([0, 0]);
+    });
+
+    it('is closed if an interceptor fails afterwards', async () => {
+      const stream = Readable.from([1]);
+      const deny: ServerInterceptor = (next) => async (input, context) => {
+        await next(input, context);
+        throw new RpcError('PERMISSION_DENIED', 'no');
+      };
+      await errorOf(world.run(collect(serve({ feed: () => stream }, [deny]).feed())));
+      expect(stream.destroyed).to.equal(true);
+    });
+
+    it('is read in the async context that an interceptor sets for each message', async () => {
+      const storage = new AsyncLocalStorage<number>();
+      const count: ServerInterceptor = (next) =>
+        async function* (input, context) {
+          const messages = next(input, context) as AsyncGenerator<unknown>;
+          for (const number of [1, 2]) yield (await storage.run(number, () => messages.next())).value;
+        };
+      async function* feed() {
+        for (;;) yield storage.getStore();
+      }
+      const replies = await world.run(collect(serve({ feed }, [count]).feed()));
+      storage.disable();
+      expect(replies).to.deep.equal([1, 2]);
+    });
+
+    it('that waits without its signal stops delaying a drain, and is named once', async () => {
+      const event = new Gate();
+      async function* feed() {
+        yield await event.promise;
+      }
+      const client = serve({ feed });
+      await visit(client.feed());
+      await visit(client.feed());
+      expect(world.rpc.inFlight).to.equal(2);
+      expect(await world.run(world.rpc.drain({ timeoutMs: LIMITS.streamHandlerGraceMs }))).to.equal(true);
+      expect(warnings).to.deep.equal([{ method: 'streams.feed', abandoned: 1 }]);
+      event.open();
+      await world.pass(100);
+      expect(world.rpc.inFlight).to.equal(0);
+    });
+
+    it("keeps its slot of the method's concurrency for as long as it runs", async () => {
+      const event = new Gate<number>();
+      async function* exclusive() {
+        yield await event.promise;
+      }
+      const client = serve({ exclusive });
+      await visit(client.exclusive());
+      await world.pass(LIMITS.streamHandlerGraceMs);
+      expect(world.rpc).to.have.property('inFlight', 0);
+      expect((await errorOf(world.run(collect(client.exclusive())))).reason).to.equal('OVERLOADED');
+      event.open(1);
+      expect(await world.run(collect(client.exclusive()))).to.deep.equal([1]);
+    });
+  });
+});
