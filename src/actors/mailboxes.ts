@@ -163,9 +163,11 @@ function emptyMailbox(): Mailbox {
 }
 
 /** Why a call must not run, if its caller has stopped waiting. A cancelled stream may still save what it has produced. */
-export function abortReasonOf({ method, context }: MailboxCall): unknown {
+export function abortReasonOf({ method, context, scope }: MailboxCall): unknown {
   if (method.isOfStream) return undefined;
-  if (context.signal.aborted) return context.signal.reason;
+  // The listeners of a signal run in the async context of its first use.
+  const signal = scope.runInAsyncScope(() => context.signal);
+  if (signal.aborted) return signal.reason;
   // A handler that computes delays the timer that aborts the signal.
   return context.remainingMs() === 0 ? asRejection(expiredError()) : undefined;
 }

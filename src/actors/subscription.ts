@@ -59,7 +59,7 @@ export async function* subscribe(
     actor.subscribers?.delete(subscription);
     if (actor.subscribers?.size === 0) actor.subscribers = undefined;
     actor.usedAt = actor.shard.host.sweeps;
-    void source?.close();
+    void source?.return();
     const returned = messages.return().catch(() => undefined);
     if (holdsShard) void releaseShard(actor, subscription, returned);
   }

@@ -55,24 +55,17 @@ export function chainClient<Options extends CallOptions>(
 /**
  * Composes interceptors around a handler; the first is the outermost.
  *
- * @param onStream is called with the stream that the handler or an interceptor has returned, and with the promise that it
- *   stands for, if any
+ * @param asStream for a streaming method, converts what the handler and each interceptor return
  */
 export function chainServer(
   interceptors: readonly ServerInterceptor[],
   handler: UntypedHandler,
   method: MethodRef,
-  onStream?: (context: CallContext, stream: unknown, promise: Promise<unknown> | undefined) => void,
+  asStream: (result: unknown, context: CallContext) => unknown = streamOf,
 ): UntypedHandler {
-  const asLayer = (inner: UntypedHandler): UntypedHandler => {
-    if (!hasStreamResult(method.definition.kind)) return inner;
-    return (input, context) => {
-      const result = inner(input, context);
-      const stream = streamOf(result);
-      onStream?.(context, stream, isPromise(result) ? result : undefined);
-      return stream;
-    };
-  };
+  const isStream = hasStreamResult(method.definition.kind);
+  const asLayer = (inner: UntypedHandler): UntypedHandler =>
+    isStream ? (input, context) => asStream(inner(input, context), context) : inner;
   return interceptors.reduceRight((next, interceptor) => asLayer(interceptor(next, method)), asLayer(handler));
 }
 
@@ -87,7 +80,7 @@ export function hasStreamResult(kind: MethodKind): boolean {
 /**
  * Converts the promise that an asynchronous interceptor returns to a stream. Any other result is returned unchanged.
  */
-function streamOf<Result>(result: Result): Result | AsyncGenerator<unknown, void, undefined> {
+export function streamOf<Result>(result: Result): Result | AsyncGenerator<unknown, void, undefined> {
   if (!isPromise(result)) return result;
   // The stream's reader gets the error, but the stream may never be read.
   result.catch(() => undefined);

@@ -35,8 +35,8 @@ export class ScheduleRunner implements Attachment {
   /** Ends the competition for occurrences. */
   private readonly stopping = new AbortController();
   /** Ends the current run. */
-  private readonly rootContext = new RootContext();
   private readonly aborting = new AbortController();
+  private readonly rootContext = new RootContext();
   private readonly runs = { succeeded: 0, failed: 0, interrupted: 0 };
   private readonly skipped = { missed: 0, interrupted: 0 };
   private isStarting = true;

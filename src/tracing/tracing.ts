@@ -236,7 +236,6 @@ async function* streamWithin(
     for (;;) {
       // The source was created within the span, and within the contexts that inner interceptors have set.
       const result = await source.scope.runInAsyncScope(source.next, source);
-      if (source.isClosed) return;
       if (result.done === true) break;
       yield result.value;
     }
@@ -249,7 +248,7 @@ async function* streamWithin(
   } finally {
     if (unfinished !== undefined) {
       span.stop();
-      await unfinished.close();
+      await unfinished.return();
     }
   }
 }

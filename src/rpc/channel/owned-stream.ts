@@ -75,7 +75,8 @@ class StreamOwner {
   /** Returns the error for the caller. If the input has failed, its `cause` is the input's own error. */
   errorFor(thrown: unknown): unknown {
     const { inputError } = this;
-    const isOfInput = inputError !== undefined && thrown instanceof RpcError && thrown.cause === inputError;
+    // In a pool, the error has come back as a copy.
+    const isOfInput = inputError !== undefined && thrown instanceof RpcError && thrown.message === inputError.message;
     return isOfInput ? thrown.copy({ cause: inputError.cause }) : thrown;
   }
 

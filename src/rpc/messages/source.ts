@@ -1,6 +1,7 @@
 import { AsyncResource } from 'node:async_hooks';
 import type { Readable } from 'node:stream';
-import { typeOf } from '../../base/index.js';
+import { types } from 'node:util';
+import { RpcError, typeOf } from '../../base/index.js';
 import type { Messages } from '../caller.js';
 
 /**
@@ -17,6 +18,8 @@ export class MessageSource implements AsyncIterableIterator<unknown> {
   private hasEnded = false;
   private endRead: ((result: IteratorResult<unknown>) => void) | undefined;
   private closing: Promise<void> | undefined;
+  /** Set if someone other than the reader has closed it. */
+  private interruption: { readonly reason: unknown } | undefined;
 
   constructor(messages: Messages) {
     this.messages = messages;
@@ -29,8 +32,9 @@ export class MessageSource implements AsyncIterableIterator<unknown> {
     return readers.get(messages);
   }
 
-  get isClosed(): boolean {
-    return this.closing !== undefined;
+  /** Whether a stream or an iterator was closed before its end. */
+  get isTruncated(): boolean {
+    return this.closing !== undefined && !this.hasEnded;
   }
 
   /** Whether reading has begun. The messages cannot be read twice. */
@@ -39,44 +43,55 @@ export class MessageSource implements AsyncIterableIterator<unknown> {
   }
 
   next(): Promise<IteratorResult<unknown>> {
-    if (this.closing !== undefined) return Promise.resolve(END);
+    if (this.closing !== undefined) return this.end(END);
     const result = (this.iterator ?? this.open()).next();
     if (this.isGenerator) return result;
     // The `return` of a hand-written iterator often leaves its last `next` pending.
     return new Promise((resolve, reject) => {
-      this.endRead = resolve;
+      const endRead = (last: IteratorResult<unknown>): void => void this.end(last).then(resolve, reject);
+      this.endRead = endRead;
       Promise.resolve(result).then(
         (read) => {
-          this.hasEnded = read?.done === true;
-          resolve(read);
+          if (read?.done !== true) return resolve(read);
+          this.hasEnded ||= this.closing === undefined;
+          endRead(read);
         },
         (error: unknown) => {
-          this.hasEnded = true;
-          reject(error);
+          this.hasEnded ||= this.closing === undefined;
+          reject(this.interruption?.reason ?? error);
         },
       );
     });
   }
 
+  /** Closes the messages for their reader. Resolves when they have ended. Idempotent. */
   async return(): Promise<IteratorResult<unknown>> {
-    await this.close();
+    // Errors are ignored, because the call already has its outcome.
+    this.closing ??= this.scope.runInAsyncScope(() => this.release()).catch(ignore);
+    await this.closing;
     return END;
   }
 
-  /** Resolves when the messages have ended. Idempotent. Errors are ignored, because the call already has its outcome. */
-  close(): Promise<void> {
-    this.closing ??= this.scope.runInAsyncScope(() => this.release()).catch(ignore);
-    return this.closing;
+  /** Like {@link return}, but the reader gets `reason`. It would take an ordinary end for a complete stream. */
+  async close(reason?: unknown): Promise<void> {
+    if (this.closing === undefined && !this.hasEnded) this.interruption = { reason };
+    await this.return();
   }
 
   [Symbol.asyncIterator](): this {
     return this;
   }
 
+  private async end(last: IteratorResult<unknown>): Promise<IteratorResult<unknown>> {
+    if (this.interruption === undefined) return last;
+    throw this.interruption.reason ?? RpcError.of('CLOSED', 'the stream was closed, because its call has ended');
+  }
+
   private open(): AsyncIterator<unknown> {
     const { messages } = this;
     this.iterator = iteratorOf(messages);
-    this.isGenerator = typeOf(this.iterator) === 'AsyncGenerator';
+    // The library's own feeds replace `return` with one that interrupts them.
+    this.isGenerator = types.isGeneratorObject(this.iterator) && !Object.hasOwn(this.iterator, 'return');
     if (isOpenBeforeRead(messages)) readers.set(messages, this);
     return this.iterator;
   }
@@ -84,7 +99,9 @@ export class MessageSource implements AsyncIterableIterator<unknown> {
   private async release(): Promise<void> {
     const { messages } = this;
     if (isNodeStream(messages) && !carriesResponse(messages)) messages.destroy();
-    const iterator = this.iterator ?? unreadIterator(messages);
+    // It stays locked, because it would seem empty to a later reader.
+    if (isWebStream(messages) && !this.isOpened) await messages.getReader().cancel();
+    const iterator = this.iterator ?? (isIterator(messages) ? messages : undefined);
     if (this.hasEnded || iterator?.return === undefined) return;
     try {
       await iterator.return();
@@ -104,24 +121,19 @@ export function isWebStream(value: unknown): value is ReadableStream<unknown> {
 
 /** Whether messages can hold resources before they are read, as a file or the iterator of `events.on` does. */
 export function isOpenBeforeRead(value: unknown): boolean {
-  return isNodeStream(value) || isWebStream(value) || (isIterator(value) && !typeOf(value).endsWith('Generator'));
+  return isNodeStream(value) || isWebStream(value) || (isIterator(value) && typeOf(value) !== 'AsyncGenerator');
 }
 
-function isIterator(value: unknown): value is AsyncIterator<unknown> {
-  return hasMethod(value, 'next') && hasMethod(value, 'return');
+export function isIterator(value: unknown): value is AsyncIterator<unknown> {
+  return hasMethod(value, Symbol.asyncIterator) && hasMethod(value, 'next') && hasMethod(value, 'return');
 }
 
 /** Destroying an HTTP request or a socket would prevent the application from reporting the outcome of the call on it. */
 function carriesResponse(stream: Readable): boolean {
-  const { method, httpVersion, remoteAddress } = stream as Readable & Record<string, unknown>;
+  const { method, httpVersion, remoteAddress, server } = stream as Readable & Record<string, unknown>;
   const isRequest = typeof method === 'string' && httpVersion !== undefined;
-  return isRequest || remoteAddress !== undefined || hasMethod(stream, 'respond');
-}
-
-/** What closes messages that no source has read. */
-function unreadIterator(messages: Messages): AsyncIterator<unknown> | undefined {
-  if (isWebStream(messages)) return webIterator(messages);
-  return isIterator(messages) ? messages : undefined;
+  const isSocket = remoteAddress !== undefined || hasMethod(server, 'listen');
+  return isRequest || isSocket || hasMethod(stream, 'respond');
 }
 
 export function iteratorOf(messages: Messages): AsyncIterator<unknown> {

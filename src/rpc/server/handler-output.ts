@@ -1,6 +1,7 @@
 import { isPromise } from '../../base/index.js';
 import type { Messages } from '../caller.js';
-import { MessageSource } from '../messages/source.js';
+import { streamOf } from '../interceptor.js';
+import { isIterator, isWebStream, MessageSource } from '../messages/source.js';
 import type { CallContext } from '../service.js';
 
 /**
@@ -13,9 +14,8 @@ export class HandlerOutput {
   private readonly sources = new Map<unknown, MessageSource>();
   /** For the streams that stand for the result of an asynchronous interceptor. */
   private promises: Map<unknown, Promise<unknown>> | undefined;
-  private isDelivering = false;
-  private isCancelled = false;
-  private hasEnded = false;
+  private closeReason: unknown;
+  private isClosed = false;
 
   /** The output of a streaming call. A context that an interceptor or a test has built may have none, and gets a new one. */
   static of(
@@ -28,14 +28,25 @@ export class HandlerOutput {
   add(stream: unknown): MessageSource {
     const source = this.sources.get(stream) ?? new MessageSource(stream as Messages);
     this.sources.set(stream, source);
-    if (this.isCancelled) void source.close();
+    if (this.isClosed) void source.close(this.closeReason);
     return source;
   }
 
-  /** Notes that `stream` only delegates to the result of `promise`. */
-  addDelegate(stream: unknown, promise: Promise<unknown>): void {
-    this.promises ??= new Map();
-    this.promises.set(stream, promise);
+  /** Takes ownership of what a handler or an interceptor has returned, and returns the stream for the next interceptor. */
+  adopt(result: unknown): unknown {
+    if (this.sources.has(result) || this.promises?.has(result) === true) return result;
+    if (isPromise(result)) {
+      const promise = result.then((resolved) => this.adopt(resolved));
+      const stream = streamOf(promise);
+      this.promises ??= new Map();
+      this.promises.set(stream, promise);
+      return stream;
+    }
+    const source = this.add(result);
+    if (!isIterator(result) && !isWebStream(result)) return result;
+    const stream = readThrough(source, result);
+    this.sources.set(stream, source);
+    return stream;
   }
 
   /** Returns the source of a stream, after asynchronous interceptors have resolved to it. */
@@ -50,46 +61,52 @@ export class HandlerOutput {
    * @param deliver returns a promise if the next message has to wait
    */
   async read(callHandler: () => unknown, deliver: Deliver): Promise<void> {
-    let source: MessageSource;
     try {
       const opening = this.open(callHandler());
-      source = opening instanceof MessageSource ? opening : await opening;
-    } catch (error) {
-      // An interceptor may have failed after the handler returned its stream.
-      await this.cancel();
-      throw error;
+      const source = opening instanceof MessageSource ? opening : await opening;
+      // A generator runs in the context of its reader, and would miss the one that an interceptor has set with `run`.
+      await source.scope.runInAsyncScope(() => this.deliverAll(source, deliver));
+    } finally {
+      // An interceptor may have dropped the stream of the handler.
+      void this.close();
     }
-    // A generator runs in the context of its reader, and would miss the one that an interceptor has set with `run`.
-    await source.scope.runInAsyncScope(() => this.deliverAll(source, deliver));
   }
 
-  /** Ends the streams. Resolves when those that were waiting for a message have ended. */
-  async cancel(): Promise<void> {
-    this.isCancelled = true;
-    // Between two messages, closing the outermost stream closes the others in order.
-    if (this.isDelivering || this.hasEnded) return;
-    await Promise.all([...this.sources.values()].map((source) => source.close()));
+  /** Closes the streams, and resolves when they have ended. An interceptor that reads one gets `reason`. */
+  async close(reason?: unknown): Promise<void> {
+    this.isClosed = true;
+    this.closeReason ??= reason;
+    await Promise.all([...this.sources.values()].map((source) => source.close(reason)));
   }
 
   private async deliverAll(source: MessageSource, deliver: Deliver): Promise<void> {
     try {
-      while (!this.isCancelled) {
+      while (!this.isClosed) {
         const { done, value } = await source.next();
-        if (done === true) {
-          this.returned = value;
-          return;
-        }
-        if (this.isCancelled) return;
-        this.isDelivering = true;
+        if (done === true) this.returned = value;
+        if (done === true || this.isClosed) return;
         const delivered = deliver(value);
         if (delivered !== undefined) await delivered;
-        this.isDelivering = false;
       }
     } finally {
-      this.hasEnded = true;
-      await source.close();
+      await source.return();
     }
   }
+}
+
+/**
+ * Returns `stream` with all its members, but its iteration goes through `source`. An interceptor that read it directly would
+ * lock a web stream, and take a closed iterator for a complete one.
+ */
+function readThrough(source: MessageSource, stream: object): object {
+  return new Proxy(Object.create(stream), {
+    get(_target, key): unknown {
+      const isOfIteration = (key === Symbol.asyncIterator || key === 'next' || key === 'return') && key in stream;
+      const owner = isOfIteration ? source : stream;
+      const member: unknown = Reflect.get(owner, key);
+      return typeof member === 'function' && key !== 'constructor' ? member.bind(owner) : member;
+    },
+  });
 }
 
 type Deliver = (message: unknown) => Promise<unknown> | undefined;

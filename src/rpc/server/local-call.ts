@@ -35,7 +35,7 @@ export class LocalCall {
 
   abort(reason: RpcError): void {
     this.call.abort(reason);
-    void this.call.handlerOutput?.cancel();
+    void this.call.handlerOutput?.close(reason);
   }
 
   /** Frees the slot and the key of an aborted call whose handler has not ended. */

@@ -134,13 +134,11 @@ function intercepted(
   handler: UntypedHandler,
   ref: MethodRef,
 ): UntypedHandler {
-  return interceptors.length === 0 ? handler : chainServer(interceptors, unlessAbandoned(handler), ref, addToOutput);
+  return interceptors.length === 0 ? handler : chainServer(interceptors, unlessAbandoned(handler), ref, adoptStream);
 }
 
-function addToOutput(context: CallContext, stream: unknown, promise: Promise<unknown> | undefined): void {
-  const output = HandlerOutput.of(context);
-  if (promise === undefined) output.add(stream);
-  else output.addDelegate(stream, promise);
+function adoptStream(result: unknown, context: CallContext): unknown {
+  return HandlerOutput.of(context).adopt(result);
 }
 
 /** Wraps a handler that may be reached after its deadline or cancellation, through an asynchronous interceptor or schema. */

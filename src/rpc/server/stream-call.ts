@@ -374,7 +374,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   private abortHandler(call: ServerCall, error: RpcError): void {
     if (call.done) return;
     call.abort(error);
-    const closed = call.handlerOutput?.cancel();
+    const closed = call.handlerOutput?.close(error);
     // Only the streams of the application have a permission.
     if (this.execution === undefined || this.streamPermission === undefined) return;
     void this.calls.server.abandoned.watch(call.served, Promise.all([this.execution, closed]), () => {

@@ -125,11 +125,11 @@ async function run([, id, method, packed, trace, facts, remainingMs]: CallStart)
  * returns a value, about which a job warns, this returns true: the value itself may be impossible to send.
  */
 async function* stream(outputs: MessageSource, signal: AbortSignal): AsyncGenerator<Transferred, true | undefined> {
-  const close = (): void => void outputs.close();
+  const close = (): void => void outputs.close(signal.reason);
   onAbort(signal, close);
   tasks += 1;
   try {
-    if (signal.aborted) return undefined;
+    signal.throwIfAborted();
     for (;;) {
       const { done, value } = await outputs.next();
       if (done === true) return value === undefined ? undefined : true;
@@ -142,7 +142,7 @@ async function* stream(outputs: MessageSource, signal: AbortSignal): AsyncGenera
     }
   } finally {
     offAbort(signal, close);
-    await outputs.close();
+    await outputs.return();
     tasks -= 1;
   }
 }

@@ -110,10 +110,11 @@ export function startProcess(
   const [input, output] = (child.stdio?.slice(3) ?? []) as Socket[];
   const frames = new FrameReader((message: FromRunner) => {
     // `process.exit()` waits for Node's own threads, which can be blocked or deadlocked.
-    if (message[0] === 'exiting') setTimeout(onExitOverdue, EXIT_TIMEOUT_MS, message[2]).unref();
+    if (message[0] === 'exiting') exitTimer ??= setTimeout(onExitOverdue, EXIT_TIMEOUT_MS, message[2]).unref();
     onMessage(message);
   });
   let failure: Death | undefined;
+  let exitTimer: NodeJS.Timeout | undefined;
   let isKilled = false;
   let lastChildren: readonly number[] = [];
   const stop = (): void => {
@@ -143,9 +144,10 @@ export function startProcess(
   });
   // Descendants outside the group can be found only until the group is killed.
   child.on('exit', onEnding).on('exit', stop);
-  child.on('close', (code, signal) =>
-    onExit(failure ?? (signal === null ? deathByExit(Number(code)) : deathBySignal(signal))),
-  );
+  child.on('close', (code, signal) => {
+    clearTimeout(exitTimer);
+    onExit(failure ?? (signal === null ? deathByExit(Number(code)) : deathBySignal(signal)));
+  });
   return {
     sharesMemory: false,
     post: (message) => void input?.write(encodeFrame(message)),

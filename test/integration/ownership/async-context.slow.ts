@@ -101,6 +101,35 @@ describe('the async context', () => {
     });
   }
 
+  it("of an actor's call does not reach the abort listener of the next one in its mailbox", async () => {
+    const begun: string[] = [];
+    const found: unknown[] = [];
+    const waitingRooms = implementActor(Room, {
+      state: () => 0,
+      leaseMs: '60s',
+      handlers: {
+        unary(_actor, _, { signal, headers }) {
+          begun.push(headers.user!);
+          signal.addEventListener('abort', () => found.push(user.getStore()));
+          return once(signal, 'abort').then(String);
+        },
+        serverStream: seenInStream,
+      },
+    });
+    await using cluster = await Cluster.local({ workers: 0, services: [waitingRooms], logger: silentLogger });
+    await cluster.addWorker({ interceptors: [run] });
+    const room = Room.at(await cluster.client(), 'a');
+    const aborts = new Map(['alice', 'bob'].map((name) => [name, new AbortController()]));
+    for (const [name, { signal }] of aborts)
+      room.unary(undefined, { headers: { user: name }, signal }).catch(() => undefined);
+    for (const at of [0, 1]) {
+      await until(() => begun.length > at);
+      aborts.get(begun[at]!)!.abort();
+    }
+    await until(() => found.length === 2);
+    expect(found).to.deep.equal(begun);
+  });
+
   it('of a scheduled run does not reach the next one', async () => {
     const found: string[] = [];
     const services = [schedule('report', { every: '1s' }, () => void found.push(seen()))];

@@ -45,7 +45,9 @@ const ENDINGS: Record<string, Ending> = {
     outcomes: ['OK'],
   },
   'an error of its input': {
-    appliesTo: ({ input }) => input,
+    isOfCaller: true,
+    // An iterator can report an error only when it is read.
+    appliesTo: ({ input }, { worker }) => input && (worker ?? !('next' in input.messages)),
     end: ({ calls }) => calls.map(({ input }) => input?.fail(new Error('the disk has failed'))),
     outcomes: ['UNKNOWN'],
   },
@@ -111,6 +113,7 @@ async function check(place: Place, variant: Variant, ending: Ending, hasWorker: 
 
   await expectNone('held by calls that have ended', () => scenario.held());
   await scenario.cluster.close();
+  leftovers.isClosed = true;
   await expectNone('left after the close', () => leftovers.list());
   expect(leftovers.uncaught).to.deep.equal([]);
   expect(scenario.warnings.filter((warning) => /abandoning|replacing/.test(warning))).to.deep.equal([]);

@@ -5,17 +5,28 @@ import { expect } from 'chai';
 
 /** The process has one watchdog and one check for unclosed clients, and the transports have their own tests. */
 const OF_NO_CALL = /watchdog\.js|unclosed-clients\.js|transport\/tcp\/(endpoint|stream-set)\.js/;
+/** Nodes let their short pauses expire. */
+const SHORT_TIMER_MS = 1_500;
 
 /** Records the timers, threads and processes that the product creates and has not released, and uncaught errors. */
 export class Leftovers implements Disposable {
   readonly uncaught: unknown[] = [];
+  /** Set it when the cluster has closed. A long timer that fires afterwards was left behind too. */
+  isClosed = false;
+  private readonly longTimers = new Set<number>();
+  private readonly expired: string[] = [];
   private readonly resources = new Map<number, string>();
   private readonly onUncaught = (error: unknown) => this.uncaught.push(error);
   private readonly hook = createHook({
-    init: (id, type) => {
+    init: (id, type, _trigger, resource) => {
       if (!['Timeout', 'WORKER', 'PROCESSWRAP'].includes(type)) return;
       const { stack = '' } = new Error(type);
-      if (stack.includes('/dist/src/') && !OF_NO_CALL.test(stack)) this.resources.set(id, stack);
+      if (!stack.includes('/dist/src/') || OF_NO_CALL.test(stack)) return;
+      this.resources.set(id, stack);
+      if (Reflect.get(resource, '_idleTimeout') > SHORT_TIMER_MS) this.longTimers.add(id);
+    },
+    before: (id) => {
+      if (this.isClosed && this.longTimers.has(id)) this.expired.push(this.resources.get(id)!);
     },
     destroy: (id) => this.resources.delete(id),
   }).enable();
@@ -25,7 +36,7 @@ export class Leftovers implements Disposable {
   }
 
   list(): string[] {
-    return [...this.resources.values()];
+    return [...this.resources.values(), ...this.expired];
   }
 
   [Symbol.dispose](): void {

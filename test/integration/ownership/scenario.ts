@@ -45,6 +45,13 @@ const Room = defineActor('room', { unary: unary<void, string>(), serverStream: s
 const HANDLERS = new URL('./handlers.js', import.meta.url);
 const METHODS = ['unary', 'batch', 'serverStream', 'clientStream', 'bidiStream'] as const;
 
+const wrapping: ServerInterceptor = (next, { definition }) => {
+  if (definition.kind === 'unary' || definition.kind === 'clientStream') return next;
+  return async function* (input, context) {
+    for await (const message of next(input, context) as AsyncIterable<unknown>) yield message;
+  };
+};
+
 /** A cluster in which one call of each kind is made. */
 export class Scenario {
   readonly calls: Call[] = [];
@@ -77,7 +84,7 @@ export class Scenario {
 
   async addWorker(): Promise<void> {
     const asynchronous: ServerInterceptor = (next) => async (input, context) => next(await input, context);
-    const interceptors = this.variant.isIntercepted ? [tracing(), asynchronous] : [];
+    const interceptors = this.variant.isIntercepted ? [tracing(), asynchronous, wrapping] : [];
     this.worker = await this.cluster.addWorker({ services: this.services(), interceptors, lease: { ttlMs: 60_000 } });
   }
 

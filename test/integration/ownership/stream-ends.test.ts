@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { EventEmitter, on, once } from 'node:events';
+import { once } from 'node:events';
 import { createReadStream, readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -17,8 +17,9 @@ import {
   silentLogger,
 } from '../../../src/index.js';
 import { type Handlers, type ServerInterceptor, serviceClient } from '../../../src/rpc/index.js';
+import { tracing } from '../../../src/tracing/index.js';
 import { errorOf } from '../cluster/support.js';
-import { collect, Gate, MemoryWorld } from '../rpc/world.js';
+import { collect, failureOf, Gate, MemoryWorld } from '../rpc/world.js';
 import { QUIET_SOURCES, SOURCE_FORMS } from './sources.js';
 
 const Streams = defineService('streams', {
@@ -135,6 +136,26 @@ describe('the ends of a stream', () => {
       expect((await errorOf(world.run(upload(messages)))).reason).to.equal('INPUT_INVALID');
     });
 
+    it('that was cut off is not sent again as an empty stream', async () => {
+      const { upload } = serve();
+      const { messages } = QUIET_SOURCES['a web stream'](() => undefined);
+      expect((await errorOf(world.run(upload(messages, { timeoutMs: 100 })))).reason).to.equal('DEADLINE');
+      expect((await errorOf(world.run(upload(messages)))).reason).to.equal('INPUT_INVALID');
+    });
+
+    for (const form of ['a Node.js stream', 'a web stream', 'events.on'] as const) {
+      it(`that is ${form} stays open for an immediate reader, and fails a later one`, async () => {
+        const { upload } = serve();
+        let closed = 0;
+        const [early, late] = [1, 2].map(() => QUIET_SOURCES[form](() => closed++).messages);
+        await upload(early!, ABORTED).catch(() => early![Symbol.asyncIterator]().next());
+        await errorOf(upload(late!, ABORTED));
+        await nextIteration();
+        expect((await failureOf(collect(late!))).message).to.match(/close|locked/);
+        expect(closed).to.equal(1);
+      });
+    }
+
     it('that is an HTTP request can still be answered', async () => {
       const { upload } = serve();
       await using server = createServer(async (request, response) => {
@@ -177,14 +198,28 @@ describe('the ends of a stream', () => {
   });
 
   describe("a handler's stream", () => {
-    it('is closed inside the generator of an interceptor', async () => {
-      const bus = new EventEmitter();
-      const wrap: ServerInterceptor = (next) =>
-        async function* (input, context) {
-          for await (const message of next(input, context) as AsyncIterable<unknown>) yield message;
-        };
-      await visit(serve({ feed: () => on(bus, 'event') }, [wrap]).feed());
-      expect([bus.listenerCount('event'), world.rpc.inFlight]).to.deep.equal([0, 0]);
+    for (const form of SOURCE_FORMS.filter((name) => name !== 'a file')) {
+      it(`that is ${form} is closed inside the generator of an interceptor, which does not see it complete`, async () => {
+        const events: string[] = [];
+        const wrap: ServerInterceptor = (next) =>
+          async function* (input, context) {
+            for await (const message of next(input, context) as AsyncIterable<unknown>) yield message;
+            events.push('complete');
+          };
+        const feed = () => QUIET_SOURCES[form](() => events.push('closed')).messages;
+        await visit(serve({ feed }, [wrap, tracing(), wrap]).feed());
+        await nextIteration();
+        expect([events, world.rpc.inFlight]).to.deep.equal([['closed'], 0]);
+      });
+    }
+
+    it('keeps its class and its methods for an interceptor', async () => {
+      const decode: ServerInterceptor = (next) => (input, context) => {
+        const stream = next(input, context);
+        return stream instanceof ReadableStream ? stream.pipeThrough(new TextDecoderStream()) : [];
+      };
+      const { feed } = serve({ feed: () => ReadableStream.from([Buffer.from('text')]) }, [decode]);
+      expect(await world.run(collect(feed()))).to.deep.equal(['text']);
     });
 
     it('is closed if an interceptor fails afterwards', async () => {
