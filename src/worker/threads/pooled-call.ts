@@ -1,5 +1,14 @@
 import { AsyncResource } from 'node:async_hooks';
-import { type Clock, deferred, type Logger, messageOf, stallTolerantTimer, type Timer } from '../../base/index.js';
+import {
+  type Clock,
+  type Deferred,
+  deferred,
+  isError,
+  type Logger,
+  messageOf,
+  stallTolerantTimer,
+  type Timer,
+} from '../../base/index.js';
 import {
   type AnyMethod,
   asRejection,
@@ -49,6 +58,7 @@ interface Loan {
 export class PooledCall implements RunningCall, TimedCall {
   /** The handler's output, or its stream of outputs. */
   readonly output = deferred<unknown>();
+  readonly streamEnded: Deferred<void> | undefined;
   readonly startedAtMs: number;
   readonly deadlineMs: number;
   /** When the call got a runner, if it had to wait for one. */
@@ -83,6 +93,7 @@ export class PooledCall implements RunningCall, TimedCall {
     this.ignoreCancel = ServerCall.onAbort(context, this.onCancel);
     this.jobs = this.calls().flatMap((call) => jobCallOf(call) ?? []);
     for (const job of this.jobs) job.onParentChange = () => pool.dispatch();
+    this.streamEnded = definition.kind !== 'unary' && this.jobs.length === 0 ? deferred() : undefined;
     pool.submit(this);
   }
 
@@ -179,6 +190,8 @@ export class PooledCall implements RunningCall, TimedCall {
     if (signal.aborted) this.fail(signal.reason);
     else if (mayHaveBegun) {
       const error = new Error(`the ${kind} that ran ${this.method} has crashed: ${messageOf(cause)}`, { cause });
+      // A job stores the frames of this error, and only those of the cause show the application's code.
+      if (isError(cause)) error.stack = [String(error), ...(String(cause.stack).match(STACK_FRAMES) ?? [])].join('\n');
       this.fail(withPublicDetail(error, `its ${kind} ${summary}`));
     } else if (this.rejection !== undefined) this.fail(this.rejection);
     else {
@@ -199,6 +212,7 @@ export class PooledCall implements RunningCall, TimedCall {
     running?.runner.calls.delete(running.id);
     if (this.loans !== undefined) for (const loan of this.loans) this.endLoan(loan);
     this.pool.remove(this);
+    this.streamEnded?.resolve();
   }
 
   /**
@@ -276,3 +290,4 @@ const ADDON_GRACE_FACTOR = 15;
 /** Leaves a thread time to answer whether it can be interrupted. */
 const ADDON_GRACE_MIN_MS = 500;
 const RECHECK_MS = 100;
+const STACK_FRAMES = /^ {4}at .*$/gm;

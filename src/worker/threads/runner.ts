@@ -1,4 +1,4 @@
-import { deferred, type Timer } from '../../base/index.js';
+import { type Deferred, deferred, type Timer, waitAtMost } from '../../base/index.js';
 import { type Death, deathByError } from './death.js';
 import type { CallMessage, FromRunner, Implemented } from './messages.js';
 import { isInScope, killTree } from './process-tree.js';
@@ -20,6 +20,8 @@ export interface RunningCall {
   readonly isAwaited: boolean;
   /** Whether it is a job that waits for its children, one of which may share its runner. */
   readonly isParent: boolean;
+  /** Set for a stream that is not a job. Resolves when its handler has ended. */
+  readonly streamEnded?: Deferred<void> | undefined;
   receive(message: CallMessage): void;
   onRunnerLost(death: Death, mayHaveBegun: boolean): void;
 }
@@ -65,6 +67,12 @@ export class Runner {
 
   /** Lets an idle runner exit in order, and stops any other with `death`. Resolves when it has exited or was stopped. */
   async close(death: Death): Promise<void> {
+    // Subscriptions outlast every drain, and have only just been cancelled. Other work may soon be retried elsewhere.
+    const streams = [...this.calls.values()].map(({ streamEnded }) => streamEnded?.promise);
+    if (streams.length > 0 && !streams.includes(undefined)) {
+      const { clock, settings } = this.host;
+      await waitAtMost(clock, Math.min(settings.graceMs, STREAM_END_MS_MAX), Promise.all(streams));
+    }
     if (this.state === 'ready' && this.calls.size === 0) {
       this.state = 'closing';
       this.shutdown = new Shutdown(this.host, () => this.runtime.finishShutdown());
@@ -164,3 +172,5 @@ function killAllChildren(): void {
 
 const living = new Set<Runner>();
 const LIST_INTERVAL_MS = 250;
+/** How long a closing worker waits for the handler of a cancelled stream. */
+const STREAM_END_MS_MAX = 1_000;
