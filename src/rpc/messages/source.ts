@@ -130,16 +130,31 @@ export function isIterator(value: unknown): value is AsyncIterator<unknown> {
 
 /** Destroying an HTTP request or a socket would prevent the application from reporting the outcome of the call on it. */
 function carriesResponse(stream: Readable): boolean {
-  const { method, httpVersion, remoteAddress, server } = stream as Readable & Record<string, unknown>;
-  const isRequest = typeof method === 'string' && httpVersion !== undefined;
+  const { remoteAddress, server } = stream as Readable & Record<string, unknown>;
   const isSocket = remoteAddress !== undefined || hasMethod(server, 'listen');
-  return isRequest || isSocket || hasMethod(stream, 'respond');
+  return isHttpRequest(stream) || isSocket || hasMethod(stream, 'respond');
+}
+
+function isHttpRequest(stream: Readable): boolean {
+  const { method, httpVersion } = stream as Readable & Record<string, unknown>;
+  return typeof method === 'string' && httpVersion !== undefined;
 }
 
 export function iteratorOf(messages: Messages): AsyncIterator<unknown> {
   if (isWebStream(messages)) return webIterator(messages);
+  if (isNodeStream(messages) && isHttpRequest(messages) && hasMethod(messages, 'iterator')) return bodyOf(messages);
   if (hasMethod(messages, Symbol.asyncIterator)) return (messages as AsyncIterable<unknown>)[Symbol.asyncIterator]();
   return asAsync(messages as Iterable<unknown>);
+}
+
+/** The rest of the body is discarded, or it would block the next request on its connection. */
+async function* bodyOf(request: Readable): AsyncGenerator<unknown> {
+  try {
+    yield* request.iterator({ destroyOnReturn: false });
+  } finally {
+    // `resume` has no effect while the iterator's own listener is being removed.
+    request.on('data', ignore);
+  }
 }
 
 async function* asAsync(messages: Iterable<unknown>): AsyncGenerator<unknown> {

@@ -1,5 +1,4 @@
 import { describeEndings } from './endings.js';
 
-describeEndings('main');
-describeEndings('threads');
-describeEndings('processes');
+describeEndings(['main']);
+describeEndings(['threads', 'processes']);

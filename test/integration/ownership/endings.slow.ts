@@ -1,4 +1,4 @@
 import { describeEndings } from './endings.js';
 
 // The full tier has all endings, and the pools.
-describeEndings('main', ['a result', 'an abort by the caller']);
+describeEndings(['main'], ['a result', 'an abort by the caller']);

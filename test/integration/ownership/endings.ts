@@ -73,18 +73,18 @@ const variants = fc.record({
 });
 
 /** @param names the endings to test; by default all */
-export function describeEndings(place: Place, names = Object.keys(ENDINGS)): void {
-  describe(`every kind of call, with its handler in ${place}, leaves nothing after`, () => {
+export function describeEndings(places: readonly Place[], names = Object.keys(ENDINGS)): void {
+  describe(`every kind of call, with its handler in ${places.join(' or ')}, leaves nothing after`, () => {
     before(function () {
       if (process.platform !== 'linux') skip(this, 'it finds open files and processes in /proc, which needs Linux');
     });
     const cases = names.flatMap((name) =>
       [true, false].map((hasWorker) => ({ name, ending: ENDINGS[name]!, hasWorker })),
     );
-    const samples = fc.sample(variants, cases.length);
+    const samples = fc.sample(fc.tuple(fc.constantFrom(...places), variants), cases.length);
     for (const [at, { name, ending, hasWorker }] of cases.entries()) {
-      const variant = samples[at]!;
-      it(`${name}, if made ${hasWorker ? 'after' : 'before'} a worker is connected: ${JSON.stringify(variant)}`, () =>
+      const [place, variant] = samples[at]!;
+      it(`${name}, if made ${hasWorker ? 'after' : 'before'} a worker is connected: ${JSON.stringify({ place, ...variant })}`, () =>
         check(place, variant, ending, hasWorker));
     }
   });

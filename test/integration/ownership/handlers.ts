@@ -2,6 +2,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync } from 'node:fs';
+import { RpcError } from '../../../src/base/index.js';
 import {
   batched,
   bidiStream,
@@ -9,10 +10,9 @@ import {
   clientStream,
   defineService,
   implement,
-  RpcError,
   serverStream,
   unary,
-} from '../../../src/index.js';
+} from '../../../src/rpc/index.js';
 import { QUIET_SOURCES, type SourceForm } from './sources.js';
 
 /** What a handler does, from the header `plan`. */

@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { once } from 'node:events';
 import { createReadStream, readFileSync } from 'node:fs';
-import { createServer } from 'node:http';
+import { createServer, request as httpRequest } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { Readable } from 'node:stream';
 import { setImmediate as nextIteration } from 'node:timers/promises';
@@ -167,6 +167,21 @@ describe('the ends of a stream', () => {
       const { port } = server.address() as AddressInfo;
       const response = await fetch(`http://127.0.0.1:${port}`, { method: 'POST', body: 'frames' });
       expect(await response.text()).to.equal('CANCELLED');
+    });
+
+    it('that is a partly read HTTP request is read to its end, which frees its connection', async () => {
+      const { upload } = serve({ upload: async (inputs) => (await collect(inputs, 1)).length });
+      await using server = createServer().listen(0, '127.0.0.1');
+      await once(server, 'listening');
+      const { port } = server.address() as AddressInfo;
+      const sent = httpRequest({ host: '127.0.0.1', port, method: 'POST', agent: false }, (reply) => reply.resume());
+      sent.write('first');
+      const [request, response] = await once(server, 'request');
+      await once(request, 'readable');
+      expect(await world.run(upload(request))).to.equal(1);
+      sent.end(Buffer.alloc(1_000_000));
+      await once(request, 'end');
+      response.end();
     });
   });
 
