@@ -181,7 +181,7 @@ step_chaos() {
 
 step_versions() {
   local tests=(test/integration/transport "${CONTRACT_TESTS[@]}" "${HTTP_AND_POOL_TESTS[@]}" test/process/package/two-copies.slow.ts)
-  tests+=(test/integration/ownership/{async-context.slow,stream-ends.test}.ts)
+  tests+=(test/integration/ownership/{async-context.full,stream-ends.test}.ts)
   # Packing and installing takes minutes, so only the oldest and the newest version do it, unless `slow` runs on that major
   # version. The others run the built package.
   if contains "${VERSIONS%% *} ${VERSIONS##* }" "versions-$1" && [[ $(node --version) != "v$1".* ]]; then

@@ -1,10 +1,10 @@
-import { AsyncLocalStorage, createHook } from 'node:async_hooks';
+import { createHook } from 'node:async_hooks';
 import { readdirSync, readlinkSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 
-/** The process has one watchdog, one event-loop meter and one check for unclosed clients, and the transports have their own tests. */
-const OF_NO_CALL = /watchdog\.js|loop-meter\.js|unclosed-clients\.js|transport\/tcp\/(endpoint|stream-set)\.js/;
+/** The process has one watchdog, one event-loop meter and one check for unclosed clients. */
+const OF_NO_CALL = /watchdog\.js|loop-meter\.js|unclosed-clients\.js/;
 /** Nodes let their short pauses expire. */
 const SHORT_TIMER_MS = 1_500;
 
@@ -13,15 +13,13 @@ export class Leftovers implements Disposable {
   readonly uncaught: unknown[] = [];
   /** Set it when the cluster has closed. A long timer that fires afterwards was left behind too. */
   isClosed = false;
-  /** Excludes what other tests have left running in this process. */
-  private readonly isOfTest = new AsyncLocalStorage<true>();
   private readonly longTimers = new Set<number>();
   private readonly expired: string[] = [];
   private readonly resources = new Map<number, string>();
   private readonly onUncaught = (error: unknown) => this.uncaught.push(error);
   private readonly hook = createHook({
     init: (id, type, _trigger, resource) => {
-      if (!['Timeout', 'WORKER', 'PROCESSWRAP'].includes(type) || !this.isOfTest.getStore()) return;
+      if (!['Timeout', 'WORKER', 'PROCESSWRAP'].includes(type)) return;
       const { stack = '' } = new Error(type);
       if (!stack.includes('/dist/src/') || OF_NO_CALL.test(stack)) return;
       this.resources.set(id, stack);
@@ -34,7 +32,6 @@ export class Leftovers implements Disposable {
   }).enable();
 
   constructor() {
-    this.isOfTest.enterWith(true);
     process.on('uncaughtException', this.onUncaught).on('unhandledRejection', this.onUncaught);
   }
 
@@ -44,7 +41,6 @@ export class Leftovers implements Disposable {
 
   [Symbol.dispose](): void {
     this.hook.disable();
-    this.isOfTest.disable();
     process.off('uncaughtException', this.onUncaught).off('unhandledRejection', this.onUncaught);
   }
 }
