@@ -1,11 +1,10 @@
-import { AsyncResource } from 'node:async_hooks';
 import { deferred, FlotillaError, isPermanentRejection, RpcError } from '../base/index.js';
 import type { ChainedContext } from '../client/index.js';
 import { asRejection, type CallContext, isThenable } from '../rpc/index.js';
 import type { WorkerHost } from '../worker/index.js';
 import { ActorHandle } from './actor-handle.js';
 import type { ActorMethod, ActorSettings } from './api.js';
-import { chainOf, type MailboxCall, type Mailboxes } from './mailboxes.js';
+import { chainOf, type MailboxCall, type Mailboxes, type NewCall } from './mailboxes.js';
 import type { ShardNeed } from './owners.js';
 import { ActorState, copyOf, type NextState, type StateWarnings } from './state/index.js';
 import { type ActorStore, decodeState, encodeState } from './store.js';
@@ -124,15 +123,7 @@ export class Activation {
 
   /** Runs a call immediately, or queues it. A synchronous handler that does not save allocates no promise. */
   call(method: ActorMethod, input: unknown, context: ChainedContext): unknown {
-    if (this.isBusy) {
-      return this.enqueue({
-        method,
-        input,
-        context,
-        answer: deferred(),
-        scope: new AsyncResource('FlotillaActorCall'),
-      });
-    }
+    if (this.isBusy) return this.enqueue({ method, input, context, answer: deferred() });
     const output = this.begin(method, input, context);
     if (this.saving === undefined && !isThenable(output)) {
       this.endTurn(context);
@@ -193,7 +184,7 @@ export class Activation {
     return `actor ${this.shard.host.settings.name} ${JSON.stringify(this.key)}`;
   }
 
-  private enqueue(call: MailboxCall): Promise<unknown> {
+  private enqueue(call: NewCall): Promise<unknown> {
     const { mailboxes, deadlocks } = this.shard.host;
     const chain = chainOf(call);
     if (chain.length > 0 && chain.includes(this.turnId)) {

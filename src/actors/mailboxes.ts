@@ -1,4 +1,4 @@
-import type { AsyncResource } from 'node:async_hooks';
+import { AsyncResource } from 'node:async_hooks';
 import { type Clock, type deferred, displacedBy, LIMITS, RpcError } from '../base/index.js';
 import { CHAIN_HEADER, type ChainedContext } from '../client/index.js';
 import {
@@ -21,6 +21,8 @@ export interface MailboxCall {
   /** The async context of the call. It is started from that of the previous one. */
   readonly scope: AsyncResource;
 }
+
+export type NewCall = Omit<MailboxCall, 'scope'>;
 
 /** The part of an `Activation` that its mailbox uses. */
 export interface MailboxOwner {
@@ -73,7 +75,8 @@ export class Mailboxes {
   }
 
   /** Queues a call. Beyond a limit, it or another call is rejected with `OVERLOADED`. */
-  add(actor: MailboxOwner, { method, input, context, answer, scope }: MailboxCall): void {
+  add(actor: MailboxOwner, { method, input, context, answer }: NewCall): void {
+    const scope = new AsyncResource('FlotillaActorCall');
     const mailbox = this.byActor.get(actor) ?? emptyMailbox();
     const keepsSlot = method.isOfStream || (actor.loading !== undefined && mailbox.calls.length === 0);
     const weightBytes = keepsSlot ? 0 : Math.max(CALL_BYTES_MIN, context.messageBytes ?? 0);
@@ -173,7 +176,7 @@ export function abortReasonOf({ method, context, scope }: MailboxCall): unknown 
 }
 
 /** The running calls of actors that wait for this call. */
-export function chainOf({ context }: MailboxCall): readonly string[] {
+export function chainOf({ context }: NewCall): readonly string[] {
   return context.headers[CHAIN_HEADER]?.split(',') ?? NONE;
 }
 
