@@ -59,4 +59,9 @@ export const ALLOWED_SKIPS: readonly AllowedSkip[] = [
     { file: 'test/integration/transport/quic/long-packets.slow.ts' },
     { file: 'test/integration/transport/quic/segmentation.test.ts' },
   ].map(({ file }) => ({ file, when: !isLinux, reason: 'Only Linux has UDP GSO and GRO.' })),
+  ...[
+    { file: 'test/integration/ownership/endings.slow.ts' },
+    { file: 'test/integration/ownership/endings.full.ts' },
+    { file: 'test/process/worker/runner-shutdown.full.ts', title: 'nested thread' },
+  ].map((test) => ({ ...test, when: !isLinux, reason: 'Only Linux has /proc.' })),
 ];

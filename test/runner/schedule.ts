@@ -1,5 +1,5 @@
 import { type FileResult, fileFailure } from './messages.js';
-import { isDeterministic, isExclusive, mayRetry, testTimeoutMs } from './test-files.js';
+import { isDeterministic, isExclusive, mayRetry, needsNewProcess, testTimeoutMs } from './test-files.js';
 import { type Priority, TestProcess } from './test-process.js';
 
 export interface ScheduleOptions {
@@ -57,7 +57,7 @@ async function runInOneProcess(queue: string[], priority: Priority, options: Sch
     result = await child.run({ file: queue.shift()!, grep });
     files.push(result.file);
     onResult(result);
-  } while (result.failed.length === 0 && queue.length > 0);
+  } while (result.failed.length === 0 && queue.length > 0 && !needsNewProcess(queue[0]!));
   const problem = await child.close(testTimeoutMs());
   // Any of the files may be the cause, so a retry of the last one would prove nothing.
   if (problem !== undefined && result.failed.length === 0) {

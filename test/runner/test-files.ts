@@ -33,6 +33,11 @@ export function isExclusive(file: string): boolean {
   return /^test\/process\/(?:application|chaos|demo|soak)\/.*\.full\.ts$/.test(file);
 }
 
+/** Whether the file looks for leaks in its process, where an earlier file may have left an endpoint open. */
+export function needsNewProcess(file: string): boolean {
+  return file.startsWith('test/integration/ownership/endings.');
+}
+
 /** A guarantee that was violated once is broken, even if the next run does not show it. */
 export function mayRetry(file: string): boolean {
   return !isDeterministic(file) && !/^test\/process\/(?:application|chaos|soak)\//.test(file);

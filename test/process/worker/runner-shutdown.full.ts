@@ -7,6 +7,7 @@ import { expect } from 'chai';
 import { until } from '../../integration/cluster/support.js';
 import { temporaryDirectory } from '../../support/certs.js';
 import { isAlive } from '../../support/processes.js';
+import { skip } from '../../support/skip.js';
 
 const SOURCES = new URL('../../../src/', import.meta.url);
 const LINES = 5_000;
@@ -72,8 +73,9 @@ for (const [declare, size] of [
       expect([/teardown/g, /listener/g].map((word) => stdout.match(word)?.length)).to.deep.equal([LINES, LINES]);
     });
 
-    if (declare === 'inProcesses' && process.platform === 'linux') {
-      it('leaves no detached program that a nested thread has started', async () => {
+    if (declare === 'inProcesses') {
+      it('leaves no detached program that a nested thread has started', async function () {
+        if (process.platform !== 'linux') skip(this, 'only Linux lists the children of a thread');
         const nested = `const { pid } = require('child_process').spawn('sleep', ['600'], { detached: true, stdio: 'ignore' });
           require('worker_threads').parentPort.postMessage(pid);`;
         const { stderr } = await closePool(
