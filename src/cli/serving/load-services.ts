@@ -3,6 +3,7 @@ import { pathToFileURL } from 'node:url';
 import { messageOf } from '../../base/index.js';
 import { type Implementation, implement } from '../../rpc/index.js';
 import {
+  addLocation,
   exportedImplementations,
   importModule,
   inProcesses,
@@ -69,6 +70,7 @@ async function load(file: string, url: URL): Promise<Readonly<Record<string, unk
   try {
     return await importModule(url.href);
   } catch (error) {
+    addLocation(error);
     throw new CommandFailure(`--service ${file} cannot be loaded: ${messageOf(error)}`);
   }
 }

@@ -8,7 +8,7 @@ import { addLocation } from './load-error.js';
  * Imports a module of the application by its file URL. TypeScript is loaded with the project's tsx if it has one, and
  * otherwise by Node.js. As in TypeScript's own imports, `name.js` also stands for `name.ts`.
  *
- * @throws Error whose message names the file and line, if they are known
+ * @throws Error; the message of a syntax error names the file and line, if they are known
  */
 export async function importModule(given: string): Promise<Readonly<Record<string, unknown>>> {
   const url = sourceOf(given) ?? given;
@@ -20,7 +20,8 @@ export async function importModule(given: string): Promise<Readonly<Record<strin
     // Node.js does not find all names that a CommonJS module exports.
     return isRecord(exports.default) && exports.default.__esModule === true ? exports.default : exports;
   } catch (cause) {
-    const location = addLocation(cause);
+    // The stack of any other error shows its location, and callers see the message if a pool cannot load its module.
+    const location = Object(cause).name === 'SyntaxError' ? addLocation(cause) : undefined;
     const advice = lacksTsx ? adviceWithoutTsx(cause, location) : undefined;
     throw advice === undefined ? cause : new Error(`${messageOf(cause)}; ${advice}`, { cause });
   }

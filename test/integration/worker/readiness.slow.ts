@@ -67,7 +67,7 @@ describe('the readiness of a pool', () => {
     writeFileSync(fileOf('unloadable'), '');
     await errorOf(run('exit'));
     const waiting = run('render');
-    await until(() => String(worker.notReady()).startsWith('no process can load readiness-handlers.js: no fonts (at '));
+    await until(() => worker.notReady() === 'no process can load readiness-handlers.js: no fonts');
     const other = await cluster.addWorker({ services: [implement(Renderer, { run: () => 'other' })] });
     expect(await waiting).to.equal('other');
     await other.drain();
