@@ -84,7 +84,7 @@ export class MessageSource implements AsyncIterableIterator<unknown> {
 
   private async end(last: IteratorResult<unknown>): Promise<IteratorResult<unknown>> {
     if (this.interruption === undefined) return last;
-    throw this.interruption.reason ?? RpcError.of('CLOSED', 'the stream was closed, because its call has ended');
+    throw this.interruption.reason ?? RpcError.of('CANCELLED_BY_CALLER', 'the call of this stream has ended');
   }
 
   private open(): AsyncIterator<unknown> {
