@@ -60,7 +60,7 @@ class StreamOwner {
     this.input?.hold(this.onInputError);
     const options = CALL_OPTIONS.read(given);
     if (this.input !== undefined) {
-      // Nobody may read the replies of an aborted call, and so see it end.
+      // An abort releases the input even if the caller never reads the replies.
       this.callerSignal = watchSignals(options);
       onAbort(this.callerSignal, this.end);
       if (this.callerSignal?.aborted === true) this.end();
