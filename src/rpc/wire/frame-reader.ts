@@ -206,7 +206,7 @@ const CHECK_AFTER_BYTES = 16 * 1024;
 const HANDLER_BYTES = 1024;
 const WATCHED_FRAMES = 16;
 /** A window hardly ever ends exactly where such a frame does. */
-const LARGE_FRAME_BYTES = 4_096;
+const LARGE_FRAME_BYTES = 512;
 const SMALL_BYTES = 1024;
 /** Blocks up to this size are used for frames of any length. */
 const ANY_FRAME_BLOCK_BYTES_MAX = 256 * 1024 + HEADROOM_BYTES;

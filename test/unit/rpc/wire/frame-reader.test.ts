@@ -269,6 +269,7 @@ describe('FrameReader and large messages', () => {
     expect(toldAfter([10_000], [])).to.deep.equal([true]);
     expect(toldAfter([10_000, 10], [5_000])).to.deep.equal([false, true]);
     expect(toldAfter([10_000, 100], [10_050])).to.deep.equal([false, false]);
-    expect(toldAfter([1_000, 1_000, 1_000, 1_000, 1_000], [])).to.deep.equal([false]);
+    expect(toldAfter([512], [])).to.deep.equal([true]);
+    expect(toldAfter([400, 400, 400, 400, 400], [])).to.deep.equal([false]);
   });
 });
