@@ -69,7 +69,7 @@ export class CostAccount {
   /** Call it before a native call, and pass the result to {@link end}. */
   begin(): number {
     const nowMs = this.clock.nowMs();
-    this.cpu.begin(nowMs);
+    this.cpu.begin(nowMs, this.excessMs < SLOW_MS ? SAMPLE_MS.usual : SAMPLE_MS.suspect);
     return nowMs;
   }
 
@@ -115,28 +115,32 @@ export interface CpuUsage {
 /**
  * Determines how much of a call's duration was CPU time. On a busy host a call of microseconds can take many
  * milliseconds, because its thread waits for a CPU. Reading the CPU time takes longer than most calls, so a call is
- * compared with a sample that is a few milliseconds old.
+ * compared with an earlier sample.
  */
 class CpuTime {
   private readonly measure: () => CpuUsage;
   private last: CpuUsage = { cpuMs: 0, waitedMs: 0 };
   private lastMs = Number.NEGATIVE_INFINITY;
+  /** How many CPUs the process kept busy between the last two samples. */
+  private busyCpus = 0;
 
   constructor(measure: () => CpuUsage) {
     this.measure = measure;
   }
 
   /** Call it when a call starts, with the current time. */
-  begin(nowMs: number): void {
-    if (nowMs - this.lastMs >= INTERVAL_MS) this.renew(nowMs);
+  begin(nowMs: number, sampleAgeMsMax: number): void {
+    if (nowMs - this.lastMs >= sampleAgeMsMax) this.renew(nowMs);
   }
 
   /** The part of `tookMs` that was CPU time, for a call that ended at `nowMs`. */
   workOf(tookMs: number, nowMs: number): number {
     const before = this.last;
+    // An old sample is extrapolated, or a suspension would charge the peer for the earlier work of all threads.
+    const cpuAtStartMs = before.cpuMs + this.busyCpus * Math.max(0, nowMs - tookMs - this.lastMs - SAMPLE_MS.suspect);
     const { cpuMs, waitedMs } = this.renew(nowMs);
     // A suspended process neither waits nor uses CPU time, so cap the result by the CPU time.
-    return Math.max(0, Math.min(tookMs - (waitedMs - before.waitedMs), cpuMs - before.cpuMs));
+    return Math.max(0, Math.min(tookMs - (waitedMs - before.waitedMs), cpuMs - cpuAtStartMs));
   }
 
   /**
@@ -148,9 +152,11 @@ class CpuTime {
   }
 
   private renew(nowMs: number): CpuUsage {
+    const usage = this.measure();
+    this.busyCpus = (usage.cpuMs - this.last.cpuMs) / Math.max(SLOW_MS, nowMs - this.lastMs);
     this.lastMs = nowMs;
-    this.last = this.measure();
-    return this.last;
+    this.last = usage;
+    return usage;
   }
 }
 
@@ -198,5 +204,8 @@ const NO_FILE = -1;
 const text = Buffer.alloc(80);
 /** This thread's file descriptor, which stays open. */
 let schedstat: number | undefined;
-/** A sample takes 6 us, so sampling uses at most about 0.1 % of a CPU. */
-const INTERVAL_MS = 5;
+/**
+ * The maximum age of a sample. With cold caches, taking one costs a tenth of a whole call, so they are frequent only for
+ * a peer that has excess time.
+ */
+const SAMPLE_MS = { usual: 50, suspect: 5 };

@@ -79,6 +79,28 @@ describe('the cost of a peer’s datagrams', () => {
     expect(account.end(startMs, 0)).to.equal(false);
   });
 
+  it('does not charge a pause for what other threads did before it', () => {
+    const account = costs.accountOf('a');
+    for (let calls = 0; calls < 145; calls += 1) {
+      account.end(account.begin(), 0);
+      nowMs += 1;
+      cpuMs += 16;
+    }
+    const startMs = account.begin();
+    nowMs += 1_000;
+    expect(account.end(startMs, 0)).to.equal(false);
+  });
+
+  it('measures the CPU time rarely while calls are fast', () => {
+    let samples = 0;
+    costs = new PeerCosts(clock, () => {
+      samples += 1;
+      return { cpuMs, waitedMs };
+    });
+    callsUntilRefusal(0.01, 0.01, { callsMax: 1_000 });
+    expect(samples).to.be.within(10, 25);
+  });
+
   it('allows a call the usual time for each of its datagrams', () => {
     const isRefused = (peer: string, segmentBytes: number): boolean =>
       Array.from({ length: 1_000 }).some(() => {
