@@ -34,12 +34,13 @@ import { PeerCosts } from './peer-costs.js';
 import { RunQueue } from './run-queue.js';
 import { type AcceptDecision, Acceptor, type DatagramSource } from './socket/acceptor.js';
 import { AddressSockets } from './socket/address-sockets.js';
-import { CONNECTION_ID_BYTES, newConnectionId, supportsFragments } from './socket/connection-id.js';
+import { newConnectionId, supportsFragments } from './socket/connection-id.js';
 import { type BatchedSocket, DatagramBatch, DatagramSocket, type SocketBuffers } from './socket/datagram-socket.js';
 import { ForeignDatagrams } from './socket/foreign-datagrams.js';
 import { FRAGMENT, PACKET_BYTES_MAX } from './socket/fragments.js';
 import { DatagramInbox } from './socket/inbox.js';
 import { type LongHeader, parseLongHeader } from './socket/long-header.js';
+import { Routes } from './socket/routes.js';
 import { isProbeSized, StatelessResets } from './socket/stateless-resets.js';
 import { datagramBytesFor, TlsContext } from './tls-context.js';
 import { YoungCollector } from './young-collector.js';
@@ -116,11 +117,7 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
   private readonly foreign: ForeignDatagrams;
   private readonly runQueue: RunQueue<QuicConnection>;
   private readonly housekeeping: Housekeeping<QuicConnection>;
-  /**
-   * Connections by connection id (20 bytes as latin1). An accepted one has two: its own, and the one its client chose.
-   */
-  private readonly routes = new Map<string, QuicConnection>();
-  private readonly idsOf = new Map<QuicConnection, readonly string[]>();
+  private readonly routes = new Routes<QuicConnection>();
 
   constructor(given: QuicEndpointOptions, engine: Engine, tls: TlsContext, socket: DatagramSocket) {
     super(given, tls, given.transport.certificateCheckMs);
@@ -221,8 +218,7 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
 
   /** @deprecated Internal. @hidden */
   forget(connection: QuicConnection): void {
-    for (const id of this.idsOf.get(connection) ?? []) this.routes.delete(id);
-    this.idsOf.delete(connection);
+    this.routes.delete(connection);
   }
 
   private readonly isBlocked = (): boolean => this.socket.isBlocked() || this.addressSockets.isBlocked();
@@ -307,7 +303,7 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
       counters.droppedMalformed += 1;
       return undefined;
     }
-    const connection = this.routes.get(datagram.toString('latin1', 1, 1 + CONNECTION_ID_BYTES));
+    const connection = this.routes.findByShortHeader(datagram);
     if (connection !== undefined) return connection;
     counters.droppedUnknownConnection += 1;
     // An answer that overtakes queued handshakes would tell their clients that only small datagrams arrive.
@@ -323,7 +319,7 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
       return undefined;
     }
     if (from.socket === this.socket && this.isServing) this.addressSockets.update();
-    const known = this.routes.get(header.dcid.toString('latin1'));
+    const known = this.routes.find(header.dcid);
     if (known !== undefined) return known;
     if (!this.isServing) {
       if (header.type === 'initial') this.counters.connectionsRefused += 1;
@@ -346,7 +342,7 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
     const native = config.accept(ownId, originalId, originalId === undefined ? this.resets.token(ownId) : undefined);
     const connection = new QuicConnection(this, remote);
     connection.start(native, remote, originalId !== undefined, fragmentBytes);
-    this.route(connection, [ownId, header.dcid]);
+    this.routes.add(connection, ownId, header.dcid);
     this.live.add(connection);
     this.housekeeping.schedule();
     this.acceptor.onHandshakeStart(connection, admission);
@@ -362,7 +358,7 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
       const ownId = this.newId(host, role);
       const { config, fragmentBytes } = this.configFor(host, supportsFragments(ownId), target);
       connection.start(config.connect(serverNameOf(role), ownId), remote, true, fragmentBytes);
-      this.route(connection, [ownId]);
+      this.routes.add(connection, ownId);
       this.pingConnectionsTo(remote);
     } catch (error) {
       connection.fail(messageOf(error));
@@ -421,12 +417,6 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
     return carriesSnapshots && (target.rttMs ?? 0) >= BBR_RTT_MS_MIN ? 'bbr' : 'cubic';
   }
 
-  private route(connection: QuicConnection, connectionIds: readonly Buffer[]): void {
-    const ids = connectionIds.map((id) => id.toString('latin1'));
-    this.idsOf.set(connection, ids);
-    for (const id of ids) this.routes.set(id, connection);
-  }
-
   private readonly poll = (connection: QuicConnection): void => {
     try {
       connection.poll();
@@ -465,7 +455,7 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
     this.runQueue.runIteration();
     const endMs = this.clock.nowMs() + CLOSE_WAIT_MS;
     await pollUntil(this.clock, CLOSE_POLL_MS, () => !this.isBlocked() || this.clock.nowMs() >= endMs);
-    for (const connection of this.idsOf.keys()) connection.abandon();
+    for (const connection of this.routes.connections()) connection.abandon();
     await this.addressSockets.close();
     await this.socket.close();
   }

@@ -59,12 +59,23 @@ export class CoalescedDatagrams {
     if (size === 0) return message.length;
     const from = start + at;
     if (!this.areEqual(message, from, from + this.lastBytes, COMPARED_BYTES)) {
-      const found = indexOf(message, message.subarray(from, from + size), from + DATAGRAM_BYTES_MIN);
+      const found = this.findRepetition(message, from, size);
       if (found < 0) return message.length;
       this.lastBytes = found - from;
     }
     this.isKnown = true;
     return start + this.lastBytes;
+  }
+
+  /** Returns where the `size` bytes at `from` occur in a later datagram, or -1. */
+  private findRepetition(message: Buffer, from: number, size: number): number {
+    const start = from + DATAGRAM_BYTES_MIN;
+    if (message.length > SCANNED_BYTES_MAX) return indexOf(message, message.subarray(from, from + size), start);
+    const first = message[from];
+    for (let at = start, last = message.length - size; at <= last; at += 1) {
+      if (message[at] === first && this.areEqual(message, from, at, size)) return at;
+    }
+    return -1;
   }
 
   /** Whether the `size` bytes at `a` equal those at `b`. */
@@ -110,5 +121,7 @@ const LONG_ID_AT = 6;
 /** One byte of flags, the connection id, and the minimum of 20 bytes for an encrypted packet. */
 const DATAGRAM_BYTES_MIN = 41;
 const COMPARED_BYTES = 8;
+/** Up to this size, a loop is cheaper than the native call of `Buffer.indexOf`. */
+const SCANNED_BYTES_MAX = 1_500;
 /** A handshake datagram has up to three kinds of packets, and a few datagrams may be coalesced. */
 const PACKETS_MAX = 16;
