@@ -18,6 +18,11 @@ export class ReadSlice {
     this.budget = budget;
   }
 
+  /** Whether so little is used that the next iteration may continue with the rest, without a `reset`. */
+  get mayCarryOver(): boolean {
+    return this.spentMs < CARRY_OVER_SHARE * this.budget.sliceMs('streamReads');
+  }
+
   /** Starts a new iteration. */
   reset(): void {
     this.isOver = false;
@@ -51,3 +56,4 @@ export class ReadSlice {
 
 /** The clock is read after this many bytes. */
 const CLOCK_BYTES = 4_096;
+const CARRY_OVER_SHARE = 0.5;

@@ -175,7 +175,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
       return;
     }
     const lanes = this.lanes as ClientLanes;
-    const lane = options?.priority === 'control' ? lanes.control : lanes.next();
+    const lane = options?.priority === 'control' ? lanes.control : lanes.next(this.calls.size === 1);
     const mark = lane.out.length;
     try {
       lanes.writeRequest(lane.out, id, method, encoded, options, deadlineMs, nowMs);

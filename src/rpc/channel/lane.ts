@@ -173,10 +173,13 @@ export class ClientLanes {
   /**
    * The data lane for the next request. All requests of one event-loop iteration use the same lane, which saves native
    * calls. The next iteration uses the next lane, so that a lost packet only delays the calls of its own iteration.
+   *
+   * @param isOnlyCall whether the connection has no other call. It then has none to wait behind, and keeps the last
+   *   lane, which the receiver checks first
    */
-  next(): ClientLane {
+  next(isOnlyCall = false): ClientLane {
     const lane = this.data[this.cursor] as ClientLane;
-    if (lane.out.length > 0) return lane;
+    if (isOnlyCall || lane.out.length > 0) return lane;
     this.cursor = (this.cursor + 1) % this.data.length;
     return this.data[this.cursor] as ClientLane;
   }

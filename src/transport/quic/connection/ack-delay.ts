@@ -33,9 +33,8 @@ export class AckDelay {
   /** Whether this poll must send for a reason other than the number and size of the received datagrams. */
   private isRequested = true;
 
-  /** There may be more than an acknowledgement to send, so this poll sends. */
+  /** Ends the delay, whatever else arrives in this event-loop iteration. */
   requestSend(): void {
-    if (this.state === WAITING) this.wastedDelays = 0;
     this.state = SEND;
     this.isRequested = true;
   }
@@ -58,9 +57,7 @@ export class AckDelay {
    * window for pending bytes.
    */
   onNothingDelivered(): void {
-    if (this.state === NOTHING) return;
-    this.state = SEND;
-    this.isRequested = true;
+    if (this.state !== NOTHING) this.requestSend();
   }
 
   /** The datagrams have completed a large message, and no other message is partially received. */
@@ -104,6 +101,11 @@ export class AckDelay {
     if (this.state !== DELIVERED || hasUnsent || isInMessage || !this.isWorthWaiting()) return 'send';
     this.state = WAITING;
     return 'wait';
+  }
+
+  /** Whether everything that has arrived is acknowledged. @internal */
+  get isSettled(): boolean {
+    return this.state === NOTHING;
   }
 
   /** Whether an acknowledgement is still waiting. */

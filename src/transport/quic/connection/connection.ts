@@ -29,7 +29,7 @@ import type { CostAccount } from '../peer-costs.js';
 import { Reassembly } from '../socket/fragments.js';
 import type { DatagramInbox, PeerQueue } from '../socket/inbox.js';
 import { firstPacketBytes, LONG_HEADER } from '../socket/long-header.js';
-import { NOTICE } from '../streams/notices.js';
+import { NOTICE, supportsNotices } from '../streams/notices.js';
 import { type QuicStreamCarrier, type QuicStreamContext, QuicStreamSet } from '../streams/stream-set.js';
 import { AckDelay, type DelayedAcks } from './ack-delay.js';
 import * as reasons from './close-reason.js';
@@ -43,17 +43,15 @@ import { ConnectionMaintenance, ConnectionTimer } from './timers.js';
  * A QUIC connection. It drives a quiche connection, which does no I/O itself, and reports to a handler.
  *
  * - *Start*: the endpoint calls `start` once, when it has created the quiche connection.
- * - *I/O*: the endpoint calls `receive` for each datagram, and `beginIteration` at the end of each event-loop iteration
- * in
- *   which the connection called `endpoint.schedule`. Datagrams are sent in `beginIteration` and when the timer fires; only a
- *   close and an explicit `flush(true)` send immediately.
+ * - *I/O*: the endpoint calls `receive` for each datagram, and `poll` at the end of each event-loop iteration in which
+ *   the connection called `endpoint.schedule`. Both run the cycle in `drive`. Outside it, only the timer, a close and an
+ *   explicit `flush(true)` send.
  * - *Maintenance*: the endpoint calls `housekeep` about once a second, and `recheckPeer` to check that the peer's
  *   certificate is still valid.
  * - *Use*: the methods of {@link Connection} may be called at any time.
  * - *Parts*: the streams use it as their {@link QuicStreamCarrier}, and the sender as its {@link PacketSource}.
  * - *End*: `close`, `fail` and `closeWith` notify the peer and the handler; only the first call counts. `abandon`
- * follows
- *   when nothing is left to send, and frees the quiche connection.
+ *   follows when nothing is left to send, and frees the quiche connection.
  *
  * An error closes only this connection: the endpoint catches what its own calls throw, and the connection the rest.
  */
@@ -82,8 +80,12 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
   private queue: PeerQueue;
   /** Present if the peer may send long packets. */
   private reassembly: Reassembly | undefined;
-  /** Whether datagrams have arrived since the last scan for stopped streams. */
+  /** Whether datagrams have arrived since `readSignals`. */
   private hasReceived = false;
+  /** Whether a datagram that probably had a STOP_SENDING frame has arrived since the last scan for stopped streams. */
+  private suspectsStop = false;
+  /** Whether there may be more than an acknowledgement to send. */
+  private hasOutput = false;
 
   /** An accepted connection has no `target`, and gets its handler after the handshake. */
   constructor(
@@ -103,6 +105,7 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
     this.sender = new DatagramSender(this, endpoint);
     this.timer = new ConnectionTimer(endpoint.clock, this.onTimer);
     this.maintenance = new ConnectionMaintenance(endpoint.options, endpoint.counters, endpoint.clock, () => {
+      this.suspectsStop = true;
       if (this.usable) endpoint.schedule(this);
     });
   }
@@ -252,10 +255,15 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
         const end = this.confirmed && this.native.batches ? length : Math.min(length, at + segmentBytes);
         const part = at === 0 && end === length ? datagrams : datagrams.subarray(at, end);
         const bytes = this.decrypt(this.native, part, segmentBytes, from);
-        if (bytes === 0) return;
+        if (bytes === 0) break;
         at += bytes;
-        this.process(isLast && at === length);
+        if (!this.confirmed && this.native !== undefined) this.advanceHandshake(this.native);
       }
+      if (at === 0) return;
+      this.hasReceived = true;
+      this.streams.reader.isPending = this.usable;
+      if (isLast) this.drive(false);
+      else this.endpoint.schedule(this);
     } finally {
       leaveTransport();
     }
@@ -287,19 +295,6 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
     return bytes;
   }
 
-  /** Acts on what quiche has received. */
-  private process(isLast: boolean): void {
-    const { native } = this;
-    if (native === undefined) return;
-    if (!this.confirmed) this.advanceHandshake(native);
-    if (this.usable) {
-      if (!isLast) this.streams.reader.isPending = true;
-      else if (!this.streams.reader.pump(native)) this.ackDelay.onNothingDelivered();
-      this.hasReceived = true;
-    }
-    this.endpoint.schedule(this);
-  }
-
   /** Like {@link receive}, for fragments of long packets. */
   receiveFragments(fragments: Buffer, isLast: boolean): void {
     if (this.confirmed && this.usable) this.reassembly?.add(fragments, isLast);
@@ -317,30 +312,71 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
     return true;
   }
 
-  /** Performs deferred reads, sends pending data, and sets the timer. */
+  /** Completes the work of this event-loop iteration, and renews the limits on reading and sending. */
   poll(): void {
+    const { reader } = this.streams;
+    // Reading what was left may open the peer's windows.
+    this.hasOutput ||= reader.isPending;
+    reader.beginIteration();
     enterTransport();
     try {
-      this.readAndSend();
+      this.drive(true);
     } finally {
       leaveTransport();
     }
+    this.sender.allowBurst();
   }
 
-  private readAndSend(): void {
-    const { native } = this;
-    if (this.streams.reader.isPending) this.ackDelay.requestSend();
-    const isReading = native !== undefined && this.usable && this.streams.reader.beginIteration(native);
-    if (isReading) this.requestPoll();
-    if (native !== undefined && this.usable && this.hasReceived) this.streams.readNotices(native);
-    if (native !== undefined && this.usable && this.hasReceived) this.findStoppedStreams(native);
+  /**
+   * The driver's cycle: deliver what has arrived, act on the peer's signals, and send. After a datagram, the last two
+   * steps wait for the end of the event-loop iteration, to be batched, unless a reply has left nothing to send.
+   */
+  private drive(isEndOfIteration: boolean): void {
+    const { native, ackDelay, endpoint } = this;
+    const { reader, writer } = this.streams;
+    if (native === undefined) return;
+
+    if (this.usable && reader.isPending) this.readStreams(native);
+    if (!isEndOfIteration && this.needsPoll) {
+      endpoint.schedule(this);
+      return;
+    }
+
+    if (this.usable) this.readSignals(native);
     // Data that arrived before the peer's CONNECTION_CLOSE is read first.
-    if (!isReading && native?.isDraining() === true) this.finish(reasons.peerCloseReason(native, this.wasOpen));
-    const next = this.ackDelay.next(this.streams.writer.isWindowLimited, this.buffers.keptBytes > 0);
+    if (this.usable && reader.isPending) endpoint.schedule(this);
+    else if (native.isDraining()) this.finish(reasons.peerCloseReason(native, this.wasOpen));
+
+    const next = this.hasOutput ? 'send' : ackDelay.next(writer.isWindowLimited, this.buffers.keptBytes > 0);
     if (next === 'send') this.transmit();
-    else if (next === 'again') this.endpoint.schedule(this);
-    else if (next === 'wait') this.endpoint.lateAcks.add(this);
-    this.sender.allowBurst();
+    else if (next === 'again') endpoint.schedule(this);
+    else if (next === 'wait') endpoint.lateAcks.add(this);
+  }
+
+  private get needsPoll(): boolean {
+    if (this.scheduled || this.hasOutput || !this.ackDelay.isSettled) return true;
+    return this.streams.reader.needsPoll || this.sender.needsPoll;
+  }
+
+  /** Passes stream data to the handlers, which may reply immediately. */
+  private readStreams(native: NativeConnection): void {
+    const { reader, hasStopNotices } = this.streams;
+    const hasDelivered = reader.pump(native);
+    if (!hasDelivered) this.ackDelay.onNothingDelivered();
+    // A peer with notices rarely sends the frame. One that came with data is found by a write or by housekeeping.
+    this.suspectsStop ||= !hasDelivered || !hasStopNotices;
+    // The windows that the slice has opened are announced before the next one.
+    this.hasOutput ||= reader.isPending;
+  }
+
+  /** Handles what arrives besides stream data: notices, a session ticket, and STOP_SENDING. */
+  private readSignals(native: NativeConnection): void {
+    if (this.hasReceived) {
+      this.hasReceived = false;
+      if (this.confirmed) this.handshake.saveFirstSession(native);
+      this.streams.readNotices(native);
+    }
+    if (this.usable && this.suspectsStop) this.findStoppedStreams(native);
   }
 
   /** Sends immediately if `now`, otherwise batched at the end of this event-loop iteration. */
@@ -452,6 +488,7 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
     if (native.isEstablished()) {
       this.isConfirmed = true;
       this.sender.unlimit();
+      this.streams.hasStopNotices = supportsNotices(native);
     } else if (this.initiator || !native.isInEarlyData()) return;
     if (this.state !== 'connecting' && this.state !== 'early') return;
     const verdict = this.handshake.verify(native);
@@ -489,7 +526,7 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
 
   /** Sends at the end of this event-loop iteration. */
   private requestPoll(): void {
-    this.ackDelay.requestSend();
+    this.hasOutput = true;
     this.endpoint.schedule(this);
   }
 
@@ -524,6 +561,7 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
   private transmit(): void {
     const { native } = this;
     if (native === undefined) return;
+    this.hasOutput = false;
     this.ackDelay.onSent(this.buffers.keptBytes > 0);
     const outcome = this.send(native);
     if (this.initiator && this.state === 'connecting' && this.handshake.offerEarlyData(native)) {
@@ -532,10 +570,13 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
       this.send(native);
     }
     if (this.native === undefined) return;
-    // Skip the draining period after a failed inbound handshake, and when the close cannot be sent.
-    const isWorthDraining = (this.confirmed || this.initiator) && native.isDraining();
-    if (this.state === 'closed' && outcome !== 'blocked' && !isWorthDraining) this.abandon();
+    if (this.state === 'closed' && outcome !== 'blocked' && !this.isWorthDraining(native)) this.abandon();
     else this.setTimer(native);
+  }
+
+  /** The draining period is skipped after a failed inbound handshake, and when the close cannot be sent. */
+  private isWorthDraining(native: NativeConnection): boolean {
+    return (this.confirmed || this.initiator) && native.isDraining();
   }
 
   private send(native: NativeConnection): SendOutcome {
@@ -543,7 +584,7 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
     const mark = enterTransport();
     const outcome = this.sender.send(native);
     leaveTransport(mark);
-    if (outcome !== 'done') this.ackDelay.requestSend();
+    if (outcome !== 'done') this.hasOutput = true;
     if (outcome === 'more') this.endpoint.schedule(this);
     else if (outcome === 'blocked') this.endpoint.waitForSocket(this);
     return outcome;
@@ -561,9 +602,8 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
   /** quiche has no event for a stream that the peer has stopped, so all streams are scanned periodically. */
   private findStoppedStreams(native: NativeConnection): void {
     if (!this.maintenance.isStopScanDue(this.streams.byId.size)) return;
-    this.hasReceived = false;
+    this.suspectsStop = false;
     this.streams.writer.checkAllStopped(native);
-    if (this.confirmed) this.handshake.saveFirstSession(native);
   }
 
   /** quiche or TLS rejected the peer's input. The connection is closed, and the next datagram carries the reason. */
@@ -640,9 +680,9 @@ export interface QuicConnectionHost extends QuicStreamContext, SenderContext, Ha
   readonly buffers: BufferBudget;
   readonly inbox: Pick<DatagramInbox<QuicConnection>, 'unauthenticated' | 'queueOf'>;
   readonly lateAcks: DelayedAcks;
-  /** Calls the connection's `beginIteration` once, at the end of this event-loop iteration. */
+  /** Calls the connection's `poll` once, at the end of this event-loop iteration. */
   schedule(connection: QuicConnection): void;
-  /** Calls the connection's `beginIteration` when the socket's send buffer has space again. */
+  /** Calls the connection's `poll` when the socket's send buffer has space again. */
   waitForSocket(connection: QuicConnection): void;
   /** Returns the handler for an accepted connection, or `undefined` if the node is not listening. */
   accept(connection: QuicConnection): ConnectionHandler | undefined;

@@ -81,6 +81,11 @@ export class DatagramSender {
     this.burst = 0;
   }
 
+  /** Whether so much of the burst is used that the next event-loop iteration needs a new one. */
+  get needsPoll(): boolean {
+    return this.burst > this.context.burstBytes * CARRY_OVER_SHARE;
+  }
+
   /** A quiche timer has fired. */
   onTimeout(): void {
     this.long?.packets.onTimeout();
@@ -278,6 +283,7 @@ export interface SenderContext {
 
 /** The approximate overhead of a datagram in the receiver's socket buffer. */
 const DATAGRAM_OVERHEAD_BYTES = 1_024;
+const CARRY_OVER_SHARE = 0.25;
 const CLOSE_DATAGRAMS_MAX = 4;
 /** The clock is read after this many packets. Four long packets fill a batch. */
 const CLOCK_PACKETS = { short: 8, long: 4 };

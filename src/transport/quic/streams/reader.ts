@@ -10,8 +10,8 @@ import type { YoungCollector } from '../young-collector.js';
  *
  * With `@matrixai/quic`, listing the readable streams with `readable()` costs 12 us even if there are none, whereas
  * `streamReadable(id)` costs 0.1 us. So the first streams opened, which are the long-lived lanes, are polled
- * individually, and the list is requested only if quiche has other data. Paused streams keep `isReadable()` true, so
- * while there are any, the list is requested at most once per event-loop iteration.
+ * individually, and the list is requested only if quiche has other data. It is requested at most once per event-loop
+ * iteration if there are many streams, or paused ones, which keep `isReadable()` true.
  *
  * Handlers run while the connection reads, and a peer can make megabytes readable in one step, for example by filling a
  * gap last. So a connection reads only for a time slice per iteration, and continues in the next one, starting with
@@ -38,6 +38,8 @@ export class QuicStreamReader {
   private scanFrom = 0;
   /** The stream that had more data when the slice was used up. The next iteration skips it when polling the lanes. */
   private lastRead: BaseStream | undefined;
+  /** The lane that had data last, which will probably have the next. */
+  private likelyLane: BaseStream | undefined;
   /** Streams whose handlers have put data back. */
   private readonly held: BaseStream[] = [];
 
@@ -55,6 +57,7 @@ export class QuicStreamReader {
   remove(stream: BaseStream): void {
     const at = this.lanes.indexOf(stream);
     if (at >= 0) this.lanes.splice(at, 1);
+    if (this.likelyLane === stream) this.likelyLane = undefined;
   }
 
   /** Whether this iteration's slice is used up. Handlers call it while they read. */
@@ -62,12 +65,15 @@ export class QuicStreamReader {
     return this.slice.check();
   }
 
-  /** Starts a new slice and continues where the last one stopped. Returns whether another is needed. */
-  beginIteration(native: NativeConnection): boolean {
+  /** Whether data is left to read, or the next event-loop iteration must begin with `beginIteration`. */
+  get needsPoll(): boolean {
+    return this.isPending || this.hasScanned || !this.slice.mayCarryOver;
+  }
+
+  /** Starts a new slice. */
+  beginIteration(): void {
     this.hasScanned = false;
     this.slice.reset();
-    if (this.isPending) this.pump(native);
-    return this.isPending;
   }
 
   /** Reads until there is no data or this iteration's slice is used up. Returns whether a handler received anything. */
@@ -98,7 +104,7 @@ export class QuicStreamReader {
     if (!streams.usable || slice.isOver) return true;
     if (!native.isReadable()) return true;
     if (this.hasScanned) return false;
-    this.hasScanned = this.pausedCount > 0;
+    this.hasScanned = this.pausedCount > 0 || (!native.batches && streams.byId.size > MANY_STREAMS);
     this.scan(native);
     return true;
   }
@@ -107,12 +113,22 @@ export class QuicStreamReader {
   private readSole(native: NativeConnection): boolean {
     if (this.pausedCount > 0 || this.isBehind) return false;
     const id = native.soleReadable();
-    if (id < 0) return id === READABLE_NONE;
+    if (id < 0) return id === READABLE_NONE || (!native.batches && this.readLikelyLane(native));
     const stream = this.streams.byId.get(id);
     if (stream === undefined || stream.remoteDone) return false;
     this.read(native, stream);
     // The scan discards the remaining data of a stopped stream.
     return !stream.remoteDone;
+  }
+
+  /** The fast path of an engine that cannot name the readable stream. The first lane (control) keeps its priority. */
+  private readLikelyLane(native: NativeConnection): boolean {
+    const { likelyLane: lane, streams } = this;
+    if (lane === undefined || lane.remoteDone) return false;
+    const first = this.lanes[0] as BaseStream;
+    if (first !== lane && native.streamReadable(first.id)) return false;
+    if (native.streamReadable(lane.id)) this.read(native, lane, !streams.hasStopNotices);
+    return !streams.usable || this.slice.isOver || !native.isReadable();
   }
 
   setPaused(stream: BaseStream, paused: boolean): void {
@@ -147,6 +163,7 @@ export class QuicStreamReader {
       if (stream === this.lastRead) continue;
       if (stream === undefined || stream.paused || stream.remoteDone) continue;
       if (!native.streamReadable(stream.id)) continue;
+      this.likelyLane = stream;
       this.read(native, stream);
       if (!streams.usable || slice.isOver) return;
       if (lanes[i] !== stream) i -= 1;
@@ -189,11 +206,11 @@ export class QuicStreamReader {
     return this.streams.usable ? stream : undefined;
   }
 
-  private read(native: NativeConnection, stream: BaseStream): void {
+  private read(native: NativeConnection, stream: BaseStream, mayBeStopped = true): void {
     const { streams, context } = this;
     const buffer = context.receiveBuffer;
     // Check this first, because quiche forgets the code of a STOP_SENDING once the stream's reset has been read.
-    streams.writer.checkStopped(native, stream);
+    if (mayBeStopped) streams.writer.checkStopped(native, stream);
     for (;;) {
       let data: Buffer;
       let fin: boolean;
@@ -256,6 +273,8 @@ interface ReaderStreams {
   readonly byId: ReadonlyMap<number, BaseStream>;
   /** False once the connection has ended, which any handler call may cause. */
   readonly usable: boolean;
+  /** Whether the peer stops the streams that this side knows with a notice instead of STOP_SENDING. */
+  readonly hasStopNotices: boolean;
   /** `drain` discards a stream's data if this side has stopped it, and returns whether it had. */
   readonly aborts: { drain(native: NativeConnection, id: number): boolean; onResetRead(id: number): void };
   readonly writer: { checkStopped(native: NativeConnection, stream: BaseStream): void };
@@ -275,5 +294,6 @@ export interface ReaderContext {
 }
 
 const LANES_MAX = 12;
+const MANY_STREAMS = 64;
 const OPENED_BYTES = 1_024;
 const DISCARD = Buffer.allocUnsafeSlow(65_536);

@@ -23,6 +23,8 @@ export class QuicStreamSet {
   readonly writer: QuicStreamWriter;
   readonly notices = new Notices();
   readonly aborts: StreamAborts;
+  /** Whether the peer stops the streams that this side knows with a notice instead of STOP_SENDING. */
+  hasStopNotices = false;
   private readonly carrier: QuicStreamCarrier;
   private readonly clock: Clock;
   private readonly guard = new StallGuard();

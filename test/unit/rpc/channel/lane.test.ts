@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { SendBuffer } from '../../../../src/base/index.js';
-import { ClientLane, type ClientLaneOwner } from '../../../../src/rpc/channel/lane.js';
-import type { Stream } from '../../../../src/transport/index.js';
+import { ClientLane, type ClientLaneOwner, ClientLanes } from '../../../../src/rpc/channel/lane.js';
+import type { Connection, Stream } from '../../../../src/transport/index.js';
 
 describe('the requests of one event-loop iteration on a lane', () => {
   it('are sent immediately when a call is alone', () => {
@@ -26,6 +26,19 @@ describe('the requests of one event-loop iteration on a lane', () => {
 
   it('cause few send attempts when the connection accepts no bytes', () => {
     expect(sentAtOnce({ requests: 1_000, underWay: 100, isBlocked: true })).to.deep.equal([100, 300, 700]);
+  });
+});
+
+describe('the lanes of a connection', () => {
+  it('take turns, unless each call is alone', () => {
+    const openStream = () => {
+      const out = new SendBuffer();
+      return { out, flush: () => out.clear(), setHandler: () => undefined };
+    };
+    const compression = { algorithm: 'deflate', aboveBytes: 0 } as const;
+    const lanes = ClientLanes.open({ openStream } as unknown as Connection, {} as ClientLaneOwner, 4, compression)!;
+    const lanesUsed = (isOnlyCall: boolean) => new Set(Array.from({ length: 8 }, () => lanes.next(isOnlyCall))).size;
+    expect([lanesUsed(false), lanesUsed(true)]).to.deep.equal([4, 1]);
   });
 });
 
