@@ -7,7 +7,7 @@ export interface BenchOptions {
   /** Length of each measurement. Every round measures each system and case once. */
   readonly seconds: number;
   readonly warmupSeconds: number;
-  /** How long the `rpc` and `raft` suites load new Node.js processes before their first round. */
+  /** How long the `application`, `rpc` and `raft` suites load new Node.js processes before their first round. */
   readonly settleSeconds: number;
   /** How long the `raft` suite waits before it measures idle members. */
   readonly idleSeconds: number;
@@ -33,6 +33,8 @@ export interface BenchOptions {
   readonly cases: readonly string[];
   /** The systems to run; empty for all. */
   readonly systems: readonly string[];
+  /** Another checkout of Flotilla with a built package, to measure in the same rounds. */
+  readonly baselineDir: string | undefined;
   /** The loads to offer, as multiples of the capacity; empty for all. */
   readonly loads: readonly string[];
   /** Calls per second for an open loop; `undefined` for a closed loop. */
@@ -62,6 +64,9 @@ export interface SuiteNames {
   readonly aliases?: Readonly<Record<string, string>>;
   /** The values that `--load` accepts. */
   readonly loads?: readonly string[];
+  readonly acceptsBaseline?: boolean;
+  /** Replaces the default of `--collect`. */
+  readonly collectAfterBytes?: number;
   /** Replaces the usual defaults, except with `--smoke`. */
   readonly defaults?: Pick<BenchOptions, 'seconds' | 'warmupSeconds' | 'rounds'>;
 }
@@ -86,6 +91,9 @@ export function parseBenchArguments(
 
   const { aliases = {}, onRequest = [], loads = [] } = names;
   if (values.load !== undefined && loads.length === 0) throw new UsageError(`the ${suite} suite has no --load`);
+  if (values.baseline !== undefined && names.acceptsBaseline !== true) {
+    throw new UsageError(`the ${suite} suite has no --baseline`);
+  }
   const smoke = values.smoke === true;
   const defaults = smoke ? undefined : names.defaults;
   const seconds = numberFlag('seconds', values.seconds, smoke ? 0.2 : (defaults?.seconds ?? 2), 0.05, 3_600);
@@ -103,13 +111,14 @@ export function parseBenchArguments(
     profileDir: values.profile,
     longPackets: longPacketsFlag(values['long-packets']),
     socketBufferBytes: values.buffer === undefined ? undefined : integerFlag('buffer', values.buffer, 0, 0, 2 ** 30),
-    collectAfterBytes: integerFlag('collect', values.collect, 6 * 2 ** 20, 0, 2 ** 30),
+    collectAfterBytes: integerFlag('collect', values.collect, names.collectAfterBytes ?? 6 * 2 ** 20, 0, 2 ** 30),
     datagramBytes:
       values.datagram === undefined ? undefined : integerFlag('datagram', values.datagram, 1_350, 1_200, 65_507),
     cases: listFlag('case', values.case, names.cases),
     systems: listFlag('system', values.system, [...names.systems, ...onRequest, ...Object.keys(aliases)]).map(
       (name) => aliases[name] ?? name,
     ),
+    baselineDir: values.baseline,
     loads: listFlag('load', values.load, loads),
     ratePerSecond: values.rate === undefined ? undefined : numberFlag('rate', values.rate, 0, 1, 10_000_000),
     busyProcesses: integerFlag('busy', values.busy, 0, 0, 256),
@@ -135,19 +144,21 @@ ${lines.join('\n')}
 options
   --seconds N    length of each measurement (default 2)
   --warmup N     seconds of load before each measurement (default 1, or half of --seconds); V8 needs 10 to 20 to optimise
-  --settle N     seconds of load for new Node.js processes in the rpc and raft suites (default 20)
+  --settle N     seconds of load for new Node.js processes in the application, rpc and raft suites (default 20)
   --idle N       seconds before the raft suite measures idle members (default 300)
   --rounds N     number of rounds; the result is the median (default 3)
   --starts N     run the raft suite N times with new processes, and show each run next to the median (default 1)
   --case NAME    run only this case (repeat it or separate names by commas)
   --system NAME  run only this system (repeat it or separate names by commas)
+  --baseline DIR also run the package in DIR/lib in the application suite, and show the ratios to it
   --load N       offer only this multiple of the capacity in the overload suite, after 0.5: 1.5, 3 or 10
   --rate N       start N calls per second, and measure latency from the scheduled start (open loop)
   --busy N       run N CPU-bound processes during the measurements of the snapshot suite (default 0)
   --datagram N   largest datagram that Flotilla sends, in bytes: 1350 as between machines (default: see the header of a run)
   --long-packets auto|off|bulk|directors|all   transport.longPackets (default auto)
   --buffer N     transport.socketBufferBytes: 212992 is what Linux grants unless net.core.rmem_max was raised
-  --collect N    transport.collectAfterBytes (default 6291456, as in flotilla director and worker); the library has 0
+  --collect N    transport.collectAfterBytes (default 6291456, as in flotilla director and worker); the library and
+                 the application suite have 0
   --plot FILE    draw the results as an SVG image
   --profile DIR  write a CPU profile of each process, and print where the time went
   --json FILE    write the results as a JSON array of { suite, case, system, metric, value, unit }; a median of
@@ -180,6 +191,7 @@ function parse(argv: readonly string[]) {
         'long-packets': { type: 'string' },
         case: { type: 'string', multiple: true },
         system: { type: 'string', multiple: true },
+        baseline: { type: 'string' },
         load: { type: 'string', multiple: true },
         rate: { type: 'string' },
         busy: { type: 'string' },

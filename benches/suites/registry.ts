@@ -1,5 +1,6 @@
 import type { Suite } from '../harness/suite.js';
 import { actorsSuite } from './actors.js';
+import { applicationSuite } from './application.js';
 import { backupSuite } from './backup.js';
 import { clusterSuite } from './cluster.js';
 import { codecSuite } from './codec.js';
@@ -23,6 +24,7 @@ import { snapshotSuite } from './snapshot.js';
 
 /** All suites by their names on the command line. */
 export const SUITES: Readonly<Record<string, Suite>> = {
+  application: applicationSuite,
   rpc: rpcSuite,
   cluster: clusterSuite,
   pool: poolSuite,

@@ -1,3 +1,4 @@
+import { readdirSync, readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 
 /**
@@ -10,6 +11,18 @@ export async function processCpuMs(pid: number): Promise<number | undefined> {
   // The second field is the process name, which may contain spaces and brackets. Fields 14 and 15 are utime and stime.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   return (Number(fields[11]) + Number(fields[12])) * MS_PER_TICK;
+}
+
+/**
+ * The CPU time that the current threads of any process have used, in microseconds. It is exact while they sleep, so it
+ * suits short measurements. Linux only.
+ */
+export function threadsCpuUs(pid: number): number {
+  let totalNs = 0;
+  for (const thread of readdirSync(`/proc/${pid}/task`)) {
+    totalNs += Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8'), 10);
+  }
+  return totalNs / 1_000;
 }
 
 /** The resident memory of any process, in MiB. `undefined` on systems without `/proc`. */

@@ -12,7 +12,7 @@ import type { Deployment } from './deployment.js';
  * @param entry the URL of the module that a Flotilla client imports
  */
 export async function measureOneCall(
-  { system, address }: Deployment,
+  { system, address }: Pick<Deployment, 'system' | 'address'>,
   files: TlsMaterial,
   entry: string,
 ): Promise<Figure[]> {

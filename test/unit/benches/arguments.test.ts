@@ -23,6 +23,7 @@ describe('the benchmark command line', () => {
       collectAfterBytes: 6_291_456,
       cases: [],
       systems: [],
+      baselineDir: undefined,
       loads: [],
       ratePerSecond: undefined,
       busyProcesses: 0,
@@ -35,6 +36,13 @@ describe('the benchmark command line', () => {
     const options = parseBenchArguments(['rpc', '--case', 'a,c', '--case', 'b', '--system=y'], SUITES);
     expect(options?.cases).to.deep.equal(['a', 'c', 'b']);
     expect(options?.systems).to.deep.equal(['y']);
+  });
+
+  it('accepts a baseline only for a suite that measures one', () => {
+    const argv = ['rpc', '--baseline', '../other'];
+    const suites = { rpc: { ...SUITES.rpc, acceptsBaseline: true } };
+    expect(parseBenchArguments(argv, suites)?.baselineDir).to.equal('../other');
+    expect(() => parseBenchArguments(argv, SUITES)).to.throw(UsageError, 'has no --baseline');
   });
 
   it('takes loads and defaults from a suite that has them', () => {

@@ -1,0 +1,43 @@
+/** Entry point of every process of the application suite. Its argument is the system, and the first request sets its role. */
+import { deepStrictEqual } from 'node:assert';
+import { type Burst, closedBurst, openBurst } from '../../harness/burst.js';
+import { serveRequests } from '../../harness/child.js';
+import { TRANSPORTS, useTransportOf } from '../flotilla/transport.js';
+import { makeOrder } from './order.js';
+import type { Echo, Member, Stack } from './stack.js';
+
+export type Load = { readonly items: number } & ({ readonly callers: number } | { readonly ratePerSecond: number });
+
+const [system = ''] = process.argv.slice(2);
+useTransportOf(system);
+const { stack }: { stack: Stack } = await import(`./${system in TRANSPORTS ? 'flotilla' : system}.js`);
+let echo: Echo;
+let burst: Burst;
+
+serveRequests({
+  startHub: (member: Member) => stack.startHub?.(member),
+  startWorker: (member: Member) => stack.startWorker(member),
+  startClient: async (member: Member) => {
+    echo = await stack.startClient(member);
+    await checkEcho();
+  },
+  run: async ({ load, durationMs }: { load: Load; durationMs: number }) => {
+    const order = makeOrder(load.items);
+    const call = async () => {
+      const reply = await echo(order);
+      if (reply.items?.length !== load.items) throw new Error(`wrong reply: ${JSON.stringify(reply)}`);
+    };
+    burst = await ('callers' in load
+      ? closedBurst(call, load.callers, durationMs)
+      : openBurst(call, load.ratePerSecond, durationMs));
+  },
+  // A separate request, so that sending the latencies does not count as CPU time of the calls.
+  result: () => burst,
+});
+
+/** A schema that omits a field would save its system work. Connect adds `$typeName` to its messages. */
+async function checkEcho(): Promise<void> {
+  const order = makeOrder(3);
+  const reply = JSON.stringify(await echo(order), (key, value) => (key === '$typeName' ? undefined : value));
+  deepStrictEqual(JSON.parse(reply), order);
+}

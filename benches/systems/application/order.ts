@@ -1,0 +1,28 @@
+/** The request and the reply of every call. As JSON, it has about 320 bytes plus 90 per item. */
+export function makeOrder(items: number) {
+  return {
+    id: '7f3c2a9e-41d8-4b6a-9c15-0e8d2f6b7a43',
+    status: 'confirmed',
+    createdAt: 1_798_578_000_123,
+    express: true,
+    customer: { id: 482_113, name: 'Amara Lindqvist', email: 'amara.lindqvist@example.org' },
+    items: Array.from({ length: items }, (_, i) => ({
+      sku: `SKU-${48_210 + 37 * i}`,
+      title: `Stainless steel bottle, size ${i}`,
+      quantity: 1 + (i % 3),
+      price: 12.5 + i,
+    })),
+    tags: ['gift', 'newsletter', 'returning'],
+    note: 'Leave the parcel with the neighbour if nobody answers.',
+  };
+}
+
+export type Order = ReturnType<typeof makeOrder>;
+
+/** The number of items for each size. */
+export const ORDER_ITEMS = { '1KB': 8, '2KB': 20, '10KB': 110 } as const;
+
+/** The handler of every system. */
+export async function handleOrder(order: Order): Promise<Order> {
+  return order;
+}

@@ -1,0 +1,50 @@
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect } from 'chai';
+import { findValue } from '../../../benches/harness/row.js';
+import { skip } from '../../support/skip.js';
+import { runBench, smokeRows } from './run-bench.js';
+
+describe('npm run bench -- application', function () {
+  this.timeout(240_000);
+
+  it('the smoke size yields each kind of case for Flotilla and its peers', async function () {
+    if (process.env.NATS_SERVER === undefined) skip(this, 'NATS_SERVER is not set: export $(.ci/tool nats)');
+    const systems = ['matrixai', 'grpc-js', 'connect', 'fastify', 'nats'];
+    const { rows } = await smokeRows('application', '--case=1KB-r1000,2KB-c64,one-call', `--system=${systems.join()}`);
+    for (const system of systems) {
+      expect(findValue(rows, '1KB-r1000', system, 'answered'), system).to.be.within(0, 100);
+      expect(findValue(rows, '2KB-c64', system, 'rps'), system).to.be.above(0);
+      expect(findValue(rows, '2KB-c64', system, 'cpuUsPerCall'), system).to.be.above(0);
+    }
+    expect(findValue(rows, 'one-call', 'matrixai', 'wallMs/nats')).to.be.above(0);
+  });
+
+  it('runs every process of a baseline from its package', async () => {
+    const dir = await mkdtemp(join(tmpdir(), 'flotilla-baseline-'));
+    try {
+      const log = join(dir, 'imports');
+      await mkdir(join(dir, 'lib'));
+      await writeFile(join(dir, 'package.json'), '{ "type": "module" }');
+      for (const entry of ['index', 'client']) {
+        const source = `
+          import { appendFileSync } from 'node:fs';
+          export * from ${JSON.stringify(import.meta.resolve('../../../src/index.js'))};
+          appendFileSync(${JSON.stringify(log)}, '${entry} ');`;
+        await writeFile(join(dir, 'lib', `${entry}.js`), source);
+      }
+      const { rows } = await smokeRows('application', '--case=one-call', '--system=matrixai', `--baseline=${dir}`);
+      expect(findValue(rows, 'one-call', 'matrixai', 'wallMs/baseline')).to.be.above(0);
+      expect(await readFile(log, 'utf8')).to.equal('index index index client ');
+    } finally {
+      await rm(dir, { recursive: true });
+    }
+  });
+
+  it('rejects a baseline that is not built', async () => {
+    const { exitCode, stderr } = await runBench('application', '--smoke', '--baseline=/nonexistent');
+    expect(exitCode).to.equal(2);
+    expect(stderr).to.contain('has no lib/index.js');
+  });
+});

@@ -1,0 +1,49 @@
+import { expect } from 'chai';
+import { openBurst } from '../../../benches/harness/burst.js';
+import { makeOrder, ORDER_ITEMS } from '../../../benches/systems/application/order.js';
+import { Rounds } from '../../../benches/systems/application/rounds.js';
+
+describe('the application benchmark', () => {
+  const BURST = { calls: 1, elapsedMs: 1, cpuUs: 1, clientCpuUs: 1, answeredPercent: 100, latenciesMs: [1] };
+  const roundsOf = (...bursts: Partial<typeof BURST>[]) => {
+    const rounds = new Rounds('case', 'system');
+    for (const burst of bursts) rounds.addBurst({ ...BURST, ...burst });
+    return rounds;
+  };
+  const valuesOf = (rounds: Rounds) => Object.fromEntries(rounds.rows().map(({ metric, value }) => [metric, value]));
+
+  it('sends orders of the sizes that it names', () => {
+    for (const [size, items] of Object.entries(ORDER_ITEMS)) {
+      expect(JSON.stringify(makeOrder(items)).length / Number.parseInt(size, 10)).to.be.within(1_000, 1_100);
+    }
+  });
+
+  it('reports no latency, CPU time or ratio for an overloaded system', () => {
+    const overloaded = roundsOf({ answeredPercent: 80 }, { answeredPercent: 90 }, {});
+    expect(valuesOf(overloaded)).to.deep.equal({ answered: 90 });
+    expect(roundsOf({}, {}, {}).ratioRows('p99Ms', overloaded, 'peer')).to.deep.equal([]);
+  });
+
+  it('shows a single stall in the p99 of all rounds, and not as overload', () => {
+    const stalled = roundsOf({ answeredPercent: 50, latenciesMs: [200] }, {}, {});
+    expect(valuesOf(stalled)).to.include({ p99Ms: 1, allRoundsP99Ms: 200 });
+    expect(stalled.isFarBehind).to.equal(false);
+  });
+
+  it('compares two systems round by round', () => {
+    const ours = roundsOf({ cpuUs: 10 }, { cpuUs: 30 }, { cpuUs: 40 });
+    const theirs = roundsOf({ cpuUs: 20 }, { cpuUs: 60 }, { cpuUs: 10 });
+    expect(ours.ratioRows('cpuUsPerCall', theirs, 'peer')[0]).to.include({ metric: 'cpuUsPerCall/peer', value: 0.5 });
+  });
+
+  it('counts the calls that an open loop could not start as unanswered', async () => {
+    const burst = await openBurst(async () => {}, 5_000_000, 1);
+    expect(burst.latenciesMs?.length).to.be.within(5_000, 5_001);
+    expect(burst.answeredPercent).to.be.below(50);
+  });
+
+  it('ends an open loop with the error of a failed call', async () => {
+    const outcome = await openBurst(() => Promise.reject(new Error('refused')), 1_000, 1).catch((error) => error);
+    expect(outcome).to.have.property('message', 'refused');
+  });
+});
