@@ -141,12 +141,12 @@ function baselineEntries(dir: string): Entries {
   return { index: entry('index'), client: entry('client') };
 }
 
-/** Gives V8 time to optimise. That depends on the number of calls and packets, so most of the load is small and unbatched. */
+/** Gives V8 time to optimise. That depends on the number of calls and packets, so it mostly uses small orders and few callers. */
 async function settle(deployment: Deployment, cases: readonly ApplicationCase[], totalMs: number): Promise<void> {
   const loads = cases.flatMap(({ load }) => load ?? []);
   if (loads.length === 0 || totalMs === 0) return;
   for (const load of loads) await deployment.run(load, (0.2 * totalMs) / loads.length);
-  await deployment.run({ items: ORDER_ITEMS['1KB'], callers: 4 }, 0.8 * totalMs);
+  await deployment.run({ items: ORDER_ITEMS['1KB'], callers: 8 }, 0.8 * totalMs);
 }
 
 async function runCase(
