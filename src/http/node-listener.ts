@@ -6,6 +6,7 @@ import type { TLSSocket } from 'node:tls';
 import { RpcError } from '../base/index.js';
 import { errorResponse } from './errors.js';
 import type { FetchHandler } from './gateway.js';
+import { ResponseBody, type Sink } from './response-body.js';
 
 type NodeRequest = IncomingMessage | Http2ServerRequest;
 type NodeResponse = ServerResponse | Http2ServerResponse;
@@ -98,8 +99,12 @@ async function send({ status, headers, body }: Response, response: NodeResponse,
     for (const [name, value] of headers) response.appendHeader(name, value);
     // The first message of a stream may take a long time to arrive.
     if (headers.has('x-accel-buffering')) (response as ServerResponse).flushHeaders();
-    for (let next = await reader?.read(); next?.done === false; next = await reader?.read()) {
-      if (!(response as Writable).write(next.value)) await once(response, 'drain', { signal: left });
+    const write: Sink = (bytes) =>
+      (response as Writable).write(bytes) ? undefined : once(response, 'drain', { signal: left });
+    if (body !== null && ResponseBody.redirect(body, write)) {
+      await reader?.closed;
+    } else {
+      for (let next = await reader?.read(); next?.done === false; next = await reader?.read()) await write(next.value);
     }
     response.end();
   } catch (error) {

@@ -2,7 +2,7 @@ import { offAbort, onAbort, type RpcError } from '../base/index.js';
 import { Rejection } from './errors.js';
 import type { HttpExchange } from './exchange.js';
 import { Envelopes, type Framing } from './framing.js';
-import { responseBody, wholeResponse, withKeepAlive } from './response-body.js';
+import { ResponseBody, wholeResponse } from './response-body.js';
 
 /**
  * Responds immediately, because a subscription may stay silent for a long time; the handler's headers therefore become
@@ -10,7 +10,7 @@ import { responseBody, wholeResponse, withKeepAlive } from './response-body.js';
  */
 export function streamResponse(exchange: HttpExchange, framing: Framing, replies: AsyncIterable<unknown>): Response {
   const { headers, settings, signal } = exchange;
-  const { drainSignal, keepAliveMs } = settings;
+  const { drainSignal } = settings;
   signal.throwIfAborted();
   const iterator = replies[Symbol.asyncIterator]();
   const handOver = (): void => {
@@ -28,9 +28,9 @@ export function streamResponse(exchange: HttpExchange, framing: Framing, replies
   // Otherwise nginx buffers the stream, and compressing middleware too.
   headers.set('x-accel-buffering', 'no');
   headers.set('cache-control', 'no-store, no-transform');
-  const frames = framesOf(exchange, framing, iterator);
-  const chunks = framing.keepAlive === undefined ? frames : withKeepAlive(frames, framing.keepAlive, keepAliveMs);
-  return new Response(responseBody(exchange, chunks), { headers });
+  const body = new ResponseBody(exchange);
+  writeReplies(exchange, framing, iterator, body).catch(body.fail);
+  return new Response(body.stream, { headers });
 }
 
 /** The response to a Connect stream that has ended: with its only reply, or with an error. */
@@ -40,18 +40,22 @@ export function endedResponse(exchange: HttpExchange, replies: readonly unknown[
   return wholeResponse(exchange, framing.contentType, Buffer.concat(frames));
 }
 
-async function* framesOf(
+async function writeReplies(
   exchange: HttpExchange,
   framing: Framing,
   replies: AsyncIterator<unknown>,
-): AsyncGenerator<Uint8Array> {
+  body: ResponseBody,
+): Promise<void> {
+  // A client takes the first bytes as a sign that it has subscribed, so with a keep-alive the call starts before they are read.
+  if (framing.keepAlive === undefined) await body.drained();
+  else body.keepAlive(framing.keepAlive, exchange.settings.keepAliveMs);
   let error: RpcError | undefined;
   try {
     for (;;) {
       const { done, value } = await replies.next();
       exchange.signal.throwIfAborted();
       if (done === true) break;
-      yield framing.message(value);
+      if (!body.write(framing.message(value))) await body.drained();
     }
   } catch (thrown) {
     error = exchange.failure(thrown);
@@ -60,7 +64,7 @@ async function* framesOf(
   if (exchange.replyHeaders().some(([name]) => name === 'set-cookie')) {
     exchange.settings.logger.warn({ method: exchange.method }, 'a server stream cannot set cookies; use a unary call');
   }
-  yield framing.end(error);
+  body.end(framing.end(error));
 }
 
 const SHUTTING_DOWN = new Rejection('DRAINING', 'the gateway is shutting down', undefined, true);

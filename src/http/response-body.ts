@@ -2,46 +2,160 @@ import { stallTolerantTimer, type Timer } from '../base/index.js';
 import { systemClock } from '../system/index.js';
 import type { HttpExchange } from './exchange.js';
 
+/** Sends bytes to the HTTP client. If it returns a promise, it accepts more only when that has resolved. */
+export type Sink = (bytes: Uint8Array) => Promise<unknown> | undefined;
+
 /**
- * Returns a body that takes the next chunk only when the HTTP client has consumed the previous one. It fails, and cancels the call,
- * when the client stops reading. Large chunks are split, so that a slow reader shows progress.
+ * A body that is written as fast as the HTTP client consumes it. It fails, and cancels the call, when the client stops reading.
+ * Large chunks are split, so that a slow reader shows progress.
  */
-export function responseBody(
-  exchange: HttpExchange,
-  chunks: AsyncIterator<Uint8Array> | Iterator<Uint8Array>,
-): ReadableStream<Uint8Array> {
-  const { stallTimeoutMs } = exchange.settings;
-  let rest: Uint8Array | undefined;
-  let timer: Timer | undefined;
-  let sentBytes = 0;
-  let isOpen = true;
-  const stop = (): void => {
-    isOpen = false;
-    timer?.cancel();
-    exchange.end();
-  };
-  const awaitRead = (controller: ReadableStreamDefaultController<Uint8Array>): void => {
-    // A socket accepts more only when much of its buffer is free, so a slow reader's progress is invisible until then.
-    const timeoutMs = stallTimeoutMs * Math.ceil(Math.min(sentBytes + 1, BUFFERED_BYTES_MAX) / BYTES_PER_TIMEOUT);
-    timer = stallTolerantTimer(systemClock, timeoutMs, () => {
-      controller.error(new Error(`the HTTP client has read nothing for ${timeoutMs} ms`));
-      stop();
+export class ResponseBody {
+  readonly stream: ReadableStream<Uint8Array>;
+  private readonly exchange: HttpExchange;
+  private controller: ReadableStreamDefaultController<Uint8Array> | undefined;
+  private sink: Sink = (bytes) => this.enqueue(bytes);
+  private readonly unsent: Uint8Array[] = [];
+  /** It is blocked until the first read, and whenever the sink is full. */
+  private state: 'blocked' | 'flowing' | 'closed' = 'blocked';
+  private isEnding = false;
+  private sentBytes = 0;
+  private lastSentMs = 0;
+  private stallTimer: Timer | undefined;
+  private keepAliveTimer: Timer | undefined;
+  private onPull: (() => void) | undefined;
+  private onDrained: (() => void) | undefined;
+
+  constructor(exchange: HttpExchange) {
+    this.exchange = exchange;
+    this.stream = new ReadableStream(
+      {
+        start: (controller) => {
+          this.controller = controller;
+        },
+        pull: () => (unreadBodies.delete(this.stream) ? this.resume() : this.onPull?.()),
+        cancel: () => this.close(),
+      },
+      { highWaterMark: 0 },
+    );
+    unreadBodies.set(this.stream, this);
+    this.block();
+  }
+
+  /**
+   * Sends the bytes of a body to `sink` instead of its stream, which costs several promises and a timer per chunk. The stream
+   * still closes, fails and can be cancelled, but must not be read.
+   *
+   * @returns false if the stream is not that of a `ResponseBody`, or has been read
+   */
+  static redirect(stream: ReadableStream, sink: Sink): boolean {
+    const body = unreadBodies.get(stream);
+    if (body === undefined) return false;
+    unreadBodies.delete(stream);
+    body.sink = sink;
+    body.resume();
+    return true;
+  }
+
+  /** Takes ownership of `chunk`. Returns false if the caller must wait for {@link drained} before it writes more. */
+  write(chunk: Uint8Array): boolean {
+    this.unsent.push(chunk);
+    this.flush();
+    return this.state === 'flowing';
+  }
+
+  /** Resolves when the client is ready for more, and never if the body closes first. Only one caller may wait. */
+  drained(): Promise<void> {
+    return new Promise((resolve) => {
+      if (this.state === 'flowing') resolve();
+      else this.onDrained = resolve;
     });
+  }
+
+  /** Writes `chunk` now, and after each `intervalMs` of silence. */
+  keepAlive(chunk: Uint8Array, intervalMs: number): void {
+    const check = (): void => {
+      const leftMs = this.lastSentMs + intervalMs - systemClock.nowMs();
+      this.keepAliveTimer = systemClock.setTimer(leftMs > 0 ? Math.ceil(leftMs) : intervalMs, check, { unref: true });
+      if (leftMs <= 0 && this.state === 'flowing') this.write(chunk);
+    };
+    this.keepAliveTimer = systemClock.setTimer(intervalMs, check, { unref: true });
+    this.write(chunk);
+  }
+
+  /** Writes the last chunk. The stream closes when the client has consumed it. */
+  end(chunk: Uint8Array): void {
+    this.isEnding = true;
+    this.write(chunk);
+  }
+
+  /** Fails the stream, so that the client cannot mistake what it has received for the whole body. */
+  readonly fail = (error: unknown): void => {
+    this.controller?.error(error);
+    this.close();
   };
-  const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
-    timer?.cancel();
-    const chunk: Uint8Array | undefined = rest ?? (await chunks.next()).value;
-    if (!isOpen) return;
-    if (chunk === undefined) {
-      controller.close();
-      return stop();
+
+  private flush(): void {
+    while (this.state === 'flowing' && this.unsent.length > 0) this.send(this.nextPiece());
+    if (this.state === 'flowing' && this.isEnding) {
+      this.controller?.close();
+      this.close();
     }
-    rest = chunk.length > PIECE_BYTES ? chunk.subarray(PIECE_BYTES) : undefined;
-    sentBytes += Math.min(chunk.length, PIECE_BYTES);
-    awaitRead(controller);
-    controller.enqueue(chunk.subarray(0, PIECE_BYTES));
+  }
+
+  private nextPiece(): Uint8Array {
+    const chunk = this.unsent.shift() as Uint8Array;
+    if (chunk.length <= PIECE_BYTES) return chunk;
+    this.unsent.unshift(chunk.subarray(PIECE_BYTES));
+    return chunk.subarray(0, PIECE_BYTES);
+  }
+
+  private send(piece: Uint8Array): void {
+    this.sentBytes += piece.length;
+    this.lastSentMs = systemClock.nowMs();
+    try {
+      const consumed = this.sink(piece);
+      if (consumed === undefined) return;
+      this.block();
+      consumed.then(this.resume, this.fail);
+    } catch (error) {
+      this.fail(error);
+    }
+  }
+
+  private enqueue(piece: Uint8Array): Promise<void> {
+    return new Promise((resolve) => {
+      this.onPull = resolve;
+      this.controller?.enqueue(piece);
+    });
+  }
+
+  private block(): void {
+    this.state = 'blocked';
+    // A socket accepts more only when much of its buffer is free, so a slow reader's progress is invisible until then.
+    const bufferedBytes = Math.min(this.sentBytes + 1, BUFFERED_BYTES_MAX);
+    const timeoutMs = this.exchange.settings.stallTimeoutMs * Math.ceil(bufferedBytes / BYTES_PER_TIMEOUT);
+    this.stallTimer = stallTolerantTimer(systemClock, timeoutMs, () =>
+      this.fail(new Error(`the HTTP client has read nothing for ${timeoutMs} ms`)),
+    );
+  }
+
+  private readonly resume = (): void => {
+    if (this.state !== 'blocked') return;
+    this.state = 'flowing';
+    this.stallTimer?.cancel();
+    this.flush();
+    if (this.state !== 'flowing') return;
+    this.onDrained?.();
+    this.onDrained = undefined;
   };
-  return new ReadableStream({ start: awaitRead, pull, cancel: stop }, { highWaterMark: 0 });
+
+  private close(): void {
+    this.state = 'closed';
+    this.unsent.length = 0;
+    this.stallTimer?.cancel();
+    this.keepAliveTimer?.cancel();
+    this.exchange.end();
+  }
 }
 
 /** The response of a call that has ended. Its length lets a proxy that speaks HTTP/1.0 detect a truncation. */
@@ -49,7 +163,10 @@ export function wholeResponse(exchange: HttpExchange, contentType: string, bytes
   const headers = exchange.finalHeaders();
   headers.set('content-type', contentType);
   headers.set('content-length', String(bytes.length));
-  return new Response(bytes.length > PIECE_BYTES ? responseBody(exchange, [bytes].values()) : bytes, { headers });
+  if (bytes.length <= PIECE_BYTES) return new Response(bytes, { headers });
+  const body = new ResponseBody(exchange);
+  body.end(bytes);
+  return new Response(body.stream, { headers });
 }
 
 /** Turns the response to a GET into that to a HEAD. */
@@ -58,43 +175,7 @@ export function withoutBody({ status, headers, body }: Response): Response {
   return new Response(null, { status, headers });
 }
 
-/** Starts `chunks` now, and inserts `keepAlive` first and after each `intervalMs` of silence. */
-export function withKeepAlive(
-  chunks: AsyncIterator<Uint8Array>,
-  keepAlive: Uint8Array,
-  intervalMs: number,
-): AsyncIterator<Uint8Array> {
-  let ready: Promise<IteratorResult<Uint8Array>> | undefined;
-  let wake: (() => void) | undefined;
-  // `Promise.race` would keep a reaction for every interval of a silence that may last for days.
-  const request = (): void => {
-    const pending = chunks.next();
-    const settle = (): void => {
-      ready = pending;
-      wake?.();
-    };
-    ready = undefined;
-    pending.then(settle, settle);
-  };
-  const wait = (): Promise<void> =>
-    new Promise((resolve) => {
-      const timer = systemClock.setTimer(intervalMs, resolve, { unref: true });
-      wake = () => resolve(timer.cancel());
-    });
-  async function* read(): AsyncGenerator<Uint8Array> {
-    yield keepAlive;
-    for (;;) {
-      if (ready === undefined) await wait();
-      const next = await ready;
-      if (next?.done === true) return;
-      yield next?.value ?? keepAlive;
-      if (next !== undefined) request();
-    }
-  }
-  request();
-  return read();
-}
-
+const unreadBodies = new WeakMap<ReadableStream, ResponseBody>();
 /** The largest send buffer of a TCP socket on Linux, by default. */
 const BUFFERED_BYTES_MAX = 4 * 2 ** 20;
 const BYTES_PER_TIMEOUT = 512 * 1024;
