@@ -1,9 +1,18 @@
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
+import type { Socket } from 'node:net';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Command } from 'commander';
-import { formatAddress, isLoopback, isRecord, messageOf, parseAddress, waitAtMost } from '../../base/index.js';
+import {
+  formatAddress,
+  isLoopback,
+  isRecord,
+  messageOf,
+  parseAddress,
+  stallTolerantTimer,
+  waitAtMost,
+} from '../../base/index.js';
 import type { ClusterClient } from '../../client/index.js';
 import type { GatewayOptions } from '../../http/index.js';
 import { listenOn, systemClock } from '../../system/index.js';
@@ -72,6 +81,7 @@ async function runGateway(names: readonly string[], flags: GatewayFlags): Promis
       if (!HEALTH_CHECK.test(`${request.method} ${request.url}`)) listener(request, response);
       else response.writeHead(drainSignal.aborted ? 503 : 200, { connection: 'close' }).end();
     });
+    closeUnusedConnections(server, drainSignal);
     const address = await listenOn(server, parseAddress(flags.listen), `--listen ${flags.listen}`);
     if (!isLoopback(address.host) && given.authenticate === undefined) {
       logger.warn({}, 'anyone who can reach this address can call the listed methods; set authenticate in --options');
@@ -102,6 +112,19 @@ async function loadOptions(file: string | undefined, client: ClusterClient): Pro
   );
 }
 
+/** Browsers and load balancers connect in advance, and `server.close` waits for a connection that has never sent a request. */
+function closeUnusedConnections(server: Server, drainSignal: AbortSignal): void {
+  const sockets = new Set<Socket>();
+  server.on('connection', (socket) => {
+    sockets.add(socket);
+    socket.once('close', () => sockets.delete(socket));
+  });
+  const closeUnused = (): void => {
+    for (const socket of sockets) if (socket.bytesRead === 0) socket.destroy();
+  };
+  drainSignal.addEventListener('abort', () => stallTolerantTimer(systemClock, FIRST_REQUEST_MS, closeUnused));
+}
+
 async function drain(server: Server, client: ClusterClient, timeoutMs: number): Promise<void> {
   const closed = once(server, 'close');
   const endMs = systemClock.nowMs() + timeoutMs;
@@ -116,5 +139,7 @@ async function drain(server: Server, client: ClusterClient, timeoutMs: number): 
 
 /** Cloud load balancers check `/` by default. */
 const HEALTH_CHECK = /^(?:GET|HEAD) \/(?:livez|readyz)?$/;
+/** Time allowed for the request of a client that connected just before the drain. */
+const FIRST_REQUEST_MS = 500;
 /** Time allowed for sending the last responses after their calls have ended. */
 const FLUSH_MS = 1_000;

@@ -1,3 +1,5 @@
+import { once } from 'node:events';
+import { connect } from 'node:net';
 import { expect } from 'chai';
 import { post } from '../../integration/http/support.js';
 import { PUBLIC_API, Sandbox } from './flotilla.js';
@@ -45,6 +47,21 @@ describe('flotilla gateway', () => {
     const events = (await post(`${url}/s/quiet`, '{}', { accept: 'text/event-stream' })).text();
     expect(await gateway.signal('SIGTERM')).to.include({ code: 0 });
     expect(await events).to.include('event: end\ndata: {"error":{"code":"unavailable"');
+  });
+
+  it('does not wait for a connection without a request when it drains, but answers one that has begun', async () => {
+    const gateway = sandbox.start(['gateway', 's.who', '--listen', '0', '--drain-timeout', '600000'], env);
+    const url = new URL(`http://${(await gateway.sees(READY))[1]}`);
+    const unused = connect(Number(url.port), url.hostname);
+    const begun = connect(Number(url.port), url.hostname);
+    begun.write('POST /s/who HTTP/1.1\r\n');
+    // Connections are accepted in order.
+    await fetch(url);
+    const exited = gateway.signal('SIGTERM');
+    await once(unused, 'close');
+    begun.write('host: localhost\r\ncontent-type: application/json\r\ncontent-length: 2\r\n\r\n{}');
+    expect((await begun.toArray()).join('')).to.match(/^HTTP\/1.1 200 /);
+    expect(await exited).to.include({ code: 0 });
   });
 
   it('takes options from a module, and needs only the permission to call', async () => {
