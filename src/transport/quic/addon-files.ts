@@ -1,11 +1,11 @@
 /** Where binaries of the addon are stored: in the user's addon directory, or in the package. */
-import { existsSync, lstatSync, readdirSync, readFileSync, readlinkSync, type Stats, statSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { homedir } from 'node:os';
-import { dirname, isAbsolute, join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { ADDON_STAMP } from './addon-stamp.js';
 import { thisPlatform } from './matrixai.js';
+import { mayRead, userCacheDirectory, whyUntrusted } from './user-cache.js';
 
 export interface FoundAddons {
   /** The binaries for this platform and this version of the crate, in order of preference. */
@@ -34,40 +34,10 @@ export function addonDirectory(): string {
   return resolve(process.env.FLOTILLA_ADDON_DIR || join(userCacheDirectory(), 'addons'));
 }
 
-/** Flotilla's folder in the user's cache. @throws Error if the user has no home directory */
-export function userCacheDirectory(): string {
-  const { XDG_CACHE_HOME, LOCALAPPDATA } = process.env;
-  const configured = XDG_CACHE_HOME || (process.platform === 'win32' ? LOCALAPPDATA : undefined);
-  const cache = configured !== undefined && isAbsolute(configured) ? configured : join(homedir(), '.cache');
-  // A relative path would load code from the working directory.
-  if (!isAbsolute(cache)) throw new Error('this user has no home directory; set XDG_CACHE_HOME');
-  return join(cache, 'flotilla');
-}
-
 /** Such as `darwin-arm64` or `linux-x64-musl`. */
 export function addonPlatform(): string {
   const { platform, arch } = process;
   return `${platform}-${arch}${platform === 'linux' && usesMusl() ? '-musl' : ''}`;
-}
-
-/**
- * Says how another user could replace the existing `path`, and so run code in this process; `undefined` if none can.
- * Windows has ACLs instead of modes, and they are not checked.
- */
-export function whyUntrusted(path: string): string | undefined {
-  const user = process.geteuid?.();
-  if (user === undefined) return undefined;
-  for (const each of withParents(path)) {
-    // The permission model may grant access to a folder but not to its parents.
-    if (!mayRead(each)) continue;
-    const stats = lstatSync(each);
-    if (stats.uid !== user && stats.uid !== 0) return `${each} belongs to another user`;
-    if (stats.isSymbolicLink()) {
-      const why = whyUntrusted(targetOf(each));
-      if (why !== undefined) return why;
-    } else if (isWritableByOthers(stats, user)) return `other users can write to ${each} (chmod go-w)`;
-  }
-  return undefined;
 }
 
 interface Search {
@@ -117,29 +87,6 @@ function findPackaged(platform: string): Search {
 function findOutdated(directory: string, platform: string): Search | undefined {
   const isOutdated = readdirSync(directory).some((digest) => existsSync(addonPath(directory, platform, digest)));
   return isOutdated ? { problem: `the addon in ${directory} was built for another version of Flotilla` } : undefined;
-}
-
-function isWritableByOthers(stats: Stats, user: number): boolean {
-  // In a sticky directory such as /tmp, only the owner of an entry can replace it.
-  if (stats.isDirectory() && (stats.mode & 0o1000) !== 0) return false;
-  // Many systems give each user a private group with the same number, and a umask that lets the group write.
-  const isPrivateGroup = stats.gid === 0 || (stats.gid === user && process.getegid?.() === user);
-  return (stats.mode & (isPrivateGroup ? 0o002 : 0o022)) !== 0;
-}
-
-/** It keeps `..`, whose meaning depends on the links before it, and drops a final slash, with which `lstat` follows a link. */
-function targetOf(link: string): string {
-  const target = readlinkSync(link).replace(/(?<=.)\/+$/, '');
-  return isAbsolute(target) ? target : `${dirname(link)}/${target}`;
-}
-
-function withParents(path: string): string[] {
-  const parent = dirname(path);
-  return parent === path ? [path] : [path, ...withParents(parent)];
-}
-
-function mayRead(path: string): boolean {
-  return (process as Partial<NodeJS.Process>).permission?.has('fs.read', path) ?? true;
 }
 
 /** A glibc system may also have musl installed, so check which libraries this process has loaded. */

@@ -1,5 +1,5 @@
 export { loadAddon } from './addon.js';
-export { addonDirectory, addonPath, addonPlatform, userCacheDirectory, whyUntrusted } from './addon-files.js';
+export { addonDirectory, addonPath, addonPlatform } from './addon-files.js';
 export type { QuicEndpoint } from './endpoint.js';
 export { createQuicEndpoint, type QuicEndpointOptions } from './endpoint.js';
 export { loadEngine } from './engines.js';
@@ -9,3 +9,4 @@ export { PeerCosts } from './peer-costs.js';
 export { DatagramSocket } from './socket/datagram-socket.js';
 export { ForeignDatagrams } from './socket/foreign-datagrams.js';
 export { TlsContext } from './tls-context.js';
+export { userCacheDirectory, whyUntrusted } from './user-cache.js';
