@@ -54,7 +54,8 @@ export async function bundle(root, dependencies) {
   const ofCli = (ids) => new Set([...ids].filter((id) => id.startsWith(join(root, 'dist/src/cli'))));
   // A module goes into the first of these chunks that needs it.
   const chunks = Object.entries({
-    version: reachable(graph, [compiled('src/node/version')]),
+    // What the command needs before it loads the library.
+    preamble: reachable(graph, ['src/node/version', 'src/cli/compile-cache'].map(compiled)),
     'client-core': reachable(graph, [compiled(ENTRIES.client)]),
     'admin-core': new Set([...reachable(graph, clientCommands)].filter((id) => inCore.has(id))),
     core: inCore,

@@ -1,8 +1,10 @@
-import { readdirSync, renameSync } from 'node:fs';
+import { readdirSync, renameSync, statSync } from 'node:fs';
+import nodeModule from 'node:module';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { expect } from 'chai';
 import { build } from 'esbuild';
+import { temporaryDirectory } from '../../support/certs.js';
 import { PRINT_LOADED_ETCD } from '../etcd/loaded-code.js';
 import { ROOT } from '../examples/program.js';
 import { deprecatedNames } from './deprecated-names.js';
@@ -290,6 +292,15 @@ describe('the npm package', () => {
 
   it('includes its CLI', async () => {
     expect(await installed.run(...NPX, '--version')).to.match(/^\d+\.\d+\.\d+\+\w+\n$/);
+  });
+
+  it('caches the compiled library for its CLI, if Node.js can', async () => {
+    const cache = temporaryDirectory();
+    const user = new Project({ XDG_CACHE_HOME: cache, NODE_COMPILE_CACHE: undefined });
+    await user.node(join(installed.folder, 'node_modules/flotilla-rpc/lib/flotilla.js'), 'status', '--help');
+    const files = readdirSync(cache, { recursive: true, encoding: 'utf8' });
+    const hasLibrary = files.some((file) => statSync(join(cache, file)).size > 300_000);
+    expect(hasLibrary).to.equal('enableCompileCache' in nodeModule);
   });
 
   it('has types for modules and CommonJS, which compile in strict mode', async () => {
