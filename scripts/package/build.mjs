@@ -41,7 +41,9 @@ await typesWritten;
 
 const inputs = [...modules, ...commonJs].flatMap(({ moduleIds }) => moduleIds);
 writeFileSync(join(lib, 'LICENSES.txt'), `${noticesOf(inputs)}\n`);
-copyFileSync(join(root, 'scripts/package/tweetnacl.cjs'), join(lib, 'tweetnacl.cjs'));
+for (const loader of ['msgpackr.cjs', 'tweetnacl.cjs']) {
+  copyFileSync(join(root, 'scripts/package', loader), join(lib, loader));
+}
 chmodSync(join(root, bin.flotilla), 0o755);
 copyCommit();
 // Directors serve the page from a folder next to their code.

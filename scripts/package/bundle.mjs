@@ -67,7 +67,7 @@ export async function bundle(root, dependencies) {
     format: 'es',
     sourcemap: true,
     hoistTransitiveImports: false,
-    paths: { tweetnacl: './tweetnacl.cjs' },
+    paths: { tweetnacl: './tweetnacl.cjs', 'msgpackr/index-no-eval': '#msgpackr' },
     chunkFileNames: ({ name }) => (chunks.some(([chunk]) => chunk === name) ? '[name].js' : 'part-[hash].js'),
     onlyExplicitManualChunks: true,
     manualChunks: (id) => (core.includes(id) ? null : chunks.find(([, ids]) => ids.has(id))?.[0]),

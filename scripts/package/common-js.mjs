@@ -25,6 +25,7 @@ export async function addCommonJs(root) {
     format: 'cjs',
     entryFileNames: '[name].cjs',
     chunkFileNames: 'part-[hash].cjs',
+    paths: { '#msgpackr': 'msgpackr/index-no-eval' },
     generatedCode: 'es2015',
     dynamicImportInCjs: false,
   });

@@ -261,6 +261,48 @@ describe('the npm package', () => {
     expect(await installed.node('light.mjs')).to.equal('false\ntrue true\n');
   });
 
+  it('loads few files and little code in a client that starts', async () => {
+    await installed.node('node_modules/flotilla-rpc/lib/flotilla.js', 'certs', 'init', '--dir', 'start');
+    installed.write(
+      'start.mjs',
+      `import { createSocket } from 'node:dgram';
+      import { once } from 'node:events';
+      import { Session } from 'node:inspector';
+      import { ClusterClient } from 'flotilla-rpc/client';
+      const silent = createSocket('udp4').bind(0, '127.0.0.1');
+      await once(silent, 'listening');
+      void ClusterClient.connect({
+        directors: ['127.0.0.1:' + silent.address().port],
+        tls: { caFile: 'start/ca.crt', certFile: 'start/client.crt', keyFile: 'start/client.key' },
+        transport: { protocol: 'quic', engine: 'matrixai' },
+      });
+      await once(silent, 'message');
+      const [session, sizes] = [new Session(), {}];
+      session.connect();
+      session.on('Debugger.scriptParsed', ({ params: { url, length } }) => {
+        if (url.includes('/node_modules/')) sizes[url.split('/node_modules/').at(-1)] = length;
+      });
+      session.post('Debugger.enable');
+      session.disconnect();
+      const isScanned = 'Packr' in (await import('./node_modules/flotilla-rpc/lib/msgpackr.cjs'));
+      process.stdout.write(JSON.stringify({ sizes, isScanned }), () => process.exit());`,
+    );
+    const { sizes, isScanned } = JSON.parse(await installed.node('start.mjs'));
+    const koffi = ['flotilla-rpc/lib/part.js', `@koromix/koffi-linux-${process.arch}/index.js`];
+    expect(Object.keys(sizes).map((file) => file.replace(/part-[\w-]+/, 'part'))).to.have.members([
+      'flotilla-rpc/lib/client.js',
+      'flotilla-rpc/lib/client-core.js',
+      'flotilla-rpc/lib/preamble.js',
+      'flotilla-rpc/lib/msgpackr.cjs',
+      'msgpackr/dist/index-no-eval.cjs',
+      'valibot/dist/index.mjs',
+      ...['index', 'quiche', 'types'].map((name) => `@matrixai/quic/dist/native/${name}.js`),
+      ...(process.platform === 'linux' ? koffi : []),
+    ]);
+    expect(Object.values<number>(sizes).reduce((sum, bytes) => sum + bytes)).to.be.below(1_200_000);
+    expect(isScanned, 'Node.js scans msgpackr for exports').to.equal(false);
+  });
+
   // The bundler numbers one of two classes with the same name. If this fails, rename the private one.
   it('keeps the names of the exported classes and functions, also in its CommonJS copy', async () => {
     installed.write(
@@ -400,7 +442,7 @@ describe('the npm package', () => {
         format: 'esm',
         logLevel: 'error',
       });
-    await bundle('bundle.mjs', ['@matrixai/quic']);
+    await bundle('bundle.mjs', ['@matrixai/quic', 'msgpackr']);
     expect(await installed.node('bundle.mjs')).to.equal('hello\ntrue\n');
     const elsewhere = new Project({ FLOTILLA_PROTOCOL: 'quic' });
     await bundle(join(elsewhere.folder, 'bundle.mjs'), []);
