@@ -127,6 +127,7 @@ export async function openNode(options: NodeOptions): Promise<NodeRuntime> {
     random: systemRandom,
     buffers,
     peerCosts: new PeerCosts(systemClock),
+    lastLossMs: new Map(),
     scheduler: () => new TrafficClassScheduler(scheduling),
   };
   const ports = { listen, accepts: options.role !== 'client', reservedTcpPorts: portsOf(options.otherListeners) };

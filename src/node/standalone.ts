@@ -44,7 +44,8 @@ import { openEndpoint } from './open-endpoint.js';
 
 export type TransportOptions = Partial<CompleteTransportOptions>;
 
-export interface QuicEndpointOptions extends Omit<CompleteQuicEndpointOptions, 'transport' | 'buffers' | 'peerCosts'> {
+export interface QuicEndpointOptions
+  extends Omit<CompleteQuicEndpointOptions, 'transport' | 'buffers' | 'peerCosts' | 'lastLossMs'> {
   readonly transport?: TransportOptions | undefined;
   /** Default: all endpoints of the process share one. @deprecated Internal. @hidden */
   readonly buffers?: BufferBudget | undefined;

@@ -27,6 +27,7 @@ import { SessionCache } from '../tls/session-cache.js';
 import { TlsEndpoint, type TlsEndpointOptions } from '../tls/tls-endpoint.js';
 import { DelayedAcks } from './connection/ack-delay.js';
 import { QuicConnection, type QuicConnectionHost } from './connection/connection.js';
+import type { FollowUpContext } from './connection/follow-ups.js';
 import { loadEngine } from './engines.js';
 import type { CongestionControl, Engine, EngineName, NativeConfig } from './native.js';
 import type { TransportOptions } from './options.js';
@@ -51,6 +52,8 @@ export interface QuicEndpointOptions extends TlsEndpointOptions {
   readonly scheduler: SendSchedulerFactory;
   /** Detects peers whose datagrams cost too much CPU time. All sockets of a node share one. Default: a new one. */
   readonly peerCosts?: PeerCosts | undefined;
+  /** When a packet to each director was last lost. All sockets of a node share one map. Default: a new one. */
+  readonly lastLossMs?: FollowUpContext['lastLossMs'] | undefined;
 }
 
 /**
@@ -98,6 +101,8 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
   readonly scheduler: SendSchedulerFactory;
   /** @deprecated Internal. @hidden */
   readonly peerCosts: PeerCosts;
+  /** @deprecated Internal. @hidden */
+  readonly followUps: FollowUpContext | undefined;
   private readonly isBulk: boolean;
   /** @deprecated Internal. @hidden */
   readonly certificates = new PeerCertificates();
@@ -131,6 +136,8 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
     this.scheduler = given.scheduler;
     this.sessions = new SessionCache(given.sessions ?? createMemorySessionStore(), tls.sessionOwner);
     this.peerCosts = given.peerCosts ?? new PeerCosts(given.clock);
+    const followUps = { clock: this.clock, isBulk: this.isBulk, lastLossMs: given.lastLossMs ?? new Map() };
+    this.followUps = this.identity.role === 'director' ? followUps : undefined;
     this.batch = new DatagramBatch(socket, this.counters);
     this.burstBytes = Math.min(Math.max(this.socket.buffers.receiveBytes >>> 2, BURST_BYTES_MIN), BURST_BYTES_MAX);
     this.inbox = new DatagramInbox(this.clock, this.budget, this.deliver);

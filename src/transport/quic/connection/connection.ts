@@ -34,6 +34,7 @@ import { type QuicStreamCarrier, type QuicStreamContext, QuicStreamSet } from '.
 import { AckDelay, type DelayedAcks } from './ack-delay.js';
 import * as reasons from './close-reason.js';
 import { DatagramSender, type PacketSource, type SenderContext, type SendOutcome } from './datagram-sender.js';
+import { type FollowUpContext, FollowUps } from './follow-ups.js';
 import { type HandshakeContext, QuicHandshake } from './handshake.js';
 import { PacerPadding } from './pacer-padding.js';
 import { type PathContext, QuicPath } from './path.js';
@@ -501,6 +502,9 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
     this.identity = peer;
     this.costs = endpoint.peerCosts.accountOf(peer.fingerprint);
     this.queue = endpoint.inbox.queueOf(peer.fingerprint);
+    if (endpoint.followUps !== undefined && peer.role === 'director') {
+      this.streams.writer.followUps = new FollowUps(this, peer.id, endpoint.followUps);
+    }
     const handler = this.initiator ? this.handler : endpoint.accept(this);
     if (handler === undefined) {
       this.close(CLOSE_CODES.GOING_AWAY, 'this node does not accept connections');
@@ -677,6 +681,8 @@ const POSTPONED_MS = 100;
 export interface QuicConnectionHost extends QuicStreamContext, SenderContext, HandshakeContext, PathContext {
   readonly address: SocketAddress;
   readonly logger: Logger;
+  /** Present on a director. */
+  readonly followUps: FollowUpContext | undefined;
   readonly buffers: BufferBudget;
   readonly inbox: Pick<DatagramInbox<QuicConnection>, 'unauthenticated' | 'queueOf'>;
   readonly lateAcks: DelayedAcks;

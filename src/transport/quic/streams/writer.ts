@@ -17,6 +17,8 @@ export class QuicStreamWriter {
   isProbeDue = false;
   /** Whether a `SendGate` held bytes back in the last `fill`, although quiche had capacity. That is not a stall. */
   isGated = false;
+  /** Present on connections between directors; see `FollowUps`. */
+  followUps: { onWritten(isControl: boolean): void } | undefined;
   private readonly streams: WriterStreams;
   private readonly context: WriterContext;
   private readonly buffers: BufferAccount;
@@ -159,6 +161,7 @@ export class QuicStreamWriter {
     if (accepted > 0) {
       countSent(this.context.counters, stream.trafficClass, accepted);
       this.sentBytes += accepted;
+      this.followUps?.onWritten(stream.trafficClass === 'control');
       stream.isAnnounced = true;
       stream.consume(accepted);
       this.context.garbage?.count(accepted);
