@@ -102,7 +102,7 @@ export const transportSchema = v.strictObject({
   ),
   longPackets: v.optional(
     choice(['auto', 'off', 'bulk', 'directors', 'all'], {
-      what: 'Which connections send long packets (up to 16 KB, split over several datagrams), a non-standard extension: `bulk` connections, also those between `directors`, or `all`. `auto` is `off` with the addon and `bulk` with `@matrixai/quic`. They save CPU time, but take more than a fair share of a slow link. They need `segmentation`, this option on both sides, and private addresses. Lossy paths get standard packets.',
+      what: 'Which connections send long packets (up to 16 KB, split over several datagrams), a non-standard extension: `bulk` connections, also those between `directors`, or `all`. `auto` is `off` with the addon; with `@matrixai/quic` it covers `bulk` connections, and busy ones from clients to workers. They save CPU time, but take more than a fair share of a slow link. They need `segmentation`, this option on both sides, and private addresses. Lossy paths get standard packets.',
     }),
     'auto',
   ),

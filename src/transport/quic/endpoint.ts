@@ -28,6 +28,7 @@ import { TlsEndpoint, type TlsEndpointOptions } from '../tls/tls-endpoint.js';
 import { DelayedAcks } from './connection/ack-delay.js';
 import { QuicConnection, type QuicConnectionHost } from './connection/connection.js';
 import type { FollowUpContext } from './connection/follow-ups.js';
+import { Promotions } from './connection/promotions.js';
 import { loadEngine } from './engines.js';
 import type { CongestionControl, Engine, EngineName, NativeConfig } from './native.js';
 import type { TransportOptions } from './options.js';
@@ -117,6 +118,7 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
   /** @deprecated Internal. @hidden */
   readonly burstBytes: number;
   private readonly addressSockets: AddressSockets;
+  private readonly promotions = new Promotions(this.live);
   private readonly acceptor: Acceptor;
   private readonly resets: StatelessResets;
   private readonly foreign: ForeignDatagrams;
@@ -362,7 +364,9 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
       const host = this.socket.literal(address.host) ?? (await this.socket.resolve(address.host));
       if (connection.state === 'closed') return;
       const remote = { host, port: address.port };
-      const ownId = this.newId(host, role);
+      const mayPromote = this.identity.role === 'client' && role === 'worker' && this.allowsPromotion(host);
+      const isPromoted = mayPromote && this.promotions.add(connection, remote, this.clock.nowMs());
+      const ownId = newConnectionId(this.random, isPromoted || this.allowsLongPackets(host, role));
       const { config, fragmentBytes } = this.configFor(host, supportsFragments(ownId), target);
       connection.start(config.connect(serverNameOf(role), ownId), remote, true, fragmentBytes);
       this.routes.add(connection, ownId);
@@ -384,9 +388,11 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
     }
   }
 
-  /** Creates an id for a connection with `host`. An inbound peer's role is not known yet, so that peer decides. */
-  private readonly newId = (host: string, role: NodeRole = 'director'): Buffer =>
-    newConnectionId(this.random, this.allowsLongPackets(host, role));
+  /** Creates an id for an inbound connection from `host`. The peer's role is not known yet, so that peer decides. */
+  private readonly newId = (host: string): Buffer => {
+    const grantsPromotion = this.identity.role === 'worker' && this.allowsPromotion(host);
+    return newConnectionId(this.random, grantsPromotion || this.allowsLongPackets(host, 'director'));
+  };
 
   /**
    * quiche counts its congestion window in packets, so a connection with long packets takes more than its fair share of
@@ -394,11 +400,23 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
    */
   private allowsLongPackets(host: string, role: NodeRole): boolean {
     const { longPackets } = this;
-    const { datagramBytesMax } = this.options;
-    if (this.segmentation !== 'on' || !isPrivateAddress(host)) return false;
+    if (!this.mayFragmentTo(host)) return false;
     if (longPackets !== 'directors') return longPackets === 'all';
-    const hasSmallMtu = datagramBytesFor(host, datagramBytesMax) < PACKET_BYTES_MAX;
-    return hasSmallMtu && role === 'director' && this.identity.role === 'director';
+    return this.hasSmallMtu(host) && role === 'director' && this.identity.role === 'director';
+  }
+
+  /** Only `auto` includes {@link Promotions}. An explicit `bulk` keeps long packets off the main socket. */
+  private allowsPromotion(host: string): boolean {
+    const isAuto = this.options.longPackets === 'auto' && this.longPackets === 'bulk';
+    return isAuto && this.mayFragmentTo(host) && this.hasSmallMtu(host);
+  }
+
+  private mayFragmentTo(host: string): boolean {
+    return this.segmentation === 'on' && isPrivateAddress(host);
+  }
+
+  private hasSmallMtu(host: string): boolean {
+    return datagramBytesFor(host, this.options.datagramBytesMax) < PACKET_BYTES_MAX;
   }
 
   private configFor(
@@ -446,6 +464,7 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
   private readonly housekeep = (connection: QuicConnection, nowMs: number): void => {
     try {
       connection.housekeep(nowMs);
+      this.promotions.check(connection, nowMs);
     } catch (error) {
       this.closeAfterError(connection, error);
     }

@@ -52,7 +52,8 @@ export interface TransportOptions {
    * - `all`: connections between private addresses, if both sides have this value and `segmentation`.
    * - `directors`: a director requests them only from directors, and grants them to any peer that requests them.
    * - `bulk`: a node passes `all` to its bulk endpoint. An endpoint treats this value as `off`.
-   * - `auto`: `off` with the addon. With `@matrixai/quic` it is `bulk`, or `all` on a bulk endpoint.
+   * - `auto`: `off` with the addon. With `@matrixai/quic` it is `bulk`, or `all` on a bulk endpoint. In addition,
+   *   a client requests them while its connection to a worker is busy, and a worker grants them.
    */
   readonly longPackets: 'auto' | 'off' | 'bulk' | 'directors' | 'all';
   /**

@@ -177,6 +177,10 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
     return this.streams.writer.unsentBytes;
   }
 
+  get transferredBytes(): number {
+    return this.sender.sentBytes + this.maintenance.receivedBytes;
+  }
+
   get heardMs(): number {
     return this.maintenance.lastReceivedMs;
   }
