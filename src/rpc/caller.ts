@@ -158,6 +158,8 @@ export interface NodeChannel extends Caller {
   readonly latency: ClassLatency;
   /** The hello of the peer; `undefined` until it has arrived on the current connection. */
   readonly hello?: object | undefined;
+  /** Whether the hello of the peer has arrived, and lists a feature. @internal */
+  supports?(feature: string): boolean;
   /** Whether the connection was resumed with a session ticket. */
   readonly resumed: boolean;
   /** Whether the connection offered 0-RTT data. */

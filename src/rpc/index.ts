@@ -93,6 +93,7 @@ export {
 export { isMailboxFull, isRedirect, redirectTarget, redirectTimeout, redirectWaitMs } from './sharding.js';
 export { CallCarrier, silenceLimitMs, watchAnswer } from './silence.js';
 export {
+  ANY_SLOT,
   isSlotGrant,
   KEYS_PER_REQUEST_MAX,
   type KeyRequest,
@@ -105,6 +106,7 @@ export {
 } from './slot-service.js';
 export { printableReason, readUnready, unreadyError, unreadyReasonOf } from './unready.js';
 export { LANE_PAYLOAD_MAX } from './wire/frame.js';
+export { ANY_SLOT_FEATURE } from './wire/hello.js';
 export { DIALECT } from './wire/marks.js';
 export {
   beginCapture,
@@ -112,6 +114,7 @@ export {
   decodeMessage,
   encodeMessage,
   endCapture,
+  isSmallMessage,
   joinedMessage,
 } from './wire/message.js';
 export { CAPACITY } from './wire/message-guard.js';

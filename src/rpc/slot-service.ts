@@ -12,6 +12,9 @@ export const KEYS_PER_REQUEST_MAX = 256;
 /** The header in which a call names the slot that was granted for it. Handlers do not see it. */
 export const SLOT_HEADER = 'flotilla-slot';
 
+/** The slot id of a call without a reservation, whose client queues it if no slot is free. */
+export const ANY_SLOT = 'any';
+
 const methodSchema = v.pipe(v.string(), v.maxLength(255));
 const countSchema = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 const idsSchema = v.array(countSchema);

@@ -8,7 +8,14 @@ import {
   type Settle,
   type Timer,
 } from '../../base/index.js';
-import { type ClusterCallOptions, isShed, MethodCalls, type MethodRef, unreadyReasonOf } from '../../rpc/index.js';
+import {
+  type ClusterCallOptions,
+  isShed,
+  isSmallMessage,
+  MethodCalls,
+  type MethodRef,
+  unreadyReasonOf,
+} from '../../rpc/index.js';
 import { isAnswer } from '../workers/health.js';
 import type { RemoteWorker, UnaryAttempt } from '../workers/remote-worker.js';
 import type { CalledMethod } from './called-methods.js';
@@ -61,6 +68,10 @@ export class ClusterCall implements Settle, UnaryAttempt, AttemptHandler {
     this.input = input;
     this.options = options;
     this.startedAtMs = env.clock.nowMs();
+  }
+
+  get hasSmallInput(): boolean {
+    return isSmallMessage(this.input, SMALL_INPUT_BYTES_MAX);
   }
 
   /** Picks a worker and sends the call there. */
@@ -244,6 +255,8 @@ function isFinal({ retryable, reason }: RpcError): boolean {
 
 function ignore(): void {}
 
+/** Limits the bytes that are sent in vain if a worker has no slot for a call without a reservation. */
+const SMALL_INPUT_BYTES_MAX = 16 * 1024;
 const NONE: readonly RemoteWorker[] = [];
 
 /**

@@ -96,6 +96,8 @@ export interface PlacedCall {
   /** The workers where the call has failed since its last backoff. */
   readonly failedAt: readonly RemoteWorker[] | undefined;
   readonly attempts: Attempts;
+  /** Whether it is a unary call whose input is cheap to send again. */
+  readonly hasSmallInput: boolean;
   /** The workers that serve the method and match the filter. */
   route(): WorkerRoute<RemoteWorker>;
   /** Replaces the placement of this call, and returns the new one. */

@@ -20,6 +20,8 @@ import { pauseTimeout } from './waiting-calls.js';
  * Executes the decisions of {@link CallRetries}. Every `begin` and `retry` leads to exactly one of the two callbacks.
  */
 export interface AttemptHandler {
+  /** See {@link PlacedCall.hasSmallInput}. Default false. */
+  readonly hasSmallInput?: boolean;
   attempt(worker: RemoteWorker): void;
   giveUp(error: RpcError | FlotillaError): void;
 }
@@ -75,6 +77,10 @@ export class CallRetries implements PlacedCall {
     this.deadlineMs = Math.min(ownDeadlineMs, options?.context?.deadline ?? Number.POSITIVE_INFINITY);
     this.attempts = new Attempts(env, this.deadlineMs);
     this.placement = placement.place(this);
+  }
+
+  get hasSmallInput(): boolean {
+    return this.handler.hasSmallInput === true;
   }
 
   route(): WorkerRoute<RemoteWorker> {

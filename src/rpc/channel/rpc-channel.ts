@@ -108,6 +108,11 @@ export class CompleteRpcChannel implements Caller {
     return this.connections.current?.heardMs ?? Number.NEGATIVE_INFINITY;
   }
 
+  /** Whether the hello of the peer has arrived, and lists a feature. @internal */
+  supports(feature: string): boolean {
+    return this.hello?.features.includes(feature) === true;
+  }
+
   rttMs(): number {
     return this.connections.current?.connection?.rttMs() ?? 0;
   }

@@ -17,7 +17,7 @@ import { type CompressionPolicy, messageBytes, readPayload } from '../messages/p
 import type { MessageReceiver } from '../messages/writer.js';
 import { expiredError, overloaded } from '../overload/errors.js';
 import type { CallContext, Headers } from '../service.js';
-import { SLOT_HEADER } from '../slot-service.js';
+import { ANY_SLOT, SLOT_HEADER } from '../slot-service.js';
 import { unreadyError } from '../unready.js';
 import type { CallHead } from '../wire/frame.js';
 import { dialectOf, type Hello } from '../wire/hello.js';
@@ -154,7 +154,9 @@ export class ConnectionCalls implements MessageReceiver {
       throw RpcError.of('INPUT_INVALID', `the fairness key has more than ${LIMITS.fairnessKeyCharsMax} characters`);
     }
     const slotId = headers?.[SLOT_HEADER];
-    const isGranted = slotId !== undefined && server.grants.redeem(slotId, served, this.peerCalls);
+    if (slotId === ANY_SLOT) this.requireUnreservedSlot(served, key, trafficClass);
+    const isGranted =
+      slotId !== undefined && (slotId === ANY_SLOT || server.grants.redeem(slotId, served, this.peerCalls));
     const { capacity } = served;
     const usesSlotOfParent = isChild && capacity?.allowsChild(key) === true;
     if (capacity !== undefined && !usesSlotOfParent) this.requireCapacity(served, capacity, key, isGranted);
@@ -387,6 +389,20 @@ export class ConnectionCalls implements MessageReceiver {
     this.server.counters.callsShed++;
     this.server.grants.grantFree();
     throw expiredError();
+  }
+
+  /**
+   * Checks that a request for a slot would be granted now. The call overtakes nobody, because a slot that a waiting client
+   * can use is reserved as soon as it is free.
+   *
+   * @throws RpcError `OVERLOADED`, which is not counted, because the client only moves the call to its queue
+   */
+  private requireUnreservedSlot({ name, capacity }: ServedMethod, key: string, trafficClass: TrafficClass): void {
+    const { slots, identity, limits } = this.server;
+    const isMethodFree = capacity === undefined || (capacity.isFreeFor(this.peer.role) && capacity.allowsKey(key));
+    if (isMethodFree && slots.reached(this.peerCalls, 'users', trafficClass) === undefined) return;
+    const concurrency = capacity?.pool.limit ?? limits.concurrentCallsMax;
+    throw overloaded(`${identity.id} has no free slot for ${name}`, limits.retryAfterMs, { concurrency });
   }
 
   /** @throws RpcError `OVERLOADED` at a limit of the method; the rejection is counted */

@@ -31,6 +31,9 @@ export const PAUSE_FEATURE = 'pause';
 /** A server with this feature reads timestamps in calls, and a client answers CLOCK frames. */
 export const CLOCK_FEATURE = 'clock';
 
+/** A server with this feature grants a free slot to a call that arrives with the slot id `any`. */
+export const ANY_SLOT_FEATURE = 'any-slot';
+
 /** The optional features of the protocol that this code supports. */
 export const FEATURES: readonly string[] = [
   'deflate-raw',
@@ -42,6 +45,7 @@ export const FEATURES: readonly string[] = [
   TYPED_ARRAYS_FEATURE,
   PAUSE_FEATURE,
   CLOCK_FEATURE,
+  ANY_SLOT_FEATURE,
 ];
 
 export interface Hello {

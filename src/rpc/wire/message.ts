@@ -146,6 +146,12 @@ export function captureMessage(value: unknown, name = 'input'): unknown {
   return message;
 }
 
+/** Whether a result of {@link captureMessage} has at most about `bytesMax` bytes. A string counts by its length. */
+export function isSmallMessage(message: unknown, bytesMax: number): boolean {
+  if (message instanceof CapturedMessage) return encodedBytes(message) <= bytesMax;
+  return typeof message !== 'string' || message.length <= bytesMax;
+}
+
 /** The first half of {@link captureMessage}, for the hot path. The message may be sent before {@link endCapture}. */
 export function beginCapture(value: unknown, name = 'input'): unknown {
   if (typeof value !== 'object' || value === null || value instanceof CapturedMessage) return value;

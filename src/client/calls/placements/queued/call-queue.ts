@@ -39,7 +39,9 @@ export class CallQueue implements SlotStreamListener {
   /** @param isNew false for a requeued call, which is exempt from the queue limit */
   add(queued: QueuedCall, isNew: boolean): void {
     const { callsMax, reporter } = this.deps;
-    this.queueOf(queued.call.method.name).add(queued, isNew ? callsMax : Number.POSITIVE_INFINITY);
+    const queue = this.queueOf(queued.call.method.name);
+    if (isNew) queue.sendOrAdd(queued, callsMax);
+    else queue.add(queued, Number.POSITIVE_INFINITY);
     reporter.reportQueues(this);
   }
 
@@ -48,11 +50,11 @@ export class CallQueue implements SlotStreamListener {
     for (const queue of this.methods.values()) queue.wake();
   }
 
-  /** Returns the methods with waiting calls or busy slots, and forgets the others unless they are overloaded. */
+  /** Returns the methods with waiting calls or busy slots, and forgets the others unless their history still matters. */
   report(): QueueReport[] {
     return [...this.methods].flatMap(([method, queue]) => {
       const reports = queue.report();
-      if (reports.length === 0 && !queue.shedder.isOverloaded(this.deps.clock.nowMs())) this.methods.delete(method);
+      if (reports.length === 0 && !queue.hasRecentHistory) this.methods.delete(method);
       return reports;
     });
   }

@@ -1,5 +1,6 @@
 import { type Clock, RpcError, Tally, type Timer } from '../../../../base/index.js';
 import {
+  ANY_SLOT,
   fairnessKeyOf,
   hasWaited,
   KEYS_PER_REQUEST_MAX,
@@ -21,6 +22,7 @@ import type { WaitingCalls } from '../../waiting-calls.js';
 import { KeyShares } from './key-shares.js';
 import type { SlotStream } from './slot-stream.js';
 import { type QueuedCall, QueueEntry, type Slot, Subqueue } from './subqueue.js';
+import { VacatedSlots } from './vacated-slots.js';
 
 export interface MethodQueueDependencies {
   readonly router: Router<RemoteWorker>;
@@ -45,6 +47,7 @@ export class MethodQueue {
   private readonly deps: MethodQueueDependencies;
   private readonly subqueues = new Map<string, Subqueue>();
   private readonly keys = new KeyShares();
+  private readonly vacated = new VacatedSlots();
   /** The batch that new calls join: how many more fit, and until when it waits for them. */
   private batch: { readonly worker: RemoteWorker; left: number; readonly untilMs: number } | undefined;
   /** Whether any waiting call needs a slot. If so, all calls wait for slots, so that none overtakes it. */
@@ -61,6 +64,12 @@ export class MethodQueue {
   constructor(method: string, deps: MethodQueueDependencies) {
     this.method = method;
     this.deps = deps;
+  }
+
+  /** Whether an overload or a vacated slot would affect the next call. */
+  get hasRecentHistory(): boolean {
+    const nowMs = this.deps.clock.nowMs();
+    return this.shedder.isOverloaded(nowMs) || !this.vacated.isStale(nowMs);
   }
 
   /** Returns the sums of all calls, and of those whose filter requires a tag. Empty if none waits or has a slot. */
@@ -82,8 +91,29 @@ export class MethodQueue {
     return [...reports.values()];
   }
 
-  /** Beyond `callsMax` waiting calls, this call or another one fails with `QUEUE_FULL`. */
-  add(queued: QueuedCall, callsMax: number): void {
+  /** Sends a new call immediately if its worker has one of the {@link VacatedSlots}, and otherwise adds it. */
+  sendOrAdd(queued: QueuedCall, callsMax: number): void {
+    const { call } = queued;
+    const { router, clock } = this.deps;
+    const nowMs = clock.nowMs();
+    const key = fairnessKeyOf(this.method, call.options);
+    const isNext = this.size === 0 && this.keys.allowance(key) > 0;
+    const maySend = isNext && !this.vacated.isStale(nowMs) && maySkipReservation(queued);
+    const worker = maySend ? router.pick(this.route(call.options?.filter), call.options) : undefined;
+    if (worker === undefined || !this.vacated.has(worker, nowMs)) {
+      this.add(queued, callsMax, worker);
+      return;
+    }
+    this.shedder.onSpareCapacity(nowMs);
+    queued.send(worker, this.occupySlot(worker, ANY_SLOT, call, key, nowMs));
+  }
+
+  /**
+   * Beyond `callsMax` waiting calls, this call or another one fails with `QUEUE_FULL`.
+   *
+   * @param picked the worker that the strategy has already picked for the call
+   */
+  add(queued: QueuedCall, callsMax: number, picked?: RemoteWorker): void {
     const { call } = queued;
     const entry = new QueueEntry(queued);
     entry.stopWaiting = this.deps.waiting.watch(
@@ -105,7 +135,7 @@ export class MethodQueue {
     this.keys.countWaiting(1, entry.fairnessKey);
     if (this.size > callsMax && this.rejectSurplus(entry, callsMax) === entry) return;
     if (!subqueue.isBacklog) {
-      const worker = subqueue.pinned ?? this.pick(subqueue, call);
+      const worker = subqueue.pinned ?? picked ?? this.pick(subqueue, call);
       if (worker !== undefined) this.requestFrom(subqueue, worker, (subqueue.requested.get(worker) ?? 0) + 1);
     } else if (list.first === entry && this.mayBeNext(subqueue, entry)) this.refreshRequests(subqueue);
     // The workers must know how many calls could fill their next batch.
@@ -147,7 +177,8 @@ export class MethodQueue {
       if (requested.has(worker)) requested.set(worker, Math.max(0, (requested.get(worker) as number) - 1));
       entry.subqueue.markServed(entry, worker);
       this.dequeue(entry);
-      entry.queued.send(worker, this.occupySlot(worker, id, entry, nowMs));
+      if (entry.foundQueueEmpty && !hasWaited(entry.call, nowMs)) this.shedder.onSpareCapacity(nowMs);
+      entry.queued.send(worker, this.occupySlot(worker, id, entry.call, entry.fairnessKey, nowMs));
     }
     if (isFull) this.onFull(worker);
   }
@@ -171,6 +202,7 @@ export class MethodQueue {
   }
 
   private onFull(worker: RemoteWorker): void {
+    this.vacated.clear(this.deps.clock.nowMs());
     if (this.batch?.worker === worker) this.batch = undefined;
     for (const subqueue of this.subqueues.values()) {
       if (subqueue.isBacklog || !subqueue.requested.has(worker)) continue;
@@ -307,16 +339,18 @@ export class MethodQueue {
     this.timer = undefined;
   }
 
-  private occupySlot(worker: RemoteWorker, id: number, entry: QueueEntry, nowMs: number): Slot {
-    const { fairnessKey: key, call } = entry;
-    if (entry.foundQueueEmpty && !hasWaited(call, nowMs)) this.shedder.onSpareCapacity(nowMs);
+  private occupySlot(worker: RemoteWorker, id: Slot['id'], call: QueuedCall['call'], key: string, nowMs: number): Slot {
     const filter = call.options?.filter ?? '';
+    this.vacated.take(worker);
     this.busySlots.add(filter, 1);
     this.keys.countRunning(1, key);
     const release = (hasFailed: boolean): void => {
-      this.shedder.onEnd(call, nowMs, this.deps.clock.nowMs());
+      const endMs = this.deps.clock.nowMs();
+      this.shedder.onEnd(call, nowMs, endMs);
       this.busySlots.add(filter, -1);
-      if (hasFailed) this.scheduleRequest(worker).push(id);
+      if (hasFailed) this.vacated.clear(endMs);
+      else this.vacated.add(worker, call.startedAtMs, endMs);
+      if (hasFailed && id !== ANY_SLOT) this.scheduleRequest(worker).push(id);
       this.keys.countRunning(-1, key);
       if (this.keys.allowance(key) !== 1) return;
       for (const subqueue of this.subqueues.values()) {
@@ -472,6 +506,12 @@ export class MethodQueue {
     const message = `the call timed out after ${Math.round(this.deps.clock.nowMs() - startedAtMs)} ms waiting for ${what}`;
     return RpcError.of('DEADLINE', message + unreadyNote(workers), { maybeExecuted: false });
   }
+}
+
+/** A worker forms its batches from reservations, and a bulk call may have to wait for another connection. */
+function maySkipReservation({ call, needsSlot, avoided }: QueuedCall): boolean {
+  if (!needsSlot || avoided !== undefined) return false;
+  return call.hasSmallInput && call.method.definition.batch === undefined && call.options?.priority !== 'bulk';
 }
 
 function hasInputStream({ call }: QueueEntry): boolean {

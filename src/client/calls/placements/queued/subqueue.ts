@@ -1,5 +1,6 @@
 import { type Attempts, Rotation, type RpcError } from '../../../../base/index.js';
 import {
+  type ANY_SLOT,
   type ClusterCallOptions,
   fairnessKeyOf,
   type LoadShedder,
@@ -19,6 +20,7 @@ export interface QueuedCall {
     readonly startedAtMs: number;
     readonly deadlineMs: number;
     readonly attempts: Attempts;
+    readonly hasSmallInput: boolean;
     giveUp(error: RpcError): void;
   };
   /** Orders calls of the same priority and start time. A requeued call keeps its position. */
@@ -31,9 +33,9 @@ export interface QueuedCall {
   send(worker: RemoteWorker, slot: Slot | undefined): void;
 }
 
-/** A slot that a worker has granted. */
+/** A slot that a worker has granted, or is expected to grant when the call arrives. */
 export interface Slot {
-  readonly id: number;
+  readonly id: number | typeof ANY_SLOT;
   /** Must be called once, when the attempt has ended. After a failure the worker may still have the slot reserved. */
   release(hasFailed: boolean): void;
 }
