@@ -149,6 +149,8 @@ export interface NodeChannel extends Caller {
   readonly peerLoad: number;
   /** Whether the peer accepts no new calls. */
   readonly peerDraining: boolean;
+  /** Whether a request is still unsent, so that the next one would share its packet. @internal */
+  readonly hasPendingFrame?: boolean;
   readonly latencyEwmaMs: number;
   /** When the last packet from the peer arrived on the connection; `-Infinity` without a connection. */
   readonly heardMs: number;

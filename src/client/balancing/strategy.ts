@@ -20,6 +20,8 @@ export interface Candidate {
   readonly hash: number;
   /** Whether the worker gets new calls. */
   readonly usability: Usability;
+  /** Whether a request to the worker is still unsent, so that another one could share its packet. @internal */
+  readonly hasPendingFrame?: boolean;
 }
 
 /** 2: the worker gets calls as usual. 1: it gets calls only when no worker of level 2 is left. 0: it gets none. */
@@ -65,13 +67,19 @@ export function eligible(candidate: Candidate, context: PickContext): boolean {
 /**
  * Picks the worker with the fewest in-flight calls relative to its weight. Calls of other clients count too, as
  * reported in the worker's replies. Ties are broken at random, because clients that see the same numbers would
- * otherwise all pick the same worker.
+ * otherwise all pick the same worker. The exception is a worker to which the previous call is about to be sent: it wins
+ * a tie, so that both calls share a packet.
  */
 export class LeastConnections implements Strategy {
+  /** The previous pick, and its in-flight calls at that time. */
+  private previous: Candidate | undefined;
+  private previousOutstanding = 0;
+
   pick<C extends Candidate>(candidates: readonly C[], context: PickContext): C | undefined {
     let best: C | undefined;
     let bestLoad = 0;
     let equals = 0;
+    const preferred = this.preferred();
     for (let index = 0; index < candidates.length; index += 1) {
       const candidate = candidates[index] as C;
       if (!eligible(candidate, context)) continue;
@@ -80,12 +88,21 @@ export class LeastConnections implements Strategy {
         best = candidate;
         bestLoad = load;
         equals = 1;
-      } else if (load === bestLoad) {
+      } else if (load === bestLoad && best !== preferred) {
         equals += 1;
-        if (context.random.int(equals) === 0) best = candidate;
+        if (candidate === preferred || context.random.int(equals) === 0) best = candidate;
       }
     }
+    this.previous = best;
+    this.previousOutstanding = best?.outstanding ?? 0;
     return best;
+  }
+
+  /** A call that waits for a slot does not count as load yet. If its worker were preferred, it would win a whole burst. */
+  private preferred(): Candidate | undefined {
+    const { previous } = this;
+    const isCounted = previous !== undefined && previous.outstanding > this.previousOutstanding;
+    return isCounted && previous.hasPendingFrame === true ? previous : undefined;
   }
 }
 

@@ -79,6 +79,11 @@ export class RemoteWorker implements Candidate {
     this.refreshUsability();
   }
 
+  /** @internal */
+  get hasPendingFrame(): boolean {
+    return this.channel.hasPendingFrame === true;
+  }
+
   get latencyMs(): number {
     return this.channel.latencyEwmaMs;
   }

@@ -80,7 +80,9 @@ export class ClientLane implements StreamHandler {
    */
   requested(mark: number, isOnlyCall: boolean, inFlight: number): void {
     this.batched = mark === 0 ? 1 : this.batched + 1;
-    const now = isOnlyCall || (this.batched >= BATCH_MIN && 2 * this.batched >= inFlight);
+    // A client that is busy with other servers probably makes more calls to this one in the same iteration.
+    const expectsMore = inFlight >= BATCH_MIN && this.trafficClass === 'data';
+    const now = (isOnlyCall && !expectsMore) || (this.batched >= BATCH_MIN && 2 * this.batched >= inFlight);
     if (now) this.batched = 0;
     this.written(mark, now);
   }
@@ -162,6 +164,11 @@ export class ClientLanes {
       if (lane !== undefined) data.push(lane);
     }
     return control === undefined || data.length < count ? undefined : new ClientLanes(control, data, compression);
+  }
+
+  /** Whether the data lane of the latest request has unsent bytes. */
+  get hasPendingFrame(): boolean {
+    return (this.data[this.cursor] as ClientLane).out.length > 0;
   }
 
   onHello({ methods, features }: HelloAck): void {

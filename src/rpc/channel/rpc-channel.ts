@@ -78,6 +78,11 @@ export class CompleteRpcChannel implements Caller {
     return this.connections.counters;
   }
 
+  /** Whether a request is still unsent, so that the next one would share its packet. @internal */
+  get hasPendingFrame(): boolean {
+    return this.connections.current?.lanes?.hasPendingFrame === true;
+  }
+
   /** Whether the peer accepts no new calls. */
   get peerDraining(): boolean {
     return this.connections.peerDraining;
