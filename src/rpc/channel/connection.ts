@@ -175,7 +175,9 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
       return;
     }
     const lanes = this.lanes as ClientLanes;
-    const lane = options?.priority === 'control' ? lanes.control : lanes.next(this.calls.size === 1);
+    const isOnlyCall = this.calls.size === 1;
+    const lane =
+      options?.priority === 'control' ? lanes.control : (lanes.starter?.take(encoded) ?? lanes.next(isOnlyCall));
     const mark = lane.out.length;
     try {
       lanes.writeRequest(lane.out, id, method, encoded, options, deadlineMs, nowMs);
@@ -186,7 +188,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
       return;
     }
     call.queuedOn(lane, lane.out.length - mark);
-    lane.requested(mark, this.calls.size === 1, this.calls.shared.count);
+    lane.requested(mark, isOnlyCall, this.calls.shared.count);
     if (deadlineMs !== Number.POSITIVE_INFINITY) this.deadlines.fireBy(this.calls.earliestMs, nowMs);
     if (options !== undefined) this.observe(call, id, options);
   }

@@ -87,6 +87,11 @@ export class ClientLane implements StreamHandler {
     this.written(mark, now);
   }
 
+  /** Sends the preamble without waiting for the first frame. */
+  announce(): void {
+    this.stream.flush();
+  }
+
   /** Withdraws the frame at a position. Returns false, and changes nothing, when a part of it was already sent. */
   withdraw(position: number): boolean {
     const mark = position - this.sentBytes();
@@ -133,6 +138,8 @@ export interface ClientLaneOwner extends FrameSink {
 /** The lanes of a client connection, one for control messages and several for data, and the frames that begin its calls. */
 export class ClientLanes {
   readonly control: ClientLane;
+  /** Only TCP connections have one. */
+  readonly starter: StarterLane | undefined;
   private readonly data: readonly ClientLane[];
   private readonly compression: CompressionPolicy;
   /** Until the server's hello has arrived, methods are called by name, without compression or a timestamp. */
@@ -141,7 +148,13 @@ export class ClientLanes {
   private sendsTimestamps = false;
   private cursor = 0;
 
-  private constructor(control: ClientLane, data: readonly ClientLane[], compression: CompressionPolicy) {
+  private constructor(
+    control: ClientLane,
+    data: readonly ClientLane[],
+    starter: StarterLane | undefined,
+    compression: CompressionPolicy,
+  ) {
+    this.starter = starter;
     this.control = control;
     this.data = data;
     this.compression = compression;
@@ -163,7 +176,10 @@ export class ClientLanes {
       const lane = openLane(connection, owner, 'data');
       if (lane !== undefined) data.push(lane);
     }
-    return control === undefined || data.length < count ? undefined : new ClientLanes(control, data, compression);
+    if (control === undefined || data.length < count) return undefined;
+    const starter =
+      connection.protocol === 'tcp' ? new StarterLane(connection, owner, data[0] as ClientLane) : undefined;
+    return new ClientLanes(control, data, starter, compression);
   }
 
   /** Whether the data lane of the latest request has unsent bytes. */
@@ -259,13 +275,53 @@ export class ClientLanes {
   }
 }
 
+/**
+ * A data lane on the control link of a TCP connection, so that the first calls need not wait for the handshake of the data
+ * link. Control messages cannot overtake its bytes, so it carries only a few small requests and is then never used again.
+ */
+class StarterLane {
+  private readonly connection: Connection;
+  private readonly owner: ClientLaneOwner;
+  private readonly successor: ClientLane;
+  private lane: ClientLane | undefined;
+  private callsLeft = STARTER_CALLS_MAX;
+
+  /** @param successor a lane of the data link */
+  constructor(connection: Connection, owner: ClientLaneOwner, successor: ClientLane) {
+    this.connection = connection;
+    this.owner = owner;
+    this.successor = successor;
+  }
+
+  /** Returns the lane if it may carry a request. After one that it may not, no later request does, so none overtakes. */
+  take(input: EncodedMessage): ClientLane | undefined {
+    if (this.callsLeft === 0) return undefined;
+    if ((this.lane?.position() ?? 0) + encodedBytes(input) > STARTER_BYTES_MAX) {
+      this.callsLeft = 0;
+      return undefined;
+    }
+    // The second call opens the data link. A process that makes only one would exit during that handshake.
+    if (this.lane === undefined) this.lane = openLane(this.connection, this.owner, 'data', 'control');
+    else this.successor.announce();
+    this.callsLeft = this.lane === undefined ? 0 : this.callsLeft - 1;
+    return this.lane;
+  }
+}
+
+/** The first call, and one for each round trip of the data link's handshake. This also bounds the bytes of the replies. */
+const STARTER_CALLS_MAX = 4;
+const STARTER_BYTES_MAX = 16 * 1024;
+
+/** @param linkClass over TCP, the class whose link carries the lane */
 function openLane(
   connection: Connection,
   owner: ClientLaneOwner,
   trafficClass: 'control' | 'data',
+  linkClass = trafficClass,
 ): ClientLane | undefined {
-  const stream = connection.openStream(trafficClass, SILENT_STREAM_HANDLER);
+  const stream = connection.openStream(linkClass, SILENT_STREAM_HANDLER);
   if (stream === undefined) return undefined;
+  if (linkClass !== trafficClass) stream.setClass(trafficClass);
   const isControl = trafficClass === 'control';
   writePreamble(stream.out, isControl ? STREAM_KIND.CONTROL_LANE : STREAM_KIND.DATA_LANE, isControl ? 0 : 1);
   const lane = new ClientLane(stream, owner);
