@@ -23,6 +23,7 @@ import {
   FLAG,
   FRAME,
   LANE_LENGTH_MAX,
+  LANES_MAX,
   PREAMBLE_BYTES,
   STREAM_KIND,
   streamLengthMax,
@@ -177,8 +178,9 @@ export class ClientLanes {
       if (lane !== undefined) data.push(lane);
     }
     if (control === undefined || data.length < count) return undefined;
-    const starter =
-      connection.protocol === 'tcp' ? new StarterLane(connection, owner, data[0] as ClientLane) : undefined;
+    // A single lane delivers all calls in order, which a second one would break.
+    const hasStarter = connection.protocol === 'tcp' && count > 1 && 1 + count < LANES_MAX;
+    const starter = hasStarter ? new StarterLane(connection, owner, data[0] as ClientLane) : undefined;
     return new ClientLanes(control, data, starter, compression);
   }
 

@@ -15,6 +15,7 @@ import {
   FLAG,
   FRAME,
   type FrameType,
+  LANES_MAX,
   PREAMBLE_BYTES,
   readTimestamp,
   STREAM_KIND,
@@ -231,7 +232,6 @@ interface ConnectionServer extends CallServer {
 }
 
 const CONTROL_STREAM_ID = 0;
-const LANES_MAX = 64;
 
 type HandlerFor = (kind: number, classNumber: number) => StreamHandler | undefined;
 

@@ -68,6 +68,9 @@ export const FLAG = {
   TIMESTAMP: 0x10,
 } as const;
 
+/** Maximum number of lanes that a server accepts on one connection, including the control lane. */
+export const LANES_MAX = 64;
+
 /** The first byte of every stream is its kind, and the second its traffic class. */
 export const STREAM_KIND = {
   /** The control lane: exactly one, stream 0, opened by the client. */
