@@ -10,18 +10,21 @@ import { Pool, type PoolShape } from '../systems/pool/pools.js';
  * the scheduling and not the number of cores. A job counts when its caller has the result.
  */
 export const poolSuite: Suite = {
-  cases: ['heavy-tailed', 'empty'],
+  cases: ['heavy-tailed', 'empty', 'idle'],
   systems: ['flotilla', 'bullmq'],
   goals: [
     { case: 'heavy-tailed', system: 'flotilla', metric: 'timesIdeal', atMost: 1.1 },
     { case: 'empty', system: 'flotilla', metric: 'jobsPerSecond', against: { system: 'bullmq' }, atLeast: 5 },
+    { case: 'idle', system: 'flotilla', metric: 'timesPlain', atMost: 1.3 },
   ],
   plotted: ['timesIdeal', 'jobsPerSecond'],
   describe: ({ rounds }) =>
-    `heavy-tailed: 1,000 jobs of 40 ms to 2 s from 4 clients for 4 workers with 2 slots; empty: 20,000 jobs from 1 client for 2 workers with 256 slots; Redis without TLS or persistence; ${rounds} rounds`,
+    `heavy-tailed: 1,000 jobs of 40 ms to 2 s from 4 clients for 4 workers with 2 slots; empty: 20,000 jobs from 1 client for 2 workers with 256 slots; idle: one call at a time for 1 worker with 4 slots, against a method without concurrency; Redis without TLS or persistence; ${rounds} rounds`,
   run: async (options, progress) => {
     const rows: Row[] = [];
-    for (const name of selected(poolSuite.cases, options.cases)) rows.push(...(await runCase(name, options, progress)));
+    for (const name of selected(poolSuite.cases, options.cases)) {
+      rows.push(...(await (name === 'idle' ? runIdle(options, progress) : runCase(name, options, progress))));
+    }
     return rows;
   },
 };
@@ -89,6 +92,30 @@ async function runCase(name: string, options: BenchOptions, progress: Progress):
   return systems.flatMap(({ system, rounds }) => medianRows({ suite: 'pool', case: name, system }, rounds));
 }
 
+/** Measures what `concurrency` adds to a call that need not wait. */
+async function runIdle(options: BenchOptions, progress: Progress): Promise<Row[]> {
+  if (!selected(poolSuite.systems, options.systems).includes('flotilla')) return [];
+  const calls = options.smoke ? SMOKE_JOBS : IDLE_CALLS;
+  const pool = new Pool();
+  const rounds: Figure[][] = [];
+  try {
+    progress.show('idle: starting flotilla');
+    await pool.start('flotilla', { workers: 1, concurrency: 4, clients: 1 });
+    await pool.timeCalls(IDLE_WARMUP_ROUNDS * calls);
+    for (let round = 1; round <= options.rounds; round += 1) {
+      progress.show(`idle: round ${round} of ${options.rounds}`);
+      const { run, plain } = await pool.timeCalls(calls);
+      rounds.push([
+        { metric: 'p50Ms', value: run, unit: 'ms' },
+        { metric: 'timesPlain', value: run / plain, unit: 'x' },
+      ]);
+    }
+  } finally {
+    await pool.stop();
+  }
+  return medianRows({ suite: 'pool', case: 'idle', system: 'flotilla' }, rounds);
+}
+
 /** The total time of a central FIFO queue without any overhead: each job starts in the first slot that is free. */
 export function idealMs(durationsMs: readonly number[], slots: number): number {
   const freeAtMs = new Array<number>(slots).fill(0);
@@ -99,5 +126,7 @@ export function idealMs(durationsMs: readonly number[], slots: number): number {
   return Math.max(...freeAtMs);
 }
 
+const IDLE_CALLS = 2_000;
+const IDLE_WARMUP_ROUNDS = 5;
 const SMOKE_JOBS = 24;
 const SMOKE_SHAPE = { workers: 1, clients: 1 };

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { BenchCertificates } from '../../harness/certificates.js';
 import { Child } from '../../harness/child.js';
 import type { BullMember } from './bullmq-process.js';
-import type { FlotillaMember } from './flotilla-process.js';
+import type { FlotillaMember, PoolMethod } from './flotilla-process.js';
 import { startRedis } from './redis.js';
 
 export interface PoolShape {
@@ -41,6 +41,11 @@ export class Pool {
     });
     await Promise.all(running);
     return performance.now() - startMs;
+  }
+
+  /** Flotilla only. Makes empty calls of each method, one at a time, and resolves to their median in milliseconds. */
+  timeCalls(calls: number): Promise<Record<PoolMethod, number>> {
+    return (this.clients[0] as Child).request('timeCalls', calls);
   }
 
   async stop(): Promise<void> {
