@@ -6,6 +6,8 @@ import type { Liveness } from '../../registry/index.js';
 export interface Candidate {
   /** This client's in-flight calls at the worker. */
   readonly outstanding: number;
+  /** The calls of the current burst for which this client is about to request a slot from the worker. @internal */
+  readonly slotsToRequest?: number;
   /** Other clients' in-flight calls at the worker, as reported in its replies; 0 if unknown or stale. */
   readonly othersLoad: number;
   /** Smoothed duration of a call in milliseconds; 0 before the first reply. */
@@ -98,7 +100,7 @@ export class LeastConnections implements Strategy {
     return best;
   }
 
-  /** A call that waits for a slot does not count as load yet. If its worker were preferred, it would win a whole burst. */
+  /** A stream counts as load only once it is opened. If its worker were preferred, it would win a whole burst. */
   private preferred(): Candidate | undefined {
     const { previous } = this;
     const isCounted = previous !== undefined && previous.outstanding > this.previousOutstanding;
@@ -108,7 +110,7 @@ export class LeastConnections implements Strategy {
 
 /** The worker's in-flight calls, including the new one, per unit of weight. */
 function loadOf(candidate: Candidate): number {
-  return (candidate.outstanding + candidate.othersLoad + 1) / candidate.weight;
+  return (candidate.outstanding + (candidate.slotsToRequest ?? 0) + candidate.othersLoad + 1) / candidate.weight;
 }
 
 /**

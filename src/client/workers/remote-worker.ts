@@ -31,6 +31,8 @@ export class RemoteWorker implements Candidate {
   readonly hash: number;
   zone: string | undefined;
   outstanding = 0;
+  /** @internal */
+  slotsToRequest = 0;
   othersLoad = 0;
   weight = 1;
   capacity: number;

@@ -154,9 +154,7 @@ export class ConnectionCalls implements MessageReceiver {
       throw RpcError.of('INPUT_INVALID', `the fairness key has more than ${LIMITS.fairnessKeyCharsMax} characters`);
     }
     const slotId = headers?.[SLOT_HEADER];
-    if (slotId === ANY_SLOT) this.requireUnreservedSlot(served, key, trafficClass);
-    const isGranted =
-      slotId !== undefined && (slotId === ANY_SLOT || server.grants.redeem(slotId, served, this.peerCalls));
+    const isGranted = slotId !== undefined && this.claimSlot(slotId, served, key, trafficClass);
     const { capacity } = served;
     const usesSlotOfParent = isChild && capacity?.allowsChild(key) === true;
     if (capacity !== undefined && !usesSlotOfParent) this.requireCapacity(served, capacity, key, isGranted);
@@ -392,15 +390,18 @@ export class ConnectionCalls implements MessageReceiver {
   }
 
   /**
-   * Checks that a request for a slot would be granted now. The call overtakes nobody, because a slot that a waiting client
-   * can use is reserved as soon as it is free.
+   * Returns whether a call is granted the slot that it names. A call for {@link ANY_SLOT} overtakes nobody, because a slot
+   * that a waiting client can use is reserved as soon as it is free.
    *
-   * @throws RpcError `OVERLOADED`, which is not counted, because the client only moves the call to its queue
+   * @throws RpcError `OVERLOADED` if no slot is free for such a call; this is not counted, because its client queues it
    */
-  private requireUnreservedSlot({ name, capacity }: ServedMethod, key: string, trafficClass: TrafficClass): void {
-    const { slots, identity, limits } = this.server;
+  private claimSlot(slotId: string, served: ServedMethod, key: string, trafficClass: TrafficClass): boolean {
+    const { grants, slots, identity, limits } = this.server;
+    if (slotId !== ANY_SLOT) return grants.redeem(slotId, served, this.peerCalls);
+    const { name, capacity } = served;
     const isMethodFree = capacity === undefined || (capacity.isFreeFor(this.peer.role) && capacity.allowsKey(key));
-    if (isMethodFree && slots.reached(this.peerCalls, 'users', trafficClass) === undefined) return;
+    if (isMethodFree && slots.reached(this.peerCalls, 'users', trafficClass) === undefined)
+      return capacity !== undefined;
     const concurrency = capacity?.pool.limit ?? limits.concurrentCallsMax;
     throw overloaded(`${identity.id} has no free slot for ${name}`, limits.retryAfterMs, { concurrency });
   }

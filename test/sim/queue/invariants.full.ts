@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { expose, seedsUpTo } from '../mutant-seeds.js';
-import { QUEUE_MUTANTS, TENANT_MUTANTS } from './mutants.js';
-import { simulateQueue } from './simulate.js';
+import { QUEUE_MUTANTS, SHORT_CALL_MUTANTS, TENANT_MUTANTS } from './mutants.js';
+import { simulateQueue, simulateShortCalls } from './simulate.js';
 import { simulateTenants } from './simulate-tenants.js';
 
 /** For more or different seeds: `QUEUE_SEEDS=1000 FIRST=5000`. */
@@ -10,6 +10,7 @@ const SEEDS = Number(process.env.QUEUE_SEEDS ?? 20);
 
 for (const [subject, simulate, mutants] of [
   ['the queue', simulateQueue, QUEUE_MUTANTS],
+  ['short calls', simulateShortCalls, SHORT_CALL_MUTANTS],
   ['tenants', simulateTenants, TENANT_MUTANTS],
 ] as const) {
   describe(`the simulation of ${subject}`, () => {

@@ -3,7 +3,7 @@ import { KeyShares } from '../../../src/client/calls/placements/queued/key-share
 import { QueueEntry } from '../../../src/client/calls/placements/queued/subqueue.js';
 import { CallRetries } from '../../../src/client/calls/retries.js';
 import type { RemoteWorker } from '../../../src/client/workers/remote-worker.js';
-import type { SlotRequest } from '../../../src/rpc/index.js';
+import { ANY_SLOT, type SlotRequest } from '../../../src/rpc/index.js';
 import { ConnectionCalls, type ServerCall } from '../../../src/rpc/server/connection-calls.js';
 import { MethodCapacity } from '../../../src/rpc/server/method-slots.js';
 import type { ServedMethod } from '../../../src/rpc/server/method-table.js';
@@ -76,6 +76,14 @@ export const QUEUE_MUTANTS: readonly QueueMutant[] = [
         if (error.reason === 'CONNECTION_LOST' || error.reason === 'CLOSED') queued.wait(true, [worker]);
         else proceed();
       }),
+  },
+];
+
+export const SHORT_CALL_MUTANTS: readonly QueueMutant[] = [
+  {
+    name: 'trusts a client that a vacated slot is still free',
+    breaks: 'limits hold',
+    install: () => around(ConnectionCalls, 'claimSlot', (_calls, proceed, id: string) => id === ANY_SLOT || proceed()),
   },
 ];
 

@@ -12,6 +12,7 @@ import {
   serverStream,
   unary,
 } from '../../../src/rpc/index.js';
+import type { MemoryNetworkOptions } from '../../../src/transport/memory/options.js';
 import type { Worker } from '../../../src/worker/index.js';
 import { SimulatedCluster } from '../cluster/simulated-cluster.js';
 
@@ -60,12 +61,17 @@ export class Pool {
   perKey: number | undefined;
   private nodes = 0;
 
-  private constructor(seed: string, options: Options) {
-    this.cluster = new SimulatedCluster(seed, options);
+  private constructor(seed: string, options: Options, network: Partial<MemoryNetworkOptions>) {
+    this.cluster = new SimulatedCluster(seed, options, undefined, network);
   }
 
-  static async start(seed: string, options: Options = {}, directors = 1): Promise<Pool> {
-    const pool = new Pool(seed, options);
+  static async start(
+    seed: string,
+    options: Options = {},
+    directors = 1,
+    network: Partial<MemoryNetworkOptions> = {},
+  ): Promise<Pool> {
+    const pool = new Pool(seed, options, network);
     pool.directors = await pool.cluster.directors(directors);
     return pool;
   }

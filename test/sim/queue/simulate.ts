@@ -11,10 +11,20 @@ import { type Job, KINDS, Pool } from './pool.js';
  *
  * @throws Error that names the invariant and the seed
  */
-export async function simulateQueue(seed: number): Promise<void> {
+export function simulateQueue(seed: number): Promise<void> {
+  return simulate(seed, KINDS[(seed >> 1) % KINDS.length]!, (random) => 40 + random.float() ** 4 * 800);
+}
+
+/** The same with unary calls of which most are so short that the next one is sent without a reservation. */
+export function simulateShortCalls(seed: number): Promise<void> {
+  return simulate(seed, 'unary', (random) => random.float() * (random.int(8) === 0 ? 400 : 10));
+}
+
+type DrawWorkMs = (random: Prng) => number;
+
+async function simulate(seed: number, kind: Job['kind'], drawWorkMs: DrawWorkMs): Promise<void> {
   const random = new Prng(`queue ${seed}`);
   const hasFaults = seed % 2 === 0;
-  const kind = KINDS[(seed >> 1) % KINDS.length]!;
   const pool = await Pool.start(`queue ${seed}`);
   const { cluster } = pool;
   const workers: Worker[] = await pool.workers(random.int(3), 1 + random.int(SLOTS_MAX));
@@ -46,7 +56,8 @@ export async function simulateQueue(seed: number): Promise<void> {
     else if (step > LAST_WORKER_STEP && hasFaults && random.int(8) === 0) changes[3]!();
     // The first client submits bursts, which must not delay the others beyond their round-robin share.
     const client = clients[random.int(clients.length)]!;
-    for (let left = client === clients[0] ? 4 : 1; left > 0; left -= 1) submitRandom(pool, client, kind, random);
+    for (let left = client === clients[0] ? 4 : 1; left > 0; left -= 1)
+      submitRandom(pool, client, kind, drawWorkMs, random);
     await cluster.clock.advance(random.float() * 60);
   }
   const jobs = pool.jobs.filter(({ client }) => !gone.has(client));
@@ -62,9 +73,15 @@ export async function simulateQueue(seed: number): Promise<void> {
   if (broken.length > 0) throw new Error(`${broken[0]} (seed ${seed})`);
 }
 
-function submitRandom(pool: Pool, client: ClusterClient, kind: Job['kind'], random: Prng): void {
+function submitRandom(
+  pool: Pool,
+  client: ClusterClient,
+  kind: Job['kind'],
+  drawWorkMs: DrawWorkMs,
+  random: Prng,
+): void {
   const priority = TRAFFIC_CLASSES[[1, 1, 1, 1, 0, 2][random.int(6)]!];
-  const workMs = 40 + random.float() ** 4 * 800;
+  const workMs = drawWorkMs(random);
   const endMs = random.float() * 1_000;
   const end = random.int(10);
   const cancel = new AbortController();

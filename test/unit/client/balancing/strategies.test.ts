@@ -210,3 +210,32 @@ describe('zone preference', () => {
     expect(new ZonePreference('a', new LeastConnections(), 0).pick(list, context)?.id).to.equal('a1');
   });
 });
+
+describe('leastConnections with a pending frame', () => {
+  /** Returns whether the pick after a first one goes to the same worker, for each of 20 seeds. */
+  function repeatsPick(afterFirst: Partial<TestCandidate>): Set<boolean> {
+    const outcomes = new Set<boolean>();
+    for (let seed = 0; seed < 20; seed += 1) {
+      const list = candidates(4);
+      for (const [index, one] of list.entries()) one.outstanding = index === seed % 4 ? 0 : 1;
+      const strategy = new LeastConnections();
+      const context = pickContext(seededRandom(seed));
+      const first = Object.assign(strategy.pick(list, context)!, afterFirst);
+      outcomes.add(strategy.pick(list, context) === first);
+    }
+    return outcomes;
+  }
+
+  it('gives a tie to that worker', () => {
+    expect([...repeatsPick({ outstanding: 1, hasPendingFrame: true })]).to.deep.equal([true]);
+  });
+
+  it('never prefers it to a worker with less load', () => {
+    expect([...repeatsPick({ outstanding: 2, hasPendingFrame: true })]).to.deep.equal([false]);
+  });
+
+  it('breaks the tie at random once the frame is sent, or if the previous call does not count as load yet', () => {
+    expect(repeatsPick({ outstanding: 1, hasPendingFrame: false }).size).to.equal(2);
+    expect(repeatsPick({ othersLoad: 1, hasPendingFrame: true }).size).to.equal(2);
+  });
+});

@@ -12,6 +12,7 @@ export interface TestCandidate extends Candidate {
   capacity: number;
   zone: string | undefined;
   usability: Usability;
+  hasPendingFrame?: boolean;
 }
 
 export function candidate(id: string, fields: Partial<TestCandidate> = {}): TestCandidate {

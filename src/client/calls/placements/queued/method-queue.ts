@@ -136,7 +136,7 @@ export class MethodQueue {
     if (this.size > callsMax && this.rejectSurplus(entry, callsMax) === entry) return;
     if (!subqueue.isBacklog) {
       const worker = subqueue.pinned ?? picked ?? this.pick(subqueue, call);
-      if (worker !== undefined) this.requestFrom(subqueue, worker, (subqueue.requested.get(worker) ?? 0) + 1);
+      if (worker !== undefined) this.requestOneMore(subqueue, worker);
     } else if (list.first === entry && this.mayBeNext(subqueue, entry)) this.refreshRequests(subqueue);
     // The workers must know how many calls could fill their next batch.
     else if (list.size <= (call.method.definition.batch?.sizeMax ?? 1)) this.hasAdvanced = true;
@@ -367,6 +367,12 @@ export class MethodQueue {
     this.scheduleRequest(worker);
   }
 
+  /** The call counts as load until the request is sent. Otherwise a whole burst would go to the least loaded worker. */
+  private requestOneMore(subqueue: Subqueue, worker: RemoteWorker): void {
+    worker.slotsToRequest += 1;
+    this.requestFrom(subqueue, worker, (subqueue.requested.get(worker) ?? 0) + 1);
+  }
+
   private requestFromAll(subqueue: Subqueue): void {
     subqueue.isBacklog = true;
     // Rebuild `requested`, or it would retain departed workers for as long as calls wait.
@@ -394,6 +400,7 @@ export class MethodQueue {
   private readonly sendRequests = (): void => {
     const { pendingRequests } = this;
     this.pendingRequests = new Map();
+    for (const worker of pendingRequests.keys()) worker.slotsToRequest = 0;
     if ([...pendingRequests.keys()].some((worker) => !this.grantsSlots(worker))) this.sendWithoutSlots();
     for (const [worker, unused] of pendingRequests) this.sendRequest(worker, unused);
   };
