@@ -3,6 +3,7 @@ import { expect } from 'chai';
 import { silentLogger } from '../../../../src/base/index.js';
 import { RpcChannel, RpcServer } from '../../../../src/node/standalone.js';
 import { defineService, implement, serviceClient, unary } from '../../../../src/rpc/index.js';
+import type { ServerCall } from '../../../../src/rpc/server/connection-calls.js';
 import { systemClock, systemRandom } from '../../../../src/system/index.js';
 import { until } from '../quic/support.js';
 import { closeTcpEndpoints, forward, tcpEndpoint, tcpServer } from './support.js';
@@ -23,9 +24,9 @@ describe('the first calls over TCP', () => {
     const received: string[] = [];
     const services = [
       implement(Probe, {
-        classOf: (text, { trafficClass }) => {
+        classOf: (text, context) => {
           received.push(text);
-          return trafficClass;
+          return (context as ServerCall).trafficClass;
         },
       }),
     ];

@@ -20,8 +20,12 @@ describe('the requests of one event-loop iteration on a lane', () => {
     expect(sentAtOnce({ requests: 350, underWay: 100 })).to.deep.equal([100, 300]);
   });
 
-  it('wait while other servers have more requests than these to work on, unless a call is alone on its connection', () => {
-    expect(sentAtOnce({ requests: 85, underWay: 0, elsewhere: 170 })).to.deep.equal([1]);
+  it('wait while other servers have more requests than these to work on, even if a call is alone on its connection', () => {
+    expect(sentAtOnce({ requests: 85, underWay: 0, elsewhere: 170 })).to.deep.equal([]);
+  });
+
+  it('are sent immediately when a call is alone on its connection, and other servers have few', () => {
+    expect(sentAtOnce({ requests: 1, underWay: 0, elsewhere: 14 })).to.deep.equal([1]);
   });
 
   it('cause few send attempts when the connection accepts no bytes', () => {
