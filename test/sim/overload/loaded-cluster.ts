@@ -1,5 +1,5 @@
 import { defineActor, implementActor } from '../../../src/actors/index.js';
-import { Prng, pause, RpcError } from '../../../src/base/index.js';
+import { formatAddress, Prng, pause, RpcError } from '../../../src/base/index.js';
 import type { ClusterClient } from '../../../src/client/index.js';
 import type { Options } from '../../../src/config/index.js';
 import {
@@ -73,9 +73,13 @@ export class LoadedCluster {
   readonly workers: Worker[] = [];
   /** Multiplies the duration of all handlers of a worker. */
   readonly slowdowns = new Map<string, number>();
+  /** By the address of their worker. */
+  private readonly cpus = new Map<string, SimulatedCpu>();
 
   private constructor(seed: string, options: Options, network: Partial<MemoryNetworkOptions>) {
-    this.cluster = new SimulatedCluster(seed, options, undefined, network);
+    const extraDelayMs: MemoryNetworkOptions['extraDelayMs'] = (from, to, bytes) =>
+      (this.cpus.get(formatAddress(from))?.aheadMs ?? 0) + (network.extraDelayMs?.(from, to, bytes) ?? 0);
+    this.cluster = new SimulatedCluster(seed, options, undefined, { ...network, extraDelayMs });
     this.random = new Prng(seed);
   }
 
@@ -194,6 +198,7 @@ export class LoadedCluster {
     const worker: Worker = this.cluster.worker(name, [service, actors]);
     const process = this.cluster.process(worker);
     const cpu = new SimulatedCpu(this.cluster.clock, process);
+    this.cpus.set(formatAddress(this.cluster.endpoint(worker).address), cpu);
     this.workers.push(worker);
   }
 }

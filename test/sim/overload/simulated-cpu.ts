@@ -18,6 +18,11 @@ export class SimulatedCpu {
     Object.assign(process, { idleMs: () => process.nowMs() - this.busyMs });
   }
 
+  /** How far the process is ahead. Its packets must be delayed by this, or they would arrive before they were sent. */
+  get aheadMs(): number {
+    return this.process.nowMs() - this.clock.nowMs();
+  }
+
   compute(ms: number): void {
     this.busyUntilMs = this.process.nowMs() + ms;
     this.busyMs += ms;
