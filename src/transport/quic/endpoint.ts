@@ -102,7 +102,7 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
   readonly scheduler: SendSchedulerFactory;
   /** @deprecated Internal. @hidden */
   readonly peerCosts: PeerCosts;
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   readonly followUps: FollowUpContext | undefined;
   private readonly isBulk: boolean;
   /** @deprecated Internal. @hidden */

@@ -7,6 +7,8 @@ import { around } from './mutants.js';
 import { type Job, Pool } from './pool.js';
 
 const RTT_MS = 4;
+/** Such calls use a vacated slot for a whole second. */
+const IDEMPOTENT = { idempotent: true };
 const NO_RETRIES: Options = { retry: { attemptsMax: 1, budget: { tokensMax: 0 } } };
 
 /** A pool with a client that has just made a short call at each worker. */
@@ -19,9 +21,9 @@ async function warmPool(workerCount: number, concurrency: number, options = NO_R
   return { pool, workers, client, other };
 }
 
-async function roundTrips(pool: Pool, client: ClusterClient, input: unknown = 0): Promise<number> {
+async function roundTrips(pool: Pool, client: ClusterClient, input: unknown = 0, idempotent = true): Promise<number> {
   const startMs = pool.nowMs;
-  const call = client.service(pool.service).unary(input as number);
+  const call = client.service(pool.service).unary(input as number, { idempotent });
   return Math.round(((await pool.cluster.run(call.then(() => pool.nowMs))) - startMs) / RTT_MS);
 }
 
@@ -47,6 +49,12 @@ describe('a call after a short call of a method with concurrency', () => {
     expect([await roundTrips(pool, client), await roundTrips(pool, client)]).to.deep.equal([2, 1]);
   });
 
+  it('takes one round trip only directly after the reply if it is not idempotent', async () => {
+    const { pool, client } = await warmPool(1, 1);
+    await pool.cluster.clock.advance(5);
+    expect([await roundTrips(pool, client, 0, false), await roundTrips(pool, client, 0, false)]).to.deep.equal([2, 1]);
+  });
+
   it('reserves a slot for a large input', async () => {
     const { pool, client } = await warmPool(1, 1);
     const large = 'x'.repeat(20_000);
@@ -70,7 +78,7 @@ describe('a call after a short call of a method with concurrency', () => {
     const third = await pool.client();
     const jobs: Job[] = [];
     for (const caller of [other, third, client]) {
-      jobs.push(pool.submit(caller, 100));
+      jobs.push(pool.submit(caller, 100, IDEMPOTENT));
       await pool.cluster.clock.advance(10);
     }
     expect(await pool.finish()).to.deep.equal([]);
@@ -84,7 +92,7 @@ describe('a call after a short call of a method with concurrency', () => {
     const { pool, client, other } = await warmPool(2, 1);
     const [slow, quick] = [pool.submit(other, 60_000), pool.submit(other, 100)];
     await pool.cluster.clock.advance(20);
-    const jobs = pool.submitMany(2, client, 0);
+    const jobs = pool.submitMany(2, client, 0, IDEMPOTENT);
     expect(await pool.finish(jobs)).to.deep.equal([]);
     expect(jobs.map(workerOf)).to.deep.equal([workerOf(quick), workerOf(quick)]);
     expect(slow.endedMs).to.equal(undefined);
@@ -99,7 +107,7 @@ describe('a call after a short call of a method with concurrency', () => {
 
   it('keeps concurrencyPerKey across workers', async () => {
     const { pool, client } = await warmPool(2, 2, NO_RETRIES, 1);
-    const [first, second] = pool.submitMany(2, client, 100, { fairnessKey: 'tenant' });
+    const [first, second] = pool.submitMany(2, client, 100, { fairnessKey: 'tenant', idempotent: true });
     expect(await pool.finish()).to.deep.equal([]);
     expect(second!.runs[0]!.atMs).to.be.above(first!.endedMs!);
   });
@@ -108,7 +116,7 @@ describe('a call after a short call of a method with concurrency', () => {
     it(`begins a burst that ${strategy} spreads evenly`, async () => {
       const { pool, client } = await warmPool(2, 50, { balancing: { strategy } });
       await pool.finish(pool.submitMany(3, client, 0));
-      const jobs = pool.submitMany(40, client, 1_000);
+      const jobs = pool.submitMany(40, client, 1_000, IDEMPOTENT);
       await pool.finish();
       expect(jobs.filter((job) => workerOf(job) === 'w1')).to.have.length(20);
     });
@@ -118,19 +126,17 @@ describe('a call after a short call of a method with concurrency', () => {
     const { pool, workers, client } = await warmPool(2, 1);
     // A worker first announces its drain. This client has missed that.
     (workers[0] as unknown as { server: RpcServer }).server.startDraining();
-    const jobs = pool.submitMany(2, client, 0);
+    const jobs = pool.submitMany(2, client, 0, IDEMPOTENT);
     expect(await pool.finish()).to.deep.equal([]);
     expect(jobs.map(workerOf)).to.deep.equal(['w2', 'w2']);
   });
 
   for (const idempotent of [true, false]) {
-    const outcome = idempotent ? 'is retried if it is idempotent' : 'fails if it is not idempotent';
-    it(`is the only one that goes to a crashed worker, and ${outcome}`, async () => {
+    it(`survives the earlier crash of a worker if it is ${idempotent ? '' : 'not '}idempotent`, async () => {
       const { pool, workers, client } = await warmPool(2, 8, {});
       pool.cluster.kill(workers[0]!);
-      await pool.finish(pool.submitMany(10, client, 0, { idempotent }));
-      const failures = pool.jobs.flatMap(({ error, runs }) => (error ? [[error.maybeExecuted, runs.length]] : []));
-      expect(failures).to.deep.equal(idempotent ? [] : [[true, 0]]);
+      await pool.cluster.clock.advance(5);
+      expect(await pool.finish(pool.submitMany(10, client, 0, { idempotent }))).to.deep.equal([]);
     });
   }
 });

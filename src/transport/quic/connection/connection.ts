@@ -177,6 +177,7 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
     return this.streams.writer.unsentBytes;
   }
 
+  /** @internal */
   get transferredBytes(): number {
     return this.sender.sentBytes + this.maintenance.receivedBytes;
   }
@@ -685,7 +686,7 @@ const POSTPONED_MS = 100;
 export interface QuicConnectionHost extends QuicStreamContext, SenderContext, HandshakeContext, PathContext {
   readonly address: SocketAddress;
   readonly logger: Logger;
-  /** Present on a director. */
+  /** Present on a director. @internal */
   readonly followUps: FollowUpContext | undefined;
   readonly buffers: BufferBudget;
   readonly inbox: Pick<DatagramInbox<QuicConnection>, 'unauthenticated' | 'queueOf'>;

@@ -39,7 +39,7 @@ describe('the lanes of a connection', () => {
       const out = new SendBuffer();
       return { out, flush: () => out.clear(), setHandler: () => undefined };
     };
-    const compression = { algorithm: 'deflate', aboveBytes: 0 } as const;
+    const compression = { algorithm: 'gzip', aboveBytes: 0, streamsAboveBytes: 0 } as const;
     const lanes = ClientLanes.open({ openStream } as unknown as Connection, {} as ClientLaneOwner, 4, compression)!;
     const lanesUsed = (isOnlyCall: boolean) => new Set(Array.from({ length: 8 }, () => lanes.next(isOnlyCall))).size;
     expect([lanesUsed(false), lanesUsed(true)]).to.deep.equal([4, 1]);

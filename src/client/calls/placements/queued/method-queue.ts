@@ -3,6 +3,7 @@ import {
   ANY_SLOT,
   fairnessKeyOf,
   hasWaited,
+  isIdempotent,
   KEYS_PER_REQUEST_MAX,
   type KeyRequest,
   LoadShedder,
@@ -100,7 +101,7 @@ export class MethodQueue {
     const isNext = this.size === 0 && this.keys.allowance(key) > 0;
     const maySend = isNext && !this.vacated.isStale(nowMs) && maySkipReservation(queued);
     const worker = maySend ? router.pick(this.route(call.options?.filter), call.options) : undefined;
-    if (worker === undefined || !this.vacated.has(worker, nowMs)) {
+    if (worker === undefined || !this.vacated.has(worker, isIdempotent(call.method, call.options), nowMs)) {
       this.add(queued, callsMax, worker);
       return;
     }

@@ -10,14 +10,14 @@ import type { RemoteWorker } from '../../../workers/remote-worker.js';
  * evidence, so each reply covers only one call, and long calls, for which a round trip does not matter, always reserve.
  */
 export class VacatedSlots {
-  /** When each slot of a worker expires, the latest last. */
-  private expiriesMs: WeakMap<RemoteWorker, number[]> | undefined;
-  private lastExpiryMs = Number.NEGATIVE_INFINITY;
+  /** When each slot of a worker was vacated, the latest last. */
+  private vacatedMs: WeakMap<RemoteWorker, number[]> | undefined;
+  private lastVacatedMs = Number.NEGATIVE_INFINITY;
   private clearedMs = Number.NEGATIVE_INFINITY;
 
   /** Whether no slot was vacated recently. */
   isStale(nowMs: number): boolean {
-    return nowMs >= this.lastExpiryMs;
+    return nowMs - this.lastVacatedMs >= VALID_MS.idempotent;
   }
 
   /** Records the success of a call that was made at `startedAtMs`. */
@@ -27,27 +27,27 @@ export class VacatedSlots {
       this.clear(nowMs);
       return;
     }
-    this.lastExpiryMs = nowMs + VALID_MS;
-    this.expiriesMs ??= new WeakMap();
-    const expiriesMs = this.expiriesMs.get(worker);
-    if (expiriesMs === undefined) this.expiriesMs.set(worker, [this.lastExpiryMs]);
-    else expiriesMs.push(this.lastExpiryMs);
+    this.lastVacatedMs = nowMs;
+    this.vacatedMs ??= new WeakMap();
+    const vacatedMs = this.vacatedMs.get(worker);
+    if (vacatedMs === undefined) this.vacatedMs.set(worker, [this.lastVacatedMs]);
+    else vacatedMs.push(this.lastVacatedMs);
   }
 
-  has(worker: RemoteWorker, nowMs: number): boolean {
-    const expiryMs = this.expiriesMs?.get(worker)?.at(-1);
-    if (expiryMs === undefined || nowMs >= expiryMs) return false;
+  has(worker: RemoteWorker, isIdempotent: boolean, nowMs: number): boolean {
+    const vacatedMs = this.vacatedMs?.get(worker)?.at(-1);
+    if (vacatedMs === undefined || nowMs - vacatedMs >= VALID_MS[isIdempotent ? 'idempotent' : 'other']) return false;
     return worker.usability === USABILITY.alive && worker.channel.state === 'ready' && worker.busyWith === undefined;
   }
 
   /** Must be called for every call that is sent to a worker, also with a reservation. */
   take(worker: RemoteWorker): void {
-    this.expiriesMs?.get(worker)?.pop();
+    this.vacatedMs?.get(worker)?.pop();
   }
 
   /** Forgets all slots, and ignores those of the calls that were made before now. */
   clear(nowMs: number): void {
-    this.expiriesMs = undefined;
+    this.vacatedMs = undefined;
     this.clearedMs = nowMs;
   }
 }
@@ -57,7 +57,8 @@ function isShort(durationMs: number, { channel }: RemoteWorker): boolean {
   return durationMs <= SHORT_MS || durationMs <= SHORT_MS + SHORT_ROUND_TRIPS * channel.rttMs();
 }
 
-const VALID_MS = 1_000;
+/** A call that is not idempotent fails if its worker has crashed, so the reply must be about as recent as a grant. */
+const VALID_MS = { idempotent: 1_000, other: 5 };
 /** A reservation adds less than 25 % to a call that takes longer than the sum of these two. */
 const SHORT_MS = 20;
 const SHORT_ROUND_TRIPS = 5;
