@@ -11,6 +11,8 @@ export class CallerClock {
   private offsetMs = Number.POSITIVE_INFINITY;
   private measuredMs = 0;
   private probedMs = Number.NEGATIVE_INFINITY;
+  /** The wait that caused the last probe; 0 if the probe has shown that the clock was wrong. */
+  private probedWaitMs = 0;
   private isProbing = false;
 
   /** @param sendProbe asks the client for its time, which must be passed to {@link onProbeAnswer} */
@@ -26,9 +28,10 @@ export class CallerClock {
       this.measuredMs = nowMs;
       return 0;
     }
-    if (waitedMs > PROBE_ABOVE_MS && !this.isProbing && nowMs - this.probedMs > PROBE_INTERVAL_MS) {
+    if (waitedMs > PROBE_ABOVE_MS && this.isProbeDue(waitedMs, nowMs)) {
       this.isProbing = true;
       this.probedMs = nowMs;
+      this.probedWaitMs = waitedMs;
       this.sendProbe();
     }
     return waitedMs;
@@ -36,13 +39,22 @@ export class CallerClock {
 
   /** Corrects the offset if, according to it, the client has answered before it was asked. */
   onProbeAnswer(sentMs: number, nowMs: number): void {
-    if (sentMs + this.offsetMs < this.probedMs) this.offsetMs = Number.POSITIVE_INFINITY;
+    if (sentMs + this.offsetMs < this.probedMs) {
+      this.offsetMs = Number.POSITIVE_INFINITY;
+      this.probedWaitMs = 0;
+    }
     this.waitedMs(sentMs, nowMs);
     this.isProbing = false;
+  }
+
+  /** A wait like the last one is probably real too, and probes on all connections would add to the load that causes it. */
+  private isProbeDue(waitedMs: number, nowMs: number): boolean {
+    const intervalMs = waitedMs > 2 * this.probedWaitMs ? PROBE_INTERVAL_MS.growing : PROBE_INTERVAL_MS.steady;
+    return !this.isProbing && nowMs - this.probedMs > intervalMs;
   }
 }
 
 /** Quartz clocks drift apart by less than this, so drift is not taken for waiting time. */
 const DRIFT_MAX = 200e-6;
 const PROBE_ABOVE_MS = 20;
-const PROBE_INTERVAL_MS = 100;
+const PROBE_INTERVAL_MS = { growing: 100, steady: 5_000 };
