@@ -58,6 +58,7 @@ export class CostAccount {
   private readonly clock: Clock;
   private readonly cpu: CpuTime;
   private excessMs = 0;
+  private suspectUntilMs = Number.NEGATIVE_INFINITY;
   /** The value of `ownMs` when the last call ended. */
   private endedMs = 0;
 
@@ -69,7 +70,7 @@ export class CostAccount {
   /** Call it before a native call, and pass the result to {@link end}. */
   begin(): number {
     const nowMs = this.clock.nowMs();
-    this.cpu.begin(nowMs, this.excessMs < SLOW_MS ? SAMPLE_MS.usual : SAMPLE_MS.suspect);
+    this.cpu.begin(nowMs, nowMs < this.suspectUntilMs ? SAMPLE_MS.suspect : SAMPLE_MS.usual);
     return nowMs;
   }
 
@@ -78,6 +79,7 @@ export class CostAccount {
     const datagrams = bytes > segmentBytes ? Math.ceil(bytes / segmentBytes) : 1;
     const nowMs = this.clock.nowMs();
     const tookMs = nowMs - startMs;
+    if (tookMs >= SLOW_MS) this.suspectUntilMs = Math.max(this.suspectUntilMs, nowMs + tookMs * SUSPICION_FACTOR);
     const costMs = tookMs < SLOW_MS ? tookMs : this.cpu.workOf(tookMs, nowMs);
     const endedMs = Math.max(this.endedMs, this.cpu.ownMs(nowMs));
     const allowedMs = datagrams * USUAL_MS + bytes * USUAL_MS_PER_BYTE + (endedMs - this.endedMs) * EXCESS_SHARE;
@@ -95,6 +97,8 @@ const EXCESS_MS_MAX = 300;
  * a time in processes with large messages.
  */
 const EXCESS_SHARE = 0.1;
+/** A slow call makes its peer suspect for this multiple of its duration. Rarer ones stay far below the share. */
+const SUSPICION_FACTOR = 5 / EXCESS_SHARE;
 /** A wait for a CPU usually takes longer than this. */
 const SLOW_MS = 1;
 /**
@@ -206,6 +210,6 @@ const text = Buffer.alloc(80);
 let schedstat: number | undefined;
 /**
  * The maximum age of a sample. With cold caches, taking one costs a tenth of a whole call, so they are frequent only for
- * a peer that has excess time.
+ * a suspect peer.
  */
 const SAMPLE_MS = { usual: 50, suspect: 5 };

@@ -91,6 +91,15 @@ describe('the cost of a peer’s datagrams', () => {
     expect(account.end(startMs, 0)).to.equal(false);
   });
 
+  it('disconnects a peer whose calls become slow gradually, each just before a new sample is due', () => {
+    const isRefused = Array.from({ length: 200 }).some((_, call) => {
+      const costMs = Math.min(18, call / 3);
+      nowMs += 47;
+      return callsUntilRefusal(costMs, costMs, { callsMax: 1 }) === 1;
+    });
+    expect(isRefused).to.equal(true);
+  });
+
   it('measures the CPU time rarely while calls are fast', () => {
     let samples = 0;
     costs = new PeerCosts(clock, () => {
