@@ -115,4 +115,4 @@ const LOSS_SHARE_MAX = 0.01;
 /** A single loss among a few packets says little about a path. */
 const SAMPLE_PACKETS_MIN = 100;
 /** A promotion only has to last until the client has resolved the worker's name and dialled. */
-const VERDICT_MS = { promoted: 1_000, lossy: 3_600_000 };
+const VERDICT_MS = { promoted: 1_000, lossy: 600_000 };

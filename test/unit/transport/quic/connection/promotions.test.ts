@@ -74,11 +74,11 @@ describe('Promotions', () => {
     expect(dial().isLong).to.equal(false);
   });
 
-  it('returns to ordinary packets for an hour after losses', () => {
+  it('returns to ordinary packets for ten minutes after losses', () => {
     dial().carry(BUSY);
     expect(dial().carry(BUSY, { lost: 11 })).to.equal(true);
     const { isLong, carry } = dial();
-    expect([isLong, carry(3_599 * BUSY, { elapsedMs: 3_599_000 }), carry(BUSY)]).to.deep.equal([false, false, true]);
+    expect([isLong, carry(599 * BUSY, { elapsedMs: 599_000 }), carry(BUSY)]).to.deep.equal([false, false, true]);
   });
 
   it('stops promoting while replaced connections accumulate', () => {
