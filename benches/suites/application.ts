@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { messageOf } from '../../src/base/index.js';
 import { type BenchOptions, UsageError } from '../harness/arguments.js';
@@ -26,17 +27,22 @@ const LATENCY = { metric: 'p99Ms', unit: 'p99 latency in ms', better: 'lower' } 
 const RATE = { metric: 'rps', unit: 'Calls per second', better: 'higher' } as const;
 const RUN_TIME = { metric: 'wallMs', unit: 'Time from start to exit in ms', better: 'lower' } as const;
 
+/** Heavy loads come last, because the long packets that they turn on would outlast them and favour a lighter case. */
 const CASES: readonly ApplicationCase[] = [
-  ...Object.entries(ORDER_ITEMS).flatMap(([size, items]) => [
-    { case: `${size}-c64`, title: `${size}, 64 callers`, load: { items, callers: 64 }, ...RATE },
-    { case: `${size}-r1000`, title: `${size}, 1,000 calls/s`, load: { items, ratePerSecond: 1_000 }, ...CPU },
-    { case: `${size}-r5000`, title: `${size}, 5,000 calls/s`, load: { items, ratePerSecond: 5_000 }, ...LATENCY },
-  ]),
+  ...Object.entries(ORDER_ITEMS)
+    .flatMap(([size, items]) => [
+      { case: `${size}-c64`, title: `${size}, 64 callers`, load: { items, callers: 64 }, ...RATE },
+      { case: `${size}-r1000`, title: `${size}, 1,000 calls/s`, load: { items, ratePerSecond: 1_000 }, ...CPU },
+      { case: `${size}-r5000`, title: `${size}, 5,000 calls/s`, load: { items, ratePerSecond: 5_000 }, ...LATENCY },
+    ])
+    .sort((a, b) => itemsPerSecond(a.load) - itemsPerSecond(b.load)),
   { case: 'one-call', title: 'A process that makes one call', ...RUN_TIME },
 ];
 const PEERS = ['grpc-js', 'connect', 'fastify', 'nats'];
 const WORKERS = 3;
 const DATAGRAM_BYTES = 1_350;
+/** Long enough for Flotilla to end the long packets that the warm-up has turned on. */
+const COOL_DOWN_MS = 12_000;
 
 /**
  * Measures Flotilla's package as an application uses it, alongside what a Node.js team would use instead. All systems
@@ -89,6 +95,7 @@ async function runApplication(options: BenchOptions, progress: Progress): Promis
       await deployment.start(certificates, options.smoke ? 1 : WORKERS);
       await settle(deployment, cases, options.settleSeconds * 1_000);
     }
+    if (options.settleSeconds > 0 && !options.smoke) await sleep(COOL_DOWN_MS);
     for (const each of cases) {
       const able = deployments.filter((deployment) => takesPart(deployment, each));
       rows.push(...(await runCase(each, able, { options, progress, certificates })));
@@ -184,6 +191,11 @@ function rowsOf(bySystem: ReadonlyMap<string, Rounds>, metric: string): Row[] {
     rows.push(...rounds.ratioRows(metric, bySystem.get('nats'), 'nats'));
   }
   return rows;
+}
+
+/** A closed loop counts as faster than any fixed rate. */
+function itemsPerSecond(load: Load): number {
+  return load.items * ('ratePerSecond' in load ? load.ratePerSecond : 1e6);
 }
 
 function takesPart(deployment: Deployment, { load }: ApplicationCase): boolean {
