@@ -1,14 +1,14 @@
 import { expect } from 'chai';
+import { SlotStream } from '../../../src/client/calls/placements/queued/slot-stream.js';
+import { VacatedSlots } from '../../../src/client/calls/placements/queued/vacated-slots.js';
 import type { ClusterClient } from '../../../src/client/index.js';
 import type { Options } from '../../../src/config/index.js';
 import { CompleteRpcChannel } from '../../../src/rpc/channel/rpc-channel.js';
-import type { RpcServer } from '../../../src/rpc/index.js';
+import type { RpcServer, SlotRequest } from '../../../src/rpc/index.js';
 import { around } from './mutants.js';
 import { type Job, Pool } from './pool.js';
 
 const RTT_MS = 4;
-/** Such calls use a vacated slot for a whole second. */
-const IDEMPOTENT = { idempotent: true };
 const NO_RETRIES: Options = { retry: { attemptsMax: 1, budget: { tokensMax: 0 } } };
 
 /** A pool with a client that has just made a short call at each worker. */
@@ -21,10 +21,20 @@ async function warmPool(workerCount: number, concurrency: number, options = NO_R
   return { pool, workers, client, other };
 }
 
-async function roundTrips(pool: Pool, client: ClusterClient, input: unknown = 0, idempotent = true): Promise<number> {
+async function roundTrips(pool: Pool, client: ClusterClient, input: unknown = 0): Promise<number> {
   const startMs = pool.nowMs;
-  const call = client.service(pool.service).unary(input as number, { idempotent });
+  const call = client.service(pool.service).unary(input as number);
   return Math.round(((await pool.cluster.run(call.then(() => pool.nowMs))) - startMs) / RTT_MS);
+}
+
+/** Makes calls as a client does whose last reply was delayed, so that other clients have taken the slots since. */
+function asIfJustVacated<Result>(isVacated: boolean, submit: () => Result): Result {
+  const restores = [around(VacatedSlots, 'isStale', () => !isVacated), around(VacatedSlots, 'has', () => isVacated)];
+  try {
+    return submit();
+  } finally {
+    for (const restore of restores) restore();
+  }
 }
 
 function workerOf({ runs }: Job): string {
@@ -32,27 +42,34 @@ function workerOf({ runs }: Job): string {
 }
 
 describe('a call after a short call of a method with concurrency', () => {
-  it('takes one round trip, also across the reports of the queue', async () => {
+  it('takes one round trip', async () => {
     const { pool, client } = await warmPool(1, 1);
     for (let call = 0; call < 5; call += 1) {
       expect(await roundTrips(pool, client)).to.equal(1);
-      await pool.cluster.clock.advance(600);
+      await pool.cluster.clock.advance(4);
     }
     expect([...pool.headers]).to.deep.equal([]);
   });
 
   it('reserves a slot after a pause, and after a long call', async () => {
     const { pool, client } = await warmPool(1, 1);
-    await pool.cluster.clock.advance(1_000);
+    await pool.cluster.clock.advance(5);
     expect(await roundTrips(pool, client)).to.equal(2);
     await pool.finish([pool.submit(client, 100)]);
     expect([await roundTrips(pool, client), await roundTrips(pool, client)]).to.deep.equal([2, 1]);
   });
 
-  it('takes one round trip only directly after the reply if it is not idempotent', async () => {
+  it('is not overtaken by the later calls of its client, although their slot request could arrive first', async () => {
     const { pool, client } = await warmPool(1, 1);
-    await pool.cluster.clock.advance(5);
-    expect([await roundTrips(pool, client, 0, false), await roundTrips(pool, client, 0, false)]).to.deep.equal([2, 1]);
+    const counts: number[] = [];
+    const restore = around(SlotStream, 'request', (_stream, proceed, { count }: SlotRequest) => {
+      if (jobs[0]!.runs.length === 0) counts.push(count);
+      return proceed();
+    });
+    const jobs = pool.submitMany(3, client, 1);
+    expect(await pool.finish().finally(restore)).to.deep.equal([]);
+    expect(counts).to.deep.equal([0]);
+    expect(jobs[2]!.endedMs! - jobs[0]!.endedMs!).to.be.within(1, 4 * RTT_MS);
   });
 
   it('reserves a slot for a large input', async () => {
@@ -78,7 +95,7 @@ describe('a call after a short call of a method with concurrency', () => {
     const third = await pool.client();
     const jobs: Job[] = [];
     for (const caller of [other, third, client]) {
-      jobs.push(pool.submit(caller, 100, IDEMPOTENT));
+      jobs.push(asIfJustVacated(caller === client, () => pool.submit(caller, 100)));
       await pool.cluster.clock.advance(10);
     }
     expect(await pool.finish()).to.deep.equal([]);
@@ -92,7 +109,7 @@ describe('a call after a short call of a method with concurrency', () => {
     const { pool, client, other } = await warmPool(2, 1);
     const [slow, quick] = [pool.submit(other, 60_000), pool.submit(other, 100)];
     await pool.cluster.clock.advance(20);
-    const jobs = pool.submitMany(2, client, 0, IDEMPOTENT);
+    const jobs = asIfJustVacated(true, () => pool.submitMany(2, client, 0));
     expect(await pool.finish(jobs)).to.deep.equal([]);
     expect(jobs.map(workerOf)).to.deep.equal([workerOf(quick), workerOf(quick)]);
     expect(slow.endedMs).to.equal(undefined);
@@ -107,7 +124,7 @@ describe('a call after a short call of a method with concurrency', () => {
 
   it('keeps concurrencyPerKey across workers', async () => {
     const { pool, client } = await warmPool(2, 2, NO_RETRIES, 1);
-    const [first, second] = pool.submitMany(2, client, 100, { fairnessKey: 'tenant', idempotent: true });
+    const [first, second] = pool.submitMany(2, client, 100, { fairnessKey: 'tenant' });
     expect(await pool.finish()).to.deep.equal([]);
     expect(second!.runs[0]!.atMs).to.be.above(first!.endedMs!);
   });
@@ -116,7 +133,7 @@ describe('a call after a short call of a method with concurrency', () => {
     it(`begins a burst that ${strategy} spreads evenly`, async () => {
       const { pool, client } = await warmPool(2, 50, { balancing: { strategy } });
       await pool.finish(pool.submitMany(3, client, 0));
-      const jobs = pool.submitMany(40, client, 1_000, IDEMPOTENT);
+      const jobs = pool.submitMany(40, client, 1_000);
       await pool.finish();
       expect(jobs.filter((job) => workerOf(job) === 'w1')).to.have.length(20);
     });
@@ -126,7 +143,7 @@ describe('a call after a short call of a method with concurrency', () => {
     const { pool, workers, client } = await warmPool(2, 1);
     // A worker first announces its drain. This client has missed that.
     (workers[0] as unknown as { server: RpcServer }).server.startDraining();
-    const jobs = pool.submitMany(2, client, 0, IDEMPOTENT);
+    const jobs = pool.submitMany(2, client, 0);
     expect(await pool.finish()).to.deep.equal([]);
     expect(jobs.map(workerOf)).to.deep.equal(['w2', 'w2']);
   });

@@ -50,11 +50,11 @@ export class CallQueue implements SlotStreamListener {
     for (const queue of this.methods.values()) queue.wake();
   }
 
-  /** Returns the methods with waiting calls or busy slots, and forgets the others unless their history still matters. */
+  /** Returns the methods with waiting calls or busy slots, and forgets the others unless they are overloaded. */
   report(): QueueReport[] {
     return [...this.methods].flatMap(([method, queue]) => {
       const reports = queue.report();
-      if (reports.length === 0 && !queue.hasRecentHistory) this.methods.delete(method);
+      if (reports.length === 0 && !queue.shedder.isOverloaded(this.deps.clock.nowMs())) this.methods.delete(method);
       return reports;
     });
   }

@@ -3,7 +3,6 @@ import {
   ANY_SLOT,
   fairnessKeyOf,
   hasWaited,
-  isIdempotent,
   KEYS_PER_REQUEST_MAX,
   type KeyRequest,
   LoadShedder,
@@ -67,12 +66,6 @@ export class MethodQueue {
     this.deps = deps;
   }
 
-  /** Whether an overload or a vacated slot would affect the next call. */
-  get hasRecentHistory(): boolean {
-    const nowMs = this.deps.clock.nowMs();
-    return this.shedder.isOverloaded(nowMs) || !this.vacated.isStale(nowMs);
-  }
-
   /** Returns the sums of all calls, and of those whose filter requires a tag. Empty if none waits or has a slot. */
   report(): QueueReport[] {
     const reports = new Map<string | undefined, QueueReport>();
@@ -101,7 +94,7 @@ export class MethodQueue {
     const isNext = this.size === 0 && this.keys.allowance(key) > 0;
     const maySend = isNext && !this.vacated.isStale(nowMs) && maySkipReservation(queued);
     const worker = maySend ? router.pick(this.route(call.options?.filter), call.options) : undefined;
-    if (worker === undefined || !this.vacated.has(worker, isIdempotent(call.method, call.options), nowMs)) {
+    if (worker === undefined || !this.vacated.has(worker, nowMs)) {
       this.add(queued, callsMax, worker);
       return;
     }
@@ -342,13 +335,16 @@ export class MethodQueue {
 
   private occupySlot(worker: RemoteWorker, id: Slot['id'], call: QueuedCall['call'], key: string, nowMs: number): Slot {
     const filter = call.options?.filter ?? '';
-    this.vacated.take(worker);
+    this.vacated.take(worker, id !== ANY_SLOT);
     this.busySlots.add(filter, 1);
     this.keys.countRunning(1, key);
     const release = (hasFailed: boolean): void => {
       const endMs = this.deps.clock.nowMs();
       this.shedder.onEnd(call, nowMs, endMs);
       this.busySlots.add(filter, -1);
+      // The last request may have been limited by this call.
+      if (this.size > 0 && Number.isFinite(this.vacated.requestsMax(worker, this.method))) this.scheduleRequest(worker);
+      this.vacated.leave(worker, id !== ANY_SLOT);
       if (hasFailed) this.vacated.clear(endMs);
       else this.vacated.add(worker, call.startedAtMs, endMs);
       if (hasFailed && id !== ANY_SLOT) this.scheduleRequest(worker).push(id);
@@ -415,6 +411,7 @@ export class MethodQueue {
       count += Math.min(requested, subqueue.size);
       isProbe ||= requested > 0 && requested !== ALL;
     }
+    count = Math.min(count, this.vacated.requestsMax(worker, this.method));
     const request: SlotRequest = {
       method: this.method,
       count: Math.min(count, SLOTS_PER_MESSAGE_MAX),

@@ -52,8 +52,12 @@ export class SlotStream {
     const { worker, clock, listener } = this;
     const outbox = new SlotOutbox<SlotRequest>();
     this.outbox = outbox;
+    let pauseMs = PAUSE_MS;
     // A connection that was replaced stays open until its last call has ended.
-    const stopListening = worker.channel.onReplaced(() => outbox.close());
+    const stopListening = worker.channel.onReplaced(() => {
+      pauseMs = 0;
+      outbox.close();
+    });
     this.closeWhenIdle(outbox);
     try {
       for await (const grant of worker.channel.bidiStream(EXCHANGE, outbox, OPTIONS)) {
@@ -73,7 +77,7 @@ export class SlotStream {
       this.isBackingOff = false;
       listener.onReset();
     };
-    clock.setTimer(this.isSupported ? PAUSE_MS : 0, resume, { unref: true });
+    clock.setTimer(this.isSupported ? pauseMs : 0, resume, { unref: true });
   }
 
   private closeWhenIdle(outbox: SlotOutbox<SlotRequest>): void {

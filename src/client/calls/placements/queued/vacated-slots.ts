@@ -12,12 +12,13 @@ import type { RemoteWorker } from '../../../workers/remote-worker.js';
 export class VacatedSlots {
   /** When each slot of a worker was vacated, the latest last. */
   private vacatedMs: WeakMap<RemoteWorker, number[]> | undefined;
+  private readonly inFlight = new WeakMap<RemoteWorker, { all: number; unreserved: number }>();
   private lastVacatedMs = Number.NEGATIVE_INFINITY;
   private clearedMs = Number.NEGATIVE_INFINITY;
 
   /** Whether no slot was vacated recently. */
   isStale(nowMs: number): boolean {
-    return nowMs - this.lastVacatedMs >= VALID_MS.idempotent;
+    return nowMs - this.lastVacatedMs >= VALID_MS;
   }
 
   /** Records the success of a call that was made at `startedAtMs`. */
@@ -34,21 +35,44 @@ export class VacatedSlots {
     else vacatedMs.push(this.lastVacatedMs);
   }
 
-  has(worker: RemoteWorker, isIdempotent: boolean, nowMs: number): boolean {
+  has(worker: RemoteWorker, nowMs: number): boolean {
     const vacatedMs = this.vacatedMs?.get(worker)?.at(-1);
-    if (vacatedMs === undefined || nowMs - vacatedMs >= VALID_MS[isIdempotent ? 'idempotent' : 'other']) return false;
+    if (vacatedMs === undefined || nowMs - vacatedMs >= VALID_MS) return false;
     return worker.usability === USABILITY.alive && worker.channel.state === 'ready' && worker.busyWith === undefined;
   }
 
-  /** Must be called for every call that is sent to a worker, also with a reservation. */
-  take(worker: RemoteWorker): void {
+  /** Must be called for every call that is sent to a worker, and {@link leave} when it has ended. */
+  take(worker: RemoteWorker, isReserved: boolean): void {
     this.vacatedMs?.get(worker)?.pop();
+    this.count(1, worker, isReserved);
+  }
+
+  leave(worker: RemoteWorker, isReserved: boolean): void {
+    this.count(-1, worker, isReserved);
+  }
+
+  /**
+   * How many slots the client may request from a worker. A request can overtake a call without a reservation, and must
+   * then not take its slot for a later call.
+   */
+  requestsMax(worker: RemoteWorker, method: string): number {
+    const calls = this.inFlight.get(worker);
+    if (calls === undefined || calls.unreserved === 0) return Number.POSITIVE_INFINITY;
+    const slots = worker.record.methods.find(({ name }) => name === method)?.concurrency;
+    return slots === undefined ? Number.POSITIVE_INFINITY : Math.max(0, slots - calls.all);
   }
 
   /** Forgets all slots, and ignores those of the calls that were made before now. */
   clear(nowMs: number): void {
     this.vacatedMs = undefined;
     this.clearedMs = nowMs;
+  }
+
+  private count(by: 1 | -1, worker: RemoteWorker, isReserved: boolean): void {
+    const calls = this.inFlight.get(worker) ?? { all: 0, unreserved: 0 };
+    this.inFlight.set(worker, calls);
+    calls.all += by;
+    if (!isReserved) calls.unreserved += by;
   }
 }
 
@@ -57,8 +81,8 @@ function isShort(durationMs: number, { channel }: RemoteWorker): boolean {
   return durationMs <= SHORT_MS || durationMs <= SHORT_MS + SHORT_ROUND_TRIPS * channel.rttMs();
 }
 
-/** A call that is not idempotent fails if its worker has crashed, so the reply must be about as recent as a grant. */
-const VALID_MS = { idempotent: 1_000, other: 5 };
+/** The reply must be about as recent as a grant would be. */
+const VALID_MS = 5;
 /** A reservation adds less than 25 % to a call that takes longer than the sum of these two. */
 const SHORT_MS = 20;
 const SHORT_ROUND_TRIPS = 5;
