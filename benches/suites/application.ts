@@ -1,6 +1,5 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { messageOf } from '../../src/base/index.js';
 import { type BenchOptions, UsageError } from '../harness/arguments.js';
@@ -41,8 +40,9 @@ const CASES: readonly ApplicationCase[] = [
 const PEERS = ['grpc-js', 'connect', 'fastify', 'nats'];
 const WORKERS = 3;
 const DATAGRAM_BYTES = 1_350;
-/** Long enough for Flotilla to end the long packets that the warm-up has turned on. */
-const COOL_DOWN_MS = 12_000;
+/** The warm-up ends with a light load, which outlasts any long packets that it has turned on. */
+const LIGHT_LOAD_MS = 30_000;
+const SETTLE_PASSES = 4;
 
 /**
  * Measures Flotilla's package as an application uses it, alongside what a Node.js team would use instead. All systems
@@ -91,11 +91,11 @@ async function runApplication(options: BenchOptions, progress: Progress): Promis
   const rows: Row[] = [];
   try {
     for (const deployment of deployments) {
-      progress.show(`starting and warming up ${deployment.name}`);
+      progress.show(`starting ${deployment.name}`);
       await deployment.start(certificates, options.smoke ? 1 : WORKERS);
-      await settle(deployment, cases, options.settleSeconds * 1_000);
     }
-    if (options.settleSeconds > 0 && !options.smoke) await sleep(COOL_DOWN_MS);
+    progress.show('warming up');
+    if (!options.smoke) await settle(deployments, cases, options.settleSeconds * 1_000);
     for (const each of cases) {
       const able = deployments.filter((deployment) => takesPart(deployment, each));
       rows.push(...(await runCase(each, able, { options, progress, certificates })));
@@ -148,12 +148,24 @@ function baselineEntries(dir: string): Entries {
   return { index: entry('index'), client: entry('client') };
 }
 
-/** Gives V8 time to optimise. That depends on the number of calls and packets, so it mostly uses small orders and few callers. */
-async function settle(deployment: Deployment, cases: readonly ApplicationCase[], totalMs: number): Promise<void> {
+/**
+ * Gives V8 time to optimise. That depends on the number of calls and packets, so it mostly uses small orders and few
+ * callers. The systems take turns, because background work discards optimised code that only further calls restore.
+ */
+async function settle(
+  deployments: readonly Deployment[],
+  cases: readonly ApplicationCase[],
+  totalMs: number,
+): Promise<void> {
   const loads = cases.flatMap(({ load }) => load ?? []);
   if (loads.length === 0 || totalMs === 0) return;
-  for (const load of loads) await deployment.run(load, (0.2 * totalMs) / loads.length);
-  await deployment.run({ items: ORDER_ITEMS['1KB'], callers: 8 }, 0.8 * totalMs);
+  const items = ORDER_ITEMS['1KB'];
+  const runAll = async (load: Load, durationMs: number): Promise<void> => {
+    for (const deployment of deployments) await deployment.run(load, durationMs);
+  };
+  for (const load of loads) await runAll(load, (0.2 * totalMs) / loads.length);
+  for (let pass = 0; pass < SETTLE_PASSES; pass++) await runAll({ items, callers: 8 }, (0.8 * totalMs) / SETTLE_PASSES);
+  await runAll({ items, ratePerSecond: 1_000 }, LIGHT_LOAD_MS / deployments.length);
 }
 
 async function runCase(
