@@ -95,8 +95,8 @@ export interface FollowUpContext {
 const PACKET_THRESHOLD = 3;
 /** With a gap, each PING has its own acknowledgement, so one of those may be lost too. */
 const INTERVAL_MS = 2;
-/** Reading quiche's statistics takes 10 us. */
-const CHECK_MS = 20;
+/** Reading quiche's statistics every 20 ms would take 1 % of a busy director's CPU time. */
+const CHECK_MS = 80;
 /** A path counts as lossy for this long after a loss. */
 const LOSSY_MS = 30_000;
 /** A peer that has sent nothing for this long is down or overloaded, and more packets would not help. */
