@@ -1287,7 +1287,7 @@ class CostAccount {
 
 class CpuTime {
     constructor(measure: () => CpuUsage);
-    begin(nowMs: number): void;
+    begin(nowMs: number, sampleAgeMsMax: number): void;
     ownMs(nowMs: number): number;
     workOf(tookMs: number, nowMs: number): number;
 }
@@ -1804,6 +1804,12 @@ class FlotillaError extends Error {
     });
     readonly code: Reason;
     readonly name: string;
+}
+
+interface FollowUpContext {
+    readonly clock: Clock;
+    readonly isBulk: boolean;
+    readonly lastLossMs: Map<NodeId, number>;
 }
 
 interface ForbiddenCall {
@@ -5283,7 +5289,7 @@ class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implements No
     waitForSocket(connection: QuicConnection): void;
 }
 
-interface QuicEndpointOptions extends Omit<QuicEndpointOptions_2, 'transport' | 'buffers' | 'peerCosts'> {
+interface QuicEndpointOptions extends Omit<QuicEndpointOptions_2, 'transport' | 'buffers' | 'peerCosts' | 'lastLossMs'> {
     // @deprecated
     readonly buffers?: BufferBudget | undefined;
     // @deprecated (undocumented)
@@ -5292,6 +5298,7 @@ interface QuicEndpointOptions extends Omit<QuicEndpointOptions_2, 'transport' | 
 }
 
 interface QuicEndpointOptions_2 extends TlsEndpointOptions {
+    readonly lastLossMs?: FollowUpContext['lastLossMs'] | undefined;
     readonly peerCosts?: PeerCosts | undefined;
     readonly scheduler: SendSchedulerFactory;
     readonly transport: TransportOptions;
