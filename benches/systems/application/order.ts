@@ -5,7 +5,7 @@ export function makeOrder(items: number) {
     status: 'confirmed',
     createdAt: 1_798_578_000_123,
     express: true,
-    customer: { id: 482_113, name: 'Amara Lindqvist', email: 'amara.lindqvist@example.org' },
+    customer: { id: 482_113, name: 'Example Company', email: 'purchase.orders@example.org' },
     items: Array.from({ length: items }, (_, i) => ({
       sku: `SKU-${48_210 + 37 * i}`,
       title: `Stainless steel bottle, size ${i}`,
