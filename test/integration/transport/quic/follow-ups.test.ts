@@ -39,9 +39,9 @@ describe('control messages', () => {
       const { lost } = native.stats();
       while (native.stats().lost === lost) await heartbeat(true);
     };
-    /** Returns how many PINGs a few heartbeats cause. */
+    /** Returns how many PINGs heartbeats cause in a time that spans two checks for losses. */
     const countPings = async (): Promise<number> => {
-      for (let sent = 0; sent < 6; sent += 1) await heartbeat();
+      for (let sent = 0; sent < 17; sent += 1) await heartbeat();
       return counts.pings;
     };
     return { losePacket, countPings };
