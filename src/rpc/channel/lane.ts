@@ -72,8 +72,9 @@ export class ClientLane implements StreamHandler {
 
   /**
    * Like {@link written}, for a request. Requests are batched until the end of the event-loop iteration, but are
-   * flushed immediately if there is only one, or once they are half of `inFlight`. Otherwise a busy client sends all
-   * its calls in one batch, and client and server alternately sit idle. With two batches, each side works on one.
+   * flushed immediately if there is only one and the client is not busy, or once they are half of `inFlight`. Otherwise
+   * a busy client sends all its calls in one batch, and client and server alternately sit idle. With two batches, each
+   * side works on one.
    *
    * @param isOnlyCall whether the connection has no other call
    * @param inFlight the client's in-flight calls on all connections; calls to several servers already form several

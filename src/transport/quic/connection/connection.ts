@@ -369,9 +369,9 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
     const { reader, hasStopNotices } = this.streams;
     const hasDelivered = reader.pump(native);
     if (!hasDelivered) this.ackDelay.onNothingDelivered();
-    // A peer with notices rarely sends the frame. One that came with data is found by a write or by housekeeping.
+    // A peer with notices rarely sends STOP_SENDING. If it comes with data, a write or housekeeping finds it.
     this.suspectsStop ||= !hasDelivered || !hasStopNotices;
-    // The windows that the slice has opened are announced before the next one.
+    // If reading continues in the next iteration, the flow-control updates so far are sent first.
     this.hasOutput ||= reader.isPending;
   }
 
