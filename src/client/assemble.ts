@@ -14,9 +14,11 @@ import {
   type NodeChannel,
   RetryBudget,
 } from '../rpc/index.js';
-import { Router } from './balancing/router.js';
+import { type Reserve, Router } from './balancing/router.js';
+import { clientSizes } from './balancing/sizes.js';
 import type { Strategy } from './balancing/strategy.js';
 import { createStrategy } from './balancing/strategy.js';
+import type { SubsetOptions } from './balancing/subset/policy.js';
 import type { CallEnvironment } from './calls/environment.js';
 import { CallQueue } from './calls/placements/queued/call-queue.js';
 import { WaitingCalls } from './calls/waiting-calls.js';
@@ -31,7 +33,10 @@ import { WorkerSet } from './workers/worker-set.js';
 /** Dependencies shared by every kind of client. The sockets are already open. */
 export interface CommonParts {
   readonly runtime: Pick<NodeRuntime, 'clock' | 'random' | 'logger' | 'resolve'>;
-  readonly settings: Pick<ClientSettings, 'balancing' | 'network' | 'outlier' | 'reconnect' | 'retry' | 'rpc'>;
+  readonly settings: Pick<
+    ClientSettings,
+    'balancing' | 'network' | 'outlier' | 'reconnect' | 'retry' | 'rpc' | 'transport'
+  >;
   readonly directors: readonly SocketAddress[];
   readonly open: (target: ChannelTarget) => NodeChannel;
   /** Replaces the strategy that `settings.balancing` names. */
@@ -92,9 +97,9 @@ export function assembleClient(
   const watcher = registryWatcher(options, channels, table, () => workersToAsk(table, workers.list()));
   const reporter = new ClientReporter(watcher, clock);
   const waiting = new WaitingCalls(clock);
-  const router = new Router<RemoteWorker>(strategyOf(options), random, () => workers.list(), {
-    seek: (route) => workers.seek(route),
-  });
+  const reserve: Reserve<RemoteWorker> = { seek: (route, subset) => workers.seek(route, subset) };
+  const subsets = subsetOptions(options, options.warmMax);
+  const router = new Router<RemoteWorker>(strategyOf(options), random, () => workers.list(), reserve, subsets);
   const queue = new CallQueue({ router, waiting, clock, reporter, callsMax: settings.rpc.queuedCallsMax });
   const workers: WorkerSet = new WorkerSet({
     table,
@@ -103,12 +108,13 @@ export function assembleClient(
     outliers: new OutlierDetector(settings.outlier),
     clock,
     logger,
+    ...clientSizes(settings, options.warmMax),
     warmMax: options.warmMax,
     slowStartMs: options.slowStartMs,
     silenceMs: settings.rpc.silenceMs,
     lapsedMsMax: settings.balancing.lapsedMsMax ?? LIMITS.lapsedWorkerMsMax,
-    onWorkersChanged: () => {
-      router.invalidate();
+    onChanged: (worker) => {
+      router.update(worker, !worker.retired && !worker.isDropped);
       queue.wake();
     },
     onEjected: (id) => reporter.reportEjection(id),
@@ -167,7 +173,7 @@ function registryWatcher(
 
 /** Returns the connected workers, which are probably alive, or all workers if none is connected. */
 function workersToAsk(table: WorkerTable, workers: readonly RemoteWorker[]): readonly WorkerRecord[] {
-  const connected = workers.filter(({ channel }) => channel.state === 'ready').map(({ record }) => record);
+  const connected = workers.filter(({ connection }) => connection === 'ready').map(({ record }) => record);
   return connected.length > 0 ? connected : table.list();
 }
 
@@ -208,7 +214,7 @@ export function assembleRegistry(options: CommonParts): {
   const table = new WorkerTable();
   const channels = new ChannelPool(open, runtime.clock);
   const watcher = registryWatcher(options, channels, table, () => table.list());
-  const router = createListRouter(table, strategyOf(options), runtime.random);
+  const router = createListRouter(table, strategyOf(options), subsetOptions(options, 0));
   const { watches } = options;
   const follower = accessFollowerOf(options, channels, () => watcher.directors.current);
   const close = disposerOf(channels, options);
@@ -238,6 +244,15 @@ function disposerOf(channels: ChannelPool, { dispose }: CommonParts): () => Prom
     await channels.close();
     await dispose();
   };
+}
+
+function subsetOptions({ runtime, settings, strategy }: CommonParts, warmMax: number): SubsetOptions {
+  const { clock, random } = runtime;
+  const { balancing } = settings;
+  const limitsPicks = strategy === undefined && balancing.strategy !== 'roundRobin';
+  // A custom strategy replaces the preference for a zone too.
+  const zone = strategy === undefined ? balancing.zone : undefined;
+  return { ...clientSizes(settings, warmMax), clock, random, zone, limitsPicks };
 }
 
 function strategyOf({ strategy, settings }: CommonParts): Strategy {

@@ -47,9 +47,11 @@ export async function openParts(options: ClusterClientOptions): Promise<CommonPa
     ...parts,
     watches,
     open: (target) => {
-      for (const channel of channels) if (channel.state === 'closed') channels.delete(channel);
       const channel = parts.open(target);
       channels.add(channel);
+      channel.onState((state) => {
+        if (state === 'closed') channels.delete(channel);
+      });
       return channel;
     },
     dispose: async () => {

@@ -56,18 +56,18 @@ export function clientStats({ counters, workers, waiting }: CallEnvironment, dir
 }
 
 function statsOf(worker: RemoteWorker): WorkerStats {
-  const { record, channel, outlier, outstanding, calls, liveness } = worker;
+  const { record, openChannel, outlier, outstanding, calls, liveness } = worker;
   return {
     id: record.id,
     address: formatAddress(record.address),
-    connection: channel.state,
+    connection: worker.connection,
     outstanding,
     calls,
-    latencyMs: channel.latencyEwmaMs,
+    latencyMs: worker.latencyMs,
     ejected: outlier.ejectedUntilMs !== 0,
     suspected: worker.suspected || worker.isDemoted || liveness !== 'alive',
-    resumed: channel.resumed,
-    earlyData: channel.earlyData,
+    resumed: openChannel?.resumed ?? false,
+    earlyData: openChannel?.earlyData ?? false,
   };
 }
 

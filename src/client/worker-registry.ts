@@ -1,4 +1,4 @@
-import { interruptible, OPTION, OptionReader, offAbort, onAbort, type Random, RpcError } from '../base/index.js';
+import { interruptible, OPTION, OptionReader, offAbort, onAbort, RpcError } from '../base/index.js';
 import {
   type RegistryWatcher,
   type WorkerChange,
@@ -7,8 +7,11 @@ import {
   workerWeight,
 } from '../registry/index.js';
 import { parseFilter } from './balancing/filter.js';
-import { type RoutedWorker, Router } from './balancing/router.js';
-import { hash32, type Strategy, USABILITY, type Usability } from './balancing/strategy.js';
+import { hash32 } from './balancing/hash.js';
+import type { RoutedWorker } from './balancing/route.js';
+import { Router } from './balancing/router.js';
+import { type Strategy, USABILITY, type Usability } from './balancing/strategy.js';
+import type { SubsetOptions } from './balancing/subset/policy.js';
 
 export interface SelectOptions {
   /** Selects the worker by consistent hashing, under every built-in strategy. */
@@ -163,9 +166,13 @@ export class WorkerRegistry implements AsyncDisposable {
 const OPTIONS = new OptionReader('INPUT_INVALID', { hashKey: OPTION.key, signal: OPTION.signal });
 
 /** Creates the router of a registry that is used without a client. It only counts calls made with `withWorker`. */
-export function createListRouter(table: WorkerTable, strategy: Strategy, random: Random): Router<SelectableWorker> {
+export function createListRouter(
+  table: WorkerTable,
+  strategy: Strategy,
+  subsets: SubsetOptions,
+): Router<SelectableWorker> {
   const listed = new Map<string, ListedWorker>();
-  const router = new Router<SelectableWorker>(strategy, random, () => {
+  const source = (): ListedWorker[] => {
     const before = new Map(listed);
     listed.clear();
     for (const record of table.list()) {
@@ -175,7 +182,8 @@ export function createListRouter(table: WorkerTable, strategy: Strategy, random:
       listed.set(record.id, worker);
     }
     return [...listed.values()];
-  });
+  };
+  const router = new Router<SelectableWorker>(strategy, subsets.random, source, undefined, subsets);
   table.onChange(() => router.invalidate());
   return router;
 }

@@ -173,6 +173,8 @@ export interface NodeChannel extends Caller {
   onReplaced(listener: () => void): () => void;
   /** Connects, unless the channel is connecting or connected. Skips any reconnect backoff. */
   connect(): void;
+  /** See `RpcChannel`. @internal */
+  setConnectGate?(gate: () => string | undefined): void;
   /** Call this when a reply from the peer has been outstanding since `sinceMs`; see `RpcChannel`. */
   onSilence(sinceMs: number): void;
   /** Suspends the idle timeout of the connections until this clock time, because the peer is alive but cannot send. */

@@ -1,7 +1,7 @@
 import { nearest, RpcError } from '../../base/index.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
 import { filterAdvice } from './filter-advice.js';
-import type { WorkerRoute } from './router.js';
+import type { WorkerRoute } from './route.js';
 
 /**
  * Returns the error of a call for which no worker could be picked. It distinguishes a wrong name (`METHOD_UNKNOWN`)

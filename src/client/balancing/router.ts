@@ -1,45 +1,28 @@
 import type { Random } from '../../base/index.js';
 import type { WorkerRecord } from '../../registry/index.js';
 import type { ClusterCallOptions, MethodRef } from '../../rpc/index.js';
-import { type Filter, parseFilter } from './filter.js';
-import { type Candidate, type PickContext, type Strategy, USABILITY, type Usability } from './strategy.js';
-
-/** A worker that a router can choose. Methods and filters are compared with its registry record. */
-export interface RoutedWorker extends Candidate {
-  readonly record: WorkerRecord;
-  /** Whether the worker's lease has expired or gossip has declared it failed. A change must invalidate the router. */
-  readonly isDemoted?: boolean;
-  /** Whether the worker is demoted, but responds to this client and can take calls. */
-  readonly isConfirmed?: boolean;
-  /** Until this time, the worker counts as overloaded. */
-  readonly overloadedUntilMs?: number;
-}
-
-/** The workers that serve a method and match a filter. Routes are cached; `Router.route` brings `workers` up to date. */
-export interface WorkerRoute<L extends RoutedWorker = RoutedWorker> {
-  /** The name of the method, empty for any. */
-  readonly method: string;
-  readonly filterText: string | undefined;
-  readonly filter: Filter;
-  version: number;
-  workers: readonly L[];
-  /** Whether one of `workers` advertises a `concurrency` for the method. */
-  isLimited: boolean;
-  /** How many of `workers` are demoted. */
-  demotedCount: number;
-  /** Until this time, {@link Router.pickAlive} assumes that none of `workers` is healthy. */
-  noneAliveUntilMs: number;
-}
+import {
+  describesMethod,
+  isHealthy,
+  isInPanic,
+  Route,
+  type RouteChange,
+  type RoutedWorker,
+  type WorkerRoute,
+} from './route.js';
+import { type PickContext, type Strategy, USABILITY, type Usability } from './strategy.js';
+import { type SubsetOptions, SubsetPolicy } from './subset/policy.js';
+import { Subset } from './subset/subset.js';
 
 /** Workers that get no calls at the moment, but could. */
 export interface Reserve<L extends RoutedWorker> {
-  /** Tries to make more workers of a route usable, now or later. */
-  seek(route: WorkerRoute<L>): void;
+  /** Tries to make more workers of a route usable, now or later. With `subset`, it looks only there. */
+  seek(route: WorkerRoute<L>, subset?: readonly L[]): void;
 }
 
 /**
- * Finds the worker for a call. The workers that match a method and a filter are computed once per change of the
- * registry. After that a call costs two map look-ups and the strategy's pick.
+ * Finds the worker for a call. The workers that match a method and a filter are cached as a route, so a call costs two
+ * map look-ups and the strategy's pick. In a large route, the strategy picks from a {@link Subset}.
  */
 export class Router<L extends RoutedWorker = RoutedWorker> {
   private readonly strategy: Strategy;
@@ -47,24 +30,51 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
   private readonly routes = new Map<string, MethodRoutes<L>>();
   private readonly source: () => readonly L[];
   private readonly reserve: Reserve<L> | undefined;
-  private workers: readonly L[] = [];
-  private workersVersion = 0;
+  private readonly subsetOptions: SubsetOptions | undefined;
+  private readonly subsets = new WeakMap<WorkerRoute<L>, Subset<L>>();
+  private policy: SubsetPolicy | undefined;
+  private workers: readonly L[] | undefined;
+  /** The latest changes. The last one has led to `version`. */
+  private readonly changes: RouteChange<L>[] = [];
   private version = 1;
 
   /**
-   * @param source returns the workers to choose from; called by the first call after `invalidate`
+   * @param source returns all workers to choose from
    * @param reserve asked when a route needs more workers than those that are alive
    */
-  constructor(strategy: Strategy, random: Random, source: () => readonly L[], reserve?: Reserve<L>) {
+  constructor(
+    strategy: Strategy,
+    random: Random,
+    source: () => readonly L[],
+    reserve?: Reserve<L>,
+    subsets?: SubsetOptions,
+  ) {
     this.strategy = strategy;
     this.source = source;
     this.reserve = reserve;
-    this.context = { random, hashKey: undefined, excluded: undefined, usabilityMin: USABILITY.alive, zone: undefined };
+    this.subsetOptions = subsets;
+    this.context = {
+      random,
+      hashKey: undefined,
+      excluded: undefined,
+      usabilityMin: USABILITY.alive,
+      zone: undefined,
+      subset: undefined,
+    };
   }
 
-  /** Must be called when the set of workers, their tags or their methods have changed. */
+  /** Rebuilds each route at its next use. */
   invalidate(): void {
     this.version += 1;
+    this.workers = undefined;
+    this.changes.length = 0;
+  }
+
+  /** Must be called when a worker has appeared or left, or its record or demotion has changed. @internal */
+  update(worker: L, isPresent: boolean): void {
+    this.version += 1;
+    this.workers = undefined;
+    if (this.changes.push({ worker, isPresent }) > CHANGES_MAX) this.changes.shift();
   }
 
   /**
@@ -76,14 +86,14 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
     let routes = this.routes.get(method);
     if (routes === undefined) {
       if (this.routes.size >= ROUTES_MAX) this.routes.clear();
-      routes = { unfiltered: newRoute(method, undefined), filtered: new Map(), ref: undefined, refVersion: -1 };
+      routes = { unfiltered: new Route(method, undefined), filtered: new Map(), ref: undefined, refVersion: -1 };
       this.routes.set(method, routes);
     }
-    let route: WorkerRoute<L> | undefined = routes.unfiltered;
+    let route: Route<L> | undefined = routes.unfiltered;
     if (filterText !== undefined && filterText !== '') {
       route = routes.filtered.get(filterText);
       if (route === undefined) {
-        route = newRoute(method, filterText);
+        route = new Route(method, filterText);
         if (routes.filtered.size >= ROUTES_MAX) routes.filtered.clear();
         routes.filtered.set(filterText, route);
       }
@@ -97,31 +107,52 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
     return this.routes.has(method);
   }
 
-  /** All workers that `route` has chosen from. The list is replaced when it changes. */
+  /** All workers that `route` chooses from. The list is replaced when it changes. */
   get known(): readonly L[] {
+    this.workers ??= this.source();
     return this.workers;
   }
 
   /**
    * Picks the worker for a call: an alive one, otherwise a demoted one that responds, otherwise a suspected one. Returns
    * `undefined` when none can be used.
-   *
-   * When most workers of a route are demoted, the fault is probably not theirs, and the others could not carry the load.
-   * Those that respond are then equal to the alive ones, like the hosts of a cluster in Envoy's panic mode.
    */
   pick(route: WorkerRoute<L>, options: ClusterCallOptions | undefined, excluded?: readonly L[]): L | undefined {
-    if (2 * route.demotedCount <= route.workers.length) {
+    const subset = this.subsetFor(route, options);
+    if (subset !== undefined) {
+      const member = this.pickMember(route, subset, excluded);
+      if (member !== undefined) return member;
+      subset.invalidate();
+      const replacement = this.pickMember(route, subset, excluded);
+      if (replacement !== undefined) return replacement;
+    }
+    if (!isInPanic(route)) {
       const alive = this.pickAmong(route.workers, USABILITY.alive, options, excluded);
       if (alive !== undefined) return alive;
     }
-    this.reportShortage(route);
+    this.reserve?.seek(route, subset?.workers);
     const healthy = this.pickAmong(route.workers.filter(isHealthy), USABILITY.suspected, options, excluded);
     return healthy ?? this.pickAmong(route.workers, USABILITY.suspected, options, excluded);
   }
 
   /** Lets the client look for more workers for a route. */
   reportShortage(route: WorkerRoute<L>): void {
-    this.reserve?.seek(route);
+    const subset = this.subsetOf(route);
+    subset?.refresh();
+    this.reserve?.seek(route, subset?.workers);
+  }
+
+  /** The subset of a route; `undefined` if the route is so small that the client uses all its workers. @internal */
+  subsetOf(route: WorkerRoute<L>, used: readonly L[] = NONE): Subset<L> | undefined {
+    const { subsetOptions } = this;
+    if (subsetOptions === undefined || route.workers.length <= subsetOptions.meshMax) return undefined;
+    let subset = this.subsets.get(route);
+    if (subset === undefined) {
+      this.policy ??= new SubsetPolicy(subsetOptions);
+      subset = new Subset(route, this.policy, used);
+      this.subsets.set(route, subset);
+    }
+    return subset;
   }
 
   /**
@@ -138,7 +169,8 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
     const hasCapacity = ({ overloadedUntilMs = nowMs }: L): boolean => overloadedUntilMs <= nowMs;
     let worker = this.pick(route, options, excluded);
     if (worker !== undefined && !hasCapacity(worker)) {
-      worker = this.pickAmong(route.workers.filter(hasCapacity), USABILITY.alive, options, excluded);
+      const { workers } = this.subsetFor(route, options) ?? route;
+      worker = this.pickAmong(workers.filter(hasCapacity), USABILITY.alive, options, excluded);
     }
     if (worker !== undefined && isHealthy(worker)) return worker;
     if (!route.workers.some(isHealthy)) route.noneAliveUntilMs = nowMs + NONE_ALIVE_MS;
@@ -147,13 +179,26 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
 
   /** Returns a method's definition as the workers advertise it, for callers that only know its name. */
   advertised(name: string): MethodRef | undefined {
-    const { workers, version } = this.route(name, undefined);
+    const route = this.route(name, undefined);
     const routes = this.routes.get(name) as MethodRoutes<L>;
-    if (routes.refVersion !== version) {
-      routes.ref = advertisedBy(describing(workers)[0]?.record, name);
-      routes.refVersion = version;
+    if (routes.refVersion !== route.version) {
+      routes.ref = advertisedBy(route.workers.find((worker) => describesMethod(worker, route))?.record, name);
+      routes.refVersion = route.version;
     }
     return routes.ref;
+  }
+
+  private subsetFor(route: WorkerRoute<L>, options: ClusterCallOptions | undefined): Subset<L> | undefined {
+    return this.subsetOptions?.limitsPicks === true && options?.hashKey === undefined
+      ? this.subsetOf(route)
+      : undefined;
+  }
+
+  private pickMember(route: WorkerRoute<L>, subset: Subset<L>, excluded: readonly L[] | undefined): L | undefined {
+    const candidates = subset.candidates();
+    if (!isInPanic(route)) return this.pickAmong(candidates, USABILITY.alive, undefined, excluded, subset);
+    this.reserve?.seek(route, candidates);
+    return this.pickAmong(candidates.filter(isHealthy), USABILITY.suspected, undefined, excluded, subset);
   }
 
   private pickAmong(
@@ -161,32 +206,33 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
     usabilityMin: Usability,
     options: ClusterCallOptions | undefined,
     excluded: readonly L[] | undefined,
+    subset?: Subset<L>,
   ): L | undefined {
     const { context } = this;
+    context.subset = subset;
     context.hashKey = options?.hashKey;
     context.excluded = excluded;
     context.usabilityMin = usabilityMin;
     return this.strategy.pick(workers, context);
   }
 
-  private renew(route: WorkerRoute<L>): void {
-    if (this.workersVersion !== this.version) {
-      this.workers = this.source();
-      this.workersVersion = this.version;
+  private renew(route: Route<L>): void {
+    const before = route.workers;
+    const subset = this.subsets.get(route);
+    const missed = this.version - route.version;
+    if (missed > this.changes.length) {
+      route.rebuild(this.known);
+      subset?.rank();
+    } else {
+      const applied = route.apply(this.changes.slice(-missed));
+      subset?.apply(applied);
     }
-    route.workers = this.workers.filter(({ record }) => matchesRoute(record, route));
-    route.demotedCount = route.workers.filter(({ isDemoted }) => isDemoted === true).length;
-    route.isLimited = describing(route.workers).some(({ record }) =>
-      record.methods.some(({ name, concurrency }) => concurrency !== undefined && name === route.method),
-    );
-    route.noneAliveUntilMs = 0;
     route.version = this.version;
+    const { meshMax = 0 } = this.subsetOptions ?? {};
+    if (route.workers.length <= meshMax) this.subsets.delete(route);
+    // A route that has just outgrown the full mesh hands its connections over, so that the surplus is closed.
+    else if (before.length > 0 && before.length <= meshMax) this.subsetOf(route, before);
   }
-}
-
-/** Whether a worker serves the method of a route and matches its filter. */
-export function matchesRoute({ tags, methods }: WorkerRecord, { filter, method }: WorkerRoute): boolean {
-  return filter(tags) && (method === '' || methods.some(({ name }) => name === method));
 }
 
 /** A method as one worker advertises it. */
@@ -195,38 +241,17 @@ export function advertisedBy(record: WorkerRecord | undefined, name: string): Me
   return method && { name, definition: { kind: method.kind, idempotent: method.idempotent } };
 }
 
-/** The workers whose records describe a method best. A demoted one may be a dead process of an earlier version. */
-function describing<L extends RoutedWorker>(workers: readonly L[]): readonly L[] {
-  const current = workers.filter(({ isDemoted }) => isDemoted !== true);
-  return current.length > 0 ? current : workers;
-}
-
-/** Whether a worker can take calls, and this client has no reason to suspect it. */
-export function isHealthy({ usability, isConfirmed }: RoutedWorker): boolean {
-  return usability === USABILITY.alive || isConfirmed === true;
-}
-
 interface MethodRoutes<L extends RoutedWorker> {
-  readonly unfiltered: WorkerRoute<L>;
-  readonly filtered: Map<string, WorkerRoute<L>>;
+  readonly unfiltered: Route<L>;
+  readonly filtered: Map<string, Route<L>>;
   /** The method as the workers advertised it when the route had `refVersion`. */
   ref: MethodRef | undefined;
   refVersion: number;
 }
 
-function newRoute<L extends RoutedWorker>(method: string, filterText: string | undefined): WorkerRoute<L> {
-  return {
-    method,
-    filterText,
-    filter: parseFilter(filterText ?? ''),
-    version: -1,
-    workers: [],
-    isLimited: false,
-    demotedCount: 0,
-    noneAliveUntilMs: 0,
-  };
-}
-
+const NONE: readonly never[] = [];
+/** A route that has missed more changes is rebuilt, which is then cheaper. */
+const CHANGES_MAX = 512;
 /** Maximum number of cached methods, and of cached filters per method. A full cache is cleared. */
 const ROUTES_MAX = 1_000;
 /** Shorter than the interval at which calls to unresponsive workers look for an alternative. */

@@ -1,6 +1,8 @@
 import type { Random } from '../../base/index.js';
 import type { BalancingSettings, StrategyName } from '../../config/index.js';
 import type { Liveness } from '../../registry/index.js';
+import { hash32, mix32 } from './hash.js';
+import { RendezvousIndex, scoreOf } from './rendezvous.js';
 
 /** A worker as a strategy sees it. The fields are updated when something changes, so that a pick only reads them. */
 export interface Candidate {
@@ -30,7 +32,7 @@ export interface Candidate {
 export type Usability = 0 | 1 | 2;
 
 /**
- * The levels of {@link Usability}, named after the states of the failure detector. A worker that is not connected
+ * The levels of {@link Usability}, named after the states of the failure detector. A worker that cannot be reached
  * counts as suspected, and so does one that the cluster has given up on but that responds to this client. A worker that
  * is draining, ejected or gone counts as failed.
  */
@@ -47,6 +49,8 @@ export interface PickContext {
   usabilityMin: Usability;
   /** The zone that the worker must be in; `undefined` for any. */
   zone: string | undefined;
+  /** Set if the candidates are from a subset, which has already preferred workers by their capacity. @internal */
+  subset?: { inclusionOf(candidate: Candidate): number } | undefined;
 }
 
 /**
@@ -184,8 +188,9 @@ function pickRandom<C extends Candidate>(
   for (let index = 0; index < candidates.length; index += 1) {
     const candidate = candidates[index] as C;
     if (candidate === except || !eligible(candidate, context)) continue;
-    weightSum += candidate.weight;
-    if (chosen === undefined || context.random.float() * weightSum < candidate.weight) chosen = candidate;
+    const weight = candidate.weight / (context.subset?.inclusionOf(candidate) ?? 1);
+    weightSum += weight;
+    if (chosen === undefined || context.random.float() * weightSum < weight) chosen = candidate;
   }
   return chosen;
 }
@@ -223,6 +228,8 @@ const LATENCY_FLOOR_MS = 0.05;
  */
 export class ConsistentHash implements Strategy {
   private readonly withoutKey: Strategy;
+  /** By list of candidates, and by zone. */
+  private readonly indexes = new WeakMap<readonly Candidate[], Map<string | undefined, RendezvousIndex<Candidate>>>();
 
   /** @param withoutKey picks for calls without a key; by default the least loaded worker */
   constructor(withoutKey: Strategy = new LeastConnections()) {
@@ -232,14 +239,16 @@ export class ConsistentHash implements Strategy {
   pick<C extends Candidate>(candidates: readonly C[], context: PickContext): C | undefined {
     if (context.hashKey === undefined) return this.withoutKey.pick(candidates, context);
     const key = hash32(context.hashKey);
+    if (candidates.length > SHORT_LIST_MAX) {
+      const winner = this.indexOf(candidates, context.zone).winnerOf(key);
+      if (winner === undefined || eligible(winner, context)) return winner as C | undefined;
+    }
     let best: C | undefined;
     let bestScore = Number.NEGATIVE_INFINITY;
     for (let index = 0; index < candidates.length; index += 1) {
       const candidate = candidates[index] as C;
       if (!eligible(candidate, context)) continue;
-      // The negated score is exponentially distributed with rate `capacity`. The smallest of several such variables is
-      // each worker's with a probability proportional to its capacity.
-      const score = Math.log((mix32(key ^ candidate.hash) + 0.5) / HASHES) / candidate.capacity;
+      const score = scoreOf(mix32(key ^ candidate.hash), candidate.capacity);
       if (score > bestScore) {
         best = candidate;
         bestScore = score;
@@ -247,29 +256,24 @@ export class ConsistentHash implements Strategy {
     }
     return best;
   }
-}
 
-const HASHES = 2 ** 32;
-
-/**
- * A 32-bit hash of a text: FNV-1a over its UTF-16 units, finished with {@link mix32}. Collisions are easy to construct
- * on purpose.
- */
-export function hash32(text: string): number {
-  let hash = 0x811c9dc5;
-  for (let index = 0; index < text.length; index += 1) {
-    hash = Math.imul(hash ^ text.charCodeAt(index), 0x01000193);
+  private indexOf(candidates: readonly Candidate[], zone: string | undefined): RendezvousIndex<Candidate> {
+    let byZone = this.indexes.get(candidates);
+    if (byZone === undefined) {
+      byZone = new Map();
+      this.indexes.set(candidates, byZone);
+    }
+    let index = byZone.get(zone);
+    if (index === undefined) {
+      index = new RendezvousIndex(zone === undefined ? candidates : candidates.filter((each) => each.zone === zone));
+      byZone.set(zone, index);
+    }
+    return index;
   }
-  return mix32(hash);
 }
 
-/** The finalizer of MurmurHash3: every input bit changes every output bit with a probability of about a half. */
-function mix32(value: number): number {
-  let mixed = value;
-  mixed = Math.imul(mixed ^ (mixed >>> 16), 0x85ebca6b);
-  mixed = Math.imul(mixed ^ (mixed >>> 13), 0xc2b2ae35);
-  return (mixed ^ (mixed >>> 16)) >>> 0;
-}
+/** What is derived from a longer list of candidates is cached. The router replaces a list instead of changing it. */
+const SHORT_LIST_MAX = 32;
 
 /**
  * Applies a strategy to the workers of one zone first. The strategy may pick from all zones in two cases:
@@ -281,6 +285,8 @@ export class ZonePreference implements Strategy {
   private readonly zone: string;
   private readonly strategy: Strategy;
   private readonly spillFactor: number;
+  /** Whether the zone is overloaded, by list of candidates, and for how many more picks that is assumed. */
+  private readonly verdicts = new WeakMap<readonly Candidate[], { readonly spills: boolean; picksLeft: number }>();
 
   /** @param spillFactor see the option `balancing.zoneSpillFactor`; 0 keeps calls in the zone whatever its load */
   constructor(zone: string, strategy: Strategy, spillFactor: number) {
@@ -290,11 +296,24 @@ export class ZonePreference implements Strategy {
   }
 
   pick<C extends Candidate>(candidates: readonly C[], context: PickContext): C | undefined {
-    if (this.spillFactor > 0 && this.isOverloaded(candidates, context)) return this.strategy.pick(candidates, context);
+    if (this.spillFactor > 0 && this.spills(candidates, context)) return this.strategy.pick(candidates, context);
     context.zone = this.zone;
     const local = this.strategy.pick(candidates, context);
     context.zone = undefined;
     return local ?? this.strategy.pick(candidates, context);
+  }
+
+  /** The longer a list is, the less one call changes its mean load, and the less often that is computed. */
+  private spills(candidates: readonly Candidate[], context: PickContext): boolean {
+    const isReused = candidates.length > SHORT_LIST_MAX && context.subset === undefined;
+    if (!isReused || (context.excluded?.length ?? 0) > 0) return this.isOverloaded(candidates, context);
+    let verdict = this.verdicts.get(candidates);
+    if (verdict === undefined || verdict.picksLeft < 1) {
+      verdict = { spills: this.isOverloaded(candidates, context), picksLeft: candidates.length / SHORT_LIST_MAX };
+      this.verdicts.set(candidates, verdict);
+    }
+    verdict.picksLeft -= 1;
+    return verdict.spills;
   }
 
   private isOverloaded(candidates: readonly Candidate[], context: PickContext): boolean {

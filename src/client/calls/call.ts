@@ -287,9 +287,8 @@ class Hedge {
 
 /** Records that `worker` has answered a call with a result. Successes refill the retry budget. */
 export function recordSuccess(env: CallEnvironment, worker: RemoteWorker): void {
-  // Reuses the channel's receive timestamp. Reading the clock again would cost more than all the metrics.
-  worker.succeededMs = worker.channel.heardMs;
   worker.countAnswer();
+  worker.succeededMs = worker.answeredMs;
   worker.outlier.failures = 0;
   env.budget.deposit();
 }
@@ -315,7 +314,8 @@ export function recordFailure(
 
 /** A call that was in the queue, a mailbox or a backlog may have spent its time there, through no fault of the worker. */
 function isTimeoutExcused(worker: RemoteWorker, placement: CallPlacement | undefined, nowMs: number): boolean {
-  if (nowMs < worker.overloadedUntilMs) return true;
+  // With an idle channel, the call has waited for the client's turn to connect.
+  if (nowMs < worker.overloadedUntilMs || worker.connection === 'idle') return true;
   if (placement === undefined) return false;
   const { isGranted, waitsAtWorker, call } = placement;
   // The first timeouts of an overload come before any call is shed, but the worker has been completing others.

@@ -1,6 +1,6 @@
 import { type Attempts, isRecord, REASONS, type RetryCost, type RpcError } from '../../base/index.js';
 import { type ClusterCallOptions, type MethodRef, unreadyReasonOf } from '../../rpc/index.js';
-import type { WorkerRoute } from '../balancing/router.js';
+import type { WorkerRoute } from '../balancing/route.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
 import type { CallEnvironment } from './environment.js';
 

@@ -1,7 +1,7 @@
 import { Attempts, backoffMs, FlotillaError, RpcError } from '../../base/index.js';
 import { type ClusterCallOptions, isIdempotent, isShed, type MethodRef, watchSignals } from '../../rpc/index.js';
 import { noWorker } from '../balancing/no-worker.js';
-import type { WorkerRoute } from '../balancing/router.js';
+import type { WorkerRoute } from '../balancing/route.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
 import type { CallEnvironment } from './environment.js';
 import { Interruption, isUnreachable } from './interruption.js';
@@ -136,12 +136,15 @@ export class CallRetries implements PlacedCall {
   private asksUnready({ workers }: WorkerRoute<RemoteWorker>): boolean {
     if (this.hasAskedUnready) return false;
     const responsive = workers.filter(
-      ({ unready, isDraining, isSilent, channel }) =>
-        unready !== undefined && !isDraining && !isSilent && channel.state !== 'unavailable',
+      ({ unready, isDraining, isSilent, connection }) =>
+        unready !== undefined && !isDraining && !isSilent && connection !== 'unavailable',
     );
     if (responsive.length === 0) return false;
     this.hasAskedUnready = true;
-    this.attempt(responsive[this.env.random.int(responsive.length)] as RemoteWorker);
+    // When a large cluster is unready, rejected calls must not connect the client to all of it.
+    const connected = responsive.filter(({ connection }) => connection !== 'idle');
+    const asked = this.env.workers.connectsOnDemand && connected.length > 0 ? connected : responsive;
+    this.attempt(asked[this.env.random.int(asked.length)] as RemoteWorker);
     return true;
   }
 

@@ -117,6 +117,7 @@ class StreamAttempts implements AttemptHandler {
   /** Starts an attempt and returns its options. Only the first outcome that is reported for it is recorded. */
   open(worker: RemoteWorker): ClusterCallOptions {
     this.isOpen = true;
+    worker.streamsToOpen -= 1;
     worker.countStart();
     return this.retries.attemptOptions(worker);
   }
@@ -146,7 +147,10 @@ class StreamAttempts implements AttemptHandler {
 
   private newDecision(): Promise<RemoteWorker> {
     return new Promise((resolve, reject) => {
-      this.attempt = resolve;
+      this.attempt = (worker) => {
+        worker.streamsToOpen += 1;
+        resolve(worker);
+      };
       this.giveUp = reject;
     });
   }

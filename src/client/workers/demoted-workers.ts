@@ -1,6 +1,6 @@
 import { type Clock, LIMITS, type Logger } from '../../base/index.js';
 import { recordBytes } from '../../registry/index.js';
-import { isHealthy, matchesRoute, type WorkerRoute } from '../balancing/router.js';
+import { isHealthy, matchesRoute, type WorkerRoute } from '../balancing/route.js';
 import { Demotion } from './demotion.js';
 import type { RemoteWorker } from './remote-worker.js';
 
@@ -16,7 +16,7 @@ export interface DemotedWorkersDependencies {
   /** Whether a director is keeping the client's registry up to date. */
   readonly isRegistryCurrent: () => boolean;
   /** Called when a dropped worker may have to return to its routes. */
-  readonly onWorkersChanged: () => void;
+  readonly onChanged: (worker: RemoteWorker) => void;
 }
 
 /**
@@ -53,9 +53,8 @@ export class DemotedWorkers {
     if (worker.lapse === undefined && worker.liveness !== 'failed') this.forget(worker);
     else if (worker.demotion === undefined) {
       const onConfirmed = (): void => this.onConfirmed(worker);
-      const { channel, record } = worker;
-      const { instance } = record;
-      worker.demotion = new Demotion({ channel, instance, timeouts, nowMs: clock.nowMs(), silenceMs, onConfirmed });
+      const { instance } = worker.record;
+      worker.demotion = new Demotion({ worker, instance, timeouts, nowMs: clock.nowMs(), silenceMs, onConfirmed });
       this.workers.add(worker);
       worker.demotion.advance(0);
     }
@@ -67,9 +66,17 @@ export class DemotedWorkers {
     this.workers.delete(worker);
   }
 
-  /** Connects to workers of a route about which nothing is known. If the route has no healthy one, also to silent ones. */
-  seek(route: WorkerRoute): void {
+  /**
+   * Connects to workers of a route about which nothing is known. If the route has no healthy one, also to silent ones.
+   *
+   * @param subset the workers that are enough for the client's load, as long as one of them may take calls
+   */
+  seek(route: WorkerRoute, subset: readonly RemoteWorker[] | undefined): void {
     if (this.workers.size === 0) return;
+    if (subset?.some((worker) => isHealthy(worker) || (worker.isAwaited && worker.connection !== 'connecting'))) {
+      this.connect(({ isAwaited }) => isAwaited, subset);
+      return;
+    }
     const triesSilent = !route.workers.some(isHealthy);
     this.connect((worker) => (triesSilent || worker.isAwaited) && matchesRoute(worker.record, route));
   }
@@ -99,10 +106,10 @@ export class DemotedWorkers {
     const ended: RemoteWorker[] = [];
     let unusedBytes = 0;
     for (const worker of this.workers) {
-      const { lapse, record, channel } = worker;
+      const { lapse, record, connection } = worker;
       if (lapse === undefined) continue;
       lapse.ageMs += elapsedMs;
-      const isUnused = channel.state === 'idle';
+      const isUnused = connection === 'idle';
       if (isUnused) unusedBytes += recordBytes(record);
       const isSurplus = isUnused && unusedBytes > LIMITS.lapsedWorkersBytesMax;
       if (lapse.ageMs < lapsedMsMax && !isSurplus) continue;
@@ -113,11 +120,11 @@ export class DemotedWorkers {
     return ended;
   }
 
-  private connect(isWanted: (worker: RemoteWorker) => boolean): void {
+  private connect(isWanted: (worker: RemoteWorker) => boolean, among: Iterable<RemoteWorker> = this.workers): void {
     const nowMs = this.deps.clock.nowMs();
-    for (const worker of this.workers) {
+    for (const worker of among) {
       if (this.connectsLeft === 0) return;
-      const isDue = worker.channel.state === 'idle' && nowMs >= (worker.demotion?.retryAtMs ?? nowMs);
+      const isDue = worker.connection === 'idle' && nowMs >= (worker.demotion?.retryAtMs ?? nowMs);
       if (!isDue || !isWanted(worker)) continue;
       this.connectsLeft -= 1;
       worker.demotion?.ping();
@@ -127,10 +134,10 @@ export class DemotedWorkers {
   private onConfirmed(worker: RemoteWorker): void {
     // The answer may arrive after the demotion has ended.
     if (!this.workers.has(worker)) return;
-    const { logger, onWorkersChanged } = this.deps;
+    const { logger, onChanged } = this.deps;
     const why = worker.lapse === undefined ? 'gossip has declared the worker failed' : "the worker's lease has expired";
     logger.warn({ worker: worker.record.id }, `${why}, but it responds to this client and stays in use`);
-    onWorkersChanged();
+    onChanged(worker);
     worker.refreshUsability();
   }
 }

@@ -12,7 +12,8 @@ import { sendPing } from './ping.js';
 export type Evidence = 'none' | 'responds' | 'silent';
 
 export interface DemotionOptions {
-  readonly channel: NodeChannel;
+  /** Reading `channel` creates one, and reading `openChannel` does not. */
+  readonly worker: { readonly channel: NodeChannel; readonly openChannel: NodeChannel | undefined };
   /** The process that the client expects at the other end. */
   readonly instance: string;
   /** How many attempts in a row to reach the worker have timed out. Above 0, it is known to be silent. */
@@ -42,12 +43,12 @@ export class Demotion implements Settle {
   private isReplaced = false;
 
   constructor(options: DemotionOptions) {
-    const { channel, timeouts, nowMs } = options;
+    const { worker, timeouts, nowMs } = options;
     this.options = options;
     this.evidence = timeouts === 0 ? 'none' : 'silent';
     this.timeouts = timeouts;
     this.retryAtMs = timeouts <= 1 ? nowMs : nowMs + Math.min(RETRY_MS_MAX, RETRY_MS * 2 ** (timeouts - 2));
-    this.heardMs = channel.heardMs;
+    this.heardMs = worker.openChannel?.heardMs ?? Number.NEGATIVE_INFINITY;
   }
 
   /** Whether the worker has left a ping unanswered for `rpc.silenceMs`, or its process has ended. */
@@ -60,8 +61,9 @@ export class Demotion implements Settle {
    * Packets only postpone the timeout: `heardMs` also advances when this process stalls, so it proves nothing.
    */
   advance(stepMs: number): void {
-    const { hello, heardMs, state } = this.options.channel;
-    if (state === 'idle') return;
+    const channel = this.options.worker.openChannel;
+    if (channel === undefined || channel.state === 'idle') return;
+    const { hello, heardMs } = channel;
     this.quietMs = hello !== undefined && heardMs > this.heardMs ? 0 : this.quietMs + stepMs;
     this.heardMs = heardMs;
     if (this.quietMs >= this.pingAfterMs) this.ping();
@@ -71,7 +73,7 @@ export class Demotion implements Settle {
   ping(): void {
     if (this.isPinging) return;
     this.isPinging = true;
-    sendPing(this.options.channel, this.options.silenceMs, this);
+    sendPing(this.options.worker.channel, this.options.silenceMs, this);
   }
 
   /** The worker has answered a ping. */

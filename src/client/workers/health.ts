@@ -47,6 +47,7 @@ export class WorkerHealth implements Settle {
   /** Pings the worker, unless a ping is in flight, and reports the outcome. */
   probe(done: ProbeCallback | undefined): void {
     if (done !== undefined) this.probes.push(done);
+    this.worker.isProbed = true;
     if (!this.isPinging) this.ping();
   }
 
@@ -62,7 +63,7 @@ export class WorkerHealth implements Settle {
   reject(error: RpcError): void {
     this.isPinging = false;
     if (isAnswer(error)) this.markAlive();
-    else if (error.reason === 'DEADLINE') this.worker.setSuspected(true);
+    else if (error.reason === 'DEADLINE' && this.worker.connection !== 'idle') this.worker.setSuspected(true);
     // Waiting does not help against a rejected certificate, so the call itself should get that error.
     this.report(isAnswer(error) || error.reason === 'UNAUTHENTICATED');
   }
@@ -77,7 +78,7 @@ export class WorkerHealth implements Settle {
     this.loadAgeMs += stepMs;
     if (this.loadAgeMs > LOAD_VALID_MS) worker.othersLoad = 0;
     // No reply is expected without in-flight calls, or without a connection, which the channel restores automatically.
-    if (worker.channel.state !== 'ready' || (worker.outstanding === 0 && !worker.suspected)) {
+    if (worker.connection !== 'ready' || (worker.outstanding === 0 && !worker.suspected)) {
       this.markAlive();
       return 'alive';
     }
@@ -93,6 +94,7 @@ export class WorkerHealth implements Settle {
   private report(hasResponded: boolean): void {
     const { probes } = this;
     this.probes = [];
+    this.worker.isProbed = false;
     for (const done of probes) done(hasResponded);
   }
 

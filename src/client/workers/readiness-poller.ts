@@ -14,7 +14,10 @@ export function readinessPoller(router: Router<RemoteWorker>): (worker: RemoteWo
     if (worker.isSilent || nowMs < (dueMs.get(worker) ?? nowMs)) return;
     dueMs.set(worker, nowMs + POLL_MS);
     // Otherwise every client would connect to every unready worker, also to those that it never calls.
-    if (!worker.record.methods.some(({ name }) => router.hasRouted(name))) return;
+    const isUsedFor = (method: string): boolean =>
+      router.hasRouted(method) &&
+      (worker.connection !== 'idle' || router.subsetOf(router.route(method, undefined)) === undefined);
+    if (!worker.record.methods.some(({ name }) => isUsedFor(name))) return;
     pingWorker(worker, {
       resolve: (pong) => {
         if (isRecord(pong) && pong.instance === worker.record.instance) worker.setUnready(readUnready(pong));

@@ -1,6 +1,7 @@
 import { type Liveness, type WorkerRecord, workerWeight } from '../../registry/index.js';
-import { type NodeChannel, readUnready } from '../../rpc/index.js';
-import { type Candidate, hash32, USABILITY, type Usability } from '../balancing/strategy.js';
+import { type NodeChannel, type NodeChannelState, readUnready } from '../../rpc/index.js';
+import { hash32 } from '../balancing/hash.js';
+import { type Candidate, USABILITY, type Usability } from '../balancing/strategy.js';
 import type { Demotion } from './demotion.js';
 import { newOutlierRecord, type OutlierRecord } from './outlier-detection.js';
 
@@ -20,20 +21,31 @@ export interface Lapse {
   ageMs: number;
 }
 
+/** What all workers of a client share. */
+export interface WorkerHost {
+  /** Creates the channel to a worker. */
+  open(worker: RemoteWorker): NodeChannel;
+  /** Called when a worker's `usability` has risen, so that calls that wait for a worker try again. */
+  onUsable(): void;
+}
+
 /**
  * One running instance of a worker as this client sees it: its registry record, the channel to it, and the figures that
  * balancing strategies read. The figures change with every call, so they are plain fields.
  */
 export class RemoteWorker implements Candidate {
   record: WorkerRecord;
-  readonly channel: NodeChannel;
+  /** The channel, if the client has one. In a large cluster, most workers never need one. */
+  openChannel: NodeChannel | undefined = undefined;
   readonly outlier: OutlierRecord = newOutlierRecord();
   readonly hash: number;
   zone: string | undefined;
   outstanding = 0;
   /** @internal */
   slotsToRequest = 0;
+  streamsToOpen = 0;
   othersLoad = 0;
+  reportedLoad: number | undefined = undefined;
   weight = 1;
   capacity: number;
   usability: Usability = USABILITY.failed;
@@ -57,6 +69,18 @@ export class RemoteWorker implements Candidate {
   busyWith: readonly string[] | undefined = undefined;
   /** Why the worker takes no new calls, according to the latest report from the registry or from the worker itself. */
   unready: string | undefined;
+  /** Whether a handshake that a call has caused is running, and is not overdue. */
+  isDialing = false;
+  /** Whether queued calls have a request for slots at the worker. */
+  isAskedForSlots = false;
+  /** Whether a call waits for the outcome of a ping. */
+  isProbed = false;
+  /** Whether the worker has left a subset and had no call since, so that its connection is not needed. */
+  isReleased = false;
+  /** When the worker was last seen to be in use or in a subset. */
+  usedMs = Number.NEGATIVE_INFINITY;
+  /** When the last result or error arrived. */
+  answeredMs = Number.NEGATIVE_INFINITY;
   /** When the last result arrived. */
   succeededMs = Number.NEGATIVE_INFINITY;
   /** Until then, the worker gets no hedges, rescues or calls that others have shed, because it has shed one itself. */
@@ -65,29 +89,40 @@ export class RemoteWorker implements Candidate {
   readonly knownSinceMs: number;
   /** The in-flight unary calls, in no particular order. */
   private readonly unaryCalls: UnaryAttempt[] = [];
-  private readonly onUsable: () => void;
+  private readonly host: WorkerHost;
 
-  /** @param onUsable called when `usability` has risen, so that calls that wait for a worker try again */
-  constructor(record: WorkerRecord, channel: NodeChannel, knownSinceMs: number, onUsable: () => void) {
+  constructor(record: WorkerRecord, knownSinceMs: number, host: WorkerHost) {
     this.record = record;
-    this.channel = channel;
     this.knownSinceMs = knownSinceMs;
-    this.onUsable = onUsable;
+    this.host = host;
     this.unready = readUnready(record);
     this.hash = hash32(record.id);
     this.zone = zoneOf(record);
     this.capacity = workerWeight(record.tags);
-    channel.onState(() => this.refreshUsability());
     this.refreshUsability();
+  }
+
+  /** The channel to the worker. It is created if necessary, and connects with its first call. */
+  get channel(): NodeChannel {
+    this.openChannel ??= this.host.open(this);
+    return this.openChannel;
+  }
+
+  get connection(): NodeChannelState {
+    return this.openChannel?.state ?? 'idle';
+  }
+
+  get rttMs(): number {
+    return this.openChannel?.rttMs() ?? 0;
   }
 
   /** @internal */
   get hasPendingFrame(): boolean {
-    return this.channel.hasPendingFrame === true;
+    return this.openChannel?.hasPendingFrame === true;
   }
 
   get latencyMs(): number {
-    return this.channel.latencyEwmaMs;
+    return this.openChannel?.latencyEwmaMs ?? 0;
   }
 
   /** Whether the worker does not answer this client's pings, or has not responded since it was demoted. */
@@ -105,9 +140,9 @@ export class RemoteWorker implements Candidate {
 
   /** Whether the worker is demoted, and the client is still finding out if it can take calls. */
   get isAwaited(): boolean {
-    const { demotion, channel } = this;
+    const { demotion, connection } = this;
     if (demotion === undefined || demotion.evidence === 'silent' || this.isDraining) return false;
-    return channel.state !== 'unavailable' && (demotion.evidence === 'none' || channel.state !== 'ready');
+    return connection !== 'unavailable' && (demotion.evidence === 'none' || connection !== 'ready');
   }
 
   /** Whether the worker has lapsed and has not responded since, so that nothing shows that its process still runs. */
@@ -121,12 +156,12 @@ export class RemoteWorker implements Candidate {
   }
 
   get isDraining(): boolean {
-    return this.record.state === 'draining' || this.channel.peerDraining;
+    return this.record.state === 'draining' || this.openChannel?.peerDraining === true;
   }
 
   /** Whether the connection is established, and a packet has arrived on it after this clock time. */
   hasRespondedSince(sinceMs: number): boolean {
-    return this.channel.hello !== undefined && this.channel.heardMs > sinceMs;
+    return this.openChannel?.hello !== undefined && this.openChannel.heardMs > sinceMs;
   }
 
   /** The same instance has re-registered with different tags, methods or state. */
@@ -148,21 +183,44 @@ export class RemoteWorker implements Candidate {
   refreshUsability(): void {
     const before = this.usability;
     this.usability = this.currentUsability();
-    if (this.usability > before) this.onUsable();
+    if (this.usability > before) this.host.onUsable();
+  }
+
+  keep(nowMs: number): void {
+    this.isReleased = false;
+    this.usedMs = nowMs;
+  }
+
+  release(): void {
+    this.isReleased = true;
+  }
+
+  /** Forgets the channel and what the client has learnt over it. The next call creates a new one. */
+  detachChannel(): void {
+    this.openChannel = undefined;
+    this.isReleased = false;
+    this.suspected = false;
+    this.othersLoad = 0;
+    this.reportedLoad = undefined;
+    this.setUnready(readUnready(this.record));
   }
 
   /** Counts a call that is about to be sent. One of `countAnswer` and `countEnd` must follow when it ends. */
   countStart(): void {
     this.outstanding += 1;
     this.calls += 1;
+    this.isReleased = false;
   }
 
   /** Counts the end of a call that the worker has answered, with a result or an error. */
   countAnswer(): void {
     this.outstanding -= 1;
     this.answers += 1;
-    const others = this.channel.peerLoad - this.outstanding;
-    this.othersLoad = Math.max(others, 0);
+    const { peerLoad, heardMs } = this.channel;
+    this.othersLoad = Math.max(peerLoad - this.outstanding, 0);
+    this.reportedLoad = this.othersLoad;
+    // Reuses the channel's receive timestamp. Reading the clock again would cost more than all the metrics.
+    this.answeredMs = heardMs;
   }
 
   /** Counts the end of a call without an answer: it was cancelled, timed out, was lost or could not be sent. */
@@ -197,14 +255,16 @@ export class RemoteWorker implements Candidate {
   }
 
   private currentUsability(): Usability {
-    const { state } = this.channel;
+    const state = this.connection;
     if (this.retired || this.isDraining || state === 'closed') return USABILITY.failed;
     if (this.unready !== undefined || this.outlier.ejectedUntilMs !== 0) return USABILITY.failed;
     if (this.demotion !== undefined) {
       return this.demotion.evidence === 'responds' && state === 'ready' ? USABILITY.suspected : USABILITY.failed;
     }
     // An idle channel counts as connected, because it connects with its first call and would never get one otherwise.
-    if (this.suspected || state === 'connecting' || state === 'unavailable') return USABILITY.suspected;
+    // So does one during that handshake, or the next calls would leave their zone or the worker of their `hashKey`.
+    if (this.suspected || (state === 'connecting' && !this.isDialing) || state === 'unavailable')
+      return USABILITY.suspected;
     return USABILITY[this.liveness];
   }
 }

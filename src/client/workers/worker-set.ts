@@ -1,13 +1,15 @@
 import { type Clock, type Logger, type NodeId, sameAddress, type Timer } from '../../base/index.js';
 import type { WorkerChange, WorkerRecord, WorkerTable } from '../../registry/index.js';
 import { ClassLatency, type NodeChannel } from '../../rpc/index.js';
-import { isHealthy, type WorkerRoute } from '../balancing/router.js';
+import { isHealthy, type WorkerRoute } from '../balancing/route.js';
+import type { ClientSizes } from '../balancing/sizes.js';
 import { DemotedWorkers } from './demoted-workers.js';
 import { type ProbeCallback, pingWorker, WorkerHealth } from './health.js';
 import type { OutlierDetector } from './outlier-detection.js';
-import { type Lapse, RemoteWorker } from './remote-worker.js';
+import { type Lapse, RemoteWorker, type WorkerHost } from './remote-worker.js';
+import { WorkerConnections } from './worker-connections.js';
 
-export interface WorkerSetDependencies {
+export interface WorkerSetDependencies extends Pick<ClientSizes, 'connectedMax' | 'meshMax'> {
   readonly table: WorkerTable;
   /** Whether a director is keeping the table up to date. */
   readonly isRegistryCurrent: () => boolean;
@@ -24,7 +26,7 @@ export interface WorkerSetDependencies {
   /** Duration of a new worker's slow start. */
   readonly slowStartMs: number;
   /** Called when a worker was added, removed or demoted, or its registry record has changed. */
-  readonly onWorkersChanged: () => void;
+  readonly onChanged: (worker: RemoteWorker) => void;
   /** Called when a worker is temporarily ejected after consecutive failures. */
   readonly onEjected?: ((id: NodeId) => void) | undefined;
   /** Called when a worker's usability has risen. */
@@ -34,9 +36,9 @@ export interface WorkerSetDependencies {
 }
 
 /**
- * Keeps a channel to every worker in the registry's table. Workers are added and retired as the table changes. A timer
- * raises the weight of new workers, readmits ejected ones and checks the health of all. A worker whose lease expires
- * stays here, as one of the {@link DemotedWorkers}.
+ * The workers in the registry's table, and the channels to those in use. Workers are added and retired as the table
+ * changes. A timer raises the weight of new workers, readmits ejected ones and checks the health of those with a channel.
+ * A worker whose lease expires stays here, as one of the {@link DemotedWorkers}.
  */
 export class WorkerSet {
   private readonly deps: WorkerSetDependencies;
@@ -46,7 +48,12 @@ export class WorkerSet {
   private readonly retired = new Set<RemoteWorker>();
   /** The latencies that closed channels have measured. */
   private readonly pastLatency = new ClassLatency();
+  /** The workers that have a channel. */
   private readonly health = new Map<RemoteWorker, WorkerHealth>();
+  /** The workers of `byId` for which the timer may have something to do. */
+  private readonly watched = new Set<RemoteWorker>();
+  private readonly connections: WorkerConnections;
+  private readonly host: WorkerHost;
   private readonly stopListening: (() => void)[];
   private timer: Timer | undefined;
   private closed = false;
@@ -56,6 +63,8 @@ export class WorkerSet {
   constructor(deps: WorkerSetDependencies) {
     this.deps = deps;
     const { table, clock } = deps;
+    this.host = { open: (worker) => this.open(worker), onUsable: deps.onUsable };
+    this.connections = new WorkerConnections({ ...deps, disconnect: (worker) => this.disconnect(worker) });
     this.demoted = new DemotedWorkers({
       ...deps,
       workerCount: () => this.byId.size,
@@ -68,7 +77,6 @@ export class WorkerSet {
       table.onLapsed((record, ageMs) => {
         if (this.byId.has(record.id) || ageMs >= deps.lapsedMsMax) return;
         this.add(record, { atMs: clock.nowMs() - ageMs, ageMs });
-        deps.onWorkersChanged();
       }),
       table.onLiveness((id) => {
         const worker = this.byId.get(id);
@@ -87,6 +95,12 @@ export class WorkerSet {
     this.slowStarts = true;
   }
 
+  /** Whether the cluster is so large that the client connects only for calls, and closes unused connections. */
+  get connectsOnDemand(): boolean {
+    const { table, meshMax } = this.deps;
+    return Math.max(this.byId.size, table.incomingSize) > meshMax;
+  }
+
   get(id: NodeId | undefined): RemoteWorker | undefined {
     return id === undefined ? undefined : this.byId.get(id);
   }
@@ -102,9 +116,9 @@ export class WorkerSet {
   }
 
   /** Looks for more workers for a route, among the ejected and the demoted ones. */
-  seek(route: WorkerRoute<RemoteWorker>): void {
+  seek(route: WorkerRoute<RemoteWorker>, subset?: readonly RemoteWorker[]): void {
     this.readmitIfNoneHealthy(route.workers);
-    this.demoted.seek(route);
+    this.demoted.seek(route, subset);
   }
 
   /** See {@link DemotedWorkers.justLapsed}. */
@@ -124,15 +138,14 @@ export class WorkerSet {
   latency(): ClassLatency {
     const sum = new ClassLatency();
     sum.merge(this.pastLatency);
-    for (const worker of this.byId.values()) sum.merge(worker.channel.latency);
-    for (const worker of this.retired) sum.merge(worker.channel.latency);
+    for (const worker of this.health.keys()) sum.merge(worker.channel.latency);
     return sum;
   }
 
   /** Counts a failure that is the worker's fault, and ejects the worker after too many in a row. */
   countFailure(worker: RemoteWorker): void {
     const { outliers, clock, logger } = this.deps;
-    if (worker.retired || !outliers.countFailure(worker.outlier, this.list().length, clock.nowMs())) return;
+    if (worker.retired || !outliers.countFailure(worker.outlier, this.countInUse(), clock.nowMs())) return;
     worker.refreshUsability();
     this.readmitIfNoneHealthy();
     if (worker.outlier.ejectedUntilMs === 0) return;
@@ -151,9 +164,15 @@ export class WorkerSet {
     worker.refreshUsability();
   }
 
+  /** Connects to a worker without a call, if the client has room for another connection. */
+  connect(worker: RemoteWorker): void {
+    const { channel } = worker;
+    if (!worker.retired && this.connections.request(worker) === undefined) channel.connect();
+  }
+
   /** Pings a worker, and reports within 500 ms whether it has responded. Concurrent probes share one ping. */
   probe(worker: RemoteWorker, done?: ProbeCallback): void {
-    const health = this.health.get(worker);
+    const health = worker.channel.state === 'closed' ? undefined : this.health.get(worker);
     if (health === undefined) done?.(false);
     else health.probe(done);
   }
@@ -168,9 +187,17 @@ export class WorkerSet {
     for (const worker of workers) {
       worker.retired = true;
       this.demoted.forget(worker);
-      this.pastLatency.merge(worker.channel.latency);
     }
-    await Promise.all(workers.map((worker) => worker.channel.close()));
+    await Promise.all(workers.map((worker) => this.closeChannel(worker)));
+  }
+
+  /**
+   * The number of workers of which a share may be ejected. An ejected member of a subset is replaced, so a call that fails
+   * everywhere would otherwise connect the client to half of a large cluster.
+   */
+  private countInUse(): number {
+    const known = this.byId.size - this.demoted.list().filter(({ isDropped }) => isDropped).length;
+    return Math.min(known, Math.max(this.deps.meshMax, this.connections.size));
   }
 
   private applyChange(change: WorkerChange): void {
@@ -180,7 +207,7 @@ export class WorkerSet {
     else if (change.cause !== 'expired' || known === undefined || known.isDraining || this.deps.lapsedMsMax === 0) {
       this.retire(record.id, change.cause === 'replaced');
     } else this.setStanding(known, { atMs: this.deps.clock.nowMs(), ageMs: 0 });
-    this.deps.onWorkersChanged();
+    if (known !== undefined) this.deps.onChanged(known);
   }
 
   private put(record: WorkerRecord, known: RemoteWorker | undefined): void {
@@ -188,6 +215,7 @@ export class WorkerSet {
       known.update(record);
       this.setStanding(known, undefined);
       this.setWeight(known, this.deps.clock.nowMs());
+      this.watched.add(known);
       return;
     }
     if (known !== undefined) this.retire(record.id, !sameAddress(record.address, known.record.address));
@@ -196,22 +224,46 @@ export class WorkerSet {
 
   /** @param timeouts see {@link DemotedWorkers.update} */
   private add(record: WorkerRecord, lapse?: Lapse, timeouts?: number): void {
-    const { clock, open, onUsable, table, silenceMs } = this.deps;
+    const { clock, table, onChanged } = this.deps;
     for (const worker of this.retired) if (isSuccessor(record, worker.record)) this.dropIfReplaced(worker, record);
     const knownSinceMs = this.slowStarts ? clock.nowMs() : Number.NEGATIVE_INFINITY;
-    const worker = new RemoteWorker(record, open(record), knownSinceMs, onUsable);
+    const worker = new RemoteWorker(record, knownSinceMs, this.host);
     worker.liveness = table.livenessOf(record.id);
     worker.lapse = lapse;
     this.byId.set(record.id, worker);
-    this.health.set(worker, new WorkerHealth(worker, clock.nowMs(), silenceMs));
+    this.watched.add(worker);
     this.setWeight(worker, clock.nowMs());
     this.demoted.update(worker, timeouts);
-    this.warmUp(worker);
+    // Without a channel, a worker that has just been unresponsive would count as healthy.
+    if (timeouts !== undefined && !worker.isDemoted) worker.channel.connect();
+    else this.warmUp(worker);
+    onChanged(worker);
   }
 
-  private warmUp({ channel, isDemoted }: RemoteWorker): void {
+  private open(worker: RemoteWorker): NodeChannel {
+    const { open, clock, silenceMs } = this.deps;
+    const channel = open(worker.record);
+    if (worker.retired) {
+      void channel.close();
+      return channel;
+    }
+    channel.setConnectGate?.(() => this.connections.request(worker));
+    channel.onState((state) => {
+      if (state === 'closed' && !this.health.has(worker)) return;
+      this.connections.onState(worker);
+      worker.refreshUsability();
+    });
+    this.health.set(worker, new WorkerHealth(worker, clock.nowMs(), silenceMs));
+    this.watched.add(worker);
+    return channel;
+  }
+
+  /** In a large cluster, all clients would connect to the same first workers, which few of them then call. */
+  private warmUp(worker: RemoteWorker): void {
     const { table, warmMax } = this.deps;
-    if (!isDemoted && table.size <= warmMax) channel.connect();
+    if (worker.isDemoted || table.size > warmMax || this.connectsOnDemand) return;
+    if (worker.calls === 0) worker.release();
+    worker.channel.connect();
   }
 
   /** Applies a change of the cluster's view of a worker. */
@@ -222,7 +274,7 @@ export class WorkerSet {
     this.demoted.update(worker);
     if (worker.isDemoted === wasDemoted) return;
     this.warmUp(worker);
-    this.deps.onWorkersChanged();
+    this.deps.onChanged(worker);
   }
 
   /**
@@ -235,6 +287,7 @@ export class WorkerSet {
     const worker = this.byId.get(id);
     if (worker === undefined) return;
     this.byId.delete(id);
+    this.watched.delete(worker);
     this.demoted.forget(worker);
     worker.retired = true;
     worker.refreshUsability();
@@ -249,7 +302,7 @@ export class WorkerSet {
    * case it answers the ping, and they continue.
    */
   private dropIfReplaced(worker: RemoteWorker, successor: WorkerRecord): void {
-    if (!sameAddress(successor.address, worker.record.address) || worker.channel.state !== 'ready') {
+    if (!sameAddress(successor.address, worker.record.address) || worker.connection !== 'ready') {
       this.drop(worker);
       return;
     }
@@ -262,9 +315,20 @@ export class WorkerSet {
 
   private drop(worker: RemoteWorker): void {
     this.retired.delete(worker);
-    this.health.delete(worker);
+    void this.closeChannel(worker);
+  }
+
+  /** Closes the channel to a worker that may get calls again later. */
+  private disconnect(worker: RemoteWorker): void {
+    void this.closeChannel(worker);
+    worker.detachChannel();
+  }
+
+  private closeChannel(worker: RemoteWorker): Promise<void> | undefined {
+    if (!this.health.delete(worker)) return undefined;
+    this.connections.forget(worker);
     this.pastLatency.merge(worker.channel.latency);
-    void worker.channel.close();
+    return worker.channel.close();
   }
 
   private setTimer(): void {
@@ -277,9 +341,10 @@ export class WorkerSet {
     this.deps.table.removeUnconfirmed(nowMs);
     const ended = this.demoted.check(nowMs);
     for (const { record } of ended) this.retire(record.id, false);
-    if (ended.length > 0) this.deps.onWorkersChanged();
-    for (const worker of this.byId.values()) this.check(worker, nowMs);
+    for (const worker of ended) this.deps.onChanged(worker);
+    for (const worker of this.watched) this.check(worker, nowMs);
     for (const worker of this.retired) this.checkRetired(worker, nowMs);
+    this.connections.check(nowMs, this.connectsOnDemand);
     this.readmitIfNoneHealthy();
     this.rescueCalls();
     this.setTimer();
@@ -287,16 +352,15 @@ export class WorkerSet {
 
   /** Retries the rescue of calls that found no other worker, or no retry budget, when theirs became unresponsive. */
   private rescueCalls(): void {
-    for (const worker of [...this.byId.values(), ...this.retired]) worker.rescueCalls();
+    for (const worker of [...this.health.keys()]) worker.rescueCalls();
   }
 
   /** When all other workers have failed, left or are unreachable, an ejected one is better than none. */
   private readmitIfNoneHealthy(among?: readonly RemoteWorker[]): void {
     const { outliers, clock } = this.deps;
     if (outliers.ejectedCount === 0) return;
-    const workers = among ?? this.list();
-    if (workers.some(isHealthy)) return;
-    for (const worker of workers) {
+    for (const worker of among ?? this.byId.values()) if (isHealthy(worker)) return;
+    for (const worker of among ?? this.list()) {
       outliers.readmit(worker.outlier, clock.nowMs());
       worker.refreshUsability();
     }
@@ -306,7 +370,7 @@ export class WorkerSet {
   private keepOpenIfBusy(worker: RemoteWorker): void {
     const { table, clock, silenceMs } = this.deps;
     worker.busyWith = table.busyWith(worker.record);
-    if (worker.busyWith !== undefined) worker.channel.keepOpen?.(clock.nowMs() + silenceMs);
+    if (worker.busyWith !== undefined) worker.openChannel?.keepOpen?.(clock.nowMs() + silenceMs);
   }
 
   private check(worker: RemoteWorker, nowMs: number): void {
@@ -314,6 +378,7 @@ export class WorkerSet {
     this.setWeight(worker, nowMs);
     if (worker.unready !== undefined) this.deps.whileUnready(worker, nowMs);
     if (this.deps.outliers.readmitWhenDue(worker.outlier, nowMs)) worker.refreshUsability();
+    if (isSettled(worker)) this.watched.delete(worker);
     if (this.health.get(worker)?.check(nowMs) !== 'failed') return;
     const { logger, silenceMs } = this.deps;
     const what = `nothing received from the worker for ${silenceMs} ms (rpc.silenceMs): its calls fail, reconnecting`;
@@ -335,7 +400,7 @@ export class WorkerSet {
     const earlierTimeouts = demotion?.evidence === 'silent' ? demotion.timeouts : 0;
     this.retire(record.id, true);
     this.add(record, lapse, earlierTimeouts + 1);
-    this.deps.onWorkersChanged();
+    this.deps.onChanged(worker);
   }
 
   private setWeight(worker: RemoteWorker, nowMs: number): void {
@@ -344,6 +409,11 @@ export class WorkerSet {
     const share = ageMs >= slowStartMs ? 1 : Math.max(SHARE_MIN, ageMs / slowStartMs);
     worker.weight = worker.capacity * share;
   }
+}
+
+/** Whether nothing about a worker changes with time. */
+function isSettled({ openChannel, weight, capacity, unready, outlier }: RemoteWorker): boolean {
+  return openChannel === undefined && weight === capacity && unready === undefined && outlier.ejections === 0;
 }
 
 /** Whether `record` shows that the process behind `old` has ended, because another one has registered under its id. */

@@ -188,6 +188,16 @@ export const balancingSchema = v.strictObject({
     ),
     2,
   ),
+  subsetSize: v.optional(
+    integer(
+      { min: 8, max: 1_000_000, zero: 'all workers' },
+      {
+        what: 'Number of workers that a lightly loaded client uses when more than twice as many match a call. The subset grows with the calls in flight.',
+        defaultText: '16',
+        larger: 'calls spread over more workers, and each client holds more connections',
+      },
+    ),
+  ),
   lapsedMsMax: v.optional(
     duration(
       { min: 1_000, max: LIMITS.lapsedWorkerMsMax, zero: 'off' },

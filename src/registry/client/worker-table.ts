@@ -22,6 +22,8 @@ export class WorkerTable {
   version = 0;
   /** The epoch and the revision that the copy has reached; `undefined` before the first snapshot. */
   position: { readonly epoch: string; readonly revision: number } | undefined;
+  /** The number of workers in the snapshot that is being applied; otherwise 0. @internal */
+  incomingSize = 0;
   private readonly workersById = new Map<NodeId, WorkerRecord>();
   private sorted: readonly WorkerRecord[] | undefined;
   private readonly listeners = new Listeners<[change: WorkerChange]>();
@@ -118,12 +120,14 @@ export class WorkerTable {
     const isSameEpoch = this.position?.epoch === snapshot.epoch;
     this.position = { epoch: snapshot.epoch, revision: snapshot.revision };
     const absent = new Set(this.workersById.keys());
+    this.incomingSize = snapshot.workers.length;
     for (const worker of snapshot.workers) {
       absent.delete(worker.id);
       // A record gets a new revision whenever it changes, so one with a known revision is unchanged.
       const isKnown = isSameEpoch && this.workersById.get(worker.id)?.revision === worker.revision;
       if (!isKnown) this.put(worker);
     }
+    this.incomingSize = 0;
     this.unconfirmed.clear();
     this.settledAtMs = settledAtMs;
     for (const id of absent) {

@@ -115,9 +115,9 @@ export class CallAdmission {
     const last = this.connections.lastFailure;
     const reason = last?.reason === 'UNAUTHENTICATED' ? last.reason : when;
     const why =
-      last === undefined
-        ? 'no response yet; the peer may be slow or paused, the address wrong, or a firewall may block it'
-        : last.message;
+      this.connections.delayedBy ??
+      last?.message ??
+      'no response yet; the peer may be slow or paused, the address wrong, or a firewall may block it';
     return RpcError.of(reason, `no connection to ${targetName(this.options.target)}: ${why}`, { maybeExecuted: false });
   }
 

@@ -67,6 +67,10 @@ export class ConnectionManager implements ConnectionOwner {
   peerDraining = false;
   lastFailure: CloseReason | undefined;
   state: ChannelState = 'idle';
+  /** See `RpcChannel.setConnectGate`. */
+  gate: (() => string | undefined) | undefined;
+  /** Why the gate keeps the manager idle. */
+  delayedBy: string | undefined;
   private readonly options: ChannelOptions;
   private readonly listener: ConnectionListener;
   /** Replaced connections that still carry calls. */
@@ -104,12 +108,15 @@ export class ConnectionManager implements ConnectionOwner {
 
   /** Connects if the manager is idle. After a failure, the next attempt follows after the backoff. */
   start(): void {
-    if (this.state === 'idle') this.startNow();
+    if (this.state !== 'idle') return;
+    this.delayedBy = this.gate?.();
+    if (this.delayedBy === undefined) this.startNow();
   }
 
   /** Connects, skipping any backoff. Calls wait for the outcome, even if an attempt was already running. */
   startNow(): void {
     if (this.state !== 'idle' && this.state !== 'unavailable') return;
+    this.delayedBy = undefined;
     this.timer?.cancel();
     this.setState('connecting');
     if (this.dialing === undefined) this.dial();

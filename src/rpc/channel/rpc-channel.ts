@@ -144,6 +144,16 @@ export class CompleteRpcChannel implements Caller {
   }
 
   /**
+   * Lets the owner of many channels delay their connections. `gate` is asked when a call finds the channel idle. If it
+   * returns a reason, the call waits until the owner calls {@link connect}.
+   *
+   * @internal
+   */
+  setConnectGate(gate: () => string | undefined): void {
+    this.connections.gate = gate;
+  }
+
+  /**
    * Call this when the peer has not answered since `sinceMs`, a clock time. If no packet has arrived on the connection
    * since then, the channel opens a new one, and keeps the one that the peer answers on. Otherwise the death of the
    * peer's process is only noticed at the QUIC idle timeout. After `silenceMs` without packets the calls fail with

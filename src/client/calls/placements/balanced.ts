@@ -1,5 +1,5 @@
 import type { RetryCost, RpcError } from '../../../base/index.js';
-import type { WorkerRoute } from '../../balancing/router.js';
+import type { WorkerRoute } from '../../balancing/route.js';
 import type { RemoteWorker } from '../../workers/remote-worker.js';
 import type { CallEnvironment } from '../environment.js';
 import { CallPlacement, causedNoLoad, lacksSlot, leavesUnready, type Placement } from '../placement.js';

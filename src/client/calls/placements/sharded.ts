@@ -8,7 +8,8 @@ import {
   redirectWaitMs,
 } from '../../../rpc/index.js';
 import { noWorker } from '../../balancing/no-worker.js';
-import type { WorkerRoute } from '../../balancing/router.js';
+import type { WorkerRoute } from '../../balancing/route.js';
+import { USABILITY } from '../../balancing/strategy.js';
 import type { RemoteWorker } from '../../workers/remote-worker.js';
 import type { CallEnvironment } from '../environment.js';
 import { CallPlacement, type PlacedCall, type Placement } from '../placement.js';
@@ -140,6 +141,8 @@ class ShardedPlacement extends CallPlacement {
     const { random, router } = this.call.env;
     const owner = this.usableOwner();
     if (owner !== undefined) return owner;
+    const member = router.subsetOf(route) === undefined ? undefined : router.pick(route, undefined);
+    if (member?.usability === USABILITY.alive) return member;
     // A demoted worker is unlikely to get the lease of a shard.
     const others = route.workers.filter((worker) => isReachable(worker) && !worker.isDemoted);
     if (others.length > 0) return others[random.int(others.length)];
@@ -154,7 +157,10 @@ class ShardedPlacement extends CallPlacement {
     const isLingering = target?.isDraining === true && target !== this.avoided;
     const owner = isLingering ? target : env.workers.get(this.owners[this.shard]);
     if (owner === undefined || !owner.record.methods.some(({ name }) => name === method.name)) return undefined;
-    if (owner.channel.state === 'idle') owner.channel.connect();
+    // The call waits for the handshake. Nothing else would keep the connection open until its next attempt.
+    const isUntried = owner.connection === 'idle' || owner.isDialing;
+    if (env.workers.connectsOnDemand && isUntried && owner.usability === USABILITY.alive) return owner;
+    if (owner.connection === 'idle') env.workers.connect(owner);
     return (isLingering ? isResponsive(owner) : isReachable(owner)) ? owner : undefined;
   }
 }
@@ -164,8 +170,8 @@ function isReachable(worker: RemoteWorker): boolean {
   return isResponsive(worker) && !worker.isDraining;
 }
 
-function isResponsive({ isSilent, channel }: RemoteWorker): boolean {
-  return !isSilent && channel.state === 'ready';
+function isResponsive({ isSilent, connection }: RemoteWorker): boolean {
+  return !isSilent && connection === 'ready';
 }
 
 const BACKOFF = { baseMs: 2, maxMs: 200 };

@@ -1,5 +1,5 @@
 import type { Random } from '../../../../src/base/index.js';
-import { hash32 } from '../../../../src/client/balancing/strategy.js';
+import { hash32 } from '../../../../src/client/balancing/hash.js';
 import type { Candidate, PickContext, Usability } from '../../../../src/client/index.js';
 
 /** A candidate whose fields a test may set. */

@@ -5,7 +5,7 @@ import { MethodQueue, type MethodQueueDependencies } from './method-queue.js';
 import { SlotStream, type SlotStreamListener } from './slot-stream.js';
 import type { QueuedCall } from './subqueue.js';
 
-export interface CallQueueDependencies extends Omit<MethodQueueDependencies, 'streamTo'> {
+export interface CallQueueDependencies extends Omit<MethodQueueDependencies, 'streamTo' | 'mayGrant'> {
   /** The option `rpc.queuedCallsMax`. */
   readonly callsMax: number;
   readonly reporter: Pick<ClientReporter, 'reportQueues'>;
@@ -74,7 +74,11 @@ export class CallQueue implements SlotStreamListener {
   private queueOf(method: string): MethodQueue {
     let queue = this.methods.get(method);
     if (queue === undefined) {
-      queue = new MethodQueue(method, { ...this.deps, streamTo: (worker) => this.streamTo(worker) });
+      queue = new MethodQueue(method, {
+        ...this.deps,
+        streamTo: (worker) => this.streamTo(worker),
+        mayGrant: (worker) => this.mayGrant(worker),
+      });
       this.methods.set(method, queue);
     }
     return queue;

@@ -14,7 +14,9 @@ import {
 } from '../../../../rpc/index.js';
 import { requiredTags } from '../../../balancing/filter.js';
 import { unreadyNote } from '../../../balancing/no-worker.js';
-import type { Router, WorkerRoute } from '../../../balancing/router.js';
+import type { WorkerRoute } from '../../../balancing/route.js';
+import { matchesRoute } from '../../../balancing/route.js';
+import type { Router } from '../../../balancing/router.js';
 import { USABILITY } from '../../../balancing/strategy.js';
 import type { QueueReport } from '../../../client-reporter.js';
 import type { RemoteWorker } from '../../../workers/remote-worker.js';
@@ -29,13 +31,14 @@ export interface MethodQueueDependencies {
   readonly waiting: WaitingCalls;
   readonly clock: Clock;
   readonly streamTo: (worker: RemoteWorker) => SlotStream;
+  readonly mayGrant: (worker: RemoteWorker) => boolean;
 }
 
 /**
  * The waiting calls of one method. A new call requests a slot only from the worker that the balancing strategy picks,
  * so an idle pool is balanced as usual. For each worker that is at capacity, the queue asks two more; after a short
- * delay, it asks all workers. The first worker to grant a slot gets the first call that it may serve. Calls that are
- * eligible for the same workers share a {@link Subqueue}.
+ * delay, it asks all workers, or in a large route the client's subset and a few others in turn. The first worker to grant
+ * a slot gets the first call that it may serve. Calls that are eligible for the same workers share a {@link Subqueue}.
  */
 export class MethodQueue {
   /** The number of waiting calls. */
@@ -202,11 +205,13 @@ export class MethodQueue {
       if (subqueue.isBacklog || !subqueue.requested.has(worker)) continue;
       this.requestFrom(subqueue, worker, ALL);
       const { options } = (subqueue.first as QueueEntry).call;
+      const route = this.route(options?.filter);
+      if (subqueue.requested.size >= PROBED_WORKERS_MAX && this.deps.router.subsetOf(route) !== undefined) {
+        this.requestFromAll(subqueue);
+        continue;
+      }
       for (let more = 0; more < 2 && subqueue.pinned === undefined; more += 1) {
-        const other = this.deps.router.pick(this.route(options?.filter), options, [
-          ...subqueue.avoided,
-          ...subqueue.requested.keys(),
-        ]);
+        const other = this.deps.router.pick(route, options, [...subqueue.avoided, ...subqueue.requested.keys()]);
         if (other !== undefined) this.requestFrom(subqueue, other, subqueue.size);
       }
     }
@@ -375,8 +380,28 @@ export class MethodQueue {
     // Rebuild `requested`, or it would retain departed workers for as long as calls wait.
     this.refreshRequests(subqueue);
     subqueue.requested.clear();
-    for (const worker of this.route(undefined).workers)
-      if (subqueue.accepts(worker)) this.requestFrom(subqueue, worker, ALL);
+    for (const worker of this.sourcesOf(subqueue, false)) this.requestFrom(subqueue, worker, ALL);
+  }
+
+  /** Moves the requests of a backlog when its subset has changed, or has no free slot. */
+  private followSubset(subqueue: Subqueue): void {
+    const { requested } = subqueue;
+    const sources = new Set(this.sourcesOf(subqueue, !subqueue.wasServed));
+    for (const worker of requested.keys()) {
+      if (sources.has(worker)) continue;
+      requested.delete(worker);
+      this.scheduleRequest(worker);
+    }
+    for (const worker of sources) if (!requested.has(worker)) this.requestFrom(subqueue, worker, ALL);
+  }
+
+  /** The workers from which a backlog requests slots. */
+  private sourcesOf(subqueue: Subqueue, isStarved: boolean): readonly RemoteWorker[] {
+    const { pinned, first, size } = subqueue;
+    const route = this.route(first?.call.options?.filter);
+    if (pinned !== undefined) return subqueue.accepts(pinned) && matchesRoute(pinned.record, route) ? [pinned] : NONE;
+    const workers = this.deps.router.subsetOf(route)?.slotSources(size, isStarved) ?? route.workers;
+    return workers.filter((worker) => subqueue.accepts(worker));
   }
 
   private refreshRequests(subqueue: Subqueue): void {
@@ -440,7 +465,7 @@ export class MethodQueue {
   }
 
   private grantsSlots(worker: RemoteWorker): boolean {
-    return (this.needsSlots || this.route(undefined).isLimited) && this.deps.streamTo(worker).isSupported;
+    return (this.needsSlots || this.route(undefined).isLimited) && this.deps.mayGrant(worker);
   }
 
   /** Sends calls to the workers that grant no slots, distributed by the balancing strategy. */
@@ -450,8 +475,10 @@ export class MethodQueue {
 
   private sendSubqueue(subqueue: Subqueue): void {
     const route = this.route(subqueue.first?.call.options?.filter);
+    const isLarge = this.deps.router.subsetOf(route) !== undefined;
+    if (isLarge && [...subqueue.requested.keys()].every((worker) => this.grantsSlots(worker))) return;
     const excluded = route.workers.filter(
-      (worker) => !subqueue.accepts(worker) || this.grantsSlots(worker) || worker.channel.state === 'unavailable',
+      (worker) => !subqueue.accepts(worker) || this.grantsSlots(worker) || worker.connection === 'unavailable',
     );
     // A call that fails immediately may come back to this subqueue.
     for (let left = subqueue.size; left > 0 && subqueue.first !== undefined; left -= 1) {
@@ -464,9 +491,13 @@ export class MethodQueue {
     }
   }
 
-  /** The interval grows with the pool, so that a client sends at most 1,000 updates per second. */
+  /** The interval grows with the workers in use, so that a client sends at most 1,000 updates per second. */
   private setTimer(): Timer {
-    const intervalMs = Math.max(UPDATE_MS, this.route(undefined).workers.length);
+    const route = this.route(undefined);
+    let workers = 0;
+    if (this.deps.router.subsetOf(route) === undefined) workers = route.workers.length;
+    else for (const { requested } of this.subqueues.values()) workers += requested.size;
+    const intervalMs = Math.max(UPDATE_MS, Math.min(workers, route.workers.length));
     this.timerDueMs = this.deps.clock.nowMs() + intervalMs;
     return this.deps.clock.setTimer(intervalMs, () => this.onTimer(intervalMs));
   }
@@ -476,13 +507,15 @@ export class MethodQueue {
     const subqueues = [...this.subqueues.values()];
     const nowMs = this.deps.clock.nowMs();
     const isStranded = (subqueue: Subqueue): boolean =>
-      (subqueue.pinned !== undefined || subqueue.avoided.length > 0) &&
-      !this.route(undefined).workers.some((worker) => subqueue.accepts(worker));
+      (subqueue.pinned !== undefined || subqueue.avoided.length > 0) && !this.hasWorker(subqueue);
     this.wasBlocked = this.isTimerLate();
     this.timer = this.setTimer();
     if (subqueues.some(isStranded)) this.wake();
     for (const subqueue of this.subqueues.values()) {
-      this.deps.router.reportShortage(this.route(subqueue.first?.call.options?.filter));
+      const route = this.route(subqueue.first?.call.options?.filter);
+      this.deps.router.reportShortage(route);
+      if (subqueue.isBacklog && this.deps.router.subsetOf(route) !== undefined) this.followSubset(subqueue);
+      subqueue.wasServed = false;
       if (!subqueue.isBacklog && nowMs - subqueue.sinceMs() >= intervalMs) this.requestFromAll(subqueue);
       else if (subqueue.isBacklog && this.hasAdvanced) this.refreshRequests(subqueue);
     }
@@ -492,9 +525,14 @@ export class MethodQueue {
 
   /** A client among many rarely gets a slot, so it also sheds between grants. An outage is not an overload. */
   private shedFrom(subqueue: Subqueue, nowMs: number): void {
-    if (!this.route(undefined).workers.some((worker) => subqueue.accepts(worker))) return;
+    if (!this.hasWorker(subqueue)) return;
     let oldest = subqueue.first;
     while (oldest !== undefined && this.sheds(oldest, nowMs)) oldest = subqueue.first;
+  }
+
+  private hasWorker(subqueue: Subqueue): boolean {
+    if (subqueue.pinned !== undefined) return this.sourcesOf(subqueue, false).length > 0;
+    return this.route(subqueue.first?.call.options?.filter).workers.some((worker) => subqueue.accepts(worker));
   }
 
   private timeoutError({ options, startedAtMs }: QueuedCall['call']): RpcError {
@@ -530,6 +568,8 @@ const NONE: readonly RemoteWorker[] = [];
 const KEYED = '#';
 /** How many keys a request names beyond the worker's slots. A client's share of a worker grows with its keys up to that. */
 const KEYS_AHEAD = 16;
+/** When this many workers of a large route have been asked one by one, the rest of the subset is asked together. */
+const PROBED_WORKERS_MAX = 7;
 const UPDATE_MS = 20;
 /** Shorter than the 2 s for which a worker reserves a slot. */
 const STALE_MS = 1_500;

@@ -1,6 +1,6 @@
 import type { RetryCost, RpcError } from '../../../../base/index.js';
 import { backoffMs, type ClusterCallOptions, isLimited, SLOT_HEADER } from '../../../../rpc/index.js';
-import type { WorkerRoute } from '../../../balancing/router.js';
+import type { WorkerRoute } from '../../../balancing/route.js';
 import type { RemoteWorker } from '../../../workers/remote-worker.js';
 import { CallPlacement, causedNoLoad, lacksSlot, leavesUnready, type Placement } from '../../placement.js';
 import { followsRedirect } from '../sharded.js';
@@ -29,7 +29,7 @@ export class QueuedPlacement extends CallPlacement implements QueuedCall {
       return;
     }
     const worker = queue.hasWaiting(call.method.name) ? undefined : router.pick(route, call.options, call.failedAt);
-    if (worker === undefined || worker.channel.state === 'unavailable') this.wait(false, undefined);
+    if (worker === undefined || worker.connection === 'unavailable') this.wait(false, undefined);
     else call.attempt(worker);
   }
 

@@ -40,6 +40,7 @@ export class SlotStream {
   request(request: SlotRequest): void {
     const { method, count, unused } = request;
     if (count === 0 && !this.requested.delete(method) && unused.length === 0) return;
+    this.worker.isAskedForSlots = this.requested.size > 0 || (count > 0 && !this.isBackingOff);
     if (count > 0 && this.outbox === undefined && !this.isBackingOff) void this.runExchange();
     if (this.outbox === undefined) return;
     if (count > 0) this.requested.add(method);
@@ -72,6 +73,7 @@ export class SlotStream {
     this.idleTimer?.cancel();
     this.outbox = undefined;
     this.requested.clear();
+    worker.isAskedForSlots = false;
     this.isBackingOff = true;
     const resume = (): void => {
       this.isBackingOff = false;

@@ -91,8 +91,10 @@ export class Subqueue {
   size = 0;
   /** The number of slots requested from each worker; `Infinity` for one per call. */
   readonly requested = new Map<RemoteWorker, number>();
-  /** Whether slots for all calls are requested from every worker. */
+  /** Whether slots for all calls are requested from every worker, or from the whole subset of a large route. */
   isBacklog = false;
+  /** Whether a call has been sent since the queue's last update. */
+  wasServed = false;
   /** No list is empty. */
   readonly lists: Record<TrafficClass, Rotation<KeyList> | undefined> = {
     control: undefined,
@@ -134,6 +136,7 @@ export class Subqueue {
   markServed({ priority, fairnessKey }: QueueEntry, worker: RemoteWorker): void {
     const rotation = this.lists[priority] as Rotation<KeyList>;
     const list = rotation.get(fairnessKey) as KeyList;
+    this.wasServed = true;
     list.servedBy = worker;
     list.discipline.onStart();
     list.turn = ++this.turns;

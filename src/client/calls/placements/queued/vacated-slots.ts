@@ -38,7 +38,7 @@ export class VacatedSlots {
   has(worker: RemoteWorker, nowMs: number): boolean {
     const vacatedMs = this.vacatedMs?.get(worker)?.at(-1);
     if (vacatedMs === undefined || nowMs - vacatedMs >= VALID_MS) return false;
-    return worker.usability === USABILITY.alive && worker.channel.state === 'ready' && worker.busyWith === undefined;
+    return worker.usability === USABILITY.alive && worker.connection === 'ready' && worker.busyWith === undefined;
   }
 
   /** Must be called for every call that is sent to a worker, and {@link leave} when it has ended. */
