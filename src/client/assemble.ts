@@ -115,10 +115,10 @@ export function assembleClient(
     lapsedMsMax: settings.balancing.lapsedMsMax ?? LIMITS.lapsedWorkerMsMax,
     onChanged: (worker) => {
       router.update(worker, !worker.retired && !worker.isDropped);
-      queue.wake();
+      queue.wake(worker);
     },
     onEjected: (id) => reporter.reportEjection(id),
-    onUsable: () => queue.wake(),
+    onUsable: (worker) => queue.wake(worker),
     whileUnready: readinessPoller(router),
   });
   const env: CallEnvironment = {

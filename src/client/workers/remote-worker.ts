@@ -26,7 +26,7 @@ export interface WorkerHost {
   /** Creates the channel to a worker. */
   open(worker: RemoteWorker): NodeChannel;
   /** Called when a worker's `usability` has risen, so that calls that wait for a worker try again. */
-  onUsable(): void;
+  onUsable(worker: RemoteWorker): void;
 }
 
 /**
@@ -99,7 +99,7 @@ export class RemoteWorker implements Candidate {
     this.hash = hash32(record.id);
     this.zone = zoneOf(record);
     this.capacity = workerWeight(record.tags);
-    this.refreshUsability();
+    this.usability = this.currentUsability();
   }
 
   /** The channel to the worker. It is created if necessary, and connects with its first call. */
@@ -183,7 +183,7 @@ export class RemoteWorker implements Candidate {
   refreshUsability(): void {
     const before = this.usability;
     this.usability = this.currentUsability();
-    if (this.usability > before) this.host.onUsable();
+    if (this.usability > before) this.host.onUsable(this);
   }
 
   keep(nowMs: number): void {

@@ -30,7 +30,7 @@ export interface WorkerSetDependencies extends Pick<ClientSizes, 'connectedMax' 
   /** Called when a worker is temporarily ejected after consecutive failures. */
   readonly onEjected?: ((id: NodeId) => void) | undefined;
   /** Called when a worker's usability has risen. */
-  readonly onUsable: () => void;
+  readonly onUsable: (worker: RemoteWorker) => void;
   /** Called periodically for each worker that is not ready. */
   readonly whileUnready: (worker: RemoteWorker, nowMs: number) => void;
 }

@@ -92,6 +92,7 @@ export class Subset<L extends RoutedWorker> {
    * @param isStarved whether those workers have granted none for a while
    */
   slotSources(waitingCalls: number, isStarved: boolean): readonly L[] {
+    if (this.local.members.length + this.remote.members.length === 0) this.invalidate();
     this.refresh(waitingCalls);
     if (isStarved) this.search.advance(this.workers);
     return this.search.extend(this.workers);

@@ -45,9 +45,9 @@ export class CallQueue implements SlotStreamListener {
     reporter.reportQueues(this);
   }
 
-  /** Must be called when the workers have changed, or one has become usable. */
-  wake(): void {
-    for (const queue of this.methods.values()) queue.wake();
+  /** Must be called when a worker has changed, or has become usable. */
+  wake(worker: RemoteWorker): void {
+    for (const queue of this.methods.values()) queue.wake(worker);
   }
 
   /** Returns the methods with waiting calls or busy slots, and forgets the others unless they are overloaded. */
@@ -67,8 +67,8 @@ export class CallQueue implements SlotStreamListener {
     else this.streamTo(worker).request({ method, count: 0, priority: 'data', waitedMs: 0, isProbe: false, unused });
   }
 
-  onReset(): void {
-    this.wake();
+  onReset(worker: RemoteWorker): void {
+    this.wake(worker);
   }
 
   private queueOf(method: string): MethodQueue {

@@ -149,14 +149,22 @@ export class MethodQueue {
     return surplus;
   }
 
-  /** Must be called when the workers or their usability have changed. */
-  wake(): void {
+  /** Must be called when a worker has changed, has become usable, or has discarded its requests. */
+  wake(worker?: RemoteWorker): void {
     if (this.size === 0) return;
     const subqueues = [...this.subqueues.values()];
+    if (worker !== undefined) {
+      if (subqueues.some(({ requested }) => requested.has(worker))) this.scheduleRequest(worker);
+      else if (!matchesRoute(worker.record, this.route(undefined))) return;
+    }
     // For a retry or a call with a `hashKey`, the subqueue depends on the set of workers.
     const isRegrouped = subqueues.some(({ key, avoided }) => key.startsWith(KEYED) || avoided.length > 0);
     if (isRegrouped) this.regroup(subqueues);
-    for (const subqueue of this.subqueues.values()) this.requestFromAll(subqueue);
+    for (const subqueue of this.subqueues.values()) {
+      // A large route changes all the time during a deploy, so its backlog follows with the next update.
+      const mayWait = subqueue.isBacklog && subqueue.requested.size > 0 && this.isLarge(subqueue);
+      if (!mayWait) this.requestFromAll(subqueue);
+    }
     this.sendWithoutSlots();
   }
 
@@ -205,13 +213,15 @@ export class MethodQueue {
       if (subqueue.isBacklog || !subqueue.requested.has(worker)) continue;
       this.requestFrom(subqueue, worker, ALL);
       const { options } = (subqueue.first as QueueEntry).call;
-      const route = this.route(options?.filter);
-      if (subqueue.requested.size >= PROBED_WORKERS_MAX && this.deps.router.subsetOf(route) !== undefined) {
+      if (subqueue.requested.size >= PROBED_WORKERS_MAX && this.isLarge(subqueue)) {
         this.requestFromAll(subqueue);
         continue;
       }
       for (let more = 0; more < 2 && subqueue.pinned === undefined; more += 1) {
-        const other = this.deps.router.pick(route, options, [...subqueue.avoided, ...subqueue.requested.keys()]);
+        const other = this.deps.router.pick(this.routeOf(subqueue), options, [
+          ...subqueue.avoided,
+          ...subqueue.requested.keys(),
+        ]);
         if (other !== undefined) this.requestFrom(subqueue, other, subqueue.size);
       }
     }
@@ -276,6 +286,15 @@ export class MethodQueue {
 
   private route(filter: string | undefined): WorkerRoute<RemoteWorker> {
     return this.deps.router.route(this.method, filter);
+  }
+
+  private routeOf({ first }: Subqueue): WorkerRoute<RemoteWorker> {
+    return this.route(first?.call.options?.filter);
+  }
+
+  /** Whether the client uses only a subset of the workers that could serve these calls. */
+  private isLarge(subqueue: Subqueue): boolean {
+    return this.deps.router.subsetOf(this.routeOf(subqueue)) !== undefined;
   }
 
   private subqueueFor({ call: { options }, avoided: failedAt = NONE }: QueuedCall): Subqueue {
@@ -397,8 +416,8 @@ export class MethodQueue {
 
   /** The workers from which a backlog requests slots. */
   private sourcesOf(subqueue: Subqueue, isStarved: boolean): readonly RemoteWorker[] {
-    const { pinned, first, size } = subqueue;
-    const route = this.route(first?.call.options?.filter);
+    const { pinned, size } = subqueue;
+    const route = this.routeOf(subqueue);
     if (pinned !== undefined) return subqueue.accepts(pinned) && matchesRoute(pinned.record, route) ? [pinned] : NONE;
     const workers = this.deps.router.subsetOf(route)?.slotSources(size, isStarved) ?? route.workers;
     return workers.filter((worker) => subqueue.accepts(worker));
@@ -474,9 +493,8 @@ export class MethodQueue {
   }
 
   private sendSubqueue(subqueue: Subqueue): void {
-    const route = this.route(subqueue.first?.call.options?.filter);
-    const isLarge = this.deps.router.subsetOf(route) !== undefined;
-    if (isLarge && [...subqueue.requested.keys()].every((worker) => this.grantsSlots(worker))) return;
+    const route = this.routeOf(subqueue);
+    if (this.isLarge(subqueue) && [...subqueue.requested.keys()].every((worker) => this.grantsSlots(worker))) return;
     const excluded = route.workers.filter(
       (worker) => !subqueue.accepts(worker) || this.grantsSlots(worker) || worker.connection === 'unavailable',
     );
@@ -485,6 +503,8 @@ export class MethodQueue {
       const entry = subqueue.first;
       const worker = this.deps.router.pick(route, entry.call.options, excluded);
       if (worker === undefined) return;
+      // A pick that readmits an ejected worker wakes the queue, which may have sent the call.
+      if (entry.subqueue !== subqueue) continue;
       subqueue.markServed(entry, worker);
       this.dequeue(entry);
       entry.queued.send(worker, undefined);
@@ -512,9 +532,8 @@ export class MethodQueue {
     this.timer = this.setTimer();
     if (subqueues.some(isStranded)) this.wake();
     for (const subqueue of this.subqueues.values()) {
-      const route = this.route(subqueue.first?.call.options?.filter);
-      this.deps.router.reportShortage(route);
-      if (subqueue.isBacklog && this.deps.router.subsetOf(route) !== undefined) this.followSubset(subqueue);
+      this.deps.router.reportShortage(this.routeOf(subqueue));
+      if (subqueue.isBacklog && this.isLarge(subqueue)) this.followSubset(subqueue);
       subqueue.wasServed = false;
       if (!subqueue.isBacklog && nowMs - subqueue.sinceMs() >= intervalMs) this.requestFromAll(subqueue);
       else if (subqueue.isBacklog && this.hasAdvanced) this.refreshRequests(subqueue);
@@ -532,7 +551,7 @@ export class MethodQueue {
 
   private hasWorker(subqueue: Subqueue): boolean {
     if (subqueue.pinned !== undefined) return this.sourcesOf(subqueue, false).length > 0;
-    return this.route(subqueue.first?.call.options?.filter).workers.some((worker) => subqueue.accepts(worker));
+    return this.routeOf(subqueue).workers.some((worker) => subqueue.accepts(worker));
   }
 
   private timeoutError({ options, startedAtMs }: QueuedCall['call']): RpcError {

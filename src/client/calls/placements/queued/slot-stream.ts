@@ -12,7 +12,7 @@ import type { RemoteWorker } from '../../../workers/remote-worker.js';
 export interface SlotStreamListener {
   onGrant(worker: RemoteWorker, grant: SlotGrant): void;
   /** A worker has discarded all slot requests. */
-  onReset(): void;
+  onReset(worker: RemoteWorker): void;
 }
 
 /** The stream over which a client requests slots from one worker, for all methods. It is open only while needed. */
@@ -77,7 +77,7 @@ export class SlotStream {
     this.isBackingOff = true;
     const resume = (): void => {
       this.isBackingOff = false;
-      listener.onReset();
+      listener.onReset(worker);
     };
     clock.setTimer(this.isSupported ? pauseMs : 0, resume, { unref: true });
   }
