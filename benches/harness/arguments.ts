@@ -41,6 +41,10 @@ export interface BenchOptions {
   readonly ratePerSecond: number | undefined;
   /** Number of processes that compete for the CPU while the `snapshot` suite measures. */
   readonly busyProcesses: number;
+  /** Replaces the number of workers in the cases of the `fleet` suite. */
+  readonly workers: number | undefined;
+  /** Replaces the number of clients in the cases of the `fleet` suite. */
+  readonly clients: number | undefined;
   /** Run one round with tiny sizes, to check that the benchmark works. The figures are meaningless. */
   readonly smoke: boolean;
   /** Exit with code 1 when a goal of the suite is missed. */
@@ -122,6 +126,8 @@ export function parseBenchArguments(
     loads: listFlag('load', values.load, loads),
     ratePerSecond: values.rate === undefined ? undefined : numberFlag('rate', values.rate, 0, 1, 10_000_000),
     busyProcesses: integerFlag('busy', values.busy, 0, 0, 256),
+    workers: values.workers === undefined ? undefined : integerFlag('workers', values.workers, 0, 5, 50_000),
+    clients: values.clients === undefined ? undefined : integerFlag('clients', values.clients, 0, 1, 50_000),
     smoke,
     check: values.check === true,
   };
@@ -154,6 +160,8 @@ options
   --load N       offer only this multiple of the capacity in the overload suite, after 0.5: 1.5, 3 or 10
   --rate N       start N calls per second, and measure latency from the scheduled start (open loop)
   --busy N       run N CPU-bound processes during the measurements of the snapshot suite (default 0)
+  --workers N    number of workers in the fleet suite (default: depends on the case)
+  --clients N    number of clients in the fleet suite (default: depends on the case)
   --datagram N   largest datagram that Flotilla sends, in bytes: 1350 as between machines (default: see the header of a run)
   --long-packets auto|off|bulk|directors|all   transport.longPackets (default auto)
   --buffer N     transport.socketBufferBytes: 212992 is what Linux grants unless net.core.rmem_max was raised
@@ -181,6 +189,8 @@ function parse(argv: readonly string[]) {
         idle: { type: 'string' },
         rounds: { type: 'string' },
         starts: { type: 'string' },
+        workers: { type: 'string' },
+        clients: { type: 'string' },
         json: { type: 'string' },
         from: { type: 'string' },
         plot: { type: 'string' },

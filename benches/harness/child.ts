@@ -27,11 +27,13 @@ export class Child {
     base: string,
     args: readonly string[] = [],
     launcher: Launcher = [],
+    nodeFlags: readonly string[] = [],
   ) {
     this.name = name;
     if (typeof entry === 'string') {
       const file = new URL(base.endsWith('.ts') ? entry.replace(/\.js$/, '.ts') : entry, base);
-      const [execPath, ...execArgv] = [...launcher, process.execPath, ...process.execArgv, ...profileArguments(name)];
+      const flags = [...nodeFlags, ...process.execArgv, ...profileArguments(name)];
+      const [execPath, ...execArgv] = [...launcher, process.execPath, ...flags];
       this.process = fork(file, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'], execPath, execArgv });
     } else {
       const [program = '', ...rest] = [...launcher, entry.program, ...args];

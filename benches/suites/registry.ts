@@ -6,6 +6,7 @@ import { clusterSuite } from './cluster.js';
 import { codecSuite } from './codec.js';
 import { embeddingsSuite } from './embeddings.js';
 import { etcdSuite } from './etcd.js';
+import { fleetSuite } from './fleet.js';
 import { gatewaySuite } from './gateway.js';
 import { gossipSuite } from './gossip.js';
 import { isolationSuite } from './isolation.js';
@@ -45,5 +46,6 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   codec: codecSuite,
   runners: runnersSuite,
   scale: scaleSuite,
+  fleet: fleetSuite,
   options: optionsSuite,
 };

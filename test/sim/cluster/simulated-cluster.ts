@@ -40,8 +40,10 @@ import type { MemoryNetworkOptions } from '../../../src/transport/memory/index.j
 import { checkOptions as checkWorker } from '../../../src/worker/options.js';
 import { Worker } from '../../../src/worker/worker.js';
 
+type NetworkOptions = Partial<MemoryNetworkOptions> & { readonly clock?: SimulatedClock };
+
 /** The address of the director `d1`, `d2`, ... */
-function directorAddress(number: number): SocketAddress {
+export function directorAddress(number: number): SocketAddress {
   return { host: '127.0.0.1', port: 7_400 + number };
 }
 
@@ -52,11 +54,11 @@ function directorAddress(number: number): SocketAddress {
 export class SimulatedCluster {
   /** The logger of the nodes that start from now on. */
   logger = silentLogger;
-  readonly clock = new SimulatedClock();
+  readonly clock: SimulatedClock;
   readonly network;
   private readonly random: Prng;
   private readonly options: Options;
-  private readonly endpoints = new Map<object, MemoryEndpoint>();
+  protected readonly endpoints = new Map<object, MemoryEndpoint>();
   private readonly disks = new Map<string, SimulatedDisk>();
   private readonly segmentBytes: number | undefined;
   private readonly processes = new Map<MemoryEndpoint, SimulatedProcess>();
@@ -65,7 +67,8 @@ export class SimulatedCluster {
    * @param segmentBytes size of the log's segments. If set, the directors have disks. Otherwise they keep everything in
    * memory.
    */
-  constructor(seed: string, options: Options = {}, segmentBytes?: number, network: Partial<MemoryNetworkOptions> = {}) {
+  constructor(seed: string, options: Options = {}, segmentBytes?: number, network: NetworkOptions = {}) {
+    this.clock = network.clock ?? new SimulatedClock();
     this.segmentBytes = segmentBytes;
     this.random = new Prng(seed);
     this.options = options;
@@ -240,7 +243,7 @@ export class SimulatedCluster {
     return commonParts(checkClient({ ...this.options, tls: NO_TLS, directors }), runtime);
   }
 
-  private runtime(role: NodeRole, id: string, address?: SocketAddress): NodeRuntime {
+  protected runtime(role: NodeRole, id: string, address?: SocketAddress): NodeRuntime {
     const identity = testIdentity(role, id);
     const process = new SimulatedProcess({ clock: this.clock });
     const options = { identity, process, ...(address === undefined ? {} : { address }) };
@@ -266,7 +269,7 @@ export function directorOf(worker: Worker, directors: readonly Director[]): Dire
 }
 
 /** Nothing reads the key material, because the memory network needs none. */
-const NO_TLS = { ca: '', cert: '', key: '' };
+export const NO_TLS = { ca: '', cert: '', key: '' };
 
 export function ids(workers: readonly { readonly id: NodeId }[]): string[] {
   return workers.map((worker) => worker.id).sort();

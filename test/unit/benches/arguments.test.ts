@@ -27,6 +27,8 @@ describe('the benchmark command line', () => {
       loads: [],
       ratePerSecond: undefined,
       busyProcesses: 0,
+      workers: undefined,
+      clients: undefined,
       smoke: false,
       check: false,
     });

@@ -1,0 +1,59 @@
+import { formatAddress, nodeId, pause, type SocketAddress } from '../../../src/base/index.js';
+import { type ClusterClientOptions, Worker } from '../../../src/index.js';
+import { SimulatedClock } from '../../../src/testing/index.js';
+import { checkOptions } from '../../../src/worker/options.js';
+import { directorAddress, NO_TLS, SimulatedCluster } from '../../../test/sim/cluster/simulated-cluster.js';
+import { CLIENT_CERTIFICATE, type Pod, servicesOf, WORKER_CERTIFICATE, type Work } from './application.js';
+import { MeteredClient } from './metered-client.js';
+
+export type ClientTuning = Pick<ClusterClientOptions, 'balancing'>;
+
+/**
+ * A simulated cluster that is set up like `examples/kubernetes`: every node knows three directors and has the default
+ * options, and the nodes of a role share a certificate. Workers do not gossip, because the member lists of thousands
+ * of workers do not fit into one process.
+ */
+export class SimulatedFleet extends SimulatedCluster {
+  private addresses = 0;
+
+  constructor(seed: string) {
+    super(seed, {}, undefined, { clock: new SimulatedClock({ isClosedWorld: true }), latencyMs: LATENCY_MS });
+  }
+
+  /** Resolves when the worker is registered. */
+  async startWorker(pod: Pod, work: Work = (durationMs) => pause(this.clock, durationMs)): Promise<Worker> {
+    const { id, tags } = pod;
+    const runtime = this.runtime('worker', WORKER_CERTIFICATE, this.nextAddress());
+    const options = checkOptions({ id, tags, tls: NO_TLS, join: DIRECTORS, services: servicesOf(pod, work) });
+    const identity = { ...runtime.identity, id: nodeId(id) };
+    const worker = Worker.assemble(options, { ...runtime, identity }, { gossips: false });
+    await worker.ready(options.registerTimeoutMs);
+    return worker;
+  }
+
+  async startClient(tuning: ClientTuning = {}): Promise<MeteredClient> {
+    const runtime = this.runtime('client', CLIENT_CERTIFICATE, this.nextAddress());
+    const client = new MeteredClient({ ...tuning, tls: NO_TLS, directors: DIRECTORS }, runtime);
+    await client.ready;
+    return client;
+  }
+
+  /** Starts nodes evenly over one second, so that their timers are not aligned. */
+  startMany<Node>(count: number, start: (index: number) => Promise<Node>): Promise<Node[]> {
+    const starting = Array.from({ length: count }, async (_, index) => {
+      await pause(this.clock, (1_000 * index) / count);
+      return await start(index);
+    });
+    return Promise.all(starting);
+  }
+
+  private nextAddress(): SocketAddress {
+    this.addresses += 1;
+    const { addresses } = this;
+    return { host: `10.${244 + (addresses >> 16)}.${(addresses >> 8) & 255}.${addresses & 255}`, port: 7_410 };
+  }
+}
+
+/** The one-way delay of a packet. */
+const LATENCY_MS = 0.25;
+const DIRECTORS = [1, 2, 3].map((number) => formatAddress(directorAddress(number)));
