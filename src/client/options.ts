@@ -53,7 +53,8 @@ export interface ClusterClientOptions extends DirectoryOptions {
   /**
    * The number of workers that the client connects to as soon as it knows them. It connects to the others with their
    * first call. `true` (default) means 16, `false` means 0. A larger number saves more first calls a handshake, at the
-   * cost of a connection per worker.
+   * cost of a connection per worker. If the cluster has more workers than this and than twice `balancing.subsetSize`, the
+   * client connects only for calls.
    */
   readonly warmConnections?: boolean | number | undefined;
   /**

@@ -14,16 +14,15 @@ import {
 } from '../../../../rpc/index.js';
 import { requiredTags } from '../../../balancing/filter.js';
 import { unreadyNote } from '../../../balancing/no-worker.js';
-import type { WorkerRoute } from '../../../balancing/route.js';
-import { matchesRoute } from '../../../balancing/route.js';
+import { matchesRoute, type WorkerRoute } from '../../../balancing/route.js';
 import type { Router } from '../../../balancing/router.js';
-import { USABILITY } from '../../../balancing/strategy.js';
 import type { QueueReport } from '../../../client-reporter.js';
 import type { RemoteWorker } from '../../../workers/remote-worker.js';
 import type { WaitingCalls } from '../../waiting-calls.js';
 import { KeyShares } from './key-shares.js';
 import type { SlotStream } from './slot-stream.js';
-import { type QueuedCall, QueueEntry, type Slot, Subqueue } from './subqueue.js';
+import { type QueuedCall, QueueEntry, type Slot, type Subqueue } from './subqueue.js';
+import { Subqueues } from './subqueues.js';
 import { VacatedSlots } from './vacated-slots.js';
 
 export interface MethodQueueDependencies {
@@ -48,7 +47,7 @@ export class MethodQueue {
   readonly shedder = new LoadShedder();
   private readonly method: string;
   private readonly deps: MethodQueueDependencies;
-  private readonly subqueues = new Map<string, Subqueue>();
+  private readonly subqueues: Subqueues;
   private readonly keys = new KeyShares();
   private readonly vacated = new VacatedSlots();
   /** The batch that new calls join: how many more fit, and until when it waits for them. */
@@ -59,6 +58,8 @@ export class MethodQueue {
   private pendingRequests = new Map<RemoteWorker, number[]>();
   /** Whether the head of a subqueue has changed since the last update to all workers. */
   private hasAdvanced = false;
+  /** Whether the workers have changed since the last {@link reassign}. */
+  private isOutdated = false;
   private timer: Timer | undefined;
   private timerDueMs = 0;
   /** Whether the timer last fired more than {@link STALE_MS} late. */
@@ -67,6 +68,7 @@ export class MethodQueue {
   constructor(method: string, deps: MethodQueueDependencies) {
     this.method = method;
     this.deps = deps;
+    this.subqueues = new Subqueues(method, deps.router);
   }
 
   /** Returns the sums of all calls, and of those whose filter requires a tag. Empty if none waits or has a slot. */
@@ -126,7 +128,7 @@ export class MethodQueue {
     entry.foundQueueEmpty = this.size === 0;
     this.size += 1;
     this.needsSlots ||= queued.needsSlot;
-    const subqueue = this.subqueueFor(queued);
+    const subqueue = this.subqueues.obtain(queued);
     const list = subqueue.add(entry, this.shedder);
     this.keys.noteGrowth(entry.priority, list);
     this.keys.countWaiting(1, entry.fairnessKey);
@@ -150,21 +152,25 @@ export class MethodQueue {
   }
 
   /** Must be called when a worker has changed, has become usable, or has discarded its requests. */
-  wake(worker?: RemoteWorker): void {
+  wake(worker: RemoteWorker): void {
     if (this.size === 0) return;
-    const subqueues = [...this.subqueues.values()];
-    if (worker !== undefined) {
-      if (subqueues.some(({ requested }) => requested.has(worker))) this.scheduleRequest(worker);
-      else if (!matchesRoute(worker.record, this.route(undefined))) return;
+    const route = this.route(undefined);
+    if (this.subqueues.openTo(worker).some(({ requested }) => requested.has(worker))) this.scheduleRequest(worker);
+    else if (!matchesRoute(worker.record, route)) return;
+    // A large route changes all the time during a deploy, so its calls follow with the next update.
+    if (this.deps.router.subsetOf(route) !== undefined) this.isOutdated = true;
+    else this.reassign();
+  }
+
+  /** Adapts the subqueues and their requests to the current workers. */
+  private reassign(): void {
+    const { subqueues } = this;
+    this.isOutdated = false;
+    if (subqueues.dependOnWorkers) {
+      for (const subqueue of subqueues.values()) this.refreshRequests(subqueue);
+      subqueues.regroup(this.shedder);
     }
-    // For a retry or a call with a `hashKey`, the subqueue depends on the set of workers.
-    const isRegrouped = subqueues.some(({ key, avoided }) => key.startsWith(KEYED) || avoided.length > 0);
-    if (isRegrouped) this.regroup(subqueues);
-    for (const subqueue of this.subqueues.values()) {
-      // A large route changes all the time during a deploy, so its backlog follows with the next update.
-      const mayWait = subqueue.isBacklog && subqueue.requested.size > 0 && this.isLarge(subqueue);
-      if (!mayWait) this.requestFromAll(subqueue);
-    }
+    for (const subqueue of subqueues.values()) this.requestFromAll(subqueue);
     this.sendWithoutSlots();
   }
 
@@ -209,16 +215,16 @@ export class MethodQueue {
   private onFull(worker: RemoteWorker): void {
     this.vacated.clear(this.deps.clock.nowMs());
     if (this.batch?.worker === worker) this.batch = undefined;
-    for (const subqueue of this.subqueues.values()) {
+    for (const subqueue of this.subqueues.openTo(worker)) {
       if (subqueue.isBacklog || !subqueue.requested.has(worker)) continue;
       this.requestFrom(subqueue, worker, ALL);
       const { options } = (subqueue.first as QueueEntry).call;
-      if (subqueue.requested.size >= PROBED_WORKERS_MAX && this.isLarge(subqueue)) {
+      if (subqueue.requested.size >= PROBED_WORKERS_MAX && this.subqueues.isLarge(subqueue)) {
         this.requestFromAll(subqueue);
         continue;
       }
       for (let more = 0; more < 2 && subqueue.pinned === undefined; more += 1) {
-        const other = this.deps.router.pick(this.routeOf(subqueue), options, [
+        const other = this.deps.router.pick(this.subqueues.routeOf(subqueue), options, [
           ...subqueue.avoided,
           ...subqueue.requested.keys(),
         ]);
@@ -258,16 +264,16 @@ export class MethodQueue {
    * slot, because workers would otherwise compete for one key per round trip.
    */
   private entryFor(worker: RemoteWorker, key: string | undefined): QueueEntry | undefined {
-    const entry = this.firstFor(worker, key);
+    const entry = this.subqueues.firstFor(worker, key);
     if (key === undefined) return entry;
     if (this.keys.limit !== undefined) {
       if (entry !== undefined && this.keys.allowance(key) > 0) return entry;
       const [next] = this.keyRequests(worker, 1);
-      const other = next && this.firstFor(worker, next.key);
+      const other = next && this.subqueues.firstFor(worker, next.key);
       // The worker rejects the call if other clients have that key at its limit.
       return other === undefined || hasInputStream(other) ? undefined : other;
     }
-    const first = this.firstFor(worker);
+    const first = this.subqueues.firstFor(worker);
     // Each worker has its own rotation. A new key does not wait until every one of them has served the other keys.
     return entry?.priority === first?.priority ? entry?.subqueue?.newcomerBefore(entry, worker) : first;
   }
@@ -288,57 +294,6 @@ export class MethodQueue {
     return this.deps.router.route(this.method, filter);
   }
 
-  private routeOf({ first }: Subqueue): WorkerRoute<RemoteWorker> {
-    return this.route(first?.call.options?.filter);
-  }
-
-  /** Whether the client uses only a subset of the workers that could serve these calls. */
-  private isLarge(subqueue: Subqueue): boolean {
-    return this.deps.router.subsetOf(this.routeOf(subqueue)) !== undefined;
-  }
-
-  private subqueueFor({ call: { options }, avoided: failedAt = NONE }: QueuedCall): Subqueue {
-    const filter = options?.filter;
-    const route = this.route(filter);
-    const isAlternative = (worker: RemoteWorker): boolean =>
-      worker.usability !== USABILITY.failed && !failedAt.includes(worker);
-    const avoided = failedAt.length > 0 && route.workers.some(isAlternative) ? failedAt : NONE;
-    const isKeyed = options?.hashKey !== undefined;
-    const pinned = isKeyed ? this.deps.router.pick(route, options, avoided) : undefined;
-    const eligible = isKeyed ? `${KEYED}${pinned?.record.id ?? ''}` : avoided.map(({ record }) => record.id).join();
-    const key = `${eligible} ${filter ?? ''}`;
-    let subqueue = this.subqueues.get(key);
-    if (subqueue === undefined) {
-      subqueue = new Subqueue(key, route.filter, pinned, isKeyed ? NONE : avoided);
-      this.subqueues.set(key, subqueue);
-    }
-    return subqueue;
-  }
-
-  private regroup(subqueues: readonly Subqueue[]): void {
-    const entries: QueueEntry[] = [];
-    for (const subqueue of subqueues) {
-      this.refreshRequests(subqueue);
-      for (let entry = subqueue.first; entry !== undefined; entry = subqueue.first) {
-        subqueue.remove(entry);
-        entries.push(entry);
-      }
-    }
-    this.subqueues.clear();
-    for (const entry of entries.sort((a, b) => (a.precedes(b) ? -1 : 1))) {
-      this.subqueueFor(entry.queued).add(entry, this.shedder);
-    }
-  }
-
-  private firstFor(worker: RemoteWorker, key?: string): QueueEntry | undefined {
-    let best: QueueEntry | undefined;
-    for (const subqueue of this.subqueues.values()) {
-      const first = key === undefined ? subqueue.first : subqueue.firstWith(key);
-      if (first !== undefined && (best === undefined || first.precedes(best)) && subqueue.accepts(worker)) best = first;
-    }
-    return best;
-  }
-
   private dequeue(entry: QueueEntry): void {
     const { subqueue } = entry;
     if (subqueue === undefined) return;
@@ -349,7 +304,7 @@ export class MethodQueue {
     this.hasAdvanced = true;
     // Workers must stop serving this client at a priority for which it has no more calls.
     if (subqueue.first?.priority !== entry.priority) this.refreshRequests(subqueue);
-    if (subqueue.size === 0) this.subqueues.delete(subqueue.key);
+    if (subqueue.size === 0) this.subqueues.delete(subqueue);
     if (this.size > 0) return;
     this.needsSlots = false;
     this.wasBlocked = false;
@@ -399,28 +354,19 @@ export class MethodQueue {
     // Rebuild `requested`, or it would retain departed workers for as long as calls wait.
     this.refreshRequests(subqueue);
     subqueue.requested.clear();
-    for (const worker of this.sourcesOf(subqueue, false)) this.requestFrom(subqueue, worker, ALL);
+    for (const worker of this.subqueues.sourcesOf(subqueue)) this.requestFrom(subqueue, worker, ALL);
   }
 
   /** Moves the requests of a backlog when its subset has changed, or has no free slot. */
   private followSubset(subqueue: Subqueue): void {
     const { requested } = subqueue;
-    const sources = new Set(this.sourcesOf(subqueue, !subqueue.wasServed));
+    const sources = new Set(this.subqueues.sourcesOf(subqueue, !subqueue.wasServed));
     for (const worker of requested.keys()) {
       if (sources.has(worker)) continue;
       requested.delete(worker);
       this.scheduleRequest(worker);
     }
     for (const worker of sources) if (!requested.has(worker)) this.requestFrom(subqueue, worker, ALL);
-  }
-
-  /** The workers from which a backlog requests slots. */
-  private sourcesOf(subqueue: Subqueue, isStarved: boolean): readonly RemoteWorker[] {
-    const { pinned, size } = subqueue;
-    const route = this.routeOf(subqueue);
-    if (pinned !== undefined) return subqueue.accepts(pinned) && matchesRoute(pinned.record, route) ? [pinned] : NONE;
-    const workers = this.deps.router.subsetOf(route)?.slotSources(size, isStarved) ?? route.workers;
-    return workers.filter((worker) => subqueue.accepts(worker));
   }
 
   private refreshRequests(subqueue: Subqueue): void {
@@ -447,10 +393,10 @@ export class MethodQueue {
   };
 
   private sendRequest(worker: RemoteWorker, unused: number[]): void {
-    const first = this.grantsSlots(worker) ? this.firstFor(worker) : undefined;
+    const first = this.grantsSlots(worker) ? this.subqueues.firstFor(worker) : undefined;
     let count = 0;
     let isProbe = false;
-    for (const subqueue of this.subqueues.values()) {
+    for (const subqueue of this.subqueues.openTo(worker)) {
       const requested = first !== undefined && subqueue.accepts(worker) ? (subqueue.requested.get(worker) ?? 0) : 0;
       count += Math.min(requested, subqueue.size);
       isProbe ||= requested > 0 && requested !== ALL;
@@ -469,7 +415,7 @@ export class MethodQueue {
   }
 
   private keyRequests(worker: RemoteWorker, count: number): KeyRequest[] {
-    const subqueues = [...this.subqueues.values()].filter((subqueue) => subqueue.accepts(worker));
+    const subqueues = this.subqueues.openTo(worker).filter((subqueue) => subqueue.accepts(worker));
     return this.keys.requests(subqueues, count, this.deps.clock.nowMs());
   }
 
@@ -493,8 +439,9 @@ export class MethodQueue {
   }
 
   private sendSubqueue(subqueue: Subqueue): void {
-    const route = this.routeOf(subqueue);
-    if (this.isLarge(subqueue) && [...subqueue.requested.keys()].every((worker) => this.grantsSlots(worker))) return;
+    const route = this.subqueues.routeOf(subqueue);
+    if (this.subqueues.isLarge(subqueue) && [...subqueue.requested.keys()].every((worker) => this.grantsSlots(worker)))
+      return;
     const excluded = route.workers.filter(
       (worker) => !subqueue.accepts(worker) || this.grantsSlots(worker) || worker.connection === 'unavailable',
     );
@@ -527,13 +474,13 @@ export class MethodQueue {
     const subqueues = [...this.subqueues.values()];
     const nowMs = this.deps.clock.nowMs();
     const isStranded = (subqueue: Subqueue): boolean =>
-      (subqueue.pinned !== undefined || subqueue.avoided.length > 0) && !this.hasWorker(subqueue);
+      (subqueue.pinned !== undefined || subqueue.avoided.length > 0) && !this.subqueues.hasWorker(subqueue);
     this.wasBlocked = this.isTimerLate();
     this.timer = this.setTimer();
-    if (subqueues.some(isStranded)) this.wake();
+    if (this.isOutdated || subqueues.some(isStranded)) this.reassign();
     for (const subqueue of this.subqueues.values()) {
-      this.deps.router.reportShortage(this.routeOf(subqueue));
-      if (subqueue.isBacklog && this.isLarge(subqueue)) this.followSubset(subqueue);
+      this.deps.router.reportShortage(this.subqueues.routeOf(subqueue));
+      if (subqueue.isBacklog && this.subqueues.isLarge(subqueue)) this.followSubset(subqueue);
       subqueue.wasServed = false;
       if (!subqueue.isBacklog && nowMs - subqueue.sinceMs() >= intervalMs) this.requestFromAll(subqueue);
       else if (subqueue.isBacklog && this.hasAdvanced) this.refreshRequests(subqueue);
@@ -544,14 +491,9 @@ export class MethodQueue {
 
   /** A client among many rarely gets a slot, so it also sheds between grants. An outage is not an overload. */
   private shedFrom(subqueue: Subqueue, nowMs: number): void {
-    if (!this.hasWorker(subqueue)) return;
+    if (!this.subqueues.hasWorker(subqueue)) return;
     let oldest = subqueue.first;
     while (oldest !== undefined && this.sheds(oldest, nowMs)) oldest = subqueue.first;
-  }
-
-  private hasWorker(subqueue: Subqueue): boolean {
-    if (subqueue.pinned !== undefined) return this.sourcesOf(subqueue, false).length > 0;
-    return this.routeOf(subqueue).workers.some((worker) => subqueue.accepts(worker));
   }
 
   private timeoutError({ options, startedAtMs }: QueuedCall['call']): RpcError {
@@ -582,9 +524,6 @@ function hasInputStream({ call }: QueueEntry): boolean {
 }
 
 const ALL = Number.POSITIVE_INFINITY;
-const NONE: readonly RemoteWorker[] = [];
-/** Key prefix of a subqueue whose calls have a `hashKey`. Worker ids cannot contain it. */
-const KEYED = '#';
 /** How many keys a request names beyond the worker's slots. A client's share of a worker grows with its keys up to that. */
 const KEYS_AHEAD = 16;
 /** When this many workers of a large route have been asked one by one, the rest of the subset is asked together. */

@@ -1,0 +1,121 @@
+import type { LoadShedder } from '../../../../rpc/index.js';
+import { matchesRoute, type WorkerRoute } from '../../../balancing/route.js';
+import type { Router } from '../../../balancing/router.js';
+import { USABILITY } from '../../../balancing/strategy.js';
+import type { RemoteWorker } from '../../../workers/remote-worker.js';
+import { type QueuedCall, type QueueEntry, Subqueue } from './subqueue.js';
+
+/** Groups the waiting calls of a method by the workers that may serve them. */
+export class Subqueues {
+  private readonly method: string;
+  private readonly router: Router<RemoteWorker>;
+  private readonly byKey = new Map<string, Subqueue>();
+  /** By `pinned`. Calls with a `hashKey` can make as many subqueues as there are workers. */
+  private readonly byWorker = new Map<RemoteWorker | undefined, readonly Subqueue[]>();
+
+  constructor(method: string, router: Router<RemoteWorker>) {
+    this.method = method;
+    this.router = router;
+  }
+
+  values(): IterableIterator<Subqueue> {
+    return this.byKey.values();
+  }
+
+  /** The subqueues that are not pinned to another worker. */
+  openTo(worker: RemoteWorker): readonly Subqueue[] {
+    const shared = this.byWorker.get(undefined) ?? NONE;
+    const pinned = this.byWorker.get(worker);
+    return pinned === undefined ? shared : shared.concat(pinned);
+  }
+
+  /** Returns the subqueue of a call, and creates it if necessary. */
+  obtain({ call: { options }, avoided: failedAt = NONE }: QueuedCall): Subqueue {
+    const filter = options?.filter;
+    const route = this.router.route(this.method, filter);
+    const isAlternative = (worker: RemoteWorker): boolean =>
+      worker.usability !== USABILITY.failed && !failedAt.includes(worker);
+    const avoided = failedAt.length > 0 && route.workers.some(isAlternative) ? failedAt : NONE;
+    const isKeyed = options?.hashKey !== undefined;
+    const pinned = isKeyed ? this.router.pick(route, options, avoided) : undefined;
+    const eligible = isKeyed ? `${KEYED}${pinned?.record.id ?? ''}` : avoided.map(({ record }) => record.id).join();
+    const key = `${eligible} ${filter ?? ''}`;
+    let subqueue = this.byKey.get(key);
+    if (subqueue === undefined) {
+      subqueue = new Subqueue(key, route.filter, pinned, isKeyed ? NONE : avoided);
+      this.byKey.set(key, subqueue);
+      this.byWorker.set(pinned, [...(this.byWorker.get(pinned) ?? NONE), subqueue]);
+    }
+    return subqueue;
+  }
+
+  delete(subqueue: Subqueue): void {
+    const { key, pinned } = subqueue;
+    const others = this.byWorker.get(pinned)?.filter((other) => other !== subqueue) ?? NONE;
+    this.byKey.delete(key);
+    if (others.length === 0) this.byWorker.delete(pinned);
+    else this.byWorker.set(pinned, others);
+  }
+
+  /** For a retry or a call with a `hashKey`, the subqueue depends on the set of workers. */
+  get dependOnWorkers(): boolean {
+    for (const { key, avoided } of this.values()) if (key.startsWith(KEYED) || avoided.length > 0) return true;
+    return false;
+  }
+
+  /** Replaces all subqueues by those that their calls belong to now. */
+  regroup(shedder: LoadShedder): void {
+    const entries: QueueEntry[] = [];
+    for (const subqueue of this.values()) {
+      for (let entry = subqueue.first; entry !== undefined; entry = subqueue.first) {
+        subqueue.remove(entry);
+        entries.push(entry);
+      }
+    }
+    this.byKey.clear();
+    this.byWorker.clear();
+    for (const entry of entries.sort((a, b) => (a.precedes(b) ? -1 : 1))) this.obtain(entry.queued).add(entry, shedder);
+  }
+
+  /** The first call that a worker may serve, optionally among those of one fairness key. */
+  firstFor(worker: RemoteWorker, key?: string): QueueEntry | undefined {
+    let best: QueueEntry | undefined;
+    for (const subqueue of this.openTo(worker)) {
+      const first = key === undefined ? subqueue.first : subqueue.firstWith(key);
+      if (first !== undefined && (best === undefined || first.precedes(best)) && subqueue.accepts(worker)) best = first;
+    }
+    return best;
+  }
+
+  routeOf({ first }: Subqueue): WorkerRoute<RemoteWorker> {
+    return this.router.route(this.method, first?.call.options?.filter);
+  }
+
+  /** Whether the client uses only a subset of the workers that match these calls. */
+  isLarge(subqueue: Subqueue): boolean {
+    return this.router.subsetOf(this.routeOf(subqueue)) !== undefined;
+  }
+
+  /**
+   * The workers from which a backlog requests slots.
+   *
+   * @param isStarved whether the backlog has not moved for a while
+   */
+  sourcesOf(subqueue: Subqueue, isStarved = false): readonly RemoteWorker[] {
+    const { pinned, size } = subqueue;
+    const route = this.routeOf(subqueue);
+    if (pinned !== undefined) return subqueue.accepts(pinned) && matchesRoute(pinned.record, route) ? [pinned] : NONE;
+    const workers = this.router.subsetOf(route)?.slotSources(size, isStarved) ?? route.workers;
+    return workers.filter((worker) => subqueue.accepts(worker));
+  }
+
+  /** Whether any worker may serve these calls. */
+  hasWorker(subqueue: Subqueue): boolean {
+    if (subqueue.pinned !== undefined) return this.sourcesOf(subqueue).length > 0;
+    return this.routeOf(subqueue).workers.some((worker) => subqueue.accepts(worker));
+  }
+}
+
+const NONE: readonly never[] = [];
+/** Key prefix of a subqueue whose calls have a `hashKey`. Worker ids cannot contain it. */
+const KEYED = '#';
