@@ -52,20 +52,23 @@ export class Exposure {
   }
 
   private advertised(service: string, name: string): MethodRef | undefined {
-    let isServed = false;
-    for (const { methods } of this.client.callableWorkers()) {
-      const found = methods.find((each) => each.name === name);
-      if (found !== undefined) {
-        this.missingSinceMs.delete(name);
-        this.lastSeen.set(name, { name, definition: { kind: found.kind, idempotent: found.idempotent } });
-        return this.lastSeen.get(name);
-      }
-      isServed ||= methods.some((each) => each.name.startsWith(`${service}.`));
+    // The client caches a route for each name, so names that HTTP clients make up must not reach it.
+    const isKnown = this.lastSeen.has(name) || this.isServed((each) => each === name);
+    const found = isKnown ? this.client.advertised(name) : undefined;
+    if (found !== undefined) {
+      this.missingSinceMs.delete(name);
+      this.lastSeen.set(name, found);
+      return found;
     }
+    const isServed = this.isServed((each) => each.startsWith(`${service}.`));
     if (isServed && this.mayReturn(name)) throw new Rejection('NO_WORKER', `no worker serves ${name}`);
     if (isServed) return undefined;
     if (!this.lastSeen.has(name)) throw new Rejection('NO_WORKER', `no worker serves ${service}`);
     return this.lastSeen.get(name);
+  }
+
+  private isServed(matches: (method: string) => boolean): boolean {
+    return this.client.callableWorkers().some(({ methods }) => methods.some(({ name }) => matches(name)));
   }
 
   /** During a deploy, the only worker with a new method may be restarting. */
