@@ -26,7 +26,7 @@ import { ClientReporter } from './client-reporter.js';
 import type { CheckedClientOptions } from './options.js';
 import { createListRouter, WorkerRegistry } from './worker-registry.js';
 import { OutlierDetector } from './workers/outlier-detection.js';
-import { readinessPoller } from './workers/readiness-poller.js';
+import { ReadinessPoller } from './workers/readiness-poller.js';
 import type { RemoteWorker } from './workers/remote-worker.js';
 import { WorkerSet } from './workers/worker-set.js';
 
@@ -90,7 +90,7 @@ export function assembleClient(
   options: AssembleClientOptions,
 ): ClusterClientDependencies & { readonly table: WorkerTable } {
   const { runtime, settings, open } = options;
-  const { clock, random, logger } = runtime;
+  const { clock, random } = runtime;
   const table = new WorkerTable();
   // The registry, metadata and admin clients share one pool of director connections.
   const channels = new ChannelPool(open, clock);
@@ -101,26 +101,7 @@ export function assembleClient(
   const subsets = subsetOptions(options, options.warmMax);
   const router = new Router<RemoteWorker>(strategyOf(options), random, () => workers.list(), reserve, subsets);
   const queue = new CallQueue({ router, waiting, clock, reporter, callsMax: settings.rpc.queuedCallsMax });
-  const workers: WorkerSet = new WorkerSet({
-    table,
-    isRegistryCurrent: () => watcher.isConnected,
-    open: ({ address, id }) => open({ address, role: 'worker', id }),
-    outliers: new OutlierDetector(settings.outlier),
-    clock,
-    logger,
-    ...clientSizes(settings, options.warmMax),
-    warmMax: options.warmMax,
-    slowStartMs: options.slowStartMs,
-    silenceMs: settings.rpc.silenceMs,
-    lapsedMsMax: settings.balancing.lapsedMsMax ?? LIMITS.lapsedWorkerMsMax,
-    onChanged: (worker) => {
-      router.update(worker, !worker.retired && !worker.isDropped);
-      queue.wake(worker);
-    },
-    onEjected: (id) => reporter.reportEjection(id),
-    onUsable: (worker) => queue.wake(worker),
-    whileUnready: readinessPoller(router),
-  });
+  const workers: WorkerSet = workerSet(options, table, watcher, { router, queue, reporter });
   const env: CallEnvironment = {
     router,
     workers,
@@ -156,6 +137,41 @@ export function assembleClient(
   const dispose = disposerOf(channels, options);
   const { measure = () => [] } = options;
   return { table, env, registry, watcher, accessFollower, measure, openMetadata, interceptors, dispose };
+}
+
+/** Creates the client's workers, which keep its router and its queue up to date. */
+function workerSet(
+  options: AssembleClientOptions,
+  table: WorkerTable,
+  watcher: RegistryWatcher,
+  { router, queue, reporter }: Pick<CallEnvironment, 'router' | 'queue' | 'reporter'>,
+): WorkerSet {
+  const { runtime, settings, open } = options;
+  const { clock, logger } = runtime;
+  const isRegistryCurrent = (): boolean => watcher.isConnected;
+  const disconnect = (worker: RemoteWorker): void => workers.connections.disconnectIfUnused(worker);
+  const poller = new ReadinessPoller({ router, isRegistryCurrent, disconnect });
+  const workers: WorkerSet = new WorkerSet({
+    table,
+    isRegistryCurrent,
+    open: ({ address, id }) => open({ address, role: 'worker', id }),
+    outliers: new OutlierDetector(settings.outlier),
+    clock,
+    logger,
+    ...clientSizes(settings, options.warmMax),
+    warmMax: options.warmMax,
+    slowStartMs: options.slowStartMs,
+    silenceMs: settings.rpc.silenceMs,
+    lapsedMsMax: settings.balancing.lapsedMsMax ?? LIMITS.lapsedWorkerMsMax,
+    onChanged: (worker) => {
+      router.update(worker, !worker.retired && !worker.isDropped);
+      queue.wake(worker);
+    },
+    onEjected: (id) => reporter.reportEjection(id),
+    onUsable: (worker) => queue.wake(worker),
+    whileUnready: (worker, nowMs) => poller.poll(worker, nowMs),
+  });
+  return workers;
 }
 
 /**

@@ -15,8 +15,16 @@ export interface RoutedWorker extends Candidate {
   readonly overloadedUntilMs?: number;
   /** The streams that were assigned to the worker, but do not count as `outstanding` yet. @internal */
   readonly streamsToOpen?: number;
-  /** Like `othersLoad`, but it does not expire. `undefined` without a report. @internal */
+  /** The moving average of `othersLoad`, which does not expire. `undefined` without a report. @internal */
   reportedLoad?: number | undefined;
+  /** Set if the client has a channel to the worker. @internal */
+  readonly openChannel?: object | undefined;
+  /** Whether the worker has answered on a connection that is open. @internal */
+  readonly isConnected?: boolean;
+  /** Whether a handshake is running, and is not overdue. @internal */
+  readonly isDialing?: boolean;
+  /** Whether the client has no connection to the worker, and no room for one. @internal */
+  readonly isOutOfReach?: boolean;
   /** The round-trip time in milliseconds; 0 if unknown. @internal */
   readonly rttMs?: number;
   /** The worker is in a subset, so that a connection to it is worth keeping. @internal */

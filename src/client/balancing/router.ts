@@ -32,7 +32,7 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
   private readonly reserve: Reserve<L> | undefined;
   private readonly subsetOptions: SubsetOptions | undefined;
   private readonly subsets = new WeakMap<WorkerRoute<L>, Subset<L>>();
-  private policy: SubsetPolicy | undefined;
+  private policy: SubsetPolicy<L> | undefined;
   private workers: readonly L[] | undefined;
   /** The latest changes. The last one has led to `version`. */
   private readonly changes: RouteChange<L>[] = [];
@@ -120,19 +120,31 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
   pick(route: WorkerRoute<L>, options: ClusterCallOptions | undefined, excluded?: readonly L[]): L | undefined {
     const subset = this.subsetFor(route, options);
     if (subset !== undefined) {
-      const member = this.pickMember(route, subset, excluded);
+      let member = this.pickMember(route, subset, excluded);
+      if (member === undefined && subset.replaceUnhealthy()) member = this.pickMember(route, subset, excluded);
+      if (member?.isOutOfReach === true && route.method !== '') return this.pickConnected(route, excluded) ?? member;
       if (member !== undefined) return member;
-      subset.invalidate();
-      const replacement = this.pickMember(route, subset, excluded);
-      if (replacement !== undefined) return replacement;
     }
     if (!isInPanic(route)) {
       const alive = this.pickAmong(route.workers, USABILITY.alive, options, excluded);
       if (alive !== undefined) return alive;
     }
     this.reserve?.seek(route, subset?.workers);
+    if (options?.hashKey !== undefined && this.subsetFor(route, undefined) !== undefined) {
+      // The strategy has an index of this list, but would have to build one for a filtered copy.
+      const owner = this.pickAmong(route.workers, USABILITY.suspected, options, excluded);
+      if (owner === undefined || isHealthy(owner)) return owner;
+    }
     const healthy = this.pickAmong(route.workers.filter(isHealthy), USABILITY.suspected, options, excluded);
     return healthy ?? this.pickAmong(route.workers, USABILITY.suspected, options, excluded);
+  }
+
+  /** Picks among the healthy workers that need no handshake. @internal */
+  pickConnected(route: WorkerRoute<L>, excluded: readonly L[] | undefined): L | undefined {
+    const isReady = (worker: L): boolean => worker.isConnected === true && isHealthy(worker);
+    const members = this.subsetFor(route, undefined)?.candidates().filter(isReady) ?? NONE;
+    const workers = members.length > 0 ? members : route.workers.filter(isReady);
+    return this.pickAmong(workers, USABILITY.suspected, undefined, excluded);
   }
 
   /** Lets the client look for more workers for a route. */
@@ -148,7 +160,7 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
     if (subsetOptions === undefined || route.workers.length <= subsetOptions.meshMax) return undefined;
     let subset = this.subsets.get(route);
     if (subset === undefined) {
-      this.policy ??= new SubsetPolicy(subsetOptions);
+      this.policy ??= new SubsetPolicy(subsetOptions, () => this.known);
       subset = new Subset(route, this.policy, used);
       this.subsets.set(route, subset);
     }
@@ -251,7 +263,7 @@ interface MethodRoutes<L extends RoutedWorker> {
 
 const NONE: readonly never[] = [];
 /** A route that has missed more changes is rebuilt, which is then cheaper. */
-const CHANGES_MAX = 512;
+const CHANGES_MAX = 128;
 /** Maximum number of cached methods, and of cached filters per method. A full cache is cleared. */
 const ROUTES_MAX = 1_000;
 /** Shorter than the interval at which calls to unresponsive workers look for an alternative. */

@@ -9,6 +9,8 @@ export interface ClientSizes {
   /** The bounds on the size of a subset. */
   readonly sizeMin: number;
   readonly sizeMax: number;
+  /** How many workers outside a subset it asks for slots at a time. */
+  readonly searchSize: number;
 }
 
 /** @param warmMax the option `warmConnections` */
@@ -17,15 +19,19 @@ export function clientSizes(
   warmMax: number,
 ): ClientSizes {
   const { subsetSize = SUBSET_SIZE } = balancing;
-  const connectedMax = Math.max(1, Math.floor(transport.connectionsMax * WORKERS_SHARE));
+  const reserved = Math.max(RESERVED_MIN, Math.ceil(transport.connectionsMax * RESERVED_SHARE));
+  const connectedMax = Math.max(1, transport.connectionsMax - reserved);
   // Queued calls occupy the connections of a whole subset, and must leave some to other calls.
   const sizeMax = Math.ceil(connectedMax * SUBSET_SHARE);
+  const searchSize = Math.max(1, Math.min(SEARCH_SIZE, Math.floor((connectedMax - sizeMax) / 2)));
   const meshMax = subsetSize === 0 ? connectedMax : Math.min(connectedMax, Math.max(2 * subsetSize, warmMax));
-  return { connectedMax, meshMax, sizeMin: subsetSize === 0 ? sizeMax : subsetSize, sizeMax };
+  return { connectedMax, meshMax, sizeMin: subsetSize === 0 ? sizeMax : subsetSize, sizeMax, searchSize };
 }
 
 /** The default of `balancing.subsetSize`. */
 const SUBSET_SIZE = 16;
-/** The rest is for directors, for connections that are being replaced, and for the callers of a worker's own socket. */
-const WORKERS_SHARE = 3 / 4;
+const SEARCH_SIZE = 5;
+/** For directors, for connections that are being replaced, and for the callers of a worker's own socket. */
+const RESERVED_SHARE = 1 / 8;
+const RESERVED_MIN = 2;
 const SUBSET_SHARE = 3 / 4;

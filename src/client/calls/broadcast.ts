@@ -31,10 +31,10 @@ export async function broadcast(
     .sort((a, b) => (a.record.id < b.record.id ? -1 : 1));
   const results = await Promise.all(
     workers.map(async (worker): Promise<WorkerResult | undefined> => {
-      if (worker.isMissing && !(await answersPing(env, worker))) return undefined;
       const id = worker.record.id;
       const invoke = capturingChain<ClusterCallOptions>(interceptors, (passed) => callOne(env, worker, passed));
       try {
+        if (worker.isMissing && !(await answersPing(env, worker, request.options))) return undefined;
         return { worker: id, ok: true, value: await invoke(shared) };
       } catch (error) {
         return { worker: id, ok: false, error: RpcError.from(error) };
@@ -44,10 +44,22 @@ export async function broadcast(
   return results.filter((result) => result !== undefined);
 }
 
-/** A ping that fails because a certificate is denied counts as answered elsewhere, so the evidence decides. */
-async function answersPing({ workers }: CallEnvironment, worker: RemoteWorker): Promise<boolean> {
-  await new Promise((resolve) => workers.probe(worker, resolve));
-  return !worker.isMissing;
+/**
+ * A ping that fails because a certificate is denied counts as answered elsewhere, so the evidence decides. One that has
+ * waited for the client's turn to connect says nothing, and is repeated.
+ *
+ * @throws RpcError `DEADLINE` if that turn does not come
+ */
+async function answersPing(env: CallEnvironment, worker: RemoteWorker, options: ClusterCallOptions): Promise<boolean> {
+  const endMs = env.clock.nowMs() + (options.timeoutMs || env.classTimeoutsMs.data || Number.POSITIVE_INFINITY);
+  while (env.clock.nowMs() < endMs) {
+    const outcome = new Promise((resolve) => env.workers.probe(worker, resolve));
+    const hasWaited = worker.connection === 'idle';
+    await outcome;
+    if (!worker.isMissing || !hasWaited || options.signal?.aborted === true) return !worker.isMissing;
+  }
+  const message = `the call timed out while this client was busy with other workers than ${worker.record.id}`;
+  throw RpcError.of('DEADLINE', message, { maybeExecuted: false });
 }
 
 function encodedOnce(request: ClientRequest<ClusterCallOptions>): ClientRequest<ClusterCallOptions> {

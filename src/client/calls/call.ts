@@ -134,6 +134,18 @@ export class ClusterCall implements Settle, UnaryAttempt, AttemptHandler {
     });
   }
 
+  /** Moves the call from a worker whose handshake is overdue to a connected one. It was not sent, so this is no retry. */
+  moveIfUnsent(): boolean {
+    if (!this.mainRuns || this.settled || this.extras.length > 0) return true;
+    const worker = this.worker as RemoteWorker;
+    const other = this.retries().pickConnectedWorker(worker);
+    if (other === undefined || worker.channel.withdraw?.(this) !== true) return false;
+    worker.removeCall(this);
+    worker.countEnd();
+    this.attempt(other);
+    return true;
+  }
+
   private sendFirst(): void {
     const { env, options } = this;
     let worker: RemoteWorker | undefined;

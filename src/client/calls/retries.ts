@@ -293,6 +293,21 @@ export class CallRetries implements PlacedCall {
     return env.router.pickAlive(route, options, running, nowMs);
   }
 
+  /**
+   * Picks a worker that could take the call without a handshake. If there is none, the client connects to one, but only to
+   * one at a time, because all its handshakes may be slow.
+   */
+  pickConnectedWorker(current: RemoteWorker): RemoteWorker | undefined {
+    const { env, options, placement } = this;
+    if (placement.isGranted || !placement.allowsExtraAttempt()) return undefined;
+    const connected =
+      options?.hashKey === undefined ? env.router.pickConnected(this.route(), this.failedAt) : undefined;
+    const other = connected ?? this.pickExtraWorker([current]);
+    if (other === undefined || other.isConnected) return other;
+    if (other.connection === 'idle' && !env.workers.connections.isDialing) env.workers.connect(other);
+    return undefined;
+  }
+
   /** Counts an extra attempt that {@link allowsExtra} has allowed. */
   countExtra(why: ExtraKind): void {
     this.env.budget.withdraw();

@@ -11,6 +11,8 @@ export interface UnaryAttempt {
   listIndex: number;
   /** Called periodically while the worker is unresponsive. */
   rescue(): void;
+  /** Called periodically while the handshake with the worker is overdue. Returns false if no worker could take over. */
+  moveIfUnsent?(): boolean;
 }
 
 /** The expiry of a worker's lease. */
@@ -25,6 +27,8 @@ export interface Lapse {
 export interface WorkerHost {
   /** Creates the channel to a worker. */
   open(worker: RemoteWorker): NodeChannel;
+  /** Whether the client is at its connection limit, and all its connections are in use. */
+  isSaturated(): boolean;
   /** Called when a worker's `usability` has risen, so that calls that wait for a worker try again. */
   onUsable(worker: RemoteWorker): void;
 }
@@ -71,6 +75,8 @@ export class RemoteWorker implements Candidate {
   unready: string | undefined;
   /** Whether a handshake that a call has caused is running, and is not overdue. */
   isDialing = false;
+  /** Whether the last such handshake has become overdue. */
+  isDialOverdue = false;
   /** Whether queued calls have a request for slots at the worker. */
   isAskedForSlots = false;
   /** Whether a call waits for the outcome of a ping. */
@@ -110,6 +116,14 @@ export class RemoteWorker implements Candidate {
 
   get connection(): NodeChannelState {
     return this.openChannel?.state ?? 'idle';
+  }
+
+  get isConnected(): boolean {
+    return this.openChannel?.hello !== undefined;
+  }
+
+  get isOutOfReach(): boolean {
+    return this.connection === 'idle' && this.host.isSaturated();
   }
 
   get rttMs(): number {
@@ -202,7 +216,8 @@ export class RemoteWorker implements Candidate {
     this.suspected = false;
     this.othersLoad = 0;
     this.reportedLoad = undefined;
-    this.setUnready(readUnready(this.record));
+    // Only the registry will report the recovery of a worker that is not connected.
+    this.setUnready(this.unready === undefined ? undefined : readUnready(this.record));
   }
 
   /** Counts a call that is about to be sent. One of `countAnswer` and `countEnd` must follow when it ends. */
@@ -218,7 +233,8 @@ export class RemoteWorker implements Candidate {
     this.answers += 1;
     const { peerLoad, heardMs } = this.channel;
     this.othersLoad = Math.max(peerLoad - this.outstanding, 0);
-    this.reportedLoad = this.othersLoad;
+    const before = this.reportedLoad ?? this.othersLoad;
+    this.reportedLoad = before + REPORT_WEIGHT * (this.othersLoad - before);
     // Reuses the channel's receive timestamp. Reading the clock again would cost more than all the metrics.
     this.answeredMs = heardMs;
   }
@@ -250,6 +266,10 @@ export class RemoteWorker implements Candidate {
 
   /** Lets the calls of an unresponsive worker look for another one. */
   rescueCalls(): void {
+    if (this.connection === 'connecting' && this.isDialOverdue) {
+      let misses = 0;
+      for (const call of [...this.unaryCalls]) if (call.moveIfUnsent?.() === false && ++misses >= MISSES_MAX) break;
+    }
     if (!this.isSilent) return;
     for (const call of [...this.unaryCalls]) call.rescue();
   }
@@ -268,6 +288,11 @@ export class RemoteWorker implements Candidate {
     return USABILITY[this.liveness];
   }
 }
+
+/** The weight of the latest report in `reportedLoad`. */
+const REPORT_WEIGHT = 0.25;
+/** Looking for another worker in vain can visit all workers, so it is not done for every waiting call. */
+const MISSES_MAX = 4;
 
 function zoneOf(record: WorkerRecord): string | undefined {
   return Object.hasOwn(record.tags, 'zone') ? record.tags.zone : undefined;

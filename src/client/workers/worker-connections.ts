@@ -23,6 +23,8 @@ export class WorkerConnections {
   private readonly dialing = new Map<RemoteWorker, number>();
   /** The workers that wait for their turn to connect, the oldest first. */
   private readonly waiting = new Set<RemoteWorker>();
+  /** Those of them that are in a subset. They go first, so that a broadcast does not delay ordinary calls. */
+  private readonly urgent = new Set<RemoteWorker>();
 
   constructor(deps: WorkerConnectionsDependencies) {
     this.deps = deps;
@@ -32,11 +34,28 @@ export class WorkerConnections {
     return this.connected.size;
   }
 
+  /** Whether a handshake is running that is not overdue. */
+  get isDialing(): boolean {
+    return this.dialing.size > 0;
+  }
+
+  /** Whether the client is at its limit, and all its connections are in use. */
+  get isSaturated(): boolean {
+    if (this.connected.size < this.deps.connectedMax) return false;
+    for (const worker of this.connected) if (!isInUse(worker)) return false;
+    return true;
+  }
+
+  disconnectIfUnused(worker: RemoteWorker): void {
+    if (this.connected.has(worker) && !isInUse(worker)) this.deps.disconnect(worker);
+  }
+
   /** A call needs a connection to a worker. Returns what it has to wait for, or `undefined` if it may connect now. */
   request(worker: RemoteWorker): string | undefined {
     if (this.waiting.size === 0 && this.admit(worker)) return undefined;
     this.waiting.add(worker);
-    const { connectedMax } = this.deps;
+    const { connectedMax, clock } = this.deps;
+    if (clock.nowMs() - worker.usedMs < URGENT_MS) this.urgent.add(worker);
     return this.connected.size + this.waiting.size > connectedMax
       ? `this client is busy with ${connectedMax} other workers, which is all that its transport.connectionsMax allows`
       : 'this client is still connecting to other workers';
@@ -48,6 +67,7 @@ export class WorkerConnections {
     if (connection === 'idle' || connection === 'closed') return;
     this.connected.add(worker);
     this.waiting.delete(worker);
+    this.urgent.delete(worker);
     if (connection === 'connecting' || !this.endDial(worker) || this.waiting.size === 0) return;
     // The channel first has to send the calls that have waited for it.
     void Promise.resolve().then(() => this.admitWaiting());
@@ -57,6 +77,7 @@ export class WorkerConnections {
   forget(worker: RemoteWorker): void {
     this.connected.delete(worker);
     this.waiting.delete(worker);
+    this.urgent.delete(worker);
     this.endDial(worker);
   }
 
@@ -68,7 +89,7 @@ export class WorkerConnections {
   check(nowMs: number, closesIdle: boolean): void {
     for (const [worker, checks] of this.dialing) {
       if (checks < DIAL_CHECKS_MAX) this.dialing.set(worker, checks + 1);
-      else this.endDial(worker);
+      else this.endDial(worker, true);
     }
     for (const worker of this.connected) {
       if (isInUse(worker)) worker.usedMs = nowMs;
@@ -78,10 +99,12 @@ export class WorkerConnections {
   }
 
   private admitWaiting(): void {
-    for (const worker of this.waiting) {
-      if (!isInUse(worker) && !worker.isDemoted) this.deps.disconnect(worker);
-      else if (this.admit(worker)) worker.channel.connect();
-      else return;
+    for (const queue of [this.urgent, this.waiting]) {
+      for (const worker of queue) {
+        if (!isInUse(worker) && !worker.isDemoted) this.deps.disconnect(worker);
+        else if (this.admit(worker)) worker.channel.connect();
+        else return;
+      }
     }
   }
 
@@ -89,6 +112,7 @@ export class WorkerConnections {
     if (this.dialing.size >= HANDSHAKES_MAX || !this.makeRoom()) return false;
     this.dialing.set(worker, 0);
     worker.isDialing = true;
+    worker.isDialOverdue = false;
     worker.keep(this.deps.clock.nowMs());
     return true;
   }
@@ -103,9 +127,10 @@ export class WorkerConnections {
     return oldest !== undefined;
   }
 
-  private endDial(worker: RemoteWorker): boolean {
+  private endDial(worker: RemoteWorker, isOverdue = false): boolean {
     if (!this.dialing.delete(worker)) return false;
     worker.isDialing = false;
+    worker.isDialOverdue = isOverdue;
     worker.refreshUsability();
     return true;
   }
@@ -127,6 +152,8 @@ function lastUseMs({ usedMs, answeredMs }: RemoteWorker): number {
 }
 
 const IDLE_MS = 60_000;
+/** A subset in use marks its workers as used more often than this. */
+const URGENT_MS = 1_000;
 const HANDSHAKES_MAX = 64;
 /** A handshake may take as long as a connected worker may be silent before it is suspected. */
 const DIAL_CHECKS_MAX = 8;

@@ -41,6 +41,7 @@ export interface WorkerSetDependencies extends Pick<ClientSizes, 'connectedMax' 
  * A worker whose lease expires stays here, as one of the {@link DemotedWorkers}.
  */
 export class WorkerSet {
+  readonly connections: WorkerConnections;
   private readonly deps: WorkerSetDependencies;
   private readonly byId = new Map<NodeId, RemoteWorker>();
   private readonly demoted: DemotedWorkers;
@@ -52,7 +53,6 @@ export class WorkerSet {
   private readonly health = new Map<RemoteWorker, WorkerHealth>();
   /** The workers of `byId` for which the timer may have something to do. */
   private readonly watched = new Set<RemoteWorker>();
-  private readonly connections: WorkerConnections;
   private readonly host: WorkerHost;
   private readonly stopListening: (() => void)[];
   private timer: Timer | undefined;
@@ -63,7 +63,11 @@ export class WorkerSet {
   constructor(deps: WorkerSetDependencies) {
     this.deps = deps;
     const { table, clock } = deps;
-    this.host = { open: (worker) => this.open(worker), onUsable: deps.onUsable };
+    this.host = {
+      open: (worker) => this.open(worker),
+      isSaturated: () => this.connections.isSaturated,
+      onUsable: deps.onUsable,
+    };
     this.connections = new WorkerConnections({ ...deps, disconnect: (worker) => this.disconnect(worker) });
     this.demoted = new DemotedWorkers({
       ...deps,

@@ -33,6 +33,7 @@ export class CallAdmission {
     deadlineMs: number,
     proceed: () => void,
     fail: (error: RpcError) => void,
+    owner?: object,
   ): void {
     this.connections.start();
     const waitsForReady = options?.waitForReady ?? false;
@@ -48,6 +49,7 @@ export class CallAdmission {
         signal: watchSignals(options),
         proceed,
         fail,
+        owner,
       });
     }
   }
@@ -77,6 +79,18 @@ export class CallAdmission {
     if (!this.waiters.delete(call)) return;
     call.proceed();
     this.onDequeued();
+  }
+
+  /** Removes the waiting call of `owner` without ending it. Returns false if there is none. */
+  withdraw(owner: object): boolean {
+    for (const [call, wait] of this.waiters) {
+      if (call.owner !== owner) continue;
+      wait.stop();
+      this.waiters.delete(call);
+      this.onDequeued();
+      return true;
+    }
+    return false;
   }
 
   /** Fails the waiting calls, or only those without `waitForReady`. */
@@ -141,6 +155,8 @@ export interface CallAwaitingConnection {
   /** The reason of the error at the deadline. */
   readonly timeoutReason: 'NOT_CONNECTED' | 'DEADLINE';
   readonly signal?: AbortSource | undefined;
+  /** Identifies the call for `withdraw`. */
+  readonly owner?: object | undefined;
   proceed(): void;
   fail(error: RpcError): void;
 }

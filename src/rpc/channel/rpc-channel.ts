@@ -220,6 +220,16 @@ export class CompleteRpcChannel implements Caller {
     this.attempt(method, input, checked, this.admission.deadlineOf(checked), settle);
   }
 
+  /**
+   * Takes back a call of {@link begin} that still waits for a connection, and returns whether it did. `settle` then gets no
+   * outcome.
+   *
+   * @internal
+   */
+  withdraw(settle: Settle): boolean {
+    return this.admission.withdraw(settle);
+  }
+
   unary(method: MethodRef, input: unknown, options?: CallOptions): Promise<unknown> {
     if (this.hasInterceptors) return this.invoke({ method, input, options: options ?? {} }) as Promise<unknown>;
     try {
@@ -370,7 +380,7 @@ export class CompleteRpcChannel implements Caller {
     }
     const proceed = () => this.startUnary(method, input, options, deadlineMs, settle);
     if (!isUsable || obstacle === 'needsHello') {
-      this.admission.waitOrFail(method, options, deadlineMs, proceed, (error) => settle.reject(error));
+      this.admission.waitOrFail(method, options, deadlineMs, proceed, (error) => settle.reject(error), settle);
     } else if (obstacle === 'needsStream') {
       // A call that is classified as bulk by its size gets the default timeout of that class.
       const usesDefaults = options?.timeoutMs === undefined && options?.priority === undefined;

@@ -95,14 +95,38 @@ describe('a client with more workers than transport.connectionsMax', function ()
     ).to.have.length(400);
   });
 
+  it('serves calls with a hashKey beside a backlog', async () => {
+    const client = await cluster.connect({ transport });
+    const { write, pooled } = client.service(Work);
+    const backlog = atOnce(60, () => pooled(1_000));
+    await cluster.pass(300);
+    const keyed = oneByOne(20, (key) => write(1, { hashKey: `${key}`, timeoutMs: 1_500 }));
+    expect(await withinLimit(client, keyed)).to.have.length(20);
+    await cluster.run(backlog);
+  });
+
+  it('calls all workers when their leases have expired', async () => {
+    const lapsed = await LargeCluster.start(40);
+    const client = await lapsed.connect({ transport });
+    for (const worker of lapsed.workers.values()) lapsed.isolate(worker, lapsed.nodes);
+    await lapsed.until(() => client.workers().length === 0);
+    const results = await lapsed.run(client.callAllWorkers('work.write', 1_000));
+    expect(results.filter(({ ok }) => ok)).to.have.length(40);
+  });
+
   it('names the limit when all its connections stay busy, and blames no worker', async () => {
     const client = await cluster.connect({ transport });
     const { write } = client.service(Work);
-    const busy = atOnce(12, (index) => write(2_000, { filter: `name=w${index + 1}` }));
+    const busy = atOnce(14, (index) => write(2_000, { filter: `name=w${index + 1}` }));
     const errors = await cluster.run(atOnce(6, () => errorOf(write(1, { filter: 'name=w50', timeoutMs: 500 }))));
     expect(errors[0]).to.include({ reason: 'DEADLINE', maybeExecuted: false });
     expect(errors[0]?.message).to.include('transport.connectionsMax');
     expect(client.stats().workers.some(({ ejected }) => ejected)).to.equal(false);
+    const unfiltered = await cluster.run(oneByOne(20, () => write(1, { timeoutMs: 50 })));
+    expect(
+      unfiltered.every((id) => Number(id.slice(1)) <= 14),
+      'other calls use the connections',
+    ).to.equal(true);
     expect(await cluster.run(write(1, { filter: 'name=w50' }))).to.equal('w50');
     await cluster.run(busy);
   });

@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import type { ClusterClient } from '../../../src/client/index.js';
 import { RemoteWorker } from '../../../src/client/workers/remote-worker.js';
+import { readiness } from '../../../src/worker/index.js';
 import { errorOf } from '../../unit/client/fake-cluster.js';
 import { atOnce, distinct, LargeCluster, oneByOne, Work } from './large-cluster.js';
 
@@ -60,6 +61,67 @@ describe('the connections of a client in a large cluster', function () {
     expect(distinct(await cluster.run(oneByOne(400, () => client.service(Work).write(1))))).to.equal(32);
     await cluster.pass(61_000);
     expect(connectedIds(client)).to.have.length(32);
+  });
+
+  it('are reused after a burst', async () => {
+    const cluster = await LargeCluster.start(100);
+    const client = await cluster.connect();
+    const { write } = client.service(Work);
+    await cluster.run(atOnce(25, () => write(10)));
+    expect(
+      (
+        await cluster.observe(
+          client,
+          oneByOne(400, () => write(1)),
+        )
+      ).connections,
+    ).to.be.at.most(25 + 16);
+  });
+
+  for (const [strategy, size] of [
+    ['leastConnections', 40],
+    ['roundRobin', 20],
+  ] as const) {
+    it(`take over the calls of handshakes that hang, with ${strategy}`, async () => {
+      const cluster = await LargeCluster.start(size);
+      const client = await cluster.connect({ strategy, warmConnections: false });
+      cluster.isolate(client, [...cluster.workers.values()].slice(0, 10));
+      const used = await cluster.run(atOnce(200, () => client.service(Work).write(1, { timeoutMs: 1_500 })));
+      expect(distinct(used)).to.equal(size - 10);
+      expect(client.stats().workers.every(({ outstanding }) => outstanding === 0)).to.equal(true);
+    });
+  }
+
+  it('find workers that have become ready while no director runs', async () => {
+    const model = readiness('model');
+    const cluster = await LargeCluster.start(40, [model]);
+    const client = await cluster.connect();
+    const { write } = client.service(Work);
+    model.setUnready('loading');
+    await cluster.pass(500);
+    await cluster.run(errorOf(write(1)));
+    cluster.crash(cluster.nodes[0]!);
+    expect((await cluster.observe(client, cluster.sleep(10_000))).connections).to.be.at.most(CONNECTIONS_MAX);
+    model.setReady();
+    await cluster.pass(6_000);
+    expect(distinct(await cluster.run(atOnce(100, () => write(1))))).to.equal(40);
+  });
+
+  it('search a saturated pool once, and then find a new worker', async () => {
+    const cluster = await LargeCluster.start(100);
+    const [other, client] = [await cluster.connect(), await cluster.connect()];
+    void atOnce(100, () => other.service(Work).pooled(25_000));
+    await cluster.pass(500);
+    const call = client.service(Work).pooled(1);
+    const seen = new Set<object>();
+    const endMs = cluster.clock.nowMs() + 8_000;
+    await cluster.until(() => {
+      for (const connection of cluster.endpoint(client).connections()) seen.add(connection);
+      return cluster.clock.nowMs() >= endMs;
+    });
+    expect(seen.size).to.be.within(100, 115);
+    const [added] = await cluster.grow(1);
+    expect(await cluster.run(call, 300)).to.equal(added);
   });
 
   it('widen for a burst of streams', async () => {

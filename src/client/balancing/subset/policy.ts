@@ -9,6 +9,8 @@ export interface SubsetOptions {
   readonly sizeMin: number;
   /** The size of a subset under any load. */
   readonly sizeMax: number;
+  /** How many workers outside a subset are asked for slots at a time. */
+  readonly searchSize: number;
   /** A route with at most this many workers has no subset. */
   readonly meshMax: number;
   /** The option `balancing.zone`. */
@@ -21,15 +23,21 @@ export interface SubsetOptions {
  * The order in which one client prefers workers. All its subsets follow it, so methods and filters with the same workers
  * share their connections. Each client has another order, and no coordination is needed.
  */
-export class SubsetPolicy {
+export class SubsetPolicy<L extends RoutedWorker> {
   readonly options: SubsetOptions;
   private readonly seed: number;
   private readonly startMs: number;
   /** The workers that were much busier than their peers, with the time until which they are passed over. */
   private readonly skippedUntilMs = new WeakMap<RoutedWorker, number>();
   private nextSkipMs = Number.NEGATIVE_INFINITY;
+  /** When the steps of all searches so far would have ended at the slow rate. This is a token bucket in the form of a time. */
+  private searchedUntilMs = Number.NEGATIVE_INFINITY;
+  private readonly known: () => readonly L[];
+  private order: { readonly known: readonly L[]; readonly period: number; readonly sorted: readonly L[] } | undefined;
 
-  constructor(options: SubsetOptions) {
+  /** @param known returns all workers, as the same list until they change */
+  constructor(options: SubsetOptions, known: () => readonly L[]) {
+    this.known = known;
     this.options = options;
     this.seed = Math.floor(options.random.float() * HASHES);
     this.startMs = options.clock.nowMs();
@@ -49,6 +57,23 @@ export class SubsetPolicy {
     const own = mix32(hash ^ this.seed);
     const draw = Math.floor((period + (own % PERIODS_PER_DRAW)) / PERIODS_PER_DRAW);
     return (mix32(own + draw) + 0.5) / HASHES / capacity;
+  }
+
+  /** All workers, by ascending rank. */
+  sorted(period: number): readonly L[] {
+    const known = this.known();
+    if (this.order?.known !== known || this.order.period !== period) {
+      const ranked = known.map((worker) => ({ worker, rank: this.rankOf(worker, period) }));
+      this.order = { known, period, sorted: ranked.sort((a, b) => a.rank - b.rank).map(({ worker }) => worker) };
+    }
+    return this.order.sorted;
+  }
+
+  /** Whether a search for a free slot may connect to further workers now. */
+  takeSearchStep(nowMs: number): boolean {
+    if (nowMs < this.searchedUntilMs) return false;
+    this.searchedUntilMs = Math.max(this.searchedUntilMs, nowMs - FAST_STEPS * SLOW_STEP_MS) + SLOW_STEP_MS;
+    return true;
   }
 
   isSkipped(worker: RoutedWorker, nowMs: number): boolean {
@@ -75,19 +100,20 @@ export class SubsetPolicy {
       busiestLoad = reportedLoad;
     }
     if (busiest === undefined) return;
-    // Calls that arrive independently have a Poisson distribution, whose variance is its mean.
+    // The margin is about one standard deviation: independent calls have a Poisson distribution, whose variance is its mean.
     const expected = (loadSum / capacitySum) * busiest.capacity;
-    if (busiestLoad <= expected + DEVIATIONS * Math.sqrt(expected + 1)) return;
+    if (busiestLoad <= expected + Math.sqrt(expected + 1)) return;
     busiest.reportedLoad = undefined;
     this.skippedUntilMs.set(busiest, nowMs + SKIP_MS);
     this.nextSkipMs = nowMs + SKIP_INTERVAL_MS;
   }
 }
 
+/** The interval between the steps of a long search. */
+export const SLOW_STEP_MS = 5_000;
+const FAST_STEPS = 50;
 const PERIOD_MS = 30_000;
 const PERIODS_PER_DRAW = 10;
-/** By how many standard deviations a worker's load has to exceed the mean. */
-const DEVIATIONS = 2;
 const SKIP_MS = 60_000;
 /** Each replacement costs a handshake. */
 const SKIP_INTERVAL_MS = 1_000;

@@ -14,22 +14,19 @@ export class Ranking<L extends RoutedWorker> {
   kept: readonly L[] = [];
   /** Every healthy worker with at least this capacity is a member. */
   certainCapacity = 0;
-  private readonly policy: SubsetPolicy;
+  private readonly policy: SubsetPolicy<L>;
   private period = 0;
   /** The members that had no call of this client at the last {@link select}. Only needed if there are too many to compare. */
   private idle: L[] = [];
 
-  constructor(policy: SubsetPolicy) {
+  constructor(policy: SubsetPolicy<L>) {
     this.policy = policy;
   }
 
-  /** Replaces the workers, and sorts them by their ranks in a period. */
-  reset(workers: readonly L[], period: number): void {
+  /** @param workers sorted by their ranks in `period` */
+  reset(workers: L[], period: number): void {
+    this.workers = workers;
     this.period = period;
-    this.workers = workers
-      .map((worker) => ({ worker, rank: this.rankOf(worker) }))
-      .sort((a, b) => a.rank - b.rank)
-      .map(({ worker }) => worker);
   }
 
   remove(worker: L): void {
@@ -49,8 +46,8 @@ export class Ranking<L extends RoutedWorker> {
     this.workers.splice(low, 0, worker);
   }
 
-  /** Chooses up to `size` members. */
-  select(size: number, isInPanic: boolean, nowMs: number): void {
+  /** Chooses up to `size` members. Of the next `spare` workers, those that have a channel already are members too. */
+  select(size: number, spare: number, isInPanic: boolean, nowMs: number): void {
     const members: L[] = [];
     const kept: L[] = [];
     const skipped: L[] = [];
@@ -63,6 +60,10 @@ export class Ranking<L extends RoutedWorker> {
     }
     members.push(...skipped.slice(0, size - members.length));
     const next = this.workers[index];
+    for (const worker of this.workers.slice(index, index + spare)) {
+      if (worker.openChannel === undefined || this.policy.isSkipped(worker, nowMs)) continue;
+      (mayBeMember(worker, isInPanic) ? members : kept).push(worker);
+    }
     this.certainCapacity = next === undefined ? 0 : 1 / this.rankOf(next);
     this.members = members;
     this.kept = kept.length === 0 ? members : members.concat(kept);
@@ -92,6 +93,11 @@ export class Ranking<L extends RoutedWorker> {
       hasIdle = isIdle(worker);
       if (hasIdle) candidates.push(worker);
     }
+  }
+
+  /** Whether a member has become unhealthy since it was chosen. */
+  hasLostMember(isInPanic: boolean): boolean {
+    return this.members.some((worker) => !mayBeMember(worker, isInPanic));
   }
 
   private rankOf(worker: L): number {

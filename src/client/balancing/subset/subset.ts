@@ -1,4 +1,4 @@
-import { isInPanic, ownLoadOf, type RouteChange, type RoutedWorker, type WorkerRoute } from '../route.js';
+import { isInPanic, matchesRoute, ownLoadOf, type RouteChange, type RoutedWorker, type WorkerRoute } from '../route.js';
 import type { Candidate } from '../strategy.js';
 import type { SubsetPolicy } from './policy.js';
 import { Ranking } from './ranking.js';
@@ -12,7 +12,7 @@ export class Subset<L extends RoutedWorker> {
   /** The workers that may get calls, including unhealthy ones that are a last resort. Updated by {@link refresh}. */
   workers: readonly L[];
   private readonly route: WorkerRoute<L>;
-  private readonly policy: SubsetPolicy;
+  private readonly policy: SubsetPolicy<L>;
   /** The workers in the client's zone, or all of them if it has none. */
   private readonly local: Ranking<L>;
   private readonly remote: Ranking<L>;
@@ -20,6 +20,10 @@ export class Subset<L extends RoutedWorker> {
   /** The route of `selectWorker`, which opens no connections, has all its workers as members. */
   private readonly isComplete: boolean;
   private period = Number.NEGATIVE_INFINITY;
+  /** The calls in flight when the members were chosen. */
+  private calls = 0;
+  /** Whether one of the last candidates had a call in flight. */
+  private hadCalls = false;
   /** The most calls in flight in this period, and in the one before. */
   private peak = 0;
   private previousPeak = 0;
@@ -28,13 +32,13 @@ export class Subset<L extends RoutedWorker> {
   private dueMs = Number.NEGATIVE_INFINITY;
 
   /** @param used the workers that the route has used before it needed a subset */
-  constructor(route: WorkerRoute<L>, policy: SubsetPolicy, used: readonly L[]) {
+  constructor(route: WorkerRoute<L>, policy: SubsetPolicy<L>, used: readonly L[]) {
     this.route = route;
     this.policy = policy;
     this.workers = used;
     this.local = new Ranking(policy);
     this.remote = new Ranking(policy);
-    this.search = new SlotSearch(route, policy.options);
+    this.search = new SlotSearch(route, policy);
     this.isComplete = route.method === '';
     this.rank();
   }
@@ -47,28 +51,34 @@ export class Subset<L extends RoutedWorker> {
       this.peak = 0;
       this.period = period;
     }
+    const sorted = this.policy.sorted(period).filter(({ record }) => matchesRoute(record, this.route));
     for (const ranking of [this.local, this.remote]) {
-      const workers = this.route.workers.filter((worker) => this.rankingOf(worker) === ranking);
+      const workers = sorted.filter((worker) => this.rankingOf(worker) === ranking);
       ranking.reset(workers, period);
     }
-    this.invalidate();
+    this.search.dropDeparted();
+    this.picksLeft = 0;
   }
 
   /** Follows changes of the route. */
   apply(changes: readonly RouteChange<L>[]): void {
     // A new weight changes a rank, so no changed worker may be in a ranking while another one is inserted.
     const latest = new Map(changes.map(({ worker, isPresent }) => [worker, isPresent]));
-    for (const worker of latest.keys()) {
+    for (const [worker, isPresent] of latest) {
       this.local.remove(worker);
       this.remote.remove(worker);
-      this.invalidate();
+      this.search.follow(worker, isPresent);
+      this.picksLeft = 0;
     }
     for (const [worker, isPresent] of latest) if (isPresent) this.rankingOf(worker).insert(worker);
   }
 
-  /** Lets the next use choose the members again. */
-  invalidate(): void {
+  /** Lets the next pick replace the members that have become unhealthy. Returns whether there are any. */
+  replaceUnhealthy(): boolean {
+    const panics = isInPanic(this.route);
+    if (!this.local.hasLostMember(panics) && !this.remote.hasLostMember(panics)) return false;
     this.picksLeft = 0;
+    return true;
   }
 
   /** Returns the workers that the strategy compares for one call. */
@@ -78,6 +88,10 @@ export class Subset<L extends RoutedWorker> {
     const candidates: L[] = [];
     this.local.sampleInto(candidates);
     this.remote.sampleInto(candidates);
+    const hasCalls = candidates.some((worker) => ownLoadOf(worker) > 0);
+    // A burst has ended, so the next calls must not connect to the workers that were added for it.
+    if (this.hadCalls && !hasCalls) this.picksLeft = 0;
+    this.hadCalls = hasCalls;
     return candidates;
   }
 
@@ -92,7 +106,6 @@ export class Subset<L extends RoutedWorker> {
    * @param isStarved whether those workers have granted none for a while
    */
   slotSources(waitingCalls: number, isStarved: boolean): readonly L[] {
-    if (this.local.members.length + this.remote.members.length === 0) this.invalidate();
     this.refresh(waitingCalls);
     if (isStarved) this.search.advance(this.workers);
     return this.search.extend(this.workers);
@@ -102,29 +115,32 @@ export class Subset<L extends RoutedWorker> {
   refresh(waitingCalls = 0): void {
     const { policy, local, remote } = this;
     const nowMs = policy.options.clock.nowMs();
-    if (this.picksLeft > 0 && nowMs < this.dueMs && waitingCalls <= this.peak) return;
+    if (this.picksLeft > 0 && nowMs < this.dueMs && waitingCalls <= this.calls) return;
     if (policy.periodAt(nowMs) !== this.period) this.rank();
-    const size = this.isComplete ? this.route.workers.length : this.sizeFor(waitingCalls);
+    this.calls = this.workers.reduce((sum, worker) => sum + ownLoadOf(worker), waitingCalls);
+    this.peak = Math.max(this.peak, this.calls);
+    const size = this.sizeFor(this.calls);
+    // The connections of a recent burst stay in use, but no more are opened for it.
+    const spare = this.sizeFor(Math.max(this.peak, this.previousPeak)) - size;
     const panics = isInPanic(this.route);
     if (!this.isComplete) policy.skipBusiest(local.members.length > 0 ? local.members : remote.members, nowMs);
-    local.select(size, panics, nowMs);
-    remote.select(Math.max(size - local.members.length, Math.ceil(size * REMOTE_SHARE)), panics, nowMs);
+    local.select(size, spare, panics, nowMs);
+    const remoteSize = Math.min(Math.ceil(size * REMOTE_SHARE), policy.options.sizeMax - local.members.length);
+    remote.select(Math.max(size - local.members.length, remoteSize, 1), spare, panics, nowMs);
     const before = this.workers;
     this.workers = remote.kept.length === 0 ? local.kept : local.kept.concat(remote.kept);
     // The work is proportional to the size, and so are both intervals. A burst cannot outgrow the subset in between.
-    this.picksLeft = Math.ceil((local.members.length + remote.members.length + 1) / 2);
-    this.dueMs = nowMs + Math.max(REFRESH_MS, Math.min(size, this.workers.length));
+    const members = local.members.length + remote.members.length;
+    this.picksLeft = Math.ceil((members > 0 ? members : this.workers.length) / 2);
+    this.dueMs = nowMs + Math.max(REFRESH_MS, members);
     if (this.isComplete) return;
     for (const worker of before) worker.release?.();
     for (const worker of this.workers) worker.keep?.(nowMs);
   }
 
-  private sizeFor(waitingCalls: number): number {
+  private sizeFor(calls: number): number {
     const { sizeMin, sizeMax } = this.policy.options;
-    let calls = waitingCalls;
-    for (const worker of this.workers) calls += ownLoadOf(worker);
-    this.peak = Math.max(this.peak, calls);
-    return Math.min(sizeMax, Math.max(sizeMin, WORKERS_PER_CALL * Math.max(this.peak, this.previousPeak)));
+    return this.isComplete ? this.route.workers.length : Math.min(sizeMax, Math.max(sizeMin, WORKERS_PER_CALL * calls));
   }
 
   private rankingOf({ zone }: Candidate): Ranking<L> {

@@ -14,7 +14,7 @@ import {
 } from '../../../../rpc/index.js';
 import { requiredTags } from '../../../balancing/filter.js';
 import { unreadyNote } from '../../../balancing/no-worker.js';
-import { matchesRoute, type WorkerRoute } from '../../../balancing/route.js';
+import type { WorkerRoute } from '../../../balancing/route.js';
 import type { Router } from '../../../balancing/router.js';
 import type { QueueReport } from '../../../client-reporter.js';
 import type { RemoteWorker } from '../../../workers/remote-worker.js';
@@ -154,12 +154,11 @@ export class MethodQueue {
   /** Must be called when a worker has changed, has become usable, or has discarded its requests. */
   wake(worker: RemoteWorker): void {
     if (this.size === 0) return;
-    const route = this.route(undefined);
     if (this.subqueues.openTo(worker).some(({ requested }) => requested.has(worker))) this.scheduleRequest(worker);
-    else if (!matchesRoute(worker.record, route)) return;
+    else if (!worker.record.methods.some(({ name }) => name === this.method)) return;
     // A large route changes all the time during a deploy, so its calls follow with the next update.
-    if (this.deps.router.subsetOf(route) !== undefined) this.isOutdated = true;
-    else this.reassign();
+    this.isOutdated ||= this.deps.router.subsetOf(this.route(undefined)) !== undefined;
+    if (!this.isOutdated) this.reassign();
   }
 
   /** Adapts the subqueues and their requests to the current workers. */
@@ -307,6 +306,7 @@ export class MethodQueue {
     if (subqueue.size === 0) this.subqueues.delete(subqueue);
     if (this.size > 0) return;
     this.needsSlots = false;
+    this.isOutdated = false;
     this.wasBlocked = false;
     this.timer?.cancel();
     this.timer = undefined;
