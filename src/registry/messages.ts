@@ -1,6 +1,7 @@
 import * as v from 'valibot';
 import { LIMITS, type NodeId } from '../base/index.js';
 import { checkReply } from '../rpc/index.js';
+import { CHANGE_KIND, REMOVAL_CAUSES } from './compact-format.js';
 import type { WorkerRecord } from './worker-record.js';
 
 /**
@@ -14,6 +15,7 @@ const nodeIdSchema = v.pipe(
   v.transform((id) => id as NodeId),
 );
 const instanceSchema = v.pipe(v.string(), v.minLength(1), v.maxLength(64));
+const hostSchema = v.pipe(v.string(), v.minLength(1), v.maxLength(255));
 const portSchema = v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65_535));
 const countSchema = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 const durationSchema = v.pipe(v.number(), v.finite(), v.minValue(0));
@@ -22,8 +24,10 @@ const ticketKeyIdSchema = v.pipe(v.string(), v.maxLength(64));
 
 const TAGS_MAX = 64;
 const UNHEALTHY_MAX = 100_000;
+/** A message has about 500 rows, but it never splits the changes of one revision. */
+const ROWS_MAX = 4_096;
 
-const tagsSchema = v.pipe(
+export const tagsSchema = v.pipe(
   v.record(
     v.pipe(v.string(), v.minLength(1), v.maxLength(LIMITS.tagNameCharsMax)),
     v.pipe(v.string(), v.maxLength(LIMITS.tagValueCharsMax)),
@@ -38,14 +42,16 @@ const methodSchema = v.object({
   concurrency: v.exactOptional(v.pipe(countSchema, v.minValue(1))),
 });
 
+export const methodsSchema = v.pipe(v.array(methodSchema), v.maxLength(LIMITS.workerMethodsMax));
+
 const keyEntries = { id: nodeIdSchema, instance: instanceSchema };
 
 const registrationEntries = {
   ...keyEntries,
-  address: v.object({ host: v.pipe(v.string(), v.minLength(1), v.maxLength(255)), port: portSchema }),
+  address: v.object({ host: hostSchema, port: portSchema }),
   bulkPort: v.optional(portSchema),
   tags: tagsSchema,
-  methods: v.pipe(v.array(methodSchema), v.maxLength(LIMITS.workerMethodsMax)),
+  methods: methodsSchema,
   version: v.optional(v.pipe(v.string(), v.maxLength(64))),
   unready: v.optional(v.pipe(v.string(), v.maxLength(LIMITS.unreadyReasonCharsMax))),
 };
@@ -104,6 +110,8 @@ export const clientReportSchema = v.config(v.object(reportEntries), { abortEarly
 export const watchRequestSchema = v.object({
   epoch: v.optional(v.pipe(v.string(), v.maxLength(64))),
   revision: v.optional(countSchema),
+  /** Asks for compact messages. Directors before 0.5.0 ignore this, and send plain ones. */
+  compact: v.optional(v.boolean()),
 });
 
 const ticketKeySchema = v.custom<Uint8Array>((key) => key instanceof Uint8Array && key.length === 48, '48 bytes');
@@ -123,8 +131,15 @@ const leaseReplySchema = v.object({
   gossipKeysVersion: v.optional(countSchema),
 });
 
+const recordSchema = v.object({
+  ...registrationEntries,
+  state: stateSchema,
+  leaseMs: durationSchema,
+  revision: countSchema,
+});
+
 const workerSchema = v.pipe(
-  v.object({ ...registrationEntries, state: stateSchema, leaseMs: durationSchema, revision: countSchema }),
+  recordSchema,
   v.transform((worker): WorkerRecord => ({ ...worker, bulkPort: worker.bulkPort })),
 );
 
@@ -134,9 +149,53 @@ const changeSchema = v.variant('type', [
     type: v.literal('removed'),
     revision: countSchema,
     ...keyEntries,
-    cause: v.picklist(['deregistered', 'expired', 'replaced']),
+    cause: v.picklist(REMOVAL_CAUSES),
   }),
 ]);
+
+/** The fields of a record that have no place of their own in a row. */
+export const statusSchema = v.omit(recordSchema, [
+  'revision',
+  'id',
+  'instance',
+  'address',
+  'bulkPort',
+  'methods',
+  'tags',
+]);
+
+/** A value or its index in a table. `WatchDecoder` has the tables, and validates it. */
+const sharedSchema = v.unknown();
+
+/** `[revision, id, instance, host, port, bulkPort, methods, tags, status]` */
+const rowSchema = v.tuple([
+  countSchema,
+  nodeIdSchema,
+  instanceSchema,
+  hostSchema,
+  portSchema,
+  v.nullable(portSchema),
+  sharedSchema,
+  sharedSchema,
+  sharedSchema,
+]);
+
+const causeIndexSchema = v.pipe(countSchema, v.maxValue(REMOVAL_CAUSES.length - 1));
+
+/** `[kind, row]` or `[kind, revision, id, age, value]`, which changes the record of revision `revision - age`. */
+const compactChangeSchema = v.union([
+  v.tuple([v.literal(CHANGE_KIND.put), rowSchema]),
+  v.tuple([v.literal(CHANGE_KIND.status), countSchema, nodeIdSchema, countSchema, sharedSchema]),
+  v.tuple([v.literal(CHANGE_KIND.removed), countSchema, nodeIdSchema, countSchema, causeIndexSchema]),
+]);
+
+const compactChangesSchema = rowsOf(compactChangeSchema);
+
+/** Checks the number of rows first, because they are small and a message could have 100,000 of them. */
+function rowsOf<Schema extends v.GenericSchema>(row: Schema) {
+  const isShortList = (rows: unknown): boolean => Array.isArray(rows) && rows.length <= ROWS_MAX;
+  return v.pipe(v.unknown(), v.check(isShortList, `at most ${ROWS_MAX} rows`), v.array(row));
+}
 
 const watchStartEntries = {
   epoch: v.string(),
@@ -159,6 +218,18 @@ const busyWorkerSchema = v.object({
   methods: v.pipe(v.array(countSchema), v.maxLength(LIMITS.workerMethodsMax), v.readonly()),
 });
 
+const idsSchema = v.pipe(v.array(nodeIdSchema), v.maxLength(UNHEALTHY_MAX), v.readonly());
+
+const livenessEntries = {
+  suspected: idsSchema,
+  failed: idsSchema,
+  /**
+   * The workers whose event loop is blocked by a handler, each with the methods that have a running handler there, as
+   * indexes into its record. They are in `suspected` too, so that clients before 0.3.0 avoid them.
+   */
+  busy: v.exactOptional(v.pipe(v.array(busyWorkerSchema), v.maxLength(UNHEALTHY_MAX), v.readonly())),
+};
+
 const watchMessageSchema = v.variant('type', [
   /** The whole registry at `revision`, in one or more messages. All but the last have `more`. */
   v.object({
@@ -167,6 +238,14 @@ const watchMessageSchema = v.variant('type', [
     workers: workersSchema,
     /** Workers whose leases have expired recently, and that have not registered again. Missing before 0.5.0. */
     lapsed: v.exactOptional(lapsedSchema),
+    more: v.boolean(),
+  }),
+  /** The same in a compact watch. */
+  v.object({
+    type: v.literal('compactSnapshot'),
+    ...watchStartEntries,
+    workers: rowsOf(rowSchema),
+    lapsed: rowsOf(v.object({ worker: rowSchema, agoMs: durationSchema })),
     more: v.boolean(),
   }),
   /** The director continues from the requested position: the changes after it follow. */
@@ -178,16 +257,9 @@ const watchMessageSchema = v.variant('type', [
   /** The directors of the cluster have changed. */
   v.object({ type: v.literal('directors'), directors: directorsSchema }),
   /** All workers that the failure detector currently considers suspected or failed. Any other worker is alive. */
-  v.object({
-    type: v.literal('liveness'),
-    suspected: v.pipe(v.array(nodeIdSchema), v.maxLength(UNHEALTHY_MAX), v.readonly()),
-    failed: v.pipe(v.array(nodeIdSchema), v.maxLength(UNHEALTHY_MAX), v.readonly()),
-    /**
-     * The workers whose event loop is blocked by a handler, each with the methods that have a running handler there, as
-     * indexes into its record. They are in `suspected` too, so that clients before 0.3.0 avoid them.
-     */
-    busy: v.exactOptional(v.pipe(v.array(busyWorkerSchema), v.maxLength(UNHEALTHY_MAX), v.readonly())),
-  }),
+  v.object({ type: v.literal('liveness'), ...livenessEntries }),
+  /** In a compact watch, the workers whose liveness has changed. Any other worker keeps its state. */
+  v.object({ type: v.literal('livenessChanges'), alive: idsSchema, ...livenessEntries }),
 ]);
 
 const WATCH_TYPES = new Set<string>(watchMessageSchema.options.map(({ entries }) => entries.type.literal));
@@ -199,14 +271,26 @@ export type WorkerKeyRequest = v.InferOutput<typeof workerKeySchema>;
 export type ClientReport = v.InferOutput<typeof clientReportSchema>;
 export type WatchRequest = v.InferOutput<typeof watchRequestSchema>;
 export type LeaseReply = v.InferOutput<typeof leaseReplySchema>;
-export type WatchMessage = v.InferOutput<typeof watchMessageSchema>;
+export type WorkerRow = v.InferOutput<typeof rowSchema>;
+export type CompactChange = v.InferOutput<typeof compactChangeSchema>;
+/** A message of a watch as it is sent. Compact changes are a bare list, because most messages have only one. */
+export type EncodedWatchMessage = v.InferOutput<typeof watchMessageSchema> | CompactChange[];
+/** A message of a watch with complete records. */
+export type WatchMessage = Exclude<EncodedWatchMessage, CompactChange[] | { type: 'compactSnapshot' }>;
+export type SnapshotMessage = Extract<WatchMessage, { type: 'snapshot' }>;
 
 /** @throws RpcError `PEER_VIOLATION` */
-export function decodeWatchMessage(message: unknown): WatchMessage {
+export function decodeWatchMessage(message: unknown): EncodedWatchMessage {
+  if (Array.isArray(message)) return checkWatchValue(compactChangesSchema, message);
   // A newer director may send types that this version does not know. They still show that it is alive.
   const type = (message as { readonly type?: unknown } | null | undefined)?.type;
   if (typeof type === 'string' && !WATCH_TYPES.has(type)) return { type: 'heartbeat', revision: 0 };
-  return checkReply(watchMessageSchema, message, 'the director sent a malformed registry watch message');
+  return checkWatchValue(watchMessageSchema, message);
+}
+
+/** Validates a watch message or a part of one. @throws RpcError `PEER_VIOLATION` */
+export function checkWatchValue<Schema extends v.GenericSchema>(schema: Schema, value: unknown): v.InferOutput<Schema> {
+  return checkReply(schema, value, 'the director sent a malformed registry watch message');
 }
 
 /** @throws RpcError `PEER_VIOLATION` */

@@ -2,6 +2,7 @@ import { defineService, serverStream, unary } from '../rpc/index.js';
 import {
   type ClientReport,
   clientReportSchema,
+  type EncodedWatchMessage,
   type LeaseReply,
   type RegisterRequest,
   type RenewRequest,
@@ -9,7 +10,6 @@ import {
   renewRequestSchema,
   type SetStateRequest,
   setStateRequestSchema,
-  type WatchMessage,
   type WatchRequest,
   type WorkerKeyRequest,
   watchRequestSchema,
@@ -30,5 +30,5 @@ export const RegistryService = defineService('flotilla.registry', {
   ready: unary<Record<string, never>, Record<string, never>>({ idempotent: true }),
   /** A client reports what only it can see: calls that reached no worker. Directors before 0.2.0 lack this method. */
   report: unary<ClientReport, Record<string, never>>({ input: clientReportSchema }),
-  watch: serverStream<WatchRequest, WatchMessage>({ input: watchRequestSchema }),
+  watch: serverStream<WatchRequest, EncodedWatchMessage>({ input: watchRequestSchema }),
 });

@@ -4,16 +4,18 @@ import {
   formatAddress,
   IdleTimer,
   isPermanentRejection,
+  LIMITS,
   type Logger,
   RpcError,
   type SocketAddress,
   type Timer,
 } from '../../base/index.js';
 import { type BackoffOptions, CallCarrier, methodRef, type NodeChannel, silenceLimitMs } from '../../rpc/index.js';
-import { decodeWatchMessage, type WatchMessage } from '../messages.js';
+import type { WatchMessage } from '../messages.js';
 import { RegistryService } from '../service.js';
 import type { WorkerRecord } from '../worker-record.js';
 import { anyDirectorAt, DirectorLocator, type LocatorDependencies } from './director-locator.js';
+import { WatchDecoder } from './watch-decoder.js';
 import type { WorkerTable } from './worker-table.js';
 
 export interface RegistryWatcherDependencies extends LocatorDependencies {
@@ -38,6 +40,8 @@ export class RegistryWatcher {
   private running: Promise<void> | undefined;
   private readonly backoff: Backoff;
   private connected = false;
+  /** Set when a message did not fit the table, which a resumed watch would only send again. */
+  private needsSnapshot = false;
   private error: RpcError | undefined;
   /** Set while no director confirms which workers are busy. */
   private busyEnd: Timer | undefined;
@@ -115,6 +119,7 @@ export class RegistryWatcher {
       } catch (thrown) {
         if (this.ended.signal.aborted) break;
         this.error = RpcError.from(thrown);
+        if (this.error.reason === 'PEER_VIOLATION' && this.connected) this.needsSnapshot = true;
         // A retry may succeed, because a certificate can be replaced, but a caller that awaits startup must get the
         // error.
         if (isPermanentRejection(this.error)) this.synced.reject(this.error);
@@ -132,7 +137,7 @@ export class RegistryWatcher {
 
   /** Watches one director until that fails. */
   private async follow(address: SocketAddress): Promise<void> {
-    const { channels, clock } = this.deps;
+    const { channels, clock, table } = this.deps;
     const { channel, release } = channels.acquire(anyDirectorAt(address));
     channel.connect(); // The watcher has its own backoff.
     const watch = new AbortController();
@@ -148,9 +153,11 @@ export class RegistryWatcher {
       this.channel = channel;
       const { onCarrier } = carrier;
       const options = { priority: 'control', signal: watch.signal, timeoutMs: 0, onCarrier } as const;
-      const messages = channel.serverStream(WATCH, { ...this.deps.table.position }, options);
+      const position = this.needsSnapshot ? { epoch: table.position?.epoch } : table.position;
+      const messages = channel.serverStream(WATCH, { compact: true, ...position }, options);
+      const decoder = new WatchDecoder(table);
       const snapshot: WorkerRecord[] = [];
-      for await (const message of messages) this.onMessage(decodeWatchMessage(message), snapshot, idle);
+      for await (const message of messages) this.onMessage(decoder.decode(message), snapshot, idle);
       throw RpcError.of('CONNECTION_LOST', `director ${formatAddress(address)} ended the watch`);
     } catch (thrown) {
       throw watch.signal.aborted ? watch.signal.reason : thrown;
@@ -183,12 +190,20 @@ export class RegistryWatcher {
       case 'snapshot': {
         idle.setTimeoutMs(silenceLimitMs(message.heartbeatMs));
         this.learn(message.directors);
+        // Every worker has a lease.
+        if (snapshot.length + message.workers.length > LIMITS.kvLeasesMax) {
+          throw RpcError.of(
+            'PEER_VIOLATION',
+            `the director sent a snapshot of more than ${LIMITS.kvLeasesMax} workers`,
+          );
+        }
         snapshot.push(...message.workers);
         table.announceLapsed(message.lapsed ?? []);
         if (message.more) return;
         const { epoch, revision, settledInMs } = message;
         const nowMs = clock.nowMs();
         table.reset({ epoch, revision, workers: snapshot.splice(0) }, nowMs + settledInMs, nowMs);
+        this.needsSnapshot = false;
         this.settling?.cancel();
         if (settledInMs > 0) this.settling = clock.setTimer(settledInMs, () => this.onSettled(), { unref: true });
         this.onSynced();
@@ -213,6 +228,9 @@ export class RegistryWatcher {
         this.busyEnd = undefined;
         table.setBusy(message.busy ?? []);
         table.setDoubted(message.suspected, message.failed);
+        break;
+      case 'livenessChanges':
+        table.applyLiveness(message);
         break;
     }
     table.removeUnconfirmed(clock.nowMs());

@@ -1,4 +1,5 @@
 import { Listeners, type NodeId } from '../../base/index.js';
+import type { WatchMessage } from '../messages.js';
 import type { LapsedWorker, RegistryChange, RegistrySnapshot, RemovalCause, WorkerRecord } from '../worker-record.js';
 
 export type WorkerChange =
@@ -34,7 +35,7 @@ export class WorkerTable {
   private settledAtMs = 0;
   /** The workers that are suspected or failed. */
   private readonly unhealthy = new Map<NodeId, Exclude<Liveness, 'alive'>>();
-  private busy = new Map<NodeId, { readonly instance: string; readonly methods: readonly string[] }>();
+  private readonly busy = new Map<NodeId, { readonly instance: string; readonly methods: readonly string[] }>();
   private readonly livenessListeners = new Listeners<[id: NodeId, liveness: Liveness]>();
   private readonly lapsedListeners = new Listeners<[worker: WorkerRecord, agoMs: number]>();
 
@@ -82,13 +83,17 @@ export class WorkerTable {
 
   /** Sets the workers whose event loop is blocked by a handler. `methods` are indexes into their records. */
   setBusy(busy: readonly { readonly id: NodeId; readonly methods: readonly number[] }[]): void {
-    this.busy = new Map();
-    for (const { id, methods } of busy) {
-      const worker = this.workersById.get(id);
-      if (worker === undefined) continue;
-      const names = methods.flatMap((index) => worker.methods[index]?.name ?? []);
-      this.busy.set(id, { instance: worker.instance, methods: names });
-    }
+    this.busy.clear();
+    for (const { id, methods } of busy) this.markBusy(id, methods);
+  }
+
+  /** Sets the liveness of the named workers, and whether they are busy. Other workers keep their state. @internal */
+  applyLiveness({ alive, suspected, failed, busy = [] }: Extract<WatchMessage, { type: 'livenessChanges' }>): void {
+    for (const id of [...alive, ...suspected, ...failed]) this.busy.delete(id);
+    for (const { id, methods } of busy) this.markBusy(id, methods);
+    for (const id of alive) this.setLiveness(id, 'alive');
+    for (const id of suspected) this.setLiveness(id, 'suspected');
+    for (const id of failed) this.setLiveness(id, 'failed');
   }
 
   /** The methods that have a running handler at a busy process of a worker; `undefined` when it is not busy. */
@@ -161,6 +166,13 @@ export class WorkerTable {
     this.unconfirmed.clear();
   }
 
+  private markBusy(id: NodeId, methods: readonly number[]): void {
+    const worker = this.workersById.get(id);
+    if (worker === undefined) return;
+    const names = methods.flatMap((index) => worker.methods[index]?.name ?? []);
+    this.busy.set(id, { instance: worker.instance, methods: names });
+  }
+
   private applyOne(change: RegistryChange): void {
     if (change.type === 'put') {
       this.unconfirmed.delete(change.worker.id);
@@ -184,6 +196,7 @@ export class WorkerTable {
     this.workersById.delete(id);
     this.unhealthy.delete(id);
     this.publish({ type: 'removed', worker, cause });
+    this.busy.delete(id);
   }
 
   private publish(change: WorkerChange): void {

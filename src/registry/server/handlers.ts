@@ -11,20 +11,20 @@ import {
 } from '../../base/index.js';
 import { type CallContext, type Implementation, implement } from '../../rpc/index.js';
 import type {
+  EncodedWatchMessage,
   LeaseReply,
   RegisterRequest,
   RenewRequest,
-  WatchMessage,
   WatchRequest,
   WorkerKeyRequest,
 } from '../messages.js';
-import { recordBytes } from '../record-bytes.js';
 import { RegistryService } from '../service.js';
 import type { WorkerKey, WorkerRegistration } from '../worker-record.js';
 import { checkShare } from './certificate-share.js';
 import type { ClientReports } from './client-reports.js';
 import type { WorkerCertificates } from './lost-workers.js';
-import { changeBytes, checkContact, directorsField, type WatchSource, watchRegistry } from './watch-stream.js';
+import type { WatchRounds } from './watch-rounds.js';
+import { checkContact, directorsField, type WatchSource, watchRegistry, watchRounds } from './watch-stream.js';
 
 export interface RegistryHandlersDependencies extends WatchSource {
   readonly ticketKeys: WorkerTicketKeys;
@@ -45,6 +45,7 @@ export interface RegistryHandlersDependencies extends WatchSource {
 /** Serves `flotilla.registry` from a registry store. */
 export function implementRegistry(deps: RegistryHandlersDependencies): Implementation {
   const { store, logger } = deps;
+  const rounds = watchRounds(deps);
   return implement(RegistryService, {
     register: async (request, context) => {
       authorize(request, context);
@@ -93,39 +94,26 @@ export function implementRegistry(deps: RegistryHandlersDependencies): Implement
       deps.reports.add(request, context);
       return {};
     },
-    watch: (request, context) => watch(deps, request, context),
+    watch: (request, context) => watch(deps, rounds, request, context),
   });
 }
 
 async function* watch(
   deps: RegistryHandlersDependencies,
+  rounds: WatchRounds,
   request: WatchRequest,
   context: CallContext,
-): AsyncGenerator<WatchMessage, void, undefined> {
+): AsyncGenerator<EncodedWatchMessage, void, undefined> {
   const { clock, heartbeatMs, ending } = deps;
   const settledInMs = Math.max(0, deps.settledAtMs - clock.nowMs());
   const reportMs = context.heartbeat(heartbeatMs) ? Math.max(heartbeatMs, REPORT_MS) : heartbeatMs;
   const { signal, unlink } = linkSignals(context.signal, ending);
-  const take = (ms: number) => deps.readScheduler.take(context.peer.fingerprint, ms);
-  const options = { reportMs, settledInMs, request, signal, waitForReadSlice: () => take(HISTORY_MS), ...deps };
+  const waitForReadSlice = (ms: number) => deps.readScheduler.take(context.peer.fingerprint, ms);
   try {
-    for await (const message of watchRegistry(options)) {
-      const bytes = bytesOf(message);
-      if (message.type === 'snapshot' || bytes > SMALL_BYTES) await take(bytes / BYTES_PER_MS);
-      yield message;
-    }
+    yield* watchRegistry({ reportMs, settledInMs, request, signal, rounds, waitForReadSlice, ...deps });
   } finally {
     unlink();
   }
-}
-
-/** Approximate size of the records in a message. */
-function bytesOf(message: WatchMessage): number {
-  if (message.type === 'snapshot') {
-    const records = [...message.workers, ...(message.lapsed ?? []).map(({ worker }) => worker)];
-    return records.reduce((sum, worker) => sum + recordBytes(worker), 0);
-  }
-  return message.type === 'changes' ? message.changes.reduce((sum, change) => sum + changeBytes(change), 0) : 0;
 }
 
 /** Only a worker may register, and only itself: its certificate must be valid for the id of the record. */
@@ -211,11 +199,6 @@ export interface WorkerTicketKeys {
 
 /** A client that reconnects needs no snapshot if the history reaches back to the last revision that it received. */
 const REPORT_MS = 30_000;
-/** Approximate rate at which records are encoded for a client. Small changes bypass the scheduler. */
-const BYTES_PER_MS = 128 * 1024;
-const SMALL_BYTES = 16 * 1024;
-/** The cost that the scheduler charges for reading the history. */
-const HISTORY_MS = 1;
 /** A worker renews after a third of its lease, so two thirds are left for two delays and some time to spare. */
 const LATE_RENEWALS = 4;
 /** A dead worker is listed for this many times `lease.ttlMs` at most. */

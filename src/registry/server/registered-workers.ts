@@ -1,17 +1,28 @@
 import { Listeners, type NodeId, type SocketAddress, sameAddress } from '../../base/index.js';
 import type { KeyValue, KvWatch, MetadataStore, WatchEvent } from '../../metadata/index.js';
+import { recordBytes } from '../record-bytes.js';
 import type { RegistryChange, RemovalCause, WorkerRecord } from '../worker-record.js';
+import { ChangeLog } from './change-log.js';
 import { CAUSE_KEY, causeOf } from './registration-end.js';
 import { decodeWorker, type LeasedWorker, REGISTRY_RANGE } from './worker-codec.js';
+
+export interface LoggedChange {
+  readonly revision: number;
+  readonly change: RegistryChange;
+  /** The record that the change has replaced or removed. */
+  readonly previous: WorkerRecord | undefined;
+}
 
 /**
  * The workers in this director's copy of the metadata, decoded. It changes together with that copy, so after a read
  * barrier it is as recent as the barrier promises.
  */
 export class RegisteredWorkers {
+  readonly log = new ChangeLog(retainedBytes);
   private readonly metadata: Pick<MetadataStore, 'machine' | 'watch'>;
   private readonly workersById = new Map<NodeId, LeasedWorker>();
   private readonly listeners = new Listeners<[change: RegistryChange]>();
+  private listed: readonly WorkerRecord[] | undefined;
   private kvWatch: KvWatch;
   /** All changes up to this revision are in the map, and listeners have been called for them. */
   private revisionReached = 0;
@@ -32,8 +43,10 @@ export class RegisteredWorkers {
     return this.workersById.get(id);
   }
 
+  /** Returns the same array until a worker changes. */
   list(): readonly WorkerRecord[] {
-    return Array.from(this.workersById.values(), ({ record }) => record);
+    this.listed ??= Array.from(this.workersById.values(), ({ record }) => record);
+    return this.listed;
   }
 
   /** The workers that claim to be at an address. */
@@ -49,36 +62,15 @@ export class RegisteredWorkers {
     return this.listeners.add(listener);
   }
 
-  /**
-   * The changes after a revision. If the history does not reach back that far, the revision after which it begins. If
-   * it would take long to read, the current revision.
-   */
-  history(afterRevision: number): readonly RegistryChange[] | number {
-    const watch = this.metadata.watch(optionsFrom(afterRevision + 1), () => undefined);
-    try {
-      const changes: RegistryChange[] = [];
-      if (watch.backlog > HISTORY_CHANGES_MAX) return this.revision;
-      for (let bytes = 0; ; ) {
-        const answer = watch.poll(EVENTS_PER_POLL);
-        if (answer.type === 'compacted') return answer.oldestRevision - 1;
-        for (const { item, previous } of answer.events)
-          bytes += (item?.value.length ?? 0) + (previous?.value.length ?? 0);
-        if (bytes > HISTORY_BYTES_MAX) return this.revision;
-        for (const { change } of readChanges(answer.events)) changes.push(change);
-        if (!answer.more) return changes;
-      }
-    } finally {
-      watch.cancel();
-    }
-  }
-
   close(): void {
     this.kvWatch.cancel();
     this.listeners.clear();
   }
 
   private watchFrom(revision: number): KvWatch {
-    return this.metadata.watch(optionsFrom(revision), () => this.catchUp());
+    return this.metadata.watch({ range: REGISTRY_RANGE, fromRevision: revision, withPrevious: true }, () =>
+      this.catchUp(),
+    );
   }
 
   private catchUp(): void {
@@ -118,6 +110,8 @@ export class RegisteredWorkers {
       this.apply({ type: 'removed', revision, id, instance, cause: 'expired' }, 0);
     }
     this.revisionReached = revision;
+    // The differences are of no use to a client whose revision lies between the two states.
+    this.log.restartAt(revision);
   }
 
   private readAll(): Map<NodeId, LeasedWorker> {
@@ -137,6 +131,9 @@ export class RegisteredWorkers {
   }
 
   private apply(change: RegistryChange, lease: number): void {
+    const previous = this.workersById.get(change.type === 'put' ? change.worker.id : change.id)?.record;
+    this.log.append({ revision: change.revision, change, previous });
+    this.listed = undefined;
     if (change.type === 'put') this.workersById.set(change.worker.id, { record: change.worker, lease });
     else this.workersById.delete(change.id);
     this.revisionReached = Math.max(this.revisionReached, change.revision);
@@ -144,8 +141,9 @@ export class RegisteredWorkers {
   }
 }
 
-function optionsFrom(fromRevision: number) {
-  return { range: REGISTRY_RANGE, fromRevision, withPrevious: true };
+/** The record that a change has put is either still registered, or the previous one of a later change. */
+function retainedBytes({ previous }: LoggedChange): number {
+  return previous === undefined ? 0 : recordBytes(previous);
 }
 
 /** A change, with the lease of the record that was put; 0 for a removal. */
@@ -182,6 +180,3 @@ function readChanges(events: readonly WatchEvent[]): LeasedChange[] {
 }
 
 const EVENTS_PER_POLL = 1_000;
-/** Skipping this many changes of all keys, or decoding this many bytes of records, takes about ten milliseconds. */
-const HISTORY_CHANGES_MAX = 50_000;
-const HISTORY_BYTES_MAX = 1024 * 1024;

@@ -9,8 +9,9 @@ import type {
   WorkerState,
 } from '../worker-record.js';
 import { compareCertificates } from './certificate-share.js';
+import type { ChangeLog } from './change-log.js';
 import { IdGuard, type IdGuardDependencies } from './id-guard.js';
-import { RegisteredWorkers } from './registered-workers.js';
+import { type LoggedChange, RegisteredWorkers } from './registered-workers.js';
 import { removalOps, revokeLeases, warnOfExpiry } from './registration-end.js';
 import { RenewalBatcher } from './renewal-batcher.js';
 import { encodeWorker, type LeasedWorker, workerKeyOf } from './worker-codec.js';
@@ -63,6 +64,11 @@ export class RegistryStore {
   /** All changes up to this revision are in {@link snapshot}, and watches have been notified of them. */
   get revision(): number {
     return this.workers.revision;
+  }
+
+  /** The latest changes of workers. */
+  get log(): Pick<ChangeLog<LoggedChange>, 'after' | 'revision' | 'oldestRevision'> {
+    return this.workers.log;
   }
 
   /**
@@ -188,9 +194,9 @@ export class RegistryStore {
   watch(afterRevision: number, listener: (change: RegistryChange) => void): RegistryWatch {
     const { revision } = this.workers;
     if (afterRevision > revision) return { type: 'compacted', oldestRevision: revision };
-    const history = this.workers.history(afterRevision);
-    if (typeof history === 'number') return { type: 'compacted', oldestRevision: history };
-    for (const change of history) listener(change);
+    const history = this.log.after(afterRevision);
+    if (history === undefined) return { type: 'compacted', oldestRevision: this.log.oldestRevision };
+    for (const { change } of history) listener(change);
     return { type: 'watching', stop: this.workers.onChange(listener) };
   }
 

@@ -1,11 +1,13 @@
-import { type Clock, pause, RpcError } from '../../base/index.js';
-import type { WatchMessage, WatchRequest } from '../messages.js';
+import { type Clock, DeadlineTimer, RpcError } from '../../base/index.js';
+import type { EncodedWatchMessage, WatchRequest } from '../messages.js';
 import { recordBytes } from '../record-bytes.js';
-import type { RegistryChange } from '../worker-record.js';
 import type { DirectorDirectory } from './director-directory.js';
 import type { LeaderContact } from './leader-contact.js';
 import type { LostWorkers } from './lost-workers.js';
-import type { RegistryStore, RegistryWatch } from './registry-store.js';
+import type { LoggedChange } from './registered-workers.js';
+import type { RegistryStore } from './registry-store.js';
+import { CompactEncoder, PLAIN_ENCODER, type WatchEncoder } from './watch-encoder.js';
+import { WatchRounds } from './watch-rounds.js';
 import type { WorkerLiveness } from './worker-liveness.js';
 
 /** What all watches of a director share. */
@@ -19,7 +21,7 @@ export interface WatchSource {
   /** The directors that are advertised to clients. Default: none. */
   readonly directors?: Pick<DirectorDirectory, 'addresses' | 'onChange'> | undefined;
   /** The workers that gossip considers suspected or failed. Default: none. */
-  readonly liveness?: Pick<WorkerLiveness, 'unhealthy' | 'onChange'> | undefined;
+  readonly liveness?: Pick<WorkerLiveness, 'unhealthy' | 'revision' | 'changesAfter' | 'onChange'> | undefined;
   /** The workers whose leases have expired. Default: none. */
   readonly lost?: Pick<LostWorkers, 'lapsed'> | undefined;
   /** Whether this director is in contact with the leader. Default: always. */
@@ -33,11 +35,15 @@ export interface RegistryWatchOptions extends WatchSource {
    */
   readonly reportMs?: number | undefined;
   readonly settledInMs: number;
-  /** Resolves when the client may read the history. One client can request that a thousand times concurrently. */
-  readonly waitForReadSlice: () => Promise<void> | undefined;
+  /** The director's {@link watchRounds}. */
+  readonly rounds: WatchRounds;
+  /** Resolves when the watch may do about `ms` of work. A thousand watches can request that concurrently. */
+  readonly waitForReadSlice: (ms: number) => Promise<void> | undefined;
   readonly request: WatchRequest;
   readonly signal: AbortSignal;
 }
+
+type Messages = AsyncGenerator<EncodedWatchMessage, void, undefined>;
 
 /**
  * Yields the messages of one client's watch: first what the client has missed, as changes if the history reaches back
@@ -49,15 +55,15 @@ export interface RegistryWatchOptions extends WatchSource {
  *
  * @throws RpcError `NO_LEADER` when this director has lost contact with the leader, because another one may have it
  */
-export async function* watchRegistry(options: RegistryWatchOptions): AsyncGenerator<WatchMessage, void, undefined> {
+export async function* watchRegistry(options: RegistryWatchOptions): Messages {
   const { store, request, signal, watchers } = options;
   const feed = new ChangeFeed(options);
   watchers.count += 1;
   try {
     const rejection = await catchUp(options);
     if (rejection !== undefined && (request.epoch !== undefined || knowsNoWorker(options))) throw rejection;
-    if (request.revision !== undefined && request.revision < store.revision) await options.waitForReadSlice();
-    if (request.epoch === store.epoch && request.revision !== undefined && feed.follow(request.revision)) {
+    await options.waitForReadSlice(START_MS);
+    if (request.epoch === store.epoch && request.revision !== undefined && feed.resume(request.revision)) {
       yield { type: 'resumed', ...startOf(options, request.revision) };
     } else yield* feed.snapshot();
     if (rejection !== undefined) throw rejection;
@@ -65,7 +71,7 @@ export async function* watchRegistry(options: RegistryWatchOptions): AsyncGenera
       await feed.wait();
       if (signal.aborted) return;
       checkContact(options.contact);
-      const message = feed.next();
+      const message = await feed.next();
       if (message === 'compacted') yield* feed.snapshot();
       else yield message;
     }
@@ -73,6 +79,16 @@ export async function* watchRegistry(options: RegistryWatchOptions): AsyncGenera
     watchers.count -= 1;
     feed.close();
   }
+}
+
+/** Creates the rounds that all watches of a director share. They follow the sources for as long as those are open. */
+export function watchRounds({ store, clock, directors, liveness, contact }: WatchSource): WatchRounds {
+  const rounds = new WatchRounds(clock);
+  store.watch(store.revision, rounds.notify);
+  directors?.onChange(rounds.notify);
+  liveness?.onChange(rounds.notify);
+  contact?.onLost(rounds.notify);
+  return rounds;
 }
 
 /** @throws RpcError `NO_LEADER` when this director has lost contact with the leader */
@@ -104,139 +120,136 @@ async function catchUp({ store, contact, heartbeatMs }: RegistryWatchOptions): P
   }
 }
 
-/** Collects the changes that one client has not been sent yet. */
+/** Tracks what one client has been sent, and builds its next message. */
 class ChangeFeed {
   private readonly options: RegistryWatchOptions;
-  /** Aborted when there is something to send, which ends `wait`. */
-  private wakeUp = new AbortController();
-  private readonly unsubscribes: readonly (() => void)[];
-  private unsent: RegistryChange[] = [];
-  private overflowed = false;
-  private directorsChanged = false;
-  private livenessChanged: boolean;
-  private watch: RegistryWatch | undefined;
+  private readonly encoder: WatchEncoder;
+  private readonly reportTimer: DeadlineTimer;
+  private sentRevision = 0;
+  private sentDirectors: readonly string[] | undefined;
+  /** `undefined` while the client needs complete lists: it may suspect workers that this director considers alive. */
+  private sentLiveness: number | undefined;
+  private endWait: (() => void) | undefined;
+  private readonly wake = (): void => this.endWait?.();
 
   constructor(options: RegistryWatchOptions) {
     this.options = options;
-    const { signal, directors, contact, liveness } = options;
-    // A client that comes from another director may suspect workers that this director considers alive.
-    this.livenessChanged = liveness !== undefined;
-    const onAbort = (): void => this.wake();
-    signal.addEventListener('abort', onAbort);
-    this.unsubscribes = [
-      () => signal.removeEventListener('abort', onAbort),
-      contact?.onLost(() => this.wake()) ?? (() => undefined),
-      directors?.onChange(() => {
-        this.directorsChanged = true;
-        this.wake();
-      }) ?? (() => undefined),
-      liveness?.onChange(() => {
-        this.livenessChanged = true;
-        this.wake();
-      }) ?? (() => undefined),
-    ];
+    this.encoder = options.request.compact === true ? new CompactEncoder() : PLAIN_ENCODER;
+    this.sentDirectors = options.directors?.addresses;
+    this.reportTimer = new DeadlineTimer(options.clock, this.wake);
+    options.signal.addEventListener('abort', this.wake);
   }
 
-  /** Begins to collect changes after `revision`. Returns false when the history does not reach back that far. */
-  follow(revision: number): boolean {
-    this.stop();
-    this.watch = this.options.store.watch(revision, (change) => this.collect(change));
-    return this.watch.type === 'watching';
+  /** Continues after `revision`. Returns false when the history does not include it. */
+  resume(revision: number): boolean {
+    const { store } = this.options;
+    this.sentRevision = revision;
+    return revision <= store.revision && revision >= store.log.oldestRevision;
   }
 
-  /** The lapsed workers and the whole registry, in messages of limited size. Later changes are collected from then on. */
-  *snapshot(): Generator<WatchMessage, void, undefined> {
-    const { workers, revision } = this.options.store.snapshot();
-    this.overflowed = false;
-    this.follow(revision);
+  /** The lapsed workers and the whole registry, in messages of limited size. The feed continues after their revision. */
+  async *snapshot(): Messages {
+    const { store, lost, waitForReadSlice } = this.options;
+    await waitForReadSlice(SNAPSHOT_START_MS);
+    const { workers, revision } = store.snapshot();
+    this.sentRevision = revision;
+    this.sentLiveness = undefined;
     const start = startOf(this.options, revision);
-    const lapsed = this.options.lost?.lapsed() ?? [];
+    const lapsed = lost?.lapsed() ?? [];
     for (let at = 0; at < lapsed.length; ) {
-      const part = firstPart(lapsed.slice(at, at + SNAPSHOT_WORKERS_MAX), ({ worker }) => recordBytes(worker));
+      const { part, bytes } = partAt(lapsed, at, ({ worker }) => recordBytes(worker));
       at += part.length;
-      yield { type: 'snapshot', ...start, workers: [], lapsed: part, more: true };
+      await this.waitToSend(bytes);
+      yield this.encoder.snapshot({ type: 'snapshot', ...start, workers: [], lapsed: part, more: true });
     }
     let at = 0;
     do {
-      const part = firstPart(workers.slice(at, at + SNAPSHOT_WORKERS_MAX), recordBytes);
+      const { part, bytes } = partAt(workers, at, recordBytes);
       at += part.length;
-      yield { type: 'snapshot', ...start, workers: part, more: at < workers.length };
+      await this.waitToSend(bytes);
+      yield this.encoder.snapshot({ type: 'snapshot', ...start, workers: part, more: at < workers.length });
     } while (at < workers.length);
   }
 
-  /** Resolves when there is something to send. After a while without changes, that is the revision. */
+  /** Resolves when the watch must end or has something to send. After a while without changes, that is the revision. */
   async wait(): Promise<void> {
-    const { clock, heartbeatMs, reportMs = heartbeatMs, signal } = this.options;
-    if (signal.aborted || this.hasUnsent) return;
-    this.wakeUp = new AbortController();
-    await pause(clock, reportMs, this.wakeUp.signal);
+    const { clock, heartbeatMs, reportMs = heartbeatMs, rounds, contact, signal } = this.options;
+    const reportAtMs = clock.nowMs() + reportMs;
+    while (!signal.aborted && contact?.lost !== true && !this.hasUnsent && clock.nowMs() < reportAtMs) {
+      this.reportTimer.fireBy(reportAtMs);
+      rounds.add(this.wake);
+      await new Promise<void>((resolve) => {
+        this.endWait = resolve;
+      });
+    }
   }
 
-  private get hasUnsent(): boolean {
-    return this.unsent.length > 0 || this.overflowed || this.directorsChanged || this.livenessChanged;
-  }
-
-  /** The next message. It is made synchronously, so that no heartbeat has a revision whose changes are still unsent. */
-  next(): WatchMessage | 'compacted' {
+  /** The next message. Its content is chosen synchronously, so that it never refers to changes that are still unsent. */
+  next(): EncodedWatchMessage | Promise<EncodedWatchMessage> | 'compacted' {
     const { store, directors, liveness } = this.options;
-    if (this.overflowed) return 'compacted';
-    if (this.unsent.length > 0) return { type: 'changes', changes: this.unsent.splice(0, this.wholeRevisions()) };
-    if (this.directorsChanged) {
-      this.directorsChanged = false;
+    // Reading the revision may add changes to the log.
+    const { revision } = store;
+    const unsent = store.log.after(this.sentRevision);
+    if (unsent === undefined) return 'compacted';
+    if (unsent.length > 0) return this.nextChanges(unsent);
+    if (directors?.addresses !== this.sentDirectors) {
+      this.sentDirectors = directors?.addresses;
       return { type: 'directors', directors: directorsField(directors).directors ?? [] };
     }
-    if (this.livenessChanged && liveness !== undefined) {
-      this.livenessChanged = false;
-      return { type: 'liveness', ...liveness.unhealthy };
-    }
-    const { revision } = store;
-    // Reading the revision may have collected further changes, which have to be sent before it.
-    return this.unsent.length > 0 ? this.next() : { type: 'heartbeat', revision };
+    if (liveness !== undefined && liveness.revision !== this.sentLiveness) return this.nextLiveness(liveness);
+    return { type: 'heartbeat', revision };
   }
 
   close(): void {
-    this.stop();
-    for (const stop of this.unsubscribes) stop();
+    this.reportTimer.stop();
+    this.options.rounds.delete(this.wake);
+    this.options.signal.removeEventListener('abort', this.wake);
   }
 
-  private stop(): void {
-    if (this.watch?.type === 'watching') this.watch.stop();
-    this.unsent = [];
+  private get hasUnsent(): boolean {
+    const { store, directors, liveness } = this.options;
+    return (
+      store.log.revision > this.sentRevision ||
+      directors?.addresses !== this.sentDirectors ||
+      liveness?.revision !== this.sentLiveness
+    );
   }
 
-  private collect(change: RegistryChange): void {
-    if (this.unsent.length >= UNSENT_CHANGES_MAX) {
-      this.stop();
-      this.overflowed = true;
-    } else this.unsent.push(change);
-    this.wake();
+  private async nextChanges(unsent: readonly LoggedChange[]): Promise<EncodedWatchMessage> {
+    const { part, bytes } = partAt(unsent, 0, changeBytes);
+    this.sentRevision = (part.at(-1) as LoggedChange).revision;
+    // A client continues after a revision, so it needs all changes of that revision.
+    const changes = unsent.filter(({ revision }) => revision <= this.sentRevision);
+    await this.waitToSend(bytes + (changes.length - part.length) * REMOVAL_BYTES);
+    return this.encoder.changes(changes);
   }
 
-  /**
-   * How many changes to send in one message. A client continues after a revision, so it needs all changes of that
-   * revision.
-   */
-  private wholeRevisions(): number {
-    const { unsent } = this;
-    let count = firstPart(unsent.slice(0, CHANGES_PER_MESSAGE_MAX), changeBytes).length;
-    while (count < unsent.length && unsent[count]?.revision === unsent[count - 1]?.revision) count += 1;
-    return count;
+  private async nextLiveness(liveness: NonNullable<WatchSource['liveness']>): Promise<EncodedWatchMessage> {
+    const known = this.options.request.compact === true ? this.sentLiveness : undefined;
+    const changes = known === undefined ? undefined : liveness.changesAfter(known);
+    const lists = changes ?? liveness.unhealthy;
+    this.sentLiveness = liveness.revision;
+    await this.waitToSend((lists.suspected.length + lists.failed.length + (changes?.alive.length ?? 0)) * ID_BYTES);
+    return changes === undefined ? { type: 'liveness', ...lists } : { type: 'livenessChanges', ...changes };
   }
 
-  private wake(): void {
-    this.wakeUp.abort();
+  /** Small messages do not wait behind the large reads of other clients. */
+  private waitToSend(bytes: number): Promise<void> | undefined {
+    return bytes > SMALL_BYTES ? this.options.waitForReadSlice(bytes / BYTES_PER_MS) : undefined;
   }
 }
 
-/** The items up to and including the one that fills a message. */
-function firstPart<Item>(items: readonly Item[], bytesOf: (item: Item) => number): readonly Item[] {
-  let count = 0;
-  for (let bytes = 0; count < items.length && bytes < MESSAGE_BYTES; count += 1) bytes += bytesOf(items[count] as Item);
-  return items.slice(0, count);
+/** The items from `start` up to and including the one that fills a message, and their size. */
+function partAt<Item>(items: readonly Item[], start: number, bytesOf: (item: Item) => number) {
+  const endMax = Math.min(items.length, start + MESSAGE_ITEMS_MAX);
+  let end = start;
+  let bytes = 0;
+  for (; end < endMax && bytes < MESSAGE_BYTES; end += 1) bytes += bytesOf(items[end] as Item);
+  return { part: items.slice(start, end), bytes };
 }
 
-export function changeBytes(change: RegistryChange): number {
-  return change.type === 'put' ? recordBytes(change.worker) : 0;
+function changeBytes({ change }: LoggedChange): number {
+  return change.type === 'put' ? recordBytes(change.worker) : REMOVAL_BYTES;
 }
 
 function startOf({ store, settledInMs, heartbeatMs, directors }: RegistryWatchOptions, revision: number) {
@@ -245,11 +258,17 @@ function startOf({ store, settledInMs, heartbeatMs, directors }: RegistryWatchOp
 
 /** A message ends with the record that reaches this size. With the largest record it stays below the message limit. */
 const MESSAGE_BYTES = 1024 * 1024;
-/** Maximum number of workers in a message. */
-const SNAPSHOT_WORKERS_MAX = 500;
-const CHANGES_PER_MESSAGE_MAX = 500;
-/** A client that is further behind gets a snapshot. */
-const UNSENT_CHANGES_MAX = 4_096;
+/** Maximum number of workers or changes in a message. */
+const MESSAGE_ITEMS_MAX = 500;
+/** Approximate sizes, rounded up as in `recordBytes`. */
+const REMOVAL_BYTES = 256;
+const ID_BYTES = 128;
+/** Approximate rate at which records are encoded for a client. */
+const BYTES_PER_MS = 128 * 1024;
+const SMALL_BYTES = 16 * 1024;
+/** The costs that the scheduler charges for the first messages of a watch, and for listing the workers of a snapshot. */
+const START_MS = 0.25;
+const SNAPSHOT_START_MS = 0.5;
 /** Maximum number of directors that a message may name. */
 const DIRECTORS_MAX = 64;
 /** For how many heartbeats a watch waits for a leader before it begins. Clients give up after a longer silence. */

@@ -1,5 +1,6 @@
 import { Listeners, type NodeId, type SocketAddress, sameAddress } from '../../base/index.js';
 import type { ClusterMember, GossipNode } from '../../gossip/index.js';
+import { ChangeLog } from './change-log.js';
 import type { RegistryStore } from './registry-store.js';
 
 type Gossip = Pick<GossipNode, 'member' | 'onEvent'>;
@@ -20,6 +21,11 @@ export interface UnhealthyWorkers {
   readonly busy?: readonly { readonly id: NodeId; readonly methods: readonly number[] }[];
 }
 
+/** The current state of the workers whose liveness has changed. */
+export interface LivenessChanges extends UnhealthyWorkers {
+  readonly alive: readonly NodeId[];
+}
+
 /**
  * The gossip state of the workers, and which of them are busy. Clients receive it through their watches, and avoid
  * suspected or failed workers even while their leases are valid. Without gossip, no worker is suspected.
@@ -31,10 +37,25 @@ export class WorkerLiveness {
   private readonly listeners = new Listeners();
   private gossip: Gossip | undefined;
   private stopListening: () => void = () => undefined;
-  private lastUnhealthy: UnhealthyWorkers = { suspected: [], failed: [] };
+  private readonly log = new ChangeLog<{ readonly revision: number; readonly id: NodeId }>();
+  private lastUnhealthy: UnhealthyWorkers | undefined;
 
   get unhealthy(): UnhealthyWorkers {
+    this.lastUnhealthy ??= this.unhealthyAmong([...new Set([...this.states.keys(), ...this.busy.keys()])]);
     return this.lastUnhealthy;
+  }
+
+  /** The number of changes so far. It is unrelated to the revisions of the registry. */
+  get revision(): number {
+    return this.log.revision;
+  }
+
+  /** Returns `undefined` if the revision is too old. Removed workers are omitted, because clients forget their state. */
+  changesAfter(revision: number): LivenessChanges | undefined {
+    const changes = this.log.after(revision);
+    if (changes === undefined) return undefined;
+    const ids = [...new Set(changes.map(({ id }) => id))].filter((id) => this.registrations.has(id));
+    return { alive: ids.filter((id) => this.of(id) === 'alive' && !this.isBusy(id)), ...this.unhealthyAmong(ids) };
   }
 
   of(id: NodeId): 'alive' | 'suspected' | 'failed' {
@@ -57,7 +78,7 @@ export class WorkerLiveness {
     if (this.busy.get(id)?.join() === methods?.join()) return;
     if (methods === undefined) this.busy.delete(id);
     else this.busy.set(id, methods);
-    this.publish();
+    this.publish(id);
   }
 
   /** Follows this gossip member from now on, instead of the previous one. */
@@ -122,7 +143,7 @@ export class WorkerLiveness {
     if (this.states.get(id) === state) return;
     if (state === undefined) this.states.delete(id);
     else this.states.set(id, state);
-    this.publish();
+    this.publish(id);
   }
 
   private forget(id: NodeId): void {
@@ -130,14 +151,16 @@ export class WorkerLiveness {
     this.setState(id, undefined);
   }
 
-  private publish(): void {
-    const unhealthy = { suspected: [...this.ids('suspected'), ...this.busy.keys()], failed: this.ids('failed') };
-    const busy = [...this.busy].map(([id, methods]) => ({ id, methods }));
-    this.lastUnhealthy = busy.length === 0 ? unhealthy : { busy, ...unhealthy };
+  private publish(id: NodeId): void {
+    this.log.append({ revision: this.revision + 1, id });
+    this.lastUnhealthy = undefined;
     this.listeners.emit();
   }
 
-  private ids(liveness: 'suspected' | 'failed'): NodeId[] {
-    return [...this.states].filter(([id, found]) => found === liveness && !this.busy.has(id)).map(([id]) => id);
+  private unhealthyAmong(ids: readonly NodeId[]): UnhealthyWorkers {
+    const suspected = ids.filter((id) => this.isBusy(id) || this.of(id) === 'suspected');
+    const failed = ids.filter((id) => !this.isBusy(id) && this.of(id) === 'failed');
+    const busy = suspected.filter((id) => this.isBusy(id)).map((id) => ({ id, methods: this.busy.get(id) ?? [] }));
+    return busy.length === 0 ? { suspected, failed } : { busy, suspected, failed };
   }
 }

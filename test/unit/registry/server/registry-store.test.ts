@@ -265,12 +265,10 @@ describe('the registry in the metadata', () => {
     expect(first.changes).to.deep.equal(['w1 active', 'w1 draining', 'w1 draining', 'w1 active']);
   });
 
-  it('answers compacted to a watch from before the history or after its end', async () => {
+  it('keeps its history when the metadata is compacted, and answers compacted to a watch after its end', async () => {
     const { first, run } = start();
     for (let port = 1; port <= 20; port += 1) await run(first.store.register(registration('w1', port), LEASE_MS, true));
-    await run(first.member.store.execute({ type: 'compact', revision: 15 }));
-    const early = first.store.watch(14, () => expect.fail('a compacted watch calls nothing'));
-    expect(early).to.deep.equal({ type: 'compacted', oldestRevision: 15 });
+    await run(first.member.store.execute({ type: 'compact', revision: 18 }));
     expect(first.store.watch(21, () => undefined).type).to.equal('compacted');
     const seen: number[] = [];
     expect(first.store.watch(15, (change) => seen.push(change.revision)).type).to.equal('watching');

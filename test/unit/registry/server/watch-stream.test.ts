@@ -1,9 +1,9 @@
 import { expect } from 'chai';
 import { nodeId, type RpcError } from '../../../../src/base/index.js';
-import type { WatchMessage, WatchRequest } from '../../../../src/registry/messages.js';
+import type { EncodedWatchMessage, WatchMessage, WatchRequest } from '../../../../src/registry/messages.js';
 import { LeaderContact } from '../../../../src/registry/server/leader-contact.js';
 import { RegistryStore } from '../../../../src/registry/server/registry-store.js';
-import { watchRegistry } from '../../../../src/registry/server/watch-stream.js';
+import { watchRegistry, watchRounds } from '../../../../src/registry/server/watch-stream.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
 import { FakeCluster } from '../../../support/fake-metadata.js';
 
@@ -21,13 +21,16 @@ class Fixture {
   readonly watchers = { count: 0 };
   readonly ended = new AbortController();
   readonly directors = new KnownDirectors();
+  readonly heartbeatMs = 500;
+  readonly rounds = watchRounds(this);
 
-  watch(request: WatchRequest = {}): AsyncGenerator<WatchMessage> {
+  watch(request: WatchRequest = {}): AsyncGenerator<EncodedWatchMessage> {
     const { store, clock, watchers, ended, contact, directors } = this;
     return watchRegistry({
       store,
       clock,
-      heartbeatMs: 500,
+      heartbeatMs: this.heartbeatMs,
+      rounds: this.rounds,
       settledInMs: 0,
       watchers,
       directors,
@@ -66,15 +69,15 @@ class KnownDirectors {
   }
 }
 
-async function reasonOf(watch: AsyncGenerator<WatchMessage>): Promise<string> {
+async function reasonOf(watch: AsyncGenerator<EncodedWatchMessage>): Promise<string> {
   const { value } = await watch.next().catch((error: RpcError) => ({ value: error.reason }));
   return typeof value === 'string' ? value : `message ${value?.type}`;
 }
 
-async function next(watch: AsyncGenerator<WatchMessage>): Promise<WatchMessage> {
+async function next(watch: AsyncGenerator<EncodedWatchMessage>): Promise<WatchMessage> {
   const { value, done } = await watch.next();
   if (done === true) throw new Error('the watch has ended');
-  return value;
+  return value as WatchMessage;
 }
 
 describe('a registry watch', () => {
@@ -185,7 +188,9 @@ describe('a registry watch', () => {
     const { clock, watchers, ended } = fixture;
     const options = { store, clock, watchers, heartbeatMs: 500, settledInMs: 0, signal: ended.signal };
     const request = { epoch: 'e', revision: 1 };
-    const started = next(watchRegistry({ ...options, request, waitForReadSlice: () => undefined }));
+    const started = next(
+      watchRegistry({ ...options, rounds: watchRounds(options), request, waitForReadSlice: () => undefined }),
+    );
     await clock.advance(100);
     late.pause(false);
     expect(await started).to.deep.include({ type: 'resumed', revision: 1 });
@@ -254,7 +259,7 @@ describe('a watch of a registry that exceeds the message size limit', () => {
   const WORKERS = 100;
   const tags = Object.fromEntries(Array.from({ length: 64 }, (_, at) => [`t${at}`, '字'.repeat(256)]));
 
-  async function readWorkers(watch: AsyncGenerator<WatchMessage>, type: 'snapshot' | 'changes'): Promise<void> {
+  async function readWorkers(watch: AsyncGenerator<EncodedWatchMessage>, type: 'snapshot' | 'changes'): Promise<void> {
     for (let count = 0; count < WORKERS; ) {
       const message = await next(watch);
       expect(message.type).to.equal(type);
@@ -275,6 +280,7 @@ describe('a watch of a registry that exceeds the message size limit', () => {
     for (let at = 0; at < WORKERS; at += 1) await fixture.register(`w${at}`, tags);
     await readWorkers(early, 'changes');
     await readWorkers(fixture.watch(), 'snapshot');
+    for (let at = 0; at < 4 * WORKERS; at += 1) await fixture.register('w0', { ...tags, t0: String(at) });
     await readWorkers(fixture.watch({ epoch, revision }), 'snapshot');
   });
 });
