@@ -26,7 +26,10 @@ export class WorkerTable {
   /** The number of workers in the snapshot that is being applied; otherwise 0. @internal */
   incomingSize = 0;
   private readonly workersById = new Map<NodeId, WorkerRecord>();
-  private sorted: readonly WorkerRecord[] | undefined;
+  /** Kept in order from the first `list` on. */
+  private sorted: WorkerRecord[] | undefined;
+  /** The copy of `sorted` that callers get, which never changes. */
+  private listed: readonly WorkerRecord[] | undefined;
   private readonly listeners = new Listeners<[change: WorkerChange]>();
   /**
    * Workers that are missing in the snapshot of a director that has just started. They are kept until `settledAtMs`.
@@ -46,7 +49,8 @@ export class WorkerTable {
   /** All workers, sorted by id. Returns the same array until something changes. */
   list(): readonly WorkerRecord[] {
     this.sorted ??= [...this.workersById.values()].sort((a, b) => (a.id < b.id ? -1 : 1));
-    return this.sorted;
+    this.listed ??= this.sorted.slice();
+    return this.listed;
   }
 
   get(id: NodeId): WorkerRecord | undefined {
@@ -124,6 +128,8 @@ export class WorkerTable {
   reset(snapshot: RegistrySnapshot, settledAtMs: number, nowMs: number): void {
     const isSameEpoch = this.position?.epoch === snapshot.epoch;
     this.position = { epoch: snapshot.epoch, revision: snapshot.revision };
+    // Sorting once is cheaper than inserting every worker.
+    this.sorted = undefined;
     const absent = new Set(this.workersById.keys());
     this.incomingSize = snapshot.workers.length;
     for (const worker of snapshot.workers) {
@@ -201,7 +207,21 @@ export class WorkerTable {
 
   private publish(change: WorkerChange): void {
     this.version += 1;
-    this.sorted = undefined;
+    this.listed = undefined;
+    if (this.sorted !== undefined) applyInOrder(this.sorted, change);
     this.listeners.emit(change);
   }
+}
+
+function applyInOrder(sorted: WorkerRecord[], { type, worker }: WorkerChange): void {
+  let low = 0;
+  let high = sorted.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((sorted[middle] as WorkerRecord).id < worker.id) low = middle + 1;
+    else high = middle;
+  }
+  if (type === 'added') sorted.splice(low, 0, worker);
+  else if (type === 'removed') sorted.splice(low, 1);
+  else sorted[low] = worker;
 }
