@@ -20,7 +20,6 @@ import type {
 } from '../messages.js';
 import { RegistryService } from '../service.js';
 import type { WorkerKey, WorkerRegistration } from '../worker-record.js';
-import { checkShare } from './certificate-share.js';
 import type { ClientReports } from './client-reports.js';
 import type { WorkerCertificates } from './lost-workers.js';
 import type { WatchRounds } from './watch-rounds.js';
@@ -49,7 +48,7 @@ export function implementRegistry(deps: RegistryHandlersDependencies): Implement
   return implement(RegistryService, {
     register: async (request, context) => {
       authorize(request, context);
-      checkShare(context.peer, request, store.snapshot().workers);
+      store.shares.check(context.peer, request, store.get(request.id));
       checkContact(deps.contact);
       const registration = registrationOf(request, context);
       const leaseMs = leaseFor(deps.leaseMs, request.lateMs);

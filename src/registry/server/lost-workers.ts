@@ -106,7 +106,8 @@ export class WorkerCertificates {
       .entries()
       .filter(([, endMs]) => isPast(endMs))
       .map(([worker]) => worker);
-    return workers.filter((worker) => !registered.some(({ id }) => id === worker));
+    const ids = new Set(registered.map(({ id }) => id));
+    return workers.filter((worker) => !ids.has(worker));
   }
 }
 

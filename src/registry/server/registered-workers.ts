@@ -1,7 +1,9 @@
-import { Listeners, type NodeId, type SocketAddress, sameAddress } from '../../base/index.js';
+import { Listeners, type NodeId, type SocketAddress, formatAddress } from '../../base/index.js';
 import type { KeyValue, KvWatch, MetadataStore, WatchEvent } from '../../metadata/index.js';
 import { recordBytes } from '../record-bytes.js';
 import type { RegistryChange, RemovalCause, WorkerRecord } from '../worker-record.js';
+import { CertificateShares } from './certificate-share.js';
+import { WorkerIndex } from './worker-index.js';
 import { ChangeLog } from './change-log.js';
 import { CAUSE_KEY, causeOf } from './registration-end.js';
 import { decodeWorker, type LeasedWorker, REGISTRY_RANGE } from './worker-codec.js';
@@ -19,8 +21,11 @@ export interface LoggedChange {
  */
 export class RegisteredWorkers {
   readonly log = new ChangeLog(retainedBytes);
+  readonly shares = new CertificateShares();
   private readonly metadata: Pick<MetadataStore, 'machine' | 'watch'>;
   private readonly workersById = new Map<NodeId, LeasedWorker>();
+  private readonly byAddress = new WorkerIndex(({ record }) => formatAddress(record.address));
+  private readonly byInstance = new WorkerIndex(({ record }) => record.instance);
   private readonly listeners = new Listeners<[change: RegistryChange]>();
   private listed: readonly WorkerRecord[] | undefined;
   private kvWatch: KvWatch;
@@ -51,7 +56,11 @@ export class RegisteredWorkers {
 
   /** The workers that claim to be at an address. */
   at(address: SocketAddress): readonly LeasedWorker[] {
-    return [...this.workersById.values()].filter(({ record }) => sameAddress(record.address, address));
+    return this.byAddress.get(formatAddress(address));
+  }
+
+  withInstance(instance: string): readonly LeasedWorker[] {
+    return this.byInstance.get(instance);
   }
 
   /**
@@ -131,13 +140,27 @@ export class RegisteredWorkers {
   }
 
   private apply(change: RegistryChange, lease: number): void {
-    const previous = this.workersById.get(change.type === 'put' ? change.worker.id : change.id)?.record;
-    this.log.append({ revision: change.revision, change, previous });
+    const previous = this.workersById.get(change.type === 'put' ? change.worker.id : change.id);
+    this.log.append({ revision: change.revision, change, previous: previous?.record });
     this.listed = undefined;
-    if (change.type === 'put') this.workersById.set(change.worker.id, { record: change.worker, lease });
+    if (previous !== undefined) this.unindex(previous);
+    if (change.type === 'put') this.put({ record: change.worker, lease });
     else this.workersById.delete(change.id);
     this.revisionReached = Math.max(this.revisionReached, change.revision);
     this.listeners.emit(change);
+  }
+
+  private put(worker: LeasedWorker): void {
+    this.workersById.set(worker.record.id, worker);
+    this.byAddress.add(worker);
+    this.byInstance.add(worker);
+    this.shares.add(worker.record);
+  }
+
+  private unindex(worker: LeasedWorker): void {
+    this.byAddress.delete(worker);
+    this.byInstance.delete(worker);
+    this.shares.delete(worker.record);
   }
 }
 

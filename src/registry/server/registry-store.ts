@@ -8,7 +8,7 @@ import type {
   WorkerRegistration,
   WorkerState,
 } from '../worker-record.js';
-import { compareCertificates } from './certificate-share.js';
+import { type CertificateShares, compareCertificates } from './certificate-share.js';
 import type { ChangeLog } from './change-log.js';
 import { IdGuard, type IdGuardDependencies } from './id-guard.js';
 import { type LoggedChange, RegisteredWorkers } from './registered-workers.js';
@@ -182,6 +182,16 @@ export class RegistryStore {
     return this.workers.get(id)?.record;
   }
 
+  /** The workers that claim an instance, in this director's copy. */
+  withInstance(instance: string): readonly WorkerRecord[] {
+    return this.workers.withInstance(instance).map(({ record }) => record);
+  }
+
+  get shares(): Pick<CertificateShares, 'check'> {
+    return this.workers.shares;
+  }
+
+  /** Its `workers` are the same array until one of them changes. */
   snapshot(): RegistrySnapshot {
     const { revision } = this.workers;
     return { epoch: this.epoch, revision, workers: this.workers.list() };

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { LIMITS, nodeId, type RpcError } from '../../../../src/base/index.js';
-import { checkShare } from '../../../../src/registry/server/certificate-share.js';
+import { CertificateShares } from '../../../../src/registry/server/certificate-share.js';
 
 const PEER = { role: 'worker', id: nodeId('thumbs') } as const;
 const METHOD = { name: 'a.b', kind: 'unary', idempotent: true } as const;
@@ -8,8 +8,11 @@ const METHOD = { name: 'a.b', kind: 'unary', idempotent: true } as const;
 describe('workers that share a certificate', () => {
   const worker = (id: string, methods = 0) => ({ id: nodeId(id), tags: {}, methods: Array(methods).fill(METHOD) });
   const reasonOf = (id: string, registered: readonly ReturnType<typeof worker>[], methods = 0): string => {
+    const shares = new CertificateShares();
+    for (const each of registered) shares.add(each);
+    const replaced = registered.find((each) => each.id === id);
     try {
-      checkShare(PEER, worker(id, methods), registered);
+      shares.check(PEER, worker(id, methods), replaced);
       return 'none';
     } catch (error) {
       return (error as RpcError).reason;
