@@ -11,6 +11,7 @@ export { implementRegistry } from './server/handlers.js';
 export { LeaderContact } from './server/leader-contact.js';
 export { LostWorkers, WorkerCertificates } from './server/lost-workers.js';
 export { RegistryStore } from './server/registry-store.js';
+export { WatchRounds } from './server/watch-rounds.js';
 export { WorkerLiveness } from './server/worker-liveness.js';
 export { RegistryService } from './service.js';
 export type { WorkerMethod, WorkerRecord, WorkerRegistration, WorkerState } from './worker-record.js';

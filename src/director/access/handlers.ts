@@ -9,7 +9,7 @@ import {
   isEtcdWho,
 } from '../../access/index.js';
 import { type Clock, linkSignals, offAbort, onAbort, RpcError } from '../../base/index.js';
-import type { LeaderContact } from '../../registry/index.js';
+import { type LeaderContact, WatchRounds } from '../../registry/index.js';
 import { type CallContext, type Implementation, implement } from '../../rpc/index.js';
 import type { TicketKeys } from '../keys/ticket-keys.js';
 import type { AccessRecords } from './records.js';
@@ -26,8 +26,10 @@ export interface AccessHandlersDependencies {
 /** Serves `flotilla.access`. */
 export function implementAccess(deps: AccessHandlersDependencies): Implementation {
   const { records } = deps;
+  const rounds = new WatchRounds(deps.clock);
+  records.control.onChange(rounds.notify);
   return implement(AccessService, {
-    watch: (_request, context) => watchAccess(deps, context),
+    watch: (_request, context) => watchAccess(deps, rounds, context),
     rules: (_request, { peer }) => {
       records.demandAdministrator(peer);
       return { rules: records.control.state?.rules ?? [] };
@@ -83,6 +85,7 @@ export function implementAccess(deps: AccessHandlersDependencies): Implementatio
 /** Yields the state on every change, and heartbeats unless the connection provides them. */
 async function* watchAccess(
   { records: { control }, contact, clock, ending }: AccessHandlersDependencies,
+  rounds: WatchRounds,
   context: CallContext,
 ): AsyncGenerator<Partial<AccessState>, void, undefined> {
   const { signal, unlink } = linkSignals(context.signal, ending);
@@ -96,7 +99,7 @@ async function* watchAccess(
       if (version !== sent) yield stateFor(control, context);
       else if (sendsHeartbeats) yield {};
       sent = version;
-      if (control.version === version) await changeOf(control, clock, ACCESS_HEARTBEAT_MS, signal);
+      if (control.version === version) await changeOf(rounds, clock, ACCESS_HEARTBEAT_MS, signal);
     }
   } finally {
     unlink();
@@ -110,18 +113,18 @@ function stateFor({ state }: AccessControl, { peer }: CallContext): Partial<Acce
 }
 
 /** Resolves after the next change, after `timeoutMs`, or when `signal` is aborted. */
-function changeOf(control: AccessControl, clock: Clock, timeoutMs: number, signal: AbortSignal): Promise<void> {
+function changeOf(rounds: WatchRounds, clock: Clock, timeoutMs: number, signal: AbortSignal): Promise<void> {
   if (signal.aborted) return Promise.resolve();
   // This runs every second for every node, and an `AbortController` would be most of its cost.
   return new Promise((resolve) => {
     const finish = (): void => {
       timer.cancel();
-      stopListening();
+      rounds.delete(finish);
       offAbort(signal, finish);
       resolve();
     };
     const timer = clock.setTimer(timeoutMs, finish, { unref: true });
-    const stopListening = control.onChange(finish);
+    rounds.add(finish);
     onAbort(signal, finish);
   });
 }
