@@ -1,4 +1,4 @@
-import { type Clock, IdleTimer, type NodeId, sameAddress } from '../base/index.js';
+import { type Clock, formatAddress, IdleTimer, type NodeId } from '../base/index.js';
 import type { RegistryStore, WorkerLiveness, WorkerRecord } from '../registry/index.js';
 import { BUSY_NOTICE_BYTE, isAuthenticNotice, readBusyNotice } from '../system/index.js';
 import type { Endpoint } from '../transport/index.js';
@@ -23,6 +23,8 @@ export class BusyWorkers {
   private readonly busy = new Map<NodeId, { readonly silence: IdleTimer; renewedMs: number }>();
   /** The latest notice of each worker, kept for as long as a replay would pass the timestamp check. */
   private readonly latest = new Map<NodeId, { instance: string; sequence: number; wallMs: number }>();
+  /** Until when the connections from each address should stay open. One pass over the connections serves all of them. */
+  private readonly openUntilMs = new Map<string, number>();
   private isClosed = false;
 
   constructor(deps: BusyWorkersDependencies) {
@@ -55,13 +57,14 @@ export class BusyWorkers {
     if (latest?.instance === instance && sequence <= latest.sequence) return;
     if (!(Math.abs(clock.wallMs() - wallMs) <= clockToleranceMs)) return;
     if (!ticketKeys.heldByWorker(id, certificate).some((key) => isAuthenticNotice(bytes, instance, key))) return;
+    this.latest.delete(id);
     this.latest.set(id, { instance, sequence, wallMs });
     liveness.setBusy(id, methods);
     this.keepAlive(worker);
   }
 
   private keepAlive(worker: WorkerRecord): void {
-    const { clock, registry, endpoint } = this.deps;
+    const { clock, registry } = this.deps;
     const { id, address, leaseMs } = worker;
     const busy = this.busy.get(id) ?? {
       silence: new IdleTimer(clock, SILENCE_MS, () => this.end(id)),
@@ -74,9 +77,16 @@ export class BusyWorkers {
     busy.renewedMs = nowMs;
     // A renewal fails without a leader, but leases do not age then.
     registry.renew(worker).catch(() => undefined);
-    for (const connection of endpoint.connections()) {
-      if (sameAddress(connection.remote, address)) connection.keepOpen?.(nowMs + leaseMs);
+    if (this.openUntilMs.size === 0) clock.setTimer(KEEP_OPEN_BATCH_MS, () => this.keepOpen(), { unref: true });
+    this.openUntilMs.set(formatAddress(address), nowMs + leaseMs);
+  }
+
+  private keepOpen(): void {
+    for (const connection of this.deps.endpoint.connections()) {
+      const untilMs = this.openUntilMs.get(formatAddress(connection.remote));
+      if (untilMs !== undefined) connection.keepOpen?.(untilMs);
     }
+    this.openUntilMs.clear();
   }
 
   private end(id: NodeId): void {
@@ -84,7 +94,9 @@ export class BusyWorkers {
     this.busy.delete(id);
     liveness.setBusy(id, undefined);
     for (const [other, { wallMs }] of this.latest) {
-      if (clock.wallMs() - wallMs > clockToleranceMs) this.latest.delete(other);
+      // The notices are in the order of their arrival.
+      if (clock.wallMs() - wallMs <= clockToleranceMs) break;
+      this.latest.delete(other);
     }
   }
 }
@@ -95,3 +107,4 @@ export class BusyWorkers {
  */
 const SILENCE_MS = 650;
 const RENEWALS_PER_LEASE = 3;
+const KEEP_OPEN_BATCH_MS = 50;
