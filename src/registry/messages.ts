@@ -112,6 +112,8 @@ export const watchRequestSchema = v.object({
   revision: v.optional(countSchema),
   /** Asks for compact messages. Directors before 0.5.0 ignore this, and send plain ones. */
   compact: v.optional(v.boolean()),
+  /** The client needs a live director and the list of directors, but no workers. Directors before 0.5.0 ignore this. */
+  directorsOnly: v.optional(v.boolean()),
 });
 
 const ticketKeySchema = v.custom<Uint8Array>((key) => key instanceof Uint8Array && key.length === 48, '48 bytes');

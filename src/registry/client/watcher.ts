@@ -24,6 +24,8 @@ export interface RegistryWatcherDependencies extends LocatorDependencies {
   readonly logger: Logger;
   /** The table that the watcher keeps up to date. */
   readonly table: WorkerTable;
+  /** Follows only the directors, so that the table stays empty. Default false. @internal */
+  readonly directorsOnly?: boolean | undefined;
 }
 
 /**
@@ -137,7 +139,7 @@ export class RegistryWatcher {
 
   /** Watches one director until that fails. */
   private async follow(address: SocketAddress): Promise<void> {
-    const { channels, clock, table } = this.deps;
+    const { channels, clock, table, directorsOnly = false } = this.deps;
     const { channel, release } = channels.acquire(anyDirectorAt(address));
     channel.connect(); // The watcher has its own backoff.
     const watch = new AbortController();
@@ -154,7 +156,7 @@ export class RegistryWatcher {
       const { onCarrier } = carrier;
       const options = { priority: 'control', signal: watch.signal, timeoutMs: 0, onCarrier } as const;
       const position = this.needsSnapshot ? { epoch: table.position?.epoch } : table.position;
-      const messages = channel.serverStream(WATCH, { compact: true, ...position }, options);
+      const messages = channel.serverStream(WATCH, { compact: true, directorsOnly, ...position }, options);
       const decoder = new WatchDecoder(table);
       const snapshot: WorkerRecord[] = [];
       for await (const message of messages) this.onMessage(decoder.decode(message), snapshot, idle);

@@ -22,10 +22,19 @@ import { RegistryService } from '../service.js';
 import type { WorkerKey, WorkerRegistration } from '../worker-record.js';
 import type { ClientReports } from './client-reports.js';
 import type { WorkerCertificates } from './lost-workers.js';
+import type { RegistryStore } from './registry-store.js';
 import type { WatchRounds } from './watch-rounds.js';
-import { checkContact, directorsField, type WatchSource, watchRegistry, watchRounds } from './watch-stream.js';
+import {
+  checkContact,
+  directorsField,
+  type WatchSource,
+  watchRegistry,
+  watchRounds,
+  withoutWorkers,
+} from './watch-stream.js';
 
 export interface RegistryHandlersDependencies extends WatchSource {
+  readonly store: RegistryStore;
   readonly ticketKeys: WorkerTicketKeys;
   /** The version of the gossip keys. */
   readonly gossipKeys: { readonly current: { readonly version: number } | undefined };
@@ -44,7 +53,8 @@ export interface RegistryHandlersDependencies extends WatchSource {
 /** Serves `flotilla.registry` from a registry store. */
 export function implementRegistry(deps: RegistryHandlersDependencies): Implementation {
   const { store, logger } = deps;
-  const rounds = watchRounds(deps);
+  const whole = withRounds(deps);
+  const directorsOnly = withRounds(withoutWorkers(deps));
   return implement(RegistryService, {
     register: async (request, context) => {
       authorize(request, context);
@@ -93,13 +103,19 @@ export function implementRegistry(deps: RegistryHandlersDependencies): Implement
       deps.reports.add(request, context);
       return {};
     },
-    watch: (request, context) => watch(deps, rounds, request, context),
+    watch: (request, context) => watch(deps, request.directorsOnly === true ? directorsOnly : whole, request, context),
   });
+}
+
+type SharedSource = WatchSource & { readonly rounds: WatchRounds };
+
+function withRounds(source: WatchSource): SharedSource {
+  return { rounds: watchRounds(source), ...source };
 }
 
 async function* watch(
   deps: RegistryHandlersDependencies,
-  rounds: WatchRounds,
+  source: SharedSource,
   request: WatchRequest,
   context: CallContext,
 ): AsyncGenerator<EncodedWatchMessage, void, undefined> {
@@ -109,7 +125,7 @@ async function* watch(
   const { signal, unlink } = linkSignals(context.signal, ending);
   const waitForReadSlice = (ms: number) => deps.readScheduler.take(context.peer.fingerprint, ms);
   try {
-    yield* watchRegistry({ reportMs, settledInMs, request, signal, rounds, waitForReadSlice, ...deps });
+    yield* watchRegistry({ reportMs, settledInMs, request, signal, waitForReadSlice, ...source });
   } finally {
     unlink();
   }

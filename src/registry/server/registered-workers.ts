@@ -1,12 +1,12 @@
-import { Listeners, type NodeId, type SocketAddress, formatAddress } from '../../base/index.js';
+import { formatAddress, Listeners, type NodeId, type SocketAddress } from '../../base/index.js';
 import type { KeyValue, KvWatch, MetadataStore, WatchEvent } from '../../metadata/index.js';
 import { recordBytes } from '../record-bytes.js';
 import type { RegistryChange, RemovalCause, WorkerRecord } from '../worker-record.js';
 import { CertificateShares } from './certificate-share.js';
-import { WorkerIndex } from './worker-index.js';
 import { ChangeLog } from './change-log.js';
 import { CAUSE_KEY, causeOf } from './registration-end.js';
 import { decodeWorker, type LeasedWorker, REGISTRY_RANGE } from './worker-codec.js';
+import { WorkerIndex } from './worker-index.js';
 
 export interface LoggedChange {
   readonly revision: number;

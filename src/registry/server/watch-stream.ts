@@ -1,6 +1,7 @@
 import { type Clock, DeadlineTimer, RpcError } from '../../base/index.js';
 import type { EncodedWatchMessage, WatchRequest } from '../messages.js';
 import { recordBytes } from '../record-bytes.js';
+import { ChangeLog } from './change-log.js';
 import type { DirectorDirectory } from './director-directory.js';
 import type { LeaderContact } from './leader-contact.js';
 import type { LostWorkers } from './lost-workers.js';
@@ -12,7 +13,7 @@ import type { WorkerLiveness } from './worker-liveness.js';
 
 /** What all watches of a director share. */
 export interface WatchSource {
-  readonly store: RegistryStore;
+  readonly store: Pick<RegistryStore, 'epoch' | 'revision' | 'log' | 'snapshot' | 'sync' | 'watch'>;
   readonly clock: Clock;
   /** The longest time, in milliseconds, without a message to the client from this director. */
   readonly heartbeatMs: number;
@@ -35,7 +36,7 @@ export interface RegistryWatchOptions extends WatchSource {
    */
   readonly reportMs?: number | undefined;
   readonly settledInMs: number;
-  /** The director's {@link watchRounds}. */
+  /** The source's {@link watchRounds}. */
   readonly rounds: WatchRounds;
   /** Resolves when the watch may do about `ms` of work. A thousand watches can request that concurrently. */
   readonly waitForReadSlice: (ms: number) => Promise<void> | undefined;
@@ -81,7 +82,20 @@ export async function* watchRegistry(options: RegistryWatchOptions): Messages {
   }
 }
 
-/** Creates the rounds that all watches of a director share. They follow the sources for as long as those are open. */
+/** The source for clients that need no workers: a registry that stays empty, with an epoch of its own. */
+export function withoutWorkers(source: WatchSource): WatchSource {
+  const position = { epoch: '', revision: 0 };
+  const store: WatchSource['store'] = {
+    ...position,
+    log: new ChangeLog<LoggedChange>(),
+    snapshot: () => ({ ...position, workers: [] }),
+    sync: (timeoutMs) => source.store.sync(timeoutMs),
+    watch: () => ({ type: 'watching', stop: () => undefined }),
+  };
+  return { ...source, store, liveness: undefined, lost: undefined };
+}
+
+/** Creates the rounds that all watches of a source share. They follow it for as long as it is open. */
 export function watchRounds({ store, clock, directors, liveness, contact }: WatchSource): WatchRounds {
   const rounds = new WatchRounds(clock);
   store.watch(store.revision, rounds.notify);
