@@ -47,6 +47,10 @@ export interface CommonParts {
   readonly measure?: (() => readonly Metric[]) | undefined;
   /** Counts the application's active `registry.watch()` loops. */
   readonly watches?: { count: number } | undefined;
+  /** Further options of the registry watcher. @internal */
+  readonly watching?:
+    | { readonly directorsOnly: boolean; readonly gossipedDirectors: () => readonly string[] }
+    | undefined;
   /** Closes the sockets. */
   readonly dispose: () => Promise<void>;
 }
@@ -179,12 +183,20 @@ function workerSet(
  * ones and through `workers`.
  */
 function registryWatcher(
-  { runtime, settings, directors }: CommonParts,
+  { runtime, settings, directors, watching }: CommonParts,
   channels: ChannelPool,
   table: WorkerTable,
   workers: () => readonly WorkerRecord[],
 ): RegistryWatcher {
-  return new RegistryWatcher({ ...runtime, directors, channels, table, reconnect: settings.reconnect, workers });
+  return new RegistryWatcher({
+    ...runtime,
+    ...watching,
+    directors,
+    channels,
+    table,
+    reconnect: settings.reconnect,
+    workers,
+  });
 }
 
 /** Returns the connected workers, which are probably alive, or all workers if none is connected. */

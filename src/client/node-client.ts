@@ -1,4 +1,4 @@
-import type { SocketAddress } from '../base/index.js';
+import { formatAddress, type SocketAddress } from '../base/index.js';
 import type { ClientSettings } from '../config/index.js';
 import { channelOpener, type NodeRuntime } from '../node/index.js';
 import type { CallContext, ServerInterceptor } from '../rpc/index.js';
@@ -14,6 +14,8 @@ export interface NodeClientOptions {
   readonly directors: () => readonly SocketAddress[];
   /** The interceptors of the node. Those with a `client` also wrap the calls of this client. */
   readonly interceptors: readonly ServerInterceptor[];
+  /** The client calls only directors, so it needs no copy of the registry. Default false. */
+  readonly directorsOnly?: boolean;
 }
 
 /**
@@ -63,7 +65,7 @@ export class NodeClient implements ClientOfNode {
   }
 
   private open(): ClusterClient {
-    const { runtime, settings, directors } = this.options;
+    const { runtime, settings, directors, directorsOnly = false } = this.options;
     const interceptors = this.options.interceptors.flatMap(({ client }) => client ?? []);
     const parts = {
       runtime,
@@ -71,6 +73,8 @@ export class NodeClient implements ClientOfNode {
       directors: directors(),
       open: channelOpener(runtime, settings),
       strategy: undefined,
+      // It knows no workers that it could ask where the directors have moved, but its node finds them.
+      watching: directorsOnly ? { directorsOnly, gossipedDirectors: () => directors().map(formatAddress) } : undefined,
       // The application may close this client. The next use opens a new one.
       dispose: async () => {
         this.opened = undefined;

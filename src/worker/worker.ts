@@ -94,6 +94,8 @@ export class Worker implements AsyncDisposable {
   private readonly audit: AuditLog;
   private readonly accessFollower: AccessFollower;
   private readonly nodeClient: NodeClient;
+  /** Takes and reports jobs. With `nodeClient`, every worker that runs jobs would receive the changes of all others. */
+  private readonly jobClient: NodeClient;
   private readonly attachments: Attachments;
   private readonly jobs: WorkerJobs;
   private readonly causes: UnreadyCauses;
@@ -130,11 +132,17 @@ export class Worker implements AsyncDisposable {
     this.access = new AccessControl((call) => this.audit.denied(call));
     const directors = () => this.registration.directors.list();
     this.nodeClient = new NodeClient({ runtime, settings, interceptors, directors });
+    this.jobClient = new NodeClient({ runtime, settings, interceptors: [], directors, directorsOnly: true });
     this.busy = new BusyReporter({ runtime, self: this.self, busyMsMax: settings.lease.busyMsMax, directors, watch });
     const host = this.newHost(options);
     this.attachments = new Attachments(services, host);
     const isDenied = (fingerprint: string): boolean => this.isDenied(fingerprint);
-    this.jobs = new WorkerJobs(() => ({ ...host, isDenied, calls: new LocalCalls(this.server, this.self.address) }));
+    this.jobs = new WorkerJobs(() => ({
+      ...host,
+      client: () => this.jobClient.ready(),
+      isDenied,
+      calls: new LocalCalls(this.server, this.self.address),
+    }));
     this.server = this.newServer(options);
     this.gossip = gossips ? this.newGossip(options) : undefined;
     this.registration = this.newRegistration(options);
@@ -347,7 +355,7 @@ export class Worker implements AsyncDisposable {
       await this.pools?.close();
     }
     await attachments.close();
-    await this.nodeClient.drain();
+    await Promise.all([this.nodeClient.drain(), this.jobClient.drain()]);
     // Members that miss the leave message have to detect the departure by probing.
     await Promise.race([leaving, pause(clock, LEAVE_TIMEOUT_MS)]);
     // Clients close their connections themselves when they have the last reply and know that the worker has left.
@@ -411,7 +419,7 @@ export class Worker implements AsyncDisposable {
     this.jobs.close();
     await this.pools?.close();
     await this.attachments.close();
-    await this.nodeClient.close();
+    await Promise.all([this.nodeClient.close(), this.jobClient.close()]);
     this.audit.close();
     this.busy.close();
     this.tickets.close();
