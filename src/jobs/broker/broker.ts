@@ -64,21 +64,18 @@ export class JobBroker {
    */
   static async open(deps: BrokerDependencies, ending: AbortController): Promise<JobBroker> {
     const broker = new JobBroker(deps, ending);
-    const { table, links, placement, ended } = broker;
+    const { table, links, ended } = broker;
     await table.journal.takeOver();
     await broker.claims.load();
     if (table.journal.outOfSpace === undefined) await broker.families.completeCancellations();
     ended.throwIfAborted();
     // The previous leader may have renewed any claim just before it ended, so all leases start again.
     for (const link of links.byName.values()) link.heardMs = deps.clock.nowMs();
-    const watch = deps.registry.watch(deps.registry.revision, () => {
-      placement.onRegistryChange();
-      broker.tickIn(REGISTRY_BATCH_MS);
-    });
+    const watch = deps.registry.watch(deps.registry.revision, () => broker.tickIn(REGISTRY_BATCH_MS));
     ended.addEventListener('abort', () => {
       if (watch.type === 'watching') watch.stop();
       broker.timer?.cancel();
-      for (const link of links.byName.values()) link.answer?.();
+      links.close();
       deps.reportQueues([]);
     });
     broker.tick();

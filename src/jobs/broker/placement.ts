@@ -16,7 +16,8 @@ export class Placement {
   private readonly deps: BrokerDependencies;
   private readonly links: WorkerLinks;
   private readonly methods = new WeakMap<JobQueue, MethodWorkers>();
-  private wokenMs = new WeakMap<JobQueue, number>();
+  /** When all workers of a queue were last woken, and the registry's revision up to which later ones have been. */
+  private readonly woken = new WeakMap<JobQueue, { readonly atMs: number; revision: number }>();
 
   constructor(deps: BrokerDependencies, links: WorkerLinks) {
     this.deps = deps;
@@ -75,18 +76,27 @@ export class Placement {
     return this.workersOf(queue).health;
   }
 
-  /** Wakes the workers of a method, at most once per second unless the registry has changed. */
+  /** Wakes the workers of a method: all of them at most once per second, and in between those that have changed. */
   wakeFor(queue: JobQueue): void {
     const nowMs = this.deps.clock.nowMs();
-    if (nowMs - (this.wokenMs.get(queue) ?? Number.NEGATIVE_INFINITY) < WAKE_INTERVAL_MS) return;
-    this.wokenMs.set(queue, nowMs);
-    for (const record of this.registered(queue)) {
+    for (const record of this.dueForWake(queue, nowMs)) {
       if (this.links.of(record)?.isAwake(nowMs) !== true) this.links.wake(record);
     }
   }
 
-  onRegistryChange(): void {
-    this.wokenMs = new WeakMap();
+  private dueForWake(queue: JobQueue, nowMs: number): readonly WorkerRecord[] {
+    const { registry } = this.deps;
+    const { log } = registry;
+    const woken = this.woken.get(queue);
+    if (woken === undefined || nowMs - woken.atMs >= WAKE_INTERVAL_MS) {
+      this.woken.set(queue, { atMs: nowMs, revision: log.revision });
+      return this.registered(queue);
+    }
+    const changes = log.after(woken.revision) ?? [];
+    woken.revision = log.revision;
+    return changes
+      .flatMap(({ change }) => (change.type === 'put' ? change.worker : []))
+      .filter((record) => registry.get(record.id) === record && this.poolOf(queue, ORDINARY).includes(record));
   }
 
   private ifFree(pool: WorkerPool, link: WorkerLink | undefined, record: JobRecord): WorkerLink | undefined {

@@ -10,6 +10,9 @@ export class WorkerLinks {
   readonly byName = new Map<string, WorkerLink>();
   private readonly deps: BrokerDependencies;
   private readonly waking = new Set<string>();
+  /** Those of `waking` that wait for a later batch. */
+  private readonly unwoken: WorkerRecord[] = [];
+  private batchSize = 0;
   private readonly namePrefix: string;
   private lastNumber = 0;
 
@@ -34,10 +37,11 @@ export class WorkerLinks {
   }
 
   /** @throws RpcError `STARTING` for a worker that is neither registered nor known */
-  ofCaller(name: string): WorkerLink {
+  ofCaller(certificate: NodeId, instance: string): WorkerLink {
+    const name = `${certificate} ${instance}`;
     const known = this.byName.get(name);
     if (known !== undefined) return known;
-    const record = this.deps.registry.snapshot().workers.find((each) => linkNameOf(each) === name);
+    const record = this.deps.registry.withInstance(instance).find((each) => linkNameOf(each) === name);
     if (record === undefined) throw RpcError.of('STARTING', 'the worker is not registered');
     return this.open(name, record.id);
   }
@@ -57,10 +61,28 @@ export class WorkerLinks {
     if (this.byName.get(link.name) === link) this.byName.delete(link.name);
   }
 
-  /** Tells a worker to ask for jobs. */
-  wake({ id, address, instance }: WorkerRecord): void {
-    if (this.waking.has(instance)) return;
-    this.waking.add(instance);
+  /** Tells a worker to ask for jobs. Each call needs a handshake, so thousands of workers are woken in batches. */
+  wake(record: WorkerRecord): void {
+    if (this.waking.has(record.instance)) return;
+    this.waking.add(record.instance);
+    if (this.batchSize < WAKES_PER_BATCH) this.sendWake(record);
+    else this.unwoken.push(record);
+  }
+
+  /** Answers the waiting requests, and wakes no more workers. */
+  close(): void {
+    this.unwoken.length = 0;
+    for (const link of this.byName.values()) link.answer?.();
+  }
+
+  private nextBatch(): void {
+    this.batchSize = 0;
+    for (const record of this.unwoken.splice(0, WAKES_PER_BATCH)) this.sendWake(record);
+  }
+
+  private sendWake({ id, address, instance }: WorkerRecord): void {
+    if (this.batchSize === 0) this.deps.clock.setTimer(WAKE_BATCH_MS, () => this.nextBatch(), { unref: true });
+    this.batchSize += 1;
     void this.deps.channels
       .ask({ address, role: 'worker', id }, WAKE, {}, { priority: 'control', timeoutMs: WAKE_TIMEOUT_MS })
       .catch((error: unknown) => this.deps.logger.debug({ worker: id, error }, 'a worker cannot be woken for jobs'))
@@ -73,4 +95,7 @@ export function linkNameOf({ id, certificate = id, instance }: WorkerRecord): st
 }
 
 export const WAKE_TIMEOUT_MS = 5_000;
+const WAKES_PER_BATCH = 8;
+/** 5,000 workers are woken within {@link WAKE_TIMEOUT_MS}, if the leader has the CPU time for it. */
+const WAKE_BATCH_MS = 5;
 const WAKE = methodRef(JobWorkerService, 'wake');

@@ -77,10 +77,12 @@ export class WorkerPool {
   /** In the order in which their registrations last changed. */
   registered(order: Order = 'oldestFirst'): readonly WorkerRecord[] {
     const { registry } = this.deps;
-    if (this.cache?.revision !== registry.revision) {
+    // `registry.revision` would also grow with every write of a job.
+    const { revision } = registry.log;
+    if (this.cache?.revision !== revision) {
       const records = registry.snapshot().workers.filter((record) => this.includes(record));
       records.sort((a, b) => a.revision - b.revision);
-      this.cache = { revision: registry.revision, oldestFirst: records, newestFirst: records.toReversed() };
+      this.cache = { revision, oldestFirst: records, newestFirst: records.toReversed() };
     }
     return this.cache[order];
   }
@@ -109,7 +111,7 @@ export class WorkerPool {
   }
 
   /** The registration decides, which operators can see. What a worker offers in its requests is not enough. */
-  private includes(record: WorkerRecord): boolean {
+  includes(record: WorkerRecord): boolean {
     let isIncluded = this.matching.get(record);
     if (isIncluded === undefined) {
       const { state, methods, tags } = record;

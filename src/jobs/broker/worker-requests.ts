@@ -37,7 +37,7 @@ export class WorkerRequests {
   /** @throws RpcError `STARTING` for a worker that is neither registered nor known */
   async take(request: TakeRequest, peer: CallPeer): Promise<TakeReply> {
     const { journal } = this.table;
-    const link = this.links.ofCaller(`${peer.id} ${request.instance}`);
+    const link = this.links.ofCaller(peer.id, request.instance);
     const { session } = link;
     // Suppose that request 7 is delayed, and arrives after the reply to request 8 has started an attempt. It does not name
     // that attempt, which would count as undelivered and start again. The session orders requests across leaders.
