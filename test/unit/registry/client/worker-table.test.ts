@@ -39,6 +39,15 @@ describe('WorkerTable', () => {
     expect(table.list()).to.equal(table.list());
   });
 
+  it('keeps the list in order through changes, and never changes a list that it has returned', () => {
+    const { table } = tableOf(worker('b'), worker('d'), worker('f'));
+    const before = table.list();
+    table.apply(['g', 'a', 'c', 'd'].map((id) => ({ type: 'put', revision: 6, worker: worker(id, { revision: 6 }) })));
+    table.apply([{ type: 'removed', revision: 7, id: nodeId('b'), instance: 'i1', cause: 'expired' }]);
+    expect(table.list().map(({ id, revision }) => id + revision)).to.deep.equal(['a6', 'c6', 'd6', 'f1', 'g6']);
+    expect(before.map(({ id, revision }) => id + revision)).to.deep.equal(['b1', 'd1', 'f1']);
+  });
+
   it('ignores changes that it already has', () => {
     const { table, changes } = tableOf(worker('w1'));
     table.apply([{ type: 'removed', revision: 5, id: nodeId('w1'), instance: 'i1', cause: 'expired' }]);

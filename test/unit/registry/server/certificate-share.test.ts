@@ -27,6 +27,19 @@ describe('workers that share a certificate', () => {
     expect(reasonOf('thumbs-new', all.slice(1))).to.equal('none');
   });
 
+  it('get back the share of a worker that has left', () => {
+    const shares = new CertificateShares();
+    const large = worker('thumbs-eu-1', LIMITS.sharedCertificateMethodsMax);
+    const check = (id: string) => () => shares.check({ id: nodeId(id) }, worker(`${id}-2`, 1), undefined);
+    shares.add(worker('thumbs-eu-0'));
+    shares.add(large);
+    expect(check('thumbs')).to.throw('is limited to');
+    expect(check('thumbs-eu')).to.throw('is limited to');
+    expect(check('thumbs-e')).not.to.throw();
+    shares.delete(large);
+    expect(check('thumbs')).not.to.throw();
+  });
+
   it('cannot have tens of megabytes in long names', () => {
     const methods = Array(1_024).fill({ ...METHOD, name: '字'.repeat(250) });
     const long = Array.from({ length: 21 }, (_, at) => ({ ...worker(`thumbs-${at}`), methods }));
