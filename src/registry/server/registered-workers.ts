@@ -5,7 +5,7 @@ import type { RegistryChange, RemovalCause, WorkerRecord } from '../worker-recor
 import { CertificateShares } from './certificate-share.js';
 import { ChangeLog } from './change-log.js';
 import { CAUSE_KEY, causeOf } from './registration-end.js';
-import { decodeWorker, type LeasedWorker, REGISTRY_RANGE } from './worker-codec.js';
+import { decodeWorker, type LeasedWorker, REGISTRY_PREFIX, REGISTRY_RANGE } from './worker-codec.js';
 import { WorkerIndex } from './worker-index.js';
 
 export interface LoggedChange {
@@ -77,7 +77,7 @@ export class RegisteredWorkers {
   }
 
   private watchFrom(revision: number): KvWatch {
-    return this.metadata.watch({ range: REGISTRY_RANGE, fromRevision: revision, withPrevious: true }, () =>
+    return this.metadata.watch({ range: REGISTRY_RANGE, fromRevision: revision, withPrevious: false }, () =>
       this.catchUp(),
     );
   }
@@ -89,9 +89,30 @@ export class RegisteredWorkers {
         this.onStateReplaced();
         return;
       }
-      for (const { change, lease } of readChanges(answer.events)) this.apply(change, lease);
+      this.applyEvents(answer.events);
       this.revisionReached = answer.revision;
       if (!answer.more) return;
+    }
+  }
+
+  /** The events have to be those of whole revisions. */
+  private applyEvents(events: readonly WatchEvent[]): void {
+    let causeRevision = 0;
+    let cause: RemovalCause = 'expired';
+    for (const { key, revision, item } of events) {
+      if (key === CAUSE_KEY) {
+        causeRevision = revision;
+        cause = causeOf(item);
+      } else if (item !== undefined) {
+        const put = decodeWorker(item);
+        if (put !== undefined) this.apply({ type: 'put', revision, worker: put.record }, put.lease);
+      } else {
+        const gone = this.workersById.get(key.slice(REGISTRY_PREFIX.length) as NodeId);
+        if (gone === undefined) continue;
+        const { id, instance } = gone.record;
+        const why = revision === causeRevision ? cause : 'expired';
+        this.apply({ type: 'removed', revision, id, instance, cause: why }, 0);
+      }
     }
   }
 
@@ -167,39 +188,6 @@ export class RegisteredWorkers {
 /** The record that a change has put is either still registered, or the previous one of a later change. */
 function retainedBytes({ previous }: LoggedChange): number {
   return previous === undefined ? 0 : recordBytes(previous);
-}
-
-/** A change, with the lease of the record that was put; 0 for a removal. */
-interface LeasedChange {
-  readonly change: RegistryChange;
-  readonly lease: number;
-}
-
-/**
- * Converts events of `REGISTRY_RANGE` to changes of workers. The events need previous values, and have to be those of
- * whole revisions.
- */
-function readChanges(events: readonly WatchEvent[]): LeasedChange[] {
-  const changes: LeasedChange[] = [];
-  let causeRevision = 0;
-  let cause: RemovalCause = 'expired';
-  for (const { key, revision, item, previous } of events) {
-    if (key === CAUSE_KEY) {
-      causeRevision = revision;
-      cause = causeOf(item);
-    } else if (item !== undefined) {
-      const put = decodeWorker(item);
-      if (put === undefined) continue;
-      changes.push({ change: { type: 'put', revision, worker: put.record }, lease: put.lease });
-    } else {
-      const gone = previous === undefined ? undefined : decodeWorker(previous);
-      if (gone === undefined) continue;
-      const { id, instance } = gone.record;
-      const why = revision === causeRevision ? cause : 'expired';
-      changes.push({ change: { type: 'removed', revision, id, instance, cause: why }, lease: 0 });
-    }
-  }
-  return changes;
 }
 
 const EVENTS_PER_POLL = 1_000;

@@ -94,7 +94,11 @@ function sharedValuesOf(worker: WorkerRecord): SharedValues {
 }
 
 function withDigest(value: object): SharedValue {
-  return { value, digest: createHash('sha256').update(JSON.stringify(value)).digest('base64') };
+  const json = JSON.stringify(value);
+  return {
+    value,
+    digest: json.length <= UNHASHED_CHARS_MAX ? json : createHash('sha256').update(json).digest('base64'),
+  };
 }
 
 function differsOnlyInStatus(one: WorkerRecord, other: WorkerRecord): boolean {
@@ -109,3 +113,5 @@ function differsOnlyInStatus(one: WorkerRecord, other: WorkerRecord): boolean {
 
 /** Records never change, and each is sent to all clients. */
 const sharedValues = new WeakMap<WorkerRecord, SharedValues>();
+/** A short value is its own digest, because hashing is most of the cost of a director's first snapshot. */
+const UNHASHED_CHARS_MAX = 128;
