@@ -20,9 +20,11 @@ export class ChangeLog<Entry extends { readonly revision: number }> {
     this.entries.push(entry);
     this.bytes += this.bytesOf(entry);
     while (this.entries.length > ENTRIES_MAX || this.bytes > BYTES_MAX) {
-      const oldest = this.entries.shift() as Entry;
-      this.bytes -= this.bytesOf(oldest);
-      this.oldestRevision = oldest.revision;
+      // Each removal moves all other entries, so they are removed in batches.
+      for (const oldest of this.entries.splice(0, Math.ceil(this.entries.length * DISCARDED_SHARE))) {
+        this.bytes -= this.bytesOf(oldest);
+        this.oldestRevision = oldest.revision;
+      }
     }
   }
 
@@ -43,3 +45,4 @@ export class ChangeLog<Entry extends { readonly revision: number }> {
 /** A client that is further behind gets the whole state. */
 const ENTRIES_MAX = 4_096;
 const BYTES_MAX = 16 * 1024 * 1024;
+const DISCARDED_SHARE = 1 / 64;
