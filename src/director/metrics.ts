@@ -136,7 +136,7 @@ export function reporterOf({ runtime, server, cluster }: ClusterHandlersDependen
     ...runtime,
     identity: { id: runtime.identity.id, role: 'director' },
     server,
-    paths: () => pathsOf(cluster()?.gossip.node),
+    paths: (countMax) => pathsOf(cluster()?.gossip.node, countMax),
     groups: () => workOf(cluster()),
   });
 }

@@ -24,9 +24,10 @@ import {
   roleOf,
   userTags,
 } from './cluster-member.js';
+import { GOSSIP_BOUNDS } from './core/bounds.js';
 import type { GossipEvent, GossipMember } from './core/effects.js';
 import { GossipCore } from './core/gossip-core.js';
-import type { Alive, Datagram, Tags } from './core/messages.js';
+import type { Alive, Datagram, MemberState, Tags } from './core/messages.js';
 import type { GossipOptions } from './core/options.js';
 import type { Keyring } from './core/sealing/keyring.js';
 import { DatagramTransport } from './datagram-transport.js';
@@ -216,9 +217,26 @@ export class GossipNode {
     return this.core.members().map((member) => this.toClusterMember(member));
   }
 
+  /**
+   * The first other members with this role in one of these states. In a large cluster it is much cheaper than `members`.
+   *
+   * @internal
+   */
+  peers(role: NodeRole, states: readonly MemberState[], countMax?: number): GossipMember[] {
+    const matches = (lastAlive: Alive, state: MemberState): boolean =>
+      states.includes(state) && roleOf(lastAlive) === role && lastAlive.id !== this.id;
+    return this.core.membersWhere(matches, countMax);
+  }
+
   member(id: NodeId): ClusterMember | undefined {
     const member = this.core.member(id);
     return member === undefined ? undefined : this.toClusterMember(member);
+  }
+
+  /** Two fields of `member`, which are cheap enough to read for thousands of members. @internal */
+  healthOf(id: NodeId): Pick<ClusterMember, 'state' | 'health'> | undefined {
+    const member = this.core.member(id);
+    return member === undefined ? undefined : { state: member.state, health: this.core.healthScore(id) ?? 1 };
   }
 
   /** Calls `listener` for each event of one type. Returns a function that removes it. Its errors are logged. */
@@ -275,14 +293,17 @@ export class GossipNode {
     const atMs = this.clock.wallMs() - (this.clock.nowMs() - event.atMs);
     if (!('member' in event)) {
       const hint = event.type === 'partitionSuspected' ? { hint: PARTITION_HINT } : {};
-      this.logger.warn({ ...event, atMs, ...hint }, `gossip: ${event.type}`);
+      const missing = 'missing' in event ? { missing: event.missing.slice(0, GOSSIP_BOUNDS.smallClusterMax) } : {};
+      this.logger.warn({ ...event, ...missing, atMs, ...hint }, `gossip: ${event.type}`);
       this.hub.emit({ ...event, atMs });
       return;
     }
     const member = this.toClusterMember(event.member);
     const isGone = event.type === 'failed' || event.type === 'left';
     if (isGone) this.calls.forget(member.id);
-    const level = isGone ? 'info' : 'debug';
+    // If every worker logged every departure, replacing 5,000 workers would write 25 million lines.
+    const logsDepartures = this.init.role === 'director' || this.core.liveCount <= GOSSIP_BOUNDS.smallClusterMax;
+    const level = isGone && (logsDepartures || member.role === 'director') ? 'info' : 'debug';
     this.logger[level]({ member: member.id, at: formatAddress(member.address) }, `gossip: member ${event.type}`);
     if (event.type === 'joined') for (const wake of [...this.joinWaiters]) wake();
     this.hub.emit({ type: event.type, member, atMs });
@@ -410,15 +431,18 @@ export function gossipMetrics(gossip: GossipNode | undefined): Metric[] {
 }
 
 /**
- * Round-trip times and missed probes from this node to each live member. Directors come first, because all nodes see
- * them.
+ * Round-trip times and missed probes from this node to the first live members. Directors come first, because all nodes
+ * see them.
  */
 export function pathsOf(
-  gossip: Pick<GossipNode, 'members'> | undefined,
+  gossip: GossipNode | undefined,
+  countMax: number,
 ): { readonly to: NodeId; readonly roundTripMs?: number; readonly missed: number }[] {
-  const others = gossip?.members().filter(({ isSelf, state }) => !isSelf && state !== 'dead' && state !== 'left') ?? [];
-  return others
-    .sort((a, b) => Number(b.role === 'director') - Number(a.role === 'director'))
+  if (gossip === undefined) return [];
+  const live = ['alive', 'suspect'] as const;
+  const directors = gossip.peers('director', live, countMax);
+  return [...directors, ...gossip.peers('worker', live, countMax - directors.length)]
+    .flatMap(({ id }) => gossip.member(id) ?? [])
     .map(({ id, roundTripMs, missedProbes }) => {
       return { to: id, ...(roundTripMs === undefined ? {} : { roundTripMs }), missed: missedProbes };
     });

@@ -246,22 +246,28 @@ interface FetchSecretsOptions {
   readonly timeoutMs?: number | undefined;
 }
 
+interface FetchedSecrets extends GossipSecrets {
+  /** The seed that has answered. */
+  readonly source: SocketAddress;
+}
+
 /**
  * Asks the members at these addresses, one after another, for the id and the gossip keys of the cluster. They answer
  * only directors and workers, which they recognize by their certificates.
  *
  * @throws FlotillaError `JOIN_FAILED` when no member answers
  */
-export async function fetchGossipSecrets(options: FetchSecretsOptions): Promise<GossipSecrets> {
+export async function fetchGossipSecrets(options: FetchSecretsOptions): Promise<FetchedSecrets> {
   const { channels, seeds, timeoutMs = 10_000 } = options;
   let why = 'no address was given';
   for (const address of seeds) {
     for (const role of SEED_ROLES) {
       try {
         const options = { priority: 'control', timeoutMs } as const;
-        return await channels.use({ address, role, id: undefined }, async (channel) =>
-          checkSecrets(await channel.unary(SECRETS, {}, options)),
+        const answer = await channels.use({ address, role, id: undefined }, (channel) =>
+          channel.unary(SECRETS, {}, options),
         );
+        return { source: address, ...checkSecrets(answer) };
       } catch (error) {
         why = `${formatAddress(address)}: ${messageOf(error)}`;
         if (!mayHaveOtherRole(error)) break;
@@ -272,13 +278,13 @@ export async function fetchGossipSecrets(options: FetchSecretsOptions): Promise<
 }
 
 function checkSecrets(answer: unknown): GossipSecrets {
-  const { clusterId, keys, observed } = (answer ?? {}) as Readonly<Record<string, unknown>>;
+  const { clusterId, keys, observed, isLarge } = (answer ?? {}) as Readonly<Record<string, unknown>>;
   const isWellFormed = typeof clusterId === 'string' && Array.isArray(keys) && keys.length > 0;
   if (!isWellFormed || !keys.every((key) => key instanceof Uint8Array && key.length === KEY_BYTES)) {
     throw RpcError.of('PEER_VIOLATION', 'the reply lacks the cluster id or the gossip keys');
   }
   const copies = keys.map((key: Uint8Array) => key.slice());
-  return { clusterId, keys: copies, ...(typeof observed === 'string' ? { observed } : {}) };
+  return { clusterId, keys: copies, isLarge: isLarge === true, ...(typeof observed === 'string' ? { observed } : {}) };
 }
 
 const SECRETS = methodRef(GossipService, 'secrets');

@@ -20,7 +20,7 @@ export async function mergeEntries(
   const slices = new WorkSlices(clock);
   for (let from = 0; from < entries.length; from += STEP_ENTRIES) {
     if (slices.isOver) await slices.next();
-    core.acceptPush({ sender, entries: entries.slice(from, from + STEP_ENTRIES) }, clock.nowMs());
+    core.acceptPush({ sender, entries: entries.slice(from, from + STEP_ENTRIES) }, clock.nowMs(), entries.length);
     pump();
   }
 }

@@ -10,6 +10,8 @@ export interface GossipSecrets {
    * it.
    */
   readonly observed?: string | undefined;
+  /** The member list is large, so a joining node should fetch it from one member only. Missing otherwise. */
+  readonly isLarge?: boolean | undefined;
 }
 
 /**

@@ -13,7 +13,7 @@ export interface ActivitySources {
   readonly loop?: LoopMeter | undefined;
   /** How long the event loop of the process has been busy since its start, in milliseconds. */
   readonly busyMs?: (() => number) | undefined;
-  readonly paths?: (() => readonly NodePath[]) | undefined;
+  readonly paths?: ((countMax: number) => readonly NodePath[]) | undefined;
   /** Latency histograms of Raft groups, by group name and kind of work. */
   readonly groups?: (() => readonly GroupWork[]) | undefined;
 }
@@ -66,7 +66,7 @@ export class ActivityLog {
       groups: this.groups.since(groups?.() ?? []).map(({ of: { group, work }, latency }) => {
         return { group, work, durations: latency.snapshot() };
       }),
-      paths: (paths?.() ?? []).slice(0, PATHS_MAX),
+      paths: paths?.(PATHS_MAX) ?? [],
     };
   }
 

@@ -9,6 +9,7 @@ import {
   pause,
   RpcError,
   type SocketAddress,
+  sameAddress,
   unmapIpv4,
 } from '../base/index.js';
 import { type GossipSettings, gossipNodeOptions } from '../config/index.js';
@@ -25,6 +26,8 @@ export interface WorkerGossipDependencies {
   readonly channels: ChannelPool;
   /** Addresses of directors or workers of the cluster. One reachable address is enough. */
   readonly seeds: () => readonly SocketAddress[];
+  /** The director that the worker registers with, once it has chosen one. */
+  readonly director: () => SocketAddress | undefined;
   readonly settings: GossipSettings;
   /** Whether the worker has the deny list of the cluster yet. */
   readonly hasDenyList: () => boolean;
@@ -71,9 +74,8 @@ export class WorkerGossip {
    * the old one is confirmed dead.
    */
   knownDirectors(): string[] {
-    const members = this.gossip?.members() ?? [];
-    return members
-      .filter(({ role, state }) => role === 'director' && state !== 'left')
+    const directors = this.gossip?.peers('director', ['alive', 'suspect', 'dead']) ?? [];
+    return directors
       .flatMap(({ address, otherAddress, state }) => [
         ...(otherAddress === undefined ? [] : [otherAddress]),
         ...(state === 'dead' ? [] : [address]),
@@ -83,8 +85,7 @@ export class WorkerGossip {
 
   /** The other workers that are alive. */
   otherWorkers(): readonly { readonly id: NodeId; readonly address: SocketAddress }[] {
-    const members = this.gossip?.members() ?? [];
-    return members.filter(({ role, state, isSelf }) => role === 'worker' && state === 'alive' && !isSelf);
+    return this.gossip?.peers('worker', ['alive']) ?? [];
   }
 
   /** Returns the addresses of the directors. It waits at most `timeoutMs` until one is known. */
@@ -141,9 +142,13 @@ export class WorkerGossip {
     }
   }
 
+  /** Asks the worker's own director first. That needs no handshake, and spreads the workers over the directors. */
   private fetchSecrets(): ReturnType<typeof fetchGossipSecrets> {
     const { channels, seeds } = this.deps;
-    return fetchGossipSecrets({ channels, seeds: seeds(), timeoutMs: ASK_TIMEOUT_MS });
+    const director = this.deps.director();
+    const isOwn = (seed: SocketAddress): boolean => director !== undefined && sameAddress(seed, director);
+    const ordered = [...seeds()].sort((a, b) => Number(isOwn(b)) - Number(isOwn(a)));
+    return fetchGossipSecrets({ channels, seeds: ordered, timeoutMs: ASK_TIMEOUT_MS });
   }
 
   private async join(secrets: Awaited<ReturnType<typeof fetchGossipSecrets>>): Promise<void> {
@@ -163,6 +168,8 @@ export class WorkerGossip {
     });
     this.gossip = gossip;
     this.startedOrClosed.resolve();
+    // Each seed would send the whole member list, so the others are only asked if the first attempt fails.
+    if (secrets.isLarge) await gossip.join([secrets.source], { timeoutMs: ASK_TIMEOUT_MS }).catch(() => undefined);
     await gossip.join(this.deps.seeds(), { timeoutMs: 0 });
   }
 

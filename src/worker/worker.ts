@@ -163,7 +163,7 @@ export class Worker implements AsyncDisposable {
       ...runtime,
       identity: { id: identity.id, role: 'worker' },
       server: () => this.server,
-      paths: () => pathsOf(this.gossip?.node),
+      paths: (countMax) => pathsOf(this.gossip?.node, countMax),
     });
     this.readiness = assembly.readiness ?? new ReadinessMonitor(services, this.causes, clock);
     this.begin();
@@ -510,6 +510,7 @@ export class Worker implements AsyncDisposable {
       reconnect: settings.reconnect,
       channels: this.channels,
       hasDenyList: () => this.access.state !== undefined,
+      director: () => this.registration?.directors.current,
       seeds: () => this.registration?.directors.list() ?? directors,
     });
   }

@@ -17,6 +17,8 @@ export const GOSSIP_BOUNDS = {
   exchangeBytesMax: 2 * 1_024 * 1_024,
   /** Number of members that one node stores. Those that displace none are counted in `membersRefused`. */
   membersMax: 16_384,
+  /** Number of members up to which a node does redundant work whose total cost grows with the square of that number. */
+  smallClusterMax: 128,
   /** Number of concurrent probes that one node relays for others. */
   relaysMax: 1_024,
   /**

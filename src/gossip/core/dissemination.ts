@@ -1,4 +1,5 @@
 import { type NodeId, type SocketAddress, sameAddress } from '../../base/index.js';
+import { GOSSIP_BOUNDS } from './bounds.js';
 import type { GossipContext } from './context.js';
 import { STATE } from './member-table.js';
 import type { GossipMembership } from './membership.js';
@@ -129,6 +130,10 @@ export class Dissemination {
   private trySeed(): void {
     const { table, outbox, random } = this.context;
     if (this.seeds.length === 0 || this.joinDueMs !== Number.POSITIVE_INFINITY) return;
+    // A seed that is given by name matches no member's address. All members have the same seeds, so in a large cluster
+    // only some of them try in each interval.
+    const { smallClusterMax } = GOSSIP_BOUNDS;
+    if (table.liveCount > smallClusterMax && random.int(table.liveCount) >= smallClusterMax) return;
     const to = this.seeds[random.int(this.seeds.length)] as SocketAddress;
     let isMember = false;
     table.each((slot, lastAlive) => {

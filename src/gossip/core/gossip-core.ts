@@ -16,7 +16,7 @@
 
 import type { NodeId, SocketAddress } from '../../base/index.js';
 import { GOSSIP_BOUNDS } from './bounds.js';
-import { aliveSize } from './codec/datagram-codec.js';
+import { entrySize } from './codec/exchange-codec.js';
 import { checkTags } from './codec/fields.js';
 import { GossipContext } from './context.js';
 import { healthScoreOf } from './detection/phi-accrual.js';
@@ -25,7 +25,7 @@ import { Relays } from './detection/relays.js';
 import { Dissemination } from './dissemination.js';
 import type { FallbackProbe, GossipEffects, GossipMember } from './effects.js';
 import type { IdTable } from './id-table.js';
-import { STATE } from './member-table.js';
+import { STATE, stateName } from './member-table.js';
 import { GossipMembership } from './membership.js';
 import type {
   Alive,
@@ -34,6 +34,7 @@ import type {
   ExchangeReply,
   ExchangeRequest,
   GossipMessage,
+  MemberState,
   MemberUpdate,
   Ping,
   Tags,
@@ -223,8 +224,18 @@ export class GossipCore {
 
   /** All known members in no particular order, including this node and those that failed or left. O(N). */
   members(): GossipMember[] {
+    return this.membersWhere(() => true);
+  }
+
+  /** The first members that match. It allocates nothing for the others. O(N). */
+  membersWhere(
+    matches: (lastAlive: Alive, state: MemberState) => boolean,
+    countMax = Number.POSITIVE_INFINITY,
+  ): GossipMember[] {
     const members: GossipMember[] = [];
-    this.context.table.each((slot) => members.push(this.context.member(slot)));
+    this.context.table.each((slot, lastAlive, state) => {
+      if (members.length < countMax && matches(lastAlive, stateName(state))) members.push(this.context.member(slot));
+    });
     return members;
   }
 
@@ -305,12 +316,8 @@ export class GossipCore {
     this.advanceTime(nowMs);
     const { table, selfId } = this.context;
     this.membership.applyUpdate(request.self, request.self.id);
-    const buckets = table.bucketsWithin(
-      table.differingBuckets(request.digest),
-      GOSSIP_BOUNDS.exchangeBytesMax,
-      aliveSize,
-    );
-    return { sender: selfId, buckets, entries: table.entriesIn(buckets) };
+    const buckets = table.differingBuckets(request.digest);
+    return { sender: selfId, ...table.entriesIn(buckets, ENTRIES_LIMIT, request.digest) };
   }
 
   /**
@@ -321,14 +328,18 @@ export class GossipCore {
     this.acceptPush(reply, nowMs);
     if (reply.buckets.length === 0) return undefined;
     const { table, selfId } = this.context;
-    const buckets = table.bucketsWithin(reply.buckets, GOSSIP_BOUNDS.exchangeBytesMax, aliveSize);
-    return { sender: selfId, entries: table.entriesIn(buckets) };
+    return { sender: selfId, entries: table.entriesIn(reply.buckets, ENTRIES_LIMIT).entries };
   }
 
-  /** Merges what `finishExchange` returned at the node that started the exchange. */
-  acceptPush(push: ExchangePush, nowMs: number): void {
+  /**
+   * Merges what `finishExchange` returned at the node that started the exchange.
+   *
+   * @param entryCount the number of entries in the whole message, if it is merged in parts
+   */
+  acceptPush(push: ExchangePush, nowMs: number, entryCount = push.entries.length): void {
     this.advanceTime(nowMs);
-    for (const entry of push.entries) this.membership.mergeEntry(entry, push.sender);
+    const relaysJoins = entryCount <= GOSSIP_BOUNDS.smallClusterMax;
+    for (const entry of push.entries) this.membership.mergeEntry(entry, push.sender, relaysJoins);
   }
 
   private onMessage(message: GossipMessage, sender: NodeId, from: SocketAddress): void {
@@ -404,6 +415,8 @@ export class GossipCore {
     this.context.advanceTime(nowMs, this.nextActiveMs());
   }
 }
+
+const ENTRIES_LIMIT = { bytesMax: GOSSIP_BOUNDS.exchangeBytesMax, sizeOf: entrySize };
 
 function isUpdate(message: GossipMessage): message is MemberUpdate {
   return 'incarnation' in message;

@@ -1,4 +1,4 @@
-import type { NodeId } from '../../base/index.js';
+import { hashId, type NodeId } from '../../base/index.js';
 
 /**
  * Gives each node id a slot: a small number that serves as an index into arrays about members. Slots are
@@ -46,20 +46,4 @@ export class IdTable {
   hashOf(slot: number): number {
     return this.hashes[slot] ?? 0;
   }
-}
-
-/** A 32-bit hash of an id: FNV-1a, then the finalizer of MurmurHash3. Not cryptographic. */
-export function hashId(id: NodeId): number {
-  let hash = 0x811c9dc5;
-  for (let at = 0; at < id.length; at += 1) hash = Math.imul(hash ^ id.charCodeAt(at), 0x01000193);
-  return mixBits(hash);
-}
-
-/** The 32-bit finalizer of MurmurHash3: each bit of the input changes half of the output's bits on average. */
-export function mixBits(word: number): number {
-  let hash = word ^ (word >>> 16);
-  hash = Math.imul(hash, 0x85ebca6b);
-  hash ^= hash >>> 13;
-  hash = Math.imul(hash, 0xc2b2ae35);
-  return (hash ^ (hash >>> 16)) >>> 0;
 }

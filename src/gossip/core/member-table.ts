@@ -1,6 +1,6 @@
-import type { NodeId, SocketAddress } from '../../base/index.js';
-import { type IdTable, mixBits } from './id-table.js';
-import type { Alive, MemberState, StateEntry } from './messages.js';
+import { mixBits, type NodeId, type SocketAddress } from '../../base/index.js';
+import type { IdTable } from './id-table.js';
+import type { Alive, ExchangeReply, MemberState, StateEntry } from './messages.js';
 
 /**
  * Number of buckets in the digest. It takes 1 KiB on the wire; with 10,000 members, one that differs causes about 40
@@ -142,12 +142,25 @@ export class MemberTable {
     return differing;
   }
 
-  /** The first of these buckets, as many as fit into `bytesMax` with their members, but at least one. O(N). */
-  bucketsWithin(buckets: readonly number[], bytesMax: number, sizeOf: (lastAlive: Alive) => number): readonly number[] {
-    if (this.size * ENTRY_BYTES_MAX <= bytesMax) return buckets;
+  /**
+   * The first of these buckets with their members: as many as fit into `bytesMax`, but at least one. O(N).
+   *
+   * @param peerDigest where it shows no live member, those that failed or left are omitted, as the peer would ignore them
+   */
+  entriesIn(
+    buckets: readonly number[],
+    { bytesMax, sizeOf }: EntriesLimit,
+    peerDigest?: Uint32Array,
+  ): Pick<ExchangeReply, 'buckets' | 'entries'> {
+    if (buckets.length === 0) return { buckets, entries: [] };
+    const entries: StateEntry[] = [];
     const sizes = new Float64Array(DIGEST_BUCKETS);
-    this.each((slot, lastAlive) => {
+    const wanted = new Uint8Array(DIGEST_BUCKETS);
+    for (const bucket of buckets) wanted[bucket] = 1;
+    this.each((slot, lastAlive, state) => {
       const bucket = this.ids.hashOf(slot) % DIGEST_BUCKETS;
+      if (wanted[bucket] === 0 || (peerDigest?.[bucket] === 0 && !this.isLive(slot))) return;
+      entries.push({ state: stateName(state), lastAlive });
       sizes[bucket] = (sizes[bucket] ?? 0) + sizeOf(lastAlive);
     });
     let sizeBytes = 0;
@@ -155,19 +168,7 @@ export class MemberTable {
       sizeBytes += sizes[bucket] ?? 0;
       return i > 0 && sizeBytes > bytesMax;
     });
-    return end < 0 ? buckets : buckets.slice(0, end);
-  }
-
-  /** All members in the given buckets. O(N). */
-  entriesIn(buckets: readonly number[]): StateEntry[] {
-    const entries: StateEntry[] = [];
-    if (buckets.length === 0) return entries;
-    const wanted = new Uint8Array(DIGEST_BUCKETS);
-    for (const bucket of buckets) wanted[bucket] = 1;
-    this.each((slot, lastAlive, state) => {
-      if (wanted[this.ids.hashOf(slot) % DIGEST_BUCKETS] === 1) entries.push({ state: stateName(state), lastAlive });
-    });
-    return entries;
+    return end < 0 ? { buckets, entries } : this.entriesIn(buckets.slice(0, end), { bytesMax, sizeOf }, peerDigest);
   }
 
   private write(slot: number, lastAlive: Alive, state: StateNumber): void {
@@ -196,8 +197,11 @@ export class MemberTable {
   }
 }
 
-/** Largest entry of a push-pull exchange, with id, address and tags at their upper bounds. */
-const ENTRY_BYTES_MAX = 900;
+/** The maximum size of the entries in one message of a push-pull exchange. */
+interface EntriesLimit {
+  readonly bytesMax: number;
+  sizeOf(lastAlive: Alive): number;
+}
 
 const STATE_NAMES: readonly (MemberState | undefined)[] = [undefined, 'alive', 'suspect', 'dead', 'left'];
 

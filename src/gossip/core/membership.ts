@@ -100,11 +100,16 @@ export class GossipMembership {
   /**
    * Merges one entry of a push-pull exchange. A member that is dead for the other node becomes suspect here, as in
    * memberlist, so that it can refute before this node declares it dead too.
+   *
+   * @param relaysJoins whether to gossip about a member that is new to this node. A node that has joined thousands would
+   *   need minutes for that. It would delay real news, and announce members that have left in the meantime.
    */
-  mergeEntry(entry: StateEntry, peer: NodeId): void {
+  mergeEntry(entry: StateEntry, peer: NodeId, relaysJoins: boolean): void {
     const { id, incarnation } = entry.lastAlive;
     const isSelf = id === this.context.selfId;
+    const isNew = this.context.table.find(id) < 0;
     if (entry.state === 'alive' || (entry.state === 'suspect' && !isSelf)) this.applyUpdate(entry.lastAlive, peer);
+    if (isNew && !relaysJoins) this.context.broadcasts.drop(id);
     if (entry.state === 'suspect' || entry.state === 'dead')
       this.applyUpdate({ type: 'suspect', id, incarnation, by: peer });
     if (entry.state === 'left') this.applyUpdate({ type: 'left', id, incarnation });
@@ -165,6 +170,8 @@ export class GossipMembership {
     const { options, table, activeMs } = context;
     const isUnconfirmed = activeMs - this.confirmedUnreachableAtMs > options.partitionWindowMs;
     if (isUnconfirmed || this.partition.isSuspected || this.suspicions.size < 2) return;
+    // This runs for each failure, so listing the suspects each time would be quadratic when many fail together.
+    if (!this.partition.wouldSuspect(this.suspicions.size, table.liveCount, activeMs)) return;
     const refutationMs = 3 * Math.ceil(Math.log2(table.liveCount)) * options.gossipIntervalMs;
     const silent = this.suspicions.startedBefore(activeMs - refutationMs).map((slot) => table.lastAliveOf(slot).id);
     this.reportPartition(this.partition.membersUnresponsive(silent, table.liveCount, activeMs));

@@ -137,6 +137,15 @@ export class SimulatedCluster {
     return client;
   }
 
+  /** A worker that takes part in gossip, configured with all directors. */
+  gossipingWorker(id: string, directorCount: number): Worker {
+    const runtime = this.runtime('worker', id);
+    const join = Array.from({ length: directorCount }, (_, index) => formatAddress(directorAddress(index + 1)));
+    const worker = Worker.assemble(checkWorker({ ...this.options, tls: NO_TLS, join, services: [] }), runtime, {});
+    this.endpoints.set(worker, runtime.endpoint as MemoryEndpoint);
+    return worker;
+  }
+
   /** The fingerprints of the certificates that a node denies. */
   deniedBy(node: object): string[] {
     return [...(this.endpoints.get(node)?.trust.denied ?? [])];

@@ -170,7 +170,7 @@ export function readAlive(from: ByteReader): Alive {
   };
 }
 
-export function aliveSize(alive: Alive): number {
+function aliveSize(alive: Alive): number {
   return idSize(alive.id) + uintBytes(alive.incarnation) + addressSize(alive.address) + tagsSize(alive.tags);
 }
 

@@ -11,7 +11,7 @@
 import { ByteReader, ByteWriter, MalformedBytes } from '../../../base/index.js';
 import { GOSSIP_BOUNDS } from '../bounds.js';
 import { DIGEST_BUCKETS } from '../member-table.js';
-import type { ExchangePush, ExchangeReply, ExchangeRequest, MemberState, StateEntry } from '../messages.js';
+import type { Alive, ExchangePush, ExchangeReply, ExchangeRequest, MemberState, StateEntry } from '../messages.js';
 import { readAlive, writeAlive } from './datagram-codec.js';
 import { readId, writeText } from './fields.js';
 
@@ -61,6 +61,26 @@ export function decodeExchangePush(bytes: Uint8Array): ExchangePush | string {
   return decode(bytes, (from) => ({ sender: readId(from), entries: readEntries(from) }));
 }
 
+/** The encoded size of a member in a reply or a push. */
+export function entrySize(lastAlive: Alive): number {
+  return 1 + encodingOf(lastAlive).length;
+}
+
+/**
+ * A director sends the same thousands of members to each joining node, so each is encoded only once. A string with one
+ * character per byte takes much less memory than a buffer.
+ */
+function encodingOf(lastAlive: Alive): string {
+  let encoding = encodings.get(lastAlive);
+  if (encoding === undefined) {
+    aliveWriter.clear();
+    writeAlive(aliveWriter, lastAlive);
+    encoding = aliveWriter.view().toString('latin1');
+    encodings.set(lastAlive, encoding);
+  }
+  return encoding;
+}
+
 function begin(): void {
   writer.clear();
   writer.byte(VERSION);
@@ -92,10 +112,10 @@ function readBuckets(from: ByteReader): number[] {
 
 function writeEntries(entries: readonly StateEntry[]): void {
   writer.uint32BE(entries.length);
-  for (const entry of entries) {
-    writer.byte(STATES.indexOf(entry.state));
-    writeAlive(writer, entry.lastAlive);
-  }
+  let encoded = '';
+  for (const { state, lastAlive } of entries)
+    encoded += String.fromCharCode(STATES.indexOf(state)) + encodingOf(lastAlive);
+  writer.append(Buffer.from(encoded, 'latin1'));
 }
 
 function readEntries(from: ByteReader): StateEntry[] {
@@ -113,3 +133,5 @@ function readEntries(from: ByteReader): StateEntry[] {
 const VERSION = 1;
 const STATES: readonly MemberState[] = ['alive', 'suspect', 'dead', 'left'];
 const writer = new ByteWriter();
+const aliveWriter = new ByteWriter();
+const encodings = new WeakMap<Alive, string>();

@@ -48,7 +48,7 @@ export class PartitionDetector {
     if (this.suspected) return undefined;
     this.forgetOld(nowMs);
     if (this.lost.size < this.limits.partitionMembersMin) return undefined;
-    if (this.report(liveCount).share < this.limits.partitionShare) return undefined;
+    if (this.lostShare(liveCount) < this.limits.partitionShare) return undefined;
     this.suspected = true;
     return 'suspected';
   }
@@ -61,26 +61,34 @@ export class PartitionDetector {
     if (this.suspected) return undefined;
     this.forgetOld(nowMs);
     const silent = ids.filter((id) => !this.lost.has(id));
-    const missing = this.lost.size + silent.length;
-    if (missing < this.limits.partitionMembersMin) return undefined;
-    if (missing / Math.max(1, liveCount + this.lost.size) < this.limits.partitionShare) return undefined;
+    if (!this.wouldSuspect(silent.length, liveCount, nowMs)) return undefined;
     for (const id of silent) this.lost.set(id, nowMs);
     this.suspected = true;
     return 'suspected';
   }
 
+  /** Whether this many unresponsive members, in addition to the lost ones, are enough for a partition. */
+  wouldSuspect(unresponsiveCount: number, liveCount: number, nowMs: number): boolean {
+    this.forgetOld(nowMs);
+    const missing = this.lost.size + unresponsiveCount;
+    if (missing < this.limits.partitionMembersMin) return false;
+    return missing / Math.max(1, liveCount + this.lost.size) >= this.limits.partitionShare;
+  }
+
   /** Called when a member is alive again, has left, or is forgotten. */
   memberRecovered(id: NodeId, liveCount: number): PartitionChange {
     if (!this.lost.delete(id) || !this.suspected) return undefined;
-    if (this.report(liveCount).share >= this.limits.partitionShare / 2) return undefined;
+    if (this.lostShare(liveCount) >= this.limits.partitionShare / 2) return undefined;
     this.suspected = false;
     return 'healed';
   }
 
   report(liveCount: number): PartitionReport {
-    const missing = [...this.lost.keys()];
-    const all = liveCount + missing.length;
-    return { missing, liveCount, share: missing.length / Math.max(1, all) };
+    return { missing: [...this.lost.keys()], liveCount, share: this.lostShare(liveCount) };
+  }
+
+  private lostShare(liveCount: number): number {
+    return this.lost.size / Math.max(1, liveCount + this.lost.size);
   }
 
   private forgetOld(nowMs: number): void {

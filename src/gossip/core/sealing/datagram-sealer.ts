@@ -13,8 +13,7 @@
  *   nodes, and by its receiver when it comes a second time or later than the tolerance.
  */
 import nacl from 'tweetnacl';
-import type { NodeId } from '../../../base/index.js';
-import { hashId } from '../id-table.js';
+import { hashId, type NodeId } from '../../../base/index.js';
 import type { Keyring } from './keyring.js';
 import { ReplayGuard } from './replay-guard.js';
 

@@ -201,7 +201,7 @@ describe('the member table', () => {
     b.setAlive(b.find(w(77)), factOf(77, 2));
     const differing = a.differingBuckets(b.digest);
     expect(differing).to.have.length(1);
-    const entries = a.entriesIn(differing);
+    const { entries } = a.entriesIn(differing, { bytesMax: 1_000, sizeOf: () => 1 });
     expect(entries.some((entry) => entry.lastAlive.id === w(77))).to.equal(true);
     expect(entries.length, 'only a small part is exchanged').to.be.below(20);
     b.setState(b.find(w(78)), STATE.suspect);
