@@ -1,9 +1,11 @@
 import { suspicionMinMs } from '../../src/gossip/index.js';
+import { rollingDeploy } from '../../test/sim/gossip/rolling-deploy.js';
 import type { BenchOptions } from '../harness/arguments.js';
 import type { Goal } from '../harness/goal.js';
 import type { Progress } from '../harness/progress.js';
 import type { Figure, Row } from '../harness/row.js';
 import { type Suite, selected } from '../harness/suite.js';
+import { memberListCosts } from '../systems/gossip/member-list.js';
 import {
   type CrashTimes,
   clusterOf,
@@ -26,6 +28,7 @@ const FALSE_SUSPICIONS = 'falseSuspicionsPerNodeHour';
 const LONG_SECONDS = 30;
 /** A cluster of this size or more takes about 15 seconds to set up, and 2 GB of memory. */
 const LARGE_NODES = 5_000;
+const REPLACED_PER_S = 25;
 
 /**
  * Measures the membership protocol with the profile `lan` on a simulated clock. Times are means over many crashes and
@@ -35,9 +38,12 @@ const LARGE_NODES = 5_000;
  * The system `swim-formula` has the values that the SWIM paper predicts: `e / (e - 1)` probe intervals until the first
  * detection (section 3.3), followed by the suspicion timeout and `2 log2(N)` gossip rounds. The probe of a healthy
  * member fails with probability `(1 - q^2) (1 - q^4)^k`, where q is the fraction of datagrams that arrive.
+ *
+ * The case `members=5000` measures a single node with that many members. The `deploy` cases replace workers in a whole
+ * cluster.
  */
 export const gossipSuite: Suite = {
-  cases: ['n=10', 'n=100', 'n=1000', 'n=10000'],
+  cases: ['n=10', 'n=100', 'n=1000', 'n=10000', 'members=5000', 'deploy=1000', 'deploy=5000'],
   systems: ['flotilla', 'flotilla-without-lifeguard', 'swim-formula'],
   plotted: [
     'detectFirstMs',
@@ -52,7 +58,7 @@ export const gossipSuite: Suite = {
     'profile lan, simulated clock, 0.2 to 1 ms one way; bytes without IP and UDP headers; CPU time includes encryption and the simulator; ' +
     (seconds >= LONG_SECONDS
       ? 'all loss rates at all sizes'
-      : `--seconds ${LONG_SECONDS} adds loss rates for large clusters, which takes half an hour`),
+      : `--seconds ${LONG_SECONDS} adds loss rates and a deploy for large clusters, which takes over half an hour`),
   datagrams: (options) => `simulated, at most ${datagramBytesOf(options)} bytes (gossip.datagramBytesMax)`,
   run: runGossip,
 };
@@ -61,6 +67,12 @@ async function runGossip(options: BenchOptions, progress: Progress): Promise<Row
   const rows: Row[] = [];
   for (const name of selected(gossipSuite.cases, options.cases)) {
     for (const system of selected(gossipSuite.systems, options.systems)) {
+      if (!name.startsWith('n=')) {
+        progress.show(name);
+        const figures = system === 'flotilla' ? largeCluster(name, options) : [];
+        for (const figure of figures) rows.push({ suite: 'gossip', case: name, system, ...figure });
+        continue;
+      }
       const nodes = Number(name.slice(2));
       const size = sizeOf(nodes, options);
       const show = (step: string): void => progress.show(`${name} ${system}: ${step}`);
@@ -71,6 +83,23 @@ async function runGossip(options: BenchOptions, progress: Progress): Promise<Row
     }
   }
   return rows;
+}
+
+function largeCluster(name: string, { smoke, seconds }: BenchOptions): Figure[] {
+  const [kind, count] = name.split('=');
+  const workers = smoke ? 20 : Number(count);
+  if (kind === 'members') return memberListCosts(workers);
+  if (workers >= LARGE_NODES && seconds < LONG_SECONDS) return [];
+  const replaced = workers >= LARGE_NODES ? workers / 10 : workers;
+  const outcome = rollingDeploy({ workers, replaced, replacedPerS: REPLACED_PER_S, seed: 'bench' });
+  const { bytes, laneBytes } = outcome.traffic;
+  return [
+    { metric: 'replaced', value: replaced, unit: 'workers' },
+    { metric: 'falselySuspected', value: outcome.falselySuspected, unit: 'workers' },
+    { metric: 'leftButFailed', value: outcome.leftButFailed, unit: 'workers' },
+    { metric: 'miscounting', value: outcome.miscounting, unit: 'nodes' },
+    { metric: 'bytesPerNode', value: (bytes + laneBytes) / workers, unit: 'B' },
+  ];
 }
 
 function datagramBytesOf({ datagramBytes }: BenchOptions): number {

@@ -19,4 +19,10 @@ describe('npm run bench -- gossip', () => {
     }
     expect(findValue(rows, 'n=10', 'flotilla', 'falsePositivesPerNodeHour.loss0')).to.equal(0);
   });
+
+  it('measures a member list and a deploy', async () => {
+    const { rows } = await smokeRows('gossip', '--case', 'members=5000,deploy=1000');
+    expect(findValue(rows, 'members=5000', 'flotilla', 'joinBytes')).to.be.above(1_000);
+    expect(findValue(rows, 'deploy=1000', 'flotilla', 'miscounting')).to.equal(0);
+  });
 });

@@ -17,6 +17,7 @@ import type { Alive, Datagram, GossipMessage } from '../../../src/gossip/core/me
 import type { GossipOptions } from '../../../src/gossip/core/options.js';
 import { DatagramSealer } from '../../../src/gossip/core/sealing/datagram-sealer.js';
 import { Keyring, type Tags } from '../../../src/gossip/index.js';
+import { entriesUnknownTo } from '../../../src/gossip/merge-entries.js';
 import { type GossipProfile, testGossipOptions } from '../../support/options.js';
 import { EventQueue } from './event-queue.js';
 
@@ -26,6 +27,8 @@ export type Mutant = 'withoutRefutation' | 'withoutRegossip' | 'withoutIndirectP
 export interface SimulatedGossipOptions {
   readonly nodes: number;
   readonly seed: string | number;
+  /** The id of a node is this and its index. Default `w`. */
+  readonly idPrefix?: string;
   readonly profile?: GossipProfile;
   readonly options?: Partial<GossipOptions>;
   /** Fraction of datagrams lost. Data on lanes is retransmitted until it arrives (see `laneDelayMs`). */
@@ -99,7 +102,7 @@ export class SimulatedGossip {
     this.isSealed = setup.sealed ?? false;
     this.latencyMs = setup.latencyMs ?? [0.2, 1];
     const facts: Alive[] = [];
-    for (let i = 0; i < setup.nodes; i += 1) facts.push(factOf(i));
+    for (let i = 0; i < setup.nodes; i += 1) facts.push(factOf(i, setup.idPrefix));
     for (const [i, fact] of facts.entries()) this.add(i, fact, (setup.acquainted ?? true) ? facts : []);
   }
 
@@ -114,7 +117,7 @@ export class SimulatedGossip {
   /** Adds a node after the start. */
   addNode(): SimulatedNode {
     const index = this.nodes.length;
-    return this.add(index, factOf(index), []);
+    return this.add(index, factOf(index, this.setup.idPrefix), []);
   }
 
   kill(node: SimulatedNode): void {
@@ -288,7 +291,8 @@ export class SimulatedGossip {
       if (event.member.incarnation < before) {
         throw new Error(`${node.id} saw ${event.member.id} go back from ${before} to ${event.member.incarnation}`);
       }
-      this.seen.set(key, event.member.incarnation);
+      // Most members stay at their first incarnation, and a large cluster has millions of pairs.
+      if (event.member.incarnation > 1) this.seen.set(key, event.member.incarnation);
     }
     if (this.setup.keepEvents ?? true) this.events.push({ by: node.id, event });
     this.onEvent?.(node, event);
@@ -361,9 +365,10 @@ export class SimulatedGossip {
         const push = node.core.finishExchange({ ...reply, entries }, this.nowMs);
         this.settle(node);
         if (push === undefined) return;
-        this.traffic.laneBytes += encodeExchangePush(push).length;
+        const pushed = entriesUnknownTo(reply, push.entries);
+        this.traffic.laneBytes += encodeExchangePush({ ...push, entries: pushed }).length;
         later(() => {
-          const told = isDeaf ? push.entries.filter((entry) => entry.lastAlive.id !== peer.id) : push.entries;
+          const told = isDeaf ? pushed.filter((entry) => entry.lastAlive.id !== peer.id) : pushed;
           peer.core.acceptPush({ ...push, entries: told }, this.nowMs);
           this.settle(peer);
         });
@@ -446,10 +451,16 @@ export class SimulatedGossip {
   }
 }
 
-function factOf(index: number): Alive {
+function factOf(index: number, idPrefix = 'w'): Alive {
   const zone = `z${index % 3}`;
   const tags = { role: 'worker', zone };
-  return { type: 'alive', id: nodeId(`w${index}`), incarnation: 1, address: { host: HOST, port: 1_000 + index }, tags };
+  return {
+    type: 'alive',
+    id: nodeId(`${idPrefix}${index}`),
+    incarnation: 1,
+    address: { host: HOST, port: 1_000 + index },
+    tags,
+  };
 }
 
 function isAbout(message: GossipMessage, id: NodeId): boolean {
