@@ -121,7 +121,7 @@ export class ClusterAdmin {
     await this.ask(TUNE, { changes }, options);
   }
 
-  /** Makes the director ping every member in each traffic class, and returns the results. */
+  /** Makes the director ping every member, or a sample of 200, in each traffic class, and returns the results. */
   async reach(options?: RequestOptions): Promise<readonly Reach[]> {
     return ((await this.ask(REACH, {}, options)) as { readonly reaches: readonly Reach[] }).reaches;
   }

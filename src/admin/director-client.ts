@@ -21,6 +21,7 @@ import {
 } from '../rpc/index.js';
 import { ClusterAdmin, type DirectorCaller } from './cluster-admin.js';
 import { type ClusterMember, ClusterService, type ClusterStatus } from './cluster-service.js';
+import { askPaced } from './many-nodes.js';
 import { pingUntilAnswered, type Reach, reachAll, reasonForSilence, targetOf } from './reach.js';
 
 export interface DirectorClientDependencies {
@@ -171,19 +172,20 @@ export class DirectorClient implements AsyncDisposable {
 
   /**
    * Requests the call statistics of every director and worker, in the order of `members`. Connections stay open for a
-   * few seconds.
+   * few seconds. In a large cluster it queries up to 200 nodes per second, and the timeout applies to each.
    *
    * @param known the result of `members`, if the caller has it
    * @throws RpcError as `members` does
    */
   async nodes(options: AskOptions, known?: readonly ClusterMember[]): Promise<NodeAnswer[]> {
     const members = known ?? (await this.members(options));
-    return await Promise.all(members.map((member) => this.statsOf(member, options)));
+    return await askPaced(this.deps.clock, members, paceOf(options), (member) => this.statsOf(member, options));
   }
 
   /** Requests each node's activity over the last hour. Omits nodes that time out or are too old to support this. */
   async reports(members: readonly ClusterMember[], options: AskOptions): Promise<NodeReport[]> {
-    const asked = members.map(async (member): Promise<NodeReport[]> => {
+    const asked = askPaced(this.deps.clock, members, paceOf(options), async (member): Promise<NodeReport[]> => {
+      if (options?.signal?.aborted) return [];
       try {
         const reply = await this.deps.channels.ask(
           targetOf(member),
@@ -196,7 +198,7 @@ export class DirectorClient implements AsyncDisposable {
         return [];
       }
     });
-    return (await Promise.all(asked)).flat();
+    return (await asked).flat();
   }
 
   /** Which members this client reaches in each traffic class. */
@@ -226,6 +228,8 @@ export class DirectorClient implements AsyncDisposable {
 
   private async statsOf(member: ClusterMember, options: AskOptions): Promise<NodeAnswer> {
     try {
+      // A cancelled call would still open its connection.
+      if (options?.signal?.aborted) throw RpcError.of('CANCELLED_BY_CALLER', 'the query was cancelled');
       const reply = await this.deps.channels.ask(targetOf(member), NODE_STATS, {}, { ...options, priority: 'control' });
       return { member, ok: true, stats: decodeNodeStats(reply) };
     } catch (thrown) {
@@ -237,6 +241,10 @@ export class DirectorClient implements AsyncDisposable {
 /** @throws FlotillaError `ADDRESS_INVALID` */
 function directorAt(address: string): ChannelTarget {
   return { address: parseAddress(address), role: 'director', id: undefined };
+}
+
+function paceOf(options: AskOptions | undefined) {
+  return { intervalMs: NODE_INTERVAL_MS, signal: options?.signal };
 }
 
 function isLeader({ groups }: ClusterStatus): boolean {
@@ -329,6 +337,8 @@ const METADATA_GROUP = 0;
 const STATUS = methodRef(ClusterService, 'status');
 const MEMBERS = methodRef(ClusterService, 'members');
 const PING = methodRef(NodeService, 'ping');
+/** Idle connections close after 10 s, so about 2,000 are open at this pace. */
+const NODE_INTERVAL_MS = 5;
 const PAUSE_MS = 1_000;
 const PING_OPTIONS = { timeoutMs: 1_000, priority: 'control' } as const;
 

@@ -36,6 +36,7 @@ export {
   type MembershipReply,
   type MembershipRequest,
 } from './director-service.js';
+export { sampleOfNodes } from './many-nodes.js';
 export { isSilence, type Reach, reachAll, reasonForSilence } from './reach.js';
 export { fallbacksOf, formatTransports, transportName } from './transports.js';
-export { formatVerdict, isStarved, partitionedPairs, problemsOf } from './verdict.js';
+export { formatVerdict, isStarved, type Problem, partitionedPairs, problemsOf, summarizeProblems } from './verdict.js';

@@ -3,6 +3,7 @@ import { formatAddress, nodeId, parseAddress, pause, REASONS, RpcError } from '.
 import { NodeService } from '../node/index.js';
 import { type CallOptions, type Carrier, type ChannelPool, type ChannelTarget, methodRef } from '../rpc/index.js';
 import type { ClusterMember } from './cluster-service.js';
+import { askPaced } from './many-nodes.js';
 
 /** Whether one node reaches another one in each traffic class. */
 export interface Reach {
@@ -34,15 +35,13 @@ export async function reachAll(
   members: readonly Pick<ClusterMember, 'id' | 'role' | 'address'>[],
   timeoutMs: number,
 ): Promise<Reach[]> {
-  return await Promise.all(
-    members.map(async (member) => {
-      const target = targetOf(member);
-      const problems = await problemsTo(channels, target, timeoutMs);
-      const isPartitioned = problems.some(({ trafficClass }) => trafficClass !== 'bulk');
-      const datagrams = isPartitioned ? undefined : await datagramsTo(channels, target, timeoutMs);
-      return { to: member.id, problems, ...(datagrams === undefined ? {} : { datagrams }) };
-    }),
-  );
+  const targets = members.map((member) => ({ to: member.id, target: targetOf(member) }));
+  return await askPaced(channels.clock, targets, { intervalMs: NODE_INTERVAL_MS }, async ({ to, target }) => {
+    const problems = await problemsTo(channels, target, timeoutMs);
+    const isPartitioned = problems.some(({ trafficClass }) => trafficClass !== 'bulk');
+    const datagrams = isPartitioned ? undefined : await datagramsTo(channels, target, timeoutMs);
+    return { to, problems, ...(datagrams === undefined ? {} : { datagrams }) };
+  });
 }
 
 /** Sends messages that span several datagrams until path MTU discovery settles or the timeout expires. */
@@ -166,6 +165,8 @@ export function isSilence({ reason }: RpcError): boolean {
 }
 
 const PING = methodRef(NodeService, 'ping');
+/** Each node takes two handshakes and path MTU discovery. */
+const NODE_INTERVAL_MS = 25;
 const BULK_POLL_MS = 250;
 const RETRY_MS = 250;
 const REASON_MS = 100;

@@ -50,7 +50,26 @@ export function formatVerdict(problems: readonly Problem[], survey: Survey): str
     const { workers } = survey.answering[0]?.status ?? { workers: { active: 0 } };
     return `WELL: ${count(survey.answering.length, 'director')} and ${count(workers.active, 'worker')}`;
   }
-  return problems.map(({ state, what, todo }) => escapeText(`${state.toUpperCase()}: ${what}: ${todo}`)).join('\n');
+  return summarizeProblems(problems)
+    .map(({ state, what, todo }) => escapeText(`${state.toUpperCase()}: ${what}: ${todo}`))
+    .join('\n');
+}
+
+/** Shortens a list for human readers: of the problems with the same remedy, it keeps the first few and counts the rest. */
+export function summarizeProblems(problems: readonly Problem[]): Problem[] {
+  const totals = new Map<string, number>();
+  const numbered = problems.map((problem) => {
+    const number = (totals.get(problem.todo) ?? 0) + 1;
+    totals.set(problem.todo, number);
+    return { problem, number };
+  });
+  return numbered
+    .filter(({ number }) => number <= SIMILAR_MAX)
+    .map(({ problem, number }) => {
+      const omitted = (totals.get(problem.todo) ?? 0) - SIMILAR_MAX;
+      if (number > 1 || omitted <= 0) return problem;
+      return { ...problem, what: `${problem.what} (${count(omitted, 'similar problem')} not listed)` };
+    });
 }
 
 function leaderless({ group }: GroupView): Problem[] {
@@ -242,7 +261,10 @@ function unreadyWorkers(members: readonly ClusterMember[]): Problem[] {
   const active = members.filter(({ role, state }) => role === 'worker' && state === 'active');
   const idsByReason = new Map<string, string[]>();
   for (const { id, unready } of active) {
-    if (unready !== undefined) idsByReason.set(unready, [...(idsByReason.get(unready) ?? []), id]);
+    if (unready === undefined) continue;
+    const ids = idsByReason.get(unready) ?? [];
+    ids.push(id);
+    idsByReason.set(unready, ids);
   }
   const isDown = active.every(({ unready }) => unready !== undefined);
   return [...idsByReason].map(([reason, [first, ...others]]) => {
@@ -282,26 +304,25 @@ export function problemsOfNodes(reports: readonly NodeReport[], wallMs: number):
 /** The pairs of nodes that cannot exchange datagrams, although other nodes reach both and neither is starved of CPU. */
 export function partitionedPairs(reports: readonly NodeReport[]): (readonly [string, string])[] {
   const missedBy = new Map(
-    reports.map(({ member, activity }) => [
-      member.id,
-      new Map(activity.paths.map((path) => [path.to as string, path])),
-    ]),
+    reports.map(({ member, activity }) => {
+      const missed = activity.paths.filter((path) => path.missed >= MISSED_MIN);
+      return [member.id, new Set<string>(missed.map(({ to }) => to))];
+    }),
   );
   /** Whether direct probes between the two nodes have failed repeatedly in both directions. */
-  const isLost = (from: string, to: string): boolean => {
-    const there = missedBy.get(from)?.get(to)?.missed ?? 0;
-    const back = missedBy.get(to)?.get(from)?.missed ?? 0;
-    return there >= MISSED_MIN && back >= MISSED_MIN;
-  };
+  const isLost = (from: string, to: string): boolean =>
+    missedBy.get(from)?.has(to) === true && missedBy.get(to)?.has(from) === true;
   const starved = starvedNodes(reports);
   const isReached = (node: string): boolean =>
     !starved.has(node) &&
     reports.some(({ activity }) => activity.paths.some(({ to, missed }) => to === node && missed === 0));
-  return reports.flatMap(({ member: { id } }, at) =>
-    reports
+  const candidates = [...missedBy]
+    .filter(([id, missed]) => [...missed].some((to) => isLost(id, to)) && isReached(id))
+    .map(([id]) => id);
+  return candidates.flatMap((id, at) =>
+    candidates
       .slice(at + 1)
-      .map(({ member }) => member.id)
-      .filter((other) => isLost(id, other) && isReached(id) && isReached(other))
+      .filter((other) => isLost(id, other))
       .map((other) => [id, other] as const),
   );
 }
@@ -355,6 +376,7 @@ const WARN_BEFORE_MS = 7 * 24 * 3_600_000;
 const BACKUP_GRACE_MS = 600_000;
 /** Members exchange heartbeats several times a second. */
 const PARTITIONED_MS = 5_000;
+const SIMILAR_MAX = 10;
 const NAMED_MAX = 3;
 /** Consecutive missed probes. A single one may be random packet loss. */
 const MISSED_MIN = 2;

@@ -8,6 +8,7 @@ import {
   directorFor,
   GRACE_MS,
   noDirectorAnswered,
+  sampleOfNodes,
 } from '../admin/index.js';
 import { ensureNodeCertificate } from '../certs/index.js';
 import { ClusterClient, type ClusterClientOptions, connectDirectors } from '../client/index.js';
@@ -128,14 +129,15 @@ function canRead(file: string): boolean {
 }
 
 /**
- * Collects the status of all directors and the activity of all nodes. The node lists are empty if that query fails.
- * `wallMs` is the time of the directors' answers.
+ * Collects the status of all directors and the activity of the `queried` nodes, which in a large cluster are a sample
+ * unless `all` is set. The node lists are empty if that query fails. `wallMs` is the time of the directors' answers.
  */
-export async function surveyCluster(directors: DirectorClient, timeoutMs: number) {
+export async function surveyCluster(directors: DirectorClient, timeoutMs: number, { all = false } = {}) {
   const survey = await askDirectors(directors, GRACE_MS.all, timeoutMs);
   const wallMs = Date.now();
   const members = await directors.members({ timeoutMs }).catch(() => []);
-  return { survey, wallMs, members, reports: await directors.reports(members, { timeoutMs: REPORTS_MS }) };
+  const queried = all ? members : sampleOfNodes(members);
+  return { survey, wallMs, members, queried, reports: await directors.reports(queried, { timeoutMs: REPORTS_MS }) };
 }
 
 /** Runs `use` with a `ClusterAdmin` for any director that answers. */

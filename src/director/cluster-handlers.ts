@@ -185,7 +185,7 @@ export function membersOf(
       ...gossipOf(member, director.id),
     })),
     ...withinBytes(workers, detailsBytesMax)
-      .map((worker) => ({ ...memberOf(worker), ...gossipOf(member, worker.id) }))
+      .map((worker) => Object.assign(memberOf(worker), gossipOf(member, worker.id)))
       .sort((a, b) => (a.id < b.id ? -1 : 1)),
   ];
 }
@@ -194,13 +194,15 @@ export function membersOf(
  * Omits the methods and tags of the workers that exceed a total size, taking certificates round-robin. The records of one
  * certificate can be larger than a message, and no member could be listed then.
  */
-function withinBytes(workers: readonly WorkerRecord[], bytesMax: number): WorkerRecord[] {
+function withinBytes(workers: readonly WorkerRecord[], bytesMax: number): readonly WorkerRecord[] {
+  if (bytesMax === Number.POSITIVE_INFINITY) return workers;
   let bytes = 0;
   return Array.from(
     roundRobin(workers, ({ id, certificate = id }) => certificate),
     (worker) => {
-      const texts = [...worker.methods.map(({ name }) => name), ...Object.entries(worker.tags).flat()];
-      const total = texts.reduce((sum, text) => sum + Buffer.byteLength(text) + TEXT_OVERHEAD_BYTES, bytes);
+      let total = bytes;
+      for (const { name } of worker.methods) total += sizeOfText(name);
+      for (const [name, value] of Object.entries(worker.tags)) total += sizeOfText(name) + sizeOfText(value);
       if (total > bytesMax) return { ...worker, methods: [], tags: {} };
       bytes = total;
       return worker;
@@ -208,8 +210,12 @@ function withinBytes(workers: readonly WorkerRecord[], bytesMax: number): Worker
   );
 }
 
+function sizeOfText(text: string): number {
+  return Buffer.byteLength(text) + TEXT_OVERHEAD_BYTES;
+}
+
 function gossipOf(cluster: ClusterRuntime | undefined, id: NodeId): Pick<ClusterMember, 'liveness' | 'health'> {
-  const found = cluster?.gossip.node?.member(id);
+  const found = cluster?.gossip.node?.healthOf(id);
   if (found === undefined || found.state === 'left') return {};
   const liveness = ({ alive: 'alive', suspect: 'suspected', dead: 'failed' } as const)[found.state];
   return { liveness, health: found.health };

@@ -5,6 +5,7 @@ import {
   type MembershipReply,
   type MembershipRequest,
   reachAll,
+  sampleOfNodes,
 } from '../admin/index.js';
 import { type Clock, type Logger, parseAddress, RpcError, retryTransient } from '../base/index.js';
 import { type CallContext, type Implementation, implement } from '../rpc/index.js';
@@ -52,7 +53,7 @@ export function implementDirector(deps: DirectorHandlersDependencies): Implement
     },
     reach: async (_request, context) => {
       authorizeAdministrator(context);
-      return { reaches: await reachAll(cluster().channels, deps.others(), REACH_MS) };
+      return { reaches: await reachAll(cluster().channels, sampleOfNodes(deps.others()), REACH_MS) };
     },
     rotateTicketKeys: async (_request, context) => {
       authorizeAdministrator(context);

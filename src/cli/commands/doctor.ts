@@ -10,9 +10,11 @@ import {
   formatTransports,
   isSilence,
   type NodeReport,
+  type Problem,
   problemsOf,
   type Reach,
   type Survey,
+  summarizeProblems,
 } from '../../admin/index.js';
 import { escapeText, formatDuration, messageOf, RpcError, showsSlowPeer } from '../../base/index.js';
 import { syncFileData } from '../../system/index.js';
@@ -53,12 +55,19 @@ async function runDoctor(flags: DoctorFlags): Promise<number> {
 async function clusterFindings(flags: DoctorFlags): Promise<Finding[]> {
   try {
     return await withDirectors(flags, async (directors, timeoutMs) => {
-      const { survey, wallMs, members, reports } = await surveyCluster(directors, timeoutMs);
+      const { survey, wallMs, members, queried, reports } = await surveyCluster(directors, timeoutMs);
       const [links, access] = await Promise.all([
-        checkLinks(directors, survey.answering, members),
+        checkLinks(directors, survey.answering, queried),
         checkAccess(directors, survey.answering),
       ]);
-      return [...checkCluster(survey, members, wallMs, reports), ...access, ...links];
+      const problems = problemsOf(survey, members, wallMs, reports);
+      return [
+        ...sampleSize(queried, members),
+        ...problemFindings(flags.json ? problems : summarizeProblems(problems)),
+        ...checkCluster(survey, members, wallMs, reports),
+        ...access,
+        ...links,
+      ];
     });
   } catch (error) {
     const todo = "check --connect, --certs, the load on the directors' machines, and that UDP or TCP is not blocked";
@@ -163,6 +172,20 @@ async function diskSpeed(dir: string): Promise<Finding[]> {
   return [warning(check, found, 'use a dedicated SSD, or a larger raft.electionTimeoutMs')];
 }
 
+function sampleSize(queried: readonly ClusterMember[], members: readonly ClusterMember[]): Finding[] {
+  if (queried.length === members.length) return [];
+  return [
+    ok('sample', `the checks of single nodes and their links cover ${queried.length} of ${members.length} nodes`),
+  ];
+}
+
+function problemFindings(problems: readonly Problem[]): Finding[] {
+  if (problems.length === 0) return [ok('cluster', 'no problems found')];
+  return problems.map(({ what, todo, state }) => {
+    return { check: 'cluster', state: state === 'down' ? 'failed' : 'warning', found: what, todo };
+  });
+}
+
 /** Compares the nodes' reports with each other and with this machine's clock. */
 function checkCluster(
   survey: Survey,
@@ -170,11 +193,7 @@ function checkCluster(
   wallMs: number,
   reports: readonly NodeReport[],
 ): Finding[] {
-  const problems = problemsOf(survey, members, wallMs, reports).map(({ what, todo, state }): Finding => {
-    return { check: 'cluster', state: state === 'down' ? 'failed' : 'warning', found: what, todo };
-  });
   return [
-    ...(problems.length === 0 ? [ok('cluster', 'no problems found')] : problems),
     ...certificates(reports, wallMs),
     ...checkClocks(survey, wallMs),
     versions(members),
@@ -278,7 +297,7 @@ async function checkLinks(
   const here = client.reach(members, REACH_MS).then((reaches) => linksFrom('this machine', reaches));
   const there = directors.map(async ({ address, status: { id } }): Promise<Finding[]> => {
     try {
-      return linksFrom(id, await client.admin(address).reach({ timeoutMs: 7 * REACH_MS }));
+      return linksFrom(id, await client.admin(address).reach({ timeoutMs: 9 * REACH_MS }));
     } catch (error) {
       const todo = 'use an operator certificate (--as); older directors do not report this';
       return [unknown(`links from ${id}`, error, todo)];

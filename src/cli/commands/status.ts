@@ -27,6 +27,7 @@ import { print, printJson } from '../output/print.js';
 
 interface StatusFlags extends ConnectFlags {
   readonly verbose: boolean;
+  readonly all: boolean;
 }
 
 export function addStatus(program: Command, finish: Finish): void {
@@ -36,21 +37,31 @@ export function addStatus(program: Command, finish: Finish): void {
       'Report whether the cluster is healthy and, if not, what to do. Then show one director and all Raft groups. Works without a leader.',
     );
   command.option('--verbose', 'also print the counters of the director', false);
+  command.option('--all', 'query every node, not a sample of 200', false);
   addConnect(command).action((flags: StatusFlags) => finish(runStatus(flags)));
 }
 
 async function runStatus(flags: StatusFlags): Promise<number> {
-  const { survey, members, reports } = await withDirectors(flags, surveyCluster);
+  const { survey, members, queried, reports } = await withDirectors(flags, (directors, timeoutMs) =>
+    surveyCluster(directors, timeoutMs, flags),
+  );
+  const nodesLeftOut = members.length - queried.length;
   const problems = problemsOf(survey, members, Date.now(), reports);
   // The first part of the output is about the first director of --connect that answered.
   const asked = flags.connect.map((named) => survey.answering.find(({ address }) => address === named)).find(Boolean);
   const status = (asked ?? survey.answering[0])?.status;
   if (status === undefined) return EXIT_OK;
   const fallbacks = fallbacksOf(reports);
-  if (flags.json) printJson({ ...status, problems, fallbacks, directors: directorsJson(survey) });
+  const sample = nodesLeftOut === 0 ? {} : { nodesLeftOut };
+  if (flags.json) printJson({ ...status, problems, fallbacks, ...sample, directors: directorsJson(survey) });
   else {
     const details = flags.verbose ? counters(status) : [];
     const notes = fallbacks.map(({ what, todo }) => escapeText(`FALLBACK: ${what}: ${todo}`));
+    if (nodesLeftOut > 0) {
+      notes.push(
+        `NOTE: CPU starvation, certificates and transports were checked on ${queried.length} of ${formatCount(members.length)} nodes: --all checks every node`,
+      );
+    }
     const verdict = [formatVerdict(problems, survey), ...notes].join('\n');
     const parts = [
       verdict,

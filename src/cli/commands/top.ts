@@ -1,6 +1,13 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Command } from 'commander';
-import { type DirectorClient, type NodeAnswer, noDirectorAnswered, type QueueStatus } from '../../admin/index.js';
+import {
+  type ClusterMember,
+  type DirectorClient,
+  type NodeAnswer,
+  noDirectorAnswered,
+  type QueueStatus,
+  sampleOfNodes,
+} from '../../admin/index.js';
 import { formatDuration } from '../../base/index.js';
 import type { NodeStats } from '../../node/index.js';
 import { withDirectors } from '../connect-client.js';
@@ -16,6 +23,7 @@ import { formatQueues } from './status.js';
 interface TopFlags extends ConnectFlags {
   readonly interval: number;
   readonly once: boolean;
+  readonly all: boolean;
 }
 
 export function addTop(program: Command, finish: Finish): void {
@@ -28,6 +36,7 @@ export function addTop(program: Command, finish: Finish): void {
       duration('seconds', 0.1, 3_600),
       1,
     )
+    .option('--all', 'query every node on a terminal too, not a sample of 200', false)
     .option('--once', 'measure over one interval, print the result and exit', false);
   addConnect(command).action((flags: TopFlags) => finish(runTop(flags)));
 }
@@ -50,9 +59,13 @@ async function watch(
   signal: AbortSignal,
 ): Promise<number> {
   const rows = new NodeRows();
+  const nodes = new ShownNodes(directors, showsSample(flags));
   const measure = async (timeoutMs: number): Promise<NodeRow[]> => {
     try {
-      const answers = await directors.nodes({ timeoutMs: ANSWER_TIMEOUT_MS }, await directors.members({ timeoutMs }));
+      const answers = await directors.nodes(
+        { timeoutMs: ANSWER_TIMEOUT_MS, signal },
+        await nodes.list(timeoutMs, performance.now()),
+      );
       return await withQueues(rows.next(answers), directors);
     } catch (error) {
       throw noDirectorAnswered(error, flags.connect);
@@ -64,28 +77,60 @@ async function watch(
   let latest = await measure(answerMs);
   if (flags.once) {
     await pause();
-    if (!signal.aborted) show(flags, await measure(answerMs));
+    if (signal.aborted) return EXIT_OK;
+    latest = await measure(answerMs);
+    if (!signal.aborted) show(flags, latest);
     return EXIT_OK;
   }
   const screen = flags.json ? undefined : new LiveScreen();
   try {
-    screen?.show(formatTop(latest));
+    screen?.show(formatTop(latest, nodes.leftOut));
     while (!signal.aborted) {
       await pause();
       if (signal.aborted) break;
       try {
         latest = await measure(screen === undefined ? answerMs : ANSWER_TIMEOUT_MS);
+        if (signal.aborted) break;
         if (screen === undefined) show(flags, latest);
-        else screen.show(formatTop(latest));
+        else screen.show(formatTop(latest, nodes.leftOut));
       } catch (error) {
         if (screen === undefined) throw error;
-        screen.show(`${errorLine(error)}\n\n${formatTop(latest)}`);
+        screen.show(`${errorLine(error)}\n\n${formatTop(latest, nodes.leftOut)}`);
       }
     }
   } finally {
     screen?.end();
   }
   return EXIT_OK;
+}
+
+/** Scripts get every node. */
+function showsSample({ all, once, json }: TopFlags): boolean {
+  return process.stdout.isTTY === true && !all && !once && !json;
+}
+
+/** The nodes to query. A sample is reused for a while, because the list of a large cluster takes megabytes. */
+export class ShownNodes {
+  /** The number of workers that are not in the latest list. */
+  leftOut = 0;
+  private readonly directors: Pick<DirectorClient, 'members'>;
+  private readonly isSampled: boolean;
+  private shown: readonly ClusterMember[] = [];
+  private listedMs = 0;
+
+  constructor(directors: Pick<DirectorClient, 'members'>, isSampled: boolean) {
+    this.directors = directors;
+    this.isSampled = isSampled;
+  }
+
+  async list(timeoutMs: number, nowMs: number): Promise<readonly ClusterMember[]> {
+    if (this.leftOut > 0 && nowMs - this.listedMs < SAMPLE_REUSE_MS) return this.shown;
+    const members = await this.directors.members({ timeoutMs });
+    this.shown = this.isSampled ? sampleOfNodes(members) : members;
+    this.leftOut = members.length - this.shown.length;
+    this.listedMs = nowMs;
+    return this.shown;
+  }
 }
 
 /**
@@ -191,9 +236,10 @@ function ratesOf(stats: NodeStats, before: NodeStats | undefined) {
 }
 
 /** The rows as text: a summary of the cluster, its queues, and a table with a line for each node. */
-export function formatTop(rows: readonly NodeRow[]): string {
+export function formatTop(rows: readonly NodeRow[], leftOut = 0): string {
   const queues = formatQueues(rows.flatMap((row) => row.queues ?? []));
-  return [summaryOf(rows), ...queues, formatTable(COLUMNS, rows)].join('\n\n');
+  const note = leftOut === 0 ? '' : `\nThis sample omits ${plural(leftOut, 'worker')}; --all queries every node.`;
+  return [summaryOf(rows) + note, ...queues, formatTable(COLUMNS, rows)].join('\n\n');
 }
 
 function summaryOf(rows: readonly NodeRow[]): string {
@@ -283,6 +329,7 @@ export class LiveScreen {
 
 /** A node that takes longer to answer is shown as `silent`. */
 const ANSWER_TIMEOUT_MS = 2_000;
+const SAMPLE_REUSE_MS = 10_000;
 const ENTER_ALTERNATE_SCREEN = '\u001b[?1049h';
 const LEAVE_ALTERNATE_SCREEN = '\u001b[?1049l';
 const HIDE_CURSOR = '\u001b[?25l';
