@@ -2,7 +2,7 @@ import type { NodeHistory } from '../node/index.js';
 import type { NodeAnswer } from './node-answers.js';
 import type { ClusterHistory, TrafficColumn, WorkerHistory } from './snapshot.js';
 
-/** Aligns the last hour of all nodes on one time axis. */
+/** Aligns the last hour of the polled nodes on one time axis. */
 export function buildHistory(answers: readonly NodeAnswer[], nowMs: number, wallMs: number): ClusterHistory {
   const known = answers.flatMap(({ member, activity, answeredMs = nowMs }) => {
     if (activity === undefined) return [];
@@ -16,20 +16,26 @@ export function buildHistory(answers: readonly NodeAnswer[], nowMs: number, wall
   );
   const column = (history: NodeHistory, lateSteps: number, read: (at: number) => number): (number | null)[] => {
     const first = steps - lateSteps - history.load.length;
-    return Array.from({ length: steps }, (_, at) => {
-      const value = at < first || at >= steps - lateSteps ? undefined : read(at - first);
-      return value === undefined || !Number.isFinite(value) ? null : rounded(value);
-    });
+    const values = new Array<number | null>(steps).fill(null);
+    for (let at = Math.max(0, first); at < Math.min(steps, steps - lateSteps); at += 1) {
+      const value = read(at - first);
+      if (Number.isFinite(value)) values[at] = rounded(value);
+    }
+    return values;
   };
   const sum = (name: TrafficColumn): number[] => {
-    const columns = known.map(({ history, lateSteps }) =>
-      column(history, lateSteps, (at) => perSecond(history[name][at])),
-    );
-    return Array.from({ length: steps }, (_, at) =>
-      rounded(columns.reduce((total, each) => total + (each[at] ?? 0), 0)),
-    );
+    const totals = new Float64Array(steps);
+    for (const { history, lateSteps } of known) {
+      const counts = history[name];
+      const first = steps - lateSteps - history.load.length;
+      for (let at = Math.max(0, first); at < Math.min(steps, steps - lateSteps); at += 1) {
+        const rate = perSecond(counts[at - first]);
+        if (Number.isFinite(rate)) totals[at] = (totals[at] ?? 0) + rate;
+      }
+    }
+    return Array.from(totals, rounded);
   };
-  const workers = known.filter(({ member }) => member.role === 'worker').slice(0, WORKERS_MAX);
+  const workers = known.filter(({ member }) => member.role === 'worker');
   return {
     stepMs: STEP_MS,
     endMs: wallMs,
@@ -65,9 +71,13 @@ function perSecond(count = 0): number {
 
 /** Three significant digits are enough for a chart, and keep the message small. */
 function rounded(value: number): number {
-  return Number(value.toPrecision(3));
+  if (value === 0) return 0;
+  if (value < 1e-9 || value >= 1_000) return Number(value.toPrecision(3));
+  // A history has up to 200,000 values, for which `toPrecision` is too slow.
+  let scale = 1;
+  while (value * scale < 100) scale *= 10;
+  return Math.round(value * scale) / scale;
 }
 
 const STEP_MS = 15_000;
 const STEPS_MAX = 240;
-const WORKERS_MAX = 200;

@@ -1,4 +1,5 @@
 import {
+  type ClusterMember,
   fallbacksOf,
   formatTransports,
   formatVerdict,
@@ -8,6 +9,7 @@ import {
   problemsOf,
   reportsByGroup,
   type Survey,
+  summarizeProblems,
 } from '../admin/index.js';
 import { LatencyHistogram } from '../base/index.js';
 import type { NodeActivity } from '../node/index.js';
@@ -24,10 +26,11 @@ import type {
 } from './snapshot.js';
 import type { DashboardSource } from './source.js';
 
-/** Builds the page's data from the latest answers of all nodes. */
+/** Builds the page's data from the list of all members and the latest answers of the polled ones. */
 export function buildSnapshot(
   source: DashboardSource,
   answers: readonly NodeAnswer[],
+  members: readonly ClusterMember[],
 ): Omit<ClusterSnapshot, 'metadata'> {
   const { clock, id } = source;
   const nowMs = clock.nowMs();
@@ -35,20 +38,18 @@ export function buildSnapshot(
   const recent = answers.filter((answer) => !isSilent(answer, nowMs));
   const reports = recent.flatMap(({ member, activity }) => (activity === undefined ? [] : [{ member, activity }]));
   const leader = own.groups.find((group) => group.id === 0)?.leader;
-  const shown = answers.slice(0, NODES_MAX);
-  const ids = new Set(shown.map(({ member }) => member.id));
   return {
     atMs: clock.wallMs(),
     director: id,
     version: own.version,
     clusterId: own.clusterId,
-    verdict: verdictOf(surveyOf(answers, nowMs), answers, reports, clock.wallMs()),
+    verdict: verdictOf(surveyOf(answers, nowMs), members, reports, clock.wallMs()),
     transports: formatTransports(reports),
     fallbacks: fallbacksOf(reports),
-    nodes: shown.map((answer) => nodeView(answer, leader, nowMs)),
-    nodesLeftOut: answers.length - shown.length,
-    paths: pathsOf(reports.filter(({ member }) => ids.has(member.id))),
-    methods: methodsOf(answers, reports),
+    nodes: answers.map((answer) => nodeView(answer, leader, nowMs)),
+    nodesLeftOut: members.length - answers.length,
+    paths: pathsOf(reports),
+    methods: methodsOf(members, answers, reports),
     queues: (own.queues ?? []).slice(0, METHODS_MAX),
     groups: groupsOf(recent),
     events: eventsOf(source.events(), answers),
@@ -66,8 +67,9 @@ function eventsOf(events: readonly EventView[], answers: readonly NodeAnswer[]):
   return [...events, ...ejections].sort((a, b) => b.atMs - a.atMs).slice(0, EVENTS_MAX);
 }
 
+/** An old answer alone proves nothing, because the node may not have been polled since. */
 function isSilent({ answeredMs, error }: NodeAnswer, nowMs: number): boolean {
-  return answeredMs === undefined ? error !== undefined : nowMs - answeredMs > SILENT_MS;
+  return error !== undefined && (answeredMs === undefined || nowMs - answeredMs > SILENT_MS);
 }
 
 /** The same survey that `flotilla status` uses, so that both reach the same verdict. */
@@ -87,12 +89,11 @@ function surveyOf(answers: readonly NodeAnswer[], nowMs: number): Survey {
 
 function verdictOf(
   survey: Survey,
-  answers: readonly NodeAnswer[],
+  members: readonly ClusterMember[],
   reports: readonly NodeReport[],
   wallMs: number,
 ): Verdict {
-  const members = answers.map(({ member }) => member);
-  const problems = problemsOf(survey, members, wallMs, reports);
+  const problems = summarizeProblems(problemsOf(survey, members, wallMs, reports));
   const [first] = problems;
   const summary = first === undefined ? formatVerdict([], survey).replace(/^\w+: /, '') : first.what;
   return { state: first?.state ?? 'well', summary, problems };
@@ -179,6 +180,7 @@ function pathsOf(all: readonly (NodeReport & { readonly activity: NodeActivity }
 
 /** Methods that workers serve, that were called in the last few minutes, or that clients call but no worker serves. */
 function methodsOf(
+  members: readonly ClusterMember[],
   answers: readonly NodeAnswer[],
   reports: readonly { readonly activity: NodeActivity }[],
 ): MethodView[] {
@@ -188,7 +190,7 @@ function methodsOf(
     methods.set(name, known);
     return known;
   };
-  for (const { member } of answers) {
+  for (const member of members) {
     const isActive = member.state === 'active' && member.unready === undefined && member.liveness !== 'failed';
     for (const name of member.methods) of(name).workers += Number(isActive);
   }
@@ -234,10 +236,9 @@ function durationsOf(answers: readonly NodeAnswer[], node: string, name: string)
   return Object.fromEntries(own.map(({ work, durations: { p50Ms, p99Ms } }) => [work, { p50Ms, p99Ms }]));
 }
 
-/** Nodes are polled every 2 seconds. */
+/** How long the last answer of a node is shown although its polls fail. */
 const SILENT_MS = 6_000;
 const EVENTS_MAX = 100;
-const NODES_MAX = 200;
 const PATH_NODES_MAX = 24;
 const PARTITIONED_PAIRS_MAX = 16;
 const METHODS_MAX = 200;

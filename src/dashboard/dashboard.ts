@@ -98,17 +98,17 @@ export class Dashboard implements HttpPages {
     try {
       await this.answers.refresh();
       const answers = this.answers.list();
-      const snapshot = buildSnapshot(source, answers);
+      const snapshot = buildSnapshot(source, answers, this.answers.members);
       const nowMs = clock.nowMs();
       const isHistoryDue = nowMs - this.historyMs >= HISTORY_MS;
-      const history = isHistoryDue ? buildHistory(answers, nowMs, clock.wallMs()) : undefined;
+      const history = isHistoryDue ? formatEvent('history', buildHistory(answers, nowMs, clock.wallMs())) : '';
       if (isHistoryDue) this.historyMs = nowMs;
       this.endDenied();
       for (const [response, subscriber] of subscribers) {
         if (response.destroyed) continue;
         const metadata = accessOf(subscriber.reader);
-        sendEvent(response, subscriber, 'snapshot', { ...snapshot, metadata });
-        if (history !== undefined) sendEvent(response, subscriber, 'history', history);
+        // A large snapshot causes backpressure, so a history that was written separately would always be skipped.
+        sendEvents(response, subscriber, formatEvent('snapshot', { ...snapshot, metadata }) + history);
       }
     } catch (error) {
       logger.warn({ error }, 'the dashboard could not be updated');
@@ -261,19 +261,23 @@ interface LiveSubscriber {
   readonly sender: string;
   /** Its permissions are checked again for each event, because they may change. */
   readonly reader: Reader;
-  /** The number of consecutive skipped events. */
+  /** The number of consecutive skipped rounds. */
   skipped: number;
 }
 
-/** Sends an event to one browser, or skips it while the connection is under backpressure. */
-function sendEvent(response: ServerResponse, subscriber: LiveSubscriber, event: string, data: unknown): void {
+function formatEvent(event: string, data: unknown): string {
+  return `event: ${event}\ndata: ${JSON.stringify(data)}\n\n`;
+}
+
+/** Sends the events of a round to one browser, or skips them while the connection is under backpressure. */
+function sendEvents(response: ServerResponse, subscriber: LiveSubscriber, events: string): void {
   if (response.writableNeedDrain) {
     subscriber.skipped += 1;
     if (subscriber.skipped > SKIPPED_MAX) response.destroy();
     return;
   }
   subscriber.skipped = 0;
-  response.write(`event: ${event}\ndata: ${JSON.stringify(data)}\n\n`);
+  response.write(events);
 }
 
 const HEADERS = { 'x-content-type-options': 'nosniff' };
@@ -319,6 +323,6 @@ const FILES: Readonly<Record<string, { readonly file: string; readonly type: str
 const loaded = new Map<string, Asset>();
 const READERS_MAX = 16;
 /**
- * A browser that reads nothing for this many events is disconnected. If it is still alive, it reconnects automatically.
+ * A browser that reads nothing for this many rounds is disconnected. If it is still alive, it reconnects automatically.
  */
 const SKIPPED_MAX = 15;

@@ -1,4 +1,10 @@
-import { type ClusterMember, ClusterService, type ClusterStatus, reasonForSilence } from '../admin/index.js';
+import {
+  type ClusterMember,
+  ClusterService,
+  type ClusterStatus,
+  reasonForSilence,
+  sampleOfNodes,
+} from '../admin/index.js';
 import { nodeId, parseAddress, RpcError, waitAtMost } from '../base/index.js';
 import { decodeNodeActivity, type NodeActivity, NodeService } from '../node/index.js';
 import { type ChannelTarget, methodRef } from '../rpc/index.js';
@@ -22,10 +28,12 @@ export interface NodeAnswer {
 }
 
 /**
- * Polls the cluster's nodes for their activity. An unresponsive node does not block the others, and its last answer is
- * kept for a while.
+ * Polls the cluster's nodes for their activity, or a sample of them in a large cluster. An unresponsive node does not
+ * block the others, and its last answer is kept for a while.
  */
 export class NodeAnswers {
+  /** All members as of the last `refresh`, including those that are not polled. */
+  members: readonly ClusterMember[] = [];
   private readonly source: DashboardSource;
   private readonly answers = new Map<string, NodeAnswer>();
   private running = 0;
@@ -34,14 +42,15 @@ export class NodeAnswers {
     this.source = source;
   }
 
-  /** The answers of all current members, in member order. */
+  /** The answers of the polled members, in member order. */
   list(): NodeAnswer[] {
     return [...this.answers.values()];
   }
 
-  /** Polls the least recently polled nodes, and waits briefly for their answers. */
+  /** Polls the directors and the least recently polled workers, and waits briefly for their answers. */
   async refresh(): Promise<void> {
-    const members = this.source.members();
+    this.members = this.source.members();
+    const members = sampleOfNodes(this.members);
     const present = new Map(members.map((member) => [`${member.role} ${member.id} ${member.address}`, member]));
     const before = new Map(this.answers);
     this.answers.clear();
@@ -52,7 +61,9 @@ export class NodeAnswers {
     const nowMs = this.source.clock.nowMs();
     const due = this.list()
       .filter(({ isPending }) => !isPending)
-      .sort((a, b) => a.askedMs - b.askedMs)
+      .sort(
+        (a, b) => Number(b.member.role === 'director') - Number(a.member.role === 'director') || a.askedMs - b.askedMs,
+      )
       .slice(0, Math.max(0, ASKED_MAX - this.running));
     const isFirst = due.some(({ answeredMs, error }) => answeredMs === undefined && error === undefined);
     const asking = Promise.all(due.map((answer) => this.ask(answer, nowMs)));
@@ -116,5 +127,5 @@ const STATUS = methodRef(ClusterService, 'status');
 const TIMEOUT_MS = 1_500;
 /** How long to wait for late answers before showing the others. */
 const GRACE_MS = 250;
-/** The maximum number of concurrent polls. In a larger cluster each node is polled less often. */
+/** The maximum number of concurrent polls. In a larger cluster each worker is polled less often. */
 const ASKED_MAX = 64;

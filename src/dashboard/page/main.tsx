@@ -1,8 +1,10 @@
 import { render } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
+import type { ClusterSnapshot } from '../snapshot.js';
 import { ClusterMap } from './cluster-map.js';
 import { escapeAllText } from './escape.js';
 import { Events } from './events.js';
+import { plural } from './format.js';
 import { Groups } from './groups.js';
 import { Keys } from './keys.js';
 import { follow, type LiveState, session } from './live.js';
@@ -34,6 +36,11 @@ function SignIn({ onToken }: { readonly onToken: () => void }) {
   );
 }
 
+/** Says which nodes the sums cover; `undefined` if they cover all. */
+function sampleOf({ nodes, nodesLeftOut }: ClusterSnapshot): string | undefined {
+  return nodesLeftOut === 0 ? undefined : `${nodes.length} of ${plural(nodes.length + nodesLeftOut, 'node')}`;
+}
+
 function Page() {
   const [state, setState] = useState<LiveState>({ connection: 'connecting' });
   const [attempt, setAttempt] = useState(0);
@@ -49,13 +56,13 @@ function Page() {
             <ClusterMap snapshot={snapshot} />
             <Groups groups={snapshot.groups} />
             <Events events={snapshot.events} />
-            <Traffic history={history} />
+            <Traffic history={history} sample={sampleOf(snapshot)} />
           </div>
           <div class="column">
             <Workers nodes={snapshot.nodes} nodesLeftOut={snapshot.nodesLeftOut} history={history} />
             <Queues queues={snapshot.queues} />
             <StoredWorkPanels />
-            <Methods methods={snapshot.methods} />
+            <Methods methods={snapshot.methods} sample={sampleOf(snapshot)} />
             <Keys access={snapshot.metadata} />
           </div>
         </main>

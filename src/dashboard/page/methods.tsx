@@ -3,9 +3,11 @@ import { count, ms } from './format.js';
 import { Mark, Panel } from './panel.js';
 
 /** Calls by method. Methods that no worker serves come first. */
-export function Methods({ methods }: { readonly methods: readonly MethodView[] }) {
+export function Methods(props: { readonly methods: readonly MethodView[]; readonly sample: string | undefined }) {
+  const { methods, sample } = props;
+  const scope = sample === undefined ? '' : `calls on ${sample}, `;
   return (
-    <Panel id="methods" title="Methods" note="last few minutes, times in ms">
+    <Panel id="methods" title="Methods" note={`${scope}last few minutes, times in ms`}>
       {methods.length === 0 && <p class="note">No worker serves a method.</p>}
       <div class="table">
         <table>

@@ -9,10 +9,11 @@ const CLASSES = [
   ['bulk', 'snapshots, large payloads', [6, 3]],
 ] as const;
 
-/** The load on each traffic class, summed over all nodes. */
-export function Traffic({ history }: { readonly history: ClusterHistory | undefined }) {
+/** The load on each traffic class, summed over the polled nodes. */
+export function Traffic(props: { readonly history: ClusterHistory | undefined; readonly sample: string | undefined }) {
+  const { history, sample = 'all nodes' } = props;
   return (
-    <Panel id="traffic" title="Traffic classes" note="all nodes, last hour">
+    <Panel id="traffic" title="Traffic classes" note={`${sample}, last hour`}>
       {history === undefined || history.steps === 0 ? (
         <p class="note">The first figures appear 15 seconds after a node has started.</p>
       ) : (

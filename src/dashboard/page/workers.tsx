@@ -62,7 +62,9 @@ export function Workers(props: {
           {isExpanded ? 'Show fewer' : `Show all ${workers.length}`}
         </button>
       )}
-      {nodesLeftOut > 0 && <p class="note">and {plural(nodesLeftOut, 'more worker')}, which `flotilla top` shows</p>}
+      {nodesLeftOut > 0 && (
+        <p class="note">and {plural(nodesLeftOut, 'more worker')}, which `flotilla top --once` shows</p>
+      )}
     </Panel>
   );
 }
