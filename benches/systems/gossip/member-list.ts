@@ -1,32 +1,15 @@
-import { decodeExchangeReply, encodeExchangeReply } from '../../../src/gossip/core/codec/exchange-codec.js';
-import type { GossipCore } from '../../../src/gossip/core/gossip-core.js';
-import { coreOfPod, podsOf } from '../../../test/unit/gossip/core/many-members.js';
+import { largeJoin } from '../../../test/sim/gossip/large-join.js';
 import type { Figure } from '../../harness/row.js';
 
-/** Measures a join without a network, at a seed that has seen two deploys replace all members. */
+/** Measures what a join costs the seed and the new node, and the memory of the member list. */
 export function memberListCosts(members: number): Figure[] {
-  const pods = podsOf(3 * members);
-  const seed = coreOfPod(0, pods);
-  const entries = pods.slice(members).map((lastAlive) => ({ state: 'left' as const, lastAlive }));
-  seed.acceptPush({ sender: seed.self.id, entries }, 0);
-  seed.drain();
-  const request = coreOfPod(pods.length).beginExchange();
-  const answer = (): Uint8Array => encodeExchangeReply(seed.answerExchange(request, 0));
-  const encoded = answer();
-  const joined: GossipCore[] = [];
-  const join = (): void => {
-    const core = coreOfPod(pods.length);
-    const reply = decodeExchangeReply(encoded);
-    if (typeof reply === 'string') throw new Error(reply);
-    core.finishExchange(reply, 0);
-    core.drain();
-    joined.push(core);
-  };
+  const { answer, join } = largeJoin(members);
+  const joined: object[] = [];
   const seedMs = meanCpuMs(answer);
   const heapBefore = heapBytes();
-  const joinerMs = meanCpuMs(join);
+  const joinerMs = meanCpuMs(() => joined.push(join()));
   return [
-    { metric: 'joinBytes', value: encoded.length, unit: 'B' },
+    { metric: 'joinBytes', value: answer().length, unit: 'B' },
     { metric: 'joinCpuMs.seed', value: seedMs, unit: 'ms' },
     { metric: 'joinCpuMs.joiner', value: joinerMs, unit: 'ms' },
     { metric: 'heapBytes', value: (heapBytes() - heapBefore) / joined.length, unit: 'B' },
