@@ -121,9 +121,14 @@ export class ClusterAdmin {
     await this.ask(TUNE, { changes }, options);
   }
 
-  /** Makes the director ping every member, or a sample of 200, in each traffic class, and returns the results. */
+  /** Makes the director ping every member in each traffic class, 40 per second, and returns the results. */
   async reach(options?: RequestOptions): Promise<readonly Reach[]> {
     return ((await this.ask(REACH, {}, options)) as { readonly reaches: readonly Reach[] }).reaches;
+  }
+
+  /** Like {@link reach}, for a sample of at most 200 members. @internal */
+  async reachSample(options?: RequestOptions): Promise<readonly Reach[]> {
+    return ((await this.ask(REACH, { sample: true }, options)) as { readonly reaches: readonly Reach[] }).reaches;
   }
 
   /** The access rules, including the default rules of a new cluster. */

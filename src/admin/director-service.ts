@@ -110,7 +110,7 @@ export const DirectorService = defineService('flotilla.director', {
     }),
   }),
   /** Which members the director reaches in each traffic class. */
-  reach: unary<Record<string, never>, { readonly reaches: readonly Reach[] }>({ idempotent: true }),
+  reach: unary<{ readonly sample?: boolean }, { readonly reaches: readonly Reach[] }>({ idempotent: true }),
   /** Replaces the keys that encrypt session tickets. */
   rotateTicketKeys: unary<Record<string, never>, Record<string, never>>(),
   /** The user metadata at one revision, read linearizably: a header, followed by the chunks of a snapshot. */

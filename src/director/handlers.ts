@@ -51,9 +51,10 @@ export function implementDirector(deps: DirectorHandlersDependencies): Implement
       authorizeAdministrator(context);
       return await cluster().gossipKeys.rotate();
     },
-    reach: async (_request, context) => {
+    reach: async (request, context) => {
       authorizeAdministrator(context);
-      return { reaches: await reachAll(cluster().channels, sampleOfNodes(deps.others()), REACH_MS) };
+      const members = request?.sample === true ? sampleOfNodes(deps.others()) : deps.others();
+      return { reaches: await reachAll(cluster().channels, members, REACH_MS) };
     },
     rotateTicketKeys: async (_request, context) => {
       authorizeAdministrator(context);

@@ -55,9 +55,11 @@ async function runDoctor(flags: DoctorFlags): Promise<number> {
 async function clusterFindings(flags: DoctorFlags): Promise<Finding[]> {
   try {
     return await withDirectors(flags, async (directors, timeoutMs) => {
-      const { survey, wallMs, members, queried, reports } = await surveyCluster(directors, timeoutMs);
+      const { survey, wallMs, members, queried, reports } = await surveyCluster(directors, timeoutMs, {
+        all: flags.json,
+      });
       const [links, access] = await Promise.all([
-        checkLinks(directors, survey.answering, queried),
+        checkLinks(directors, survey.answering, queried, queried.length < members.length),
         checkAccess(directors, survey.answering),
       ]);
       const problems = problemsOf(survey, members, wallMs, reports);
@@ -293,11 +295,14 @@ async function checkLinks(
   client: DirectorClient,
   directors: readonly AnsweringDirector[],
   members: readonly ClusterMember[],
+  isSample: boolean,
 ): Promise<Finding[]> {
+  const options = { timeoutMs: 7 * REACH_MS + members.length * REACH_MS_PER_NODE };
   const here = client.reach(members, REACH_MS).then((reaches) => linksFrom('this machine', reaches));
   const there = directors.map(async ({ address, status: { id } }): Promise<Finding[]> => {
     try {
-      return linksFrom(id, await client.admin(address).reach({ timeoutMs: 9 * REACH_MS }));
+      const admin = client.admin(address);
+      return linksFrom(id, await (isSample ? admin.reachSample(options) : admin.reach(options)));
     } catch (error) {
       const todo = 'use an operator certificate (--as); older directors do not report this';
       return [unknown(`links from ${id}`, error, todo)];
@@ -352,3 +357,5 @@ const WRITE_BYTES = 4_096;
 const DISK_MS = 10;
 const CLOCK_MS = 10_000;
 const REACH_MS = 3_000;
+/** Twice the interval at which a director starts its pings. */
+const REACH_MS_PER_NODE = 50;

@@ -37,13 +37,13 @@ export function addStatus(program: Command, finish: Finish): void {
       'Report whether the cluster is healthy and, if not, what to do. Then show one director and all Raft groups. Works without a leader.',
     );
   command.option('--verbose', 'also print the counters of the director', false);
-  command.option('--all', 'query every node, not a sample of 200', false);
+  command.option('--all', 'query every node, not a sample of 200; implied by --json', false);
   addConnect(command).action((flags: StatusFlags) => finish(runStatus(flags)));
 }
 
 async function runStatus(flags: StatusFlags): Promise<number> {
   const { survey, members, queried, reports } = await withDirectors(flags, (directors, timeoutMs) =>
-    surveyCluster(directors, timeoutMs, flags),
+    surveyCluster(directors, timeoutMs, { all: flags.all || flags.json }),
   );
   const nodesLeftOut = members.length - queried.length;
   const problems = problemsOf(survey, members, Date.now(), reports);
@@ -52,8 +52,7 @@ async function runStatus(flags: StatusFlags): Promise<number> {
   const status = (asked ?? survey.answering[0])?.status;
   if (status === undefined) return EXIT_OK;
   const fallbacks = fallbacksOf(reports);
-  const sample = nodesLeftOut === 0 ? {} : { nodesLeftOut };
-  if (flags.json) printJson({ ...status, problems, fallbacks, ...sample, directors: directorsJson(survey) });
+  if (flags.json) printJson({ ...status, problems, fallbacks, directors: directorsJson(survey) });
   else {
     const details = flags.verbose ? counters(status) : [];
     const notes = fallbacks.map(({ what, todo }) => escapeText(`FALLBACK: ${what}: ${todo}`));
