@@ -104,8 +104,8 @@ export const LIMITS = {
   groupIdMax: 65_535,
   /** Key prefixes with a limit (`flotilla access limit`). */
   kvKeyLimitsMax: 100,
-  /** Workers that share a certificate. */
-  sharedCertificateWorkersMax: 5_000,
+  /** Workers that share a certificate: 5,000, and their replacements during a deploy. */
+  sharedCertificateWorkersMax: 10_000,
   /** Total methods and tags of those workers. */
   sharedCertificateMethodsMax: 100_000,
   /** Total size of their registry records. */

@@ -70,7 +70,7 @@ export const rpcSchema = v.strictObject({
       { min: 1, max: 1_000_000 },
       { what: 'Maximum number of incoming connections per certificate, including bulk connections.' },
     ),
-    1_024,
+    16_384,
   ),
   messageBytesMax: v.optional(
     size(

@@ -134,7 +134,7 @@ export const transportSchema = v.strictObject({
   ),
   connectionsMax: v.optional(
     integer({ min: 1, max: 1_000_000 }, { what: 'Maximum number of incoming and outgoing connections per socket.' }),
-    4_096,
+    32_768,
   ),
   earlyData: v.optional(
     flag({

@@ -18,7 +18,7 @@ describe('parseOptions', () => {
       silenceMs: 5_000,
       concurrentCallsMax: 8_192,
       queuedCallsMax: 100_000,
-      connectionsPerPeerMax: 1_024,
+      connectionsPerPeerMax: 16_384,
       messageBytesMax: LIMITS.messageBytesDefault,
       lanes: 4,
     });
