@@ -37,7 +37,7 @@ export const LIMITS = {
   outstandingCallsMax: 65_536,
   /**
    * Concurrent internal calls per node, such as lease renewals, in addition to `rpc.concurrentCallsMax`. One
-   * certificate gets 25 %.
+   * certificate gets 25 %. Each additional connection adds 4, for the node and for its certificate.
    */
   clusterCallsMax: 8_192,
   /** Concurrent subscriptions to cluster state per certificate, plus 4 for each additional connection. */

@@ -19,6 +19,7 @@ export type CallKind = 'users' | 'streams' | 'cluster' | 'following';
 export class CallSlots {
   /** Calls with a running handler, including internal ones. */
   total = 0;
+  private connections = 0;
   private ofCluster = 0;
   private ofUsers = 0;
   private ofStreams = 0;
@@ -40,6 +41,7 @@ export class CallSlots {
   join(fingerprint: string): PeerCalls {
     const peer = this.peerOf(fingerprint);
     peer.connections += 1;
+    this.connections += 1;
     return peer;
   }
 
@@ -65,6 +67,7 @@ export class CallSlots {
 
   leave(peer: PeerCalls): void {
     peer.connections -= 1;
+    this.connections -= 1;
     // Handlers may still be running. Their calls also count against the certificate's next connection.
     if (isUnused(peer)) this.byPeer.delete(peer.fingerprint);
   }
@@ -73,16 +76,15 @@ export class CallSlots {
   reached(peer: PeerCalls, kind: CallKind, trafficClass: TrafficClass): string | undefined {
     const { concurrentCallsMax, callsPerPeerMax, classCallsMax } = this.limits;
     if (kind === 'streams') return this.reachedByStreams(peer);
-    if (kind === 'cluster') {
-      const isFull = this.ofCluster >= LIMITS.clusterCallsMax || peer.cluster >= LIMITS.clusterCallsMax / 4;
-      return isFull ? 'its limit of in-flight internal calls' : undefined;
-    }
+    if (kind === 'cluster') return this.reachedByCluster(peer);
     if (kind === 'following') {
-      // A client needs two of these per connection. The number of connections is limited, which bounds the total.
-      const isFull = peer.following >= LIMITS.followingCallsMax + FOLLOWING_PER_CONNECTION * (peer.connections - 1);
-      return isFull ? 'its limit of calls that watch the cluster' : undefined;
+      const followingMax = LIMITS.followingCallsMax + INTERNAL_CALLS_PER_CONNECTION * (peer.connections - 1);
+      if (peer.following < followingMax) return undefined;
+      return `its limit of calls that watch the cluster (${followingMax} for this certificate, see followingCallsMax)`;
     }
-    if (this.ofUsers >= concurrentCallsMax) return 'its limit of in-flight calls';
+    if (this.ofUsers >= concurrentCallsMax) {
+      return `its limit of in-flight calls, rpc.concurrentCallsMax (${concurrentCallsMax})`;
+    }
     if (peer.users >= callsPerPeerMax) return `its limit rpc.callsPerPeerMax (${callsPerPeerMax}) of in-flight calls`;
     const classMax = classCallsMax[trafficClass];
     if (classMax === undefined) return undefined;
@@ -90,6 +92,14 @@ export class CallSlots {
     const share = this.shareOf(peer, trafficClass, classMax);
     if (peer.usersByClass[trafficClass] < share) return undefined;
     return `its limit (${share}) of in-flight ${trafficClass} calls for one certificate`;
+  }
+
+  private reachedByCluster(peer: PeerCalls): string | undefined {
+    const nodeMax = LIMITS.clusterCallsMax + INTERNAL_CALLS_PER_CONNECTION * (this.connections - 1);
+    if (this.ofCluster >= nodeMax) return `its limit of in-flight internal calls (${nodeMax}, see clusterCallsMax)`;
+    const share = LIMITS.clusterCallsMax / 4 + INTERNAL_CALLS_PER_CONNECTION * (peer.connections - 1);
+    if (peer.cluster < share) return undefined;
+    return `its limit of in-flight internal calls (${share} for this certificate, see clusterCallsMax)`;
   }
 
   private reachedByStreams(peer: PeerCalls): string | undefined {
@@ -155,7 +165,11 @@ export interface PeerCalls {
   compressedBytes: number;
 }
 
-const FOLLOWING_PER_CONNECTION = 4;
+/**
+ * Every process needs a few internal calls, however many share its certificate. A worker watches the access rules,
+ * renews its lease, polls for jobs and reports on them. The number of connections is limited, which bounds the total.
+ */
+const INTERNAL_CALLS_PER_CONNECTION = 4;
 
 function isUnused({ connections, users, streams, cluster, following, withoutMessage }: PeerCalls): boolean {
   return connections === 0 && users === 0 && streams === 0 && cluster === 0 && following === 0 && withoutMessage === 0;
