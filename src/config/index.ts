@@ -1,5 +1,6 @@
 export { optionWarnings } from './check-combinations.js';
 export { type ConfigFile, loadConfigFile, parseConfig } from './config-file.js';
+export { CONNECTIONS_PER_PEER } from './connection-limits.js';
 export {
   bufferBytesMax,
   channelSettings,

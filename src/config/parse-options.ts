@@ -1,5 +1,6 @@
 import { checkContradictions } from './check-combinations.js';
 import { checkOptions } from './check-options.js';
+import { connectionLimits } from './connection-limits.js';
 import { endpointSettings, serverStreamsMaxOf } from './endpoint-settings.js';
 import { resolveCompression } from './schema/calls.js';
 import { resolveGossip } from './schema/gossip.js';
@@ -18,13 +19,23 @@ export type DirectorSettings = Settings;
  * Checks options and fills in the defaults. It accepts the groups of all roles, so that one configuration file can
  * serve the whole cluster.
  *
+ * @param memoryBytes the memory of a node that accepts connections, which bounds their default limits
  * @throws FlotillaError `OPTION_INVALID`: `option rpc.lanes is 0; allowed: 1..64`
  */
-export function parseOptions(input: unknown = {}): Settings {
+export function parseOptions(input: unknown = {}, memoryBytes = Number.POSITIVE_INFINITY): Settings {
   const parsed = checkOptions(input);
+  const { transport, rpc } = input as Options;
+  const { connectionsMax, connectionsPerPeerMax } = connectionLimits(
+    {
+      connectionsMax: transport?.connectionsMax === undefined ? undefined : parsed.transport.connectionsMax,
+      connectionsPerPeerMax: rpc?.connectionsPerPeerMax === undefined ? undefined : parsed.rpc.connectionsPerPeerMax,
+    },
+    memoryBytes,
+  );
   const settings: Settings = {
     ...parsed,
-    transport: resolveTransport(parsed.transport, sharedWindowBytes(parsed)),
+    transport: resolveTransport({ ...parsed.transport, connectionsMax }, sharedWindowBytes(parsed)),
+    rpc: { ...parsed.rpc, connectionsPerPeerMax },
     compression: resolveCompression(parsed.compression),
     gossip: resolveGossip(parsed.gossip),
   };
@@ -50,9 +61,9 @@ export function parseClientOptions(input?: unknown): ClientSettings {
 }
 
 /** Checks all options and returns the groups that a worker uses. Throws as {@link parseOptions}. */
-export function parseWorkerOptions(input?: unknown): WorkerSettings {
-  const { lease, gossip } = parseOptions(input);
-  const settings = { ...parseClientOptions(input), lease, gossip };
+export function parseWorkerOptions(input?: unknown, memoryBytes?: number): WorkerSettings {
+  const { transport, rpc, lease, gossip } = parseOptions(input, memoryBytes);
+  const settings = { ...parseClientOptions(input), transport, rpc, lease, gossip };
   if ((input as Options | undefined)?.transport?.streamsMax !== undefined) return settings;
   // All subscribers of a gateway share one connection, and must leave streams for its large calls.
   const streamsMax = settings.transport.streamsMax + Math.floor((serverStreamsMaxOf(settings) ?? 0) / 2);
@@ -60,6 +71,6 @@ export function parseWorkerOptions(input?: unknown): WorkerSettings {
 }
 
 /** Checks all options and returns all groups, since a director uses them all. Throws as {@link parseOptions}. */
-export function parseDirectorOptions(input?: unknown): DirectorSettings {
-  return parseOptions(input);
+export function parseDirectorOptions(input?: unknown, memoryBytes?: number): DirectorSettings {
+  return parseOptions(input, memoryBytes);
 }

@@ -13,6 +13,7 @@ import {
 import type { EtcdTlsOptions } from '../etcd/index.js';
 import type { AuditEntry, NodeOptions } from '../node/index.js';
 import type { Implementation, ServerInterceptor } from '../rpc/index.js';
+import { systemMemoryBytes } from '../system/index.js';
 import type { TlsOptions } from '../transport/index.js';
 import type { Peers } from './bootstrap/peers.js';
 import type { DirectorHttpOption } from './dashboard/endpoint.js';
@@ -116,7 +117,7 @@ export interface CheckedDirectorOptions {
 export function checkOptions(given: DirectorOptions): CheckedDirectorOptions {
   checkOptionTypes(given, ['listen', 'tls']);
   checkServices(given.services ?? []);
-  const settings = parseDirectorOptions(optionGroups(given, OWN));
+  const settings = parseDirectorOptions(optionGroups(given, OWN), systemMemoryBytes());
   const heartbeatMs = numberOption('heartbeatMs', given.heartbeatMs);
   const ticketRotationMs = numberOption('ticketRotationMs', given.ticketRotationMs);
   const join = given.join === undefined ? [] : parseDirectors(given.join, 'join');

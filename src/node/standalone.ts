@@ -5,6 +5,7 @@
 import { FlotillaError, OPTION, OptionReader, type PeerIdentity, parseSize, SIZE_FORMS } from '../base/index.js';
 import {
   bufferBytesMax,
+  CONNECTIONS_PER_PEER,
   channelSettings,
   definedOnly,
   parseOptions,
@@ -210,5 +211,6 @@ const SETTINGS = parseOptions({ transport: { protocol: 'auto', engine: 'auto' } 
 const BUFFERS = new BufferBudget(bufferBytesMax(SETTINGS, systemMemoryBytes()));
 const SCHEDULING = schedulerSettings(SETTINGS);
 const CHANNEL = channelSettings(SETTINGS);
-const SERVER_LIMITS = serverLimits(SETTINGS);
+/** A standalone server does not know the `connectionsMax` of its endpoints, so it takes the smallest default. */
+const SERVER_LIMITS = { ...serverLimits(SETTINGS), connectionsPerPeerMax: CONNECTIONS_PER_PEER.min };
 const REPLIES = replyCompression(SETTINGS);

@@ -16,6 +16,7 @@ import { memberTags } from '../gossip/index.js';
 import { type AuditEntry, type HttpOption, listenAddress, type NodeOptions } from '../node/index.js';
 import { checkWorkerTags } from '../registry/index.js';
 import type { Implementation, ServerInterceptor } from '../rpc/index.js';
+import { systemMemoryBytes } from '../system/index.js';
 import type { SessionStore, TlsOptions } from '../transport/index.js';
 
 /** Options of a worker. They include groups of `Options`, for example `{ rpc: { concurrentCallsMax: 100 } }`. */
@@ -102,7 +103,7 @@ export function checkOptions(given: WorkerOptions): CheckedWorkerOptions {
   checkWorkerTags(tags);
   memberTags(tags, 'worker'); // throws when gossip cannot carry the tags
   const directors = parseDirectors(given.join, 'join');
-  const settings = parseWorkerOptions(optionGroups(given, OWN_OPTIONS));
+  const settings = parseWorkerOptions(optionGroups(given, OWN_OPTIONS), systemMemoryBytes());
   const registerTimeoutMs = numberOption('registerTimeoutMs', given.registerTimeoutMs);
   const drainOnSignal = given.drainOnSignal ?? false;
   const signalDrain =

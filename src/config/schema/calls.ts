@@ -1,6 +1,8 @@
 /** Options for calls (limits, retries, balancing and compression), and for the lease of a worker's registration. */
+
 import * as v from 'valibot';
 import { LIMITS } from '../../base/index.js';
+import { CONNECTIONS_PER_PEER } from '../connection-limits.js';
 import { choice, duration, integer, ratio, size, sizeOr, word } from './field.js';
 
 const KiB = 2 ** 10;
@@ -68,9 +70,12 @@ export const rpcSchema = v.strictObject({
   connectionsPerPeerMax: v.optional(
     integer(
       { min: 1, max: 1_000_000 },
-      { what: 'Maximum number of incoming connections per certificate, including bulk connections.' },
+      {
+        what: 'Maximum number of incoming connections per certificate, including bulk connections.',
+        defaultText: '2 per MiB of memory, up to half of `transport.connectionsMax`, within 1024..16384',
+      },
     ),
-    16_384,
+    CONNECTIONS_PER_PEER.max,
   ),
   messageBytesMax: v.optional(
     size(

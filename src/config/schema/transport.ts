@@ -1,5 +1,6 @@
 import * as v from 'valibot';
 import { FlotillaError, LIMITS } from '../../base/index.js';
+import { CONNECTIONS_PER_PEER } from '../connection-limits.js';
 import { choice, duration, flag, integer, size, sizeOr } from './field.js';
 
 const KiB = 2 ** 10;
@@ -133,8 +134,15 @@ export const transportSchema = v.strictObject({
     32,
   ),
   connectionsMax: v.optional(
-    integer({ min: 1, max: 1_000_000 }, { what: 'Maximum number of incoming and outgoing connections per socket.' }),
-    32_768,
+    integer(
+      { min: 1, max: 1_000_000 },
+      {
+        what: 'Maximum number of incoming and outgoing connections per socket.',
+        defaultText:
+          '4 per MiB of memory within 4096..32768 (clients: 32768), and at least twice `rpc.connectionsPerPeerMax`',
+      },
+    ),
+    2 * CONNECTIONS_PER_PEER.max,
   ),
   earlyData: v.optional(
     flag({
