@@ -34,6 +34,7 @@ export { CRC_FRAME_BYTES, type Crc32, combineCrc32 } from './bytes/crc32.js';
 export { SendBuffer } from './bytes/send-buffer.js';
 export { type Deferred, deferred, type Settle } from './deferred.js';
 export { CLOSE_CODES } from './errors/close-codes.js';
+export { connectionLimitMessage, showsConnectionLimit } from './errors/connection-limit.js';
 export { CONSENSUS_REASONS } from './errors/consensus-reasons.js';
 export { REASONS, type Reason, RPC_REASONS, type RpcReason, type SetupReason } from './errors/error-table.js';
 export {
@@ -75,6 +76,7 @@ export { interruptible } from './interruptible.js';
 export { isRecord } from './is-record.js';
 export { KeyedSemaphore } from './keyed-semaphore.js';
 export { LatencyHistogram, type LatencySummary } from './latency-histogram.js';
+export { LimitLog } from './limit-log.js';
 export { LIMITS } from './limits.js';
 export { type AbortSource, eitherSignal, linkSignals, offAbort, onAbort } from './linked-signals.js';
 export { Listeners } from './listeners.js';

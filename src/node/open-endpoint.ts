@@ -1,4 +1,5 @@
 import { FlotillaError, formatAddress, loopBudget, messageOf } from '../base/index.js';
+import { openFilesMax } from '../system/index.js';
 import { FallbackEndpoint } from '../transport/fallback/index.js';
 import { EndpointCounters, isQuicByte } from '../transport/index.js';
 import {
@@ -90,7 +91,7 @@ async function openTcp(options: OpenEndpointOptions) {
     throw new FlotillaError('ADDRESS_IN_USE', problem);
   }
   const { createTcpEndpoint } = await import('../transport/tcp/index.js');
-  return await createTcpEndpoint(options);
+  return await createTcpEndpoint({ ...options, openFilesMax: openFilesMax() });
 }
 
 /** A UDP socket without QUIC. Gossip and busy notices use it just as they use the QUIC socket. */

@@ -8,6 +8,7 @@ export { listenOn } from './listen.js';
 export { systemBusyMs, systemLoopMeter } from './loop-meter.js';
 export { heapBytesMax, letHeapGrow, systemMemoryBytes } from './memory.js';
 export { hasIpv6, resolveHost } from './network.js';
+export { openFilesMax } from './open-files.js';
 export { isOwnHost } from './own-host.js';
 export { HttpScheduler, limitPipelining, PacedSocket, paceServer } from './paced-http.js';
 export { systemRandom } from './random.js';

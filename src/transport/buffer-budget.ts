@@ -137,7 +137,7 @@ export class BufferAccount {
   }
 
   evict(bytesMax: number): void {
-    const message = `the node buffers more than ${bytesMax} unsent and partially received bytes, most of them for this peer`;
+    const message = `the node buffers more than ${bytesMax} unsent and partially received bytes, most of them for this peer (see network.bufferMemoryShare)`;
     this.owner.refuse(overloaded(message));
     this.close();
   }

@@ -1,15 +1,17 @@
 import {
   CLOSE_CODES,
+  connectionLimitMessage,
   isError,
   isPrivateAddress,
   messageOf,
   type NodeRole,
+  type PeerIdentity,
   pollUntil,
   type SocketAddress,
   sameAddress,
   serverNameOf,
 } from '../../base/index.js';
-import type { Connection, ConnectionHandler } from '../connection.js';
+import type { CloseReason, Connection, ConnectionHandler } from '../connection.js';
 import {
   type ConnectTarget,
   type DatagramChannel,
@@ -179,7 +181,7 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
     this.housekeeping.schedule();
     if (this.closing !== undefined) connection.close(CLOSE_CODES.NONE, 'the endpoint is closed');
     else if (this.live.size > this.options.connectionsMax) {
-      connection.fail(`the limit transport.connectionsMax (${this.options.connectionsMax}) is reached`);
+      connection.fail(this.limitMessage);
     } else void this.dial(connection, target);
     return connection;
   }
@@ -228,6 +230,21 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
   /** @deprecated Internal. @hidden */
   forget(connection: QuicConnection): void {
     this.routes.delete(connection);
+  }
+
+  /** Handshakes have their own limit, so that a peer can complete one and learn why it is refused. @internal */
+  get isFull(): boolean {
+    const { connectionsMax } = this.options;
+    return this.live.size > connectionsMax && this.live.size - this.acceptor.countUnopened() >= connectionsMax;
+  }
+
+  /** @internal */
+  refuseAsFull(peer: PeerIdentity): CloseReason {
+    return this.refuseAtLimit(peer, this.limitMessage);
+  }
+
+  private get limitMessage(): string {
+    return connectionLimitMessage('transport.connectionsMax', this.options.connectionsMax, this.identity.id);
   }
 
   private readonly isBlocked = (): boolean => this.socket.isBlocked() || this.addressSockets.isBlocked();
@@ -335,7 +352,7 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
       else this.counters.droppedUnknownConnection += 1;
       return undefined;
     }
-    const admission = this.acceptor.admit(datagram, header, from, this.live.size);
+    const admission = this.acceptor.admit(datagram, header, from);
     return admission === undefined
       ? undefined
       : this.createAccepted(admission, header, { host: from.host, port: from.port });

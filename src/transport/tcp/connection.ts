@@ -3,6 +3,7 @@ import {
   CLOSE_CODES,
   formatAddress,
   isError,
+  type LimitLog,
   messageOf,
   type PeerIdentity,
   type SocketAddress,
@@ -222,6 +223,7 @@ export class TcpConnection implements Connection, TcpLinkOwner, TcpStreamCarrier
 
   /** The name under which the buffer budget calls {@link closeWith}. It is part of the released types. */
   refuse(reason: CloseReason): void {
+    this.host.limitLog.warn('a connection was closed to free memory', this.peer, reason.message);
     this.closeWith(reason);
   }
 
@@ -328,6 +330,7 @@ export type Accept = (connection: Connection) => ConnectionHandler;
 
 /** The endpoint. */
 export interface TcpConnectionHost extends TcpContext {
+  readonly limitLog: LimitLog;
   /** The connection has ended for its handler. Its links are still closing. */
   ended(connection: TcpConnection, links: readonly TcpLink[]): void;
 }

@@ -1,5 +1,12 @@
 import type { ServerHttp2Stream } from 'node:http2';
-import { CLOSE_CODES, type PeerIdentity, pollUntil, type SocketAddress } from '../../base/index.js';
+import {
+  CLOSE_CODES,
+  connectionLimitMessage,
+  type PeerIdentity,
+  pollUntil,
+  Quota,
+  type SocketAddress,
+} from '../../base/index.js';
 import { closedLocally } from '../close-reasons.js';
 import type { Connection, ConnectionHandler } from '../connection.js';
 import type { ConnectTarget, DatagramChannel, NodeEndpoint } from '../endpoint.js';
@@ -18,6 +25,8 @@ export interface TcpEndpointOptions extends TlsEndpointOptions {
   /** If false, no port is bound, and the endpoint's address is `listen` as given. Default true. */
   readonly accepts?: boolean | undefined;
   readonly transport: TcpOptions;
+  /** How many file descriptors the process may have. Default: no limit. */
+  readonly openFilesMax?: number | undefined;
 }
 
 /**
@@ -49,11 +58,16 @@ export class TcpEndpoint
   private readonly byToken = new Map<string, TcpConnection>();
   /** The links of ended connections, until their sockets are closed. */
   private readonly lingering = new Set<TcpLink>();
+  private readonly openFilesMax: number;
+  /** The file descriptors of accepted links, by certificate. */
+  private readonly descriptors: Quota;
 
   constructor(given: TcpEndpointOptions, tls: TcpTls, address: SocketAddress) {
     super(given, tls, given.transport.certificateCheckMs);
     this.address = address;
     this.options = given.transport;
+    this.openFilesMax = given.openFilesMax ?? Number.POSITIVE_INFINITY;
+    this.descriptors = new Quota(this.openFilesMax * DESCRIPTORS_SHARE);
     this.listener = new TcpListener(this, this);
     const intervalMs = housekeepingIntervalMs(this.options);
     this.housekeeping = new Housekeeping(this.clock, this.timers, intervalMs, this.maintained, this.housekeep);
@@ -98,9 +112,12 @@ export class TcpEndpoint
     } else if (greeting.token !== undefined && joined?.admits(peer) !== true) {
       refuse(CLOSE_CODES.GOING_AWAY, 'this node does not have the connection that the link belongs to');
     } else if (joined === undefined && this.live.size >= options.connectionsMax) {
-      counters.droppedOverLimit += 1;
-      refuse(CLOSE_CODES.EXCESSIVE_LOAD, this.limitMessage);
+      link.close(this.refuseAtLimit(peer, this.limitMessage));
+    } else if (!this.descriptors.take(peer.fingerprint)) {
+      const limit = connectionLimitMessage('ulimit -n', this.openFilesMax, this.identity.id);
+      link.close(this.refuseAtLimit(peer, `${limit}: this certificate has used its share of the file descriptors`));
     } else {
+      void link.socketClosed.then(() => this.descriptors.give(peer.fingerprint));
       const token = greeting.token ?? Buffer.from(this.random.bytes(TOKEN_BYTES)).toString('hex');
       notices.respond({ ':status': 200, ...greetingHeaders({ ...options, token, port: 0, intermediates: [] }) });
       if (joined !== undefined) {
@@ -129,7 +146,7 @@ export class TcpEndpoint
   }
 
   private get limitMessage(): string {
-    return `the limit transport.connectionsMax (${this.options.connectionsMax}) is reached`;
+    return connectionLimitMessage('transport.connectionsMax', this.options.connectionsMax, this.identity.id);
   }
 
   private register(connection: TcpConnection): TcpConnection {
@@ -165,6 +182,8 @@ export class TcpEndpoint
   }
 }
 
+/** The other file descriptors remain for files, handshakes and outgoing connections. */
+const DESCRIPTORS_SHARE = 7 / 8;
 const TOKEN_BYTES = 16;
 /** How long `close` waits for the peers to close their sides, in addition to two round trips. */
 const CLOSE_WAIT_MS = 200;

@@ -1,5 +1,7 @@
 import {
+  CLOSE_CODES,
   type Clock,
+  LimitLog,
   type Logger,
   type LoopBudget,
   loopBudget,
@@ -8,7 +10,8 @@ import {
   type SocketAddress,
 } from '../../base/index.js';
 import type { BufferBudget } from '../buffer-budget.js';
-import type { Connection, ConnectionHandler } from '../connection.js';
+import { closedLocally } from '../close-reasons.js';
+import type { CloseReason, Connection, ConnectionHandler } from '../connection.js';
 import { EndpointCounters } from '../endpoint-counters.js';
 import { EndpointTimers } from '../housekeeping.js';
 import type { SessionStore } from '../session-store.js';
@@ -28,6 +31,8 @@ export abstract class TlsEndpoint<Tls extends EndpointCredentials, Live extends 
   readonly buffers: BufferBudget;
   /** @internal */
   readonly tls: Tls;
+  /** @internal */
+  readonly limitLog: LimitLog;
   protected readonly timers: EndpointTimers;
   protected readonly live = new Set<Live>();
   protected acceptHandler: ((connection: Connection) => ConnectionHandler) | undefined;
@@ -38,6 +43,7 @@ export abstract class TlsEndpoint<Tls extends EndpointCredentials, Live extends 
     this.clock = given.clock;
     this.random = given.random;
     this.logger = given.logger;
+    this.limitLog = new LimitLog(given.clock, given.logger);
     this.budget = loopBudget(given.clock, given.trafficClass ?? 'data');
     this.buffers = given.buffers;
     this.timers = new EndpointTimers(this.clock);
@@ -90,6 +96,14 @@ export abstract class TlsEndpoint<Tls extends EndpointCredentials, Live extends 
   close(reason = 'the node is shutting down'): Promise<void> {
     this.closing ??= this.shutDown(reason);
     return this.closing;
+  }
+
+  /** Counts and logs an incoming connection that is refused at a limit, and returns the reason to send. @internal */
+  protected refuseAtLimit(peer: PeerIdentity, message: string): CloseReason {
+    this.counters.droppedOverLimit += 1;
+    this.counters.connectionsRefused += 1;
+    this.limitLog.warn('a connection was refused', peer, message);
+    return closedLocally('local', CLOSE_CODES.EXCESSIVE_LOAD, message, false);
   }
 
   protected checkCertificates(): void {

@@ -3,6 +3,7 @@ import {
   enterTransport,
   formatAddress,
   isError,
+  type LimitLog,
   type Logger,
   leaveTransport,
   type PeerIdentity,
@@ -498,8 +499,9 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
     } else if (this.initiator || !native.isInEarlyData()) return;
     if (this.state !== 'connecting' && this.state !== 'early') return;
     const verdict = this.handshake.verify(native);
-    if ('fingerprint' in verdict) this.open(verdict);
-    else this.closeWith(verdict);
+    if (!('fingerprint' in verdict)) this.closeWith(verdict);
+    else if (this.initiator || !this.endpoint.isFull) this.open(verdict);
+    else this.closeWith(this.endpoint.refuseAsFull(verdict));
   }
 
   private open(peer: PeerIdentity): void {
@@ -626,6 +628,7 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
 
   /** The name under which the buffer budget calls {@link closeWith}. It is part of the released types. */
   refuse(reason: CloseReason): void {
+    this.endpoint.limitLog.warn('a connection was closed to free memory', this.peer, reason.message);
     this.closeWith(reason);
   }
 
@@ -691,6 +694,12 @@ export interface QuicConnectionHost extends QuicStreamContext, SenderContext, Ha
   readonly buffers: BufferBudget;
   readonly inbox: Pick<DatagramInbox<QuicConnection>, 'unauthenticated' | 'queueOf'>;
   readonly lateAcks: DelayedAcks;
+  /** @internal */
+  readonly limitLog: LimitLog;
+  /** Whether another accepted connection would exceed `connectionsMax`. @internal */
+  readonly isFull: boolean;
+  /** Records that a peer is refused for that reason, and returns what to tell it. @internal */
+  refuseAsFull(peer: PeerIdentity): CloseReason;
   /** Calls the connection's `poll` once, at the end of this event-loop iteration. */
   schedule(connection: QuicConnection): void;
   /** Calls the connection's `poll` when the socket's send buffer has space again. */

@@ -138,7 +138,7 @@ export class QuicPath {
     }
     if (!this.probes.showsLossOfFullSize) return slow;
     const needed = LIMITS.initialDatagramBytesMin;
-    return `packets too large: ${late}, but the peer answers small datagrams; the path has to carry ${needed} bytes of UDP payload (or the peer is at its connection limit)`;
+    return `packets too large: ${late}, but the peer answers small datagrams; the path has to carry ${needed} bytes of UDP payload (or the peer is at transport.halfOpenMax)`;
   }
 
   private isPeer(host: string, port: number): boolean {

@@ -35,6 +35,8 @@ interface HalfOpenConnection {
   readonly remote: SocketAddress;
   /** Whether the client has sent nothing since its first flight. */
   readonly isSilent: boolean;
+  /** Whether it is open already, because its 0-RTT data was accepted. */
+  readonly isListed: boolean;
   closeWith(reason: CloseReason): void;
 }
 
@@ -61,7 +63,7 @@ export class Acceptor {
   }
 
   /** Returns how to accept the connection, or `undefined` if the datagram does not start one. */
-  admit(datagram: Buffer, header: LongHeader, from: DatagramSource, liveCount: number): AcceptDecision | undefined {
+  admit(datagram: Buffer, header: LongHeader, from: DatagramSource): AcceptDecision | undefined {
     const { host, port } = from;
     const { counters, options, clock } = this.context;
     if (datagram.length < LIMITS.initialDatagramBytesMin) {
@@ -89,7 +91,6 @@ export class Acceptor {
       counters.droppedMalformed += 1;
       return undefined;
     }
-    if (liveCount >= options.connectionsMax) return this.refuse();
     const proof =
       header.token.length === 0 ? undefined : this.tokens.open(header.token, host, port, header.dcid, clock.wallMs());
     if (proof !== undefined) {
@@ -111,6 +112,11 @@ export class Acceptor {
   /** The handshake is complete, or the connection has ended. May be called more than once. */
   onHandshakeEnd(connection: HalfOpenConnection): void {
     this.halfOpen.delete(connection);
+  }
+
+  /** Returns how many accepted connections are not open yet. */
+  countUnopened(): number {
+    return this.halfOpen.countUnopened();
   }
 
   /** The first datagram of a connection was not a valid client Initial. */
@@ -177,6 +183,10 @@ class HalfOpenConnections {
 
   get size(): number {
     return this.entries.size;
+  }
+
+  countUnopened(): number {
+    return [...this.entries.keys()].filter(({ isListed }) => !isListed).length;
   }
 
   add(connection: HalfOpenConnection, isValidated: boolean, nowMs: number): void {

@@ -143,13 +143,14 @@ describe('a connection’s lifetime', () => {
   it('is refused beyond connectionsMax, on either side', async () => {
     const server = await endpoint('worker', 'w1', { transport: { connectionsMax: 2 } });
     listenEcho(server);
-    const client = await endpoint('client', 'c1', { transport: { connectionsMax: 3, handshakeTimeoutMs: TIMEOUT_MS } });
+    const client = await endpoint('client', 'c1', { transport: { connectionsMax: 3 } });
     await connect(client, server).open();
     await connect(client, server).open();
     const third = connect(client, server);
     const fourth = connect(client, server);
     expect((await fourth.end()).message).to.contain('connectionsMax');
-    expect(await third.end()).to.include({ by: 'timeout' });
+    const message = 'the limit transport.connectionsMax (2) of w1 is reached';
+    expect(await third.end()).to.include({ by: 'peer', reason: 'OVERLOADED', message });
     expect(server.counters.droppedOverLimit).to.be.above(0);
   });
 

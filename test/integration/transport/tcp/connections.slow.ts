@@ -295,6 +295,22 @@ describe('a connection over TCP', () => {
     expect(server.counters).to.include({ connectionsRefused: 1, droppedOverLimit: 1, connectionsAccepted: 1 });
   });
 
+  it('is refused while its certificate has its share of the file descriptors', async () => {
+    const server = await tcpEndpoint('worker', 'w1', { openFilesMax: 4 });
+    listenEcho(server);
+    const client = await tcpEndpoint('client', 'c1');
+    const held = [await connect(client, server).open(), await connect(client, server).open()];
+    expect((await connect(client, server).end()).message).to.contain('the limit ulimit -n (4) of w1 is reached');
+    const other = await connect(await tcpEndpoint('client', 'c2'), server).open();
+    expect(await echo(other, 'on the control link')).to.equal('on the control link');
+    for (const connection of held) connection.close(CLOSE_CODES.NONE, 'done');
+    let next = connect(client, server);
+    await until('a free descriptor', () => {
+      if (next.closed !== undefined) next = connect(client, server);
+      return server.counters.connectionsAccepted === 4;
+    });
+  });
+
   it('is the only one to close when a handler throws', async () => {
     const server = await tcpEndpoint('worker', 'w1');
     listenEcho(server);

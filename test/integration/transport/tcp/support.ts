@@ -18,7 +18,7 @@ const opened: { close(): unknown }[] = [];
 export async function tcpEndpoint(
   role: NodeRole,
   id: string,
-  options: Partial<QuicEndpointOptions> & { readonly accepts?: boolean } = {},
+  options: Partial<QuicEndpointOptions> & { readonly accepts?: boolean; readonly openFilesMax?: number } = {},
 ): Promise<QuicEndpoint> {
   const made = await createTcpEndpoint({
     listen: { host: '127.0.0.1', port: 0 },
