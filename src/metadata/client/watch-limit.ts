@@ -16,6 +16,7 @@ export function watchLimitError(rejection: RpcError): RpcError {
 /** The number of watch slots is fixed, but a watch stream also counts as a call, and those limits are configurable. */
 function callLimitAdvice({ reason, message }: RpcError): string {
   if (message.includes('places for watches')) return '';
+  if (message.includes('rpc.serverStreamsMax')) return ', or raise rpc.serverStreamsMax of the directors';
   const limit =
     reason === 'STREAM_LIMIT'
       ? 'transport.streamsMax (or network.data.streamsMax)'

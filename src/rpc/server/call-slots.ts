@@ -5,7 +5,8 @@ import type { ServerLimits } from './options.js';
 /**
  * The pool from which a call takes its slot.
  * - `users`: calls to application services and the metadata, which the options limit.
- * - `streams`: server streams of application services. Thousands may stay open and idle, and must not block calls.
+ * - `streams`: server streams of application services, and shared streams of key-value watches. Thousands may stay
+ *   open and idle, and must not block calls.
  * - `cluster`: internal calls between nodes, such as registration renewals.
  * - `following`: calls with which clients watch workers and rules, and operators query the cluster's state.
  */

@@ -3,6 +3,7 @@ import {
   CLOSE_CODES,
   DeadlineTimer,
   LIMITS,
+  type LimitLog,
   type PeerIdentity,
   RpcError,
   type SocketAddress,
@@ -189,7 +190,9 @@ export class ConnectionCalls implements MessageReceiver {
     counters.refusedOverload++;
     // The call may have come with a reserved slot, which it leaves free.
     this.server.grants.grantFree();
-    throw overloaded(`${identity.id} has ${reached}`, limits.retryAfterMs);
+    const message = `${identity.id} has ${reached}`;
+    if (!served.isOfUsers) this.server.limitLog.warn('an internal call was rejected', this.peer, message);
+    throw overloaded(message, limits.retryAfterMs);
   }
 
   /** Counts the call's slot, and its handler as running, until {@link finish}. */
@@ -441,7 +444,9 @@ export class ConnectionCalls implements MessageReceiver {
 
   private kindOf({ isOfUsers, definition, right, slots }: ServedMethod, trafficClass: TrafficClass): CallKind {
     if (!isOfUsers) return this.hello.role === 'client' ? 'following' : 'cluster';
-    if (right === undefined || definition.kind !== 'serverStream') return 'users';
+    // The key-value watches of a process share one bidirectional stream, which stays open like a subscription.
+    const subscriptionKind = right === undefined ? 'bidiStream' : 'serverStream';
+    if (definition.kind !== subscriptionKind) return 'users';
     const { serverStreamsMax, classCallsMax } = this.server.limits;
     const isLimitedAsCall = slots !== undefined || classCallsMax[trafficClass] !== undefined;
     return serverStreamsMax === undefined || isLimitedAsCall ? 'users' : 'streams';
@@ -476,6 +481,8 @@ export interface CallOrigin extends Pick<Connection, 'remote' | 'protocol' | 'ea
 /** The part of the server that the calls of its connections use. */
 export interface CallServer
   extends Pick<ServerOptions, 'identity' | 'clock' | 'logger' | 'limits' | 'compressor' | 'requestMemory'> {
+  /** @internal */
+  readonly limitLog: LimitLog;
   readonly access: AccessPolicy;
   readonly methods: MethodTable;
   readonly slots: CallSlots;

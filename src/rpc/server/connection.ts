@@ -1,4 +1,12 @@
-import { CLOSE_CODES, certifies, LIMITS, RpcError, stallTolerantTimer, type Timer } from '../../base/index.js';
+import {
+  CLOSE_CODES,
+  certifies,
+  connectionLimitMessage,
+  LIMITS,
+  RpcError,
+  stallTolerantTimer,
+  type Timer,
+} from '../../base/index.js';
 import {
   type CloseReason,
   type Connection,
@@ -68,11 +76,13 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
   onOpen(): void {
     const { peer, earlyData } = this.connection;
     const { counters, identity, limits } = this.server;
-    if (peer === undefined) return;
+    // Counting visits every connection, which is needless while all of them together are within the limit.
+    if (peer === undefined || this.server.connectionCount <= limits.connectionsPerPeerMax) return;
     const others = this.server.connectionsOf(peer.fingerprint) - (earlyData ? 0 : 1);
     if (others < limits.connectionsPerPeerMax) return;
     counters.refusedConnections++;
-    const reason = `the limit rpc.connectionsPerPeerMax (${limits.connectionsPerPeerMax}) of ${identity.id} is reached`;
+    const reason = connectionLimitMessage('rpc.connectionsPerPeerMax', limits.connectionsPerPeerMax, identity.id);
+    this.server.limitLog.warn('a connection was refused', peer, reason);
     this.connection.close(CLOSE_CODES.EXCESSIVE_LOAD, reason);
   }
 
@@ -227,6 +237,8 @@ interface ConnectionServer extends CallServer {
   readonly announcedMethods: readonly string[];
   readonly bulkPort: () => number | undefined;
   readonly stopper: CallStopper;
+  /** @internal */
+  readonly connectionCount: number;
   /** Returns how many connections use a certificate, without those that are still in 0-RTT. */
   connectionsOf(fingerprint: string): number;
 }

@@ -1,4 +1,4 @@
-import { CLOSE_CODES, type Clock, LIMITS, type Logger, pollUntil, RpcError } from '../../base/index.js';
+import { CLOSE_CODES, type Clock, LIMITS, LimitLog, type Logger, pollUntil, RpcError } from '../../base/index.js';
 import type { Connection, ConnectionHandler, TrafficClass } from '../../transport/index.js';
 import { type AccessPolicy, ALLOW_ALL } from '../access-policy.js';
 import { IdleWaiters } from '../idle-waiters.js';
@@ -80,6 +80,8 @@ export class CompleteRpcServer {
   readonly rootContext = new RootContext();
   /** @internal */
   readonly abandoned: AbandonedHandlers;
+  /** @internal */
+  readonly limitLog: LimitLog;
   /** @deprecated Internal. @hidden */
   readonly stopper: CallStopper;
   /** @deprecated The server sends every reply immediately, so there is none to send later. @hidden */
@@ -102,6 +104,7 @@ export class CompleteRpcServer {
     this.places = this.slots;
     this.stopper = new CallStopper(options.clock);
     this.abandoned = new AbandonedHandlers(options.clock, options.logger);
+    this.limitLog = new LimitLog(options.clock, options.logger);
     this.access = options.access ?? ALLOW_ALL;
     this.access.onChange?.(() => {
       for (const connection of this.open) connection.stopForbidden();
