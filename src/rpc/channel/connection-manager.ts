@@ -1,4 +1,12 @@
-import { CLOSE_CODES, type Clock, IdleTimer, showsSlowPeer, type Timer, unmapIpv4 } from '../../base/index.js';
+import {
+  CLOSE_CODES,
+  type Clock,
+  IdleTimer,
+  showsConnectionLimit,
+  showsSlowPeer,
+  type Timer,
+  unmapIpv4,
+} from '../../base/index.js';
 import type { CloseReason, ConnectTarget, StreamEndpoint } from '../../transport/index.js';
 import { backoffMs } from '../retry.js';
 import type { HelloAck } from '../wire/hello.js';
@@ -442,8 +450,9 @@ export class ConnectionManager implements ConnectionOwner {
   }
 
   private unavailable(reason: CloseReason): void {
+    const isNewLimit = showsConnectionLimit(reason.message) && !showsConnectionLimit(this.lastFailure?.message ?? '');
     this.lastFailure = reason;
-    this.options.logger.debug({ reason: reason.message }, 'not connected');
+    this.options.logger[isNewLimit ? 'warn' : 'debug']({ reason: reason.message }, 'not connected');
     this.setState('unavailable');
     this.listener.onUnavailable(reason);
     this.schedule(() => this.dial());

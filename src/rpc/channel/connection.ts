@@ -12,6 +12,7 @@ import {
   type Settle,
   type SocketAddress,
   STALL_MS,
+  showsConnectionLimit,
 } from '../../base/index.js';
 import type {
   CloseReason,
@@ -493,12 +494,14 @@ class WithdrawnIds {
 /**
  * The error of a call that was in flight when its connection ended. A call sent as 0-RTT data may have been executed
  * even if the handshake did not complete, unless the peer rejected this node's certificate. In TLS 1.3 the peer does
- * that after this side's handshake is complete, and before it reads any call.
+ * that after this side's handshake is complete, and before it reads any call. The same holds for a peer that is at a
+ * connection limit.
  *
  * @param hasHelloAck whether the peer has answered the hello
  */
 function lostCallError(reason: CloseReason, target: string, maybeExecuted: boolean, hasHelloAck: boolean): RpcError {
-  const isRejected = reason.reason === 'UNAUTHENTICATED' && !hasHelloAck;
+  const isAtLimit = reason.reason === 'OVERLOADED' && showsConnectionLimit(reason.message);
+  const isRejected = (reason.reason === 'UNAUTHENTICATED' || isAtLimit) && !hasHelloAck;
   if (isRejected || (!reason.wasOpen && !maybeExecuted)) return connectError(reason, target);
   const how = CLOSE_DESCRIPTIONS[reason.by];
   return RpcError.of(
