@@ -9,6 +9,7 @@ import {
   RpcError,
   type SocketAddress,
   sameAddress,
+  showsConnectionLimit,
   type Timer,
   waitAtMost,
 } from '../base/index.js';
@@ -42,6 +43,8 @@ export class AccessFollower {
   private readonly firstState = deferred<void>();
   private readonly backoff: Backoff;
   private skipBackoff = new AbortController();
+  /** The error of the last attempt, if the director was at one of its limits. */
+  private limitError: RpcError | undefined;
 
   constructor(deps: AccessFollowerDependencies) {
     this.deps = deps;
@@ -63,6 +66,8 @@ export class AccessFollower {
     this.skipBackoff.abort();
     await waitAtMost(clock, timeoutMs, this.firstState.promise, this.ended.signal);
     if (control.state !== undefined) return;
+    const { limitError } = this;
+    if (limitError !== undefined) throw RpcError.of('STARTING', limitError.message, { cause: limitError });
     const address = director();
     const where = address === undefined ? '' : ` at ${formatAddress(address)}`;
     throw RpcError.of('STARTING', `no director has answered${where}`);
@@ -81,6 +86,7 @@ export class AccessFollower {
         if (address !== undefined) await this.follow(address);
       } catch (thrown) {
         const error = RpcError.from(thrown);
+        this.limitError = error.reason === 'OVERLOADED' || showsConnectionLimit(error.message) ? error : undefined;
         if (error.reason === 'METHOD_UNKNOWN') this.useInstalled();
         logger.debug({ error: error.message }, 'the access rules are not up to date');
       }
