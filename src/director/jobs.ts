@@ -53,7 +53,13 @@ export class DirectorJobs {
       if (context instanceof ServerCall) context.chargeTo(request.peer.fingerprint);
       return this.serve(request, context);
     };
-    handlers.forwardWork = (input, context) => this.serve(forwardedRequest(input, context), context);
+    handlers.forwardWork = (input, context) => {
+      const request = forwardedRequest(input, context);
+      // The request has a slot of its worker at the follower. The polls of thousands of workers must not also take the
+      // slots that the follower needs here for proposals and renewals.
+      if (context instanceof ServerCall) context.setWaiting(true);
+      return this.serve(request, context);
+    };
     this.service = { service: JobService, handlers };
   }
 
