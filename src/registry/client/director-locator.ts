@@ -7,6 +7,7 @@ import {
   type Random,
   RpcError,
   type SocketAddress,
+  sameAddress,
   sample,
   validAddresses,
 } from '../../base/index.js';
@@ -109,6 +110,21 @@ export class DirectorLocator {
   /** Makes a director the current one, because it has answered without a search. */
   use(address: SocketAddress): void {
     this.last = address;
+  }
+
+  /**
+   * Randomises the order in which the other directors are tried next. In a fixed order, all clients of a lost director
+   * would move to the same one, and after a rolling restart one director would have them all.
+   *
+   * @internal
+   */
+  shuffle(): void {
+    const { returned, last, deps } = this;
+    const untried = this.addresses.filter((address) => !returned.has(formatAddress(address)));
+    for (const address of [...untried, ...this.learned]) {
+      // A fraction sorts after the addresses that are added later, and before those that `next` has returned.
+      if (last === undefined || !sameAddress(address, last)) returned.set(formatAddress(address), deps.random.float());
+    }
   }
 
   /** Returns the least recently returned director, so that new ones come first. */

@@ -248,6 +248,7 @@ export class RegistryWatcher {
 
   private onSynced(): void {
     this.backoff.reset();
+    this.directors.shuffle();
     this.connected = true;
     this.error = undefined;
     this.synced.resolve();
