@@ -107,7 +107,7 @@ export const LIMITS = {
   /** Workers that share a certificate: 5,000, and their replacements during a deploy. */
   sharedCertificateWorkersMax: 10_000,
   /** Total methods and tags of those workers. */
-  sharedCertificateMethodsMax: 100_000,
+  sharedCertificateMethodsMax: 200_000,
   /** Total size of their registry records. */
   sharedCertificateBytesMax: 16 * MiB,
   /** Default and upper bound of `balancing.lapsedMsMax`: how long a worker is used after its lease has expired. */

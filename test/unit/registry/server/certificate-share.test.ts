@@ -47,9 +47,9 @@ describe('workers that share a certificate', () => {
   });
 
   it('cannot fill the memory of all nodes with large records', () => {
-    const long = Array.from({ length: 97 }, (_, at) => worker(`thumbs-${at}`, 1_024));
-    const others = [...long, ...Array.from({ length: 97 }, (_, at) => worker(`other-${at}`, 1_024))];
-    expect(reasonOf('thumbs-new', others, 600)).to.equal('none');
+    const long = Array.from({ length: 195 }, (_, at) => worker(`thumbs-${at}`, 1_024));
+    const others = [...long, ...Array.from({ length: 195 }, (_, at) => worker(`other-${at}`, 1_024))];
+    expect(reasonOf('thumbs-new', others, 300)).to.equal('none');
     expect(reasonOf('thumbs-new', others, 1_024)).to.equal('OVERLOADED');
   });
 });
