@@ -1,4 +1,5 @@
 # Three directors, each with its own volume. Their certificates are in certificates.yaml.
+# A memory limit below 8 GiB lowers the default of rpc.connectionsPerPeerMax to 2 connections per MiB.
 apiVersion: v1
 kind: Service
 metadata:

@@ -47,7 +47,7 @@ export const rpcSchema = v.strictObject({
     integer(
       { min: 2, max: 100_000 },
       {
-        what: 'Limit for open server streams, such as subscriptions, which then do not count as calls. One certificate gets 50 %. Further streams are rejected with `OVERLOADED`.',
+        what: 'Limit for open server streams, such as subscriptions and the key-value watch stream of each client, which then do not count as calls. One certificate gets 50 %. Further streams are rejected with `OVERLOADED`.',
         defaultText: '24000, but streams count as calls if either limit above is lowered',
       },
     ),
