@@ -72,7 +72,7 @@ export const rpcSchema = v.strictObject({
       { min: 1, max: 1_000_000 },
       {
         what: 'Maximum number of incoming connections per certificate, including bulk connections.',
-        defaultText: '2 per MiB of memory, up to half of `transport.connectionsMax`, within 1024..16384',
+        defaultText: '16384, but at most 2 per MiB of memory and half of `transport.connectionsMax` (at least 1024)',
       },
     ),
     CONNECTIONS_PER_PEER.max,

@@ -139,7 +139,7 @@ export const transportSchema = v.strictObject({
       {
         what: 'Maximum number of incoming and outgoing connections per socket.',
         defaultText:
-          '4 per MiB of memory within 4096..32768 (clients: 32768), and at least twice `rpc.connectionsPerPeerMax`',
+          '32768, but on directors and workers at most 4 per MiB of memory (at least 4096, and twice `rpc.connectionsPerPeerMax`)',
       },
     ),
     2 * CONNECTIONS_PER_PEER.max,
