@@ -31,8 +31,8 @@ export class DirectorLink {
     this.deps = deps;
     this.workerId = workerId;
     this.onDisconnect = onDisconnect;
-    const [firstSeed] = this.ranked(deps.directors);
-    this.directors = new DirectorLocator(deps, firstSeed === undefined ? 0 : deps.directors.indexOf(firstSeed));
+    this.directors = new DirectorLocator(deps);
+    this.directors.prefer(this.ranked(deps.directors));
   }
 
   /** How long an answer may take without being unusual, judging by recent ones. */

@@ -112,6 +112,11 @@ export class DirectorLocator {
     this.last = address;
   }
 
+  /** Makes {@link next} return these directors first, in this order. @internal */
+  prefer(order: readonly SocketAddress[]): void {
+    for (const [index, address] of order.entries()) this.returned.set(formatAddress(address), index - order.length);
+  }
+
   /**
    * Randomises the order in which the other directors are tried next. In a fixed order, all clients of a lost director
    * would move to the same one, and after a rolling restart one director would have them all.
