@@ -1,3 +1,4 @@
+import { parseOptions } from '../../src/config/index.js';
 import type { BenchOptions } from '../harness/arguments.js';
 import { Child } from '../harness/child.js';
 import type { Goal } from '../harness/goal.js';
@@ -5,6 +6,10 @@ import type { Progress } from '../harness/progress.js';
 import { type Figure, medianRows, type Row } from '../harness/row.js';
 import { type Suite, selected } from '../harness/suite.js';
 import type { BalanceSetup } from '../systems/fleet/balance.js';
+import type { DeploySetup } from '../systems/fleet/deploy.js';
+import type { PickSetup } from '../systems/fleet/pick.js';
+import { deployProcesses } from '../systems/fleet/process-deploy.js';
+import type { SimulatedDeploySetup } from '../systems/fleet/simulated-deploy.js';
 
 /** One round of one system. */
 interface Run {
@@ -21,6 +26,14 @@ interface Size {
   readonly clients: number;
 }
 
+const DEPLOY_CASES: Readonly<Record<string, Case>> = {
+  'workers-100': deployCase({ workers: 100, clients: 50 }),
+  'workers-1000': deployCase({ workers: 1_000, clients: 50 }),
+  'workers-5000': deployCase({ workers: 5_000, clients: 50 }),
+  'clients-1000': deployCase({ workers: 200, clients: 1_000 }),
+  'processes-100': processesCase({ workers: 100, clients: 4 }),
+};
+
 const BALANCE_CASES: Readonly<Record<string, Case>> = {
   'balance-few': balanceCase({ workers: 200, clients: 4 }, 'resize'),
   'balance-many': balanceCase({ workers: 200, clients: 200 }, 'resize'),
@@ -28,15 +41,31 @@ const BALANCE_CASES: Readonly<Record<string, Case>> = {
   'balance-many-queued': balanceCase({ workers: 200, clients: 200 }, 'render'),
 };
 
-const CASES: Readonly<Record<string, Case>> = { ...BALANCE_CASES };
+const CASES: Readonly<Record<string, Case>> = {
+  ...DEPLOY_CASES,
+  ...BALANCE_CASES,
+  'pick-100': pickCase(100),
+  'pick-1000': pickCase(1_000),
+  'pick-5000': pickCase(5_000),
+};
 
 /** Measures clusters of up to 5,000 workers, most of them in a simulation. */
 export const fleetSuite: Suite = {
   cases: Object.keys(CASES),
-  systems: ['flotilla', 'full-mesh'],
+  systems: ['flotilla', 'full-mesh', 'simulation'],
+  plotted: ['clientConnectionsPeak', 'registryBytes.deploy', 'busiestWorker', 'p99Ms', 'pickNs.leastConnections'],
   defaults: { seconds: 45, warmupSeconds: 10, rounds: 1 },
-  goals: Object.keys(BALANCE_CASES).flatMap(balanceGoals),
-  describe: ({ seconds }) => `balance: ${seconds} simulated seconds at 80 % load`,
+  goals: [
+    ...Object.keys(DEPLOY_CASES).flatMap(deployGoals),
+    ...growthGoals(100, 1_000),
+    ...growthGoals(1_000, 5_000),
+    ...Object.keys(BALANCE_CASES).flatMap(balanceGoals),
+  ],
+  describe: ({ seconds }) =>
+    'workers, clients: a simulated rolling deploy and loss of the leader, without gossip between workers; ' +
+    'processes: the same with real processes and in a simulation, both with gossip; ' +
+    `balance: ${seconds} simulated seconds at 80 % load; pick: the CPU time and memory of one client`,
+  datagrams: () => 'the default size between real processes',
   run: runFleet,
 };
 
@@ -57,6 +86,46 @@ async function runFleet(options: BenchOptions, progress: Progress): Promise<Row[
   return rows;
 }
 
+function deployCase(size: Size): Case {
+  return {
+    flotilla: ({ options, seed, show }) => {
+      const setup: SimulatedDeploySetup = { ...sizeOf(size, options), ...phasesOf(options), seed, gossips: false };
+      return simulate('deploy', setup, show);
+    },
+  };
+}
+
+function processesCase(usual: Size): Case {
+  const setupOf = (options: BenchOptions): DeploySetup => {
+    const size = sizeOf(usual, options);
+    const startMs = size.workers * PROCESS_START_MS;
+    return { ...size, ...phasesOf(options), startMs, deployMs: startMs };
+  };
+  return {
+    flotilla: ({ options, show }) => deployProcesses(setupOf(options), show),
+    simulation: ({ options, seed, show }) => {
+      const setup: SimulatedDeploySetup = { ...setupOf(options), seed, gossips: true };
+      return simulate('deploy', setup, show);
+    },
+  };
+}
+
+/** The phases are equally long at every size, so that their costs can be compared. */
+function phasesOf({ smoke }: BenchOptions): Omit<DeploySetup, keyof Size> {
+  if (smoke) return { startMs: 1_000, steadyMs: 1_000, deployMs: 1_000, failoverMs: 5_000 };
+  return { startMs: 3_000, steadyMs: 5_000, deployMs: 20_000, failoverMs: 10_000 };
+}
+
+function pickCase(workers: number): Case {
+  return {
+    flotilla: ({ options, seed, show }) => {
+      const size = sizeOf({ workers, clients: 1 }, options);
+      const setup: PickSetup = { workers: size.workers, seed, sampleMs: options.smoke ? 1 : 40 };
+      return simulate('pick', setup, show);
+    },
+  };
+}
+
 function balanceCase(size: Size, method: BalanceSetup['method']): Case {
   const measure = ({ options, seed, show }: Run, tuning: BalanceSetup['tuning']): Promise<Figure[]> => {
     const times = { warmupMs: options.warmupSeconds * 1_000, measureMs: options.seconds * 1_000 };
@@ -67,6 +136,35 @@ function balanceCase(size: Size, method: BalanceSetup['method']): Case {
     flotilla: (run) => measure(run, {}),
     'full-mesh': (run) => measure(run, { balancing: { subsetSize: 0 } }),
   };
+}
+
+function deployGoals(name: string): Goal[] {
+  const subject = { case: name, system: 'flotilla' };
+  return [
+    { ...subject, metric: 'failedCalls', atMost: 0 },
+    { ...subject, metric: 'lostLeases', atMost: 0 },
+    { ...subject, metric: 'miscountedWorkers', atMost: 0 },
+    { ...subject, metric: 'clientConnectionsPeak', atMost: 32 },
+    // The simulated network does not enforce this limit.
+    { ...subject, metric: 'directorConnectionsPeak', atMost: parseOptions().transport.connectionsMax },
+  ];
+}
+
+/** No count may grow faster than the workers. CPU time has no goal, because all simulated nodes share one heap. */
+function growthGoals(fewer: number, more: number): Goal[] {
+  const counts = ['handshakes', 'registryBytes', 'logEntries', 'directorCalls', 'directorPackets', 'directorBytes'];
+  const metrics = [
+    'directorConnectionsPeak',
+    ...['steady', 'deploy', 'failover'].flatMap((phase) => counts.map((count) => `${count}.${phase}`)),
+  ];
+  const against = { case: `workers-${fewer}` };
+  return metrics.map((metric) => ({
+    case: `workers-${more}`,
+    system: 'flotilla',
+    metric,
+    against,
+    atMost: more / fewer,
+  }));
 }
 
 function balanceGoals(name: string): Goal[] {
@@ -93,6 +191,8 @@ async function simulate(request: string, setup: object, show: Run['show']): Prom
   }
 }
 
+/** The interval between the starts of real workers, which all load their code on this machine. */
+const PROCESS_START_MS = 1_200;
 const SMOKE_SIZE: Size = { workers: 5, clients: 2 };
 /** One heap holds all nodes. A large young generation lets most of their garbage die before it is copied. */
 const NODE_FLAGS = ['--expose-gc', '--max-old-space-size=4096', '--max-semi-space-size=128'];

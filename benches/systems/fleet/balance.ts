@@ -39,17 +39,20 @@ export async function measureBalance(setup: BalanceSetup, show: (step: string) =
   show('measuring');
   const latencies = new LatencyRecorder();
   const handshakesBefore = sumOf(clients, (client) => client.handshakes);
+  const packetsBefore = sumOf(clients, (client) => client.packets);
   for (const worker of workers) worker.calls = 0;
   load.latencies = latencies;
   await clock.advance(setup.measureMs);
   load.latencies = undefined;
   const handshakes = sumOf(clients, (client) => client.handshakes) - handshakesBefore;
+  const packets = sumOf(clients, (client) => client.packets) - packetsBefore;
   const figures = [
     { metric: 'callsPerWorker', value: meanOf(workers, callsOf), unit: '' },
     { metric: 'busiestWorker', value: maxOf(workers, callsOf) / meanOf(workers, callsOf), unit: 'x mean' },
     { metric: 'clientConnectionsMean', value: meanOf(clients, (client) => client.connections), unit: '' },
     { metric: 'clientConnectionsPeak', value: maxOf(clients, (client) => client.connectionsPeak), unit: '' },
     { metric: 'handshakesPerCall', value: handshakes / sumOf(workers, callsOf), unit: '' },
+    { metric: 'packetsPerCall', value: packets / sumOf(workers, callsOf), unit: '' },
   ];
 
   show('adding workers');
@@ -59,7 +62,7 @@ export async function measureBalance(setup: BalanceSetup, show: (step: string) =
   load.workerCount = all.length;
   await clock.advance(SLOW_START_MS);
   for (const worker of all) worker.calls = 0;
-  await clock.advance(setup.measureMs / 6);
+  await clock.advance(Math.max(1_000, setup.measureMs / 6));
   const addedShare = meanOf(added, callsOf) / meanOf(all, callsOf);
   load.isStopped = true;
   await fleet.until(() => load.inFlight === 0);

@@ -1,18 +1,23 @@
 import { assembleClient, commonParts } from '../../../src/client/assemble.js';
+import type { CallEnvironment } from '../../../src/client/calls/environment.js';
 import { ClusterClient } from '../../../src/client/cluster-client.js';
 import { type ClusterClientOptions, checkOptions, clientNumbers } from '../../../src/client/options.js';
 import type { NodeRuntime } from '../../../src/node/index.js';
-import type { NodeEndpoint } from '../../../src/transport/index.js';
+import type { Connection, NodeEndpoint, StreamHandler } from '../../../src/transport/index.js';
+import { sumOf } from './totals.js';
 
 /** A `ClusterClient` whose connections are counted at the transport, in the same way on real and simulated sockets. */
 export class MeteredClient {
   readonly client: ClusterClient;
+  readonly router: CallEnvironment['router'];
   /** Resolves when the client has a copy of the registry. */
   readonly ready: Promise<void>;
   /** The highest number of simultaneous connections, including those to directors and those in their handshake. */
   connectionsPeak = 0;
   /** The number of connections that the client has started. */
   handshakes = 0;
+  /** The stream bytes received from directors, without the overhead of packets. */
+  registryBytes = 0;
   private readonly endpoints: readonly NodeEndpoint[];
 
   /** Builds the client as `ClusterClient.connect` does, but on the sockets of `runtime`. */
@@ -21,12 +26,19 @@ export class MeteredClient {
     for (const endpoint of this.endpoints) this.countConnections(endpoint);
     const { connectTimeoutMs, ...numbers } = clientNumbers(options);
     const parts = commonParts(checkOptions(options), runtime);
-    this.client = ClusterClient.assemble(assembleClient({ ...parts, ...numbers, interceptors: [] }));
+    const dependencies = assembleClient({ ...parts, ...numbers, interceptors: [] });
+    this.router = dependencies.env.router;
+    this.client = ClusterClient.assemble(dependencies);
     this.ready = this.client.begin(connectTimeoutMs);
   }
 
   get connections(): number {
-    return this.endpoints.reduce((count, endpoint) => count + [...endpoint.connections()].length, 0);
+    return sumOf(this.endpoints, (endpoint) => [...endpoint.connections()].length);
+  }
+
+  /** The packets that the client has sent and received. */
+  get packets(): number {
+    return sumOf(this.endpoints, ({ counters }) => counters.datagramsSent + counters.datagramsReceived);
   }
 
   private countConnections(endpoint: NodeEndpoint): void {
@@ -35,7 +47,38 @@ export class MeteredClient {
       const connection = connect(target, handler);
       this.handshakes += 1;
       this.connectionsPeak = Math.max(this.connectionsPeak, this.connections);
+      if (target.role === 'director') this.countRegistryBytes(connection);
       return connection;
+    };
+  }
+
+  private countRegistryBytes(connection: Connection): void {
+    const openStream = connection.openStream.bind(connection);
+    connection.openStream = (trafficClass, handler, options) => {
+      const stream = openStream(trafficClass, this.counting(handler), options);
+      if (stream === undefined) return undefined;
+      const setHandler = stream.setHandler.bind(stream);
+      stream.setHandler = (next) => setHandler(this.counting(next));
+      const putBack = stream.putBack?.bind(stream);
+      if (putBack === undefined) return stream;
+      stream.putBack = (rest, fin) => {
+        // These bytes will be delivered again.
+        this.registryBytes -= rest.length;
+        putBack(rest, fin);
+      };
+      return stream;
+    };
+  }
+
+  private counting(handler: StreamHandler): StreamHandler {
+    return {
+      onData: (data, fin) => {
+        this.registryBytes += data.length;
+        handler.onData(data, fin);
+      },
+      onReset: (code) => handler.onReset(code),
+      onStopped: (code) => handler.onStopped(code),
+      onDrained: () => handler.onDrained(),
     };
   }
 }

@@ -1,23 +1,28 @@
 import { formatAddress, nodeId, pause, type SocketAddress } from '../../../src/base/index.js';
 import { type ClusterClientOptions, Worker } from '../../../src/index.js';
-import { SimulatedClock } from '../../../src/testing/index.js';
+import type { MemoryEndpoint } from '../../../src/transport/memory/endpoint.js';
 import { checkOptions } from '../../../src/worker/options.js';
 import { directorAddress, NO_TLS, SimulatedCluster } from '../../../test/sim/cluster/simulated-cluster.js';
 import { CLIENT_CERTIFICATE, type Pod, servicesOf, WORKER_CERTIFICATE, type Work } from './application.js';
 import { MeteredClient } from './metered-client.js';
+import { MeteredClock, MeteredProcess } from './metered-clock.js';
+import { staggered } from './staggered.js';
 
 export type ClientTuning = Pick<ClusterClientOptions, 'balancing'>;
 
 /**
  * A simulated cluster that is set up like `examples/kubernetes`: every node knows three directors and has the default
- * options, and the nodes of a role share a certificate. Workers do not gossip, because the member lists of thousands
- * of workers do not fit into one process.
+ * options, and the nodes of a role share a certificate.
  */
 export class SimulatedFleet extends SimulatedCluster {
+  declare readonly clock: MeteredClock;
+  private readonly gossips: boolean;
   private addresses = 0;
 
-  constructor(seed: string) {
-    super(seed, {}, undefined, { clock: new SimulatedClock({ isClosedWorld: true }), latencyMs: LATENCY_MS });
+  /** @param gossips whether workers gossip. The member lists of thousands of workers do not fit into one process. */
+  constructor(seed: string, gossips = false) {
+    super(seed, {}, undefined, { clock: new MeteredClock(), latencyMs: LATENCY_MS, refusesUnusedPorts: false });
+    this.gossips = gossips;
   }
 
   /** Resolves when the worker is registered. */
@@ -26,7 +31,7 @@ export class SimulatedFleet extends SimulatedCluster {
     const runtime = this.runtime('worker', WORKER_CERTIFICATE, this.nextAddress());
     const options = checkOptions({ id, tags, tls: NO_TLS, join: DIRECTORS, services: servicesOf(pod, work) });
     const identity = { ...runtime.identity, id: nodeId(id) };
-    const worker = Worker.assemble(options, { ...runtime, identity }, { gossips: false });
+    const worker = Worker.assemble(options, { ...runtime, identity }, { gossips: this.gossips });
     await worker.ready(options.registerTimeoutMs);
     return worker;
   }
@@ -34,17 +39,23 @@ export class SimulatedFleet extends SimulatedCluster {
   async startClient(tuning: ClientTuning = {}): Promise<MeteredClient> {
     const runtime = this.runtime('client', CLIENT_CERTIFICATE, this.nextAddress());
     const client = new MeteredClient({ ...tuning, tls: NO_TLS, directors: DIRECTORS }, runtime);
+    this.endpoints.set(client, runtime.endpoint as MemoryEndpoint);
     await client.ready;
     return client;
   }
 
   /** Starts nodes evenly over one second, so that their timers are not aligned. */
   startMany<Node>(count: number, start: (index: number) => Promise<Node>): Promise<Node[]> {
-    const starting = Array.from({ length: count }, async (_, index) => {
-      await pause(this.clock, (1_000 * index) / count);
-      return await start(index);
-    });
-    return Promise.all(starting);
+    return staggered(this.clock, count, 1_000, start);
+  }
+
+  /** The real time that the code of a director or client has taken. */
+  busyUs(node: object): number {
+    return (this.process(node) as MeteredProcess).busyUs;
+  }
+
+  protected override newProcess(): MeteredProcess {
+    return new MeteredProcess(this.clock);
   }
 
   private nextAddress(): SocketAddress {

@@ -252,9 +252,13 @@ export class SimulatedCluster {
     return commonParts(checkClient({ ...this.options, tls: NO_TLS, directors }), runtime);
   }
 
+  protected newProcess(): SimulatedProcess {
+    return new SimulatedProcess({ clock: this.clock });
+  }
+
   protected runtime(role: NodeRole, id: string, address?: SocketAddress): NodeRuntime {
     const identity = testIdentity(role, id);
-    const process = new SimulatedProcess({ clock: this.clock });
+    const process = this.newProcess();
     const options = { identity, process, ...(address === undefined ? {} : { address }) };
     const endpoint = this.network.createEndpoint(options);
     this.processes.set(endpoint, process);

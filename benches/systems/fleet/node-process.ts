@@ -1,0 +1,58 @@
+/** Entry point of a real director, worker or client of the fleet suite. Its role depends on the first request. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { deferred } from '../../../src/base/index.js';
+import { checkOptions } from '../../../src/client/options.js';
+import { Director, type TlsOptions, Worker } from '../../../src/index.js';
+import { openNode } from '../../../src/node/index.js';
+import { systemClock } from '../../../src/system/index.js';
+import { cpuUs, serveRequests } from '../../harness/child.js';
+import { type Pod, servicesOf } from './application.js';
+import { countDirector, type DirectorCounts } from './director-counts.js';
+import { MeteredClient } from './metered-client.js';
+import { SequentialCalls } from './sequential-calls.js';
+
+interface ClusterAccess {
+  readonly directors: readonly string[];
+  readonly tls: TlsOptions;
+}
+
+const listen = '127.0.0.1:0';
+const allPeers = deferred<Record<string, string>>();
+let startingDirector: Promise<Director>;
+let directorCounts: () => DirectorCounts;
+let worker: Worker;
+let calls: SequentialCalls;
+
+serveRequests({
+  /** Resolves to the address of a director, which then waits for `bootstrap`. */
+  listen: ({ id, tls }: { readonly id: string; readonly tls: TlsOptions }) => {
+    const address = deferred<string>();
+    const peers = (own: string): Promise<Record<string, string>> => {
+      address.resolve(own);
+      return allPeers.promise;
+    };
+    startingDirector = Director.start({ id, tls, listen, peers });
+    startingDirector.catch(address.reject);
+    return address.promise;
+  },
+  bootstrap: async (peers: Record<string, string>) => {
+    allPeers.resolve(peers);
+    directorCounts = countDirector(await startingDirector, systemClock, cpuUs);
+  },
+  directorCounts: () => directorCounts(),
+
+  startWorker: async ({ pod, directors, tls }: ClusterAccess & { readonly pod: Pod }) => {
+    const services = servicesOf(pod, (durationMs) => sleep(durationMs));
+    worker = await Worker.start({ id: pod.id, tags: pod.tags, tls, listen, join: directors, services });
+  },
+  registrations: () => worker.stats().registration.registrations,
+  drain: () => worker.drain(),
+
+  startClient: async (options: ClusterAccess) => {
+    const client = new MeteredClient(options, await openNode(checkOptions(options).node));
+    await client.ready;
+    calls = new SequentialCalls(client, systemClock);
+  },
+  clientCounts: () => calls.counts(),
+  stopCalls: () => calls.stopCalls(),
+});

@@ -1,0 +1,65 @@
+import { systemClock } from '../../../src/system/index.js';
+import { BenchCertificates } from '../../harness/certificates.js';
+import { Child } from '../../harness/child.js';
+import type { Figure } from '../../harness/row.js';
+import { CLIENT_CERTIFICATE, WORKER_CERTIFICATE } from './application.js';
+import { type DeploySetup, measureDeploy } from './deploy.js';
+import type { Fleet } from './fleet.js';
+
+/** Runs the deploy scenario with a process for each node. */
+export async function deployProcesses(setup: DeploySetup, show: (step: string) => void): Promise<Figure[]> {
+  const children: Child[] = [];
+  let hasEnded = false;
+  const spawn = (name: string): Child => {
+    // After a failure, the starts of further workers may still be scheduled.
+    if (hasEnded) throw new Error('the scenario has ended');
+    const child = new Child(name, './node-process.js', import.meta.url);
+    children.push(child);
+    return child;
+  };
+  try {
+    return await measureDeploy(await startFleet(spawn), setup, show);
+  } finally {
+    hasEnded = true;
+    await Promise.all(children.map((child) => child.stop()));
+  }
+}
+
+async function startFleet(spawn: (name: string) => Child): Promise<Fleet> {
+  const certificates = new BenchCertificates();
+  const workerTls = await certificates.issue('worker', WORKER_CERTIFICATE);
+  const clientTls = await certificates.issue('client', CLIENT_CERTIFICATE);
+  const members = await Promise.all(
+    ['d1', 'd2', 'd3'].map(async (id) => {
+      const child = spawn(id);
+      const tls = await certificates.issue('director', id);
+      return { id, child, address: await child.request<string>('listen', { id, tls }) };
+    }),
+  );
+  const peers = Object.fromEntries(members.map(({ id, address }) => [id, address]));
+  await Promise.all(members.map(({ child }) => child.request('bootstrap', peers)));
+  const directors = Object.values(peers);
+  return {
+    clock: systemClock,
+    directors: members.map(({ child }) => ({
+      counts: () => child.request('directorCounts'),
+      kill: () => child.kill(),
+    })),
+    startWorker: async (pod) => {
+      const child = spawn(pod.id);
+      await child.request('startWorker', { pod, directors, tls: workerTls });
+      return {
+        registrations: () => child.request('registrations'),
+        drain: async () => {
+          await child.request('drain');
+          await child.stop();
+        },
+      };
+    },
+    startClient: async () => {
+      const child = spawn('client');
+      await child.request('startClient', { directors, tls: clientTls });
+      return { counts: () => child.request('clientCounts'), stopCalls: () => child.request('stopCalls') };
+    },
+  };
+}
