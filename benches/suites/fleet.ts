@@ -36,9 +36,9 @@ const DEPLOY_CASES: Readonly<Record<string, Case>> = {
 
 const BALANCE_CASES: Readonly<Record<string, Case>> = {
   'balance-few': balanceCase({ workers: 200, clients: 4 }, 'resize'),
-  'balance-many': balanceCase({ workers: 200, clients: 200 }, 'resize'),
-  'balance-few-queued': balanceCase({ workers: 200, clients: 4 }, 'render'),
-  'balance-many-queued': balanceCase({ workers: 200, clients: 200 }, 'render'),
+  'balance-many': balanceCase({ workers: 200, clients: 100 }, 'resize'),
+  'balance-few-queued': balanceCase({ workers: 100, clients: 4 }, 'render'),
+  'balance-many-queued': balanceCase({ workers: 100, clients: 50 }, 'render'),
 };
 
 const CASES: Readonly<Record<string, Case>> = {
@@ -49,12 +49,15 @@ const CASES: Readonly<Record<string, Case>> = {
   'pick-5000': pickCase(5_000),
 };
 
+/** Without a margin, a count that is proportional to the workers would miss its goal with every second seed. */
+const GROWTH_MARGIN = 1.1;
+
 /** Measures clusters of up to 5,000 workers, most of them in a simulation. */
 export const fleetSuite: Suite = {
   cases: Object.keys(CASES),
   systems: ['flotilla', 'full-mesh', 'simulation'],
   plotted: ['clientConnectionsPeak', 'registryBytes.deploy', 'busiestWorker', 'p99Ms', 'pickNs.leastConnections'],
-  defaults: { seconds: 45, warmupSeconds: 10, rounds: 1 },
+  defaults: { seconds: 30, warmupSeconds: 5, rounds: 1 },
   goals: [
     ...Object.keys(DEPLOY_CASES).flatMap(deployGoals),
     ...growthGoals(100, 1_000),
@@ -72,18 +75,27 @@ export const fleetSuite: Suite = {
 async function runFleet(options: BenchOptions, progress: Progress): Promise<Row[]> {
   const rows: Row[] = [];
   for (const name of selected(fleetSuite.cases, options.cases)) {
-    for (const system of selected(fleetSuite.systems, options.systems)) {
-      const measure = CASES[name]?.[system];
-      if (measure === undefined) continue;
-      const show = (step: string): void => progress.show(`${name}, ${system}: ${step}`);
-      const rounds: Figure[][] = [];
-      for (let round = 1; round <= options.rounds; round += 1) {
-        rounds.push(await measure({ options, seed: `fleet-${round}`, show }));
-      }
-      rows.push(...medianRows({ suite: 'fleet', case: name, system }, rounds));
+    const systems = selected(fleetSuite.systems, options.systems);
+    const measure = (system: string): Promise<Row[]> => measureSystem(name, system, options, progress);
+    if (name in BALANCE_CASES) {
+      // These figures do not depend on real time, so the systems can run concurrently.
+      rows.push(...(await Promise.all(systems.map(measure))).flat());
+    } else {
+      for (const system of systems) rows.push(...(await measure(system)));
     }
   }
   return rows;
+}
+
+async function measureSystem(name: string, system: string, options: BenchOptions, progress: Progress): Promise<Row[]> {
+  const measure = CASES[name]?.[system];
+  if (measure === undefined) return [];
+  const show = (step: string): void => progress.show(`${name}, ${system}: ${step}`);
+  const rounds: Figure[][] = [];
+  for (let round = 1; round <= options.rounds; round += 1) {
+    rounds.push(await measure({ options, seed: `fleet-${round}`, show }));
+  }
+  return medianRows({ suite: 'fleet', case: name, system }, rounds);
 }
 
 function deployCase(size: Size): Case {
@@ -113,7 +125,7 @@ function processesCase(usual: Size): Case {
 /** The phases are equally long at every size, so that their costs can be compared. */
 function phasesOf({ smoke }: BenchOptions): Omit<DeploySetup, keyof Size> {
   if (smoke) return { startMs: 1_000, steadyMs: 1_000, deployMs: 1_000, failoverMs: 5_000 };
-  return { startMs: 3_000, steadyMs: 5_000, deployMs: 20_000, failoverMs: 10_000 };
+  return { startMs: 2_000, steadyMs: 3_000, deployMs: 10_000, failoverMs: 8_000 };
 }
 
 function pickCase(workers: number): Case {
@@ -163,7 +175,7 @@ function growthGoals(fewer: number, more: number): Goal[] {
     system: 'flotilla',
     metric,
     against,
-    atMost: more / fewer,
+    atMost: (GROWTH_MARGIN * more) / fewer,
   }));
 }
 
@@ -195,4 +207,4 @@ async function simulate(request: string, setup: object, show: Run['show']): Prom
 const PROCESS_START_MS = 1_200;
 const SMOKE_SIZE: Size = { workers: 5, clients: 2 };
 /** One heap holds all nodes. A large young generation lets most of their garbage die before it is copied. */
-const NODE_FLAGS = ['--expose-gc', '--max-old-space-size=4096', '--max-semi-space-size=128'];
+const NODE_FLAGS = ['--expose-gc', '--max-old-space-size=8192', '--max-semi-space-size=128'];

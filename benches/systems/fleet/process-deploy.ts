@@ -1,4 +1,5 @@
 import { systemClock } from '../../../src/system/index.js';
+import { bundled } from '../../harness/bundle.js';
 import { BenchCertificates } from '../../harness/certificates.js';
 import { Child } from '../../harness/child.js';
 import type { Figure } from '../../harness/row.js';
@@ -8,12 +9,13 @@ import type { Fleet } from './fleet.js';
 
 /** Runs the deploy scenario with a process for each node. */
 export async function deployProcesses(setup: DeploySetup, show: (step: string) => void): Promise<Figure[]> {
+  const entry = await bundled(new URL('./node-process.js', import.meta.url));
   const children: Child[] = [];
   let hasEnded = false;
   const spawn = (name: string): Child => {
     // After a failure, the starts of further workers may still be scheduled.
     if (hasEnded) throw new Error('the scenario has ended');
-    const child = new Child(name, './node-process.js', import.meta.url);
+    const child = new Child(name, entry, import.meta.url);
     children.push(child);
     return child;
   };
