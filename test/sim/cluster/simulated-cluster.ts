@@ -40,8 +40,6 @@ import type { MemoryNetworkOptions } from '../../../src/transport/memory/index.j
 import { checkOptions as checkWorker } from '../../../src/worker/options.js';
 import { Worker } from '../../../src/worker/worker.js';
 
-type NetworkOptions = Partial<MemoryNetworkOptions> & { readonly clock?: SimulatedClock };
-
 /** The address of the director `d1`, `d2`, ... */
 export function directorAddress(number: number): SocketAddress {
   return { host: '127.0.0.1', port: 7_400 + number };
@@ -67,8 +65,8 @@ export class SimulatedCluster {
    * @param segmentBytes size of the log's segments. If set, the directors have disks. Otherwise they keep everything in
    * memory.
    */
-  constructor(seed: string, options: Options = {}, segmentBytes?: number, network: NetworkOptions = {}) {
-    this.clock = network.clock ?? new SimulatedClock();
+  constructor(seed: string, options: Options = {}, segmentBytes?: number, network: Partial<MemoryNetworkOptions> = {}) {
+    this.clock = network.clock instanceof SimulatedClock ? network.clock : new SimulatedClock();
     this.segmentBytes = segmentBytes;
     this.random = new Prng(seed);
     this.options = options;
