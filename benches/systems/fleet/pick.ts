@@ -26,6 +26,8 @@ export async function measurePicks(setup: PickSetup, show: (step: string) => voi
     for (const { suffix, balancing, options } of VARIANTS) {
       const metered = await fleet.run(fleet.startClient({ balancing: { strategy, ...balancing } }));
       await fleet.clock.advance(CONNECT_MS);
+      // V8 optimises the strategy during this warm-up.
+      pickNs(metered, options, SAMPLES * setup.sampleMs);
       const samples = Array.from({ length: SAMPLES }, () => pickNs(metered, options, setup.sampleMs));
       figures.push({ metric: `pickNs.${strategy}${suffix}`, value: median(samples), unit: 'ns' });
       await fleet.run(metered.client.close());
