@@ -3,7 +3,7 @@ import type { CallEnvironment } from '../../../src/client/calls/environment.js';
 import { ClusterClient } from '../../../src/client/cluster-client.js';
 import { type ClusterClientOptions, checkOptions, clientNumbers } from '../../../src/client/options.js';
 import type { NodeRuntime } from '../../../src/node/index.js';
-import type { Connection, NodeEndpoint, StreamHandler } from '../../../src/transport/index.js';
+import type { Connection, ConnectionHandler, NodeEndpoint, StreamHandler } from '../../../src/transport/index.js';
 import { sumOf } from './totals.js';
 
 /** A `ClusterClient` whose connections are counted at the transport, in the same way on real and simulated sockets. */
@@ -44,11 +44,25 @@ export class MeteredClient {
   private countConnections(endpoint: NodeEndpoint): void {
     const connect = endpoint.connect.bind(endpoint);
     endpoint.connect = (target, handler) => {
-      const connection = connect(target, handler);
+      const connection = connect(target, target.role === 'director' ? this.directorHandler(handler) : handler);
       this.handshakes += 1;
       this.connectionsPeak = Math.max(this.connectionsPeak, this.connections);
-      if (target.role === 'director') this.countRegistryBytes(connection);
       return connection;
+    };
+  }
+
+  /** `connect` may return a placeholder. `onOpen` receives the real connection, and with 0-RTT data does so twice. */
+  private directorHandler(handler: ConnectionHandler): ConnectionHandler {
+    let counted: Connection | undefined;
+    return {
+      onOpen: (connection) => {
+        if (connection !== counted) this.countRegistryBytes(connection);
+        counted = connection;
+        handler.onOpen(connection);
+      },
+      onStream: (connection, stream) => handler.onStream(connection, stream),
+      onClosed: (connection, reason) => handler.onClosed(connection, reason),
+      onWornOut: (connection) => handler.onWornOut?.(connection),
     };
   }
 

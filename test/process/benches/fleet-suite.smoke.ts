@@ -11,7 +11,7 @@ describe('npm run bench -- fleet', () => {
       for (const metric of ['calls', 'handshakes.deploy', 'registryBytes.deploy', 'directorCpu.deploy']) {
         expect(measured(metric), `${metric} of ${system}`).to.be.above(0);
       }
-      // Four workers serve the clients, and one director.
+      // A client connects to a director and to the four workers that have its service.
       expect(measured('clientConnectionsPeak'), system).to.be.at.least(5);
     }
     expect(findValue(rows, 'processes-100', 'simulation', 'failedCalls')).to.equal(0);
