@@ -1,15 +1,13 @@
-import { assembleClient, commonParts } from '../../../src/client/assemble.js';
-import type { CallEnvironment } from '../../../src/client/calls/environment.js';
-import { ClusterClient } from '../../../src/client/cluster-client.js';
-import { type ClusterClientOptions, checkOptions, clientNumbers } from '../../../src/client/options.js';
+import type { ClusterClient, ClusterClientOptions } from '../../../src/index.js';
 import type { NodeRuntime } from '../../../src/node/index.js';
 import type { Connection, ConnectionHandler, NodeEndpoint, StreamHandler } from '../../../src/transport/index.js';
+import { startClientOn } from '../../../test/sim/cluster/assemble-nodes.js';
 import { sumOf } from './totals.js';
 
 /** A `ClusterClient` whose connections are counted at the transport, in the same way on real and simulated sockets. */
 export class MeteredClient {
   readonly client: ClusterClient;
-  readonly router: CallEnvironment['router'];
+  readonly router: ReturnType<typeof startClientOn>['router'];
   /** Resolves when the client has a copy of the registry. */
   readonly ready: Promise<void>;
   /** The highest number of simultaneous connections, including those to directors and those in their handshake. */
@@ -24,12 +22,10 @@ export class MeteredClient {
   constructor(options: ClusterClientOptions, runtime: NodeRuntime) {
     this.endpoints = [runtime.endpoint, runtime.bulkEndpoint].filter((endpoint) => endpoint !== undefined);
     for (const endpoint of this.endpoints) this.countConnections(endpoint);
-    const { connectTimeoutMs, ...numbers } = clientNumbers(options);
-    const parts = commonParts(checkOptions(options), runtime);
-    const dependencies = assembleClient({ ...parts, ...numbers, interceptors: [] });
-    this.router = dependencies.env.router;
-    this.client = ClusterClient.assemble(dependencies);
-    this.ready = this.client.begin(connectTimeoutMs);
+    const { client, router, ready } = startClientOn(runtime, options);
+    this.client = client;
+    this.router = router;
+    this.ready = ready;
   }
 
   get connections(): number {

@@ -1,10 +1,9 @@
 /** Entry point of a real director, worker or client of the fleet suite. Its role depends on the first request. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { deferred } from '../../../src/base/index.js';
-import { checkOptions } from '../../../src/client/options.js';
 import { Director, type TlsOptions, Worker } from '../../../src/index.js';
-import { openNode } from '../../../src/node/index.js';
 import { systemClock } from '../../../src/system/index.js';
+import { openClientRuntime } from '../../../test/sim/cluster/assemble-nodes.js';
 import { cpuUs, serveRequests } from '../../harness/child.js';
 import { type Pod, servicesOf } from './application.js';
 import { countDirector, type DirectorCounts } from './director-counts.js';
@@ -49,7 +48,7 @@ serveRequests({
   drain: () => worker.drain(),
 
   startClient: async (options: ClusterAccess) => {
-    const client = new MeteredClient(options, await openNode(checkOptions(options).node));
+    const client = new MeteredClient(options, await openClientRuntime(options));
     await client.ready;
     calls = new SequentialCalls(client, systemClock);
   },

@@ -1,4 +1,4 @@
-import { STRATEGY_NAMES } from '../../../src/config/schema/calls.js';
+import { STRATEGY_NAMES } from '../../../src/config/index.js';
 import type { ClusterCallOptions } from '../../../src/index.js';
 import { cpuUs } from '../../harness/child.js';
 import { type Figure, median } from '../../harness/row.js';

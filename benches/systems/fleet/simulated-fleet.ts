@@ -1,7 +1,6 @@
 import { formatAddress, nodeId, pause, type SocketAddress } from '../../../src/base/index.js';
-import { type ClusterClientOptions, Worker } from '../../../src/index.js';
-import type { MemoryEndpoint } from '../../../src/transport/memory/endpoint.js';
-import { checkOptions } from '../../../src/worker/options.js';
+import type { ClusterClientOptions, Worker } from '../../../src/index.js';
+import { startWorkerOn } from '../../../test/sim/cluster/assemble-nodes.js';
 import { directorAddress, NO_TLS, SimulatedCluster } from '../../../test/sim/cluster/simulated-cluster.js';
 import { CLIENT_CERTIFICATE, type Pod, servicesOf, WORKER_CERTIFICATE, type Work } from './application.js';
 import { MeteredClient } from './metered-client.js';
@@ -29,17 +28,15 @@ export class SimulatedFleet extends SimulatedCluster {
   async startWorker(pod: Pod, work: Work = (durationMs) => pause(this.clock, durationMs)): Promise<Worker> {
     const { id, tags } = pod;
     const runtime = this.runtime('worker', WORKER_CERTIFICATE, this.nextAddress());
-    const options = checkOptions({ id, tags, tls: NO_TLS, join: DIRECTORS, services: servicesOf(pod, work) });
+    const options = { id, tags, tls: NO_TLS, join: DIRECTORS, services: servicesOf(pod, work) };
     const identity = { ...runtime.identity, id: nodeId(id) };
-    const worker = Worker.assemble(options, { ...runtime, identity }, { gossips: this.gossips });
-    await worker.ready(options.registerTimeoutMs);
-    return worker;
+    return await startWorkerOn({ ...runtime, identity }, options, this.gossips);
   }
 
   async startClient(tuning: ClientTuning = {}): Promise<MeteredClient> {
     const runtime = this.runtime('client', CLIENT_CERTIFICATE, this.nextAddress());
     const client = new MeteredClient({ ...tuning, tls: NO_TLS, directors: DIRECTORS }, runtime);
-    this.endpoints.set(client, runtime.endpoint as MemoryEndpoint);
+    this.endpoints.set(client, runtime.endpoint);
     await client.ready;
     return client;
   }

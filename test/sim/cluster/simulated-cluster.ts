@@ -254,7 +254,7 @@ export class SimulatedCluster {
     return new SimulatedProcess({ clock: this.clock });
   }
 
-  protected runtime(role: NodeRole, id: string, address?: SocketAddress): NodeRuntime {
+  protected runtime(role: NodeRole, id: string, address?: SocketAddress): NodeRuntime & { endpoint: MemoryEndpoint } {
     const identity = testIdentity(role, id);
     const process = this.newProcess();
     const options = { identity, process, ...(address === undefined ? {} : { address }) };
