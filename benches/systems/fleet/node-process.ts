@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { deferred } from '../../../src/base/index.js';
 import { Director, type TlsOptions, Worker } from '../../../src/index.js';
 import { systemClock } from '../../../src/system/index.js';
-import { openClientRuntime } from '../../../test/sim/cluster/assemble-nodes.js';
+import { openClientRuntime, openWorkerRuntime, startWorkerOn } from '../../../test/sim/cluster/assemble-nodes.js';
 import { cpuUs, serveRequests } from '../../harness/child.js';
 import { type Pod, servicesOf } from './application.js';
 import { countDirector, type DirectorCounts } from './director-counts.js';
@@ -19,7 +19,7 @@ const listen = '127.0.0.1:0';
 const allPeers = deferred<Record<string, string>>();
 let startingDirector: Promise<Director>;
 let directorCounts: () => DirectorCounts;
-let worker: Worker;
+const workers = new Map<string, Worker>();
 let calls: SequentialCalls;
 
 serveRequests({
@@ -40,12 +40,22 @@ serveRequests({
   },
   directorCounts: () => directorCounts(),
 
-  startWorker: async ({ pod, directors, tls }: ClusterAccess & { readonly pod: Pod }) => {
+  startWorker: async ({
+    pod,
+    directors,
+    tls,
+    isAlone,
+  }: ClusterAccess & { readonly pod: Pod; readonly isAlone: boolean }) => {
     const services = servicesOf(pod, (durationMs) => sleep(durationMs));
-    worker = await Worker.start({ id: pod.id, tags: pod.tags, tls, listen, join: directors, services });
+    const options = { id: pod.id, tags: pod.tags, tls, listen, join: directors, services };
+    const starting = isAlone ? Worker.start(options) : startWorkerOn(await openWorkerRuntime(options), options, false);
+    workers.set(pod.id, await starting);
   },
-  registrations: () => worker.stats().registration.registrations,
-  drain: () => worker.drain(),
+  registrations: (id: string) => workers.get(id)?.stats().registration.registrations,
+  drain: async (id: string) => {
+    await workers.get(id)?.drain();
+    workers.delete(id);
+  },
 
   startClient: async (options: ClusterAccess) => {
     const client = new MeteredClient(options, await openClientRuntime(options));

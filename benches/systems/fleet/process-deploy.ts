@@ -7,8 +7,13 @@ import { CLIENT_CERTIFICATE, WORKER_CERTIFICATE } from './application.js';
 import { type DeploySetup, measureDeploy } from './deploy.js';
 import type { Fleet } from './fleet.js';
 
-/** Runs the deploy scenario with a process for each node. */
-export async function deployProcesses(setup: DeploySetup, show: (step: string) => void): Promise<Figure[]> {
+export interface ProcessDeploySetup extends DeploySetup {
+  /** Whether all workers run in one process, without gossip. Each still has its own sockets. */
+  readonly sharesProcess: boolean;
+}
+
+/** Runs the deploy scenario with real processes and sockets. */
+export async function deployProcesses(setup: ProcessDeploySetup, show: (step: string) => void): Promise<Figure[]> {
   const entry = await bundled(new URL('./node-process.js', import.meta.url));
   const children: Child[] = [];
   let hasEnded = false;
@@ -20,14 +25,14 @@ export async function deployProcesses(setup: DeploySetup, show: (step: string) =
     return child;
   };
   try {
-    return await measureDeploy(await startFleet(spawn), setup, show);
+    return await measureDeploy(await startFleet(spawn, setup.sharesProcess), setup, show);
   } finally {
     hasEnded = true;
     await Promise.all(children.map((child) => child.stop()));
   }
 }
 
-async function startFleet(spawn: (name: string) => Child): Promise<Fleet> {
+async function startFleet(spawn: (name: string) => Child, sharesProcess: boolean): Promise<Fleet> {
   const certificates = new BenchCertificates();
   const workerTls = await certificates.issue('worker', WORKER_CERTIFICATE);
   const clientTls = await certificates.issue('client', CLIENT_CERTIFICATE);
@@ -41,6 +46,7 @@ async function startFleet(spawn: (name: string) => Child): Promise<Fleet> {
   const peers = Object.fromEntries(members.map(({ id, address }) => [id, address]));
   await Promise.all(members.map(({ child }) => child.request('bootstrap', peers)));
   const directors = Object.values(peers);
+  const shared = sharesProcess ? spawn('workers') : undefined;
   return {
     clock: systemClock,
     directors: members.map(({ child }) => ({
@@ -48,13 +54,13 @@ async function startFleet(spawn: (name: string) => Child): Promise<Fleet> {
       kill: () => child.kill(),
     })),
     startWorker: async (pod) => {
-      const child = spawn(pod.id);
-      await child.request('startWorker', { pod, directors, tls: workerTls });
+      const child = shared ?? spawn(pod.id);
+      await child.request('startWorker', { pod, directors, tls: workerTls, isAlone: !sharesProcess });
       return {
-        registrations: () => child.request('registrations'),
+        registrations: () => child.request('registrations', pod.id),
         drain: async () => {
-          await child.request('drain');
-          await child.stop();
+          await child.request('drain', pod.id);
+          if (!sharesProcess) await child.stop();
         },
       };
     },

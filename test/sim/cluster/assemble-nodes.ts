@@ -20,6 +20,11 @@ export function openClientRuntime(options: ClusterClientOptions): Promise<NodeRu
   return openNode(checkClient(options).node);
 }
 
+/** Opens the real sockets of a worker. */
+export function openWorkerRuntime(options: WorkerOptions): Promise<NodeRuntime> {
+  return openNode(checkWorker(options).node);
+}
+
 /** Resolves when the worker is registered. */
 export async function startWorkerOn(runtime: NodeRuntime, options: WorkerOptions, gossips: boolean): Promise<Worker> {
   const worker = Worker.assemble(checkWorker(options), runtime, { gossips });

@@ -1,13 +1,12 @@
 import { formatAddress } from '../../../src/base/index.js';
-import { assembleClient, commonParts } from '../../../src/client/assemble.js';
-import { ClusterClient, type ClusterClientOptions } from '../../../src/client/index.js';
-import { checkOptions as checkClient, clientNumbers } from '../../../src/client/options.js';
+import type { ClusterClient, ClusterClientOptions } from '../../../src/client/index.js';
 import { defineService, type Implementation, implement, serverStream, unary } from '../../../src/rpc/index.js';
 import { SimulatedClock } from '../../../src/testing/index.js';
 import type { MemoryEndpoint } from '../../../src/transport/memory/endpoint.js';
 import { checkOptions as checkWorker } from '../../../src/worker/options.js';
 import { Worker } from '../../../src/worker/worker.js';
 import { ActorCluster } from '../actors/actor-cluster.js';
+import { startClientOn } from '../cluster/assemble-nodes.js';
 import { directorAddress, NO_TLS } from '../cluster/simulated-cluster.js';
 
 /** Each method takes as many milliseconds as its input says, and returns the id of its worker. */
@@ -45,11 +44,9 @@ export class LargeCluster extends ActorCluster {
 
   async connect(options: Partial<ClusterClientOptions> = {}): Promise<ClusterClient> {
     const runtime = this.runtime('client', `c${++this.clients}`);
-    const all = { ...options, tls: NO_TLS, directors: DIRECTOR };
-    const parts = commonParts(checkClient(all), runtime);
-    const client = ClusterClient.assemble(assembleClient({ ...parts, ...clientNumbers(all), interceptors: [] }));
+    const { client, ready } = startClientOn(runtime, { ...options, tls: NO_TLS, directors: DIRECTOR });
     this.endpoints.set(client, runtime.endpoint as MemoryEndpoint);
-    await this.run(client.begin(10_000));
+    await this.run(ready);
     return client;
   }
 
