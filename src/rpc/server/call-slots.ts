@@ -21,6 +21,10 @@ export class CallSlots {
   /** Calls with a running handler, including internal ones. */
   total = 0;
   private connections = 0;
+  /**
+   * Internal calls, but at most the base share of each certificate. The calls beyond it may outlive the connections that
+   * allowed them, and must not take the slots of other certificates then.
+   */
   private ofCluster = 0;
   private ofUsers = 0;
   private ofStreams = 0;
@@ -98,7 +102,7 @@ export class CallSlots {
   private reachedByCluster(peer: PeerCalls): string | undefined {
     const nodeMax = LIMITS.clusterCallsMax + INTERNAL_CALLS_PER_CONNECTION * (this.connections - 1);
     if (this.ofCluster >= nodeMax) return `its limit of in-flight internal calls (${nodeMax}, see clusterCallsMax)`;
-    const share = LIMITS.clusterCallsMax / 4 + INTERNAL_CALLS_PER_CONNECTION * (peer.connections - 1);
+    const share = CLUSTER_CALLS_SHARE + INTERNAL_CALLS_PER_CONNECTION * (peer.connections - 1);
     if (peer.cluster < share) return undefined;
     return `its limit of in-flight internal calls (${share} for this certificate, see clusterCallsMax)`;
   }
@@ -140,8 +144,9 @@ export class CallSlots {
       this.ofUsers += by;
       this.usersByClass[trafficClass] += by;
       peer.usersByClass[trafficClass] += by;
-    } else if (kind === 'cluster') this.ofCluster += by;
-    else if (kind === 'streams') this.ofStreams += by;
+    } else if (kind === 'cluster') {
+      this.ofCluster += Math.min(peer.cluster, CLUSTER_CALLS_SHARE) - Math.min(peer.cluster - by, CLUSTER_CALLS_SHARE);
+    } else if (kind === 'streams') this.ofStreams += by;
     if (by === -1 && isUnused(peer)) this.byPeer.delete(peer.fingerprint);
   }
 }
@@ -171,6 +176,7 @@ export interface PeerCalls {
  * renews its lease, polls for jobs and reports on them. The number of connections is limited, which bounds the total.
  */
 const INTERNAL_CALLS_PER_CONNECTION = 4;
+const CLUSTER_CALLS_SHARE = LIMITS.clusterCallsMax / 4;
 
 function isUnused({ connections, users, streams, cluster, following, withoutMessage }: PeerCalls): boolean {
   return connections === 0 && users === 0 && streams === 0 && cluster === 0 && following === 0 && withoutMessage === 0;
