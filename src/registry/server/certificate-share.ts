@@ -65,10 +65,16 @@ function certificatesFor(id: string): string[] {
 }
 
 function checkLimits(peer: Pick<PeerIdentity, 'id'>, { workers, size, bytes }: Share): void {
-  const { sharedCertificateWorkersMax: workersMax, sharedCertificateMethodsMax: methodsMax } = LIMITS;
-  if (workers <= workersMax && size <= methodsMax && bytes <= LIMITS.sharedCertificateBytesMax) return;
-  const message = `the certificate of ${peer.id} is limited to ${workersMax} workers, ${methodsMax} methods and tags, and ${LIMITS.sharedCertificateBytesMax} bytes in total; this registration would make ${workers}, ${size} and ${bytes}`;
-  throw RpcError.of('OVERLOADED', message);
+  const totals = [
+    ['sharedCertificateWorkersMax', workers, 'workers'],
+    ['sharedCertificateMethodsMax', size, 'methods and tags'],
+    ['sharedCertificateBytesMax', bytes, 'bytes of records'],
+  ] as const;
+  for (const [limit, total, unit] of totals) {
+    if (total <= LIMITS[limit]) continue;
+    const message = `the certificate of ${peer.id} is limited to ${LIMITS[limit]} ${unit} (${limit}), and this registration would make ${total}; give some workers another certificate`;
+    throw RpcError.of('OVERLOADED', message);
+  }
 }
 
 /**

@@ -7,7 +7,7 @@ const METHOD = { name: 'a.b', kind: 'unary', idempotent: true } as const;
 
 describe('workers that share a certificate', () => {
   const worker = (id: string, methods = 0) => ({ id: nodeId(id), tags: {}, methods: Array(methods).fill(METHOD) });
-  const reasonOf = (id: string, registered: readonly ReturnType<typeof worker>[], methods = 0): string => {
+  const limitOf = (id: string, registered: readonly ReturnType<typeof worker>[], methods = 0): string => {
     const shares = new CertificateShares();
     for (const each of registered) shares.add(each);
     const replaced = registered.find((each) => each.id === id);
@@ -15,16 +15,18 @@ describe('workers that share a certificate', () => {
       shares.check(PEER, worker(id, methods), replaced);
       return 'none';
     } catch (error) {
-      return (error as RpcError).reason;
+      const { reason, message } = error as RpcError;
+      expect(reason).to.equal('OVERLOADED');
+      return /\((\w+)\)/.exec(message)?.[1] ?? message;
     }
   };
 
   it('cannot use up the registrations of all others', () => {
     const all = Array.from({ length: LIMITS.sharedCertificateWorkersMax }, (_, at) => worker(`thumbs-${at}`));
-    expect(reasonOf('thumbs-new', all)).to.equal('OVERLOADED');
-    expect(reasonOf('thumbs-7', all), 'one that registers again').to.equal('none');
-    expect(reasonOf('thumbs', all), 'the one that the certificate names').to.equal('none');
-    expect(reasonOf('thumbs-new', all.slice(1))).to.equal('none');
+    expect(limitOf('thumbs-new', all)).to.equal('sharedCertificateWorkersMax');
+    expect(limitOf('thumbs-7', all), 'one that registers again').to.equal('none');
+    expect(limitOf('thumbs', all), 'the one that the certificate names').to.equal('none');
+    expect(limitOf('thumbs-new', all.slice(1))).to.equal('none');
   });
 
   it('get back the share of a worker that has left', () => {
@@ -43,13 +45,16 @@ describe('workers that share a certificate', () => {
   it('cannot have tens of megabytes in long names', () => {
     const methods = Array(1_024).fill({ ...METHOD, name: '字'.repeat(250) });
     const long = Array.from({ length: 21 }, (_, at) => ({ ...worker(`thumbs-${at}`), methods }));
-    expect([reasonOf('thumbs-new', long.slice(1)), reasonOf('thumbs-new', long)]).to.deep.equal(['none', 'OVERLOADED']);
+    expect([limitOf('thumbs-new', long.slice(1)), limitOf('thumbs-new', long)]).to.deep.equal([
+      'none',
+      'sharedCertificateBytesMax',
+    ]);
   });
 
   it('cannot fill the memory of all nodes with large records', () => {
     const long = Array.from({ length: 195 }, (_, at) => worker(`thumbs-${at}`, 1_024));
     const others = [...long, ...Array.from({ length: 195 }, (_, at) => worker(`other-${at}`, 1_024))];
-    expect(reasonOf('thumbs-new', others, 300)).to.equal('none');
-    expect(reasonOf('thumbs-new', others, 1_024)).to.equal('OVERLOADED');
+    expect(limitOf('thumbs-new', others, 300)).to.equal('none');
+    expect(limitOf('thumbs-new', others, 1_024)).to.equal('sharedCertificateMethodsMax');
   });
 });
