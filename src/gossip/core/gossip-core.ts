@@ -155,7 +155,7 @@ export class GossipCore {
    */
   join(seeds: readonly SocketAddress[], nowMs: number): void {
     this.advanceTime(nowMs);
-    this.dissemination.join(seeds);
+    if (!this.context.isLeaving) this.dissemination.join(seeds);
   }
 
   /** Processes a datagram. Never throws, whatever its content. */

@@ -50,4 +50,12 @@ describe('the gossip core in a large cluster', () => {
     expect(contacts(20)).to.equal(100);
     expect(contacts(1_280)).to.be.within(2, 20);
   });
+
+  it('does not ask the other seeds if it has left while it waited for the first', () => {
+    const core = coreOfPod(0);
+    core.leave(0);
+    core.drain();
+    core.join([{ host: 'directors', port: 7_401 }], 0);
+    expect(effectsUntil(core, 1_000).flatMap(({ exchanges }) => exchanges)).to.deep.equal([]);
+  });
 });
