@@ -133,6 +133,11 @@ const leaseReplySchema = v.object({
   gossipKeysVersion: v.optional(countSchema),
 });
 
+const setStateReplySchema = v.object({
+  /** How long clients may take to learn of the changes so far. Missing if that is immediate, and before 0.5.0. */
+  lagMs: v.optional(durationSchema),
+});
+
 const recordSchema = v.object({
   ...registrationEntries,
   state: stateSchema,
@@ -273,6 +278,7 @@ export type WorkerKeyRequest = v.InferOutput<typeof workerKeySchema>;
 export type ClientReport = v.InferOutput<typeof clientReportSchema>;
 export type WatchRequest = v.InferOutput<typeof watchRequestSchema>;
 export type LeaseReply = v.InferOutput<typeof leaseReplySchema>;
+export type SetStateReply = v.InferOutput<typeof setStateReplySchema>;
 export type WorkerRow = v.InferOutput<typeof rowSchema>;
 export type CompactChange = v.InferOutput<typeof compactChangeSchema>;
 /** A message of a watch as it is sent. Compact changes are a bare list, because most messages have only one. */
@@ -293,6 +299,11 @@ export function decodeWatchMessage(message: unknown): EncodedWatchMessage {
 /** Validates a watch message or a part of one. @throws RpcError `PEER_VIOLATION` */
 export function checkWatchValue<Schema extends v.GenericSchema>(schema: Schema, value: unknown): v.InferOutput<Schema> {
   return checkReply(schema, value, 'the director sent a malformed registry watch message');
+}
+
+/** @throws RpcError `PEER_VIOLATION` */
+export function decodeSetStateReply(message: unknown): SetStateReply {
+  return checkReply(setStateReplySchema, message, 'the director sent a malformed reply to a change of state');
 }
 
 /** @throws RpcError `PEER_VIOLATION` */

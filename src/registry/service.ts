@@ -8,6 +8,7 @@ import {
   type RenewRequest,
   registerRequestSchema,
   renewRequestSchema,
+  type SetStateReply,
   type SetStateRequest,
   setStateRequestSchema,
   type WatchRequest,
@@ -24,7 +25,7 @@ import {
 export const RegistryService = defineService('flotilla.registry', {
   register: unary<RegisterRequest, LeaseReply>({ input: registerRequestSchema }),
   renew: unary<RenewRequest, LeaseReply>({ input: renewRequestSchema }),
-  setState: unary<SetStateRequest, Record<string, never>>({ input: setStateRequestSchema }),
+  setState: unary<SetStateRequest, SetStateReply>({ input: setStateRequestSchema }),
   deregister: unary<WorkerKeyRequest, Record<string, never>>({ input: workerKeySchema }),
   /** Answers if the director is in contact with the leader, and fails with `NO_LEADER` otherwise. */
   ready: unary<Record<string, never>, Record<string, never>>({ idempotent: true }),

@@ -1,6 +1,6 @@
-import { type Logger, RpcError } from '../../base/index.js';
+import { type Clock, type Logger, pause, RpcError } from '../../base/index.js';
 import { type MethodRef, methodRef } from '../../rpc/index.js';
-import type { WorkerKeyRequest } from '../messages.js';
+import { decodeSetStateReply, type WorkerKeyRequest } from '../messages.js';
 import { RegistryService } from '../service.js';
 import type { DirectorLink } from './director-link.js';
 
@@ -8,14 +8,16 @@ import type { DirectorLink } from './director-link.js';
 export class Departure {
   private readonly link: DirectorLink;
   private readonly worker: WorkerKeyRequest;
+  private readonly clock: Clock;
   private readonly logger: Logger;
   private isDraining = false;
   /** Cancels the latest call. `undefined` if there was none, or it has failed. */
   private latest: AbortController | undefined;
 
-  constructor(link: DirectorLink, worker: WorkerKeyRequest, logger: Logger) {
+  constructor(link: DirectorLink, worker: WorkerKeyRequest, clock: Clock, logger: Logger) {
     this.link = link;
     this.worker = worker;
+    this.clock = clock;
     this.logger = logger;
   }
 
@@ -50,7 +52,10 @@ export class Departure {
     const call = new AbortController();
     this.latest = call;
     try {
-      await this.link.askUrgently({ method, input, signal: call.signal });
+      const { reply } = await this.link.askUrgently({ method, input, signal: call.signal });
+      // The worker keeps accepting calls meanwhile, because clients may not know its replacement yet.
+      const lagMs = method === SET_STATE ? decodeSetStateReply(reply).lagMs : undefined;
+      if (lagMs !== undefined) await pause(this.clock, lagMs, call.signal);
     } catch (thrown) {
       if (this.latest === call) this.latest = undefined;
       const error = RpcError.from(thrown).message;

@@ -82,7 +82,7 @@ export class Registration {
     this.address = new RegisteredAddress(address.host, deps.logger);
     this.status = new RegistrationStatus(deps);
     this.counters = this.status.counters;
-    this.departure = new Departure(this.link, { id, instance }, deps.logger);
+    this.departure = new Departure(this.link, { id, instance }, deps.clock, deps.logger);
   }
 
   /** Whether a director has confirmed the lease. False once it has run out, or while no director can be reached. */
@@ -118,8 +118,8 @@ export class Registration {
   }
 
   /**
-   * Notifies the directors that the worker accepts no new calls. Waits for at most 1 s, and keeps trying afterwards.
-   * Errors are only logged.
+   * Notifies the directors that the worker accepts no new calls, and gives them time to tell the clients. Waits for at
+   * most 1 s, and keeps trying afterwards. Errors are only logged.
    */
   async drain(): Promise<void> {
     const notified = this.departure.drain(this.hasLease);

@@ -23,7 +23,7 @@ import type { WorkerKey, WorkerRegistration } from '../worker-record.js';
 import type { ClientReports } from './client-reports.js';
 import type { WorkerCertificates } from './lost-workers.js';
 import type { RegistryStore } from './registry-store.js';
-import type { WatchRounds } from './watch-rounds.js';
+import { type WatchRounds, watchLagMs } from './watch-rounds.js';
 import {
   checkContact,
   directorsField,
@@ -85,7 +85,8 @@ export function implementRegistry(deps: RegistryHandlersDependencies): Implement
       checkContact(deps.contact);
       await store.setState(keyOf(request, context), request.state);
       logger.info({ worker: request.id, state: request.state }, 'worker changed state');
-      return {};
+      const lagMs = watchLagMs(deps.watchers.count);
+      return lagMs === 0 ? {} : { lagMs };
     },
     deregister: async (request, context) => {
       authorize(request, context);

@@ -36,7 +36,7 @@ export class WatchRounds {
   private wakeFrom(round: readonly (() => void)[], start: number): void {
     const end = start + WATCHES_PER_ITERATION;
     for (const wake of round.slice(start, end)) if (this.idle.delete(wake)) wake();
-    const pauseMs = Math.min(PAUSE_MS_MAX, Math.floor(round.length / MESSAGES_PER_MS));
+    const pauseMs = pauseMsOf(round.length);
     if (end < round.length) this.clock.setTimer(0, () => this.wakeFrom(round, end));
     else if (pauseMs > 0) this.clock.setTimer(pauseMs, () => this.finish(), { unref: true });
     else this.finish();
@@ -46,6 +46,15 @@ export class WatchRounds {
     this.isRunning = false;
     if (this.hasChanged) this.notify();
   }
+}
+
+/** How long a change may take to reach this many watches: a pause, and as long again for the rounds around it. */
+export function watchLagMs(watchCount: number): number {
+  return 2 * pauseMsOf(watchCount);
+}
+
+function pauseMsOf(watchCount: number): number {
+  return Math.min(PAUSE_MS_MAX, Math.floor(watchCount / MESSAGES_PER_MS));
 }
 
 /** A large round yields to the event loop, so that Raft messages and renewals do not wait for its end. */
