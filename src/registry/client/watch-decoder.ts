@@ -16,7 +16,7 @@ import type { WorkerTable } from './worker-table.js';
 
 /**
  * Decodes the messages of one watch, and expands those of `compact-format.ts` to complete records. Records with equal
- * methods or tags share those objects.
+ * methods share that list. Each worker has its own tags, or a program that edits them would change the routing to others.
  */
 export class WatchDecoder {
   private readonly table: Pick<WorkerTable, 'get'>;
@@ -76,7 +76,7 @@ export class WatchDecoder {
       instance,
       address: { host, port },
       bulkPort: bulkPort ?? undefined,
-      tags: this.tags.decode(tags),
+      tags: { ...this.tags.decode(tags) },
       methods: this.methods.decode(methods),
       revision,
       ...this.statuses.decode(status),

@@ -85,14 +85,18 @@ describe('the compact format of the registry watch', () => {
     link.send(link.remove('w1'), link.put('w1'), link.remove('w1'));
   });
 
-  it('shares equal methods and tags between records, until their table is full', () => {
+  it('shares equal methods between records, until their table is full', () => {
     const link = new Link();
     link.send(link.put('a'), link.put('b'));
-    for (let at = 0; at < 1_024; at += 1) link.send(link.put('e', { tags: { at: String(at) }, methods: [] }));
+    for (let at = 0; at < 1_024; at += 1)
+      link.send(link.put('e', { methods: [{ name: `e.m${at}`, kind: 'unary', idempotent: true }] }));
     link.send(link.put('c'), link.put('d'));
     const [a, b, c, d] = link.table.list();
-    expect(a!.methods).to.equal(d!.methods);
-    expect([a!.tags === b!.tags, b!.tags === c!.tags, c!.tags === d!.tags]).to.deep.equal([true, false, true]);
+    expect([a!.methods === b!.methods, b!.methods === c!.methods, c!.methods === d!.methods]).to.deep.equal([
+      true,
+      false,
+      true,
+    ]);
   });
 
   it('rejects unknown references, invalid values and messages that expand too much', () => {
@@ -107,5 +111,13 @@ describe('the compact format of the registry watch', () => {
     rejects([[1, 1_000_002, 'w3', 1, 0]], 'this client lacks');
     rejects(Array(500).fill(put(0)), 'too many methods');
     rejects(Array(4_097).fill(put([])), 'at most 4096 rows');
+  });
+
+  it("keeps a program's edit of one worker's tags from reaching other workers", () => {
+    const link = new Link();
+    link.send(link.put('a'), link.put('b'));
+    Object.assign(link.table.list()[0]!.tags, { zone: 'edited' });
+    link.send(link.put('c'));
+    expect(link.table.list().map(({ tags }) => tags.zone)).to.deep.equal(['edited', 'a', 'a']);
   });
 });
