@@ -32,7 +32,7 @@ const DEPLOY_CASES: Readonly<Record<string, Case>> = {
   'workers-5000': deployCase({ workers: 5_000, clients: 50 }),
   'clients-1000': deployCase({ workers: 200, clients: 1_000 }),
   'processes-100': processesCase({ workers: 100, clients: 4 }, false),
-  'sockets-500': processesCase({ workers: 500, clients: 4 }, true),
+  'sockets-300': processesCase({ workers: 300, clients: 4 }, true),
 };
 
 const BALANCE_CASES: Readonly<Record<string, Case>> = {
@@ -67,8 +67,8 @@ export const fleetSuite: Suite = {
   ],
   describe: ({ seconds }) =>
     'workers, clients: a simulated rolling deploy and loss of the leader, without gossip between workers; ' +
-    'processes: the same with real processes and in a simulation, both with gossip; ' +
-    'sockets: the same with all workers in one process, without gossip; ' +
+    'processes: the same with real processes and in a simulation; ' +
+    'sockets: the same with all workers in one process; ' +
     `balance: ${seconds} simulated seconds at 80 % load; pick: the CPU time and memory of one client`,
   datagrams: () => 'the default size between real processes',
   run: runFleet,
@@ -103,7 +103,7 @@ async function measureSystem(name: string, system: string, options: BenchOptions
 function deployCase(size: Size): Case {
   return {
     flotilla: ({ options, seed, show }) => {
-      const setup: SimulatedDeploySetup = { ...sizeOf(size, options), ...phasesOf(options), seed, gossips: false };
+      const setup: SimulatedDeploySetup = { ...sizeOf(size, options), ...phasesOf(options), seed };
       return simulate('deploy', setup, show);
     },
   };
@@ -113,19 +113,13 @@ function processesCase(usual: Size, sharesProcess: boolean): Case {
   const setupOf = (options: BenchOptions): DeploySetup => {
     const size = sizeOf(usual, options);
     const startMs = size.workers * (sharesProcess ? SOCKET_START_MS : PROCESS_START_MS);
-    const phases = phasesOf(options);
-    return {
-      ...size,
-      ...phases,
-      steadyMs: options.smoke ? phases.steadyMs : REAL_STEADY_MS,
-      startMs,
-      deployMs: startMs,
-    };
+    const cluster = sharesProcess ? {} : LONG_LEASE;
+    return { ...size, ...(options.smoke ? phasesOf(options) : REAL_PHASES), cluster, startMs, deployMs: startMs };
   };
   return {
     flotilla: ({ options, show }) => deployProcesses({ ...setupOf(options), sharesProcess }, show),
     simulation: ({ options, seed, show }) => {
-      const setup: SimulatedDeploySetup = { ...setupOf(options), seed, gossips: !sharesProcess };
+      const setup: SimulatedDeploySetup = { ...setupOf(options), seed };
       return simulate('deploy', setup, show);
     },
   };
@@ -212,11 +206,13 @@ async function simulate(request: string, setup: object, show: Run['show']): Prom
   }
 }
 
-/** The interval between the starts of real workers, which all load their code on this machine. */
-const PROCESS_START_MS = 1_200;
-const SOCKET_START_MS = 80;
-/** Long enough to measure CPU time. */
-const REAL_STEADY_MS = 15_000;
+/** The intervals between the starts of real workers, which all share this machine. */
+const PROCESS_START_MS = 900;
+const SOCKET_START_MS = 150;
+/** With the default lease, the renewals of 100 processes saturate two slow cores. */
+const LONG_LEASE = { lease: { ttlMs: 15_000 } };
+/** Long enough to measure CPU time, and for that lease to expire. */
+const REAL_PHASES = { steadyMs: 15_000, failoverMs: 25_000 };
 const SMOKE_SIZE: Size = { workers: 5, clients: 2 };
 /** One heap holds all nodes. A large young generation lets most of their garbage die before it is copied. */
 const NODE_FLAGS = ['--expose-gc', '--max-old-space-size=8192', '--max-semi-space-size=128'];

@@ -7,7 +7,13 @@ import type { ClientCounts } from './sequential-calls.js';
 import { staggered } from './staggered.js';
 import { maxOf, meanOf, sumOf } from './totals.js';
 
+/** The options of directors and workers that differ from the defaults. */
+export interface ClusterTuning {
+  readonly lease?: { readonly ttlMs: number };
+}
+
 export interface DeploySetup {
+  readonly cluster?: ClusterTuning;
   readonly workers: number;
   readonly clients: number;
   /** The time over which the first workers start. */
@@ -120,7 +126,7 @@ function perClient({ clients }: Counts, name: ClientCounter): number {
 }
 
 /** Every fifth worker has the service that no client calls. */
-function podAt(index: number, version: number): Pod {
+export function podAt(index: number, version: number): Pod {
   return podOf(index % 5 === 4 ? 'videos' : 'thumbnails', index, version);
 }
 

@@ -1,11 +1,13 @@
 /** Entry point of a real director, worker or client of the fleet suite. Its role depends on the first request. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { deferred } from '../../../src/base/index.js';
-import { Director, type TlsOptions, Worker } from '../../../src/index.js';
+import { Director, type TlsOptions, type Worker, type WorkerOptions } from '../../../src/index.js';
+import type { NodeRuntime } from '../../../src/node/index.js';
 import { systemClock } from '../../../src/system/index.js';
 import { openClientRuntime, openWorkerRuntime, startWorkerOn } from '../../../test/sim/cluster/assemble-nodes.js';
 import { cpuUs, serveRequests } from '../../harness/child.js';
 import { type Pod, servicesOf } from './application.js';
+import type { ClusterTuning } from './deploy.js';
 import { countDirector, type DirectorCounts } from './director-counts.js';
 import { MeteredClient } from './metered-client.js';
 import { SequentialCalls } from './sequential-calls.js';
@@ -15,22 +17,27 @@ interface ClusterAccess {
   readonly tls: TlsOptions;
 }
 
+interface WorkerRequest extends ClusterAccess, ClusterTuning {
+  readonly pod: Pod;
+}
+
 const listen = '127.0.0.1:0';
 const allPeers = deferred<Record<string, string>>();
 let startingDirector: Promise<Director>;
 let directorCounts: () => DirectorCounts;
 const workers = new Map<string, Worker>();
+const prepared = new Map<string, NodeRuntime>();
 let calls: SequentialCalls;
 
 serveRequests({
   /** Resolves to the address of a director, which then waits for `bootstrap`. */
-  listen: ({ id, tls }: { readonly id: string; readonly tls: TlsOptions }) => {
+  listen: (options: ClusterTuning & { readonly id: string; readonly tls: TlsOptions }) => {
     const address = deferred<string>();
     const peers = (own: string): Promise<Record<string, string>> => {
       address.resolve(own);
       return allPeers.promise;
     };
-    startingDirector = Director.start({ id, tls, listen, peers });
+    startingDirector = Director.start({ ...options, listen, peers });
     startingDirector.catch(address.reject);
     return address.promise;
   },
@@ -40,16 +47,14 @@ serveRequests({
   },
   directorCounts: () => directorCounts(),
 
-  startWorker: async ({
-    pod,
-    directors,
-    tls,
-    isAlone,
-  }: ClusterAccess & { readonly pod: Pod; readonly isAlone: boolean }) => {
-    const services = servicesOf(pod, (durationMs) => sleep(durationMs));
-    const options = { id: pod.id, tags: pod.tags, tls, listen, join: directors, services };
-    const starting = isAlone ? Worker.start(options) : startWorkerOn(await openWorkerRuntime(options), options, false);
-    workers.set(pod.id, await starting);
+  /** Opens the sockets of a worker in advance. Loading hundreds of workers on one machine would starve the running ones. */
+  prepareWorker: async (request: WorkerRequest) => {
+    prepared.set(request.pod.id, await openWorkerRuntime(workerOptions(request)));
+  },
+  startWorker: async (request: WorkerRequest) => {
+    const runtime = prepared.get(request.pod.id) as NodeRuntime;
+    prepared.delete(request.pod.id);
+    workers.set(request.pod.id, await startWorkerOn(runtime, workerOptions(request)));
   },
   registrations: (id: string) => workers.get(id)?.stats().registration.registrations,
   drain: async (id: string) => {
@@ -65,3 +70,8 @@ serveRequests({
   clientCounts: () => calls.counts(),
   stopCalls: () => calls.stopCalls(),
 });
+
+function workerOptions({ pod, directors, ...rest }: WorkerRequest): WorkerOptions {
+  const services = servicesOf(pod, (durationMs) => sleep(durationMs));
+  return { ...rest, id: pod.id, tags: pod.tags, listen, join: directors, services };
+}

@@ -3,12 +3,12 @@ import { bundled } from '../../harness/bundle.js';
 import { BenchCertificates } from '../../harness/certificates.js';
 import { Child } from '../../harness/child.js';
 import type { Figure } from '../../harness/row.js';
-import { CLIENT_CERTIFICATE, WORKER_CERTIFICATE } from './application.js';
-import { type DeploySetup, measureDeploy } from './deploy.js';
+import { CLIENT_CERTIFICATE, type Pod, WORKER_CERTIFICATE } from './application.js';
+import { type DeploySetup, measureDeploy, podAt } from './deploy.js';
 import type { Fleet } from './fleet.js';
 
 export interface ProcessDeploySetup extends DeploySetup {
-  /** Whether all workers run in one process, without gossip. Each still has its own sockets. */
+  /** Whether all workers run in one process. Each still has its own sockets. */
   readonly sharesProcess: boolean;
 }
 
@@ -17,22 +17,26 @@ export async function deployProcesses(setup: ProcessDeploySetup, show: (step: st
   const entry = await bundled(new URL('./node-process.js', import.meta.url));
   const children: Child[] = [];
   let hasEnded = false;
-  const spawn = (name: string): Child => {
-    // After a failure, the starts of further workers may still be scheduled.
+  const spawn = (name: string, launcher: readonly string[] = []): Child => {
+    // After a failure, the starts of further clients may still be scheduled.
     if (hasEnded) throw new Error('the scenario has ended');
-    const child = new Child(name, entry, import.meta.url);
+    const child = new Child(name, entry, import.meta.url, [], launcher);
     children.push(child);
     return child;
   };
   try {
-    return await measureDeploy(await startFleet(spawn, setup.sharesProcess), setup, show);
+    show('loading the workers');
+    return await measureDeploy(await startFleet(spawn, setup), setup, show);
   } finally {
     hasEnded = true;
     await Promise.all(children.map((child) => child.stop()));
   }
 }
 
-async function startFleet(spawn: (name: string) => Child, sharesProcess: boolean): Promise<Fleet> {
+async function startFleet(
+  spawn: (name: string, launcher?: readonly string[]) => Child,
+  { workers, sharesProcess, cluster }: ProcessDeploySetup,
+): Promise<Fleet> {
   const certificates = new BenchCertificates();
   const workerTls = await certificates.issue('worker', WORKER_CERTIFICATE);
   const clientTls = await certificates.issue('client', CLIENT_CERTIFICATE);
@@ -40,13 +44,20 @@ async function startFleet(spawn: (name: string) => Child, sharesProcess: boolean
     ['d1', 'd2', 'd3'].map(async (id) => {
       const child = spawn(id);
       const tls = await certificates.issue('director', id);
-      return { id, child, address: await child.request<string>('listen', { id, tls }) };
+      return { id, child, address: await child.request<string>('listen', { ...cluster, id, tls }) };
     }),
   );
   const peers = Object.fromEntries(members.map(({ id, address }) => [id, address]));
   await Promise.all(members.map(({ child }) => child.request('bootstrap', peers)));
   const directors = Object.values(peers);
   const shared = sharesProcess ? spawn('workers') : undefined;
+  const hosts = new Map<string, Child>();
+  const prepare = async (pod: Pod): Promise<void> => {
+    const child = shared ?? spawn(pod.id, LOW_PRIORITY);
+    hosts.set(pod.id, child);
+    await child.request('prepareWorker', { ...cluster, pod, directors, tls: workerTls });
+  };
+  for (let index = 0; index < workers; index += 1) await Promise.all([podAt(index, 1), podAt(index, 2)].map(prepare));
   return {
     clock: systemClock,
     directors: members.map(({ child }) => ({
@@ -54,8 +65,8 @@ async function startFleet(spawn: (name: string) => Child, sharesProcess: boolean
       kill: () => child.kill(),
     })),
     startWorker: async (pod) => {
-      const child = shared ?? spawn(pod.id);
-      await child.request('startWorker', { pod, directors, tls: workerTls, isAlone: !sharesProcess });
+      const child = hosts.get(pod.id) as Child;
+      await child.request('startWorker', { ...cluster, pod, directors, tls: workerTls });
       return {
         registrations: () => child.request('registrations', pod.id),
         drain: async () => {
@@ -71,3 +82,6 @@ async function startFleet(spawn: (name: string) => Child, sharesProcess: boolean
     },
   };
 }
+
+/** Directors normally have their own cores. Here they would get no more than each of 100 workers. */
+const LOW_PRIORITY = ['nice', '-n', '15'];

@@ -7,13 +7,11 @@ import { SimulatedFleet } from './simulated-fleet.js';
 
 export interface SimulatedDeploySetup extends DeploySetup {
   readonly seed: string;
-  /** Whether the workers gossip. */
-  readonly gossips: boolean;
 }
 
 /** Runs the deploy scenario in simulated time. */
 export async function simulateDeploy(setup: SimulatedDeploySetup, show: (step: string) => void): Promise<Figure[]> {
-  const cluster = new SimulatedFleet(setup.seed, setup.gossips);
+  const cluster = new SimulatedFleet(setup.seed, setup.cluster);
   const { clock } = cluster;
   const directors = await cluster.directors(3);
   const fleet: Fleet = {

@@ -3,6 +3,7 @@ import type { ClusterClientOptions, Worker } from '../../../src/index.js';
 import { startWorkerOn } from '../../../test/sim/cluster/assemble-nodes.js';
 import { directorAddress, NO_TLS, SimulatedCluster } from '../../../test/sim/cluster/simulated-cluster.js';
 import { CLIENT_CERTIFICATE, type Pod, servicesOf, WORKER_CERTIFICATE, type Work } from './application.js';
+import type { ClusterTuning } from './deploy.js';
 import { MeteredClient } from './metered-client.js';
 import { MeteredClock, MeteredProcess } from './metered-clock.js';
 import { staggered } from './staggered.js';
@@ -15,13 +16,13 @@ export type ClientTuning = Pick<ClusterClientOptions, 'balancing'>;
  */
 export class SimulatedFleet extends SimulatedCluster {
   declare readonly clock: MeteredClock;
-  private readonly gossips: boolean;
+  private readonly cluster: ClusterTuning;
   private addresses = 0;
 
-  /** @param gossips whether workers gossip. The member lists of thousands of workers do not fit into one process. */
-  constructor(seed: string, gossips = false) {
-    super(seed, {}, undefined, { clock: new MeteredClock(), latencyMs: LATENCY_MS, refusesUnusedPorts: false });
-    this.gossips = gossips;
+  /** Workers do not gossip, because the member lists of thousands of them do not fit into one process. */
+  constructor(seed: string, cluster: ClusterTuning = {}) {
+    super(seed, cluster, undefined, { clock: new MeteredClock(), latencyMs: LATENCY_MS, refusesUnusedPorts: false });
+    this.cluster = cluster;
   }
 
   /** Resolves when the worker is registered. */
@@ -30,7 +31,7 @@ export class SimulatedFleet extends SimulatedCluster {
     const runtime = this.runtime('worker', WORKER_CERTIFICATE, this.nextAddress());
     const options = { id, tags, tls: NO_TLS, join: DIRECTORS, services: servicesOf(pod, work) };
     const identity = { ...runtime.identity, id: nodeId(id) };
-    return await startWorkerOn({ ...runtime, identity }, options, this.gossips);
+    return await startWorkerOn({ ...runtime, identity }, { ...this.cluster, ...options });
   }
 
   async startClient(tuning: ClientTuning = {}): Promise<MeteredClient> {

@@ -25,9 +25,9 @@ export function openWorkerRuntime(options: WorkerOptions): Promise<NodeRuntime> 
   return openNode(checkWorker(options).node);
 }
 
-/** Resolves when the worker is registered. */
-export async function startWorkerOn(runtime: NodeRuntime, options: WorkerOptions, gossips: boolean): Promise<Worker> {
-  const worker = Worker.assemble(checkWorker(options), runtime, { gossips });
+/** Starts a worker without gossip, and resolves when it is registered. */
+export async function startWorkerOn(runtime: NodeRuntime, options: WorkerOptions): Promise<Worker> {
+  const worker = Worker.assemble(checkWorker(options), runtime, { gossips: false });
   await worker.ready(REGISTER_TIMEOUT_MS);
   return worker;
 }
