@@ -43,6 +43,11 @@ export class Subset<L extends RoutedWorker> {
     this.rank();
   }
 
+  /** The number of healthy members. */
+  get size(): number {
+    return this.local.members.length + this.remote.members.length;
+  }
+
   /** Sorts all workers of the route. Must be called when the route was rebuilt. */
   rank(): void {
     const period = this.policy.periodAt(this.policy.options.clock.nowMs());
@@ -130,7 +135,7 @@ export class Subset<L extends RoutedWorker> {
     const before = this.workers;
     this.workers = remote.kept.length === 0 ? local.kept : local.kept.concat(remote.kept);
     // The work is proportional to the size, and so are both intervals. A burst cannot outgrow the subset in between.
-    const members = local.members.length + remote.members.length;
+    const members = this.size;
     this.picksLeft = Math.ceil((members > 0 ? members : this.workers.length) / 2);
     this.dueMs = nowMs + Math.max(REFRESH_MS, members);
     if (this.isComplete) return;

@@ -3803,7 +3803,7 @@ const optionsSchema: v.StrictObjectSchema<{
             defaultText?: string;
             kind: "duration" | "integer" | "ratio" | "size";
             allowed: string;
-        }>]>, 4096>;
+        }>]>, number>;
         readonly earlyData: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<boolean, v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<boolean, {
             what: string;
             larger?: string;
@@ -4061,7 +4061,7 @@ const optionsSchema: v.StrictObjectSchema<{
             defaultText?: string;
             kind: "duration" | "integer" | "ratio" | "size";
             allowed: string;
-        }>]>, 1024>;
+        }>]>, 16384>;
         readonly messageBytesMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Size, number>, v.MetadataAction<number, {
             what: string;
             larger?: string;
@@ -4194,6 +4194,14 @@ const optionsSchema: v.StrictObjectSchema<{
             kind: "duration" | "integer" | "ratio" | "size";
             allowed: string;
         }>]>, 2>;
+        readonly subsetSize: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, undefined>;
         readonly lapsedMsMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
             what: string;
             larger?: string;
@@ -5586,7 +5594,7 @@ type RequestOptions = Pick<AdminOptions, 'signal' | 'timeoutMs'>;
 type RequestProgress = 'no' | 'unknown' | 'atNode' | 'atHandler';
 
 interface Reserve<L extends RoutedWorker> {
-    seek(route: WorkerRoute<L>): void;
+    seek(route: WorkerRoute<L>, subset?: readonly L[]): void;
 }
 
 function restoreBackup(backup: Buffer, dataDir: string): Promise<BackupHeader>;
@@ -5620,7 +5628,7 @@ interface RoutedWorker extends Candidate {
 }
 
 class Router<L extends RoutedWorker = RoutedWorker> {
-    constructor(strategy: Strategy, random: Random, source: () => readonly L[], reserve?: Reserve<L>);
+    constructor(strategy: Strategy, random: Random, source: () => readonly L[], reserve?: Reserve<L>, subsets?: SubsetOptions);
     advertised(name: string): MethodRef | undefined;
     hasRouted(method: string): boolean;
     invalidate(): void;
@@ -6961,6 +6969,17 @@ interface SubmitOptions extends JobOptions {
     readonly parent?: JobParent | undefined;
     readonly signal?: AbortSignal | undefined;
     readonly transaction?: JobTransaction | undefined;
+}
+
+interface SubsetOptions {
+    readonly clock: Clock;
+    readonly limitsPicks: boolean;
+    readonly meshMax: number;
+    readonly random: Random;
+    readonly searchSize: number;
+    readonly sizeMax: number;
+    readonly sizeMin: number;
+    readonly zone: string | undefined;
 }
 
 declare namespace system {

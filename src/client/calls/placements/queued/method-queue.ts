@@ -218,11 +218,11 @@ export class MethodQueue {
       if (subqueue.isBacklog || !subqueue.requested.has(worker)) continue;
       this.requestFrom(subqueue, worker, ALL);
       const { options } = (subqueue.first as QueueEntry).call;
-      if (subqueue.requested.size >= PROBED_WORKERS_MAX && this.subqueues.isLarge(subqueue)) {
+      if (!this.subqueues.mayProbe(subqueue, PROBES_PER_FULL)) {
         this.requestFromAll(subqueue);
         continue;
       }
-      for (let more = 0; more < 2 && subqueue.pinned === undefined; more += 1) {
+      for (let more = 0; more < PROBES_PER_FULL && subqueue.pinned === undefined; more += 1) {
         const other = this.deps.router.pick(this.subqueues.routeOf(subqueue), options, [
           ...subqueue.avoided,
           ...subqueue.requested.keys(),
@@ -526,8 +526,8 @@ function hasInputStream({ call }: QueueEntry): boolean {
 const ALL = Number.POSITIVE_INFINITY;
 /** How many keys a request names beyond the worker's slots. A client's share of a worker grows with its keys up to that. */
 const KEYS_AHEAD = 16;
-/** When this many workers of a large route have been asked one by one, the rest of the subset is asked together. */
-const PROBED_WORKERS_MAX = 7;
+/** How many more workers are asked for each one that is at capacity. */
+const PROBES_PER_FULL = 2;
 const UPDATE_MS = 20;
 /** Shorter than the 2 s for which a worker reserves a slot. */
 const STALE_MS = 1_500;

@@ -96,6 +96,14 @@ export class Subqueues {
     return this.router.subsetOf(this.routeOf(subqueue)) !== undefined;
   }
 
+  /** Whether the strategy can pick this many more workers to ask without leaving the subset. */
+  mayProbe(subqueue: Subqueue, count: number): boolean {
+    const subset = this.router.subsetOf(this.routeOf(subqueue));
+    if (subset === undefined || subqueue.pinned !== undefined) return true;
+    subset.refresh();
+    return subqueue.requested.size + subqueue.avoided.length + count <= Math.min(subset.size, PROBED_WORKERS_MAX);
+  }
+
   /**
    * The workers from which a backlog requests slots.
    *
@@ -116,6 +124,8 @@ export class Subqueues {
   }
 }
 
+/** Fewer than one pick compares. */
+const PROBED_WORKERS_MAX = 32;
 const NONE: readonly never[] = [];
 /** Key prefix of a subqueue whose calls have a `hashKey`. Worker ids cannot contain it. */
 const KEYED = '#';
