@@ -96,6 +96,8 @@ export class ConnectionManager implements ConnectionOwner {
   private readonly bulkCallsLeft = new Map<string, number>();
   /** The number of consecutive failed attempts. */
   private attempt = 0;
+  /** Whether a connection limit has been logged since the peer last accepted a hello. */
+  private hasWarnedOfLimit = false;
   private timer: Timer | undefined;
   /** The connection that was `current` until the peer fell silent. */
   private suspect: SuspectConnection | undefined;
@@ -255,6 +257,7 @@ export class ConnectionManager implements ConnectionOwner {
     if (connection !== this.current) return;
     // Resetting this at the handshake would remove the backoff for a peer that rejects the hello.
     this.attempt = 0;
+    this.hasWarnedOfLimit = false;
     this.onPeerIdentified(unmapIpv4((connection.remote ?? this.options.target.address).host), ack);
     this.setDraining(ack.draining);
     this.listener.onBulkSettled();
@@ -450,7 +453,8 @@ export class ConnectionManager implements ConnectionOwner {
   }
 
   private unavailable(reason: CloseReason): void {
-    const isNewLimit = showsConnectionLimit(reason.message) && !showsConnectionLimit(this.lastFailure?.message ?? '');
+    const isNewLimit = showsConnectionLimit(reason.message) && !this.hasWarnedOfLimit;
+    this.hasWarnedOfLimit ||= isNewLimit;
     this.lastFailure = reason;
     this.options.logger[isNewLimit ? 'warn' : 'debug']({ reason: reason.message }, 'not connected');
     this.setState('unavailable');

@@ -78,7 +78,7 @@ for (const { limit, options } of CASES) {
       const given = { directors: address, tls, transport, logger };
       const error = await failureOf(ClusterClient.connect({ ...given, connectTimeoutMs: 2_000 }));
       expect(error.message).to.contain(named);
-      expect(logger.lines.join()).to.contain(named);
+      expect(logger.lines.filter((line) => line.includes(named))).to.have.length(1);
     });
   });
 }
