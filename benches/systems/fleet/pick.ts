@@ -73,9 +73,17 @@ function liveBytes(): number {
 
 const WITH_KEYS = Array.from({ length: 256 }, (_, index) => ({ hashKey: `customer-${index}` }));
 const WITHOUT_KEYS = WITH_KEYS.map(() => ({}));
+let keysMade = 0;
+/** A client caches the workers of recent keys, so these are all different. */
+const WITH_NEW_KEYS = WITH_KEYS.map(() => ({
+  get hashKey(): string {
+    return `order-${keysMade++}`;
+  },
+}));
 const VARIANTS = [
   { suffix: '', balancing: {}, options: WITHOUT_KEYS },
   { suffix: '.hashKey', balancing: {}, options: WITH_KEYS },
+  { suffix: '.newHashKey', balancing: {}, options: WITH_NEW_KEYS },
   { suffix: '.zone', balancing: { zone: ZONES[0] }, options: WITHOUT_KEYS },
 ];
 const SAMPLES = 5;
