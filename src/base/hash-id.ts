@@ -1,4 +1,10 @@
-/** A 32-bit hash of an id: FNV-1a, then the finalizer of MurmurHash3. Not cryptographic. */
+/** The number of different hashes. */
+export const HASHES = 2 ** 32;
+
+/**
+ * A 32-bit hash of an id or key: FNV-1a, then the finalizer of MurmurHash3. Not cryptographic. All releases must agree on
+ * it, because gossip digests and the worker of a `hashKey` depend on it.
+ */
 export function hashId(id: string): number {
   let hash = 0x811c9dc5;
   for (let at = 0; at < id.length; at += 1) hash = Math.imul(hash ^ id.charCodeAt(at), 0x01000193);

@@ -58,7 +58,7 @@ export { displacedBy, FairTable, roundRobin } from './fair-table.js';
 export { FixedQueue } from './fixed-queue.js';
 export { forEachConcurrently } from './for-each-concurrently.js';
 export { formatDuration } from './format-duration.js';
-export { hashId, mixBits } from './hash-id.js';
+export { HASHES, hashId, mixBits } from './hash-id.js';
 export {
   certifies,
   identityUri,

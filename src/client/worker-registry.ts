@@ -1,4 +1,4 @@
-import { interruptible, OPTION, OptionReader, offAbort, onAbort, RpcError } from '../base/index.js';
+import { hashId, interruptible, OPTION, OptionReader, offAbort, onAbort, RpcError } from '../base/index.js';
 import {
   type RegistryWatcher,
   type WorkerChange,
@@ -7,7 +7,6 @@ import {
   workerWeight,
 } from '../registry/index.js';
 import { parseFilter } from './balancing/filter.js';
-import { hash32 } from './balancing/hash.js';
 import type { RoutedWorker } from './balancing/route.js';
 import { Router } from './balancing/router.js';
 import { type Strategy, USABILITY, type Usability } from './balancing/strategy.js';
@@ -202,7 +201,7 @@ class ListedWorker implements SelectableWorker {
   constructor(record: WorkerRecord, table: WorkerTable) {
     this.record = record;
     this.table = table;
-    this.hash = hash32(record.id);
+    this.hash = hashId(record.id);
   }
 
   update(record: WorkerRecord): void {

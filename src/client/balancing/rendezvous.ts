@@ -1,4 +1,4 @@
-import { HASHES, mix32 } from './hash.js';
+import { HASHES, mixBits } from '../../base/index.js';
 
 interface Hashed {
   readonly hash: number;
@@ -45,7 +45,7 @@ export class RendezvousIndex<C extends Hashed> {
     let bestScore = Number.NEGATIVE_INFINITY;
     for (const { workers, hashes } of this.groups) {
       const worker = workers[indexOfHighest(hashes, key)] as C;
-      const score = scoreOf(mix32(key ^ worker.hash), worker.capacity);
+      const score = scoreOf(mixBits(key ^ worker.hash), worker.capacity);
       if (score <= bestScore) continue;
       best = worker;
       bestScore = score;
@@ -60,7 +60,7 @@ function indexOfHighest(hashes: Int32Array, key: number): number {
   let best = 0;
   let highest = 0;
   for (let index = 0; index < hashes.length; index += 1) {
-    const mixed = mix32(key ^ (hashes[index] as number));
+    const mixed = mixBits(key ^ (hashes[index] as number));
     if (mixed <= highest) continue;
     best = index;
     highest = mixed;

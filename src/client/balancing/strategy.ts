@@ -1,7 +1,6 @@
-import type { Random } from '../../base/index.js';
+import { hashId, mixBits, type Random } from '../../base/index.js';
 import type { BalancingSettings, StrategyName } from '../../config/index.js';
 import type { Liveness } from '../../registry/index.js';
-import { hash32, mix32 } from './hash.js';
 import { RendezvousIndex, scoreOf } from './rendezvous.js';
 
 /** A worker as a strategy sees it. The fields are updated when something changes, so that a pick only reads them. */
@@ -238,7 +237,7 @@ export class ConsistentHash implements Strategy {
 
   pick<C extends Candidate>(candidates: readonly C[], context: PickContext): C | undefined {
     if (context.hashKey === undefined) return this.withoutKey.pick(candidates, context);
-    const key = hash32(context.hashKey);
+    const key = hashId(context.hashKey);
     if (candidates.length > SHORT_LIST_MAX) {
       const winner = this.indexOf(candidates, context.zone).winnerOf(key);
       if (winner === undefined || eligible(winner, context)) return winner as C | undefined;
@@ -248,7 +247,7 @@ export class ConsistentHash implements Strategy {
     for (let index = 0; index < candidates.length; index += 1) {
       const candidate = candidates[index] as C;
       if (!eligible(candidate, context)) continue;
-      const score = scoreOf(mix32(key ^ candidate.hash), candidate.capacity);
+      const score = scoreOf(mixBits(key ^ candidate.hash), candidate.capacity);
       if (score > bestScore) {
         best = candidate;
         bestScore = score;

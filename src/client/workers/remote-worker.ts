@@ -1,6 +1,6 @@
+import { hashId } from '../../base/index.js';
 import { type Liveness, type WorkerRecord, workerWeight } from '../../registry/index.js';
 import { type NodeChannel, type NodeChannelState, readUnready } from '../../rpc/index.js';
-import { hash32 } from '../balancing/hash.js';
 import { type Candidate, USABILITY, type Usability } from '../balancing/strategy.js';
 import type { Demotion } from './demotion.js';
 import { newOutlierRecord, type OutlierRecord } from './outlier-detection.js';
@@ -102,7 +102,7 @@ export class RemoteWorker implements Candidate {
     this.knownSinceMs = knownSinceMs;
     this.host = host;
     this.unready = readUnready(record);
-    this.hash = hash32(record.id);
+    this.hash = hashId(record.id);
     this.zone = zoneOf(record);
     this.capacity = workerWeight(record.tags);
     this.usability = this.currentUsability();

@@ -1,5 +1,4 @@
-import type { Clock, Random } from '../../../base/index.js';
-import { HASHES, mix32 } from '../hash.js';
+import { type Clock, HASHES, mixBits, type Random } from '../../../base/index.js';
 import type { RoutedWorker } from '../route.js';
 
 export interface SubsetOptions {
@@ -54,9 +53,9 @@ export class SubsetPolicy<L extends RoutedWorker> {
    * In each period, some of the workers draw a new number, so that none stays in too many or too few subsets.
    */
   rankOf({ hash, capacity }: RoutedWorker, period: number): number {
-    const own = mix32(hash ^ this.seed);
+    const own = mixBits(hash ^ this.seed);
     const draw = Math.floor((period + (own % PERIODS_PER_DRAW)) / PERIODS_PER_DRAW);
-    return (mix32(own + draw) + 0.5) / HASHES / capacity;
+    return (mixBits(own + draw) + 0.5) / HASHES / capacity;
   }
 
   /** All workers, by ascending rank. */

@@ -1,5 +1,4 @@
-import type { Random } from '../../../../src/base/index.js';
-import { hash32 } from '../../../../src/client/balancing/hash.js';
+import { hashId, type Random } from '../../../../src/base/index.js';
 import type { Candidate, PickContext, Usability } from '../../../../src/client/index.js';
 
 /** A candidate whose fields a test may set. */
@@ -24,7 +23,7 @@ export function candidate(id: string, fields: Partial<TestCandidate> = {}): Test
     weight: 1,
     capacity: 1,
     zone: undefined,
-    hash: hash32(id),
+    hash: hashId(id),
     usability: 2,
     ...fields,
   };
