@@ -54,6 +54,9 @@ interface Results {
 async function measure(suite: Suite, options: BenchOptions): Promise<Results> {
   const usual = options.datagramBytes === undefined ? 'loopback size' : `at most ${options.datagramBytes} bytes`;
   process.stdout.write(`${runHeader(options.suite, suite.describe(options), suite.datagrams?.(options) ?? usual)}\n\n`);
+  if (options.spreadPercent !== undefined) {
+    process.stdout.write(`A case may end early, once its main spreads are below ${options.spreadPercent} %.\n\n`);
+  }
   // An unusable file is reported before the run.
   if (options.jsonFile !== undefined) await writeFile(options.jsonFile, '[]\n');
   if (options.plotFile !== undefined) await writeFile(options.plotFile, '');

@@ -12,6 +12,8 @@ export interface BenchOptions {
   /** How long the `raft` suite waits before it measures idle members. */
   readonly idleSeconds: number;
   readonly rounds: number;
+  /** A case may end before `rounds` once its spreads are below this; `undefined` to run all rounds. */
+  readonly spreadPercent: number | undefined;
   /** How often the `raft` suite runs, each time with new processes and files. */
   readonly starts: number;
   readonly jsonFile: string | undefined;
@@ -107,7 +109,8 @@ export function parseBenchArguments(
     warmupSeconds: numberFlag('warmup', values.warmup, defaults?.warmupSeconds ?? Math.min(1, seconds / 2), 0, 3_600),
     settleSeconds: numberFlag('settle', values.settle, smoke ? 0 : 20, 0, 3_600),
     idleSeconds: numberFlag('idle', values.idle, smoke ? 0.1 : 300, 0, 3_600),
-    rounds: integerFlag('rounds', values.rounds, smoke ? 1 : (defaults?.rounds ?? 3), 1, 100),
+    rounds: integerFlag('rounds', values.rounds, smoke ? 1 : (defaults?.rounds ?? 3), 1, 1_000),
+    spreadPercent: values.spread === undefined ? undefined : integerFlag('spread', values.spread, 0, 1, 100),
     starts: integerFlag('starts', values.starts, 1, 1, STARTS_MAX),
     jsonFile: values.json,
     fromFile: values.from,
@@ -153,6 +156,8 @@ options
   --settle N     seconds of load for new Node.js processes in the application, rpc and raft suites (default 20)
   --idle N       seconds before the raft suite measures idle members (default 300)
   --rounds N     number of rounds; the result is the median (default 3)
+  --spread N     let a case end before --rounds, after at least 12, once the spread of each system's main figure is below
+                 N %; the spread is the width of the median's 95 % confidence interval, or the range of up to 8 rounds
   --starts N     run the raft suite N times with new processes, and show each run next to the median (default 1)
   --case NAME    run only this case (repeat it or separate names by commas)
   --system NAME  run only this system (repeat it or separate names by commas)
@@ -170,7 +175,7 @@ options
   --plot FILE    draw the results as an SVG image
   --profile DIR  write a CPU profile of each process, and print where the time went
   --json FILE    write the results as a JSON array of { suite, case, system, metric, value, unit }; a median of
-                 several rounds also has their min and max
+                 several rounds also has their min and max, and from 6 rounds its confidence interval as low, high and samples
   --from FILE    measure nothing: print, check or plot the results that --json saved, which include no timelines
   --check        exit with 1 when a goal is missed
   --smoke        run one tiny round to check that the benchmark works; its figures are meaningless
@@ -188,6 +193,7 @@ function parse(argv: readonly string[]) {
         settle: { type: 'string' },
         idle: { type: 'string' },
         rounds: { type: 'string' },
+        spread: { type: 'string' },
         starts: { type: 'string' },
         workers: { type: 'string' },
         clients: { type: 'string' },

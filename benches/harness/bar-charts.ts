@@ -1,4 +1,5 @@
 import type { Row } from './row.js';
+import { intervalOf } from './spread.js';
 import type { ChartedFigure, Suite } from './suite.js';
 
 /** One metric of one case, with a bar for each system. */
@@ -7,7 +8,7 @@ export interface BarChart extends Pick<ChartedFigure, 'title' | 'unit'> {
   readonly bars: readonly Bar[];
 }
 
-export interface Bar extends Pick<Row, 'value' | 'min' | 'max'> {
+export interface Bar extends Pick<Row, 'value' | 'low' | 'high'> {
   readonly label: string;
   readonly isFlotilla: boolean;
 }
@@ -40,7 +41,7 @@ function barsOf(rows: readonly Row[], name: string, metric: string): Bar[] {
     .filter((row) => row.case === name && row.metric === metric)
     .map((row) => {
       const label = LABELS[row.system] ?? row.system;
-      return { ...row, label, isFlotilla: label.startsWith('Flotilla') };
+      return { value: row.value, ...intervalOf(row), label, isFlotilla: label.startsWith('Flotilla') };
     });
 }
 

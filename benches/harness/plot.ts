@@ -2,6 +2,7 @@ import * as Plot from '@observablehq/plot';
 import { parseHTML } from 'linkedom';
 import type { Bar, BarChart } from './bar-charts.js';
 import type { LoadCurve, Timeline } from './suite.js';
+import { formatFigure } from './table.js';
 
 /** Draws the charts in two columns as an SVG image. Every axis is linear and includes zero. Equal input gives equal bytes. */
 export function drawBarCharts(charts: readonly BarChart[]): string {
@@ -19,10 +20,10 @@ export function drawBarCharts(charts: readonly BarChart[]): string {
     }
     topPx += Math.max(...line.map(heightOf));
   }
-  if (bars.some(({ min }) => min !== undefined)) {
+  if (bars.some(({ low }) => low !== undefined)) {
     topPx += NOTE_PX;
     const note =
-      'A bar with a line is the median of several rounds. The line runs from the lowest round to the highest.';
+      'A bar with a line is the median of several rounds. The line is its 95 % confidence interval, or the range of up to 8 rounds.';
     parts.push(`<text x="${PADDING_PX}" y="${topPx - 4}" ${NOTE_STYLE}>${note}</text>`);
   }
   return image('Benchmark results by system', parts, topPx + PADDING_PX);
@@ -30,8 +31,8 @@ export function drawBarCharts(charts: readonly BarChart[]): string {
 
 function drawBars(barChart: BarChart, labelsPx: number): Chart {
   const { title, unit, better, bars } = barChart;
-  const endOf = ({ value, max = value }: Bar) => Math.max(0, max);
-  const [least, most] = [Math.min(0, ...bars.map(({ value, min = value }) => min)), Math.max(...bars.map(endOf))];
+  const endOf = ({ value, high = value }: Bar) => Math.max(0, high);
+  const [least, most] = [Math.min(0, ...bars.map(({ value, low = value }) => low)), Math.max(...bars.map(endOf))];
   const heading = { frameAnchor: 'top-left', dx: PADDING_PX - labelsPx } as const;
   const subtitle = [unit, better === undefined ? '' : `${better} is better`].filter((text) => text !== '').join(', ');
   const chart: unknown = Plot.plot({
@@ -57,11 +58,11 @@ function drawBars(barChart: BarChart, labelsPx: number): Chart {
       Plot.text([subtitle], { ...heading, dy: 37 - HEADING_PX, fill: MUTED_COLOUR }),
       Plot.barX(bars, { x: 'value', y: 'label', fill: (bar: Bar) => (bar.isFlotilla ? OUR_COLOUR : PEER_COLOUR) }),
       Plot.ruleX([0]),
-      Plot.ruleY(bars, { x1: 'min', x2: 'max', y: 'label' }),
+      Plot.ruleY(bars, { x1: 'low', x2: 'high', y: 'label' }),
       Plot.text(bars, {
         x: endOf,
         y: 'label',
-        text: ({ value }: Bar) => formatValue(value),
+        text: ({ value }: Bar) => formatFigure(value),
         textAnchor: 'start',
         dx: 4,
       }),
@@ -205,10 +206,6 @@ function newDocument(): object {
 interface Chart {
   readonly outerHTML: string;
   setAttribute(name: string, value: string): void;
-}
-
-function formatValue(value: number): string {
-  return value.toLocaleString('en', { maximumSignificantDigits: 3 });
 }
 
 function formatTick(value: number): string {

@@ -9,7 +9,15 @@ export interface Row {
   /** The lowest and highest of the samples whose median is `value`. A single sample has neither. */
   readonly min?: number;
   readonly max?: number;
+  /** The 95 % confidence interval of the median, which needs at least 6 samples. */
+  readonly low?: number;
+  readonly high?: number;
+  /** The number of samples behind that interval. */
+  readonly samples?: number;
 }
+
+/** What a row reports about its samples. */
+export type Summary = Pick<Row, 'value' | 'min' | 'max' | 'low' | 'high' | 'samples'>;
 
 /** A measured value, without the system and the case that it belongs to. */
 export interface Figure {
@@ -31,10 +39,31 @@ export function median(values: readonly number[]): number {
   return (low + high) / 2;
 }
 
-/** The median of the samples, and their range if there are several. */
-export function summaryOf(samples: readonly number[]): Pick<Row, 'value' | 'min' | 'max'> {
+/** The median of the samples, with their range and its confidence interval if there are enough of them. */
+export function summaryOf(samples: readonly number[]): Summary {
   const value = median(samples);
-  return samples.length < 2 ? { value } : { value, min: Math.min(...samples), max: Math.max(...samples) };
+  if (samples.length < 2) return { value };
+  const withRange = { value, min: Math.min(...samples), max: Math.max(...samples) };
+  const sorted = samples.toSorted((a, b) => a - b);
+  const rank = confidenceRankOf(sorted.length);
+  const [low, high] = [sorted[rank - 1], sorted[sorted.length - rank]];
+  return low === undefined || high === undefined ? withRange : { ...withRange, low, high, samples: sorted.length };
+}
+
+/**
+ * The highest rank k for which the true median lies between the k-th lowest and the k-th highest of `count` samples with
+ * a probability of at least 95 %, or 0 if there is none. Whatever their distribution, independent samples fall below the
+ * median as often as a coin shows heads.
+ */
+function confidenceRankOf(count: number): number {
+  let rank = 0;
+  // The probability of exactly `rank` heads. Only its logarithm fits into a number when there are thousands of samples.
+  let logProbability = -count * Math.LN2;
+  for (let tail = Math.exp(logProbability); tail <= 0.025; tail += Math.exp(logProbability)) {
+    logProbability += Math.log((count - rank) / (rank + 1));
+    rank += 1;
+  }
+  return rank;
 }
 
 /** Turns the figures of several rounds into rows with their medians and ranges, one for each metric of the first round. */

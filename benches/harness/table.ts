@@ -1,9 +1,10 @@
-import { findValue, type Row } from './row.js';
+import type { Row } from './row.js';
+import { isTie, spreadPercentOf } from './spread.js';
 
 /**
  * The rows as a table, with a line for each case and metric and a column for each system. Further columns show the
  * ratio of `subject` to each other system that has a case in common with it. For rates a ratio above 1 is better, for
- * times and CPU one below 1.
+ * times and CPU one below 1. A difference within the spreads is shown as `tie`.
  */
 export function renderTable(rows: readonly Row[], subject: string): string {
   const systems = unique(rows.map((row) => row.system));
@@ -17,9 +18,9 @@ export function renderTable(rows: readonly Row[], subject: string): string {
     const ofCase = rows.filter((row) => row.case === caseName);
     let shownCase = caseName;
     for (const metric of unique(ofCase.map((row) => row.metric))) {
-      const cells = columns.map((system) => ofCase.find((row) => row.system === system && row.metric === metric));
-      const ours = findValue(ofCase, caseName, subject, metric);
-      const ratios = peers.map((peer) => ratio(ours, findValue(ofCase, caseName, peer, metric)));
+      const rowOf = (system: string) => ofCase.find((row) => row.system === system && row.metric === metric);
+      const cells = columns.map(rowOf);
+      const ratios = peers.map((peer) => ratio(rowOf(subject), rowOf(peer)));
       const unit = ofCase.find((row) => row.metric === metric)?.unit ?? '';
       lines.push([shownCase, metric, unit, ...cells.map(formatCell), ...ratios]);
       shownCase = '';
@@ -37,15 +38,21 @@ export function formatValue(value: number | undefined): string {
   return String(Number(value.toPrecision(3)));
 }
 
-/** A median of several rounds is followed by their spread: the range, relative to the median. */
-function formatCell(row: Row | undefined): string {
-  if (row?.min === undefined || row.max === undefined || row.value === 0) return formatValue(row?.value);
-  return `${formatValue(row.value)} (${Math.round((100 * (row.max - row.min)) / Math.abs(row.value))}%)`;
+/** Formats a measured figure with two significant digits, because further ones are noise. */
+export function formatFigure(value: number): string {
+  return value.toLocaleString('en-US', { maximumSignificantDigits: 2 });
 }
 
-function ratio(ours: number | undefined, theirs: number | undefined): string {
-  if (ours === undefined || theirs === undefined || theirs === 0) return '-';
-  return `${formatValue(ours / theirs)}x`;
+/** A median of several rounds is followed by its spread. Other values can be exact counts, so they keep their digits. */
+function formatCell(row: Row | undefined): string {
+  if (row === undefined) return '-';
+  const spread = spreadPercentOf(row);
+  return spread === undefined ? formatValue(row.value) : `${formatFigure(row.value)} (${Math.round(spread)}%)`;
+}
+
+function ratio(ours: Row | undefined, theirs: Row | undefined): string {
+  if (ours === undefined || theirs === undefined || theirs.value === 0) return '-';
+  return isTie(ours, theirs) ? 'tie' : `${formatFigure(ours.value / theirs.value)}x`;
 }
 
 /** Aligns the cells in columns: the first `leftCount` columns to the left, the others to the right. */

@@ -3,6 +3,7 @@ import { BenchCertificates } from '../harness/certificates.js';
 import { Child } from '../harness/child.js';
 import { figuresOf, type LoadResult } from '../harness/load.js';
 import { type Figure, medianRows, type Row } from '../harness/row.js';
+import { needsRound } from '../harness/spread.js';
 import { type Suite, selected } from '../harness/suite.js';
 import type { Member } from '../systems/actors/node-process.js';
 
@@ -83,7 +84,8 @@ async function measureCalls({ client, worker }: BenchCluster, options: BenchOpti
   }));
   const load = { concurrency: 256, warmupMs: options.warmupSeconds * 1_000, measureMs: options.seconds * 1_000 };
   await client.request('activate', { prefix: 'active', count: 1_000 });
-  for (let round = 0; round < options.rounds; round += 1) {
+  const measured = systems.map(({ rounds }) => rounds);
+  for (let round = 1; needsRound(round, options, measured); round += 1) {
     for (const { system, rounds } of systems) {
       let before = Promise.resolve(0);
       const result = await client.request<LoadResult>('load', { system, ...load }, () => {

@@ -7,6 +7,7 @@ import { CertificateFiles } from '../harness/certificates.js';
 import { natsServer, packageEntry } from '../harness/programs.js';
 import type { Progress } from '../harness/progress.js';
 import type { Row } from '../harness/row.js';
+import { needsRound } from '../harness/spread.js';
 import { type ChartedFigure, type Suite, selected } from '../harness/suite.js';
 import { Deployment, type Entries } from '../systems/application/deployment.js';
 import type { Load } from '../systems/application/node-process.js';
@@ -175,7 +176,8 @@ async function runCase(
 ): Promise<Row[]> {
   const { files } = await certificates.issue('client', 'one-call');
   const results = deployments.map((deployment) => ({ deployment, rounds: new Rounds(name, deployment.name) }));
-  for (let round = 1; round <= options.rounds; round++) {
+  const reported = () => results.filter(({ rounds }) => !rounds.isOverloaded).map(({ rounds }) => rounds.figures);
+  for (let round = 1; needsRound(round, options, reported(), [metric]); round++) {
     progress.show(`${name}: round ${round} of ${options.rounds}`);
     // The order alternates, so that no system always follows the same one.
     for (const { deployment, rounds } of round % 2 === 0 ? results.toReversed() : results) {

@@ -3,6 +3,7 @@ import type { LoadResult } from '../harness/load.js';
 import type { OutageResult } from '../harness/outage.js';
 import type { Progress } from '../harness/progress.js';
 import { type Figure, medianRows, type Row } from '../harness/row.js';
+import { needsRound } from '../harness/spread.js';
 import { formatValue } from '../harness/table.js';
 import { BenchCluster } from '../systems/flotilla/bench-cluster.js';
 import type { ClusterJob } from '../systems/flotilla/cluster-process.js';
@@ -33,7 +34,7 @@ export async function runOneSlow(
   try {
     await cluster.start(strategies);
     await cluster.workers[0]?.request('delay', SLOW_MS);
-    for (let round = 1; round <= options.rounds; round++) {
+    for (let round = 1; needsRound(round, options, rounds.values()); round++) {
       for (const strategy of strategies) {
         const figures = await measureSlow(cluster, strategy, options);
         rounds.get(strategy)?.push(figures);

@@ -2,6 +2,7 @@ import type { BenchOptions } from '../harness/arguments.js';
 import { figuresOf, type LoadResult } from '../harness/load.js';
 import type { Progress } from '../harness/progress.js';
 import { type Figure, medianRows, type Row } from '../harness/row.js';
+import { needsRound } from '../harness/spread.js';
 import { type Suite, selected } from '../harness/suite.js';
 import { formatValue } from '../harness/table.js';
 import { BenchCluster } from '../systems/flotilla/bench-cluster.js';
@@ -49,7 +50,7 @@ async function runCluster(options: BenchOptions, progress: Progress): Promise<Ro
   try {
     await cluster.start();
     const rounds: Figure[][] = [];
-    for (let round = 1; round <= options.rounds; round++) {
+    for (let round = 1; needsRound(round, options, [rounds]); round++) {
       const figures = await measureCluster(cluster, options);
       rounds.push(figures);
       progress.show(`${CASE} round ${round}/${options.rounds}: ${formatValue(figures[0]?.value)} calls/s`);

@@ -4,6 +4,7 @@ import { decodeMessage, encodeMessage, joinedMessage } from '../../src/rpc/index
 import type { BenchOptions } from '../harness/arguments.js';
 import type { Progress } from '../harness/progress.js';
 import { type Figure, medianRows, type Row } from '../harness/row.js';
+import { needsRound } from '../harness/spread.js';
 import { type Suite, selected } from '../harness/suite.js';
 
 /** Measures message formats: the time to encode and decode an object of about 10 KB, and its encoded size. */
@@ -60,7 +61,7 @@ async function runCodec(options: BenchOptions, progress: Progress): Promise<Row[
   for (const name of selected(codecSuite.cases, options.cases)) {
     const systems = selected(codecSuite.systems, options.systems);
     const rounds = new Map<string, Figure[][]>(systems.map((system) => [system, []]));
-    for (let round = 0; round <= options.rounds; round += 1) {
+    for (let round = 0; needsRound(round, options, rounds.values(), ['encodeUs', 'decodeUs']); round += 1) {
       for (const system of systems) {
         const figures = measure(system, name, (options.seconds * 1_000) / systems.length);
         // The first round warms up.

@@ -5,6 +5,7 @@ import type { BenchOptions } from '../harness/arguments.js';
 import { Child } from '../harness/child.js';
 import type { Progress } from '../harness/progress.js';
 import { type Figure, medianRows, type Row } from '../harness/row.js';
+import { needsRound } from '../harness/spread.js';
 import { type Suite, selected } from '../harness/suite.js';
 import { installEmbeddings } from '../systems/embeddings/install.js';
 
@@ -57,7 +58,8 @@ async function runCase(
     measureMs: 1_000 * Math.max(1, options.seconds),
   };
   const systems = Array.from(children, ([system, child]) => ({ system, child, rounds: [] as Figure[][] }));
-  for (let round = 1; round <= options.rounds; round += 1) {
+  const measured = systems.map(({ rounds }) => rounds);
+  for (let round = 1; needsRound(round, options, measured); round += 1) {
     for (const { system, child, rounds } of systems) {
       progress.show(`${name}: ${system}, round ${round} of ${options.rounds}`);
       rounds.push(await child.request('measure', load));

@@ -2,6 +2,7 @@ import { rm } from 'node:fs/promises';
 import type { BenchOptions } from '../harness/arguments.js';
 import type { Progress } from '../harness/progress.js';
 import { type Figure, medianRows, type Row } from '../harness/row.js';
+import { needsRound } from '../harness/spread.js';
 import { type Suite, selected } from '../harness/suite.js';
 import { formatValue } from '../harness/table.js';
 import { gatewaySystem } from '../systems/flotilla/raft-cluster.js';
@@ -61,7 +62,7 @@ async function runEtcd(options: BenchOptions, progress: Progress): Promise<Row[]
     }
     for (const name of selected(etcdSuite.cases, options.cases)) {
       const rounds = new Map<string, Figure[][]>([...tested.keys()].map((system) => [system, []]));
-      for (let round = 1; round <= options.rounds; round += 1) {
+      for (let round = 1; needsRound(round, options, rounds.values()); round += 1) {
         for (const [system, instance] of tested) {
           const figures = await measure(name, instance, options);
           rounds.get(system)?.push(figures);

@@ -2,6 +2,7 @@ import type { BenchOptions } from '../harness/arguments.js';
 import { BenchCertificates } from '../harness/certificates.js';
 import { Child } from '../harness/child.js';
 import { type Figure, medianRows, type Row } from '../harness/row.js';
+import { needsRound } from '../harness/spread.js';
 import { type Suite, selected } from '../harness/suite.js';
 
 /** Measures many subscribers of one worker behind one gateway. `bare` is a single `node:http` process without a cluster. */
@@ -73,7 +74,7 @@ async function measure({ url, servers }: Site, subscribers: Child, options: Benc
   };
   const opening = await step('subscribe', { url, count }, 'rssBytes', 'Bytes', 'B');
   const rounds: Figure[][] = [];
-  while (rounds.length < options.rounds)
+  for (let round = 1; needsRound(round, options, [rounds], ['gatewayCpuUs', 'workerCpuUs']); round += 1)
     rounds.push([...opening, ...(await step('publish', url, 'cpuUs', 'CpuUs', 'µs'))]);
   return rounds;
 }

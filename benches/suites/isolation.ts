@@ -4,6 +4,7 @@ import { BenchCertificates } from '../harness/certificates.js';
 import { Child, type Launcher } from '../harness/child.js';
 import type { Progress } from '../harness/progress.js';
 import { type Figure, medianRows, type Row } from '../harness/row.js';
+import { needsRound } from '../harness/spread.js';
 import { type Suite, selected } from '../harness/suite.js';
 import { runnableSystems } from '../systems/flotilla/engines.js';
 import { useTransport } from '../systems/flotilla/transport.js';
@@ -194,7 +195,7 @@ async function runClients(
         warmupMs: options.warmupSeconds * 1_000,
         measureMs: options.seconds * 1_000,
       };
-      for (let round = 1; round <= options.rounds; round += 1) {
+      for (let round = 1; needsRound(round, options, rounds.values(), ['dataP50Ms', 'bulkMBs']); round += 1) {
         for (const { system, client } of pairs) {
           progress.show(`${name} ${system} round ${round}/${options.rounds}`);
           rounds.get(system)?.push(await client.request<Figure[]>('measure', job));

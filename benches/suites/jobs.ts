@@ -4,6 +4,7 @@ import type { Child } from '../harness/child.js';
 import { LatencyRecorder } from '../harness/latency.js';
 import type { Progress } from '../harness/progress.js';
 import { type Figure, median, medianRows, type Row } from '../harness/row.js';
+import { needsRound } from '../harness/spread.js';
 import { type Suite, selected } from '../harness/suite.js';
 import { JobDeployment } from '../systems/jobs/deployment.js';
 
@@ -55,7 +56,8 @@ async function compare(cases: string[], systems: string[], options: BenchOptions
     }
     for (const name of cases) {
       const runs = deployments.map(({ system, client }) => ({ system, client, rounds: [] as Figure[][] }));
-      for (let round = 1; round <= options.rounds; round += 1) {
+      const measured = runs.map(({ rounds }) => rounds);
+      for (let round = 1; needsRound(round, options, measured); round += 1) {
         for (const { system, client, rounds } of runs) {
           progress.show(`${name}: ${system}, round ${round} of ${options.rounds}`);
           rounds.push(await (name === 'empty' ? measureRate(client, jobs) : measureLatency(client, probes)));

@@ -4,6 +4,7 @@ import { BenchCertificates } from '../harness/certificates.js';
 import { figuresOf } from '../harness/load.js';
 import type { Progress } from '../harness/progress.js';
 import { type Figure, medianRows, type Row } from '../harness/row.js';
+import { needsRound } from '../harness/spread.js';
 import { type Suite, selected } from '../harness/suite.js';
 import { formatValue } from '../harness/table.js';
 import { callOver, type NarrowPath } from '../systems/flotilla/narrow-path.js';
@@ -141,15 +142,15 @@ async function runAlternately<System extends { readonly name: string }>(
   name: string,
   systems: readonly System[],
   measure: (system: System) => Promise<Figure[]>,
-  { rounds }: BenchOptions,
+  options: BenchOptions,
   progress: Progress,
 ): Promise<Row[]> {
   const figures = new Map<string, Figure[][]>(systems.map((system) => [system.name, []]));
-  for (let round = 1; round <= rounds; round += 1) {
+  for (let round = 1; needsRound(round, options, figures.values()); round += 1) {
     for (const system of systems) {
       const measured = await measure(system);
       figures.get(system.name)?.push(measured);
-      progress.show(`${name} ${system.name} round ${round}/${rounds}: ${formatValue(measured[0]?.value)}/s`);
+      progress.show(`${name} ${system.name} round ${round}/${options.rounds}: ${formatValue(measured[0]?.value)}/s`);
     }
   }
   return [...figures].flatMap(([system, all]) => medianRows({ suite: 'options', case: name, system }, all));

@@ -2,6 +2,7 @@ import { Prng } from '../../src/base/index.js';
 import type { BenchOptions } from '../harness/arguments.js';
 import type { Progress } from '../harness/progress.js';
 import { type Figure, medianRows, type Row } from '../harness/row.js';
+import { needsRound } from '../harness/spread.js';
 import { type Suite, selected } from '../harness/suite.js';
 import { Pool, type PoolShape } from '../systems/pool/pools.js';
 
@@ -76,7 +77,8 @@ async function runCase(name: string, options: BenchOptions, progress: Progress):
       await pool.start(system, workload);
       await pool.run(new Array(sized(workload.warmupJobs)).fill(0));
     }
-    for (let round = 1; round <= options.rounds; round += 1) {
+    const measured = systems.map(({ rounds }) => rounds);
+    for (let round = 1; needsRound(round, options, measured); round += 1) {
       const random = new Prng(round);
       const durationsMs = Array.from({ length: sized(workload.jobs) }, () => workload.durationMs(random));
       for (const { system, pool, rounds } of systems) {
@@ -102,7 +104,7 @@ async function runIdle(options: BenchOptions, progress: Progress): Promise<Row[]
     progress.show('idle: starting flotilla');
     await pool.start('flotilla', { workers: 1, concurrency: 4, clients: 1 });
     await pool.timeCalls(IDLE_WARMUP_ROUNDS * calls);
-    for (let round = 1; round <= options.rounds; round += 1) {
+    for (let round = 1; needsRound(round, options, [rounds]); round += 1) {
       progress.show(`idle: round ${round} of ${options.rounds}`);
       const { run, plain } = await pool.timeCalls(calls);
       rounds.push([

@@ -7,6 +7,7 @@ import type { BenchOptions } from '../harness/arguments.js';
 import { BenchCertificates } from '../harness/certificates.js';
 import type { Progress } from '../harness/progress.js';
 import { type Figure, medianRows, type Row } from '../harness/row.js';
+import { needsRound } from '../harness/spread.js';
 import { type Suite, selected } from '../harness/suite.js';
 import type { TlsMaterial } from '../systems/types.js';
 
@@ -43,7 +44,8 @@ async function runQuiche(options: BenchOptions, progress: Progress): Promise<Row
       pair.transfer(options.warmupSeconds * 1_000);
       runs.push({ system: engine.name, pair, rounds: [] });
     }
-    for (let round = 1; round <= options.rounds; round += 1) {
+    const measured = runs.map(({ rounds }) => rounds);
+    for (let round = 1; needsRound(round, options, measured); round += 1) {
       for (const { pair, rounds } of runs) rounds.push(pair.transfer(options.seconds * 1_000));
       progress.show(`${name} round ${round}/${options.rounds}`);
     }

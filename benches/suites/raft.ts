@@ -3,6 +3,7 @@ import { type BenchOptions, STARTS_MAX } from '../harness/arguments.js';
 import type { Goal } from '../harness/goal.js';
 import type { Progress } from '../harness/progress.js';
 import { type Figure, median, medianRows, type Row, summaryOf } from '../harness/row.js';
+import { needsRound } from '../harness/spread.js';
 import { caseOfStart, rowsOfStarts } from '../harness/starts.js';
 import { type Suite, selected } from '../harness/suite.js';
 import { formatValue } from '../harness/table.js';
@@ -193,7 +194,7 @@ async function runCase(
   if (spec === undefined) return [];
   const able = testedSystems.filter((tested) => tested.has(spec.operation));
   const rounds = new Map<string, Figure[][]>(able.map((tested) => [tested.name, []]));
-  for (let round = 1; round <= options.rounds; round++) {
+  for (let round = 1; needsRound(round, options, rounds.values()); round++) {
     for (const tested of able) {
       const isCompiling = round === 1 && !options.smoke && !(tested.name in PEERS);
       const warmupMs = options.warmupSeconds * 1000 * (isCompiling ? CASE_WARMUP_FACTOR : 1);

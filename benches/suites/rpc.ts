@@ -5,6 +5,7 @@ import type { Goal } from '../harness/goal.js';
 import { packageEntry } from '../harness/programs.js';
 import type { Progress } from '../harness/progress.js';
 import { type Figure, medianRows, type Row } from '../harness/row.js';
+import { needsRound } from '../harness/spread.js';
 import { type Suite, selected } from '../harness/suite.js';
 import { formatValue } from '../harness/table.js';
 import { runnableSystems } from '../systems/flotilla/engines.js';
@@ -237,12 +238,13 @@ async function runCase(name: string, deployments: readonly Deployment[], run: Ru
     warmupMs: load?.kind === 'transfer' ? 0 : options.warmupSeconds * 1_000,
     measureMs: options.seconds * 1_000,
     ratePerSecond: options.ratePerSecond,
-    // The rounds of a transfer add up to 1 GiB.
-    messages: options.smoke ? 16 : Math.ceil(2 ** 30 / TRANSFER.payloadBytes / options.rounds),
+    // Up to three rounds add up to 1 GiB. More rounds are no shorter, or they would only measure a transfer's start.
+    messages: options.smoke ? 16 : Math.ceil(2 ** 30 / TRANSFER.payloadBytes / Math.min(3, options.rounds)),
   };
   const roundCount = load === undefined && !options.smoke ? 2 * options.rounds : options.rounds;
   const rounds = new Map<string, Figure[][]>(deployments.map(({ system }) => [system, []]));
-  for (let round = 1; round <= roundCount; round++) {
+  const metrics = rpcSuite.charts?.filter((chart) => chart.case === name).map(({ metric }) => metric);
+  for (let round = 1; needsRound(round, { ...options, rounds: roundCount }, rounds.values(), metrics); round++) {
     for (const each of deployments) {
       const figures = await (load === undefined
         ? measureOneCall(each, files, module)

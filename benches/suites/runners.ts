@@ -6,6 +6,7 @@ import { HandlerPools } from '../../src/worker/index.js';
 import type { BenchOptions } from '../harness/arguments.js';
 import type { Progress } from '../harness/progress.js';
 import { type Figure, medianRows, type Row } from '../harness/row.js';
+import { needsRound } from '../harness/spread.js';
 import { type Suite, selected } from '../harness/suite.js';
 import { Task } from '../systems/echo-task.js';
 
@@ -48,7 +49,7 @@ async function runRunners(options: BenchOptions, progress: Progress): Promise<Ro
       pools.set(system, await start(system, context));
     for (const name of selected(runnersSuite.cases, options.cases)) {
       const rounds = new Map<string, Figure[][]>([...pools.keys()].map((system) => [system, []]));
-      for (let round = 0; round <= options.rounds; round += 1) {
+      for (let round = 0; needsRound(round, options, rounds.values()); round += 1) {
         for (const [system, pool] of pools) {
           const value = await medianUs(pool, INPUTS[name], (options.seconds * 1_000) / pools.size);
           // The first round warms up.

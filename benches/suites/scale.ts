@@ -5,6 +5,7 @@ import { Child } from '../harness/child.js';
 import { figuresOf, type LoadOptions } from '../harness/load.js';
 import type { Progress } from '../harness/progress.js';
 import { type Figure, medianRows, type Row } from '../harness/row.js';
+import { needsRound } from '../harness/spread.js';
 import { type Suite, selected } from '../harness/suite.js';
 import { BenchCluster } from '../systems/flotilla/bench-cluster.js';
 import { loadWorkers } from '../systems/flotilla/load-workers.js';
@@ -276,9 +277,9 @@ async function inProcess<Result>(measure: (child: Child) => Promise<Result>): Pr
   }
 }
 
-async function inRounds({ rounds }: BenchOptions, measure: () => Promise<Figure[]>): Promise<Figure[][]> {
+async function inRounds(options: BenchOptions, measure: () => Promise<Figure[]>): Promise<Figure[][]> {
   const figures: Figure[][] = [];
-  for (let round = 0; round < rounds; round += 1) figures.push(await measure());
+  for (let round = 1; needsRound(round, options, [figures]); round += 1) figures.push(await measure());
   return figures;
 }
 

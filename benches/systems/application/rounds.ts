@@ -3,8 +3,8 @@ import type { MeasuredBurst } from './deployment.js';
 
 /** The rounds of one system in one case. */
 export class Rounds {
+  readonly figures: Figure[][] = [];
   private readonly where: Pick<Row, 'suite' | 'case' | 'system'>;
-  private readonly figures: Figure[][] = [];
   private readonly latenciesMs: (readonly number[])[] = [];
 
   constructor(caseName: string, system: string) {

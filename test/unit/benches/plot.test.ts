@@ -21,7 +21,7 @@ describe('benchmark plots', () => {
   it('draws the measured charts of the suite, with names, values and the better direction', () => {
     const svg = draw(rows, { charts: [echo, { ...echo, case: 'other', title: 'Other' }] });
     expect(svg).to.match(/^<svg xmlns=/);
-    for (const text of ['Echo', 'Calls per second, higher is better', 'Flotilla (addon)', 'node:http2', '1,230', '87'])
+    for (const text of ['Echo', 'Calls per second, higher is better', 'Flotilla (addon)', 'node:http2', '1,200', '87'])
       expect(svg).to.include(`>${text}<`);
     expect(svg).not.to.match(/Other|p99Ms/);
   });
@@ -32,9 +32,9 @@ describe('benchmark plots', () => {
     expect(long / short).to.be.closeTo(6, 0.01);
   });
 
-  it('explains the line for the range of the rounds only if there is one', () => {
-    expect(draw(rows)).not.to.include('lowest round');
-    expect(draw([{ ...row('addon', 'rps', 2), min: 1, max: 4 }])).to.include('lowest round');
+  it('explains the line for the spread only if there is one', () => {
+    expect(draw(rows)).not.to.include('confidence interval');
+    expect(draw([{ ...row('addon', 'rps', 2), min: 1, max: 4 }])).to.include('confidence interval');
   });
 
   it('draws the same bytes from saved results', () => {

@@ -28,6 +28,15 @@ describe('the benchmark table', () => {
     expect(cellOf(0)).to.match(/ 0$/);
   });
 
+  it('prints a median with two digits, and calls a difference within the spreads a tie', () => {
+    const ours = { ...row('c', 'ours', 'm', 4_149, 'u'), min: 1_000, max: 9_000, low: 4_000, high: 4_400 };
+    const against = (value: number) =>
+      renderTable([ours, { ...row('c', 'peer', 'm', value, 'u'), low: value - 100, high: value + 100 }], 'ours');
+    expect(against(3_940)).to.match(/ 4,100 \(10%\) +3,900 \(5%\) +tie$/);
+    expect(against(3_800)).to.match(/ 1\.1x$/);
+    expect(against(4_600)).to.match(/ 0\.9x$/);
+  });
+
   it('has no ratios when our system did not run', () => {
     const peers = ROWS.filter(({ system }) => system === 'peer');
     expect(renderTable(peers, 'ours')).not.to.contain('/ peer');
