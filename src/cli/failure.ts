@@ -62,7 +62,7 @@ function errorText(error: unknown): string {
 }
 
 function hintFor({ reason, message }: RpcError): string {
-  // The peer reports the cause only in the message (`reasonToDisconnect`, `validityTrouble`).
+  // The peer reports the cause only in the message (`reasonToDisconnect`, `validityProblem`).
   if (reason === 'UNAUTHENTICATED' && message.includes('on the deny list')) return DENIED_HINT;
   // A handler propagated the error of its own call, so a different caller certificate would not help.
   if (reason === 'FORBIDDEN' && message.startsWith('worker ')) return '';

@@ -90,7 +90,7 @@ function authorizeDirector({ peer }: CallContext, node: string): void {
  * Changes the directors of the cluster, including the related bookkeeping: it records the founders' claims before an
  * addition, and deletes the announcements and address of a removed director.
  *
- * @throws RpcError as `Membership.change`
+ * @throws RpcError as `ClusterMembership.change`
  */
 export async function changeMembers(
   { membership, admission, addresses, directory, groupRecords }: ClusterRuntime,

@@ -47,7 +47,7 @@ export async function range(
   }
 }
 
-/** Returns nothing when the reply takes more than one slice, and `mayBeLarge` does not allow that yet. */
+/** Returns nothing when the reply takes more than one slice, and `tryAcquireSlot` finds no free slot for it. */
 async function read(
   context: EtcdContext,
   { request, op }: { readonly request: RangeRequestMessage; readonly op: RangeOp },

@@ -46,7 +46,7 @@ export interface GossipCoreInit {
   /** Where other members reach this node, both by datagrams and by control lanes. */
   readonly address: SocketAddress;
   readonly tags?: Tags;
-  /** Made and checked by `gossipOptions`. */
+  /** The core does not check these. A node gets them from `gossipNodeOptions`. */
   readonly options: GossipOptions;
   /** Seeds the random choices, such as the order of probes. It need not be secret, but must differ in each process. */
   readonly seed: string | number;

@@ -155,8 +155,8 @@ export const SHUTDOWN_WRITE = 1;
  * Returns the code of a peer's RESET_STREAM if `error` reports one. Engine errors have only a message:
  *
  * - `StreamReset(<code>)` reports a RESET_STREAM. `streamRecv` throws it once.
- * - `StreamStopped(<code>)` reports a STOP_SENDING, which quiche has already answered with RESET_STREAM. `streamSend`,
- *   `streamCapacity` and `streamWritable` throw it until quiche releases the stream.
+ * - `StreamStopped(<code>)` reports a STOP_SENDING, which quiche has already answered with RESET_STREAM. `streamSend`
+ *   and `streamCapacity` throw it until quiche releases the stream.
  * - `InvalidStreamState(<id>)` means that quiche has released the stream.
  */
 export function resetCodeIn(error: unknown): number | undefined {

@@ -63,8 +63,8 @@ export interface LogStoreCounters {
  * ATC 2020).
  *
  * A full disk is only a transient error. The file of the next segment is allocated by the first write that ends in the
- * second half of the current one. If that fails, the rest of the current segment is the reserve (see `room`). When that
- * is used up too, batches wait. The allocation is retried until it succeeds.
+ * second half of the current one. If that fails, the rest of the current segment is the reserve (see `spaceLevel`).
+ * When that is used up too, batches wait. The allocation is retried until it succeeds.
  */
 export class DiskLogStore implements LogStore {
   readonly counters: LogStoreCounters = { writes: 0, segments: 0, recycled: 0 };

@@ -58,7 +58,7 @@ export class QuicPath {
     return this.validation;
   }
 
-  /** Returns whether a datagram of this connection, received at `outlet`, comes from a known address of the peer. */
+  /** Returns whether a datagram of this connection, received at `via`, comes from a known address of the peer. */
   accepts(bytes: number, host: string, port: number, via: BatchedSocket, isConfirmed: boolean): boolean {
     if (this.isClient && !isConfirmed) this.onHandshakeAnswer(host, port);
     if (!this.isPeer(host, port)) {
