@@ -38,7 +38,7 @@ export interface IssuedCertificate {
 /**
  * A certificate authority for development. Its ECDSA P-256 key and self-signed certificate are the files `ca.key` and
  * `ca.crt` in a directory. Anyone who can read `ca.key` can impersonate any node, so use your own authority in
- * production (see certs/README.md).
+ * production (see `flotilla certs --help`).
  */
 export class DevelopmentCa {
   readonly certPem: string;

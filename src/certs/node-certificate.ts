@@ -146,7 +146,7 @@ export function checkNodeCertificate(
   if (identity === undefined) {
     const uri = identityUri(role, certifiableId(id));
     const advice = `it needs ${uri} as its only flotilla:// URI among the subject alternative names`;
-    throw invalidError(files.certFile, `is not the certificate of a Flotilla node: ${advice}`);
+    throw invalidError(files.certFile, `is not the certificate of a Flotilla node: ${advice} ${RECIPE_ADVICE}`);
   }
   if (identity.role !== role || identity.id !== id) {
     const found = `is the certificate of ${identity.role} ${identity.id}, not of ${role} ${id}`;
@@ -179,7 +179,7 @@ function missingError(file: string, dir: string, role: NodeRole, id: string): Fl
   return new FlotillaError(
     'CERT_MISSING',
     `${file} does not exist, and ${dir} has no ca.key to issue it; run \`flotilla certs init --dir ${dir}\` or put the ` +
-      `certificate of ${role} ${id} there`,
+      `certificate of ${role} ${id} there ${RECIPE_ADVICE}`,
   );
 }
 
@@ -208,6 +208,7 @@ export function workerCertificateId(dir: string, id: string): string {
 }
 
 const REISSUE_ADVICE = 'issue the pair again';
+const RECIPE_ADVICE = '(`flotilla certs --help` shows how to issue it with OpenSSL)';
 
 /** Certificates that expire within this time are renewed or reported. */
 export const RENEW_BEFORE_MS = 30 * DAY_MS;

@@ -35,7 +35,7 @@ export async function authority(
   return { name, key, pem: await sign(name, key, by ?? { name, key }, extensions, notAfter) };
 }
 
-/** Omitted fields follow certs/README.md. */
+/** Omitted fields follow `book/src/guide/certificates.md`. */
 export interface NodeTemplate {
   readonly role: NodeRole;
   readonly id: string;

@@ -47,8 +47,9 @@ interface DenyFlags extends ConnectFlags {
 export function addCertificates(program: Command, finish: Finish): void {
   const certs = program
     .command('certs')
-    .description('Create, list and revoke certificates of a development authority.')
-    .helpCommand(false);
+    .description('Create, list and revoke certificates. `certs --help` shows how to issue them with OpenSSL.')
+    .helpCommand(false)
+    .addHelpText('after', OWN_AUTHORITY_HELP);
   addInit(certs, finish);
   addJson(addCerts(certs.command('show').argument('[FILE...]', 'certificate files (default: all in the directory)')))
     .description('List certificates with their holder, expiry date, state and fingerprint.')
@@ -66,7 +67,7 @@ export function addCertificates(program: Command, finish: Finish): void {
 
 function addInit(certs: Command, finish: Finish): void {
   addJson(addCerts(certs.command('init')))
-    .description('Create an authority and node certificates. Existing files are kept.')
+    .description('Create a development authority and node certificates. Existing files are kept.')
     .option('--dir <DIR>', 'the same as --certs')
     .option(
       '--hosts <HOST,...>',
@@ -207,3 +208,37 @@ function stateOf(row: CertificateInfo & { readonly denied: boolean }): string {
   if (row.notAfterMs <= Date.now()) return 'expired';
   return row.notBeforeMs > Date.now() ? 'not yet valid' : 'valid';
 }
+
+/** The package does not include the book, so the help repeats the commands of `book/src/guide/certificates.md`. */
+const OWN_AUTHORITY_HELP = String.raw`
+In production, use your own certificate authority (CA). To create a CA with OpenSSL, run this once:
+
+  mkdir -p authority certs
+  openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes \
+    -subj '/CN=Flotilla CA' -keyout authority/ca.key -out authority/ca.csr
+  printf '%s\n' 'basicConstraints=critical,CA:TRUE' 'keyUsage=critical,keyCertSign' > authority/ca.ext
+  openssl x509 -req -in authority/ca.csr -extfile authority/ca.ext -days 3650 \
+    -signkey authority/ca.key -out authority/ca.crt
+  cp authority/ca.crt certs/ca.crt
+
+Then issue a certificate for each node. The client "operator" administers the cluster.
+
+  issue() {
+    role=$1 id=$2
+    openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes \
+      -subj "/CN=$id" -keyout "certs/$id.key" -out "authority/$id.csr"
+    printf '%s\n' "subjectAltName=URI:flotilla://$role/$id,DNS:$role.flotilla.internal" \
+      'extendedKeyUsage=serverAuth,clientAuth' 'keyUsage=critical,digitalSignature' \
+      'basicConstraints=critical,CA:FALSE' > "authority/$id.ext"
+    openssl x509 -req -in "authority/$id.csr" -extfile "authority/$id.ext" -days 90 \
+      -CA authority/ca.crt -CAkey authority/ca.key -CAcreateserial -out "certs/$id.crt"
+  }
+  issue director d1
+  issue director d2
+  issue director d3
+  issue worker w1
+  issue client operator
+  issue client client
+
+Give each node ca.crt and its own ID.crt and ID.key, in the directory that --certs names.
+Keep authority/ca.key off the nodes: anyone who reads it can impersonate any node.`;

@@ -58,7 +58,7 @@ describe('ensureNodeCertificate', () => {
     rmSync(join(dir, 'ca.key'));
     await rejects(
       ensureNodeCertificate({ dir, role: 'worker', id: 'w1' }),
-      /w1\.crt does not exist, and .* has no ca\.key to issue it; run `flotilla certs init/,
+      /w1\.crt does not exist, and .* has no ca\.key to issue it; run `flotilla certs init.*`flotilla certs --help`/,
       'CERT_MISSING',
     );
   });
