@@ -92,7 +92,7 @@ ${sections.reverse().join('\n\n')}
 | [Retries](../guide/errors.md) | One call may take down 2 workers, or 50 % of those that serve its method, before retries stop. \`RpcError.attempts\` lists 10 attempts. |
 | [Draining](../guide/deploying.md) | A draining node waits 3 s for its locks to be released; then they expire. |
 | [Connections](../internals/transport.md) | A call or stream that outlasts the packet limit of its connection's keys (about 300 GB in 1,350-byte packets) fails with \`CONNECTION_LOST\`. |
-| [Certificates](../guide/security.md) | 4 intermediates per chain. |
+| [Certificates](../guide/certificates.md) | 4 intermediates per chain. |
 | [etcd API](../guide/etcd.md) | See its page. |
 `;
 }
