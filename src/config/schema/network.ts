@@ -20,7 +20,7 @@ const streamsMax = v.optional(
   integer(
     { min: 8, max: 50_000 },
     {
-      what: 'Maximum number of calls of the class that have a dedicated stream, per connection. Further calls fail with `STREAM_LIMIT`. One certificate gets at most 50 % of what the others leave, unless `rpc.callsPerPeerMax` allows it all calls. Internal calls do not count.',
+      what: 'Maximum number of calls of the class that have a dedicated stream, per connection. Further calls fail with `STREAM_LIMIT`. Internal calls do not count.',
       defaultText: '`transport.streamsMax`',
     },
   ),
@@ -38,7 +38,7 @@ const concurrentCallsMax = v.optional(
   integer(
     { min: 1, max: LIMITS.outstandingCallsMax },
     {
-      what: 'Concurrency limit of the class, within `rpc.concurrentCallsMax`. Internal calls do not count.',
+      what: 'Concurrency limit of the class, within `rpc.concurrentCallsMax`. One certificate gets at most 50 % of the slots that other certificates are not using, unless `rpc.callsPerPeerMax` allows it all calls. Internal calls do not count.',
       defaultText: 'no separate limit',
     },
   ),
