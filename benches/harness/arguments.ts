@@ -157,7 +157,8 @@ options
   --idle N       seconds before the raft suite measures idle members (default 300)
   --rounds N     number of rounds; the result is the median (default 3)
   --spread N     let a case end before --rounds, after at least 12, once the spread of each system's main figure is below
-                 N %; the spread is the width of the median's 95 % confidence interval, or the range of up to 8 rounds
+                 N %; the spread is the width of the median's 95 % confidence interval, or the range of up to 8 rounds;
+                 backup, fleet, loss, overload, resumption, snapshot and cases that start new clusters run all rounds
   --starts N     run the raft suite N times with new processes, and show each run next to the median (default 1)
   --case NAME    run only this case (repeat it or separate names by commas)
   --system NAME  run only this system (repeat it or separate names by commas)

@@ -26,21 +26,22 @@ export function isTie(a: Summary, b: Summary): boolean {
  * of all systems are precise enough. They end together, because only figures from the same rounds can be compared.
  *
  * @param systems the rounds that each system has run so far
- * @param metrics the figures that must be precise; by default, the first one of a round
+ * @param metrics the figures that must be precise; for a system that has none of them, its first figure
  */
 export function needsRound(
   round: number,
   { rounds: roundsMax, spreadPercent }: Pick<BenchOptions, 'rounds' | 'spreadPercent'>,
   systems: Iterable<readonly (readonly Figure[])[]>,
-  metrics?: readonly string[],
+  metrics: readonly string[] = [],
 ): boolean {
   if (round > roundsMax) return false;
   if (spreadPercent === undefined || round <= ROUNDS_MIN) return true;
   for (const rounds of systems) {
     const figures = rounds.flat();
-    for (const metric of metrics ?? [figures[0]?.metric]) {
+    const named = figures.filter(({ metric }) => metrics.includes(metric));
+    const watched = named.length > 0 ? named : figures.slice(0, 1);
+    for (const metric of new Set(watched.map((figure) => figure.metric))) {
       const values = figures.filter((figure) => figure.metric === metric).map(({ value }) => value);
-      if (values.length === 0) continue;
       // The table prints whole percentages, which must be below the target too.
       if (Math.round(spreadPercentOf(summaryOf(values)) ?? 0) >= spreadPercent) return true;
     }

@@ -6,7 +6,8 @@ export function rowsOfStarts(starts: readonly (readonly Row[])[], metric: string
   if (starts.length === 1) return [...first];
   const medians = first.map((row) => {
     const values = starts.flatMap((rows) => findValue(rows, row.case, row.system, row.metric) ?? []);
-    return { ...row, ...summaryOf(values) };
+    const { suite, system, unit } = row;
+    return { suite, case: row.case, system, metric: row.metric, ...summaryOf(values), unit };
   });
   const each = starts.flatMap((rows, i) =>
     rows.filter((row) => row.metric === metric).map((row) => ({ ...row, case: caseOfStart(row.case, i + 1) })),

@@ -43,11 +43,13 @@ export function formatFigure(value: number): string {
   return value.toLocaleString('en-US', { maximumSignificantDigits: 2 });
 }
 
-/** A median of several rounds is followed by its spread. Other values can be exact counts, so they keep their digits. */
+/** A median of differing rounds is followed by its spread. Other values can be exact counts, so they keep their digits. */
 function formatCell(row: Row | undefined): string {
   if (row === undefined) return '-';
   const spread = spreadPercentOf(row);
-  return spread === undefined ? formatValue(row.value) : `${formatFigure(row.value)} (${Math.round(spread)}%)`;
+  const isConstant = row.min === row.value && row.max === row.value;
+  if (spread === undefined || isConstant) return formatValue(row.value);
+  return `${formatFigure(row.value)} (${Math.round(spread)}%)`;
 }
 
 function ratio(ours: Row | undefined, theirs: Row | undefined): string {

@@ -75,6 +75,6 @@ async function measure({ url, servers }: Site, subscribers: Child, options: Benc
   const opening = await step('subscribe', { url, count }, 'rssBytes', 'Bytes', 'B');
   const rounds: Figure[][] = [];
   for (let round = 1; needsRound(round, options, [rounds], ['gatewayCpuUs', 'workerCpuUs']); round += 1)
-    rounds.push([...opening, ...(await step('publish', url, 'cpuUs', 'CpuUs', 'µs'))]);
+    rounds.push([...(round === 1 ? opening : []), ...(await step('publish', url, 'cpuUs', 'CpuUs', 'µs'))]);
   return rounds;
 }

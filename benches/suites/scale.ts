@@ -279,7 +279,7 @@ async function inProcess<Result>(measure: (child: Child) => Promise<Result>): Pr
 
 async function inRounds(options: BenchOptions, measure: () => Promise<Figure[]>): Promise<Figure[][]> {
   const figures: Figure[][] = [];
-  for (let round = 1; needsRound(round, options, [figures]); round += 1) figures.push(await measure());
+  for (let round = 1; needsRound(round, options, [figures], ['rps']); round += 1) figures.push(await measure());
   return figures;
 }
 

@@ -37,6 +37,7 @@ describe('the rounds of a benchmark case', () => {
 
   it('wait only for the figures that the suite names', () => {
     expect(needsRound(13, options, [noisy], ['bytes', 'absent'])).to.equal(false);
+    expect(needsRound(13, options, [noisy], ['absent'])).to.equal(true);
     expect(needsRound(13, options, [noisy], ['bytes', 'rps'])).to.equal(true);
   });
 

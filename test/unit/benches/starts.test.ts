@@ -18,6 +18,11 @@ describe('benchmarks: several starts', () => {
     ]);
   });
 
+  it('do not take the confidence interval of the first start for that of all starts', () => {
+    const starts = [1, 9].map((value) => [{ ...row('rate', value), low: value, high: value, samples: 6 }]);
+    expect(rowsOfStarts(starts, 'rate')[0]).to.deep.equal({ ...row('rate', 5), min: 1, max: 9 });
+  });
+
   it('leave the rows of a single start as they are', () => {
     expect(rowsOfStarts([[row('rate', 1)]], 'rate')).to.deep.equal([row('rate', 1)]);
   });
