@@ -1,6 +1,6 @@
 /** Code to copy into an application: it delivers webhooks, and deduplicates incoming ones. */
 import { type ClusterClient, defineService, implement, RpcError, unary } from 'flotilla-rpc';
-import { jobs } from 'flotilla-rpc/jobs';
+import { jobOf, jobs } from 'flotilla-rpc/jobs';
 
 // ANCHOR: deliver
 export type WebhookEvent = { id: string; type: string };
@@ -9,14 +9,14 @@ export const Webhooks = defineService('webhooks', {
   deliver: unary<{ url: string; event: WebhookEvent }, number>({ idempotent: true, concurrencyPerKey: 4 }),
 });
 export const webhooks = implement(Webhooks, {
-  async deliver({ url, event }, { signal }) {
+  async deliver({ url, event }, context) {
     // A network error is an ordinary exception, so the job is retried.
     const { ok, status, headers, body } = await fetch(url, {
       method: 'POST',
       headers: { 'content-type': 'application/json', 'idempotency-key': event.id },
       body: JSON.stringify(event),
       redirect: 'manual',
-      signal,
+      signal: context.signal,
     });
     await body?.cancel();
     if (ok) return status;
@@ -25,7 +25,8 @@ export const webhooks = implement(Webhooks, {
     const isTransient = status >= 500 || status === 408 || status === 429;
     if (!isTransient) throw new RpcError('FAILED_PRECONDITION', message);
     const seconds = Math.min(Number(headers.get('retry-after')), 3_600);
-    const pause = seconds > 0 ? { retryAfterMs: seconds * 1_000 } : {};
+    const backoffSeconds = 2 ** ((jobOf(context)?.attempt ?? 1) - 1);
+    const pause = seconds > backoffSeconds ? { retryAfterMs: seconds * 1_000 } : {};
     throw new RpcError('UNAVAILABLE', message, { retryable: true, ...pause });
   },
 });
@@ -49,11 +50,12 @@ export const Payments = defineService('payments', {
 /** Returns the HTTP status for the sender. */
 export async function acceptWebhook(client: ClusterClient, event: WebhookEvent): Promise<number> {
   // Without an id, every copy of the event would become a new job.
-  if (typeof event.id !== 'string' || event.id === '') return 400;
+  if (typeof event.id !== 'string' || event.id === '' || event.id.length > 256) return 400;
   try {
     const job = await jobs(client).service(Payments).record(event, { id: event.id });
     return job.isDuplicate ? 200 : 202;
   } catch (error) {
+    if (error instanceof RpcError && error.reason === 'MESSAGE_TOO_LARGE') return 413;
     console.error('cannot store a webhook:', error);
     return 503;
   }

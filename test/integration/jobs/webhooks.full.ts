@@ -39,15 +39,17 @@ describe('the webhook recipes', () => {
   }
 
   it('retry a transient failure with the same key, after the backoff or Retry-After', async () => {
-    const [broken, down, limited] = await Promise.all([
+    const [broken, down, limited, eager] = await Promise.all([
       deliver('broken', (response) => response.destroy()),
       deliver('down', (response) => response.writeHead(503).end()),
       deliver('limited', (response) => response.writeHead(429, { 'retry-after': '2' }).end()),
+      deliver('eager', (response) => response.writeHead(429, { 'retry-after': '0.01' }).end()),
     ]);
     expect(broken).to.deep.include({ outcome: 204, keys: ['broken', 'broken'] });
     expect(down).to.deep.include({ outcome: 204, keys: ['down', 'down'] });
     expect(limited).to.deep.include({ outcome: 204, keys: ['limited', 'limited'] });
     expect(down.pauseMs).to.be.at.least(1_000);
+    expect(eager.pauseMs).to.be.at.least(1_000);
     expect(limited.pauseMs).to.be.at.least(2_000);
   });
 
@@ -73,6 +75,8 @@ describe('the webhook recipes', () => {
     await jobs(client).service(Payments).record.get(event.id).result();
     expect(await acceptWebhook(client, event)).to.equal(200);
     expect(await acceptWebhook(client, { ...event, id: '' })).to.equal(400);
+    expect(await acceptWebhook(client, { ...event, id: 'x'.repeat(257) })).to.equal(400);
+    expect(await acceptWebhook(client, { id: 'large', type: 'x'.repeat(600_000) })).to.equal(413);
     expect(recorded).to.deep.equal([event.id]);
   });
 });
