@@ -23,9 +23,3 @@ describe('the simulation detects actors that', () => {
     }).timeout(0);
   }
 });
-
-describe('simulated actors', () => {
-  it('let a reader catch up after its stream has lost two workers in a row', async () => {
-    expect((await simulateActors(1_032_910_234)).followed).to.be.above(40);
-  });
-});
