@@ -124,7 +124,7 @@ export class Metadata implements MetadataApi, AsyncDisposable {
     }
   }
 
-  /** Deletes a key, or all selected keys (at most 10,000 per call). */
+  /** Deletes a key, or all selected keys. Below feature level 5, a call can delete at most 10,000 keys. */
   async delete(keys: KeySelector, options: DeleteOptions = {}): Promise<DeleteResult> {
     const { returnPrevious = false } = WRITE_OPTIONS.read(options);
     const command = { type: 'delete', range: keyRangeOf(keys), returnPrevious } as const;
