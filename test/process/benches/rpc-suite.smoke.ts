@@ -96,7 +96,7 @@ describe('npm run bench -- rpc', () => {
   it('an unknown suite and an invalid flag exit with 2 and list the valid choices', async () => {
     const suite = await runBench('raft9');
     expect(suite.exitCode).to.equal(2);
-    expect(suite.stderr).to.match(/unknown suite "raft9"; the suites are: rpc/);
+    expect(suite.stderr).to.match(/unknown suite "raft9"; the suites are: application, rpc/);
     const flag = await runBench('rpc', '--case', 'unary');
     expect(flag.exitCode).to.equal(2);
     expect(flag.stderr).to.contain('unary-64B-c1');
