@@ -39,7 +39,7 @@ export function median(values: readonly number[]): number {
   return (low + high) / 2;
 }
 
-/** The median of the samples, with their range and its confidence interval if there are enough of them. */
+/** The median of the samples. Two or more samples also have a range, and six or more give a confidence interval. */
 export function summaryOf(samples: readonly number[]): Summary {
   const value = median(samples);
   if (samples.length < 2) return { value };
