@@ -204,6 +204,8 @@ describe('a cluster over real QUIC sockets', () => {
     expect(await registry.withWorker('zone=b', (worker) => worker.id)).to.equal('w3');
     const changes: string[] = [];
     for await (const change of registry.watch()) {
+      // On a busy machine, the director adapts the workers' leases to their timer lag.
+      if (change.type === 'updated' && change.worker.leaseMs !== change.previous.leaseMs) continue;
       changes.push(`${change.type} ${change.worker.id}`);
       if (changes.length === 3) void cluster.addWorker({ id: 'w4', services: [] });
       if (changes.length === 4) break;

@@ -1,3 +1,4 @@
+import { setTimeout } from 'node:timers/promises';
 import {
   bidiStream,
   Cluster,
@@ -48,10 +49,11 @@ export const textService = implement(Text, {
 export function probeService(name: string, executed = { once: 0 }) {
   return implement(Probe, {
     whoami: () => name,
-    sleep: ({ ms }) => new Promise((resolve) => setTimeout(() => resolve(name), ms)),
+    // A handler that outlived its call would make the worker count as busy whenever a later test blocks the event loop.
+    sleep: ({ ms }, { signal }) => setTimeout(ms, name, { signal }),
     once: ({ ms }) => {
       executed.once += 1;
-      return new Promise((resolve) => setTimeout(() => resolve(name), ms));
+      return setTimeout(ms, name);
     },
   });
 }
@@ -76,7 +78,7 @@ export async function startCluster(
 
 /** Resolves when `condition` holds; the test's own timeout ends it otherwise. */
 export async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await condition())) await new Promise((resolve) => setTimeout(resolve, 10));
+  while (!(await condition())) await setTimeout(10);
 }
 
 export async function errorOf(promise: Promise<unknown>): Promise<RpcError> {
