@@ -5,6 +5,7 @@ import {
   clientStream,
   defineService,
   implement,
+  isShed,
   RetryBudget,
   RpcChannel,
   serverStream,
@@ -79,8 +80,10 @@ async function randomCall(client: ReturnType<typeof clientOf>, random: Prng): Pr
       expect(read).to.equal(readCount);
     }
   } catch (error) {
-    const isIntended =
-      error instanceof RpcError && ending < 2 && ['CANCELLED', 'DEADLINE_EXCEEDED'].includes(error.code);
+    if (!(error instanceof RpcError)) throw error;
+    // A busy server may shed a call just before its short deadline.
+    if (ending === 1 && isShed(error)) return;
+    const isIntended = ending < 2 && ['CANCELLED', 'DEADLINE_EXCEEDED'].includes(error.code);
     if (!isIntended) throw error;
   }
 }
