@@ -46,7 +46,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: director
-          image: flotilla:0.5.0
+          image: flotilla:0.6.0
           securityContext:
             allowPrivilegeEscalation: false
             capabilities: { drop: [ALL] }

@@ -12,6 +12,7 @@ export const RELEASES: Readonly<Record<string, string>> = {
   '0.2.0': 'cd42dca0',
   '0.3.0': 'b18a4fde',
   '0.4.0': '4d692bc8',
+  '0.5.0': '2f98bca8',
 };
 
 /** The public API of a build. Earlier builds have only part of it. */
