@@ -7,7 +7,14 @@ import {
   RpcError,
   type Timer,
 } from '../base/index.js';
-import { asRejection, type CallContext, type Implementation, type Service, type UntypedHandler } from '../rpc/index.js';
+import {
+  asRejection,
+  type CallContext,
+  type Implementation,
+  isExemptFromShedding,
+  type Service,
+  type UntypedHandler,
+} from '../rpc/index.js';
 import { type Attachment, grantCommand, type WorkerHost } from '../worker/index.js';
 import type { Activation } from './activation.js';
 import { ActiveActors } from './active-actors.js';
@@ -57,7 +64,8 @@ export class ActorHost implements Attachment, ShardHost {
     this.internalService = this.deadlocks.service;
     for (const [name, handler] of Object.entries(handlers)) {
       const isUnary = service.methods[name]?.kind === 'unary';
-      const method = { name, handler, changes: changesOf(settings, name), isOfStream: !isUnary };
+      const isExempt = isExemptFromShedding(service.methods[name], worker);
+      const method = { name, handler, changes: changesOf(settings, name), isOfStream: !isUnary, isExempt };
       const holdsShard = service.methods[name]?.resume === undefined;
       this.handlers[name] = isUnary
         ? (message, context) => this.find(message, context).call(method, (message as KeyedInput).input, context)

@@ -144,6 +144,8 @@ export interface ActorMethod {
   /** What becomes of its changes in place when it fails. A read-only method makes none. */
   readonly changes: 'undone' | 'kept' | 'none';
   readonly isOfStream: boolean;
+  /** Whether its calls are exempt from load shedding. */
+  readonly isExempt?: boolean;
 }
 
 /** A handler without its types. */

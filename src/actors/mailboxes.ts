@@ -81,7 +81,9 @@ export class Mailboxes {
     const keepsSlot = method.isOfStream || (actor.loading !== undefined && mailbox.calls.length === 0);
     const weightBytes = keepsSlot ? 0 : Math.max(CALL_BYTES_MIN, context.messageBytes ?? 0);
     const deadlineMs = (method.isOfStream ? undefined : context.deadline) ?? Number.POSITIVE_INFINITY;
-    const call = { method, input, context, answer, scope, weightBytes, startedAtMs: this.clock.nowMs(), deadlineMs };
+    const startedAtMs = this.clock.nowMs();
+    const { isExempt = false } = method;
+    const call = { method, input, context, answer, scope, weightBytes, startedAtMs, deadlineMs, isExempt };
     this.byActor.set(actor, mailbox);
     mailbox.calls.push(call);
     this.count(1, mailbox, call);

@@ -1,7 +1,7 @@
 import { AccessControl, AccessFollower } from '../access/index.js';
 import { DirectorClient } from '../admin/index.js';
 import { LIMITS, type SocketAddress } from '../base/index.js';
-import { type ClientSettings, classTimeoutsMs } from '../config/index.js';
+import { type ClientSettings, classTimeoutsMs, queueSettings } from '../config/index.js';
 import { Metadata, RemoteBackend } from '../metadata/index.js';
 import { channelOpener, closeSockets, commonMetrics, type NodeRuntime } from '../node/index.js';
 import type { Metric } from '../observability/index.js';
@@ -119,6 +119,8 @@ export function assembleClient(
     classTimeoutsMs: classTimeoutsMs(settings),
     attemptsMax: settings.retry.attemptsMax,
     backoff: settings.retry.backoff,
+    waitForReconnect: settings.retry.waitForReconnect,
+    loadShedding: settings.rpc.loadShedding,
     shardOwners: new WeakMap(),
     reporter,
     counters: { retries: 0, rescues: 0, hedges: 0, retriesDenied: 0, callsShed: 0 },
@@ -135,7 +137,7 @@ export function assembleClient(
   const onShed = (): void => {
     env.counters.callsShed += 1;
   };
-  const openMetadata = metadataOpener(runtime, () => watcher.directors.list(), channels, onShed);
+  const openMetadata = metadataOpener(options, () => watcher.directors.list(), channels, onShed);
   const { interceptors } = options;
   const accessFollower = accessFollowerOf(options, channels, () => watcher.directors.current);
   const dispose = disposerOf(channels, options);
@@ -207,20 +209,26 @@ function workersToAsk(table: WorkerTable, workers: readonly RemoteWorker[]): rea
 
 /** Returns a function that creates a metadata client. */
 function metadataOpener(
-  { clock, random, logger }: CommonParts['runtime'],
+  { runtime: { clock, random, logger }, settings }: CommonParts,
   directors: () => readonly SocketAddress[],
   channels: ChannelPool,
   onShed?: () => void,
 ): () => Metadata {
   const common = { clock, random, logger };
-  return () => new Metadata({ ...common, onShed, backend: new RemoteBackend({ ...common, directors, channels }) });
+  return () =>
+    new Metadata({
+      ...common,
+      ...queueSettings(settings),
+      onShed,
+      backend: new RemoteBackend({ ...common, directors, channels }),
+    });
 }
 
 /** Creates a `DirectorClient`. It keeps its deny list up to date while it is connected to one of the given directors. */
 export function assembleDirectors(options: CommonParts): DirectorClient {
   const { runtime, directors, open } = options;
   const channels = new ChannelPool(open, runtime.clock);
-  const openMetadata = metadataOpener(runtime, () => directors, channels);
+  const openMetadata = metadataOpener(options, () => directors, channels);
   const connected = () =>
     directors.find((address) => channels.isConnected({ address, role: 'director', id: undefined }));
   const follower = accessFollowerOf(options, channels, connected);

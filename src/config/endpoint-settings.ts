@@ -91,6 +91,7 @@ export function channelSettings(
     compression: messageCompression(compression, compression.requests),
     reconnect,
     silenceMs: rpc.silenceMs,
+    ...queueSettings(settings),
     // A connection is replaced before the other side, which has the same settings, closes it.
     connectionAgeMsMax: connectionAgeMsMax === 0 ? Number.POSITIVE_INFINITY : connectionAgeMsMax,
     connectionStreamsMax: LIMITS.connectionStreamsMax / 2,
@@ -104,6 +105,16 @@ export function channelSettings(
  */
 function unreadStreamsMaxOf({ connectionWindowBytes, streamWindowBytes }: TransportSettings): number {
   return Math.max(1, Math.floor(connectionWindowBytes / (4 * streamWindowBytes)));
+}
+
+/** What becomes of waiting calls in an overload, and of waiting messages after an abort. */
+export function queueSettings({ rpc }: Pick<Settings, 'rpc'>): QueueSettings {
+  return { loadShedding: rpc.loadShedding ?? true, discardOnAbort: rpc.discardOnAbort ?? true };
+}
+
+export interface QueueSettings {
+  readonly loadShedding: boolean;
+  readonly discardOnAbort: boolean;
 }
 
 /** The limits for a node's `RpcServer`. */
@@ -123,6 +134,8 @@ export function serverLimits(settings: Pick<Settings, 'network' | 'rpc'>) {
     callsPerPeerMax: settings.rpc.callsPerPeerMax ?? Math.max(64, Math.floor(concurrentCallsMax / 4)),
     serverStreamsMax: serverStreamsMaxOf(settings),
     slotOrder: settings.rpc.slotOrder ?? 'fair',
+    abandonHandlers: settings.rpc.abandonHandlers ?? true,
+    ...queueSettings(settings),
     retryAfterMs: 100,
     helloTimeoutMs: 5_000,
   };

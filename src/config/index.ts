@@ -7,6 +7,8 @@ export {
   classTimeoutsMs,
   directorCompression,
   endpointSettings,
+  type QueueSettings,
+  queueSettings,
   replyCompression,
   schedulerSettings,
   serverLimits,

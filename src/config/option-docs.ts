@@ -48,6 +48,7 @@ const READERS: Readonly<Record<string, readonly OptionRole[]>> = {
   'rpc.callsPerPeerMax': SERVERS,
   'rpc.serverStreamsMax': SERVERS,
   'rpc.slotOrder': SERVERS,
+  'rpc.abandonHandlers': SERVERS,
   'rpc.connectionsPerPeerMax': SERVERS,
   retry: ALL,
   reconnect: ALL,

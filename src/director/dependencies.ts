@@ -6,6 +6,7 @@ import {
   directorCompression,
   type MetadataSettings,
   optionWarnings,
+  queueSettings,
   serverLimits,
 } from '../config/index.js';
 import type { EtcdGatewayOptions, EtcdHost } from '../etcd/index.js';
@@ -89,6 +90,7 @@ export async function directorDependencies(
     jobBytesMax: jobBytesMax(settings.metadata),
     outlier: settings.outlier,
     queuedCallsMax: settings.rpc.queuedCallsMax,
+    queues: queueSettings(settings),
     operators: given.operators,
     workersMayCall: given.workersMayCall,
     audit: given.audit,

@@ -15,4 +15,4 @@ export { WatchRounds } from './server/watch-rounds.js';
 export { WorkerLiveness } from './server/worker-liveness.js';
 export { RegistryService } from './service.js';
 export type { WorkerMethod, WorkerRecord, WorkerRegistration, WorkerState } from './worker-record.js';
-export { checkWorkerTags, tagWarnings, workerWeight } from './worker-record.js';
+export { advertisedDefinition, checkWorkerTags, tagWarnings, workerWeight } from './worker-record.js';

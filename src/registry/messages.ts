@@ -40,6 +40,7 @@ const methodSchema = v.object({
   kind: v.picklist(['unary', 'serverStream', 'clientStream', 'bidiStream']),
   idempotent: v.boolean(),
   concurrency: v.exactOptional(v.pipe(countSchema, v.minValue(1))),
+  loadShedding: v.exactOptional(v.boolean()),
 });
 
 export const methodsSchema = v.pipe(v.array(methodSchema), v.maxLength(LIMITS.workerMethodsMax));

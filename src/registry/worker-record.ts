@@ -25,6 +25,17 @@ export interface WorkerMethod {
   readonly idempotent: boolean;
   /** The worker's number of slots for the method; missing without a limit. */
   readonly concurrency?: number;
+  /** The method's own option, if it has one. Directors before 0.6.0 drop it. */
+  readonly loadShedding?: boolean;
+}
+
+/** The definition with which a method is called by its name alone. */
+export function advertisedDefinition({
+  kind,
+  idempotent,
+  loadShedding,
+}: WorkerMethod): Omit<WorkerMethod, 'name' | 'concurrency'> {
+  return loadShedding === undefined ? { kind, idempotent } : { kind, idempotent, loadShedding };
 }
 
 /** A worker's description of itself. */

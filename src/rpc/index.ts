@@ -47,7 +47,7 @@ export { ClassLatency, type ClassLatencySummary, MethodCalls, type MethodLatency
 export { BackgroundCompressor, type CompressionPolicy } from './messages/payload.js';
 export { MessageSource } from './messages/source.js';
 export { expiredError, isShed, shedError } from './overload/errors.js';
-export { hasWaited, LoadShedder, type TimedCall } from './overload/load-shedder.js';
+export { hasWaited, isExemptFromShedding, LoadShedder, type TimedCall } from './overload/load-shedder.js';
 export { QueueDiscipline } from './overload/queue-discipline.js';
 export { SenderShares } from './overload/sender-shares.js';
 export { isThenable, PendingAnswer } from './pending-answer.js';

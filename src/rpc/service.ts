@@ -33,6 +33,11 @@ export interface MethodOptions<In, Out, RawIn = unknown, RawOut = unknown> {
    */
   readonly concurrencyPerKey?: number;
   /**
+   * Whether its calls are shed in an overload. With false, they wait in order until their deadline, and their timeouts do not
+   * count as a sign of overload. Use that for a long poll. Default: the node's `rpc.loadShedding`, which is true.
+   */
+  readonly loadShedding?: boolean;
+  /**
    * Whether the messages of a streaming method are compressed according to the settings of both sides. With false, only
    * a call that requests it is compressed. Use that for messages that are compressed already, or that must not be
    * delayed. Default true.
@@ -217,6 +222,9 @@ export function isLimited({ concurrency, concurrencyPerKey, batch }: AnyMethod):
 function checkDefinition(method: string, definition: AnyMethod | undefined): void {
   if (typeof definition?.kind !== 'string') {
     throw new FlotillaError('SERVICE_INVALID', `${method} must be the result of unary(), serverStream() or the like`);
+  }
+  if (definition.loadShedding !== undefined && typeof definition.loadShedding !== 'boolean') {
+    throw new FlotillaError('SERVICE_INVALID', `loadShedding of ${method} must be true or false`);
   }
   for (const side of ['input', 'output'] as const) {
     if (definition[side] === undefined || definition[side]?.['~standard'] !== undefined) continue;

@@ -10,6 +10,11 @@ export interface ScheduleOptions {
   readonly every?: Duration | undefined;
   /** A cron expression of five fields, or of six with the seconds first. */
   readonly cron?: string | undefined;
+  /**
+   * Rejects a six-field expression that Amazon EventBridge would read differently, such as `0 12 * * ? *`. With false, its first
+   * field gives the seconds. Default true.
+   */
+  readonly strictCron?: boolean | undefined;
   /** The IANA time zone of `cron`. Default UTC, because workers may differ in their local time. */
   readonly timeZone?: string | undefined;
   /**
@@ -29,6 +34,8 @@ export interface ScheduleOptions {
    * one can start and may overlap it. Default: no limit.
    */
   readonly timeoutMs?: Duration | undefined;
+  /** With false, a run that ignores `timeoutMs` keeps its claim until it ends, so the next one cannot overlap it. Default true. */
+  readonly abandonRuns?: boolean | undefined;
   /** How long a claim outlives its worker, from 1 s. A handler must not block the event loop for more than half of it. Default 10 s. */
   readonly leaseMs?: Duration | undefined;
 }
@@ -54,6 +61,7 @@ export type JobHandler = (context: JobContext) => unknown;
 export interface ScheduleDefinition extends OccurrencePolicy {
   readonly name: string;
   readonly timeoutMs: number;
+  readonly abandonRuns?: boolean | undefined;
   readonly leaseMs: number;
   readonly handler: JobHandler;
   /** What each worker logs about the options when it starts. */
@@ -74,6 +82,7 @@ export function checkSchedule(name: string, options: ScheduleOptions, handler: J
       handler,
       missed,
       interrupted,
+      abandonRuns: read.abandonRuns,
       timetable: timetableOf(read),
       warning: ambiguityOf(read.cron ?? ''),
       graceMs: within('graceMs', graceMs, 200, Number.POSITIVE_INFINITY),
@@ -85,8 +94,8 @@ export function checkSchedule(name: string, options: ScheduleOptions, handler: J
   }
 }
 
-function timetableOf({ every, cron, timeZone }: ScheduleOptions): Timetable {
-  if (cron !== undefined && every === undefined) return cronTimetable(cron.trim(), timeZone ?? 'UTC');
+function timetableOf({ every, cron, timeZone, strictCron }: ScheduleOptions): Timetable {
+  if (cron !== undefined && every === undefined) return cronTimetable(cron.trim(), timeZone ?? 'UTC', strictCron);
   if (every === undefined || cron !== undefined) throw new Error('give either every or cron');
   if (timeZone !== undefined) throw new Error('timeZone applies only to cron');
   return intervalTimetable(within('every', every, 100, 366 * DAY_MS));
@@ -104,10 +113,12 @@ const DAY_MS = 86_400_000;
 const OPTIONS = new OptionReader('OPTION_INVALID', {
   every: OPTION.duration,
   cron: OPTION.key,
+  strictCron: OPTION.flag,
   timeZone: OPTION.key,
   missed: oneOf('latest', 'all', 'skip'),
   graceMs: OPTION.duration,
   interrupted: oneOf('skip', 'retry'),
   timeoutMs: OPTION.duration,
+  abandonRuns: OPTION.flag,
   leaseMs: OPTION.duration,
 });

@@ -14,7 +14,7 @@ export interface RunResult {
  * @param isInterrupted also true if that abort is overdue, because the process was paused
  */
 export async function execute(
-  { name, handler, timeoutMs, timetable }: ScheduleDefinition,
+  { name, handler, timeoutMs, timetable, abandonRuns = true }: ScheduleDefinition,
   { clock, logger }: WorkerHost,
   context: JobContext,
   isInterrupted: () => boolean,
@@ -31,7 +31,8 @@ export async function execute(
     if (!Number.isFinite(timeoutMs)) await work;
     else if (!(await waitAtMost(clock, timeoutMs, work))) {
       timeout.abort(RpcError.of('DEADLINE', `the run took more than ${timeoutMs} ms`));
-      if (!(await waitAtMost(clock, CLEANUP_MS, work))) {
+      if (!abandonRuns) await work;
+      else if (!(await waitAtMost(clock, CLEANUP_MS, work))) {
         logger.warn({ ...fields, timeoutMs }, MAY_OVERLAP);
         const logEnd = (): void => logger.warn(fields, 'an abandoned run of a schedule has ended');
         work.then(logEnd, logEnd);

@@ -27,6 +27,8 @@ export interface WorkerHost {
   client(): Promise<ClusterClient>;
   /** How long the worker may pause before directors or clients treat it as failed. @internal */
   readonly toleratedPauseMs?: number;
+  /** The option `rpc.loadShedding`. @internal */
+  readonly loadShedding?: boolean | undefined;
   /** Why the worker takes no new work; `undefined` while it is ready. @internal */
   unready?(): string | undefined;
   /** Calls the `internalService` of a registered worker. @internal */

@@ -1,7 +1,7 @@
 import { AccessControl, AccessFollower } from '../access/index.js';
 import { formatAddress, type NodeId, pause, RpcError, type SocketAddress } from '../base/index.js';
 import { type ClusterClient, type DrainOptions, drainTimeoutMs, NodeClient } from '../client/index.js';
-import { replyCompression, requireFactory, serverLimits } from '../config/index.js';
+import { definedOnly, replyCompression, requireFactory, serverLimits } from '../config/index.js';
 import { type GossipNode, GossipService, gossipMetrics, pathsOf } from '../gossip/index.js';
 import {
   AuditLog,
@@ -188,7 +188,7 @@ export class Worker implements AsyncDisposable {
     let worker: Worker | undefined;
     let readiness: ReadinessMonitor | undefined;
     const causes = new UnreadyCauses();
-    const pools = new HandlerPools(runtime, causes);
+    const pools = new HandlerPools(runtime, causes, { loadShedding: checked.settings.rpc.loadShedding });
     try {
       probes.loading = () => pools.loading() ?? causes.reason;
       probes.notLive = () => pools.stuck();
@@ -303,7 +303,8 @@ export class Worker implements AsyncDisposable {
   /** Returns a short reason why the worker is not ready, or `undefined` if it is. `/readyz` serves it. */
   notReady(): string | undefined {
     if (this.server.draining) return 'draining';
-    if (this.unready !== undefined) return this.unready;
+    const problem = this.unready ?? this.pools?.stuck();
+    if (problem !== undefined) return problem;
     if (!this.registered) return 'the worker is not registered with a director';
     return certificateProblem(this.runtime);
   }
@@ -459,6 +460,7 @@ export class Worker implements AsyncDisposable {
       random,
       logger,
       client: () => this.client(),
+      loadShedding: settings.rpc.loadShedding,
       unready: () => this.unready,
       toleratedPauseMs: Math.min(settings.lease.ttlMs, settings.rpc.silenceMs),
       askWorker: async (instance, method, input, timeoutMs) => {
@@ -563,8 +565,13 @@ interface Assembly {
 function methodsOf({ service }: Implementation, callsMax: number): WorkerMethod[] {
   if (service.name.startsWith(INTERNAL_PREFIX)) return [];
   return Object.entries(service.methods).map(([name, definition]) => {
-    const { kind, idempotent, batch, concurrency = batch === undefined ? callsMax : 1 } = definition;
-    const method = { name: methodName(service.name, name), kind, idempotent: idempotent ?? false };
+    const { kind, idempotent, loadShedding, batch, concurrency = batch === undefined ? callsMax : 1 } = definition;
+    const method = {
+      name: methodName(service.name, name),
+      kind,
+      idempotent: idempotent ?? false,
+      ...definedOnly({ loadShedding }),
+    };
     // Clients and gauges count calls, not batches.
     return isLimited(definition) ? { ...method, concurrency: concurrency * (batch?.sizeMax ?? 1) } : method;
   });

@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { RpcError } from '../../base/index.js';
 import type { ClusterClient } from '../../client/index.js';
+import { advertisedDefinition } from '../../registry/index.js';
 import type { MethodRef } from '../../rpc/index.js';
 import { findMethod, withClient } from '../connect-client.js';
 import { EXIT_FAILED, EXIT_OK } from '../failure.js';
@@ -153,7 +154,7 @@ function planOf({ concurrency, duration, rate }: LoadFlags): LoadPlan {
 function definitionOf(client: ClusterClient, method: string): MethodRef['definition'] {
   const found = findMethod(client.callableWorkers(), method);
   if (found === undefined) throw RpcError.of('NO_WORKER', `no worker serves ${method}`);
-  return { kind: found.kind, idempotent: found.idempotent };
+  return advertisedDefinition(found);
 }
 
 /** The flags of `flotilla loadtest`. */

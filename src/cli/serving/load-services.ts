@@ -41,10 +41,14 @@ export async function loadServices({
     );
   }
   const count = size === 'auto' ? undefined : size;
-  const inPool = ({ service }: Implementation, module: URL | string, options?: Omit<ThreadOptions, 'threads'>) =>
+  const inPool = (
+    { service }: Implementation,
+    module: URL | string,
+    { graceMs, killPrograms, whenBroken, terminateWithAddons }: ThreadOptions = {},
+  ) =>
     processes === undefined
-      ? inThreads(service, module, { threads: count, ...options })
-      : inProcesses(service, module, { processes: count, ...options });
+      ? inThreads(service, module, { threads: count, graceMs, killPrograms, whenBroken, terminateWithAddons })
+      : inProcesses(service, module, { processes: count, graceMs, killPrograms, whenBroken });
   const declared = new Set(found.filter(isThreaded).map(({ service }) => service.name));
   const plain = found.filter((item) => !isAttached(item) && !isThreaded(item) && !isReadiness(item));
   const isLoadedByRunners = plain.some(({ service }) => size !== undefined || declared.has(service.name));
@@ -53,10 +57,7 @@ export async function loadServices({
     if (isReadiness(item)) return isLoadedByRunners ? [] : item;
     // Its state belongs to the worker, so it stays in the main thread.
     if (isAttached(item)) return item;
-    if (isThreaded(item)) {
-      const { module, graceMs, killPrograms } = item.inThreads;
-      return size === undefined ? item : inPool(item, module, { graceMs, killPrograms });
-    }
+    if (isThreaded(item)) return size === undefined ? item : inPool(item, item.inThreads.module, item.inThreads);
     // A module that uses `inThreads` for its own handlers exports both the threaded and the plain implementation.
     if (declared.has(item.service.name)) return [];
     // The module may use another copy of this package, or export plain objects with `service` and `handlers`. This

@@ -1,5 +1,5 @@
 import type { Random } from '../../base/index.js';
-import type { WorkerRecord } from '../../registry/index.js';
+import { advertisedDefinition, type WorkerRecord } from '../../registry/index.js';
 import type { ClusterCallOptions, MethodRef } from '../../rpc/index.js';
 import {
   describesMethod,
@@ -250,7 +250,7 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
 /** A method as one worker advertises it. */
 export function advertisedBy(record: WorkerRecord | undefined, name: string): MethodRef | undefined {
   const method = record?.methods.find((candidate) => candidate.name === name);
-  return method && { name, definition: { kind: method.kind, idempotent: method.idempotent } };
+  return method && { name, definition: advertisedDefinition(method) };
 }
 
 interface MethodRoutes<L extends RoutedWorker> {

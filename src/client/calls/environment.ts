@@ -26,6 +26,10 @@ export interface CallEnvironment {
   /** Maximum number of attempts per call, including the first. */
   readonly attemptsMax: number;
   readonly backoff: BackoffOptions;
+  /** The option `retry.waitForReconnect`. Default true. */
+  readonly waitForReconnect?: boolean | undefined;
+  /** The option `rpc.loadShedding`. Default true. */
+  readonly loadShedding?: boolean | undefined;
   readonly counters: CallCounters;
   /** The workers that were last known to own each shard, by the `shardOf` function of the methods. */
   readonly shardOwners: WeakMap<object, (NodeId | undefined)[]>;

@@ -1,7 +1,7 @@
 import { backoffMs, type RpcError } from '../../base/index.js';
 import { watchSignals } from '../../rpc/index.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
-import { ABSENCE_MS_MAX, LostWorkers, mayRiskAnother } from './lost-workers.js';
+import { ABSENCE_MS_MAX, type LostWorkers, mayRiskAnother } from './lost-workers.js';
 import { type CallPlacement, isStarting, type PlacedCall } from './placement.js';
 
 /**
@@ -13,7 +13,7 @@ import { type CallPlacement, isStarting, type PlacedCall } from './placement.js'
  * arrived. So each further attempt waits until its worker has responded.
  */
 export class Interruption {
-  readonly lost: LostWorkers;
+  private readonly lost: LostWorkers;
   private readonly call: InterruptedCall;
   /** The latest failure, with which the call ends if no worker can be reached. */
   private error: RpcError;
@@ -27,10 +27,10 @@ export class Interruption {
   /** Whether no attempt may follow. The call then waits only to find out whether it has taken down its workers. */
   private isExhausted = false;
 
-  constructor(call: InterruptedCall, error: RpcError) {
+  constructor(call: InterruptedCall, error: RpcError, lost: LostWorkers) {
     this.call = call;
     this.error = error;
-    this.lost = new LostWorkers(call.env);
+    this.lost = lost;
     this.sinceMs = call.env.clock.nowMs();
     this.servedMs = this.sinceMs;
   }
@@ -162,8 +162,7 @@ export class Interruption {
   private giveUp(lostCount: number, otherwise = this.error): void {
     const { call } = this;
     if (!this.mayRiskAnother(lostCount)) {
-      const why = `${this.lost.countSilent()} workers were lost while they ran this call, so it is not retried`;
-      call.giveUp(this.explained(why).copy({ retryable: false }));
+      call.giveUp(this.lost.finalError(this.error));
       return;
     }
     const isOverBudget = this.needsToken && call.env.budget.tokens < 1;

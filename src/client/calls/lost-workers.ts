@@ -1,3 +1,4 @@
+import type { RpcError } from '../../base/index.js';
 import type { WorkerRecord } from '../../registry/index.js';
 import type { WorkerRoute } from '../balancing/route.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
@@ -62,6 +63,17 @@ export class LostWorkers {
       else if (nowMs - loss.registeredMs >= ABSENCE_MS_MAX) count += 1;
     }
     return count;
+  }
+
+  /** Whether so many workers are silent that the call must not be sent to another one. */
+  areTooMany(route: WorkerRoute<RemoteWorker>): boolean {
+    return !mayRiskAnother(this.countSilent(), route);
+  }
+
+  /** The error of a call that this guard stops. */
+  finalError(last: RpcError): RpcError {
+    const why = `${this.countSilent()} workers were lost while they ran this call, so it is not retried`;
+    return last.copy({ retryable: false }, `${last.message}; ${why}`);
   }
 
   /** A lapsed worker that responds counts as registered. */

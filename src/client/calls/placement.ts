@@ -93,6 +93,8 @@ export interface PlacedCall {
   readonly options: ClusterCallOptions | undefined;
   readonly startedAtMs: number;
   readonly deadlineMs: number;
+  /** Whether it is exempt from load shedding. */
+  readonly isExempt?: boolean;
   /** The workers where the call has failed since its last backoff. */
   readonly failedAt: readonly RemoteWorker[] | undefined;
   readonly attempts: Attempts;

@@ -1,11 +1,18 @@
 import { Attempts, backoffMs, FlotillaError, RpcError } from '../../base/index.js';
-import { type ClusterCallOptions, isIdempotent, isShed, type MethodRef, watchSignals } from '../../rpc/index.js';
+import {
+  type ClusterCallOptions,
+  isExemptFromShedding,
+  isIdempotent,
+  isShed,
+  type MethodRef,
+  watchSignals,
+} from '../../rpc/index.js';
 import { noWorker } from '../balancing/no-worker.js';
 import type { WorkerRoute } from '../balancing/route.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
 import type { CallEnvironment } from './environment.js';
 import { Interruption, isUnreachable } from './interruption.js';
-import { mayRiskAnother } from './lost-workers.js';
+import { LostWorkers, mayRiskAnother } from './lost-workers.js';
 import {
   type CallPlacement,
   causedNoLoad,
@@ -47,6 +54,7 @@ export class CallRetries implements PlacedCall {
   private avoidFailedUntilMs = 0;
   /** Set when an attempt of an idempotent call has found its worker unreachable. */
   private interruption: Interruption | undefined = undefined;
+  private lost: LostWorkers | undefined = undefined;
   /** The errors recorded by {@link failedWhileOthersRun}. One may be reported again as the last attempt's error. */
   private recorded: readonly RpcError[] = [];
   /** How often the call has paused for demoted workers to respond. */
@@ -81,6 +89,13 @@ export class CallRetries implements PlacedCall {
 
   get hasSmallInput(): boolean {
     return this.handler.hasSmallInput === true;
+  }
+
+  /** The caller's definition may be older than that of the workers. */
+  get isExempt(): boolean {
+    const { env, method } = this;
+    const deciding = method.definition.loadShedding === undefined ? env.router.advertised(method.name) : method;
+    return isExemptFromShedding(deciding?.definition, env);
   }
 
   route(): WorkerRoute<RemoteWorker> {
@@ -120,9 +135,7 @@ export class CallRetries implements PlacedCall {
     if (this.asksUnready(route)) return;
     // A worker that the call has waited for in vain has left the route, but explains the failure best.
     const error = (route.workers.length === 0 ? this.awaitError : undefined) ?? noWorker(route, this.env.router.known);
-    if (isIdempotent(this.method, this.options) && this.expectsWorker(route)) {
-      this.interruption ??= new Interruption(this, error);
-    }
+    if (isIdempotent(this.method, this.options) && this.expectsWorker(route)) this.interrupt(error);
     if (this.interruption !== undefined) this.interruption.onNoWorker(error);
     else if (this.mayAwait(route)) this.awaitDemoted(error);
     else if (this.attempts.hasRetried) this.retry(error, undefined, true);
@@ -198,6 +211,7 @@ export class CallRetries implements PlacedCall {
     if (!inputReusable) this.giveUp(error);
     else if (isShed(error)) this.moveOrGiveUp(error);
     else if (this.interruption?.handles(error) === true) this.interruption.onFailure(error, isRepeated);
+    else if (isUnreachable(error) && this.lost?.areTooMany(this.route())) this.giveUp(this.lost.finalError(error));
     else this.retryIfAllowed(error, mayRunTwice);
   }
 
@@ -257,8 +271,14 @@ export class CallRetries implements PlacedCall {
     if (worker === undefined) return;
     this.failedAt = [...(this.failedAt ?? []), worker];
     if (!isUnreachable(error) || !isIdempotent(this.method, this.options)) return;
-    this.interruption ??= new Interruption(this, error);
-    if (error.maybeExecuted) this.interruption.lost.add(worker);
+    this.interrupt(error);
+    if (error.maybeExecuted) this.lost?.add(worker);
+  }
+
+  /** Records that an idempotent call cannot reach a worker. */
+  private interrupt(error: RpcError): void {
+    this.lost ??= new LostWorkers(this.env);
+    if (this.env.waitForReconnect !== false) this.interruption ??= new Interruption(this, error, this.lost);
   }
 
   /** An extra attempt has failed. */
@@ -279,7 +299,7 @@ export class CallRetries implements PlacedCall {
     if (!isIdempotent(this.method, this.options) || !this.attempts.hasLeft || this.env.budget.tokens < 1) return false;
     // A worker that is busy with this method may be computing the answer.
     if (why === 'rescues' && running.some(({ busyWith }) => busyWith?.includes(this.method.name))) return false;
-    const atRisk = this.interruption?.lost.countSilent(running) ?? running.length;
+    const atRisk = this.lost?.countSilent(running) ?? running.length;
     return mayRiskAnother(atRisk, this.route()) && this.placement.allowsExtraAttempt();
   }
 

@@ -3,7 +3,7 @@
 import * as v from 'valibot';
 import { LIMITS } from '../../base/index.js';
 import { CONNECTIONS_PER_PEER } from '../connection-limits.js';
-import { choice, duration, integer, ratio, size, sizeOr, word } from './field.js';
+import { choice, duration, flag, integer, ratio, size, sizeOr, word } from './field.js';
 
 const KiB = 2 ** 10;
 const MINUTE_MS = 60_000;
@@ -58,6 +58,24 @@ export const rpcSchema = v.strictObject({
       defaultText: 'fair',
     }),
   ),
+  loadShedding: v.optional(
+    flag({
+      what: "Whether the node's queues shed calls in an overload. With `false`, calls wait in order until their deadline. A method's own `loadShedding` overrides it.",
+      defaultText: 'true',
+    }),
+  ),
+  discardOnAbort: v.optional(
+    flag({
+      what: 'Whether aborting a stream or a watch discards the messages that this node has received but not read. With `false`, the reader gets them first.',
+      defaultText: 'true',
+    }),
+  ),
+  abandonHandlers: v.optional(
+    flag({
+      what: 'Whether the handler of a stream or job is abandoned if it still runs 5 s after its signal was aborted. With `false`, it keeps its slots until it returns, and a drain waits for it.',
+      defaultText: 'true',
+    }),
+  ),
   queuedCallsMax: v.optional(
     integer(
       { min: 1, max: 10_000_000 },
@@ -105,6 +123,12 @@ export const retrySchema = v.strictObject({
       },
     ),
     3,
+  ),
+  waitForReconnect: v.optional(
+    flag({
+      what: 'Whether an idempotent call that can reach no worker waits for one until its deadline. With `false`, it fails after `attemptsMax` attempts.',
+      defaultText: 'true',
+    }),
   ),
   budget: v.optional(
     v.strictObject({

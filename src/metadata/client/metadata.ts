@@ -41,6 +41,10 @@ export interface MetadataDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  /** @internal The option `rpc.loadShedding`. */
+  readonly loadShedding?: boolean | undefined;
+  /** @internal The option `rpc.discardOnAbort`. */
+  readonly discardOnAbort?: boolean | undefined;
   /** @internal Called for each write that fails because it was shed. */
   readonly onShed?: (() => void) | undefined;
 }
@@ -78,7 +82,7 @@ export class Metadata implements MetadataApi, AsyncDisposable {
 
   /** @param within the underlying store and the RPC to bind this view to; see {@link within} */
   constructor(deps: MetadataDependencies, within?: { readonly store: Metadata; readonly call: OuterCall }) {
-    const { backend, clock, random, logger, onShed } = deps;
+    const { backend, clock, random, logger, loadShedding, onShed } = deps;
     this.deps = deps;
     this.call = within?.call;
     this.heldLeases = within?.store.heldLeases ?? new HeldLeases(clock);
@@ -89,7 +93,16 @@ export class Metadata implements MetadataApi, AsyncDisposable {
     const run: RunCommand = (command, timeoutMs) => this.runIdempotent(command, timeoutMs);
     const newSessions = () => new SessionManager({ clock, logger, run });
     const sessionless = { high: new WriteQueue(clock), normal: new WriteQueue(clock), low: new WriteQueue(clock) };
-    this.host = { backend, clock, random, sessions: newSessions(), lowSessions: newSessions(), sessionless, onShed };
+    this.host = {
+      backend,
+      clock,
+      random,
+      sessions: newSessions(),
+      lowSessions: newSessions(),
+      sessionless,
+      loadShedding,
+      onShed,
+    };
   }
 
   /** @internal */

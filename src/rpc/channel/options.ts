@@ -51,6 +51,10 @@ export interface ChannelOptions {
    */
   readonly silenceMs: number;
   readonly retry: RetryOptions;
+  /** Whether large requests are shed when they saturate the connection, unless their method decides that. Default true. */
+  readonly loadShedding?: boolean | undefined;
+  /** Whether aborting a call discards the replies that have arrived but were not read. Default true. */
+  readonly discardOnAbort?: boolean | undefined;
   /**
    * The age at which a connection is replaced. New calls use the new connection, and the old one is closed after its
    * last call. This limits the impact of a bug in the QUIC library or of an old certificate. `Infinity` for no limit.

@@ -112,8 +112,10 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
     if (connection.ack === undefined) connection.awaitingHello.push(this.writer);
     options?.onCarrier?.(connection);
     this.signal = watchSignals(options);
-    // The replies that precede an error of the input are still delivered.
-    this.replies.signal = eitherSignal(options?.signal, options?.context?.signal);
+    if (connection.options.discardOnAbort !== false) {
+      // The replies that precede an error of the input are still delivered.
+      this.replies.signal = eitherSignal(options?.signal, options?.context?.signal);
+    }
     onAbort(this.signal, this.onAbort);
   }
 

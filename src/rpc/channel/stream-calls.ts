@@ -3,7 +3,7 @@ import type { CallOptions, Messages, MethodRef } from '../caller.js';
 import { fairnessKeyOf } from '../fairness-key.js';
 import type { ClassLatency } from '../latency.js';
 import type { MessageQueue } from '../messages/queue.js';
-import type { TimedCall } from '../overload/load-shedder.js';
+import { isExemptFromShedding, type TimedCall } from '../overload/load-shedder.js';
 import { INTERNAL_PREFIX } from '../service.js';
 import { watchSignals } from './call.js';
 import { type CallAdmission, type CallAwaitingConnection, canCarry } from './call-admission.js';
@@ -41,7 +41,8 @@ export class StreamCalls {
     deadlineMs: number,
     settle: Settle,
   ): void {
-    const call = { startedAtMs: this.clock.nowMs(), deadlineMs, method, input, options, settle };
+    const isExempt = isExemptFromShedding(method.definition, main.options);
+    const call = { startedAtMs: this.clock.nowMs(), deadlineMs, isExempt, method, input, options, settle };
     if (this.uploads.mustWait(call)) this.enqueue(main, call);
     else this.startUnary(main, call, false);
   }

@@ -6,6 +6,17 @@ export interface TimedCall {
   readonly deadlineMs: number;
   /** The RTT to a remote caller, for whom the deadline is one trip earlier, and the reply one trip later. */
   readonly roundTripMs?: number;
+  /** An exempt call is never shed, and its timeout is no evidence of an overload. See {@link isExemptFromShedding}. */
+  readonly isExempt?: boolean;
+}
+
+/** Applies the option `loadShedding` of a method, or else that of the node on which its call waits. */
+export function isExemptFromShedding(method: SheddingOption | undefined, node: SheddingOption): boolean {
+  return (method?.loadShedding ?? node.loadShedding) === false;
+}
+
+interface SheddingOption {
+  readonly loadShedding?: boolean | undefined;
 }
 
 /**
@@ -28,6 +39,7 @@ export class LoadShedder {
 
   /** Records a call that has left the queue at `dequeuedMs`, and has now finished or timed out. */
   onEnd(call: TimedCall, dequeuedMs: number, nowMs: number): void {
+    if (call.isExempt) return;
     const isLate = nowMs >= call.deadlineMs - TIMER_SLACK_MS;
     // A late call may have been cut short, so it needed more time than it took. A single one may just have hung.
     if (!isLate) this.durations.add(nowMs - dequeuedMs);
@@ -38,6 +50,7 @@ export class LoadShedder {
 
   /** Records a call that has lost its deadline by waiting. This begins or prolongs an overload. */
   onMiss(call: TimedCall, nowMs: number): void {
+    if (call.isExempt) return;
     this.missedAtMs = nowMs;
     this.missedTimeoutMs = Math.max(timeoutOf(call), this.isOverloaded(nowMs) ? this.missedTimeoutMs : 0);
     this.overloadEndsMs = Math.max(this.overloadEndsMs, nowMs + REMEMBERED_TIMEOUTS * timeoutOf(call));
@@ -53,7 +66,7 @@ export class LoadShedder {
 
   /** Whether the overload threatens a call. One with a longer timeout outlasts those before it, and keeps its position. */
   affects(call: TimedCall, nowMs: number): boolean {
-    return this.isOverloaded(nowMs) && timeoutOf(call) <= this.missedTimeoutMs * TIMEOUT_TOLERANCE;
+    return this.isOverloaded(nowMs) && !call.isExempt && timeoutOf(call) <= this.missedTimeoutMs * TIMEOUT_TOLERANCE;
   }
 
   /** The time that a call should have left when it starts: the usual duration, the way back, and a margin. */

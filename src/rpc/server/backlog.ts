@@ -1,5 +1,4 @@
 import { type Clock, type LoopBudget, loopBudget, type Timer } from '../../base/index.js';
-import type { MethodRef } from '../caller.js';
 import type { BackloggedCall } from './backlog-flows.js';
 import { type BacklogTotals, MethodBacklog } from './method-backlog.js';
 
@@ -49,9 +48,8 @@ export class Backlog {
     return this.stepMethod !== undefined && this.totals.size > 0;
   }
 
-  /** Returns the part for a method. The methods of an actor type share one, so that an actor's calls keep their order. */
-  partFor({ name, definition }: MethodRef): MethodBacklog {
-    const key = definition.shardOf ?? name;
+  /** Returns the part with this key. Methods that share a part do not overtake each other. */
+  partFor(key: unknown): MethodBacklog {
     const part = this.parts.get(key) ?? new MethodBacklog(this.clock, this.totals);
     this.parts.set(key, part);
     return part;

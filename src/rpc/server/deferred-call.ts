@@ -1,4 +1,5 @@
 import { RpcError } from '../../base/index.js';
+import { isExemptFromShedding } from '../overload/load-shedder.js';
 import type { BackloggedCall } from './backlog-flows.js';
 import type { ConnectionCalls, ServerCall } from './connection-calls.js';
 import type { MethodBacklog } from './method-backlog.js';
@@ -26,6 +27,10 @@ export class DeferredCall implements BackloggedCall {
       this.weightBytes += HEADER_BYTES + name.length + value.length;
     this.call = call;
     this.outcome = outcome;
+  }
+
+  get isExempt(): boolean {
+    return isExemptFromShedding(this.call.served.definition, this.source.server.limits);
   }
 
   get roundTripMs(): number {

@@ -4,7 +4,7 @@ import { hasWaited, LoadShedder } from '../overload/load-shedder.js';
 import { StartPacer } from '../overload/start-pacer.js';
 import { BacklogFlows, type BackloggedCall, type Flow } from './backlog-flows.js';
 
-/** The part of the `Backlog` for one method, or for all methods of an actor type. */
+/** The part of the `Backlog` for one method, or for several whose calls keep their order. */
 export class MethodBacklog {
   size = 0;
   /** The method's position in the division of time. It grows with the time that its handlers take. */

@@ -4,12 +4,14 @@ import { chainServer, type ServerInterceptor } from '../interceptor.js';
 import { HandlerTimer, MethodCalls, type MethodLatency } from '../latency.js';
 import type { CompressionPolicy } from '../messages/payload.js';
 import { expiredError } from '../overload/errors.js';
+import { isExemptFromShedding } from '../overload/load-shedder.js';
 import {
   type AnyMethod,
   type CallContext,
   INTERNAL_PREFIX,
   isLimited,
   methodName,
+  type Service,
   type UntypedHandler,
 } from '../service.js';
 import { SlotService } from '../slot-service.js';
@@ -57,6 +59,8 @@ export type MethodTableOptions = Pick<ServerOptions, 'services' | 'interceptors'
 interface MethodHost extends BatchHost {
   /** @internal */
   readonly backlog: Backlog;
+  /** @internal */
+  readonly loadShedding?: boolean | undefined;
 }
 
 /** The methods of a server by name and by the number that its hello gives them. */
@@ -85,7 +89,7 @@ export class MethodTable {
           definition,
           slots: capacity?.pool,
           capacity,
-          backlog: backlogOf(ref, host),
+          backlog: backlogOf(ref, service, host),
           isWork: service !== SlotService,
           calls: new MethodCalls(fullName),
           timer: new HandlerTimer(),
@@ -123,11 +127,15 @@ export class MethodTable {
   }
 }
 
-function backlogOf({ name, definition }: MethodRef, host: MethodHost): MethodBacklog | undefined {
-  return name.startsWith(INTERNAL_PREFIX) || definition.batch !== undefined
-    ? undefined
-    : host.backlog.partFor({ name, definition });
+/** To keep their calls in order, the methods of an actor type share a part, and so do all methods without load shedding. */
+function backlogOf({ name, definition }: MethodRef, service: Service, host: MethodHost): MethodBacklog | undefined {
+  if (name.startsWith(INTERNAL_PREFIX) || definition.batch !== undefined) return undefined;
+  const inseparable = definition.shardOf === undefined ? [definition] : Object.values(service.methods);
+  const isExempt = inseparable.every((method) => isExemptFromShedding(method, host));
+  return host.backlog.partFor(isExempt ? EXEMPT_METHODS : (definition.shardOf ?? name));
 }
+
+const EXEMPT_METHODS = Symbol('methods without load shedding');
 
 function intercepted(
   interceptors: readonly ServerInterceptor[],

@@ -23,6 +23,7 @@ const COMMON_OPTIONS: Record<keyof MethodOptions<unknown, unknown>, true> = {
   idempotent: true,
   concurrency: true,
   concurrencyPerKey: true,
+  loadShedding: true,
   compressible: true,
   input: true,
   output: true,

@@ -121,6 +121,7 @@ export class CompleteRpcServer {
     const host = {
       clock: this.clock,
       backlog: this.backlog,
+      loadShedding: options.limits.loadShedding,
       clientFor: this.clientFor,
       onFree: () => this.grants.grantFree(),
     };

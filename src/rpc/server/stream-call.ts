@@ -156,9 +156,8 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
       this.calls.forget(call.callId, this);
       this.abortHandler(call, error);
     }
-    // What has arrived before a connection was lost is still delivered, because the caller has not withdrawn it.
-    if (error.reason === 'CONNECTION_LOST' || call?.served.right === undefined) this.inputs?.finish(error);
-    else this.inputs?.abort(error);
+    if (this.discardsInputs(error)) this.inputs?.abort(error);
+    else this.inputs?.finish(error);
     if (error.reason === 'DEADLINE') this.answerError(error);
     else if (error.reason === 'FORBIDDEN' || error.reason === 'DRAINING') this.rejectInput(error);
     else {
@@ -177,6 +176,14 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   }
 
   // Private
+
+  /** Whether the handler loses its unread messages when the call is stopped with this error. */
+  private discardsInputs({ reason }: RpcError): boolean {
+    // What has arrived before a connection was lost is still delivered, because the caller has not withdrawn it.
+    if (reason === 'CONNECTION_LOST' || this.call?.served.right === undefined) return false;
+    // No option delays a revocation.
+    return reason === 'FORBIDDEN' || this.calls.server.limits.discardOnAbort !== false;
+  }
 
   private open(flags: number, callId: number, bytes: Buffer, start: number, end: number): void {
     this.timer?.cancel();
@@ -377,6 +384,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     const closed = call.handlerOutput?.close(error);
     // Only the streams of the application have a permission.
     if (this.execution === undefined || this.streamPermission === undefined) return;
+    if (this.calls.server.limits.abandonHandlers === false) return;
     void this.calls.server.abandoned.watch(call.served, Promise.all([this.execution, closed]), () => {
       this.stopWaiting();
       this.heartbeats.stopFor(call.callId);

@@ -24,8 +24,12 @@ export class HandlerPools {
   private closing: Promise<void> | undefined;
 
   /** @param causes where the pools and their runners report that they cannot work */
-  constructor({ clock, logger }: { readonly clock: Clock; readonly logger: Logger }, causes = new UnreadyCauses()) {
-    this.runtime = { clock, logger, causes, reaper: new Reaper(logger) };
+  constructor(
+    { clock, logger }: { readonly clock: Clock; readonly logger: Logger },
+    causes = new UnreadyCauses(),
+    { loadShedding }: SharedPoolSettings = {},
+  ) {
+    this.runtime = { clock, logger, causes, loadShedding, reaper: new Reaper(logger) };
   }
 
   /**
@@ -97,6 +101,12 @@ export class HandlerPools {
     }
     return { service: { name: service.name, methods }, handlers };
   }
+}
+
+/** What the options of a worker determine for all its pools. */
+interface SharedPoolSettings {
+  /** The option `rpc.loadShedding`. */
+  readonly loadShedding?: boolean | undefined;
 }
 
 function checkImplemented(service: Service, module: string, implemented: Implemented): void {

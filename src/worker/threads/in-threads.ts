@@ -28,6 +28,16 @@ export interface ThreadOptions {
    * with `detached: true`.
    */
   readonly killPrograms?: 'all' | 'attached' | 'none' | undefined;
+  /**
+   * What happens while the pool cannot replace its last thread. With `unready`, the default, the whole worker takes no work, so
+   * that calls go to other workers. With `fail`, the pool's calls fail with `HANDLER_FAILED`, and other services continue.
+   */
+  readonly whenBroken?: 'unready' | 'fail' | undefined;
+  /**
+   * Whether a thread that has loaded a native addon is terminated after `graceMs`, once no addon is active. With false, its
+   * handler runs until it returns. Default true.
+   */
+  readonly terminateWithAddons?: boolean | undefined;
 }
 
 export interface ProcessOptions {
@@ -40,6 +50,8 @@ export interface ProcessOptions {
   readonly graceMs?: Duration | undefined;
   /** As `ThreadOptions.killPrograms`, but the default is `all`. */
   readonly killPrograms?: ThreadOptions['killPrograms'];
+  /** As `ThreadOptions.whenBroken`. */
+  readonly whenBroken?: ThreadOptions['whenBroken'];
 }
 
 /** Where and how the handlers of a service run. */
@@ -51,12 +63,15 @@ export interface PoolSettings {
   readonly threads: number | undefined;
   readonly graceMs: number;
   readonly killPrograms: KillScope;
+  readonly whenBroken: 'unready' | 'fail';
+  readonly terminateWithAddons: boolean;
 }
 
 /** Earlier releases of the package declare no `kind`, and the command line can change it, and with it a default. */
-interface DeclaredSettings extends Omit<PoolSettings, 'kind' | 'killPrograms'> {
+interface DeclaredSettings
+  extends Pick<PoolSettings, 'module' | 'threads' | 'graceMs'>,
+    Omit<ThreadOptions, 'threads' | 'graceMs'> {
   readonly kind?: PoolSettings['kind'];
-  readonly killPrograms?: KillScope | undefined;
 }
 
 export interface ThreadedImplementation extends Implementation {
@@ -123,7 +138,8 @@ export function isThreaded(implementation: Implementation): implementation is Th
 export function poolSettings({ inThreads: declared }: ThreadedImplementation): PoolSettings {
   const { module, kind = 'thread', threads, graceMs } = declared;
   const killPrograms = declared.killPrograms ?? (kind === 'thread' ? 'attached' : 'all');
-  return { module, kind, threads, graceMs, killPrograms };
+  const { whenBroken = 'unready', terminateWithAddons = true } = declared;
+  return { module, kind, threads, graceMs, killPrograms, whenBroken, terminateWithAddons };
 }
 
 /** Returns the implementations that a module exports. They may have any names, and may be in arrays. */
@@ -150,34 +166,46 @@ function moduleUrl(module: URL | string, { caller }: Names): string {
   );
 }
 
-function checkedOptions(options: PoolOptions, { caller, size }: Names): Omit<DeclaredSettings, 'module'> {
+function checkedOptions(options: PoolOptions, { caller, size, choices }: Names): Omit<DeclaredSettings, 'module'> {
   const invalid = (message: string) => new FlotillaError('OPTION_INVALID', message);
   if (!isRecord(options as unknown))
     throw invalid(`the options of ${caller} must be an object, such as { ${size}: 4 }`);
-  rejectUnknownOptions(options, [size, 'graceMs', 'killPrograms'], caller);
-  const { [size]: givenThreads, graceMs: givenGrace = GRACE_MS, killPrograms } = options;
+  rejectUnknownOptions(options, [size, 'graceMs', ...choices], caller);
+  const {
+    [size]: givenThreads,
+    graceMs: givenGrace = GRACE_MS,
+    killPrograms,
+    whenBroken,
+    terminateWithAddons,
+  } = options;
   const threads = givenThreads === undefined ? undefined : parseNumber(givenThreads);
   const graceMs = parseDuration(givenGrace);
   if (threads !== undefined && !(Number.isInteger(threads) && threads >= 1 && threads <= THREADS_MAX)) {
     throw invalid(`option ${size} is ${String(givenThreads)}; allowed: 1..${THREADS_MAX}`);
   }
   if (!(graceMs >= 0)) throw invalid(`option graceMs is ${String(givenGrace)}; allowed: ${DURATION_FORMS}`);
-  if (killPrograms !== undefined && !KILL_SCOPES.includes(killPrograms)) {
-    const given = typeof killPrograms === 'string' ? JSON.stringify(killPrograms) : String(killPrograms);
-    throw invalid(`option killPrograms of ${caller} is ${given}; allowed: ${KILL_SCOPES.join(', ')}`);
+  for (const name of choices) {
+    const value = options[name];
+    if (value === undefined || ALLOWED[name].some((allowed) => allowed === value)) continue;
+    const given = typeof value === 'string' ? JSON.stringify(value) : String(value);
+    throw invalid(`option ${name} of ${caller} is ${given}; allowed: ${ALLOWED[name].join(', ')}`);
   }
-  return { threads, graceMs, killPrograms };
+  return { threads, graceMs, killPrograms, whenBroken, terminateWithAddons };
 }
 
 type PoolOptions = ThreadOptions & ProcessOptions;
 type Names = (typeof NAMES)[keyof typeof NAMES];
 
 const NAMES = {
-  thread: { caller: 'inThreads', size: 'threads' },
-  process: { caller: 'inProcesses', size: 'processes' },
+  thread: { caller: 'inThreads', size: 'threads', choices: ['killPrograms', 'whenBroken', 'terminateWithAddons'] },
+  process: { caller: 'inProcesses', size: 'processes', choices: ['killPrograms', 'whenBroken'] },
+} as const;
+const ALLOWED = {
+  killPrograms: ['all', 'attached', 'none'],
+  whenBroken: ['unready', 'fail'],
+  terminateWithAddons: [true, false],
 } as const;
 /** The global in which a runner stores the URL of its module. */
 export const RUNNER_MODULE = Symbol.for('flotilla-rpc.runner');
 export const THREADS_MAX = 1_024;
-const KILL_SCOPES: readonly KillScope[] = ['all', 'attached', 'none'];
 const GRACE_MS = 2_000;

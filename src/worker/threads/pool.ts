@@ -35,11 +35,13 @@ export interface PoolRuntime {
   readonly logger: Logger;
   readonly reaper: Reaper;
   readonly causes: UnreadyCauses;
+  /** The option `rpc.loadShedding`. */
+  readonly loadShedding?: boolean | undefined;
 }
 
 /**
  * Keeps a fixed number of runners with one module alive, and assigns calls to them. Calls wait for a runner that is being
- * replaced. If none is left and a replacement fails or is overdue, the pool makes its worker unready.
+ * replaced. If none is left and a replacement fails or is overdue, the pool is broken, and acts as `whenBroken` says.
  */
 export class Pool implements RunnerHost, CallPool {
   readonly settings: PoolSettings;
@@ -47,6 +49,7 @@ export class Pool implements RunnerHost, CallPool {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly reaper: Reaper;
+  readonly loadShedding: boolean | undefined;
   readonly methods: CallPool['methods'] = new Map();
   readonly lenders = new Set<PooledCall>();
   readonly nestedStreams = new Set<PooledCall>();
@@ -67,13 +70,14 @@ export class Pool implements RunnerHost, CallPool {
   /** How long a replacement may take to load the module. */
   private loadMsMax = Number.POSITIVE_INFINITY;
 
-  constructor(settings: PoolSettings, { clock, logger, reaper, causes }: PoolRuntime) {
+  constructor(settings: PoolSettings, { clock, logger, reaper, causes, loadShedding }: PoolRuntime) {
     this.settings = settings;
     this.size = settings.threads ?? usableCores();
     this.clock = clock;
     this.logger = logger;
     this.reaper = reaper;
     this.causes = causes;
+    this.loadShedding = loadShedding;
     causes.onChange(() => this.rejectWaitingIfUnready());
   }
 
@@ -103,8 +107,10 @@ export class Pool implements RunnerHost, CallPool {
 
   submit(call: PooledCall): void {
     const { reason } = this.causes;
+    const stuck = this.stuck();
     if (this.state === 'closed') call.fail(new Error(CLOSED));
     else if (reason !== undefined) call.fail(asRejection(unreadyError(reason)));
+    else if (stuck !== undefined) call.fail(new Error(stuck));
     else if (this.assign(call)) this.shedder.onSpareCapacity(call.startedAtMs);
     else {
       if (this.waiting.size === 0) this.discipline = new QueueDiscipline(this.shedder);
@@ -290,11 +296,16 @@ export class Pool implements RunnerHost, CallPool {
     this.logger.error({ err }, `a ${this.settings.kind} cannot be replaced yet`);
     this.failure = failure;
     this.reportFailure();
+    if (this.settings.whenBroken === 'fail' && !this.hasRunner()) this.failWaiting(err);
   }
 
   private reportFailure(): void {
-    const hasRunner = [...this.runners].some(({ state }) => state === 'ready');
-    this.causes.set(this, hasRunner ? undefined : (this.stuck() ?? this.failure));
+    if (this.settings.whenBroken === 'fail') return;
+    this.causes.set(this, this.hasRunner() ? undefined : (this.stuck() ?? this.failure));
+  }
+
+  private hasRunner(): boolean {
+    return [...this.runners].some(({ state }) => state === 'ready');
   }
 
   /** The calls have not reached a handler, so other workers can take them. */

@@ -14,6 +14,7 @@ import {
   asRejection,
   type BatchContext,
   type CallContext,
+  isExemptFromShedding,
   type JobCall,
   jobCallOf,
   ServerCall,
@@ -33,6 +34,8 @@ export interface CallPool {
   readonly settings: PoolSettings;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** The option `rpc.loadShedding`. */
+  readonly loadShedding?: boolean | undefined;
   /** For each method of the pool, a function that lends it a slot, until the result is called. */
   readonly methods: Map<string, () => (() => void) | undefined>;
   /** The calls whose handlers wait for a method of the pool. */
@@ -95,6 +98,10 @@ export class PooledCall implements RunningCall, TimedCall {
     for (const job of this.jobs) job.onParentChange = () => pool.dispatch();
     this.streamEnded = definition.kind !== 'unary' && this.jobs.length === 0 ? deferred() : undefined;
     pool.submit(this);
+  }
+
+  get isExempt(): boolean {
+    return isExemptFromShedding(this.definition, this.pool);
   }
 
   /** Whether it is a job that waits for its children. */

@@ -35,7 +35,7 @@ export interface RuntimeEvents {
 }
 
 export function startThread(
-  { module, killPrograms }: PoolSettings,
+  { module, killPrograms, terminateWithAddons }: PoolSettings,
   { onMessage, onEnding, onExit }: RuntimeEvents,
 ): Runtime {
   const { port1: port, port2 } = new MessageChannel();
@@ -45,7 +45,7 @@ export function startThread(
   const thread = new Worker(url, { argv, workerData, transferList: [port2] });
   const { threadId } = thread;
   const outputs = [thread.stdout, thread.stderr];
-  const stopper = new ThreadStopper(thread, shared);
+  const stopper = new ThreadStopper(thread, shared, terminateWithAddons);
   let failure: Death | undefined;
   port.on('message', onMessage).unref();
   thread.on('error', (error) => {

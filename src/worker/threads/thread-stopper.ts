@@ -7,12 +7,14 @@ import { ThreadInspector } from './thread-inspector.js';
 export class ThreadStopper {
   private readonly thread: Worker;
   private readonly shared: Int32Array;
+  private readonly terminateWithAddons: boolean;
   private hasExited = false;
   private lastInspection: Promise<boolean> = Promise.resolve(false);
 
-  constructor(thread: Worker, shared: Int32Array) {
+  constructor(thread: Worker, shared: Int32Array, terminateWithAddons: boolean) {
     this.thread = thread;
     this.shared = shared;
+    this.terminateWithAddons = terminateWithAddons;
     thread.once('exit', () => {
       this.hasExited = true;
     });
@@ -21,7 +23,7 @@ export class ThreadStopper {
   /** A thread that is inside an addon answers when that returns. */
   async canInterrupt(): Promise<boolean> {
     if (!this.hasAddon) return true;
-    const isSafe = await this.inspect(askIsSafe);
+    const isSafe = this.terminateWithAddons && (await this.inspect(askIsSafe));
     // A handler whose native call has just returned can still finish, and keep its thread.
     await sleep(RETRY_MS, undefined, { ref: false });
     return isSafe;
@@ -35,6 +37,7 @@ export class ThreadStopper {
       return;
     }
     thread.unref();
+    if (!this.terminateWithAddons) return;
     for (let delayMs = RETRY_MS; !this.hasExited; delayMs = Math.min(delayMs + RETRY_MS, RETRY_MAX_MS)) {
       const checks = Atomics.load(shared, SHARED.exitChecks);
       await sleep(delayMs, undefined, { ref: false });

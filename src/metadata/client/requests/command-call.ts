@@ -34,6 +34,8 @@ export interface CommandHost {
   readonly lowSessions: SessionManager;
   /** The queues of writes with `exactlyOnce: false`. */
   readonly sessionless: Readonly<Record<WritePriority, WriteQueue>>;
+  /** The option `rpc.loadShedding`. */
+  readonly loadShedding?: boolean | undefined;
   readonly onShed?: (() => void) | undefined;
 }
 
@@ -120,6 +122,10 @@ export class CommandCall implements SharedPut, QueuedWrite {
     this.startedAtMs = host.clock.nowMs();
     this.deadlineMs = this.startedAtMs + request.timeoutMs;
     this.sizeBytes = sizeOf(request.command);
+  }
+
+  get isExempt(): boolean {
+    return this.host.loadShedding === false;
   }
 
   start(): void {

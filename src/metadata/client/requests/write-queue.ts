@@ -18,6 +18,7 @@ export type WriteOutcome = 'replied' | 'timedOut' | 'failed';
 /**
  * The writes of one priority that a client has not sent yet, in order. A write cannot be withdrawn from a send buffer or the Raft
  * log, and delays all writes after it. So in an overload the backlog is kept here, where it can be shed.
+ * A write that is exempt from shedding waits only for a slot of its session.
  */
 export class WriteQueue {
   private readonly clock: Clock;
@@ -91,7 +92,7 @@ export class WriteQueue {
     const { waiting, discipline } = this;
     const nowMs = this.clock.nowMs();
     for (let write = waiting.peek(); write !== undefined; write = waiting.peek()) {
-      const mayStart = !this.isPaused && this.hasSlot() && this.inFlightBytes < this.limit.bytes;
+      const mayStart = !this.isPaused && this.hasSlot() && (write.isExempt || this.inFlightBytes < this.limit.bytes);
       if (write.ended) waiting.shift();
       else if (nowMs >= write.deadlineMs) this.expire(write);
       else if (this.isStoreReplying(write) && discipline.sheds(write, waiting.length, nowMs)) this.reject(write);
@@ -178,8 +179,9 @@ export class WriteQueue {
     const silentMs = write.startedAtMs - this.limit.repliedAtMs;
     const isOutage =
       silentMs >= write.deadlineMs - write.startedAtMs || this.limit.isStalled(write, this.clock.nowMs());
+    // An exempt write has waited only for its session.
     write.rejected(
-      isOutage
+      isOutage || write.isExempt
         ? (this.outageError ?? RpcError.of('NO_LEADER', 'the write was not sent, because no leader answered in time'))
         : shedError('the key-value store is', 'flotilla.metadata.execute'),
     );
@@ -191,6 +193,7 @@ export class WriteQueue {
   }
 
   private startsImmediately(write: QueuedWrite, nowMs: number): boolean {
+    if (write.isExempt) return true;
     if (this.shedder.affects(write, nowMs)) return this.inFlightBytes < this.limit.bytes;
     return this.limit.allowsBurst(write, this.inFlightBytes, nowMs);
   }

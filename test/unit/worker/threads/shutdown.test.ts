@@ -10,7 +10,15 @@ describe('the shutdown of a runner', () => {
     const clock = new SimulatedClock();
     const events: string[] = [];
     const log = (_fields: object, message: string): void => void events.push(message);
-    const settings = { module: 'file:///a.js', kind: 'process', threads: 1, graceMs, killPrograms: 'all' } as const;
+    const settings = {
+      module: 'file:///a.js',
+      kind: 'process',
+      threads: 1,
+      graceMs,
+      killPrograms: 'all',
+      whenBroken: 'unready',
+      terminateWithAddons: true,
+    } as const;
     const logger = { ...silentLogger, warn: log, error: log };
     const shutdown = new Shutdown({ clock, settings, logger }, () => events.push('exit'));
     void shutdown.ended.promise.then(() => events.push('ended'));

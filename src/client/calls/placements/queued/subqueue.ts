@@ -6,6 +6,7 @@ import {
   type LoadShedder,
   type MethodRef,
   QueueDiscipline,
+  type TimedCall,
 } from '../../../../rpc/index.js';
 import { TRAFFIC_CLASSES, type TrafficClass } from '../../../../transport/index.js';
 import type { Filter } from '../../../balancing/filter.js';
@@ -14,11 +15,9 @@ import type { RemoteWorker } from '../../../workers/remote-worker.js';
 
 /** What the queue needs to know about a call. */
 export interface QueuedCall {
-  readonly call: {
+  readonly call: TimedCall & {
     readonly method: MethodRef;
     readonly options: ClusterCallOptions | undefined;
-    readonly startedAtMs: number;
-    readonly deadlineMs: number;
     readonly attempts: Attempts;
     readonly hasSmallInput: boolean;
     giveUp(error: RpcError): void;
