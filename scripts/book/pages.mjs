@@ -99,6 +99,7 @@ ${sections.reverse().join('\n\n')}
 
 /** The options that the page lists first, instead of in their groups. */
 const COMMON_OPTIONS = [
+  'compatibility',
   'rpc.timeoutMs',
   'rpc.silenceMs',
   'rpc.messageBytesMax',
@@ -123,7 +124,9 @@ const COMMON_OPTIONS = [
 
 /** `reference/options.md` from the schema in `src/config`. */
 export function optionsPage({ OPTION_DOCS, PRESET_NAMES, PRESET_TEXTS }) {
-  const sections = [...new Set(OPTION_DOCS.map(groupOf))].map((group) => optionSection(group, OPTION_DOCS));
+  // An option outside of all groups is among the common ones.
+  const groups = [...new Set(OPTION_DOCS.map(groupOf))].filter((group) => group !== '');
+  const sections = groups.map((group) => optionSection(group, OPTION_DOCS));
   const presetRows = OPTION_DOCS.filter((doc) => Object.keys(doc.presets).length > 0).map((doc) => [
     `\`${doc.key}\``,
     ...PRESET_NAMES.map((name) => withUnits(doc.presets[name] ?? '', doc.kind)),
@@ -257,7 +260,7 @@ function nodeOf(name) {
 }
 
 function groupOf({ key }) {
-  return key.slice(0, key.lastIndexOf('.'));
+  return key.split('.').slice(0, -1).join('.');
 }
 
 function nameOf({ key }) {

@@ -1,6 +1,6 @@
 import { FlotillaError, isRecord, parseDuration, parseNumber, rejectUnknownOptions } from '../base/index.js';
 import { implement, type Service } from '../rpc/index.js';
-import type { AttachedImplementation } from '../worker/index.js';
+import type { AttachedImplementation, WorkerHost } from '../worker/index.js';
 import { ActorHost } from './actor-host.js';
 import type { ActorOptions, ActorSettings } from './api.js';
 import type { ActorMethods, ActorType } from './definition/index.js';
@@ -43,22 +43,23 @@ export function implementActor<M extends ActorMethods, State>(
     service,
     handlers: Object.fromEntries(Object.keys(handlers).map((name) => [name, unattachedHandler])),
     rights: settings.permissions,
-    attach: (worker) =>
-      new ActorHost(worker, settingsOf(service, given, worker.toleratedPauseMs), service, handlers as never),
+    attach: (worker) => new ActorHost(worker, settingsOf(service, given, worker), service, handlers as never),
   };
 }
 
 function settingsOf(
   { name, methods }: Service,
   options: ActorOptions<ActorMethods, unknown>,
-  toleratedPauseMs = 0,
+  { toleratedPauseMs = 0, releaseDefaults }: Partial<WorkerHost> = {},
 ): ActorSettings {
   const invalid = (message: string) => new FlotillaError('OPTION_INVALID', `actor type ${name}: ${message}`);
   if (typeof options?.state !== 'function' || !isRecord(options.handlers as unknown)) {
     throw invalid('the options need state, a function that returns the initial state, and handlers');
   }
   rejectUnknownOptions(options, OPTION_NAMES, `actor type ${name}`);
-  const { state, store, version = 1, migrate, readOnly = [], keepChanges = false, copyState = 'onSave' } = options;
+  const { state, store, version = 1, migrate, readOnly = [] } = options;
+  const defaults = { keepChanges: false, copyState: 'onSave', ...releaseDefaults?.actors } as const;
+  const { keepChanges = defaults.keepChanges, copyState = defaults.copyState } = options;
   if (!Number.isInteger(version) || version < 1 || version > VERSION_MAX) {
     throw invalid(`option version is ${String(version)}; allowed: integers in 1..${VERSION_MAX}`);
   }
@@ -105,7 +106,7 @@ function settingsOf(
     readOnly,
     keepChanges: keeping,
     copyState,
-    streamGraceMs: number('streamGraceMs'),
+    streamGraceMs: number('streamGraceMs', defaults.streamGraceMs),
     isEvictable: breakpointMs !== undefined && options.leaseMs === undefined,
     leaseMs: number('leaseMs', breakpointMs),
     idleMs: number('idleMs'),

@@ -1,7 +1,13 @@
 import { AccessControl, AccessFollower } from '../access/index.js';
 import { DirectorClient } from '../admin/index.js';
 import { LIMITS, type SocketAddress } from '../base/index.js';
-import { type ClientSettings, classTimeoutsMs, queueSettings } from '../config/index.js';
+import {
+  type ClientSettings,
+  classTimeoutsMs,
+  queueSettings,
+  type ReleaseDefaults,
+  releaseDefaults,
+} from '../config/index.js';
 import { Metadata, RemoteBackend } from '../metadata/index.js';
 import { channelOpener, closeSockets, commonMetrics, type NodeRuntime } from '../node/index.js';
 import type { Metric } from '../observability/index.js';
@@ -35,7 +41,7 @@ export interface CommonParts {
   readonly runtime: Pick<NodeRuntime, 'clock' | 'random' | 'logger' | 'resolve'>;
   readonly settings: Pick<
     ClientSettings,
-    'balancing' | 'network' | 'outlier' | 'reconnect' | 'retry' | 'rpc' | 'transport'
+    'balancing' | 'compatibility' | 'network' | 'outlier' | 'reconnect' | 'retry' | 'rpc' | 'transport'
   >;
   readonly directors: readonly SocketAddress[];
   readonly open: (target: ChannelTarget) => NodeChannel;
@@ -70,6 +76,8 @@ export interface ClusterClientDependencies {
   readonly accessFollower?: AccessFollower | undefined;
   readonly interceptors: readonly ClientInterceptor<ClusterCallOptions>[];
   readonly measure: () => readonly Metric[];
+  /** @internal */
+  readonly releaseDefaults?: ReleaseDefaults;
   /** Creates the metadata client. Called when it is first used. */
   readonly openMetadata: () => Metadata;
   /** Closes the sockets. */
@@ -142,7 +150,18 @@ export function assembleClient(
   const accessFollower = accessFollowerOf(options, channels, () => watcher.directors.current);
   const dispose = disposerOf(channels, options);
   const { measure = () => [] } = options;
-  return { table, env, registry, watcher, accessFollower, measure, openMetadata, interceptors, dispose };
+  return {
+    table,
+    env,
+    registry,
+    watcher,
+    accessFollower,
+    measure,
+    openMetadata,
+    interceptors,
+    dispose,
+    releaseDefaults: releaseDefaults(settings.compatibility),
+  };
 }
 
 /** Creates the client's workers, which keep its router and its queue up to date. */

@@ -123,6 +123,11 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
     return this.openedMetadata;
   }
 
+  /** What the option `compatibility` selects. @internal */
+  get releaseDefaults(): ClusterClientDependencies['releaseDefaults'] {
+    return this.deps.releaseDefaults;
+  }
+
   /** Returns the typed client of a service: `client.service(Text).count({ text }, { filter: 'zone=a' })`. */
   service<M extends Methods>(service: Service<M>): ServiceClient<M, ClusterCallOptions> {
     const known = this.services.get(service) as ServiceClient<M, ClusterCallOptions> | undefined;

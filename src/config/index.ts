@@ -1,4 +1,11 @@
 export { optionWarnings } from './check-combinations.js';
+export {
+  COMPATIBILITY_VARIABLE,
+  DEFAULT_COMPATIBILITY,
+  RELEASE_DEFAULTS,
+  type ReleaseDefaults,
+  releaseDefaults,
+} from './compatibility.js';
 export { type ConfigFile, loadConfigFile, parseConfig } from './config-file.js';
 export { CONNECTIONS_PER_PEER } from './connection-limits.js';
 export {
@@ -36,6 +43,7 @@ export type {
   BackoffSettings,
   BalancingSettings,
   ClientGroups,
+  Compatibility,
   Options,
   Settings,
   WorkerGroups,

@@ -7,6 +7,7 @@ import {
   type MetadataSettings,
   optionWarnings,
   queueSettings,
+  releaseDefaults,
   serverLimits,
 } from '../config/index.js';
 import type { EtcdGatewayOptions, EtcdHost } from '../etcd/index.js';
@@ -65,6 +66,7 @@ export async function directorDependencies(
   const peers = await peersOf(given, runtime.endpoint.address);
   for (const mistake of optionWarnings(settings)) runtime.logger.warn({}, mistake);
   const address = advertised(given.advertise, peers?.get(runtime.identity.id), runtime);
+  const { developmentClusters } = releaseDefaults(settings.compatibility);
   return {
     runtime,
     storage,
@@ -92,7 +94,7 @@ export async function directorDependencies(
     queuedCallsMax: settings.rpc.queuedCallsMax,
     queues: queueSettings(settings),
     operators: given.operators,
-    workersMayCall: given.workersMayCall,
+    workersMayCall: given.workersMayCall && developmentClusters?.workersMayCall !== false,
     audit: given.audit,
     etcd:
       given.etcd === undefined

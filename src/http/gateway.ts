@@ -33,7 +33,7 @@ export type FetchHandler = (request: Request) => Promise<Response>;
  * @throws FlotillaError `OPTION_INVALID`
  */
 export function createGateway(client: ClusterClient, options: GatewayOptions): FetchHandler {
-  const settings = readSettings(options);
+  const settings = readSettings(options, client?.releaseDefaults?.gateway);
   const exposure = new Exposure(client, settings.services);
   const jobs = new JobRoutes(client, exposure, settings.jobs);
   const serve: FetchHandler = async (request) => {

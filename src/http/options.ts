@@ -64,7 +64,7 @@ type User = string | null | undefined;
 export type GatewaySettings = ReturnType<typeof readSettings>;
 
 /** @throws FlotillaError `OPTION_INVALID` */
-export function readSettings(given: GatewayOptions) {
+export function readSettings(given: GatewayOptions, defaults: Pick<GatewayOptions, 'strictJson'> = {}) {
   // The gateway would be open to everybody if a misspelt `authenticate` were ignored.
   const options = READER.readStrictly(given);
   return {
@@ -79,7 +79,7 @@ export function readSettings(given: GatewayOptions) {
     responseHeaders: options.responseHeaders ?? [],
     messageBytesMax: Number(options.messageBytesMax ?? 2 ** 20),
     uploadBytesMax: Number(options.uploadBytesMax ?? 64 * 2 ** 20),
-    strictJson: options.strictJson ?? true,
+    strictJson: options.strictJson ?? defaults.strictJson ?? true,
     keepAliveMs: Number(options.keepAliveMs ?? 15_000),
     stallTimeoutMs: Number(options.stallTimeoutMs ?? 60_000),
     drainSignal: options.drainSignal,

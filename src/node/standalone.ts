@@ -6,11 +6,15 @@ import { FlotillaError, OPTION, OptionReader, type PeerIdentity, parseSize, SIZE
 import {
   bufferBytesMax,
   CONNECTIONS_PER_PEER,
+  type Compatibility,
   channelSettings,
+  DEFAULT_COMPATIBILITY,
   definedOnly,
   parseOptions,
   parseTransportOptions,
+  queueSettings,
   replyCompression,
+  type Settings,
   schedulerSettings,
   serverLimits,
 } from '../config/index.js';
@@ -93,8 +97,18 @@ export class ClassScheduler extends TrafficClassScheduler {
 export interface ChannelOptions
   extends Pick<
     CompleteChannelOptions,
-    'endpoint' | 'target' | 'identity' | 'clock' | 'random' | 'logger' | 'interceptors'
+    | 'endpoint'
+    | 'target'
+    | 'identity'
+    | 'clock'
+    | 'random'
+    | 'logger'
+    | 'interceptors'
+    | 'loadShedding'
+    | 'discardOnAbort'
   > {
+  /** Selects the defaults of an earlier release. Default: `FLOTILLA_COMPATIBILITY`. */
+  readonly compatibility?: Compatibility | undefined;
   /** A second endpoint for bulk traffic. Without it, bulk streams share the connection at the lowest priority. */
   readonly bulkEndpoint?: (StreamEndpoint & Partial<Pick<Endpoint, 'datagrams'>>) | undefined;
   /** Default timeout of unary and client-streaming calls, in milliseconds; 0 for none. */
@@ -126,6 +140,8 @@ export class RpcChannel extends CompleteRpcChannel {
 }
 
 export interface ServerOptions extends Omit<CompleteServerOptions, 'limits' | 'compression'> {
+  /** Selects the defaults of an earlier release. Default: `FLOTILLA_COMPATIBILITY`. */
+  readonly compatibility?: Compatibility | undefined;
   readonly limits?: Partial<ServerLimits> | undefined;
   /** Compression of replies. Default: none. */
   readonly compression?: Partial<CompressionPolicy> | undefined;
@@ -137,7 +153,9 @@ export interface ServerOptions extends Omit<CompleteServerOptions, 'limits' | 'c
 export class RpcServer extends CompleteRpcServer {
   /** @throws FlotillaError `SERVICE_INVALID` when two services define the same method */
   constructor(options: ServerOptions) {
-    const limits = { ...SERVER_LIMITS, ...options.limits };
+    const defaults = serverLimits(defaultSettings(options.compatibility));
+    // A standalone server does not know the `connectionsMax` of its endpoints, so it takes the smallest default.
+    const limits = { ...defaults, connectionsPerPeerMax: CONNECTIONS_PER_PEER.min, ...options.limits };
     super({ ...options, limits, compression: compressionPolicy(REPLIES, options.compression) });
   }
 }
@@ -166,6 +184,7 @@ function channelOptions(options: ChannelOptions): CompleteChannelOptions {
   const timeouts = timeoutMs === undefined ? CHANNEL.classTimeoutsMs : sameForAll(timeoutMs);
   const { attemptsMax, backoff, budget } = SETTINGS.retry;
   return {
+    ...queueSettings(defaultSettings(options.compatibility)),
     ...given,
     // An endpoint without a kernel socket, such as an in-memory one, uses host names that DNS cannot resolve.
     resolve: given.endpoint.segmentation === undefined ? undefined : resolveHost,
@@ -180,6 +199,11 @@ function channelOptions(options: ChannelOptions): CompleteChannelOptions {
     connectionStreamsMax: given.connectionStreamsMax ?? CHANNEL.connectionStreamsMax,
     unreadStreamsMax: CHANNEL.unreadStreamsMax,
   };
+}
+
+/** The environment variables for the protocol and the engine are left to the endpoints. */
+function defaultSettings(compatibility: Compatibility | undefined): Settings {
+  return parseOptions({ compatibility, transport: { protocol: 'auto', engine: 'auto' } });
 }
 
 function sameForAll(timeoutMs: number): Record<TrafficClass, number> {
@@ -206,11 +230,9 @@ const CLASS_TIMEOUTS = new OptionReader('OPTION_INVALID', {
   data: OPTION.duration,
   bulk: OPTION.duration,
 });
-// Setting these two explicitly keeps an invalid environment variable from failing the import.
-const SETTINGS = parseOptions({ transport: { protocol: 'auto', engine: 'auto' } });
+// Naming the release keeps an invalid environment variable from failing the import.
+const SETTINGS = defaultSettings(DEFAULT_COMPATIBILITY);
 const BUFFERS = new BufferBudget(bufferBytesMax(SETTINGS, systemMemoryBytes()));
 const SCHEDULING = schedulerSettings(SETTINGS);
 const CHANNEL = channelSettings(SETTINGS);
-/** A standalone server does not know the `connectionsMax` of its endpoints, so it takes the smallest default. */
-const SERVER_LIMITS = { ...serverLimits(SETTINGS), connectionsPerPeerMax: CONNECTIONS_PER_PEER.min };
 const REPLIES = replyCompression(SETTINGS);

@@ -1,5 +1,6 @@
 import { type Duration, FlotillaError, messageOf, OPTION, OptionReader, oneOf, parseDuration } from '../base/index.js';
 import type { ClusterClient } from '../client/index.js';
+import { releaseDefaults } from '../config/index.js';
 import { ambiguityOf } from './cron-dialects.js';
 import type { OccurrencePolicy } from './plan.js';
 import { cronTimetable, intervalTimetable, type Timetable } from './timetable.js';
@@ -95,7 +96,10 @@ export function checkSchedule(name: string, options: ScheduleOptions, handler: J
 }
 
 function timetableOf({ every, cron, timeZone, strictCron }: ScheduleOptions): Timetable {
-  if (cron !== undefined && every === undefined) return cronTimetable(cron.trim(), timeZone ?? 'UTC', strictCron);
+  if (cron !== undefined && every === undefined) {
+    // The expression is checked before any worker has the schedule, so only the environment can select a release.
+    return cronTimetable(cron.trim(), timeZone ?? 'UTC', strictCron ?? releaseDefaults().schedules?.strictCron);
+  }
   if (every === undefined || cron !== undefined) throw new Error('give either every or cron');
   if (timeZone !== undefined) throw new Error('timeZone applies only to cron');
   return intervalTimetable(within('every', every, 100, 366 * DAY_MS));

@@ -14,8 +14,8 @@ export interface RunResult {
  * @param isInterrupted also true if that abort is overdue, because the process was paused
  */
 export async function execute(
-  { name, handler, timeoutMs, timetable, abandonRuns = true }: ScheduleDefinition,
-  { clock, logger }: WorkerHost,
+  { name, handler, timeoutMs, timetable, abandonRuns }: ScheduleDefinition,
+  { clock, logger, releaseDefaults }: WorkerHost,
   context: JobContext,
   isInterrupted: () => boolean,
 ): Promise<RunResult> {
@@ -31,7 +31,8 @@ export async function execute(
     if (!Number.isFinite(timeoutMs)) await work;
     else if (!(await waitAtMost(clock, timeoutMs, work))) {
       timeout.abort(RpcError.of('DEADLINE', `the run took more than ${timeoutMs} ms`));
-      if (!abandonRuns) await work;
+      const mayAbandon = abandonRuns ?? releaseDefaults?.schedules?.abandonRuns ?? true;
+      if (!mayAbandon) await work;
       else if (!(await waitAtMost(clock, CLEANUP_MS, work))) {
         logger.warn({ ...fields, timeoutMs }, MAY_OVERLAP);
         const logEnd = (): void => logger.warn(fields, 'an abandoned run of a schedule has ended');

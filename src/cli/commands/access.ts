@@ -158,7 +158,7 @@ async function sendNeeds(file: string): Promise<number> {
 
 async function needs(file: string, json: boolean): Promise<number> {
   const { askRules } = await import('../supervise/ask-rules.js');
-  const rules = await askRules(file);
+  const { rules } = await askRules(file);
   const quoted = (word: string) => `'${escapeText(word).replaceAll("'", `'\\''`)}'`;
   if (json) printJson(rules);
   else for (const { who, rights } of rules) print(`flotilla access grant ${[who, ...rights].map(quoted).join(' ')}`);

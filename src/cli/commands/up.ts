@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import type { Command } from 'commander';
 import { formatAddress, messageOf, parseAddress } from '../../base/index.js';
 import { initCertificates } from '../../certs/index.js';
+import { releaseDefaults } from '../../config/index.js';
 import { grantCommand, grantToWorkers, requiredPermissions } from '../../worker/index.js';
 import { withAdmin } from '../connect-client.js';
 import { EXIT_FAILED, EXIT_OK, EXIT_USAGE, errorLine, type Finish, UsageError } from '../failure.js';
@@ -10,6 +11,7 @@ import { address, ETCD_HTTP_WRITES, etcdAddress, httpAddress, wholeNumber } from
 import { addServiceFlags, type ServiceFlags, serviceArgs } from '../input/service-flags.js';
 import {
   addServing,
+  exportCompatibility,
   HTTP_TOKEN_HELP,
   httpMetadata,
   optionsOf,
@@ -81,7 +83,7 @@ async function runUp(flags: UpFlags): Promise<number> {
   if (flags.watch && flags.service === undefined) throw new UsageError('--watch needs --service FILE');
   serveWithoutReader();
   // Mistakes in the options or the service file are reported here once, instead of by every process.
-  optionsOf(flags);
+  exportCompatibility(optionsOf(flags));
   if (flags.httpToken !== undefined) readToken(flags.httpToken);
   const permissions = await currentPermissions(flags);
   await makeCertificates(flags);
@@ -134,8 +136,9 @@ async function runCluster(flags: UpFlags, data: ClusterData, permissions: readon
 /** Loads the module in a child process, so that none of its code, memory or programs remain in this one. */
 async function currentPermissions(flags: UpFlags): Promise<readonly string[]> {
   if (flags.service === undefined) return requiredPermissions(await loadServices(flags));
-  const rules = await askRules(flags.service);
-  return rules.flatMap(({ rights }) => rights).filter((right) => !right.startsWith('call:'));
+  const { required } = await askRules(flags.service);
+  const mayCallAll = releaseDefaults(optionsOf(flags).compatibility).developmentClusters?.workersMayCall ?? true;
+  return mayCallAll ? required.filter((right) => !right.startsWith('call:')) : required;
 }
 
 /** @throws UsageError when the directors would need ports above 65535 */

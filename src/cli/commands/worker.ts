@@ -9,6 +9,7 @@ import { address, addressList, httpAddress, reachableAddress, workerIdentifier }
 import { addServiceFlags, type ServiceFlags } from '../input/service-flags.js';
 import {
   addServingNode,
+  exportCompatibility,
   HTTP_HELP,
   HTTP_TOKEN_HELP,
   type HttpFlags,
@@ -58,6 +59,7 @@ async function runWorker(flags: WorkerFlags): Promise<number> {
   const chosen = flags.id ?? idFor(listen);
   const id = chosen.replace(/-\*$/, () => `-${randomBytes(4).toString('hex')}`);
   const options = servingOptionsOf(flags);
+  exportCompatibility(options);
   const logger = createLogger({ level: flags.logLevel, base: { role: 'worker', id } });
   const http = httpOption(flags);
   // Loading a service can take arbitrarily long. Signals still have their default effect here, but the parent uses IPC.

@@ -4,11 +4,17 @@ import { INTERNAL_PREFIX } from '../../rpc/index.js';
 import { importModule, isThreaded, killTree, requiredPermissions } from '../../worker/index.js';
 import { loadServices } from './load-services.js';
 
+export interface ModuleNeeds {
+  readonly rules: AccessRule[];
+  /** The permissions of workers without which the module's actors and schedules do not work. */
+  readonly required: readonly string[];
+}
+
 /** The child process of `askRules`. */
 export async function sendRules(file: string): Promise<void> {
   process.once('disconnect', () => killTree(process.pid));
   const result = await neededRules(file).then(
-    (rules) => ({ rules }),
+    (needs) => ({ needs }),
     (error: unknown) => ({ failure: messageOf(error) }),
   );
   await new Promise((resolve) => process.send?.(result, resolve));
@@ -21,7 +27,7 @@ export async function sendRules(file: string): Promise<void> {
  *
  * @throws CommandFailure as `loadServices`
  */
-async function neededRules(file: string): Promise<AccessRule[]> {
+async function neededRules(file: string): Promise<ModuleNeeds> {
   const defined = new Set<string>();
   // `defineService` fills it, in any copy of the package.
   Reflect.set(globalThis, Symbol.for('flotilla-rpc.defined'), defined);
@@ -32,8 +38,10 @@ async function neededRules(file: string): Promise<AccessRule[]> {
     .map(({ service }) => service.name);
   const calls = (names: readonly string[]) =>
     names.filter((name) => !name.startsWith(INTERNAL_PREFIX)).map((name) => `call:${name}.*`);
-  return [
-    { who: 'worker:*', rights: [...new Set([...requiredPermissions(services), ...calls([...served, ...defined])])] },
+  const required = requiredPermissions(services);
+  const rules = [
+    { who: 'worker:*', rights: [...new Set([...required, ...calls([...served, ...defined])])] },
     { who: 'client:*', rights: calls(served) },
   ].filter(({ rights }) => rights.length > 0);
+  return { rules, required };
 }

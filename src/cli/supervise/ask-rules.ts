@@ -1,7 +1,7 @@
 import { fork } from 'node:child_process';
-import type { AccessRule } from '../../access/index.js';
 import { killTree } from '../../worker/index.js';
 import { CommandFailure } from '../failure.js';
+import type { ModuleNeeds } from '../serving/needed-rules.js';
 
 /**
  * Returns the rules that a service module needs. A child process loads it, because a module can be imported only once, and
@@ -10,7 +10,7 @@ import { CommandFailure } from '../failure.js';
  *
  * @throws CommandFailure when the module does not load
  */
-export function askRules(file: string): Promise<AccessRule[]> {
+export function askRules(file: string): Promise<ModuleNeeds> {
   if (stopLast === undefined) process.once('exit', () => stopLast?.());
   stopLast?.();
   return new Promise((resolve, reject) => {
@@ -26,8 +26,8 @@ export function askRules(file: string): Promise<AccessRule[]> {
     };
     stopLast = stop;
     child
-      .on('message', ({ rules, failure }: { rules?: AccessRule[]; failure?: string }) => {
-        if (rules !== undefined) resolve(rules);
+      .on('message', ({ needs, failure }: { needs?: ModuleNeeds; failure?: string }) => {
+        if (needs !== undefined) resolve(needs);
         else if (failure !== undefined) reject(new CommandFailure(failure));
       })
       .on('error', reject)

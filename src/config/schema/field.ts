@@ -7,6 +7,7 @@ import * as v from 'valibot';
 import {
   DURATION_FORMS,
   type Duration,
+  FlotillaError,
   parseDuration,
   parseNumber,
   parseSize,
@@ -56,10 +57,31 @@ export function ratio(range: Range, text: FieldText) {
 
 export function choice<const Choice extends string>(choices: readonly Choice[], text: FieldText) {
   const allowed = choices.join(', ');
+  const message = ({ input }: { readonly input: unknown }): string => {
+    const lacksQuotes = typeof input === 'number' && choices.some((known) => known === String(input));
+    return lacksQuotes ? `${allowed} (in quotes: "${input}")` : allowed;
+  };
   return v.pipe(
-    v.custom<Choice>((input) => choices.some((known) => known === input), allowed),
+    v.custom<Choice>((input) => choices.some((known) => known === input), message),
     v.metadata({ ...text, kind: 'choice', allowed } satisfies FieldMetadata),
   );
+}
+
+/**
+ * Reads the default of a {@link choice} from an environment variable. An empty variable counts as unset.
+ *
+ * @throws FlotillaError `OPTION_INVALID`
+ */
+export function choiceFromEnvironment<Choice extends string>(
+  variable: string,
+  choices: readonly Choice[],
+  unset: Choice,
+): Choice {
+  const given = process.env[variable] || unset;
+  const known = choices.find((each) => each === given);
+  if (known !== undefined) return known;
+  const problem = `the environment variable ${variable} is ${JSON.stringify(given)}; allowed: ${choices.join(', ')}`;
+  throw new FlotillaError('OPTION_INVALID', problem);
 }
 
 /** A size, or one of the given words. */

@@ -11,13 +11,25 @@ import {
   retrySchema,
   rpcSchema,
 } from './calls.js';
+import { choice } from './field.js';
 import { type GossipSettings, gossipSchema } from './gossip.js';
 import { metadataSchema } from './metadata.js';
 import { networkSchema } from './network.js';
 import { raftSchema } from './raft.js';
 import { type TransportSettings, transportSchema } from './transport.js';
 
+export const COMPATIBILITIES = ['0.3', '0.4', '0.5'] as const;
+
+/** A release whose defaults a program can select. */
+export type Compatibility = (typeof COMPATIBILITIES)[number];
+
 export const optionsSchema = v.strictObject({
+  compatibility: v.optional(
+    choice(COMPATIBILITIES, {
+      what: 'Selects the defaults of an earlier release, also for the actors, pools and schedules of a worker and the gateway of a client.',
+      defaultText: '0.5, or `FLOTILLA_COMPATIBILITY` if set',
+    }),
+  ),
   transport: v.optional(transportSchema, {}),
   network: v.optional(networkSchema, {}),
   rpc: v.optional(rpcSchema, {}),

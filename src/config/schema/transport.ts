@@ -1,7 +1,7 @@
 import * as v from 'valibot';
-import { FlotillaError, LIMITS } from '../../base/index.js';
+import { LIMITS } from '../../base/index.js';
 import { CONNECTIONS_PER_PEER } from '../connection-limits.js';
-import { choice, duration, flag, integer, size, sizeOr } from './field.js';
+import { choice, choiceFromEnvironment, duration, flag, integer, size, sizeOr } from './field.js';
 
 const KiB = 2 ** 10;
 const MiB = 2 ** 20;
@@ -190,19 +190,10 @@ export function resolveTransport(
   const { idleTimeoutMs } = parsed;
   return {
     ...parsed,
-    protocol: parsed.protocol ?? fromEnvironment('FLOTILLA_PROTOCOL', PROTOCOLS),
-    engine: parsed.engine ?? fromEnvironment('FLOTILLA_ENGINE', ENGINES),
+    protocol: parsed.protocol ?? choiceFromEnvironment('FLOTILLA_PROTOCOL', PROTOCOLS, 'auto'),
+    engine: parsed.engine ?? choiceFromEnvironment('FLOTILLA_ENGINE', ENGINES, 'auto'),
     keepAliveMs: parsed.keepAliveMs ?? Math.min(10_000, idleTimeoutMs / 3),
     // An unread stream must not use up the window of its connection.
     streamWindowBytes: parsed.streamWindowBytes ?? Math.min(4 * MiB, Math.floor(sharedWindowBytes / 4)),
   };
-}
-
-/** @throws FlotillaError `OPTION_INVALID` */
-function fromEnvironment<Choice extends string>(variable: string, choices: readonly Choice[]): Choice {
-  const given = process.env[variable] || 'auto';
-  const known = choices.find((each) => each === given);
-  if (known !== undefined) return known;
-  const problem = `the environment variable ${variable} is ${JSON.stringify(given)}; allowed: ${choices.join(', ')}`;
-  throw new FlotillaError('OPTION_INVALID', problem);
 }

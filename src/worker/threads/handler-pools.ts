@@ -1,4 +1,5 @@
 import { type Clock, FlotillaError, type Logger } from '../../base/index.js';
+import type { ReleaseDefaults } from '../../config/index.js';
 import {
   type CallContext,
   type Implementation,
@@ -7,6 +8,7 @@ import {
   type Service,
   type UntypedHandler,
 } from '../../rpc/index.js';
+import type { ServiceDefaults } from '../attachment.js';
 import { UnreadyCauses } from '../readiness/causes.js';
 import { isThreaded, poolSettings, RUNNER_MODULE } from './in-threads.js';
 import { handlerKind, type Implemented } from './messages.js';
@@ -20,6 +22,7 @@ export class HandlerPools {
   /** Gives a method one more slot, until the result is called. */
   lendSlot: ((method: string) => () => void) | undefined;
   private readonly runtime: PoolRuntime;
+  private readonly releaseDefaults: ReleaseDefaults;
   private readonly pools: { readonly key: string; readonly pool: Pool; readonly started: Promise<Implemented> }[] = [];
   private closing: Promise<void> | undefined;
 
@@ -27,8 +30,9 @@ export class HandlerPools {
   constructor(
     { clock, logger }: { readonly clock: Clock; readonly logger: Logger },
     causes = new UnreadyCauses(),
-    { loadShedding }: SharedPoolSettings = {},
+    { loadShedding, releaseDefaults = {} }: ServiceDefaults = {},
   ) {
+    this.releaseDefaults = releaseDefaults;
     this.runtime = { clock, logger, causes, loadShedding, reaper: new Reaper(logger) };
   }
 
@@ -46,7 +50,7 @@ export class HandlerPools {
         continue;
       }
       const { service } = implementation;
-      const settings = poolSettings(implementation);
+      const settings = poolSettings(implementation, this.releaseDefaults);
       if (Reflect.get(globalThis, RUNNER_MODULE) === settings.module) {
         throw new FlotillaError(
           'SERVICE_INVALID',
@@ -101,12 +105,6 @@ export class HandlerPools {
     }
     return { service: { name: service.name, methods }, handlers };
   }
-}
-
-/** What the options of a worker determine for all its pools. */
-interface SharedPoolSettings {
-  /** The option `rpc.loadShedding`. */
-  readonly loadShedding?: boolean | undefined;
 }
 
 function checkImplemented(service: Service, module: string, implemented: Implemented): void {

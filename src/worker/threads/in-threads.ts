@@ -9,6 +9,7 @@ import {
   parseNumber,
   rejectUnknownOptions,
 } from '../../base/index.js';
+import type { ReleaseDefaults } from '../../config/index.js';
 import type { Implementation, Service } from '../../rpc/index.js';
 import type { KillScope } from './process-tree.js';
 
@@ -135,10 +136,12 @@ export function isThreaded(implementation: Implementation): implementation is Th
   return 'inThreads' in implementation;
 }
 
-export function poolSettings({ inThreads: declared }: ThreadedImplementation): PoolSettings {
+export function poolSettings({ inThreads: declared }: ThreadedImplementation, defaults: ReleaseDefaults): PoolSettings {
   const { module, kind = 'thread', threads, graceMs } = declared;
-  const killPrograms = declared.killPrograms ?? (kind === 'thread' ? 'attached' : 'all');
-  const { whenBroken = 'unready', terminateWithAddons = true } = declared;
+  const killPrograms =
+    declared.killPrograms ?? (kind === 'thread' ? (defaults.threads?.killPrograms ?? 'attached') : 'all');
+  const whenBroken = declared.whenBroken ?? defaults.pools?.whenBroken ?? 'unready';
+  const terminateWithAddons = declared.terminateWithAddons ?? defaults.threads?.terminateWithAddons ?? true;
   return { module, kind, threads, graceMs, killPrograms, whenBroken, terminateWithAddons };
 }
 

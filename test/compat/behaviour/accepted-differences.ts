@@ -1,75 +1,15 @@
 import type { Difference } from './differences.js';
 
+interface AcceptedDifference extends Difference {
+  readonly reason: `${'Corrected' | 'Reworded' | 'Not promised'}: ${string}`;
+}
+
 /**
- * The tests of releases that fail against the current package. Only four causes are acceptable: two releases contradict each other
- * and a setting selects between them, a wrong result was corrected, a message was reworded, or the test checks a detail that was
- * never promised. Anything else breaks programs, and must be fixed.
+ * The tests of releases that fail against the current package, although it runs with their release's `compatibility`. The only
+ * acceptable change of behaviour is a corrected wrong result. The other entries are tests that check the wording of a message, or
+ * a detail that was never promised. Anything else breaks programs, and must be fixed.
  */
-export const ACCEPTED_DIFFERENCES: readonly Difference[] = [
-  {
-    reason: "Contradiction: 0.3.0 keeps references and class instances in an actor's state. Set `copyState: 'always'`.",
-    tests: [
-      { file: '0.4.0/test/sim/actors/state.test.ts', title: 'work that a failed call has left', error: 'cents: -50' },
-      { file: '0.4.0/test/sim/actors/state.test.ts', title: 'nothing of a later call', error: "[ 'stream', 'call' ]" },
-      { file: '0.4.0/test/sim/actors/state.test.ts', title: 'after a save as after a reload', error: "'Note'" },
-    ],
-  },
-  {
-    reason: "Contradiction: in 0.3.0, a detached program outlives its thread. Set `killPrograms: 'all'`.",
-    tests: [
-      {
-        file: '0.4.0/test/integration/worker/thread-failures.slow.ts',
-        title: 'kills the programs of a handler that exits, in threads',
-        error: null,
-      },
-      {
-        file: '0.4.0/test/integration/worker/thread-failures.slow.ts',
-        title: 'kills the programs of a handler that it stops, in threads',
-        error: null,
-      },
-    ],
-  },
-  {
-    reason: 'Contradiction: 0.3.0 ends a thread with an addon that hangs in JavaScript. Raise `graceMs`.',
-    tests: [
-      {
-        file: '0.4.0/test/integration/worker/thread-failures.slow.ts',
-        title: 'replaces stuck threads that have an addon without terminating them',
-        error: 'expected a rejection',
-      },
-    ],
-  },
-  {
-    reason: "Contradiction: 0.4.0 gives certificates equal shares of a pool. Set `rpc.slotOrder: 'priority'`.",
-    tests: [
-      {
-        file: '0.3.0/test/sim/queue/queue.test.ts',
-        title: 'starts calls by priority',
-        error: 'expected [ +0, 2, 6, 3, 4, 5, 1 ]',
-      },
-      {
-        file: '0.3.0/test/sim/queue/queue.test.ts',
-        title: 'keeps a slot reserved while',
-        error: 'expected [ +0, 2, 1 ]',
-      },
-    ],
-  },
-  {
-    reason:
-      'Contradiction: in 0.4.0, the workers of a local cluster may call services. Remove `call:*` from their rule.',
-    tests: [
-      {
-        file: '0.2.0/test/integration/cluster/context-client.test.ts',
-        title: 'which begins with none',
-        error: 'expected a rejection',
-      },
-      {
-        file: '0.3.0/test/integration/cluster/context-client.test.ts',
-        title: 'none by default',
-        error: 'expected a rejection',
-      },
-    ],
-  },
+export const ACCEPTED_DIFFERENCES: readonly AcceptedDifference[] = [
   {
     reason: "Corrected: a call's deadline was 100 ms later than the HTTP client's. It still ejects no worker.",
     tests: [
@@ -113,17 +53,6 @@ export const ACCEPTED_DIFFERENCES: readonly Difference[] = [
         file: '0.3.0/test/unit/http/browser/json-form.test.ts',
         title: 'would be lost in transit',
         error: 'to throw TypeError',
-      },
-    ],
-  },
-  {
-    reason:
-      'Corrected: a call that no runner can take has not failed in a handler. It waits for a worker that is ready.',
-    tests: [
-      {
-        file: '0.4.0/test/integration/worker/thread-failures.slow.ts',
-        title: 'fails calls while a replacement cannot load the module',
-        error: null,
       },
     ],
   },

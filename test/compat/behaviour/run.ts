@@ -1,6 +1,8 @@
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { DEFAULT_COMPATIBILITY } from '../../../src/config/index.js';
+import { COMPATIBILITIES } from '../../../src/config/schema/options.js';
 import { type FileResult, fileFailure } from '../../runner/messages.js';
 import type { Report } from '../../runner/report.js';
 import { mayRetry, testTimeoutMs } from '../../runner/test-files.js';
@@ -48,12 +50,15 @@ function targetOf({ file }: ReleasedTest): Target {
   return file.isSimulated ? 'modules' : 'package';
 }
 
-async function runFile({ id, file: { path } }: ReleasedTest, stage: string): Promise<FileResult> {
+async function runFile({ id, release, file: { path } }: ReleasedTest, stage: string): Promise<FileResult> {
   const omitted = omittedTitles(id, ACCEPTED_DIFFERENCES);
   if (path.startsWith(DEMO.folder)) omitted.push(DEMO.omittedTitle);
   // Only the embeddings example downloads something.
   const env = path.includes('/embeddings.') ? process.env : { ...process.env, ...WITHOUT_EXTRA_AUTHORITIES };
-  const child = new TestProcess('normal', { cwd: stage, env });
+  const child = new TestProcess('normal', {
+    cwd: stage,
+    env: { ...env, FLOTILLA_COMPATIBILITY: compatibilityOf(release.version) },
+  });
   const result = await child.run({ file: path, grep: patternWithout(omitted) });
   const problem = await child.close(testTimeoutMs());
   if (result.failed.length === 0) {
@@ -61,6 +66,13 @@ async function runFile({ id, file: { path } }: ReleasedTest, stage: string): Pro
     if (result.passed + result.skipped.length === 0) return fileFailure(id, 'it ran no test');
   }
   return applyDifferences({ ...result, file: id }, ACCEPTED_DIFFERENCES);
+}
+
+/** The setting for a program of a release. Older programs take the oldest one, and those since 0.5.0 need none. */
+function compatibilityOf(version: string): string {
+  const { compare } = new Intl.Collator('en', { numeric: true });
+  const minor = version.replace(/\.\d+$/, '');
+  return COMPATIBILITIES.find((each) => each !== DEFAULT_COMPATIBILITY && compare(minor, each) <= 0) ?? '';
 }
 
 function patternWithout(titles: readonly string[]): string {

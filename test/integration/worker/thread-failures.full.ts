@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Worker } from 'node:worker_threads';
 import { expect } from 'chai';
-import { defineService, serverStream } from '../../../src/index.js';
+import { defineService, implement, serverStream, unary } from '../../../src/index.js';
 import { inThreads, type ThreadOptions } from '../../../src/worker/index.js';
 import { temporaryDirectory } from '../../support/certs.js';
 import { isAlive } from '../../support/processes.js';
@@ -265,6 +265,22 @@ describe('a pool of threads or processes', () => {
     expect(pool.logged.at(-1)?.err?.message).to.include('no model');
     writeFileSync(module, working);
     expect(await waiting).to.equal(1);
+  });
+
+  it('fails only its own calls while it cannot load the module, with the compatibility 0.4', async () => {
+    const module = join(temporaryDirectory(), 'changing.mjs');
+    const working = `export { jobs } from '${HANDLERS}';`;
+    writeFileSync(module, working);
+    const Users = defineService('users', { get: unary<null, string>() });
+    const services = [inThreads(Jobs, module, { threads: 1 }), implement(Users, { get: () => 'ann' })];
+    await pool.addWorker({}, { services, compatibility: '0.4' });
+    writeFileSync(module, "throw new Error('no model');");
+    await errorOf(pool.run('crash', 'exit'));
+    expect((await errorOf(pool.run('echo', 1))).reason).to.equal('HANDLER_FAILED');
+    expect(await pool.client.service(Users).get(null)).to.equal('ann');
+    writeFileSync(module, working);
+    // A replacement may have read the broken module just before.
+    expect(await pool.run('echo', 1).catch(() => pool.run('echo', 1))).to.equal(1);
   });
 
   it('moves a call to another thread when its thread crashes before the call starts', async () => {

@@ -1,25 +1,37 @@
 import { expect } from 'chai';
 import type { RpcError } from '../../../src/base/index.js';
+import type { Options } from '../../../src/config/index.js';
 import { isShed } from '../../../src/rpc/index.js';
 import { SimulatedCluster } from '../cluster/simulated-cluster.js';
 
+async function overloadStore(options: Options) {
+  const cluster = new SimulatedCluster('shed writes', options, 2 ** 20);
+  const directors = await cluster.directors(3);
+  const client = cluster.client();
+  await cluster.run(client.metadata.put('key', ''));
+  for (const director of directors)
+    Object.assign(Reflect.get(cluster.diskOf(director), 'options'), { latencyMs: () => 60 });
+  await cluster.run(client.metadata.put('key', ''));
+  const errors: RpcError[] = [];
+  for (let step = 0; step < 40; step += 1) {
+    client.metadata
+      .put('key', new Uint8Array(8_000), { timeoutMs: 100 })
+      .catch((error: RpcError) => errors.push(error));
+    await cluster.clock.advance(10);
+  }
+  await cluster.clock.advance(100);
+  return { client, errors };
+}
+
 describe('overload: writes to the key-value store', () => {
   it('count in callsShed when they are shed', async () => {
-    const cluster = new SimulatedCluster('shed writes', {}, 2 ** 20);
-    const directors = await cluster.directors(3);
-    const client = cluster.client();
-    await cluster.run(client.metadata.put('key', ''));
-    for (const director of directors)
-      Object.assign(Reflect.get(cluster.diskOf(director), 'options'), { latencyMs: () => 60 });
-    await cluster.run(client.metadata.put('key', ''));
-    const errors: RpcError[] = [];
-    for (let step = 0; step < 40; step += 1) {
-      client.metadata
-        .put('key', new Uint8Array(8_000), { timeoutMs: 100 })
-        .catch((error: RpcError) => errors.push(error));
-      await cluster.clock.advance(10);
-    }
-    await cluster.clock.advance(100);
+    const { client, errors } = await overloadStore({});
     expect(client.stats().callsShed).to.be.above(0).and.equal(errors.filter(isShed).length);
+  });
+
+  it('are all sent without rpc.loadShedding', async () => {
+    const { errors } = await overloadStore({ rpc: { loadShedding: false } });
+    expect(errors).to.have.length.above(0);
+    expect(errors.filter(({ maybeExecuted }) => !maybeExecuted)).to.deep.equal([]);
   });
 });

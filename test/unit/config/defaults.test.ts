@@ -48,7 +48,8 @@ describe('the documented default of an option reaches the component that uses it
     const { queuedCallsMax } = settings.rpc;
     expectDefaults('rpc', { ...serverLimits(settings), ...channel, queuedCallsMax, timeoutMs: classTimeoutsMs.data });
     expectDefaults('reconnect', reconnect);
-    expectDefaults('retry', settings.retry);
+    // The client applies this default itself.
+    expectDefaults('retry', settings.retry, ['waitForReconnect']);
     expectDefaults('outlier', settings.outlier);
   });
 

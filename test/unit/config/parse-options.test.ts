@@ -103,11 +103,11 @@ describe('parseOptions', () => {
       [{ retry: { baseMs: 5 } }, 'unknown option retry.baseMs; did you mean retry.backoff.baseMs or reconnect.baseMs?'],
       [
         { rpc: { toString: 5 } },
-        'unknown option rpc.toString; known here: timeoutMs, silenceMs, concurrentCallsMax, callsPerPeerMax, serverStreamsMax, slotOrder, queuedCallsMax, connectionsPerPeerMax, messageBytesMax, lanes',
+        'unknown option rpc.toString; known here: timeoutMs, silenceMs, concurrentCallsMax, callsPerPeerMax, serverStreamsMax, slotOrder, loadShedding, discardOnAbort, abandonHandlers, queuedCallsMax, connectionsPerPeerMax, messageBytesMax, lanes',
       ],
       [
         { 'a\nb': 5 },
-        'unknown option "a\\nb"; known here: transport, network, rpc, retry, reconnect, lease, balancing, outlier, compression, raft, gossip, metadata, backup',
+        'unknown option "a\\nb"; known here: compatibility, transport, network, rpc, retry, reconnect, lease, balancing, outlier, compression, raft, gossip, metadata, backup',
       ],
     ];
     for (const [input, message] of cases) expect(messageOf(() => parseOptions(input))).to.equal(message);
@@ -213,7 +213,7 @@ describe('options that contradict each other', () => {
 
 describe('options of the roles', () => {
   it('hold the groups that the role reads', () => {
-    const common = ['transport', 'network', 'rpc', 'retry', 'reconnect', 'compression'];
+    const common = ['compatibility', 'transport', 'network', 'rpc', 'retry', 'reconnect', 'compression'];
     expect(parseClientOptions()).to.have.all.keys(...common, 'balancing', 'outlier');
     expect(parseWorkerOptions()).to.have.all.keys(...common, 'balancing', 'outlier', 'lease', 'gossip');
     expect(parseDirectorOptions({})).to.have.all.keys(
