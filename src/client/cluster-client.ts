@@ -8,6 +8,7 @@ import {
   beginCapture,
   CALL_OPTIONS,
   type Caller,
+  type CallerLifetime,
   type ClientInvoke,
   type ClientRequest,
   type ClusterCallOptions,
@@ -63,6 +64,9 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   readonly registry: WorkerRegistry;
   /** Operations on the cluster itself: members, leadership, backups. */
   readonly admin: ClusterAdmin;
+  /** @internal */
+  readonly lifetime: CallerLifetime;
+  private readonly closed = new AbortController();
   private readonly deps: ClusterClientDependencies;
   private readonly env: CallEnvironment;
   private readonly methods: CalledMethods;
@@ -80,7 +84,10 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
     this.registry = deps.registry;
     this.director = new CurrentDirector(deps.watcher, deps.env);
     this.admin = new ClusterAdmin(this.director);
-    this.invoke = capturingChain<ClusterCallOptions>(deps.interceptors, (request) => this.dispatch(request));
+    this.lifetime = { clock: deps.env.clock, ended: this.closed.signal };
+    this.invoke = capturingChain<ClusterCallOptions>(this.lifetime, deps.interceptors, (request) =>
+      this.dispatch(request),
+    );
   }
 
   /**
@@ -180,7 +187,13 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
     }
     if (ref.definition.kind !== 'unary') throw kindMismatch(ref);
     const { workers } = router.route(method, checked.filter);
-    return await broadcast(this.env, workers, { method: ref, input, options: checked }, this.deps.interceptors);
+    return await broadcast(
+      this.env,
+      this.lifetime,
+      workers,
+      { method: ref, input, options: checked },
+      this.deps.interceptors,
+    );
   }
 
   /** Returns the workers that are known now, like `registry.workers(filter)`. */
@@ -242,7 +255,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
       const first = copyInput('serverStream', input);
       const start: ClientInvoke<ClusterCallOptions> = (owned) =>
         resumableStream(this.env, resume, first, owned.options, open);
-      return ownStream({ method, input: first, options: checked }, start) as AsyncIterable<unknown>;
+      return ownStream(this.lifetime, { method, input: first, options: checked }, start) as AsyncIterable<unknown>;
     } catch (error) {
       return failedStream(error);
     }
@@ -278,6 +291,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   async close(): Promise<void> {
     this.env.closed = true;
     this.env.waiting.close();
+    this.closed.abort();
     // The report is sent over the registry's director connection.
     const registryClosed = this.env.reporter.close().then(() => this.registry.close());
     await Promise.all([registryClosed, this.env.workers.close(), this.openedMetadata?.close()]);

@@ -1,8 +1,10 @@
+import { eitherSignal } from '../base/index.js';
 import type { Metadata } from '../metadata/index.js';
 import {
   CALL_OPTIONS,
   type CallContext,
   type Caller,
+  type CallerLifetime,
   type ClientRequest,
   type ClusterCallOptions,
   failedStream,
@@ -103,7 +105,7 @@ export class ContextClient implements Caller<ClusterCallOptions> {
   }
 
   async clientStream(method: MethodRef, inputs: Messages, options: ClusterCallOptions = {}): Promise<unknown> {
-    return await ownStream({ method, input: inputs, options }, (owned) =>
+    return await ownStream(this.lifetime(), { method, input: inputs, options }, (owned) =>
       this.whenReady('clientStream', inputs, owned.options, (client, captured, within) =>
         client.clientStream(method, captured as Messages, within),
       ),
@@ -146,13 +148,18 @@ export class ContextClient implements Caller<ClusterCallOptions> {
     async function* read(captured: unknown, within: ClusterCallOptions): AsyncGenerator<unknown> {
       yield* call(await node.ready(), captured, within);
     }
-    return ownStream(request, ({ input, options }) => {
+    return ownStream(this.lifetime(), request, ({ input, options }) => {
       try {
         return read(node.client.capture(kind, input), this.within(options));
       } catch (error) {
         return failedStream(error);
       }
     }) as AsyncGenerator<unknown>;
+  }
+
+  private lifetime(): CallerLifetime {
+    const { clock, ended } = this.node.client.lifetime;
+    return { clock, ended: eitherSignal(ended, this.context.signal) };
   }
 
   /** @throws RpcError `INPUT_INVALID` */

@@ -31,6 +31,7 @@ export { type ChannelLease, ChannelPool } from './channel/channel-pool.js';
 export type { ChannelCounters, ChannelState } from './channel/connection-manager.js';
 export type { ChannelOptions, RetryOptions } from './channel/options.js';
 export { failedStream, ownStream } from './channel/owned-stream.js';
+export type { CallerLifetime } from './channel/retry-wait.js';
 export { CompleteRpcChannel as RpcChannel } from './channel/rpc-channel.js';
 export { checkReply } from './check-reply.js';
 export { fairnessKeyOf, NO_KEY } from './fairness-key.js';

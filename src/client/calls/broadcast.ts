@@ -1,5 +1,6 @@
 import { type NodeId, RpcError } from '../../base/index.js';
 import {
+  type CallerLifetime,
   type ClientInterceptor,
   type ClientRequest,
   type ClusterCallOptions,
@@ -21,6 +22,7 @@ export type WorkerResult<T = unknown> =
  */
 export async function broadcast(
   env: CallEnvironment,
+  caller: CallerLifetime,
   candidates: readonly RemoteWorker[],
   request: ClientRequest<ClusterCallOptions>,
   interceptors: readonly ClientInterceptor<ClusterCallOptions>[],
@@ -32,7 +34,7 @@ export async function broadcast(
   const results = await Promise.all(
     workers.map(async (worker): Promise<WorkerResult | undefined> => {
       const id = worker.record.id;
-      const invoke = capturingChain<ClusterCallOptions>(interceptors, (passed) => callOne(env, worker, passed));
+      const invoke = capturingChain<ClusterCallOptions>(caller, interceptors, (passed) => callOne(env, worker, passed));
       try {
         if (worker.isMissing && !(await answersPing(env, worker, request.options))) return undefined;
         return { worker: id, ok: true, value: await invoke(shared) };

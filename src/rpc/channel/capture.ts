@@ -16,20 +16,25 @@ import { isTypedArray, setOwn } from '../wire/marks.js';
 import { captureMessage } from '../wire/message.js';
 import { CALL_OPTIONS } from './call-options.js';
 import { failedStream, ownStream } from './owned-stream.js';
+import type { CallerLifetime } from './retry-wait.js';
 
 /**
  * Returns the entry point for calls that go through `interceptors`. `start` receives validated options and an encoded
  * input. If either is invalid, the call fails without reaching it.
  */
 export function capturingChain<Options extends CallOptions>(
+  caller: CallerLifetime,
   interceptors: readonly ClientInterceptor<Options>[],
   start: ClientInvoke<Options>,
 ): ClientInvoke<Options> {
-  const innermost = withPreparedInput(captureInput, start);
-  return interceptors.length === 0 ? innermost : withPreparedInput(copyInput, chainClient(interceptors, innermost));
+  const innermost = withPreparedInput(caller, captureInput, start);
+  return interceptors.length === 0
+    ? innermost
+    : withPreparedInput(caller, copyInput, chainClient(interceptors, innermost));
 }
 
 function withPreparedInput<Options extends CallOptions>(
+  caller: CallerLifetime,
   prepare: (kind: MethodKind, input: unknown) => unknown,
   next: ClientInvoke<Options>,
 ): ClientInvoke<Options> {
@@ -43,7 +48,7 @@ function withPreparedInput<Options extends CallOptions>(
     }
     return next(request);
   };
-  return (request) => ownStream(request, start);
+  return (request) => ownStream(caller, request, start);
 }
 
 /**

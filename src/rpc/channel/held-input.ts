@@ -1,12 +1,14 @@
-import { finished, type Readable } from 'node:stream';
+import { finished, Readable } from 'node:stream';
 import { RpcError } from '../../base/index.js';
 import type { Messages } from '../caller.js';
 import { MessageQueue } from '../messages/queue.js';
 import { isIterator, isNodeStream, isOpenBeforeRead, isWebStream, MessageSource } from '../messages/source.js';
+import { type CallerLifetime, RetryWait } from './retry-wait.js';
 
 /**
  * The input of a streaming call that is open before it is read, such as a file. It is held from the moment of the call, and
  * closed after its last holder has ended. A call that passes through interceptors or `context.client` holds it once per layer.
+ * If the call fails before anything has read the input, the input first waits for a retry.
  */
 export class HeldInput {
   private readonly input: Messages;
@@ -15,6 +17,10 @@ export class HeldInput {
   /** Whether it was closed although no call had read it. */
   private isDiscarded = false;
   private hasIteratorBeenRead = false;
+  /** The caller of the last call, if that call has failed. */
+  private failedCaller: CallerLifetime | undefined;
+  private firstFailureMs: number | undefined;
+  private retryWait: RetryWait | undefined;
 
   private constructor(input: Messages) {
     this.input = input;
@@ -32,7 +38,10 @@ export class HeldInput {
   /** `undefined` for an input that needs no closing until it is read, and for one that another call owns. */
   static of(input: Messages): HeldInput | undefined {
     if (!isOpenBeforeRead(input) || input instanceof MessageSource || input instanceof MessageQueue) return undefined;
-    const held = heldInputs.get(input) ?? new HeldInput(input);
+    const known = heldInputs.get(input);
+    if (known !== undefined) return known;
+    RetryWait.expireOldestAtLimit();
+    const held = new HeldInput(input);
     heldInputs.set(input, held);
     return held;
   }
@@ -48,32 +57,70 @@ export class HeldInput {
     const isClosed = this.isDiscarded || MessageSource.readerOf(input)?.isTruncated === true;
     // An iterator can ignore `return`, and a socket is left open.
     if (isClosed && (isNodeStream(input) ? input.destroyed : isWebStream(input))) throw closedError();
+    this.retryWait?.cancel();
+    // The program may have taken a message between two calls.
+    if (this.holders.size === 0) this.hasIteratorBeenRead = false;
     this.holders.add(onError);
   }
 
-  release(onError: ErrorListener): void {
+  /** @param failedCaller set if a retry may follow. The outermost layer of a call is the last to report, so it decides. */
+  release(onError: ErrorListener, failedCaller: CallerLifetime | undefined): void {
+    this.failedCaller = failedCaller;
     if (!this.holders.delete(onError) || this.holders.size > 0) return;
     const hadReader = this.hasReader();
     // The code that catches the call's error may pass the unread input to another call, or read it.
     setImmediate(() => {
-      const isPiped = isNodeStream(this.input) && this.input.readableFlowing === true;
-      const isInUse = this.holders.size > 0 || isPiped || (this.hasReader() && !hadReader);
-      if (!isInUse) this.close(onError);
+      const isInUse = this.holders.size > 0 || this.isFlowing() || (this.hasReader() && !hadReader);
+      if (!isInUse) this.onUnused(onError);
     });
   }
 
-  private close(onError: ErrorListener): void {
+  private onUnused(onError: ErrorListener): void {
+    this.retryWait?.cancel();
     const reader = MessageSource.readerOf(this.input);
-    this.isDiscarded = reader === undefined;
+    if (reader !== undefined) {
+      this.isDiscarded = false;
+      void reader.close();
+      return;
+    }
     // An interceptor may have left a call running that reads the input through a generator.
-    if (this.isDiscarded) onError(closedError());
-    void (reader ?? this.source).close();
+    onError(closedError());
+    const caller = this.failedCaller;
+    const isReusable = !this.hasReader() && !(isNodeStream(this.input) && this.input.destroyed);
+    if (isReusable && caller !== undefined && caller.ended?.aborted !== true) this.awaitRetry(caller);
+    else this.discard();
+  }
+
+  private awaitRetry(caller: CallerLifetime): void {
+    const nowMs = caller.clock.nowMs();
+    this.firstFailureMs ??= nowMs;
+    const wasDisturbed = this.isDisturbed();
+    this.retryWait = new RetryWait(caller, nowMs - this.firstFailureMs, () => {
+      const isTakenBack = this.hasReader() || this.isFlowing() || (this.isDisturbed() && !wasDisturbed);
+      if (!isTakenBack) this.discard();
+    });
+  }
+
+  private discard(): void {
+    this.isDiscarded = true;
+    void this.source.close();
+  }
+
+  private isFlowing(): boolean {
+    return isNodeStream(this.input) && this.input.readableFlowing === true;
+  }
+
+  /** Whether a stream has ever been read. It reveals a reader that has no listener or lock between its reads. */
+  private isDisturbed(): boolean {
+    return Readable.isDisturbed(this.input as Readable);
   }
 
   private hasReader(): boolean {
     const { input } = this;
-    if (isNodeStream(input)) return input.listenerCount('readable') > 0;
-    return isWebStream(input) ? input.locked : this.hasIteratorBeenRead;
+    if (!isNodeStream(input)) return isWebStream(input) ? input.locked : this.hasIteratorBeenRead;
+    // A pipe does not flow while its destination is full.
+    const hasReceivedData = input.listenerCount('data') > 0 && this.isDisturbed();
+    return hasReceivedData || input.listenerCount('readable') > 0;
   }
 
   /** Unlike a stream, an iterator does not show that it has a reader, and a closed one seems complete. */

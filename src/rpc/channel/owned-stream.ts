@@ -7,12 +7,14 @@ import { INTERNAL_PREFIX } from '../service.js';
 import { watchSignals } from './call.js';
 import { CALL_OPTIONS } from './call-options.js';
 import { HeldInput } from './held-input.js';
+import type { CallerLifetime } from './retry-wait.js';
 
 /**
  * Makes a call with `start`. Wherever the call waits, an error of its input fails it, and `return` on its replies cancels it.
- * Its input is closed however it ends.
+ * Its input is closed however it ends, unless a retry or the program takes it over.
  */
 export function ownStream<Options extends CallOptions>(
+  caller: CallerLifetime,
   request: ClientRequest<Options>,
   start: ClientInvoke<Options>,
 ): Promise<unknown> | AsyncIterable<unknown> {
@@ -22,7 +24,7 @@ export function ownStream<Options extends CallOptions>(
   const held = hasStreamInput(kind) ? HeldInput.of(input as Messages) : undefined;
   const hasOwner = request.options?.ownerSignal !== undefined;
   if (held === undefined && (hasOwner || kind === 'clientStream')) return start(request);
-  const owner = new StreamOwner(held);
+  const owner = new StreamOwner(caller, held);
   let options: Options;
   try {
     options = owner.begin(request.options);
@@ -47,11 +49,16 @@ export async function* failedStream(error: unknown): AsyncGenerator<never, void,
 
 class StreamOwner {
   private readonly controller = new AbortController();
+  private readonly caller: CallerLifetime;
   private readonly input: HeldInput | undefined;
   private callerSignal: AbortSource | undefined;
   private inputError: RpcError | undefined;
+  private hasEnded = false;
+  /** Whether the call has started and was not completed, so that its end is a failure. */
+  private mayBeRetried = false;
 
-  constructor(input: HeldInput | undefined) {
+  constructor(caller: CallerLifetime, input: HeldInput | undefined) {
+    this.caller = caller;
     this.input = input;
   }
 
@@ -68,6 +75,17 @@ class StreamOwner {
     return Object.assign(options, { ownerSignal: eitherSignal(options.ownerSignal, this.controller.signal) });
   }
 
+  /** Call it when the program waits for a reply. */
+  onStarted(): void {
+    if (!this.hasEnded) this.mayBeRetried = true;
+  }
+
+  /** Ends a call that has succeeded, or whose replies the program no longer needs. */
+  complete(): void {
+    if (!this.hasEnded) this.mayBeRetried = false;
+    this.end();
+  }
+
   cancel(): void {
     this.controller.abort();
   }
@@ -82,8 +100,9 @@ class StreamOwner {
 
   /** Idempotent. */
   readonly end = (): void => {
+    this.hasEnded = true;
     offAbort(this.callerSignal, this.end);
-    this.input?.release(this.onInputError);
+    this.input?.release(this.onInputError, this.mayBeRetried ? this.caller : undefined);
   };
 
   private readonly onInputError = (error: unknown): void => {
@@ -93,12 +112,14 @@ class StreamOwner {
 }
 
 async function replyOf(owner: StreamOwner, reply: unknown): Promise<unknown> {
+  owner.onStarted();
   try {
-    return await reply;
+    const value = await reply;
+    owner.complete();
+    return value;
   } catch (error) {
-    throw owner.errorFor(error);
-  } finally {
     owner.end();
+    throw owner.errorFor(error);
   }
 }
 
@@ -121,6 +142,7 @@ class Replies implements AsyncGenerator<unknown> {
 
   next(): Promise<IteratorResult<unknown>> {
     if (this.isReturned) return Promise.resolve({ done: true, value: undefined });
+    this.owner.onStarted();
     this.pendingReads += 1;
     return Promise.resolve(this.open().next()).then(this.onResult, this.onError);
   }
@@ -128,7 +150,7 @@ class Replies implements AsyncGenerator<unknown> {
   async return(value?: unknown): Promise<IteratorResult<unknown>> {
     this.isReturned = true;
     if (this.pendingReads > 0) this.owner.cancel();
-    this.owner.end();
+    this.owner.complete();
     await this.open().return?.();
     return { done: true, value };
   }
@@ -153,7 +175,7 @@ class Replies implements AsyncGenerator<unknown> {
 
   private readonly onResult = (result: IteratorResult<unknown>): IteratorResult<unknown> => {
     this.pendingReads -= 1;
-    if (result.done === true) this.owner.end();
+    if (result.done === true) this.owner.complete();
     return result;
   };
 

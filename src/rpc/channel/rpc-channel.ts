@@ -57,6 +57,7 @@ export class CompleteRpcChannel implements Caller {
   private readonly hasInterceptors: boolean;
   private readonly retries: RetryHost;
   private readonly idleWaiters = new IdleWaiters();
+  private readonly closed = new AbortController();
 
   constructor(options: ChannelOptions) {
     this.options = options;
@@ -67,7 +68,8 @@ export class CompleteRpcChannel implements Caller {
     this.retries = this.retryHost();
     const interceptors = options.interceptors ?? [];
     this.hasInterceptors = interceptors.length > 0;
-    this.invoke = capturingChain(interceptors, (request) => this.dispatch(request));
+    const lifetime = { clock: options.clock, ended: this.closed.signal };
+    this.invoke = capturingChain(lifetime, interceptors, (request) => this.dispatch(request));
   }
 
   get state(): ChannelState {
@@ -276,6 +278,7 @@ export class CompleteRpcChannel implements Caller {
     this.admission.failAll(this.admission.closedError());
     for (const wait of [...this.retries.backingOff.values()]) wait.fail(this.admission.closedError());
     this.idleWaiters.wake();
+    this.closed.abort();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -2,6 +2,7 @@ import type { ContextClient } from '../../client/index.js';
 import {
   type CallContext,
   type Caller,
+  type CallerLifetime,
   type CallPeer,
   type ClientRequest,
   type ClusterCallOptions,
@@ -75,7 +76,7 @@ class LazyMembers implements ProxyHandler<CallContext> {
       case 'remainingMs':
         return () => (deadline === undefined ? undefined : Math.max(0, deadline - systemClock.nowMs()));
       case 'client':
-        return threadClient(this.fetch(name));
+        return threadClient(this.fetch(name), { clock: systemClock, ended: channel.signal });
       case 'values':
         return this.fetch(name);
       case 'calls':
@@ -96,19 +97,21 @@ class LazyMembers implements ProxyHandler<CallContext> {
 }
 
 /** Schemas and synchronous generators cannot be passed to the main thread, so typed clients are created here. */
-function threadClient(client: ContextClient): ContextClient {
+function threadClient(client: ContextClient, lifetime: CallerLifetime): ContextClient {
   // The methods of a proxy are bound to it.
   const { unary, serverStream, clientStream, bidiStream } = client;
   const caller: Caller<ClusterCallOptions> = {
     unary: async (method, input, options) => await unary(withoutSchemas(method), input, options),
     serverStream: (method, input, options = {}) =>
-      replies({ method, input, options }, (owned) => serverStream(withoutSchemas(method), input, owned)),
+      replies(lifetime, { method, input, options }, (owned) => serverStream(withoutSchemas(method), input, owned)),
     clientStream: async (method, input, options = {}) =>
-      await ownStream({ method, input, options }, (owned) =>
+      await ownStream(lifetime, { method, input, options }, (owned) =>
         clientStream(withoutSchemas(method), forMainThread(input), owned.options),
       ),
     bidiStream: (method, input, options = {}) =>
-      replies({ method, input, options }, (owned) => bidiStream(withoutSchemas(method), forMainThread(input), owned)),
+      replies(lifetime, { method, input, options }, (owned) =>
+        bidiStream(withoutSchemas(method), forMainThread(input), owned),
+      ),
   };
   return Object.defineProperties(
     client,
@@ -124,10 +127,11 @@ function withoutSchemas({ name, definition: given }: MethodRef): MethodRef {
 
 /** Makes the call immediately, so that its input is captured. An error surfaces when the replies are read. */
 function replies(
+  lifetime: CallerLifetime,
   request: ClientRequest<ClusterCallOptions>,
   call: (options: ClusterCallOptions) => AsyncIterable<unknown>,
 ): AsyncIterable<unknown> {
-  return ownStream(request, ({ options }) => {
+  return ownStream(lifetime, request, ({ options }) => {
     try {
       return asStream(call(options));
     } catch (error) {

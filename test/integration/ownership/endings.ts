@@ -114,7 +114,7 @@ async function check(place: Place, variant: Variant, ending: Ending, hasWorker: 
   await expectNone('held by calls that have ended', () => scenario.held());
   await scenario.cluster.close();
   leftovers.isClosed = true;
-  await expectNone('left after the close', () => leftovers.list());
+  await expectNone('left after the close', () => [...leftovers.list(), ...scenario.openStreams()]);
   expect(leftovers.uncaught).to.deep.equal([]);
   expect(scenario.warnings.filter((warning) => /abandoning|replacing/.test(warning))).to.deep.equal([]);
 }

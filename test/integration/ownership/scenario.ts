@@ -141,10 +141,14 @@ export class Scenario {
       ...this.calls.flatMap(({ name, abort }) =>
         getEventListeners(abort.signal, 'abort').map(() => `a listener of ${name}`),
       ),
-      ...this.openInputs,
-      ...openFiles().filter((path) => path.endsWith('sources.js')),
+      // Without a worker, nothing has read the inputs, so they wait for a retry.
+      ...(this.worker ? this.openStreams() : []),
       ...this.pids.filter(isAlive).map((pid) => `the program ${pid}`),
     ];
+  }
+
+  openStreams(): string[] {
+    return [...this.openInputs, ...openFiles().filter((path) => path.endsWith('sources.js'))];
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
