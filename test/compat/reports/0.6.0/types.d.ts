@@ -728,9 +728,10 @@ interface ChannelLease {
     release(): void;
 }
 
-interface ChannelOptions extends Pick<ChannelOptions_2, 'endpoint' | 'target' | 'identity' | 'clock' | 'random' | 'logger' | 'interceptors'> {
+interface ChannelOptions extends Pick<ChannelOptions_2, 'endpoint' | 'target' | 'identity' | 'clock' | 'random' | 'logger' | 'interceptors' | 'loadShedding' | 'discardOnAbort'> {
     readonly bulkEndpoint?: (StreamEndpoint & Partial<Pick<Endpoint, 'datagrams'>>) | undefined;
     readonly classTimeoutsMs?: Partial<Record<TrafficClass, number>> | undefined;
+    readonly compatibility?: Compatibility | undefined;
     readonly compression?: Partial<CompressionPolicy> | undefined;
     readonly connectionAgeMsMax?: number | undefined;
     readonly connectionStreamsMax?: number | undefined;
@@ -750,6 +751,7 @@ interface ChannelOptions_2 {
     readonly compression: CompressionPolicy;
     readonly connectionAgeMsMax: number;
     readonly connectionStreamsMax: number;
+    readonly discardOnAbort?: boolean | undefined;
     readonly endpoint: Endpoint;
     readonly identity: {
         readonly id: NodeId;
@@ -757,6 +759,7 @@ interface ChannelOptions_2 {
     };
     readonly interceptors?: readonly ClientInterceptor[] | undefined;
     readonly lanes: number;
+    readonly loadShedding?: boolean | undefined;
     readonly logger: Logger;
     readonly messageBytesMax: number;
     readonly random: Random;
@@ -1080,6 +1083,10 @@ type Comparison = {
     readonly key: string;
     readonly operand: boolean;
 });
+
+const COMPATIBILITIES: readonly ['0.3', '0.4', '0.5'];
+
+type Compatibility = (typeof COMPATIBILITIES)[number];
 
 class CompleteRpcChannel implements Caller {
     [Symbol.asyncDispose](): Promise<void>;
@@ -2300,6 +2307,7 @@ declare namespace index {
         StrategyName,
         Duration,
         Size,
+        Compatibility,
         Options,
         PresetName,
         ensureNodeCertificate,
@@ -3406,6 +3414,7 @@ interface MethodOptions<In, Out, RawIn = unknown, RawOut = unknown> {
     readonly concurrencyPerKey?: number;
     readonly idempotent?: boolean;
     readonly input?: StandardSchemaV1<RawIn, In>;
+    readonly loadShedding?: boolean;
     readonly output?: StandardSchemaV1<RawOut, Out>;
 }
 
@@ -3667,6 +3676,14 @@ type OptionRole = 'director' | 'worker' | 'client';
 type Options = v.InferInput<typeof optionsSchema>;
 
 const optionsSchema: v.StrictObjectSchema<{
+    readonly compatibility: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"0.3" | "0.4" | "0.5", v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<"0.3" | "0.4" | "0.5", {
+        what: string;
+        larger?: string;
+        smaller?: string;
+        defaultText?: string;
+        kind: "choice";
+        allowed: string;
+    }>]>, undefined>;
     readonly transport: v.OptionalSchema<v.StrictObjectSchema<{
         readonly protocol: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"auto" | "quic" | "tcp", v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<"auto" | "quic" | "tcp", {
             what: string;
@@ -4046,6 +4063,30 @@ const optionsSchema: v.StrictObjectSchema<{
             kind: "choice";
             allowed: string;
         }>]>, undefined>;
+        readonly loadShedding: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<boolean, v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<boolean, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "flag";
+            allowed: string;
+        }>]>, undefined>;
+        readonly discardOnAbort: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<boolean, v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<boolean, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "flag";
+            allowed: string;
+        }>]>, undefined>;
+        readonly abandonHandlers: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<boolean, v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<boolean, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "flag";
+            allowed: string;
+        }>]>, undefined>;
         readonly queuedCallsMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
             what: string;
             larger?: string;
@@ -4088,6 +4129,14 @@ const optionsSchema: v.StrictObjectSchema<{
             kind: "duration" | "integer" | "ratio" | "size";
             allowed: string;
         }>]>, 3>;
+        readonly waitForReconnect: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<boolean, v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<boolean, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "flag";
+            allowed: string;
+        }>]>, undefined>;
         readonly budget: v.OptionalSchema<v.StrictObjectSchema<{
             readonly tokensMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
                 what: string;
@@ -5111,6 +5160,7 @@ interface ProcessOptions {
     readonly graceMs?: Duration | undefined;
     readonly killPrograms?: ThreadOptions['killPrograms'];
     readonly processes?: number | undefined;
+    readonly whenBroken?: ThreadOptions['whenBroken'];
 }
 
 interface ProposeOptions {
@@ -6381,12 +6431,14 @@ export { schedule }
 function schedule_2(name: string, options: ScheduleOptions, handler: JobHandler): Implementation;
 
 interface ScheduleOptions {
+    readonly abandonRuns?: boolean | undefined;
     readonly cron?: string | undefined;
     readonly every?: Duration | undefined;
     readonly graceMs?: Duration | undefined;
     readonly interrupted?: 'skip' | 'retry' | undefined;
     readonly leaseMs?: Duration | undefined;
     readonly missed?: 'latest' | 'all' | 'skip' | undefined;
+    readonly strictCron?: boolean | undefined;
     readonly timeoutMs?: Duration | undefined;
     readonly timeZone?: string | undefined;
 }
@@ -6533,6 +6585,7 @@ interface ServerInterceptor {
 }
 
 interface ServerLimits {
+    readonly abandonHandlers?: boolean | undefined;
     readonly callsPerPeerMax: number;
     readonly classCallsMax: Readonly<Partial<Record<TrafficClass, number>>>;
     readonly classStreamsMax: Readonly<Partial<Record<TrafficClass, number>>>;
@@ -6540,7 +6593,9 @@ interface ServerLimits {
     // @deprecated
     readonly connectionCallsMax?: number | undefined;
     readonly connectionsPerPeerMax: number;
+    readonly discardOnAbort?: boolean | undefined;
     readonly helloTimeoutMs: number;
+    readonly loadShedding?: boolean | undefined;
     readonly messageBytesMax: number;
     readonly retryAfterMs: number;
     readonly serverStreamsMax?: number | undefined;
@@ -6571,6 +6626,7 @@ interface ServerOptions {
 }
 
 interface ServerOptions_2 extends Omit<ServerOptions, 'limits' | 'compression'> {
+    readonly compatibility?: Compatibility | undefined;
     readonly compression?: Partial<CompressionPolicy> | undefined;
     readonly limits?: Partial<ServerLimits> | undefined;
 }
@@ -6587,6 +6643,9 @@ interface Service<M extends Methods = Methods> {
 type ServiceClient<M extends Methods, Options> = {
     readonly [Name in keyof M]: ClientMethod<M[Name], Options>;
 };
+
+interface ServiceDefaults {
+}
 
 class SessionCache {
     constructor(store: SessionStore, owner: string);
@@ -7059,7 +7118,9 @@ export { testing }
 interface ThreadOptions {
     readonly graceMs?: Duration | undefined;
     readonly killPrograms?: 'all' | 'attached' | 'none' | undefined;
+    readonly terminateWithAddons?: boolean | undefined;
     readonly threads?: number | undefined;
+    readonly whenBroken?: 'unready' | 'fail' | undefined;
 }
 
 interface Ticket {
@@ -7547,7 +7608,7 @@ interface WorkerGroups extends Omit<Options, 'raft' | 'metadata' | 'backup'> {
     raft?: Options['raft'];
 }
 
-interface WorkerHost {
+interface WorkerHost extends ServiceDefaults {
     client(): Promise<ClusterClient>;
     readonly clock: Clock;
     readonly id: NodeId;
@@ -7566,6 +7627,7 @@ interface WorkerMethod {
     readonly concurrency?: number;
     readonly idempotent: boolean;
     readonly kind: 'unary' | 'serverStream' | 'clientStream' | 'bidiStream';
+    readonly loadShedding?: boolean;
     readonly name: string;
 }
 
