@@ -1,7 +1,19 @@
 // Compares two declaration files by structure, starting from their exports. Names and locations of types that are not exported
 // therefore play no part.
 import ts from 'typescript';
-import { INTERNAL_PATHS, LIBRARY_INTERFACES, UNNAMED_INTERFACES } from './exceptions.mjs';
+import { LIBRARY_INTERFACES } from './exceptions.mjs';
+import {
+  constructorsOf,
+  exportsOf,
+  isForeign,
+  isInternal,
+  isObject,
+  isRequired,
+  membersOf,
+  mostSimilar,
+  promisedMembers,
+  propertiesOf,
+} from './read-types.mjs';
 
 export const COMPILER_OPTIONS = {
   strict: true,
@@ -44,16 +56,11 @@ function report(walk, kind, path, problem = 'is gone') {
   if (!isInternal(path)) walk.findings.add(`${kind} ${path} ${problem}`);
 }
 
-function isInternal(path) {
-  return INTERNAL_PATHS.some((pattern) => pattern.test(path));
-}
-
 function compareExports(walk, oldModule, newModule, prefix) {
   const { checker } = walk;
-  const resolve = (symbol) => (symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol);
-  const exported = new Map(checker.getExportsOfModule(newModule).map((symbol) => [symbol.name, resolve(symbol)]));
-  for (const symbol of checker.getExportsOfModule(oldModule)) {
-    const [old, now, path] = [resolve(symbol), exported.get(symbol.name), prefix + symbol.name];
+  const exported = exportsOf(checker, newModule);
+  for (const [name, old] of exportsOf(checker, oldModule)) {
+    const [now, path] = [exported.get(name), prefix + name];
     walk.exported.add(old);
     const isLost = (meaning) => old.flags & meaning && !(now.flags & meaning);
     if (now === undefined || isLost(ts.SymbolFlags.Value) || isLost(ts.SymbolFlags.Type)) {
@@ -86,41 +93,12 @@ function compareUnions(walk, { old, now, path, isSupplied }) {
   if (candidates.some((type) => type.flags & OPAQUE)) return;
   for (const member of membersOf(checker, old)) {
     if (member.flags & (OPAQUE | ABSENT)) continue;
-    const isObject = (type) => type.flags & (ts.TypeFlags.Object | ts.TypeFlags.Intersection);
     const counterpart = isObject(member)
       ? mostSimilar(checker, member, candidates.filter(isObject))
       : candidates.find((type) => checker.isTypeAssignableTo(member, type));
     if (counterpart === undefined) walk.findings.add(`type ${checker.typeToString(member)} of ${path} is gone`);
     else if (isObject(member)) compareObjects(walk, member, counterpart, path, isSupplied);
   }
-}
-
-/** A type parameter stands for its constraint, and a branded primitive for the primitive. */
-function membersOf(checker, type) {
-  const known = type.flags & ts.TypeFlags.TypeParameter ? (checker.getBaseConstraintOfType(type) ?? type) : type;
-  return (known.isUnion() ? known.types : [known]).map((member) => {
-    return (member.isIntersection() && member.types.find((part) => part.flags & PRIMITIVE)) || member;
-  });
-}
-
-/** Returns the candidate that shares the most properties with `old`, among those with the same discriminant. */
-function mostSimilar(checker, old, candidates) {
-  const isCallable = (type) => type.getCallSignatures().length > 0;
-  const similarity = (candidate) => {
-    const properties = propertiesOf(checker, candidate);
-    if (isCallable(old) && !isCallable(candidate)) return -1;
-    let score = candidate.symbol?.name === old.symbol?.name ? 0.5 : 0;
-    for (const [name, property] of propertiesOf(checker, old)) {
-      if (!properties.has(name)) continue;
-      const [was, is] = [property, properties.get(name)].map((symbol) => checker.getTypeOfSymbol(symbol));
-      if (was.isStringLiteral() && !checker.isTypeAssignableTo(was, is)) return -1;
-      score += 1;
-    }
-    return score;
-  };
-  const scores = candidates.map(similarity);
-  const best = Math.max(0, ...scores);
-  return candidates[scores.indexOf(best)];
 }
 
 function compareObjects(walk, old, now, path, supplied) {
@@ -143,7 +121,6 @@ function compareObjects(walk, old, now, path, supplied) {
       visit(walk, was, is, `${path}.${name}`, isSupplied);
     }
   }
-  const isRequired = (property) => property !== undefined && !(property.flags & ts.SymbolFlags.Optional);
   for (const [name, property] of isSupplied ? after : []) {
     if (isRequired(property) && !isRequired(before.get(name)))
       report(walk, 'member', `${path}.${name}`, 'has become required');
@@ -152,29 +129,6 @@ function compareObjects(walk, old, now, path, supplied) {
   if (values !== undefined && newValues !== undefined) visit(walk, values, newValues, `${path}[]`, isSupplied);
   compareSignatures(walk, old.getCallSignatures(), now.getCallSignatures(), path, isSupplied);
   compareSignatures(walk, constructorsOf(old), constructorsOf(now), `new ${path}`, isSupplied);
-}
-
-/**
- * A class that is not exported but implements an exported interface promises only the members of that interface. Returns their
- * names, or `undefined` for any other type.
- */
-function promisedMembers({ checker, exported }, { symbol }) {
-  if (!(symbol?.flags & ts.SymbolFlags.Class) || exported.has(symbol)) return undefined;
-  const clause = symbol.valueDeclaration.heritageClauses?.find(
-    ({ token }) => token === ts.SyntaxKind.ImplementsKeyword,
-  );
-  const isPromised = (implemented) => exported.has(implemented) || UNNAMED_INTERFACES.includes(implemented?.name);
-  const interfaces = (clause?.types ?? []).map((node) => checker.getTypeAtLocation(node));
-  const names = interfaces.flatMap((type) => (isPromised(type.symbol) ? [...propertiesOf(checker, type).keys()] : []));
-  return names.length === 0 ? undefined : new Set(names);
-}
-
-/** Whether the type is a tuple, or a class or interface of JavaScript or of a dependency, such as `Promise<T>`. */
-function isForeign({ program, checker }, type) {
-  if (checker.isTupleType(type)) return true;
-  if (!(type.symbol?.flags & (ts.SymbolFlags.Class | ts.SymbolFlags.Interface))) return false;
-  const file = type.symbol.declarations[0].getSourceFile();
-  return program.isSourceFileDefaultLibrary(file) || program.isSourceFileFromExternalLibrary(file);
 }
 
 /** Follows only the type arguments, because generic methods such as `map` lead to new types without end. */
@@ -210,23 +164,8 @@ function compareSignatures(walk, before, after, path, isSupplied) {
   }
 }
 
-function propertiesOf(checker, type) {
-  const visible = checker.getPropertiesOfType(type).filter((symbol) => isPublic(symbol.valueDeclaration));
-  const named = visible.map((symbol) => [checker.symbolToString(symbol), symbol]);
-  return new Map(named.filter(([name]) => name !== 'prototype' && !name.startsWith('#')));
-}
-
-function constructorsOf(type) {
-  return type.getConstructSignatures().filter((signature) => isPublic(signature.declaration));
-}
-
-function isPublic(declaration) {
-  return declaration === undefined || !(ts.getCombinedModifierFlags(declaration) & ts.ModifierFlags.Private);
-}
-
 /** Types that say nothing about members until their arguments are known. */
 const OPAQUE = ts.TypeFlags.Any | ts.TypeFlags.Unknown | ts.TypeFlags.InstantiableNonPrimitive | ts.TypeFlags.Index;
 const ABSENT = ts.TypeFlags.Undefined | ts.TypeFlags.Void | ts.TypeFlags.Never;
-const PRIMITIVE = ts.TypeFlags.StringLike | ts.TypeFlags.NumberLike | ts.TypeFlags.BigIntLike;
 /** The codes of TypeScript for a name, module or imported member that cannot be found. */
 const UNKNOWN_NAME = [2304, 2305, 2307, 2552, 2694];
