@@ -14,7 +14,7 @@ export const INTERNAL_PATHS = [
   /\.createMemoryNetwork\(\)\.(?:send|hello)$/,
 ];
 
-/** Interfaces that only the library implements. Programs pass them on, so a new required member does no harm. */
+/** Interfaces that programs get from the library and pass on. They gained required members up to 0.5.0, and gain no more. */
 export const LIBRARY_INTERFACES = ['CallContext'];
 
 /** Interfaces that are public although no entry point exports their name. Classes that implement one promise only its members. */

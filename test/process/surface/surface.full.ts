@@ -15,9 +15,14 @@ const EDITS: readonly (readonly [file: string, from: string, to: string])[] = [
   ['.js', '--operators <', '--admins <'],
   ['.js', 'FILTER_INVALID', 'FILTER_WRONG'],
   ['.js', 'keepCount', 'keptCount'],
+  ['.d.ts', 'readonly isLastAttempt: boolean;', 'readonly isLastAttempt: boolean; readonly queue: string;'],
+  ['config/schema/calls.js', '8_192', '8_000'],
+  ['config/presets.js', "ttlMs: '6s'", "ttlMs: '7s'"],
+  ['actors/implement-actor.js', 'idleMs: [60_000', 'idleMs: [50_000'],
+  ['commands/up.js', '127.0.0.1:7401', '127.0.0.1:7402'],
 ];
 
-describe('the public API check, on a build with missing parts', () => {
+describe('the public API check, on a build with missing and changed parts', () => {
   let run: { readonly status: number | null; readonly stderr: string };
   before(function () {
     this.timeout(600_000);
@@ -45,6 +50,12 @@ describe('the public API check, on a build with missing parts', () => {
     'breaks 0.1.0: flag flotilla director --operators is gone',
     'breaks 0.1.0: reason FILTER_INVALID is gone',
     'breaks 0.2.0: option backup.keepCount is gone',
+    'breaks 0.5.0: member jobs.CurrentJob.queue is missing from existing mocks: make it optional',
+    'breaks 0.5.0: default of worker rpc.concurrentCallsMax has changed from 8192 to 8000: restore it',
+    'breaks 0.5.0: default of preset cloud lease.ttlMs has changed from 6000 to 7000',
+    'breaks 0.5.0: default of actor idleMs has changed from 60000 to 50000',
+    'breaks 0.5.0: default of flotilla up --listen has changed',
+    'lacks the current defaults',
     'lacks member index.Worker.isRegistered',
     'lacks metric director flotilla_registry_followers',
   ]) {
