@@ -82,7 +82,7 @@ export class Activation {
     this.activatedBy = activatedBy;
     this.shard = shard;
     this.key = key;
-    this.memory = new ActorState(shard.host);
+    this.memory = new ActorState(shard.host, key);
   }
 
   get fencingToken(): number {
@@ -140,7 +140,7 @@ export class Activation {
   }
 
   clear(): Promise<void> {
-    return this.beginSave(() => ({ value: this.shard.host.settings.state(this.key), stored: undefined }));
+    return this.beginSave(() => ({ value: this.memory.createInitial(), stored: undefined }));
   }
 
   /** Fails the calls that have not started. By default their clients retry them. */
@@ -293,7 +293,7 @@ export class Activation {
   private async readState(): Promise<unknown> {
     const { store, token, host } = this.shard;
     const stored = await store.load(this.key, token);
-    if (stored === undefined || stored === null) return host.settings.state(this.key);
+    if (stored === undefined || stored === null) return this.memory.createInitial();
     const { version, state } = decodeState(stored);
     return version === host.settings.version ? state : await this.migrate(state, version);
   }

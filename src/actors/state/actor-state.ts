@@ -3,6 +3,7 @@ import { decodeState } from '../store.js';
 import { Adoption } from './adoption.js';
 import { Checkpoint } from './checkpoint.js';
 import { isObject } from './contents.js';
+import { trackInitial, trackSaved } from './sharing.js';
 import type { StateWarnings } from './warnings.js';
 
 /** A state that is being saved. */
@@ -16,7 +17,7 @@ export interface NextState {
 
 /** What the states of one actor type share. */
 export interface StateHost {
-  readonly settings: Pick<ActorSettings, 'copyState'>;
+  readonly settings: Pick<ActorSettings, 'name' | 'state' | 'copyState'>;
   readonly warnings: StateWarnings;
 }
 
@@ -25,6 +26,7 @@ export class ActorState {
   /** The live value, which handlers may change in place. */
   value: unknown = undefined;
   private readonly host: StateHost;
+  private readonly key: string;
   /** The method of the running call. */
   private method: ActorMethod | undefined = undefined;
   /** Exists once the running call has saved an object. */
@@ -35,13 +37,26 @@ export class ActorState {
   private checkpoint: Checkpoint | undefined = undefined;
   private sharedCopy: unknown = undefined;
 
-  constructor(host: StateHost) {
+  constructor(host: StateHost, key: string) {
     this.host = host;
+    this.key = key;
+  }
+
+  /** The same for all activations of an actor. */
+  private get actorId(): string {
+    return `${this.host.settings.name}/${this.key}`;
   }
 
   /** Whether references into the state end when a call fails or follows a stream. */
   get isIsolated(): boolean {
     return this.host.settings.copyState === 'always';
+  }
+
+  /** Returns the value of an actor that has no stored state. */
+  createInitial(): unknown {
+    const value = this.host.settings.state(this.key);
+    if (isObject(value)) trackInitial(value, this.actorId, this.host.warnings);
+    return value;
   }
 
   begin(method: ActorMethod): void {
@@ -112,6 +127,8 @@ export class ActorState {
       this.host.settings.copyState === 'never'
         ? saved
         : this.adoption.adopt(new Checkpoint(this.read()), saved, decodeState(stored).state);
+    const instances = this.adoption.takeInstances();
+    if (instances !== undefined) trackSaved(instances, this.actorId, this.host.warnings);
     // Not lazy, because the handler already has references to objects behind barriers.
     return { value, stored, checkpoint: this.isUndoable ? new Checkpoint(value) : undefined };
   }

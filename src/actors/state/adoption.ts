@@ -29,6 +29,7 @@ export class Adoption {
   readonly storedForms = new Map<object, unknown>();
   /** The same for a save that may still be rejected. */
   private readonly pendingForms = new Map<object, unknown>();
+  private keptInstances: object[] | undefined = undefined;
   private readonly keepsInstances: boolean;
 
   constructor(keepsInstances: boolean) {
@@ -64,6 +65,13 @@ export class Adoption {
     if (target === saved && !isOwn) this.hasBorrowed = true;
     else if (target === decoded || !isSame) fill(target, adopted);
     return target;
+  }
+
+  /** Returns the outermost instances that stay in the state, of the values adopted since the last time. */
+  takeInstances(): readonly object[] | undefined {
+    const instances = this.keptInstances;
+    this.keptInstances = undefined;
+    return instances;
   }
 
   onSaved(): void {
@@ -114,7 +122,11 @@ export class Adoption {
     if (!isInstance(saved)) return decoded;
     this.classNames.add(saved.constructor?.name);
     if (typeof (saved as Fields).toJSON === 'function') this.pendingForms.set(saved, decoded);
-    else markAsData(saved);
+    else {
+      markAsData(saved);
+      this.keptInstances ??= [];
+      this.keptInstances.push(saved);
+    }
     return saved;
   }
 }

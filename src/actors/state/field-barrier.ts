@@ -37,6 +37,12 @@ export function fieldBarrierOf(owner: object, key: string, value: object): Field
   return getter && barriersByGetter.get(getter);
 }
 
+/** Whether an own field holds a value, possibly behind a barrier, and is not an accessor of the program. */
+export function isDataField(owner: object, key: string): boolean {
+  const field = Object.getOwnPropertyDescriptor(owner, key) ?? {};
+  return field.get === undefined ? 'value' in field : barriersByGetter.has(field.get);
+}
+
 const barriersByGetter = new WeakMap<object, FieldBarrier>();
 /** Saves reading the descriptors of all other fields. */
 const guardedValues = new WeakSet<object>();

@@ -42,6 +42,15 @@ export class StateWarnings {
     );
   }
 
+  onInstanceShared(instance: object): void {
+    const className = instance.constructor?.name;
+    this.warnOnce(
+      `shared ${className}`,
+      { class: className },
+      "several actors share a saved class instance or an object inside it, so one actor's changes affect the others; create these objects for each actor, or set implementActor's copyState: 'always' to save copies",
+    );
+  }
+
   private warnOnce(id: string, fields: object, message: string): void {
     if (this.logged.has(id)) return;
     this.logged.add(id);
