@@ -128,6 +128,7 @@ export function assembleClient(
     attemptsMax: settings.retry.attemptsMax,
     backoff: settings.retry.backoff,
     waitForReconnect: settings.retry.waitForReconnect,
+    closeUnreadInput: settings.rpc.closeUnreadInput,
     loadShedding: settings.rpc.loadShedding,
     shardOwners: new WeakMap(),
     reporter,

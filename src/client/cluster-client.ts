@@ -84,7 +84,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
     this.registry = deps.registry;
     this.director = new CurrentDirector(deps.watcher, deps.env);
     this.admin = new ClusterAdmin(this.director);
-    this.lifetime = { clock: deps.env.clock, ended: this.closed.signal };
+    this.lifetime = { clock: deps.env.clock, ended: this.closed.signal, closeUnreadInput: deps.env.closeUnreadInput };
     this.invoke = capturingChain<ClusterCallOptions>(this.lifetime, deps.interceptors, (request) =>
       this.dispatch(request),
     );

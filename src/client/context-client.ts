@@ -157,9 +157,14 @@ export class ContextClient implements Caller<ClusterCallOptions> {
     }) as AsyncGenerator<unknown>;
   }
 
+  /** @internal */
+  get closeUnreadInput(): CallerLifetime['closeUnreadInput'] {
+    return this.node.client.lifetime.closeUnreadInput;
+  }
+
   private lifetime(): CallerLifetime {
-    const { clock, ended } = this.node.client.lifetime;
-    return { clock, ended: eitherSignal(ended, this.context.signal) };
+    const { clock, ended, closeUnreadInput } = this.node.client.lifetime;
+    return { clock, ended: eitherSignal(ended, this.context.signal), closeUnreadInput };
   }
 
   /** @throws RpcError `INPUT_INVALID` */

@@ -91,6 +91,7 @@ export function channelSettings(
     compression: messageCompression(compression, compression.requests),
     reconnect,
     silenceMs: rpc.silenceMs,
+    closeUnreadInput: rpc.closeUnreadInput ?? 'later',
     ...queueSettings(settings),
     // A connection is replaced before the other side, which has the same settings, closes it.
     connectionAgeMsMax: connectionAgeMsMax === 0 ? Number.POSITIVE_INFINITY : connectionAgeMsMax,

@@ -12,7 +12,6 @@ import {
   definedOnly,
   parseOptions,
   parseTransportOptions,
-  queueSettings,
   replyCompression,
   type Settings,
   schedulerSettings,
@@ -106,6 +105,7 @@ export interface ChannelOptions
     | 'interceptors'
     | 'loadShedding'
     | 'discardOnAbort'
+    | 'closeUnreadInput'
   > {
   /** Selects the defaults of an earlier release. Default: `FLOTILLA_COMPATIBILITY`. */
   readonly compatibility?: Compatibility | undefined;
@@ -181,17 +181,20 @@ function schedulerOptions(given: Partial<SchedulerOptions>): SchedulerOptions {
 function channelOptions(options: ChannelOptions): CompleteChannelOptions {
   const given = CHANNEL_OPTIONS.read(options);
   const { timeoutMs } = given;
+  const { rpc } = defaultSettings(options.compatibility);
   const timeouts = timeoutMs === undefined ? CHANNEL.classTimeoutsMs : sameForAll(timeoutMs);
   const { attemptsMax, backoff, budget } = SETTINGS.retry;
   return {
-    ...queueSettings(defaultSettings(options.compatibility)),
     ...given,
+    loadShedding: given.loadShedding ?? rpc.loadShedding,
+    discardOnAbort: given.discardOnAbort ?? rpc.discardOnAbort,
+    closeUnreadInput: given.closeUnreadInput ?? rpc.closeUnreadInput,
     // An endpoint without a kernel socket, such as an in-memory one, uses host names that DNS cannot resolve.
     resolve: given.endpoint.segmentation === undefined ? undefined : resolveHost,
     classTimeoutsMs: { ...timeouts, ...definedOnly(CLASS_TIMEOUTS.read(given.classTimeoutsMs)) },
     messageBytesMax: given.messageBytesMax ?? CHANNEL.messageBytesMax,
     compression: compressionPolicy(CHANNEL.compression, given.compression),
-    lanes: given.lanes ?? CHANNEL.lanes,
+    lanes: given.lanes ?? rpc.lanes,
     reconnect: given.reconnect ?? CHANNEL.reconnect,
     silenceMs: given.silenceMs ?? CHANNEL.silenceMs,
     retry: { attemptsMax, backoff, budget: new RetryBudget(budget), ...given.retry },

@@ -70,6 +70,12 @@ export const rpcSchema = v.strictObject({
       defaultText: 'true',
     }),
   ),
+  closeUnreadInput: v.optional(
+    choice(['later', 'immediately', 'never'], {
+      what: 'When the input stream of a call that has failed before reading it is closed. `later` first waits at least 15 s for a retry. With `never`, your code must close it.',
+      defaultText: 'later',
+    }),
+  ),
   abandonHandlers: v.optional(
     flag({
       what: 'Whether the handler of a stream or job is abandoned if it still runs 5 s after its signal was aborted. With `false`, it keeps its slots until it returns, and a drain waits for it.',

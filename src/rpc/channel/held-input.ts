@@ -17,8 +17,8 @@ export class HeldInput {
   /** Whether it was closed although no call had read it. */
   private isDiscarded = false;
   private hasIteratorBeenRead = false;
-  /** The caller of the last call, if that call has failed. */
-  private failedCaller: CallerLifetime | undefined;
+  /** Whether the last call has failed. */
+  private mayBeRetried = false;
   private firstFailureMs: number | undefined;
   private retryWait: RetryWait | undefined;
 
@@ -63,19 +63,25 @@ export class HeldInput {
     this.holders.add(onError);
   }
 
-  /** @param failedCaller set if a retry may follow. The outermost layer of a call is the last to report, so it decides. */
-  release(onError: ErrorListener, failedCaller: CallerLifetime | undefined): void {
-    this.failedCaller = failedCaller;
+  /** The outermost layer of a call is the last to release its input, so it decides whether a retry may follow. */
+  release(onError: ErrorListener, caller: CallerLifetime, mayBeRetried: boolean): void {
+    this.mayBeRetried = mayBeRetried;
     if (!this.holders.delete(onError) || this.holders.size > 0) return;
-    const hadReader = this.hasReader();
+    const isTakenBack = this.watchForReader();
     // The code that catches the call's error may pass the unread input to another call, or read it.
     setImmediate(() => {
-      const isInUse = this.holders.size > 0 || this.isFlowing() || (this.hasReader() && !hadReader);
-      if (!isInUse) this.onUnused(onError);
+      if (this.holders.size === 0 && !isTakenBack()) this.onUnused(onError, caller);
     });
   }
 
-  private onUnused(onError: ErrorListener): void {
+  /** Returns a function that tells whether the program has begun to read the input since now. */
+  private watchForReader(): () => boolean {
+    const hadReader = this.hasReader();
+    const dataListeners = this.dataListeners();
+    return () => this.isFlowing() || (this.hasReader() && !hadReader) || this.dataListeners() > dataListeners;
+  }
+
+  private onUnused(onError: ErrorListener, caller: CallerLifetime): void {
     this.retryWait?.cancel();
     const reader = MessageSource.readerOf(this.input);
     if (reader !== undefined) {
@@ -85,19 +91,21 @@ export class HeldInput {
     }
     // An interceptor may have left a call running that reads the input through a generator.
     onError(closedError());
-    const caller = this.failedCaller;
+    if (caller.closeUnreadInput === 'never') return;
+    const mayWait = caller.closeUnreadInput !== 'immediately' && caller.ended?.aborted !== true;
     const isReusable = !this.hasReader() && !(isNodeStream(this.input) && this.input.destroyed);
-    if (isReusable && caller !== undefined && caller.ended?.aborted !== true) this.awaitRetry(caller);
+    if (this.mayBeRetried && mayWait && isReusable) this.awaitRetry(caller);
     else this.discard();
   }
 
   private awaitRetry(caller: CallerLifetime): void {
     const nowMs = caller.clock.nowMs();
     this.firstFailureMs ??= nowMs;
+    const isTakenBack = this.watchForReader();
     const wasDisturbed = this.isDisturbed();
     this.retryWait = new RetryWait(caller, nowMs - this.firstFailureMs, () => {
-      const isTakenBack = this.hasReader() || this.isFlowing() || (this.isDisturbed() && !wasDisturbed);
-      if (!isTakenBack) this.discard();
+      const wasRead = this.isDisturbed() && !wasDisturbed;
+      if (!wasRead && !isTakenBack()) this.discard();
     });
   }
 
@@ -117,10 +125,13 @@ export class HeldInput {
 
   private hasReader(): boolean {
     const { input } = this;
-    if (!isNodeStream(input)) return isWebStream(input) ? input.locked : this.hasIteratorBeenRead;
-    // A pipe does not flow while its destination is full.
-    const hasReceivedData = input.listenerCount('data') > 0 && this.isDisturbed();
-    return hasReceivedData || input.listenerCount('readable') > 0;
+    if (isNodeStream(input)) return input.listenerCount('readable') > 0;
+    return isWebStream(input) ? input.locked : this.hasIteratorBeenRead;
+  }
+
+  /** A new listener reveals a pipe, which does not flow while its destination is full. */
+  private dataListeners(): number {
+    return isNodeStream(this.input) ? this.input.listenerCount('data') : 0;
   }
 
   /** Unlike a stream, an iterator does not show that it has a reader, and a closed one seems complete. */
@@ -137,7 +148,10 @@ export class HeldInput {
 }
 
 function closedError(): RpcError {
-  return RpcError.of('INPUT_INVALID', 'an earlier call has closed this input: open it again for each call');
+  return RpcError.of(
+    'INPUT_INVALID',
+    'an earlier call has closed this input: open it again for each call; if nothing had read it, see rpc.closeUnreadInput',
+  );
 }
 
 type ErrorListener = (error: unknown) => void;

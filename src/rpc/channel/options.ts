@@ -53,6 +53,8 @@ export interface ChannelOptions {
   readonly retry: RetryOptions;
   /** Whether large requests are shed when they saturate the connection, unless their method decides that. Default true. */
   readonly loadShedding?: boolean | undefined;
+  /** When the unread input of a failed call is closed. Default `later`, which waits for a retry. */
+  readonly closeUnreadInput?: 'later' | 'immediately' | 'never' | undefined;
   /** Whether aborting a call discards the replies that have arrived but were not read. Default true. */
   readonly discardOnAbort?: boolean | undefined;
   /**

@@ -102,13 +102,18 @@ class StreamOwner {
   readonly end = (): void => {
     this.hasEnded = true;
     offAbort(this.callerSignal, this.end);
-    this.input?.release(this.onInputError, this.mayBeRetried ? this.caller : undefined);
+    this.input?.release(this.onInputError, this.caller, this.mayBeRetried && !isWithdrawn(this.callerSignal));
   };
 
   private readonly onInputError = (error: unknown): void => {
     this.inputError = RpcError.from(error);
     this.controller.abort(this.inputError);
   };
+}
+
+/** Whether the program has cancelled the call. A timeout, as by `AbortSignal.timeout`, is a failure instead. */
+function isWithdrawn(signal: AbortSource | undefined): boolean {
+  return signal?.aborted === true && (signal.reason as Error | undefined)?.name !== 'TimeoutError';
 }
 
 async function replyOf(owner: StreamOwner, reply: unknown): Promise<unknown> {

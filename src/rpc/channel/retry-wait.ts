@@ -1,7 +1,8 @@
 import { type AbortSource, type Clock, LIMITS, offAbort, onAbort, type Timer } from '../../base/index.js';
+import type { ChannelOptions } from './options.js';
 
-/** The client, channel or handler that makes a call. The unread inputs of its failed calls do not outlive it. */
-export interface CallerLifetime {
+/** The client, channel or handler that makes a call, as far as it decides how long unread inputs stay open. */
+export interface CallerLifetime extends Pick<ChannelOptions, 'closeUnreadInput'> {
   readonly clock: Clock;
   /** Aborted when the caller can make no more calls. */
   readonly ended: AbortSource | undefined;

@@ -31,7 +31,10 @@ export function contextAccess(own: CallContext, onNestedCall: OnNestedCall): Con
     const context = index === undefined ? own : (calls[index] as CallContext);
     if (part === 'calls') return calls.map((call) => [contextFacts(call), call.remainingMs()]);
     if (part === 'signal') return context.signal;
-    if (part === 'client') return new ByReference(observed(context.client, onNestedCall));
+    if (part === 'client') {
+      const { client } = context;
+      return [new ByReference(observed(client, onNestedCall)), client.closeUnreadInput];
+    }
     return new ByReference(part === 'context' ? context : context[part]);
   };
 }

@@ -88,15 +88,42 @@ describe('the unread input of a failed call', () => {
     expect([await closedAfter(LIMITS.unreadInputGraceMsMax - 100), await closedAfter(100)]).to.deep.equal([0, 1]);
   });
 
-  it('stays open if a signal ends the attempt, also during an interceptor', async () => {
+  it('stays open if a signal times out, but not if it cancels the call, also during an interceptor', async () => {
     const slow: ClientInterceptor = (next) => (request) => nextIteration().then(() => next(request));
     for (const { upload } of [connect(), connect(slow)]) {
-      const abort = new AbortController();
-      const call = errorOf(upload(open(), { waitForReady: true, signal: abort.signal }));
-      abort.abort();
-      await call;
+      for (const reason of [new DOMException('', 'TimeoutError'), undefined]) {
+        const abort = new AbortController();
+        const call = errorOf(upload(open(), { waitForReady: true, signal: abort.signal }));
+        abort.abort(reason);
+        await call;
+      }
     }
-    expect([await closedAfter(100), await closedAfter(GRACE_MS)]).to.deep.equal([0, 2]);
+    expect([await closedAfter(100), await closedAfter(GRACE_MS)]).to.deep.equal([2, 4]);
+  });
+
+  for (const [closeUnreadInput, expected] of [
+    ['immediately', 1],
+    ['never', 0],
+  ] as const) {
+    it(`is closed ${closeUnreadInput} if the option says so`, async () => {
+      const channel = world.channel({ closeUnreadInput });
+      await fail(serviceClient(Streams, channel).upload(open(), BRIEFLY));
+      expect(await closedAfter(0)).to.equal(expected);
+      await channel.close();
+      expect(await closedAfter(GRACE_MS)).to.equal(expected);
+    });
+  }
+
+  it('stays open for an immediate fallback after the program has peeked at it', async () => {
+    const input = open() as Readable;
+    input.unshift(input.read());
+    input.on('data', () => undefined).pause();
+    await world.run(
+      connect()
+        .upload(input, BRIEFLY)
+        .catch(() => input[Symbol.asyncIterator]().next()),
+    );
+    expect(await closedAfter(GRACE_MS)).to.equal(0);
   });
 
   it('is closed without a wait if the reader leaves, or an interceptor provides the reply', async () => {
