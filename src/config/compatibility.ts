@@ -2,6 +2,7 @@
  * The option `compatibility`. It only changes the defaults of ordinary options, through the table in this file. No other code
  * tests for a release.
  */
+import type { Logger } from '../base/index.js';
 import { choiceFromEnvironment } from './schema/field.js';
 import { COMPATIBILITIES, type Compatibility, type Options } from './schema/options.js';
 
@@ -39,6 +40,15 @@ export function resolveCompatibility(given: Compatibility | undefined): Compatib
   return given ?? choiceFromEnvironment(COMPATIBILITY_VARIABLE, COMPATIBILITIES, DEFAULT_COMPATIBILITY);
 }
 
+/** A process can inherit the variable unnoticed, so a node says at its start if it has other defaults. */
+export function logCompatibility(
+  { compatibility = DEFAULT_COMPATIBILITY }: Pick<Options, 'compatibility'>,
+  logger: Logger,
+): void {
+  if (compatibility !== DEFAULT_COMPATIBILITY)
+    logger.info({ compatibility }, 'using the defaults of an earlier release');
+}
+
 export const COMPATIBILITY_VARIABLE = 'FLOTILLA_COMPATIBILITY';
 
 /** Later releases keep the defaults of this one. */
@@ -46,7 +56,15 @@ export const DEFAULT_COMPATIBILITY = '0.5';
 
 const BEFORE_0_5 = {
   nodes: {
-    rpc: { loadShedding: false, discardOnAbort: false, abandonHandlers: false, connectionsPerPeerMax: 1_024 },
+    rpc: {
+      loadShedding: false,
+      // These releases had more lanes, but tended to deliver a burst in order. Only a single lane does so reliably.
+      lanes: 1,
+      closeUnreadInput: 'never',
+      discardOnAbort: false,
+      abandonHandlers: false,
+      connectionsPerPeerMax: 1_024,
+    },
     transport: { connectionsMax: 4_096 },
     balancing: { lapsedMsMax: 0, subsetSize: 0 },
   },

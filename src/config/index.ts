@@ -2,6 +2,7 @@ export { optionWarnings } from './check-combinations.js';
 export {
   COMPATIBILITY_VARIABLE,
   DEFAULT_COMPATIBILITY,
+  logCompatibility,
   RELEASE_DEFAULTS,
   type ReleaseDefaults,
   releaseDefaults,

@@ -59,7 +59,7 @@ export function choice<const Choice extends string>(choices: readonly Choice[], 
   const allowed = choices.join(', ');
   const message = ({ input }: { readonly input: unknown }): string => {
     const lacksQuotes = typeof input === 'number' && choices.some((known) => known === String(input));
-    return lacksQuotes ? `${allowed} (in quotes: "${input}")` : allowed;
+    return lacksQuotes ? `only strings, so write "${input}" in quotes` : allowed;
   };
   return v.pipe(
     v.custom<Choice>((input) => choices.some((known) => known === input), message),

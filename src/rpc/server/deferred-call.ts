@@ -21,7 +21,9 @@ export class DeferredCall implements BackloggedCall {
     this.deadlineMs = call.deadlineMs;
     this.method = call.method;
     this.source = calls;
-    this.flowKey = `${call.trafficClass} ${call.fairnessKey ?? ''}`;
+    // A node that sheds nothing starts the calls of a connection in their order of arrival.
+    const isOrdered = calls.server.limits.loadShedding === false && call.served.definition.loadShedding !== true;
+    this.flowKey = isOrdered ? call.trafficClass : `${call.trafficClass} ${call.fairnessKey ?? ''}`;
     this.weightBytes = CALL_BYTES + messageBytes;
     for (const [name, value] of Object.entries(call.headers))
       this.weightBytes += HEADER_BYTES + name.length + value.length;

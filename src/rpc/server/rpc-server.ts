@@ -103,7 +103,7 @@ export class CompleteRpcServer {
     this.slots = new CallSlots(options.limits);
     this.places = this.slots;
     this.stopper = new CallStopper(options.clock);
-    this.abandoned = new AbandonedHandlers(options.clock, options.logger);
+    this.abandoned = new AbandonedHandlers(options.clock, options.logger, options.limits.abandonHandlers);
     this.limitLog = new LimitLog(options.clock, options.logger);
     this.access = options.access ?? ALLOW_ALL;
     this.access.onChange?.(() => {

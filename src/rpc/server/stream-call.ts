@@ -384,7 +384,6 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     const closed = call.handlerOutput?.close(error);
     // Only the streams of the application have a permission.
     if (this.execution === undefined || this.streamPermission === undefined) return;
-    if (this.calls.server.limits.abandonHandlers === false) return;
     void this.calls.server.abandoned.watch(call.served, Promise.all([this.execution, closed]), () => {
       this.stopWaiting();
       this.heartbeats.stopFor(call.callId);

@@ -241,7 +241,7 @@ export class Pool implements RunnerHost, CallPool {
     const subject = `no ${kind} can load ${basename(module)}`;
     const overdue = stallTolerantTimer(this.clock, this.loadMsMax, () => {
       const failure = `${subject} within ${formatDuration(this.loadMsMax)}`;
-      this.onNotReplaced(new Error(failure), failure);
+      this.recordFailure(new Error(failure), failure);
     });
     try {
       void this.observeReplacement(await this.addRunner());
@@ -292,11 +292,15 @@ export class Pool implements RunnerHost, CallPool {
   };
 
   private onNotReplaced(err: unknown, failure: string): void {
+    this.recordFailure(err, failure);
+    if (this.settings.whenBroken === 'fail' && !this.hasRunner()) this.failWaiting(err);
+  }
+
+  private recordFailure(err: unknown, failure: string): void {
     if (this.state === 'closed') return;
     this.logger.error({ err }, `a ${this.settings.kind} cannot be replaced yet`);
     this.failure = failure;
     this.reportFailure();
-    if (this.settings.whenBroken === 'fail' && !this.hasRunner()) this.failWaiting(err);
   }
 
   private reportFailure(): void {

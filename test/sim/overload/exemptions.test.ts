@@ -23,10 +23,10 @@ describe('the option rpc.loadShedding', () => {
 
   for (const loadShedding of [true, false]) {
     it(`${loadShedding ? 'lets a method overtake' : 'keeps a method behind'} the backlog of another`, async () => {
-      const loaded = await LoadedCluster.start('order', 1, { rpc: { loadShedding, lanes: 1 } });
+      const loaded = await LoadedCluster.start('order', 1, { compatibility: '0.4', rpc: { loadShedding } });
       const client = await loaded.client();
       loaded.burst(30, client, 'computing');
-      const commit = loaded.call(client, 'cheap');
+      const commit = loaded.call(client, 'cheap', { fairnessKey: 'other' });
       await loaded.finish();
       expect(loaded.started).to.have.length(31);
       expect(loaded.started.at(-1) === commit.id).to.equal(!loadShedding);

@@ -34,7 +34,8 @@ describe('the option compatibility', () => {
 
   it('names an invalid value, its source and the allowed values', async () => {
     expect(() => parseOptions({ compatibility: '0.4.0' })).to.throw('compatibility is "0.4.0"; allowed: 0.3, 0.4, 0.5');
-    expect(() => parseConfig('\ncompatibility = 0.4', 'a.toml')).to.throw(/a.toml:2: .*in quotes: "0.4"/);
+    expect(() => parseConfig('\ncompatibility = 0.4', 'a.toml')).to.throw(/a.toml:2: .*write "0.4" in quotes/);
+    expect(() => parseConfig('[rpc]\ncompatibility = "0.4"', 'a.toml')).to.throw('above the first [table]');
     await withCompatibility('old', () => expect(() => parseOptions()).to.throw('FLOTILLA_COMPATIBILITY is "old"'));
   });
 

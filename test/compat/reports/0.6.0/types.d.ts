@@ -728,7 +728,7 @@ interface ChannelLease {
     release(): void;
 }
 
-interface ChannelOptions extends Pick<ChannelOptions_2, 'endpoint' | 'target' | 'identity' | 'clock' | 'random' | 'logger' | 'interceptors' | 'loadShedding' | 'discardOnAbort'> {
+interface ChannelOptions extends Pick<ChannelOptions_2, 'endpoint' | 'target' | 'identity' | 'clock' | 'random' | 'logger' | 'interceptors' | 'loadShedding' | 'discardOnAbort' | 'closeUnreadInput'> {
     readonly bulkEndpoint?: (StreamEndpoint & Partial<Pick<Endpoint, 'datagrams'>>) | undefined;
     readonly classTimeoutsMs?: Partial<Record<TrafficClass, number>> | undefined;
     readonly compatibility?: Compatibility | undefined;
@@ -748,6 +748,7 @@ interface ChannelOptions_2 {
     readonly bulkEndpoint?: StreamEndpoint | undefined;
     readonly classTimeoutsMs: Readonly<Record<TrafficClass, number>>;
     readonly clock: Clock;
+    readonly closeUnreadInput?: 'later' | 'immediately' | 'never' | undefined;
     readonly compression: CompressionPolicy;
     readonly connectionAgeMsMax: number;
     readonly connectionStreamsMax: number;
@@ -4077,6 +4078,14 @@ const optionsSchema: v.StrictObjectSchema<{
             smaller?: string;
             defaultText?: string;
             kind: "flag";
+            allowed: string;
+        }>]>, undefined>;
+        readonly closeUnreadInput: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"immediately" | "later" | "never", v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<"immediately" | "later" | "never", {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "choice";
             allowed: string;
         }>]>, undefined>;
         readonly abandonHandlers: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<boolean, v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<boolean, {
