@@ -2,28 +2,37 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { PROJECT_ROOT } from '../unit/project/project-root.js';
+import { type Mutant, violationOf } from './mutation.js';
 
 const FILE = 'test/sim/mutant-seeds.json';
 
 /**
- * Returns a seed for which `simulate` fails, and its error. A change to the product can alter the run of the stored seed, so the
- * candidates are then searched in order. `UPDATE_SEEDS=1` stores the result.
+ * Returns a seed for which the mutant breaks the invariant that it names. A change to the product can alter the run of the
+ * stored seed, so the candidates are then searched in order. `UPDATE_SEEDS=1` stores the result.
  *
- * @throws Error if no seed fails
+ * @param suite the prefix of the mutant's name in the file of seeds
+ * @throws Error if there is no such seed, or if the mutant crashes
  */
 export async function expose(
-  mutant: string,
+  suite: string,
+  mutant: Mutant,
   candidates: readonly number[],
   simulate: (seed: number) => Promise<unknown>,
-): Promise<{ seed: number; error: string }> {
-  const stored = readSeeds()[mutant];
+): Promise<number> {
+  const key = `${suite}: ${mutant.name}`;
+  const stored = readSeeds()[key];
+  const otherViolations: string[] = [];
   for (const seed of new Set(stored === undefined ? candidates : [stored, ...candidates])) {
-    const error = await simulate(seed).then(() => undefined, String);
-    if (error === undefined) continue;
-    if (seed !== stored) store(mutant, seed);
-    return { seed, error };
+    const violation = await violationOf(mutant, () => simulate(seed));
+    if (violation === undefined) continue;
+    if (mutant.breaks.test(violation)) {
+      if (seed !== stored) store(key, seed);
+      return seed;
+    }
+    otherViolations.push(`seed ${seed} fails with ${violation}`);
   }
-  throw new Error(`none of ${candidates.length} seeds exposes the mutant "${mutant}"`);
+  const summary = `the mutant "${key}" breaks ${mutant.breaks} for none of ${candidates.length} seeds`;
+  throw new Error([summary, ...otherViolations].join('\n'));
 }
 
 /** The seeds from 1 to `last`. */

@@ -18,8 +18,8 @@ export function checkHistory(key: string, operations: readonly JournalOperation[
   const last = { client: 'end', input: 0, output: tailOf(final), invokedAt: endMs + 1, returnedAt: endMs + 2 };
   const result = checkLinearizable([...known, last], MODEL);
   if (result.verdict === 'linearizable') return;
-  const stuck = result.verdict === 'violated' ? JSON.stringify(result.stuck.slice(0, 3)) : 'undecided';
-  throw new Error(`the history of ${key} is not linearizable: ${stuck}`);
+  if (result.verdict !== 'violated') throw new Error(`the history of ${key} is too hard to check`);
+  throw new Error(`the history of ${key} is not linearizable: ${JSON.stringify(result.stuck.slice(0, 3))}`);
 }
 
 const MODEL: SequentialModel<Tail, number, Tail> = {

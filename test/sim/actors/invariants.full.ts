@@ -1,4 +1,3 @@
-import { expect } from 'chai';
 import { expose } from '../mutant-seeds.js';
 import { MUTANTS } from './mutants.js';
 import { simulateActors } from './simulate.js';
@@ -7,17 +6,9 @@ describe('the simulation detects actors that', () => {
   /** Mutants share seeds, each of which has to pass only once without a mutation. */
   const passed = new Set<string>();
 
-  for (const {
-    name,
-    seeds,
-    install,
-    simulate = simulateActors,
-    violation = /is not linearizable|a stream of/,
-  } of MUTANTS) {
-    it(name, async () => {
-      const restore = install();
-      const { seed, error } = await expose(`actors: ${name}`, seeds, simulate).finally(restore);
-      expect(error).to.match(violation);
+  for (const { seeds, simulate = simulateActors, ...mutant } of MUTANTS) {
+    it(mutant.name, async () => {
+      const seed = await expose('actors', mutant, seeds, simulate);
       if (!passed.has(`${simulate.name} ${seed}`)) await simulate(seed);
       passed.add(`${simulate.name} ${seed}`);
     }).timeout(0);

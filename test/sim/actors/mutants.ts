@@ -5,49 +5,54 @@ import { ShardMembership } from '../../../src/actors/shard-membership.js';
 import { ActorState } from '../../../src/actors/state/actor-state.js';
 import { Metadata, MetadataLease } from '../../../src/metadata/index.js';
 import { ServerCall } from '../../../src/rpc/server/connection-calls.js';
-import type { Mutant } from '../whole/mutants.js';
+import { type Mutant, replace, replaceGetter } from '../mutation.js';
 import { Database } from './journal.js';
 import { simulateLiveness } from './liveness.js';
 
 interface ActorMutant extends Mutant {
   /** Those that can expose the mutation, in the order in which they are tried. */
   readonly seeds: readonly number[];
-  /** Default: `simulateActors`, and a broken history. */
+  /** Default: `simulateActors`. */
   readonly simulate?: (seed: number) => Promise<unknown>;
-  readonly violation?: RegExp;
 }
 
 export const MUTANTS: readonly ActorMutant[] = [
   {
     name: 'save to the metadata without fencing',
+    breaks: /is not linearizable/,
     seeds: every(10, 9),
     install() {
       const { txn } = Metadata.prototype;
-      return replace(Metadata.prototype, 'txn', {
-        value(this: Metadata, ...[transaction, options]: Parameters<typeof txn>) {
+      return replace(
+        Metadata.prototype,
+        'txn',
+        function unfenced(this: Metadata, ...[transaction, options]: Parameters<typeof txn>) {
           const isSave = transaction.do?.some((operation) => 'put' in operation && operation.put.includes('/state/'));
           return txn.call(this, isSave ? { do: transaction.do } : transaction, options);
         },
-      });
+      );
     },
   },
   {
     name: 'save to a store that ignores tokens',
+    breaks: /is not linearizable/,
     seeds: every(2, 2),
-    install: () => replace(Database.prototype, 'checksTokens', { value: () => false }),
+    install: () => replace(Database.prototype, 'checksTokens', () => false),
   },
   {
     name: 'keep their token after a save with an unknown outcome',
+    breaks: /is not linearizable/,
     seeds: every(2, 2),
-    install: () => replace(Shard.prototype, 'taint', { value: () => undefined }),
+    install: () => replace(Shard.prototype, 'taint', () => undefined),
   },
   {
     name: 'answer after their lease may have ended',
+    breaks: /is not linearizable/,
     seeds: every(5, 1),
     install() {
       const restores = [
-        replace(MetadataLease.prototype, 'isHeld', { get: () => true }),
-        replace(MetadataLease.prototype, 'lose', { value: () => undefined }),
+        replaceGetter(MetadataLease.prototype, 'isHeld', () => true),
+        replace(MetadataLease.prototype, 'lose', () => undefined),
       ];
       return () => {
         for (const restore of restores) restore();
@@ -56,56 +61,51 @@ export const MUTANTS: readonly ActorMutant[] = [
   },
   {
     name: 'keep the changes of a failed call',
+    breaks: /is not linearizable/,
     seeds: every(5, 5),
-    install: () => replace(ActorState.prototype, 'begin', { value: () => undefined }),
+    install: () => replace(ActorState.prototype, 'begin', () => undefined),
   },
   {
     name: 'ignore the version of their state',
+    breaks: /is not linearizable/,
     seeds: every(5, 5),
-    install: () => replace(Activation.prototype, 'migrate', { value: (state: unknown) => state }),
+    install: () => replace(Activation.prototype, 'migrate', (state: unknown) => state),
   },
   {
     name: 'stay at a worker that lacks their code',
     seeds: every(5, 5),
-    violation: /waiting for the owner|newer code/,
-    install: () => replace(ShardMembership.prototype, 'require', { value: () => false }),
+    breaks: /waiting for the owner|newer code/,
+    install: () => replace(ShardMembership.prototype, 'require', () => false),
   },
   {
     name: 'move without waiting for their streams',
     seeds: every(5, 5),
-    violation: /was deactivated: it has moved/,
-    install: () => replace(Shard.prototype, 'hold', { value: () => undefined }),
+    breaks: /was deactivated: it has moved/,
+    install: () => replace(Shard.prototype, 'hold', () => undefined),
   },
   {
     name: 'hold a slot for each waiting call',
     seeds: every(1, 1),
     simulate: simulateLiveness,
-    violation: /alongside a backlog/,
-    install: () => replace(ServerCall.prototype, 'setWaiting', { value: () => undefined }),
+    breaks: /alongside a backlog/,
+    install: () => replace(ServerCall.prototype, 'setWaiting', () => undefined),
   },
   {
     name: 'stay in a deadlock',
     seeds: every(1, 1),
     simulate: simulateLiveness,
-    violation: /deadlocks ended/,
-    install: () => replace(DeadlockDetector.prototype, 'arm', { value: () => undefined }),
+    breaks: /deadlocks ended/,
+    install: () => replace(DeadlockDetector.prototype, 'arm', () => undefined),
   },
   {
     name: 'wait for their lost lease to expire',
     seeds: every(1, 1),
     simulate: simulateLiveness,
-    violation: /after an outage/,
-    install: () => replace(ShardMembership.prototype, 'staleRecords', { value: () => [] }),
+    breaks: /after an outage/,
+    install: () => replace(ShardMembership.prototype, 'staleRecords', () => []),
   },
 ];
 
 function every(step: number, first: number): number[] {
   return Array.from({ length: 40 }, (_, index) => first + index * step);
-}
-
-function replace(prototype: object, name: string, by: PropertyDescriptor): () => void {
-  const original = Object.getOwnPropertyDescriptor(prototype, name);
-  if (original === undefined) throw new Error(`there is no ${name} to replace`);
-  Object.defineProperty(prototype, name, by);
-  return () => void Object.defineProperty(prototype, name, original);
 }

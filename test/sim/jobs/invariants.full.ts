@@ -1,4 +1,3 @@
-import { expect } from 'chai';
 import { JobBroker } from '../../../src/jobs/broker/broker.js';
 import { Claims } from '../../../src/jobs/broker/claims.js';
 import { Families } from '../../../src/jobs/broker/families.js';
@@ -10,6 +9,7 @@ import type { WorkerPool } from '../../../src/jobs/broker/worker-pool.js';
 import { JobRunner } from '../../../src/jobs/runner/job-runner.js';
 import { LocalCalls } from '../../../src/rpc/index.js';
 import { expose, seedsUpTo } from '../mutant-seeds.js';
+import { replace } from '../mutation.js';
 import { simulateJobs } from './simulate.js';
 
 type Method = (...values: never[]) => unknown;
@@ -83,14 +83,11 @@ describe('the guarantees of jobs', () => {
   for (const [name, breaks, target, method, mutate] of MUTANTS) {
     it(`fail for a cluster that ${name}`, async () => {
       const original = Reflect.get(target, method);
-      Reflect.set(target, method, function (this: object, ...values: never[]) {
-        return mutate.call(this, original.bind(this) as never, ...values);
-      });
-      try {
-        expect((await expose(`jobs: ${name}`, seedsUpTo(20), simulateJobs)).error).to.match(breaks);
-      } finally {
-        Reflect.set(target, method, original);
-      }
+      const install = () =>
+        replace(target, method, function (this: object, ...values: never[]) {
+          return mutate.call(this, original.bind(this) as never, ...values);
+        });
+      await expose('jobs', { name, breaks, install }, seedsUpTo(20), simulateJobs);
     });
   }
 });

@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { violationOf } from '../mutation.js';
 import { OVERLOAD_MUTANTS } from './mutants.js';
 import { simulateOverload } from './simulate.js';
 
@@ -11,11 +12,10 @@ describe('the simulation of an overload', () => {
     it(`keeps its invariants for seed ${seed}`, () => simulateOverload(seed));
   }
 
-  for (const { name, kind, breaks, install } of OVERLOAD_MUTANTS) {
-    it(`detects a cluster that ${name}`, async () => {
-      const restore = install();
-      const run = simulateOverload(1, { kind, load: 10, workers: 1, clients: 1, hasKeys: false });
-      expect(await run.then(() => 'no violation', String).finally(restore)).to.contain(breaks);
+  for (const { kind, ...mutant } of OVERLOAD_MUTANTS) {
+    it(`detects a cluster that ${mutant.name}`, async () => {
+      const simulate = () => simulateOverload(1, { kind, load: 10, workers: 1, clients: 1, hasKeys: false });
+      expect(await violationOf(mutant, simulate)).to.match(mutant.breaks);
     });
   }
 });

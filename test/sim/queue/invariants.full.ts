@@ -1,4 +1,3 @@
-import { expect } from 'chai';
 import { expose, seedsUpTo } from '../mutant-seeds.js';
 import { QUEUE_MUTANTS, SHORT_CALL_MUTANTS, TENANT_MUTANTS } from './mutants.js';
 import { simulateQueue, simulateShortCalls } from './simulate.js';
@@ -18,11 +17,9 @@ for (const [subject, simulate, mutants] of [
       it(`keeps its invariants for seed ${seed}`, () => simulate(seed));
     }
 
-    for (const { name, breaks, install } of mutants) {
-      it(`detects a queue that ${name}`, async () => {
-        const restore = install();
-        const { error } = await expose(`queue: ${name}`, seedsUpTo(80), simulate).finally(restore);
-        expect(error).to.contain(breaks);
+    for (const mutant of mutants) {
+      it(`detects a queue that ${mutant.name}`, async () => {
+        await expose('queue', mutant, seedsUpTo(80), simulate);
       }).timeout(0);
     }
   });

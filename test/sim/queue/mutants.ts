@@ -9,19 +9,12 @@ import { MethodCapacity } from '../../../src/rpc/server/method-slots.js';
 import type { ServedMethod } from '../../../src/rpc/server/method-table.js';
 import { SlotDemands } from '../../../src/rpc/server/slot-demands.js';
 import { SlotGrants } from '../../../src/rpc/server/slot-grants.js';
+import { type Mutant, replace } from '../mutation.js';
 
-/** A bug in the queue, and the invariant that must detect it. */
-export interface QueueMutant {
-  readonly name: string;
-  readonly breaks: string;
-  /** Returns a function that removes the bug. */
-  install(): () => void;
-}
-
-export const QUEUE_MUTANTS: readonly QueueMutant[] = [
+export const QUEUE_MUTANTS: readonly Mutant[] = [
   {
     name: 'frees the slot of a cancelled call while its handler runs',
-    breaks: 'limits hold',
+    breaks: /limits hold/,
     install: () =>
       around(ConnectionCalls, 'cancel', (calls: ConnectionCalls, proceed, callId: number) => {
         const { watched } = calls as unknown as { watched: Map<number, { call: ServerCall }> };
@@ -32,7 +25,7 @@ export const QUEUE_MUTANTS: readonly QueueMutant[] = [
   },
   {
     name: 'keeps slots reserved for a paused client',
-    breaks: 'nothing starves',
+    breaks: /nothing starves/,
     install: () => {
       const restores = ['expire', 'remove'].map((name) => around(SlotGrants, name, () => undefined));
       return () => {
@@ -42,7 +35,7 @@ export const QUEUE_MUTANTS: readonly QueueMutant[] = [
   },
   {
     name: 'ignores how long the calls of a client have waited',
-    breaks: 'order holds',
+    breaks: /order holds/,
     install: () =>
       around(SlotGrants, 'onRequest', (_grants, proceed, _client: unknown, request: SlotRequest) => {
         request.waitedMs = 0;
@@ -51,7 +44,7 @@ export const QUEUE_MUTANTS: readonly QueueMutant[] = [
   },
   {
     name: 'serves the certificate that began to wait first',
-    breaks: 'shares hold',
+    breaks: /shares hold/,
     install: () =>
       around(
         SlotDemands,
@@ -64,12 +57,12 @@ export const QUEUE_MUTANTS: readonly QueueMutant[] = [
   },
   {
     name: 'serves the newest call first',
-    breaks: 'order holds',
+    breaks: /order holds/,
     install: () => around(QueueEntry, 'precedes', (_entry, proceed) => !proceed()),
   },
   {
     name: 'queues a call again whose worker was lost',
-    breaks: 'nothing runs twice',
+    breaks: /nothing runs twice/,
     install: () =>
       around(CallRetries, 'retry', (retries: CallRetries, proceed, error: RpcError, worker: RemoteWorker) => {
         const queued = retries.placement as unknown as { wait(needsSlot: boolean, avoided: RemoteWorker[]): void };
@@ -79,23 +72,23 @@ export const QUEUE_MUTANTS: readonly QueueMutant[] = [
   },
 ];
 
-export const SHORT_CALL_MUTANTS: readonly QueueMutant[] = [
+export const SHORT_CALL_MUTANTS: readonly Mutant[] = [
   {
     name: 'trusts a client that a vacated slot is still free',
-    breaks: 'limits hold',
+    breaks: /limits hold/,
     install: () => around(ConnectionCalls, 'claimSlot', (_calls, proceed, id: string) => id === ANY_SLOT || proceed()),
   },
 ];
 
-export const TENANT_MUTANTS: readonly QueueMutant[] = [
+export const TENANT_MUTANTS: readonly Mutant[] = [
   {
     name: 'serves a key until it has no more calls',
-    breaks: 'keys alternate',
+    breaks: /keys alternate/,
     install: () => around(Rotation, 'markServed', () => undefined),
   },
   {
     name: 'alternates between keys only within each client',
-    breaks: 'keys alternate',
+    breaks: /keys alternate/,
     install: () =>
       around(SlotGrants, 'onRequest', (grants, proceed, _client: unknown, request: SlotRequest) => {
         const { find } = grants as unknown as { find(method: string): ServedMethod };
@@ -105,29 +98,24 @@ export const TENANT_MUTANTS: readonly QueueMutant[] = [
   },
   {
     name: 'limits a key only in clients',
-    breaks: 'key limits hold',
+    breaks: /key limits hold/,
     install: () => around(MethodCapacity, 'allowsKey', () => true),
   },
   {
     name: 'limits a key only in workers',
-    breaks: 'key limits hold',
+    breaks: /key limits hold/,
     install: () => around(KeyShares, 'countRunning', () => undefined),
   },
 ];
 
 /** Wraps a method of a class, also a private one. `proceed` calls the original with the same arguments. */
-export function around<Self>(
+export function around<Self extends object>(
   { prototype }: { readonly prototype: Self },
   name: string,
   wrapper: (self: Self, proceed: () => unknown, ...values: never[]) => unknown,
 ): () => void {
-  const methods = prototype as Record<string, ((...values: never[]) => unknown) | undefined>;
-  const original = methods[name];
-  if (original === undefined) throw new Error(`there is no ${name} any more: adapt the mutant`);
-  methods[name] = function wrapped(this: Self, ...values: never[]) {
+  const original = Reflect.get(prototype, name) as (...values: never[]) => unknown;
+  return replace(prototype, name, function wrapped(this: Self, ...values: never[]) {
     return wrapper(this, () => original.apply(this, values), ...values);
-  };
-  return () => {
-    methods[name] = original;
-  };
+  });
 }

@@ -1,18 +1,15 @@
 import { expose, seedsUpTo } from '../mutant-seeds.js';
 import { MUTANTS } from './mutants.js';
-import { SafetyViolation } from './sim-checks.js';
 import { simulate } from './simulate.js';
 
 /** A simulation that finds nothing proves nothing, so it must detect each of these bugs. */
 describe('the raft simulation detects a member that', () => {
-  for (const { name, faults, rules, isStandstill = false } of MUTANTS) {
+  for (const { name, breaks, ...options } of MUTANTS) {
     it(name, async () => {
-      const found = await expose(`raft: ${name}`, seedsUpTo(200), (seed) =>
-        simulate({ seed, ...(faults && { faults }), ...(rules && { rules }) }).catch((error: unknown) => {
-          if (isStandstill || error instanceof SafetyViolation) throw error;
-        }),
-      );
-      await simulate({ seed: found.seed }); // Without the mutation, the same seed has to pass.
+      // These bugs are options of the simulation, so there is nothing to install.
+      const mutant = { name, breaks, install: () => () => undefined };
+      const found = await expose('raft', mutant, seedsUpTo(200), (seed) => simulate({ seed, ...options }));
+      await simulate({ seed: found }); // Without the mutation, the same seed has to pass.
     }).timeout(0);
   }
 });

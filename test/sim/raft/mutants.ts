@@ -1,22 +1,29 @@
+import type { Mutant } from '../mutation.js';
 import type { DriverFaults } from './sim-host.js';
 import type { WorldOptions } from './sim-world.js';
 
 /** Bugs that real Raft implementations have had. The simulation must detect each. */
-export interface Mutant {
-  readonly name: string;
+export interface RaftMutant extends Omit<Mutant, 'install'> {
   readonly faults?: DriverFaults;
   readonly rules?: NonNullable<WorldOptions['rules']>;
-  /** The bug violates liveness, not safety: the group stalls. */
-  readonly isStandstill?: boolean;
 }
 
-export const MUTANTS: readonly Mutant[] = [
-  { name: 'acknowledges before it is durable', faults: { acknowledgesEarly: true } },
-  { name: 'forgets its vote in a restart', faults: { forgetsVote: true } },
-  { name: 'commits entries of older terms by counting', rules: { mayCommitByCount: () => true } },
-  { name: 'answers reads before it committed in its term', rules: { mayServeReads: () => true } },
+export const MUTANTS: readonly RaftMutant[] = [
+  { name: 'acknowledges before it is durable', breaks: /durable log:/, faults: { acknowledgesEarly: true } },
+  { name: 'forgets its vote in a restart', breaks: /durable votes:/, faults: { forgetsVote: true } },
+  {
+    name: 'commits entries of older terms by counting',
+    breaks: /leader completeness:/,
+    rules: { mayCommitByCount: () => true },
+  },
+  {
+    name: 'answers reads before it committed in its term',
+    breaks: /linearizable reads:/,
+    rules: { mayServeReads: () => true },
+  },
   {
     name: 'counts learners',
+    breaks: /leader completeness:/,
     rules: {
       replicatedTo: ({ voters, outgoing, learners }, matchOf) => {
         const reached = (ids: typeof voters) => {
@@ -27,9 +34,25 @@ export const MUTANTS: readonly Mutant[] = [
       },
     },
   },
-  { name: 'executes a command each time it comes', faults: { skipsDeduplication: true } },
-  { name: 'answers reads from its own state at once', faults: { readsLocally: true } },
-  { name: 'stays quiet when its leader is gone', faults: { sleepsOn: true }, isStandstill: true },
-  { name: 'starts the next election while votes are written', faults: { rushesElections: true }, isStandstill: true },
-  { name: 'keeps its lease while it hands leadership over', rules: { mayUseLease: () => true } },
+  {
+    name: 'executes a command each time it comes',
+    breaks: /is not linearizable/,
+    faults: { skipsDeduplication: true },
+  },
+  { name: 'answers reads from its own state at once', breaks: /is not linearizable/, faults: { readsLocally: true } },
+  {
+    name: 'stays quiet when its leader is gone',
+    breaks: /a quiet group has no other leader/,
+    faults: { sleepsOn: true },
+  },
+  {
+    name: 'starts the next election while votes are written',
+    breaks: /a group with slow disks has no leader/,
+    faults: { rushesElections: true },
+  },
+  {
+    name: 'keeps its lease while it hands leadership over',
+    breaks: /linearizable reads: a lease read/,
+    rules: { mayUseLease: () => true },
+  },
 ];

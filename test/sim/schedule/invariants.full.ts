@@ -1,49 +1,52 @@
-import { expect } from 'chai';
 import { Metadata, type RangeResult, type Transaction } from '../../../src/metadata/index.js';
 import { expose, seedsUpTo } from '../mutant-seeds.js';
+import { type Mutant, replace } from '../mutation.js';
 import { simulateSchedule } from './simulate.js';
 
 const { txn, range } = Metadata.prototype;
 
 /** Bugs in the runner's dependencies, and the invariant that must detect each. */
-const MUTANTS = [
+const MUTANTS: readonly Mutant[] = [
   {
     name: 'claims without a compare-and-swap',
     breaks: /runs do not overlap|no attempt is claimed twice/,
-    txn(this: Metadata, transaction: Transaction) {
-      return txn.call(this, transaction.do?.length === 2 ? { ...transaction, if: [] } : transaction);
-    },
+    install: () =>
+      replace(Metadata.prototype, 'txn', function (this: Metadata, transaction: Transaction) {
+        return txn.call(this, transaction.do?.length === 2 ? { ...transaction, if: [] } : transaction);
+      }),
   },
   {
     name: 'ignores the claims of others',
     breaks: /runs do not overlap/,
-    async range(this: Metadata, ...values: Parameters<Metadata['range']>): Promise<RangeResult> {
-      const result = await range.apply(this, values);
-      return { ...result, items: result.items.filter(({ key }) => !key.endsWith('/claim')) };
-    },
+    install: () =>
+      replace(
+        Metadata.prototype,
+        'range',
+        async function (this: Metadata, ...values: Parameters<Metadata['range']>): Promise<RangeResult> {
+          const result = await range.apply(this, values);
+          return { ...result, items: result.items.filter(({ key }) => !key.endsWith('/claim')) };
+        },
+      ),
   },
   {
     name: 'writes without its fencing token',
     breaks: /fenced writes are in order/,
-    txn(this: Metadata, transaction: Transaction) {
-      const isFenced = transaction.if?.some((condition) => 'createRevision' in condition);
-      return txn.call(this, isFenced ? { ...transaction, if: [] } : transaction);
-    },
+    install: () =>
+      replace(Metadata.prototype, 'txn', function (this: Metadata, transaction: Transaction) {
+        const isFenced = transaction.if?.some((condition) => 'createRevision' in condition);
+        return txn.call(this, isFenced ? { ...transaction, if: [] } : transaction);
+      }),
   },
 ];
 
 describe('the invariants of schedules', () => {
-  afterEach(() => Object.assign(Metadata.prototype, { txn, range }));
-
   const seeds = Number(process.env.SCHEDULE_SEEDS ?? 2);
   const first = Number(process.env.FIRST ?? 1);
   for (let seed = first; seed < first + seeds; seed += 1) it(`hold for seed ${seed}`, () => simulateSchedule(seed));
 
-  for (const { name, breaks, ...methods } of MUTANTS) {
-    it(`fail for a schedule that ${name}`, async () => {
-      Object.assign(Metadata.prototype, methods);
-      const { error } = await expose(`schedules: ${name}`, seedsUpTo(20), simulateSchedule);
-      expect(error).to.match(breaks);
+  for (const mutant of MUTANTS) {
+    it(`fail for a schedule that ${mutant.name}`, async () => {
+      await expose('schedules', mutant, seedsUpTo(20), simulateSchedule);
     });
   }
 });

@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { violationOf } from '../mutation.js';
 import type { DirectorMachine } from './director-machine.js';
 import { mutantNamed } from './mutants.js';
 import { GOOD_WEATHER } from './options.js';
@@ -11,11 +12,8 @@ describe('a request that a director forwarded to a leader that is killed', () =>
   });
 
   it('does not escape the simulation when it waits for the former leader', async () => {
-    const restore = mutantNamed('waits for the answer of a leader that was replaced').install();
-    const wrong = await killLeaderOfList()
-      .catch((error: Error) => error.message)
-      .finally(restore);
-    expect(wrong).to.match(/has waited for \d+ ms although d\d leads and is well/);
+    const mutant = mutantNamed('waits for the answer of a leader that was replaced');
+    expect(await violationOf(mutant, killLeaderOfList)).to.match(mutant.breaks);
   });
 });
 

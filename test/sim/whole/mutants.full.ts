@@ -3,13 +3,11 @@ import { MUTANTS } from './mutants.js';
 import { simulateWhole } from './simulate.js';
 
 describe('the simulation of whole clusters detects a cluster that', () => {
-  for (const { name, install } of MUTANTS) {
-    it(name, async () => {
-      const restore = install();
-      const found = await expose(`clusters: ${name}`, seedsUpTo(300), (seed) => simulateWhole({ seed })).finally(
-        restore,
-      );
-      await simulateWhole({ seed: found.seed }); // Without the mutation, the same seed has to pass.
+  for (const mutant of MUTANTS) {
+    it(mutant.name, async () => {
+      const simulate = (seed: number) => simulateWhole({ seed });
+      const seed = await expose('clusters', mutant, seedsUpTo(300), simulate);
+      await simulate(seed); // Without the mutation, the same seed has to pass.
     }).timeout(0);
   }
 });

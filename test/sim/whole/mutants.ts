@@ -15,33 +15,29 @@ import { IdGuard } from '../../../src/registry/server/id-guard.js';
 import { ClientLane } from '../../../src/rpc/channel/lane.js';
 import { CallCarrier, methodRef, type NodeChannel } from '../../../src/rpc/index.js';
 import { DataDirLock, type DiskFile, type FileSystem } from '../../../src/storage/disk/index.js';
-
-/** A known bug. The simulation must detect each one when it is reintroduced. */
-export interface Mutant {
-  readonly name: string;
-  /** Reintroduces the bug. Returns a function that removes it. */
-  install(): () => void;
-}
+import { type Mutant, replace, replaceGetter } from '../mutation.js';
 
 export const MUTANTS: readonly Mutant[] = [
   {
     name: 'calls a request not executed that still waits to be sent',
-    install: () => replace(ClientLane, 'withdraw', () => true),
+    breaks: /was executed, but its error says that it was not/,
+    install: () => replace(ClientLane.prototype, 'withdraw', () => true),
   },
   {
     name: 'keeps a dead link for data beside a new one for control',
+    breaks: /is well and connected with d\d+, but \d+ ms behind it/,
     install: () => {
       let wanted: LinkClass = 'control';
       const { linkFor } = Peer.prototype as unknown as { linkFor(trafficClass: LinkClass, nowMs: number): unknown };
       const restoreLinkFor = replace(
-        Peer,
+        Peer.prototype,
         'linkFor',
         function choose(this: Peer, trafficClass: LinkClass, nowMs: number) {
           wanted = trafficClass;
           return linkFor.call(this, trafficClass, nowMs);
         },
       );
-      const restoreDial = replace(Peer, 'dial', function dialOne(this: OpenPeer, nowMs: number) {
+      const restoreDial = replace(Peer.prototype, 'dial', function dialOne(this: OpenPeer, nowMs: number) {
         const channel = nowMs < this.retryMs || this.network.isClosed ? undefined : this.channelTo();
         if (channel === undefined) return;
         const link = new PeerLink(this as unknown as Peer, wanted, true);
@@ -53,7 +49,7 @@ export const MUTANTS: readonly Mutant[] = [
       });
       const { onReceived } = Peer.prototype;
       const restoreOnReceived = replace(
-        Peer,
+        Peer.prototype,
         'onReceived',
         function confirmAll(this: OpenPeer, link: PeerLink, bytes: number) {
           onReceived.call(this as unknown as Peer, link, bytes);
@@ -72,24 +68,23 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'takes a lock without content for a held one',
+    breaks: /all directors serve;.*held by somebody/,
     install: () => {
       const acquire = DataDirLock.acquire;
-      DataDirLock.acquire = async (files, options) => {
+      return replace(DataDirLock, 'acquire', async (...[files, options]: Parameters<typeof acquire>) => {
         const found = await files.read('LOCK').catch(() => undefined);
         if (found !== undefined && !isJson(found)) throw new FlotillaError('DATA_DIR_LOCKED', 'held by somebody');
         return await acquire.call(DataDirLock, withoutSync(files), options);
-      };
-      return () => {
-        DataDirLock.acquire = acquire;
-      };
+      });
     },
   },
   {
     name: 'keeps leading with a full disk',
+    breaks: /failed although a majority has room/,
     install: () => {
       const { reportSpaceLevel } = RaftCore.prototype;
       return replace(
-        RaftCore,
+        RaftCore.prototype,
         'reportSpaceLevel',
         function keepLeading(this: RaftCore, level: SpaceLevel, nowMs: number) {
           const { leadership } = (this as unknown as { readonly node: RaftNode }).node;
@@ -101,13 +96,18 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lets leases get older while the leader stands still',
+    breaks: /has lost its registration although it lives/,
     install: () => {
       const { endExpired } = LeaseExpirer.prototype as unknown as { endExpired(time: ClusterTime): Promise<void> };
-      const restoreSkip = replace(ClusterTime, 'skip', () => undefined);
-      const restoreCheck = replace(LeaseExpirer, 'endExpired', function onTime(this: { dueMs: number }, time: never) {
-        this.dueMs = Number.POSITIVE_INFINITY;
-        return endExpired.call(this, time);
-      });
+      const restoreSkip = replace(ClusterTime.prototype, 'skip', () => undefined);
+      const restoreCheck = replace(
+        LeaseExpirer.prototype,
+        'endExpired',
+        function onTime(this: { dueMs: number }, time: never) {
+          this.dueMs = Number.POSITIVE_INFINITY;
+          return endExpired.call(this, time);
+        },
+      );
       return () => {
         restoreSkip();
         restoreCheck();
@@ -116,33 +116,43 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'asks nobody where the other directors are',
-    install: () => replace(DirectorSearch, 'run', async () => undefined),
+    breaks: /(a write succeeds|all directors serve);.*follows nobody/,
+    install: () => replace(DirectorSearch.prototype, 'run', async () => undefined),
   },
   {
     name: 'waits for the answer of a leader that was replaced',
-    install: () => replace(ForwardedCommands, 'onLeadership', () => undefined),
+    breaks: /d\d+-\d+-\d+ has waited for \d+ ms although d\d+ leads/,
+    install: () => replace(ForwardedCommands.prototype, 'onLeadership', () => undefined),
   },
   {
     name: 'sends a command again that may have been executed',
+    breaks: /a text is in the list twice/,
     install: () =>
-      replace(CommandRouter, 'assertRetryable', function repeat(this: OpenRouter, error: unknown, deadlineMs: number) {
-        const isPassing = error instanceof RpcError && error.code === 'UNAVAILABLE';
-        if (!isPassing || this.parts.clock.nowMs() >= deadlineMs) throw error;
-      }),
+      replace(
+        CommandRouter.prototype,
+        'assertRetryable',
+        function repeat(this: OpenRouter, error: unknown, deadlineMs: number) {
+          const isPassing = error instanceof RpcError && error.code === 'UNAVAILABLE';
+          if (!isPassing || this.parts.clock.nowMs() >= deadlineMs) throw error;
+        },
+      ),
   },
   {
-    name: 'keeps its watches at a director that is gone',
-    install: () =>
-      redefine(CallCarrier.prototype, 'heardMs', { get: () => Number.POSITIVE_INFINITY, configurable: true }),
+    name: 'keeps a dead connection on which it watches access rules or the registry',
+    // A worker registers over the same connection.
+    breaks: /is well and connected with a majority, but not registered/,
+    install: () => replaceGetter(CallCarrier.prototype, 'heardMs', () => Number.POSITIVE_INFINITY),
   },
   {
     name: 'lets two workers with one id take turns',
-    install: () => replace(IdGuard, 'check', async () => undefined),
+    breaks: /another process has taken the registration/,
+    install: () => replace(IdGuard.prototype, 'check', async () => undefined),
   },
   {
     name: 'stops calling a worker whose lease has expired',
+    breaks: /failed although it could reach \S+: NO_WORKER/,
     install: () =>
-      replace(DemotedWorkers, 'check', function endAll(this: { readonly workers: Set<RemoteWorker> }) {
+      replace(DemotedWorkers.prototype, 'check', function endAll(this: { readonly workers: Set<RemoteWorker> }) {
         return [...this.workers].filter(({ lapse }) => lapse !== undefined);
       }),
   },
@@ -188,18 +198,4 @@ interface OpenPeer {
   readonly dialed: Partial<Record<LinkClass, PeerLink | undefined>>;
   channelTo(): NodeChannel | undefined;
   helloFor(trafficClass: LinkClass): Uint8Array;
-}
-
-type Class = { readonly prototype: object };
-
-/** Replaces a method of a class, also a private one. */
-function replace({ prototype }: Class, name: string, method: (...values: never[]) => unknown): () => void {
-  return redefine(prototype, name, { value: method, writable: true, configurable: true });
-}
-
-function redefine(prototype: object, name: string, changed: PropertyDescriptor): () => void {
-  const original = Object.getOwnPropertyDescriptor(prototype, name);
-  if (original === undefined) throw new Error(`there is no ${name} any more: adapt the mutant`);
-  Object.defineProperty(prototype, name, changed);
-  return () => void Object.defineProperty(prototype, name, original);
 }
