@@ -13,6 +13,7 @@ import {
   unary,
 } from '../../../src/rpc/index.js';
 import { testIdentity, UdpProxy } from '../../../src/testing/index.js';
+import { OverloadWitness } from '../../support/overload-witness.js';
 import { closeEndpoints, endpoint, pause } from '../transport/quic/support.js';
 import { QuicWorld } from './world.js';
 
@@ -54,7 +55,7 @@ const store = implement(Store, {
 const clientOf = (channel: RpcChannel) => serviceClient(Store, channel);
 
 /** Makes one random call, which may be slow, be cancelled, reach its deadline, or be abandoned by either side. */
-async function randomCall(client: ReturnType<typeof clientOf>, random: Prng): Promise<void> {
+async function randomCall(client: ReturnType<typeof clientOf>, random: Prng, witness: OverloadWitness): Promise<void> {
   const afterMs = 1 + random.int(300);
   const ending = random.int(4);
   const options = [{ signal: AbortSignal.timeout(afterMs) }, { timeoutMs: afterMs }][ending] ?? { timeoutMs: 120_000 };
@@ -62,6 +63,7 @@ async function randomCall(client: ReturnType<typeof clientOf>, random: Prng): Pr
   const readCount = random.chance(0.3) ? 1 + random.int(count) : count;
   const pauseMs = random.chance(0.5) ? random.int(20) : 0;
   const kind = random.int(3);
+  const witnessed = witness.begin(options.timeoutMs ?? Number.POSITIVE_INFINITY);
   try {
     if (kind === 0) {
       const bytes = Buffer.alloc(random.chance(0.5) ? 10 : count * 10 * KiB, count);
@@ -81,10 +83,12 @@ async function randomCall(client: ReturnType<typeof clientOf>, random: Prng): Pr
     }
   } catch (error) {
     if (!(error instanceof RpcError)) throw error;
-    // A busy server may shed a call just before its short deadline.
-    if (ending === 1 && isShed(error)) return;
+    // An overloaded server may shed a call just before its short deadline.
+    if (ending === 1 && isShed(error) && witness.sawOverload(witnessed)) return;
     const isIntended = ending < 2 && ['CANCELLED', 'DEADLINE_EXCEEDED'].includes(error.code);
     if (!isIntended) throw error;
+  } finally {
+    witness.end(witnessed);
   }
 }
 
@@ -124,10 +128,11 @@ describe('one QUIC connection with loss, cancellations, deadlines and slow reade
       try {
         await caller.echo(PART, { timeoutMs: 120_000 });
         proxy.setPath({ lossRate: 0.03, duplicateRate: 0.02, reorderRate: 0.02, reorderMs: 2 });
+        const witness = new OverloadWitness();
         const callers = Array.from({ length: 4 }, async (_, at) => {
           const random = new Prng(`${seed} ${at}`);
           for (let call = 0; call < calls; call += 1) {
-            await randomCall(caller, random);
+            await randomCall(caller, random, witness);
             if (!random.chance(0.05)) continue;
             proxy.cut(random.chance(0.5) ? 'toClient' : 'toTarget');
             await pause(random.int(100));

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from '../../../src/base/index.js';
 import { type ClusterClient, RpcError } from '../../../src/index.js';
+import { isDefect } from '../../support/defects.js';
 import type { Deployment } from './deployment.js';
 import type { EventName } from './events.js';
 
@@ -34,7 +35,7 @@ export class History {
   private readonly loops: Promise<void>[] = [];
   private nextId = 0;
 
-  /** Repeats an operation until the end. It may fail only during the events in `mayFailIn`. */
+  /** Repeats an operation until the end. It may fail only during the events in `mayFailIn`, and never by a defect. */
   repeat<Result>(name: string, mayFailIn: readonly EventName[], operate: (id: string) => Promise<Result>) {
     const operations: Operation<Result>[] = [];
     let lastMs = 0;
@@ -49,7 +50,7 @@ export class History {
         } catch (error) {
           operations.push({ id, error: RpcError.from(error) });
           this.counts.failed += 1;
-          if (!mayFailIn.some((event) => event === this.event)) this.fail(name, error);
+          if (isDefect(error) || !mayFailIn.some((event) => event === this.event)) this.fail(name, error);
         }
       }
     };

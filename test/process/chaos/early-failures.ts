@@ -1,4 +1,6 @@
 import type { RpcError } from '../../../src/index.js';
+import { isShed } from '../../../src/rpc/index.js';
+import type { EndedCall } from './use/calls.js';
 
 /** An idempotent call that has failed before its deadline. */
 export interface EarlyFailure {
@@ -29,6 +31,11 @@ export function mayFailEarly(failure: EarlyFailure): boolean {
   // Without a connection error, rejections use up attempts too.
   if (reason === 'DRAINING' && attempts.length >= ATTEMPTS_MAX) return true;
   return activeInstances.every((instance) => drainedInstances.includes(instance));
+}
+
+/** No call of any kind may be shed without an overload, however little time it has left. */
+export function isShedWithoutOverload({ error, sawOverload }: EndedCall): boolean {
+  return error !== undefined && isShed(error) && sawOverload !== true;
 }
 
 /** A worker's current process. */

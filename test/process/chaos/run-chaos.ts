@@ -5,7 +5,7 @@ import { Prng } from '../../../src/base/index.js';
 import type { ClusterClient } from '../../../src/index.js';
 import { isShed } from '../../../src/rpc/index.js';
 import { ChaosCluster } from './chaos-cluster.js';
-import { mayFailEarly, reachableWorker } from './early-failures.js';
+import { isShedWithoutOverload, mayFailEarly, reachableWorker } from './early-failures.js';
 import { FAULT_KINDS, type FaultKind, Faults } from './faults.js';
 import { Health } from './health.js';
 import { CLIENTS } from './network.js';
@@ -87,7 +87,7 @@ class ChaosRun {
   private readonly random: Prng;
   private readonly clock = new PatientClock();
   private readonly health = new Health(this.clock);
-  private readonly failures = new Failures();
+  private readonly failures = new Failures((message) => this.fail(message));
   private readonly keys = new KeyUse(this.clock, this.failures, (message) => this.fail(message));
   private readonly calls = new CallUse(this.clock, this.failures, (call) => this.callFailed(call));
   private readonly locks = new LockUse(this.failures, (message) => this.fail(message));
@@ -220,12 +220,14 @@ class ChaosRun {
   private callFailed(call: EndedCall): void {
     const { id, method, startedMs, timeoutMs, mayBeRepeated, error, leftMs = 0, activeInstances = [] } = call;
     if (error?.reason === 'NO_WORKER') this.lookForReachableWorker(call, error.message);
+    if (isShedWithoutOverload(call))
+      this.fail(`the call ${id} (${method}) was shed, but no other call was late: ${error?.message}`);
     if (mayBeRepeated !== true || error === undefined) return;
     const why = `${error.reason}: ${error.message}`;
     const { workers = [] } = this.cluster ?? {};
     const drainedInstances = workers.flatMap((node) => node.drainedInstances);
     const endedWorkers = this.endedWorkers(timeoutMs);
-    // A call that is shed shortly before its deadline is judged like a timeout.
+    // In an overload, a call that is shed shortly before its deadline is judged like a timeout.
     const isOutOfTime = leftMs <= (isShed(error) ? SHED_SLACK_MS : TIMER_SLACK_MS);
     if (!isOutOfTime && !mayFailEarly({ error, activeInstances, drainedInstances, endedWorkers })) {
       this.fail(`the idempotent call ${id} (${method}) failed with ${Math.round(leftMs)} ms left: ${why}`);

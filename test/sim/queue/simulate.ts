@@ -66,7 +66,7 @@ async function simulate(seed: number, kind: Job['kind'], drawWorkMs: DrawWorkMs)
   const broken = [
     ...pool.excesses.map((what) => `limits hold: ${what}`),
     ...pool.jobs.flatMap(repetitions),
-    ...jobs.flatMap((job) => starvation(job, hasFaults)),
+    ...jobs.flatMap((job) => starvation(job, pool, hasFaults)),
     ...(hasFaults ? [] : jobs.flatMap((job) => overtakings(job, rivals, pool))),
     ...(hasFaults ? [] : skippedRounds(pool, rivals)),
   ];
@@ -97,11 +97,20 @@ function repetitions({ id, runs, error }: Job): string[] {
 }
 
 /** A call fails only because its caller has given up or has too little time left, or because its worker was lost. */
-function starvation({ id, error, options }: Job, hasFaults: boolean): string[] {
-  const isOutOfTime = error !== undefined && (error.reason === 'DEADLINE' || isShed(error));
+function starvation(job: Job, pool: Pool, hasFaults: boolean): string[] {
+  const { id, error, options } = job;
+  const isOutOfTime = error !== undefined && (error.reason === 'DEADLINE' || (isShed(error) && followsMiss(job, pool)));
   const isGivenUp = error?.reason === 'CANCELLED_BY_CALLER' || (isOutOfTime && options.timeoutMs !== PATIENT_MS);
   if (error === undefined || isGivenUp || (hasFaults && error.reason === 'CONNECTION_LOST')) return [];
   return [`nothing starves: job ${id} failed with ${error.reason}: ${error.message}`];
+}
+
+/** Whether another call had missed its deadline when this one ended. Nothing may be shed before that. */
+function followsMiss(job: Job, { jobs }: Pool): boolean {
+  return jobs.some((other) => {
+    const tookMs = Math.min(other.endedMs ?? Number.POSITIVE_INFINITY, job.endedMs!) - other.submittedMs;
+    return other !== job && tookMs >= other.options.timeoutMs! - DELAY_MS;
+  });
 }
 
 /** A new worker gives its slots to the client that connects first, so its first calls are unordered. */

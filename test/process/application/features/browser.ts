@@ -1,6 +1,7 @@
 import { fileURLToPath } from 'node:url';
 import { expect } from 'chai';
 import { build } from 'esbuild';
+import { RpcError } from '../../../../src/index.js';
 import { until } from '../../cli/flotilla.js';
 import { TestBrowser } from '../../dashboard/browser.js';
 import { Ledger } from '../definitions.js';
@@ -32,7 +33,7 @@ export const browser: Feature = async ({ client, history, deployment }) => {
   await page.addScriptTag({ content: outputFiles[0]!.text });
   history.repeat('HTTP call', [...CONNECTION_LOSSES, 'no-workers'], async (id) => {
     const init = { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(id) };
-    expect(await (await fetch(`${PROXY_URL}/work/idempotent`, init)).text()).to.equal(init.body);
+    expect(await fetchText(`${PROXY_URL}/work/idempotent`, init)).to.equal(init.body);
   });
   return async () => {
     await Ledger.at(client, 'quiet').append('entry', PATIENT);
@@ -69,3 +70,13 @@ const SCRIPT = `
   }
   follow('quiet', 'ledger', 'follow', { key: 'quiet', input: { after: 0 } });
 `;
+
+/** Reports a network error or a status of unavailability as an `RpcError`, which an event can excuse, unlike a wrong reply. */
+async function fetchText(url: string, init: RequestInit): Promise<string> {
+  const unavailable = (why: unknown): never => {
+    throw new RpcError('UNAVAILABLE', String(why));
+  };
+  const response = await fetch(url, init).catch(unavailable);
+  const text = await response.text().catch(unavailable);
+  return [502, 503, 504].includes(response.status) ? unavailable(text) : text;
+}

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import type { Prng } from '../../../../src/base/index.js';
 import type { ClusterClient, RpcError } from '../../../../src/index.js';
+import { OverloadWitness } from '../../../support/overload-witness.js';
 import type { PatientClock } from '../patient-clock.js';
 import type { Failures } from './failures.js';
 import { Jobs } from './jobs.js';
@@ -16,6 +17,8 @@ export interface EndedCall {
   readonly error?: RpcError;
   /** The time that a failed call had left. */
   readonly leftMs?: number;
+  /** Whether other calls showed an overload when this one failed. */
+  readonly sawOverload?: boolean;
   /** The worker instances that the client listed as active both when the call began and when it failed. */
   readonly activeInstances?: readonly string[];
   /** The worker instances that the client had listed at any time before the call. */
@@ -29,6 +32,7 @@ export class CallUse {
   pendingCount = 0;
   private ended: EndedCall[] = [];
   private readonly known = new Map<ClusterClient, readonly string[]>();
+  private readonly witness = new OverloadWitness();
   private readonly clock: PatientClock;
   private readonly failures: Failures;
   private readonly onFailed: (call: EndedCall) => void;
@@ -52,6 +56,7 @@ export class CallUse {
     const activeAtStart = activeInstances(client);
     const knownInstances = [...new Set([...(this.known.get(client) ?? []), ...activeAtStart])];
     this.known.set(client, knownInstances);
+    const witnessed = this.witness.begin(timeoutMs, job.workMs);
     this.pendingCount += 1;
     try {
       if (method !== 'count') await jobs[method](job, { timeoutMs });
@@ -68,11 +73,13 @@ export class CallUse {
         error: this.failures.add(thrown),
         knownInstances,
         leftMs: endMs - performance.now(),
+        sawOverload: this.witness.sawOverload(witnessed),
         activeInstances: activeInstances(client).filter((instance) => activeAtStart.includes(instance)),
       };
       this.ended.push(failed);
       this.onFailed(failed);
     } finally {
+      this.witness.end(witnessed);
       this.pendingCount -= 1;
     }
   }

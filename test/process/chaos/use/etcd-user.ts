@@ -26,7 +26,8 @@ export class EtcdUser implements KeyUser {
     try {
       return await execute(director, call);
     } catch (error) {
-      throw asRpcError(error as ServiceError);
+      const isGrpcStatus = typeof (error as ServiceError).code === 'number';
+      throw isGrpcStatus ? asRpcError(error as ServiceError) : error;
     }
   }
 
