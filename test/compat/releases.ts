@@ -5,8 +5,9 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type * as flotilla from '../../src/index.js';
+import { sample } from '../support/sample.js';
 
-/** The commit of each earlier release. */
+/** The commit of each earlier release, oldest first. */
 export const RELEASES: Readonly<Record<string, string>> = {
   '0.1.0': '6f84e689',
   '0.2.0': 'cd42dca0',
@@ -14,6 +15,15 @@ export const RELEASES: Readonly<Record<string, string>> = {
   '0.4.0': '4d692bc8',
   '0.5.0': '2f98bca8',
 };
+
+/**
+ * The releases whose builds a test runs, oldest first. In the gate, these are the latest and one older release that the seed picks,
+ * so that its time does not grow with each release. Elsewhere, they are all releases.
+ */
+export function releasesUnderTest(seed?: string): [version: string, commit: string][] {
+  const releases = Object.entries(RELEASES);
+  return [...sample(releases.slice(0, -1), seed), ...releases.slice(-1)];
+}
 
 /** The public API of a build. Earlier builds have only part of it. */
 export type Api = typeof flotilla;

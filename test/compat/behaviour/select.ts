@@ -1,7 +1,7 @@
 /** Chooses the test files of releases that can run against the current package. */
 import { readdirSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { buildOf, CURRENT, RELEASES } from '../releases.js';
+import { buildOf, CURRENT } from '../releases.js';
 import * as fixtures from './fixtures.js';
 import { PublicApi } from './public-api.js';
 import { TestFile } from './test-file.js';
@@ -17,8 +17,6 @@ export interface ReleasedTest {
   readonly id: string;
   readonly release: Release;
   readonly file: TestFile;
-  /** A newer file that has the same tests, and that the gate runs. */
-  readonly coveredBy: string | undefined;
 }
 
 /** Tests of the repository and of its tools, and searches over many seeds. */
@@ -26,28 +24,35 @@ const OTHER_SUBJECTS = /^test\/(fuzz|\w+\/(benches|ci|project))\/|\/invariants\.
 /** Most tests of these features need `fixtures.ts` or a simulated cluster. The gate has no time to allow that in all areas. */
 const FEATURES = /^test\/(integration|sim)\/(actors|http|jobs|queue|schedule|worker)\//;
 
-/** The qualifying files of all releases, newest first. Throws if a release has none, or if one of its examples cannot run. */
-export function selectTests(): ReleasedTest[] {
+/** The qualifying files of a release. Throws if it has none, or if one of its examples cannot run. */
+export function selectTests(version: string, commit: string): ReleasedTest[] {
+  const { dir } = buildOf(commit);
+  const release = { version, dir, api: new PublicApi(dir) };
+  const files = testPathsIn(dir)
+    .map((path) => new TestFile(dir, path))
+    .filter((file) => qualifies(file, release));
+  const examples = files.filter((file) => file.isExample);
+  if (examples.length === 0) throw new Error(`no example of ${version} was selected`);
+  if (examples.length === files.length) throw new Error(`no test of ${version} was selected`);
+  return files.map((file) => ({ id: `${version}/${file.path}`, release, file }));
+}
+
+/**
+ * Maps the id of each file that a run can omit to a file with the same tests: one of the current tree, or a newer one of that run.
+ * That file may run with another `compatibility`, so the whole matrix omits none.
+ *
+ * @param tests the files of the run, newest first
+ */
+export function findCovers(tests: readonly ReleasedTest[]): Map<string, string> {
   const currentPaths = testPathsIn(CURRENT.dir);
-  const selected: ReleasedTest[] = [];
-  for (const [version, commit] of Object.entries(RELEASES).reverse()) {
-    const { dir } = buildOf(commit);
-    const release = { version, dir, api: new PublicApi(dir) };
-    const files = testPathsIn(dir)
-      .map((path) => new TestFile(dir, path))
-      .filter((file) => qualifies(file, release));
-    const examples = files.filter((file) => file.isExample);
-    if (examples.length === 0) throw new Error(`no example of ${version} was selected`);
-    if (examples.length === files.length) throw new Error(`no test of ${version} was selected`);
-    for (const file of files) {
-      const coveredBy =
-        currentPaths.find(
-          (path) => nameOf(path) === nameOf(file.path) && new TestFile(CURRENT.dir, path).covers(file),
-        ) ?? selected.find((newer) => newer.file.covers(file))?.id;
-      selected.push({ id: `${version}/${file.path}`, release, file, coveredBy });
-    }
+  const covers = new Map<string, string>();
+  for (const [index, { id, file }] of tests.entries()) {
+    const cover =
+      currentPaths.find((path) => nameOf(path) === nameOf(file.path) && new TestFile(CURRENT.dir, path).covers(file)) ??
+      tests.slice(0, index).find((newer) => newer.file.covers(file))?.id;
+    if (cover !== undefined) covers.set(id, cover);
   }
-  return selected;
+  return covers;
 }
 
 function qualifies(file: TestFile, { version, api }: Release): boolean {

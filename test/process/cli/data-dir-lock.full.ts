@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { expect } from 'chai';
 import { initCertificates } from '../../../src/certs/index.js';
-import { type Build, buildOf, hasCommit, RELEASES } from '../../compat/releases.js';
+import { type Build, buildOf, hasCommit, releasesUnderTest } from '../../compat/releases.js';
 import { temporaryDirectory } from '../../support/certs.js';
 import { OPTIONAL_ADDON } from '../../support/optional-addon.js';
 import { skip } from '../../support/skip.js';
@@ -73,7 +73,7 @@ describe('containers that share a data directory', function () {
     await start(UNDER_TEST, 'new');
   });
 
-  for (const [release, commit] of Object.entries(RELEASES)) {
+  for (const [release, commit] of releasesUnderTest()) {
     it(`exclude release ${release} in both directions, and take over after its crash`, async function () {
       if (!hasCommit(commit)) skip(this, `the git history lacks commit ${commit}`);
       const old = buildOf(commit);

@@ -1,4 +1,4 @@
-import { RELEASES } from '../../compat/releases.js';
+import { releasesUnderTest } from '../../compat/releases.js';
 import { describeUpgrade } from './rolling-upgrade.js';
 
-for (const release of Object.entries(RELEASES)) describeUpgrade(release, { withRollback: true });
+for (const release of releasesUnderTest()) describeUpgrade(release, { withRollback: true });

@@ -29,6 +29,8 @@ export function describeUpgrade(
 
     it('keeps the certificates, programs, scripts and metric names of that release working', async function () {
       if (!hasCommit(commit)) skip(this, `the git history lacks commit ${commit}`);
+      expect(LEVELS, 'the command levels').to.have.property(release);
+      console.log(`Upgrading from ${release}`);
       const old = buildOf(commit);
       const sandbox = new Sandbox(FAILOVER_TIMEOUTS);
       sandbox.main = old.main;
