@@ -1,5 +1,6 @@
 import { type FileResult, fileFailure } from './messages.js';
-import { isDeterministic, isExclusive, mayRetry, needsNewProcess, testTimeoutMs } from './test-files.js';
+import { mayRetry } from './retries.js';
+import { isDeterministic, isExclusive, needsNewProcess, testTimeoutMs } from './test-files.js';
 import { type Priority, TestProcess } from './test-process.js';
 
 export interface ScheduleOptions {
@@ -13,7 +14,7 @@ export interface ScheduleOptions {
 
 /**
  * Runs test files. Socket tests depend on timing, so they have the cores, and deterministic tests use the CPU time that they
- * leave. A socket test file that has failed runs again at the end, alone.
+ * leave. A failed file that may be retried runs again at the end, alone.
  */
 export async function runFiles(files: readonly string[], options: ScheduleOptions): Promise<void> {
   const { deterministicJobs, socketJobs } = options;

@@ -38,11 +38,6 @@ export function needsNewProcess(file: string): boolean {
   return file.startsWith('test/integration/ownership/endings.');
 }
 
-/** A guarantee that was violated once is broken, even if the next run does not show it. */
-export function mayRetry(file: string): boolean {
-  return !isDeterministic(file) && !/^test\/process\/(?:application|chaos|soak)\//.test(file);
-}
-
 /** The time limit of a test, which `npx mocha` reads from the same file. */
 export function testTimeoutMs(): number {
   return JSON.parse(readFileSync('.mocharc.json', 'utf8')).timeout;

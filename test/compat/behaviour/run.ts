@@ -5,7 +5,8 @@ import { DEFAULT_COMPATIBILITY } from '../../../src/config/index.js';
 import { COMPATIBILITIES } from '../../../src/config/schema/options.js';
 import { type FileResult, fileFailure } from '../../runner/messages.js';
 import type { Report } from '../../runner/report.js';
-import { mayRetry, testTimeoutMs } from '../../runner/test-files.js';
+import { mayRetry } from '../../runner/retries.js';
+import { testTimeoutMs } from '../../runner/test-files.js';
 import { TestProcess } from '../../runner/test-process.js';
 import { WITHOUT_EXTRA_AUTHORITIES } from '../../support/processes.js';
 import { ACCEPTED_DIFFERENCES } from './accepted-differences.js';
@@ -17,7 +18,7 @@ const JOBS = 3;
 /** Each of the demo's tests runs it again. One whole run is enough, because the others test its own checks and clean-up. */
 const DEMO = { folder: 'test/process/demo/', omittedTitle: 'leaves no process behind' };
 
-/** Runs each file in its own process. As in `npm test`, a socket test file that fails runs again at the end, alone. */
+/** Runs each file in its own process. As in `npm test`, a failed file that may be retried runs again at the end, alone. */
 export async function runTests(tests: readonly ReleasedTest[], report: Report): Promise<void> {
   const root = mkdtempSync(join(tmpdir(), 'flotilla-behaviour-'));
   process.on('exit', () => rmSync(root, { recursive: true, force: true }));

@@ -43,16 +43,16 @@ function run(sources: Record<string, string>, { args = [] as string[], timeout =
 }
 
 describe('the test runner', () => {
-  it('runs a failed socket test file again at the end, and lists it with its first error if it then passes', () => {
-    const { end, events, read } = run({ 'integration/a.test': flaky('a'), 'unit/b.test': passing('b') });
+  it('runs a retryable file again at the end, and lists it with its first error if it then passes', () => {
+    const { end, events, read } = run({ 'process/cli/top.test': flaky('a'), 'unit/b.test': passing('b') });
     expect(end).to.deep.equal([0, '2 passed, 0 failed, 0 skipped']);
     expect(events.slice(2)).to.deep.equal(['a']);
     expect(read('totals')).to.equal('2 0 0\n');
-    expect(read('retries')).to.match(/^test\/integration\/a.test.ts: is flaky\n +Error: first error/);
+    expect(read('retries')).to.match(/^test\/process\/cli\/top.test.ts: is flaky\n +Error: first error/);
   });
 
-  it('retries no unit test, simulation, chaos test or application test', () => {
-    const folders = ['unit', 'sim', 'process/chaos', 'process/application'];
+  it('retries no other file, even in the folder of a retryable one', () => {
+    const folders = ['unit', 'sim', 'process/attack', 'process/cli'];
     const { end, events } = run(Object.fromEntries(folders.map((folder) => [`${folder}/a.test`, flaky(folder)])));
     expect(end).to.deep.equal([1, '0 passed, 4 failed, 0 skipped']);
     expect(events).to.have.members(folders);
@@ -60,7 +60,7 @@ describe('the test runner', () => {
 
   it('fails for a hook that fails twice, a file that does not load or exits, and an unhandled rejection', () => {
     const { end, read } = run({
-      'process/hook.test': `before(() => { throw new Error('no port'); }); ${passing('hook')}`,
+      'process/cli/top.test': `before(() => { throw new Error('no port'); }); ${passing('hook')}`,
       'unit/load.test': "throw new Error('no module');",
       'unit/exit.test': "it('exits', () => process.exit(0));",
       'unit/rejection.test': "it('rejects', () => void Promise.reject(new Error('no handler')));",
