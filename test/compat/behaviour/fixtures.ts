@@ -8,8 +8,16 @@ export { dnsName, nodeNames } from '../../../src/certs/subject-names.js';
 export { freePorts } from '../../../src/cli/supervise/free-ports.js';
 export { loadJobBroker } from '../../../src/director/jobs.js';
 export { directorMetrics } from '../../../src/director/metrics.js';
-export { chunksOf, END_STREAM, encodeEnvelope, KEEP_ALIVE } from '../../../src/http/browser/envelope.js';
+export {
+  chunksOf,
+  END_STREAM,
+  ENVELOPES_TYPE,
+  encodeEnvelope,
+  KEEP_ALIVE,
+} from '../../../src/http/browser/envelope.js';
 export { publicError } from '../../../src/http/errors.js';
+export { JobBroker } from '../../../src/jobs/broker/index.js';
+export { shedError } from '../../../src/rpc/index.js';
 export { SCHEDULE_PERMISSIONS, SCHEDULE_PERMISSIONS as SCHEDULE_RIGHTS } from '../../../src/schedule/state.js';
 export { grantToWorkers, requiredPermissions, requiredPermissions as neededRights } from '../../../src/worker/index.js';
 export { loadJobRunner } from '../../../src/worker/jobs.js';
