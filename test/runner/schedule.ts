@@ -1,6 +1,6 @@
 import { type FileResult, fileFailure } from './messages.js';
 import { mayRetry } from './retries.js';
-import { isDeterministic, isExclusive, needsNewProcess, testTimeoutMs } from './test-files.js';
+import { isDeterministic, isExclusive, isLong, needsNewProcess, testTimeoutMs } from './test-files.js';
 import { type Priority, TestProcess } from './test-process.js';
 
 export interface ScheduleOptions {
@@ -19,8 +19,9 @@ export interface ScheduleOptions {
 export async function runFiles(files: readonly string[], options: ScheduleOptions): Promise<void> {
   const { deterministicJobs, socketJobs } = options;
   const deterministic = files.filter(isDeterministic);
-  // Process tests take longest, so they start first.
+  // Longer files start first, so that the jobs end together. Process tests take longer than integration tests.
   const shared = files.filter((file) => !isDeterministic(file) && !isExclusive(file)).reverse();
+  shared.sort((a, b) => Number(isLong(b)) - Number(isLong(a)));
   const failed: string[] = [];
   const drain = async (queue: string[], jobs: number, priority: Priority): Promise<void> => {
     const job = async (): Promise<void> => {

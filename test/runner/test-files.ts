@@ -33,6 +33,11 @@ export function isExclusive(file: string): boolean {
   return /^test\/process\/(?:application|chaos|demo|soak)\/.*\.full\.ts$/.test(file);
 }
 
+/** Whether the file takes minutes, so that it would still run after all others if it started late. */
+export function isLong(file: string): boolean {
+  return /^test\/process\/(?:attack|package|upgrade)\/.*\.full\.ts$/.test(file);
+}
+
 /** Whether the file looks for leaks in its process, where an earlier file may have left an endpoint open. */
 export function needsNewProcess(file: string): boolean {
   return file.startsWith('test/integration/ownership/endings.');

@@ -101,6 +101,12 @@ describe('the test runner', () => {
     expect(run(sources, { args: ['--tier', 'full'] }).events.join(' ')).to.equal('start end start end start end');
   });
 
+  it('starts the longest files first', () => {
+    const folders = ['process/attack', 'process/cli', 'integration/rpc'];
+    const sources = Object.fromEntries(folders.map((folder) => [`${folder}/a.full`, passing(folder)]));
+    expect(run(sources, { args: ['--tier', 'full', '--jobs', '1'] }).events).to.deep.equal(folders);
+  });
+
   it('lists skipped tests with their reasons, and counts them as failed in CI', () => {
     const source = `
       it('skips', function () { skip(this, 'no hammer'); });
