@@ -3,6 +3,9 @@
 
 RESULTS=.ci/results
 
+# Whether steps run all of their variants, and not only those that the seed picks.
+is_whole_matrix() { [ "${MATRIX:-}" = whole ]; }
+
 # contains LIST WORD
 contains() { [[ " ${1//$'\n'/ } " == *" $2 "* ]]; }
 

@@ -1,7 +1,10 @@
-# The steps of `.ci/run`. `.ci/step` provides `check`, `run_tests`, `tools`, `take_seed` and `fail`.
+# The steps of `.ci/run`. `.ci/step` provides `check`, `run_tests`, `tools`, `take_seed`, `take_sample` and `fail`.
 # shellcheck shell=bash disable=SC2034,SC2154
 
-VERSIONS='versions-20 versions-22 versions-24 versions-26'
+OLDER_NODE_VERSIONS=(20 22 24)
+NEWEST_NODE_VERSION=26
+
+VERSIONS='versions-older versions-newest'
 CHAOS='chaos-matrixai chaos-tcp chaos-addon chaos-mixed chaos-fallback'
 OUTAGES='outages-matrixai outages-tcp outages-addon'
 
@@ -49,7 +52,7 @@ The release gate adds these, and needs root and Rust:
   mutants      the simulations and unit tests of the full tier, most of which prove that a check can fail
   seeds        simulations and the property-based unit tests from a new seed
   fuzz         gives the decoders random inputs from a new seed
-  behaviour    the examples and public-API tests of each release, against the current package
+  behaviour    the examples and public-API tests of releases, against the current package
   fallback     the demo without native addons, and so over TCP
   long         the socket tests of the full tier: attacks, the soak test, networks, rollbacks, installations from git
   chaos        all faults from a new seed: $CHAOS
@@ -66,7 +69,8 @@ Other selections:
 
 --resume skips the steps that have passed with the same files and Node.js version. The others keep their seeds.
 --list prints the selected steps, except install and build, and runs nothing.
-SEED=N sets the new seed.
+SEED=N sets the new seed. It also picks an older release, an older Node.js, a way to install, and each transport's outages.
+MATRIX=whole runs all of those, as the nightly workflow does.
 
 Steps install the programs that they need with .ci/tool, which uses Go, Python, micromamba and apt (as root, or with sudo).
 When a step has run for 60 minutes, or STEP_SECONDS_MAX seconds, its current command is killed.
@@ -161,15 +165,18 @@ step_fuzz() {
 }
 
 step_behaviour() {
+  local command=(node dist/test/compat/behaviour/main.js)
   tools system python chromium embeddings
-  FLOTILLA_ENGINE=matrixai run_tests node dist/test/compat/behaviour/main.js
+  take_sample
+  if is_whole_matrix; then command+=(--all); fi
+  FLOTILLA_ENGINE=matrixai run_tests "${command[@]}"
 }
 
 step_fallback() { NODE_OPTIONS=--no-addons check node --no-addons dist/examples/demo/main.js; }
 
 step_long() {
   tools system promtool python etcd kube-apiserver chromium embeddings
-  take_seed
+  take_sample
   SEED=$seed run_tests "${RUNNER[@]}" "${DEFAULT_ENGINE[@]}" --tier full --only sockets
 }
 
@@ -180,11 +187,24 @@ step_chaos() {
 }
 
 step_versions() {
+  local version
+  if [ "$1" = newest ]; then
+    test_on_node "$NEWEST_NODE_VERSION"
+  elif is_whole_matrix; then
+    for version in "${OLDER_NODE_VERSIONS[@]}"; do test_on_node "$version"; done
+  else
+    take_seed
+    test_on_node "${OLDER_NODE_VERSIONS[seed % ${#OLDER_NODE_VERSIONS[@]}]}"
+  fi
+}
+
+# test_on_node MAJOR_VERSION
+test_on_node() {
   local tests=(test/integration/transport "${CONTRACT_TESTS[@]}" "${HTTP_AND_POOL_TESTS[@]}" test/process/package/two-copies.slow.ts)
   tests+=(test/integration/ownership/{async-context.full,stream-ends.test}.ts)
   # Packing and installing takes minutes, so only the oldest and the newest version do it, unless `slow` runs on that major
   # version. The others run the built package.
-  if contains "${VERSIONS%% *} ${VERSIONS##* }" "versions-$1" && [[ $(node --version) != "v$1".* ]]; then
+  if contains "${OLDER_NODE_VERSIONS[0]} $NEWEST_NODE_VERSION" "$1" && [[ $(node --version) != "v$1".* ]]; then
     tests+=(test/process/package/package.slow.ts test/process/cli/load-errors.full.ts)
   fi
   tools "node-$1" promtool || return
@@ -199,14 +219,19 @@ step_addon() {
 }
 
 step_outages() {
-  local outages=(cut-worker no-directors cut-clients no-workers)
-  # The default transport gets all events. Each outage takes 70 s, so the seed chooses one for the other transports.
-  if [ "$1" = matrixai ]; then
+  local outages=(cut-worker no-directors cut-clients no-workers) chosen
+  if is_whole_matrix; then
     application "$1"
-  else
-    take_seed
-    application "$1" --events "deploy,kill,${outages[seed % ${#outages[@]}]},deploy-gateways"
+    return
   fi
+  # Each outage takes 70 s, so it runs on one transport, which the seed picks. The default transport gets two.
+  take_seed
+  case $1 in
+    matrixai) chosen=${outages[seed % 2]},${outages[seed % 2 + 2]} ;;
+    tcp) chosen=${outages[(seed + 1) % 4]} ;;
+    addon) chosen=${outages[(seed + 3) % 4]} ;;
+  esac
+  application "$1" --events "deploy,kill,$chosen,deploy-gateways"
 }
 
 step_benches() {

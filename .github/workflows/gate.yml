@@ -1,4 +1,5 @@
 # The release gate: each step of `.ci/run full` is a job, so a failed one can be run again alone.
+# The jobs run in parallel, so they have time for the whole matrix.
 name: Gate
 
 on:
@@ -36,3 +37,4 @@ jobs:
     with:
       steps: ${{ matrix.step }}
       seed: ${{ needs.plan.outputs.seed }}
+      matrix: whole

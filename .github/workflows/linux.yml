@@ -12,6 +12,10 @@ on:
         description: The seed of the steps that try new inputs
         type: string
         default: ""
+      matrix:
+        description: With "whole", steps run all of their variants, and not only those that the seed picks
+        type: string
+        default: ""
 
 permissions:
   contents: read
@@ -54,3 +58,4 @@ jobs:
         env:
           STEPS: ${{ inputs.steps }}
           SEED: ${{ inputs.seed }}
+          MATRIX: ${{ inputs.matrix }}

@@ -15,6 +15,7 @@ if [ -n "$CI_STEP_DIR" ]; then
   printf %s "$FAILURES" >> "$CI_STEP_DIR/failures"
   printf %s "$RETRIES" >> "$CI_STEP_DIR/retries"
   echo "tests with \${PATH%%:*} and $H2SPEC at priority $(nice)"
+  echo "sample seed: \${SAMPLE_SEED:-none}"
 fi
 case "$command" in
   $FAIL_ON) exit 1 ;;
@@ -74,10 +75,10 @@ describe('.ci/run', () => {
   });
 
   it('gives the tests their tools and Node.js version, and only the deterministic ones a low priority', () => {
-    const { stdout } = run(['slow', 'simulations', 'versions-22'], { AWAIT_SIMULATIONS_ON: 'tool etcd' });
+    const { stdout } = run(['slow', 'simulations', 'versions-newest'], { AWAIT_SIMULATIONS_ON: 'tool etcd' });
     expect(stdout).to.include(`and /a folder/h2spec at priority ${getPriority()}\n`);
     expect(stdout).to.match(/== simulations: .*\n.* at priority 19\n/);
-    expect(stdout).to.include('tests with /node-22 ');
+    expect(stdout).to.include('tests with /node-26 ');
   });
 
   it('resumes with the failed steps and their seeds, unless a file has changed', () => {
@@ -101,6 +102,30 @@ describe('.ci/run', () => {
     const [, seed] = /SEED=(\d+) \.ci\/run chaos-tcp/.exec(stdout)!;
     expect(run(['chaos-tcp']).commands).to.not.deep.equal(commands);
     expect(run(['chaos-tcp'], { SEED: seed! }).commands).to.deep.equal(commands);
+  });
+
+  it('lets the seed pick the variants of a step, unless it runs the whole matrix', () => {
+    const steps = ['behaviour', 'versions', 'long'];
+    const sampled = run(steps, { SEED: '7' });
+    expect(sampled.stdout.match(/(?<=sample seed: )\w+/g)).to.deep.equal(['7', 'none', 'none', '7']);
+    expect(sampled.stdout.match(/(?<=tests with \/node-)\d+/g)).to.deep.equal(['22', '26']);
+    expect(sampled.commands).to.include('node dist/test/compat/behaviour/main.js');
+
+    const whole = run(['--resume', ...steps], { MATRIX: 'whole', SAMPLE_SEED: '7' });
+    expect(whole.stdout).to.not.include('sample seed: 7');
+    expect(whole.stdout.match(/(?<=tests with \/node-)\d+/g)).to.deep.equal(['20', '22', '24', '26']);
+    expect(whole.commands).to.include('node dist/test/compat/behaviour/main.js --all');
+    expect(run(steps, { MATRIX: 'hole' }).end[0]).to.equal(2);
+  });
+
+  it('runs each outage on one transport with any seed, and on all in the whole matrix', () => {
+    for (const seed of ['1', '2', '3', '4']) {
+      const { commands } = run(['outages'], { SEED: seed });
+      const outages = commands.join().match(/\b(cut|no)-\w+/g);
+      expect(outages).to.have.members(['cut-worker', 'no-directors', 'cut-clients', 'no-workers']);
+    }
+    const { commands } = run(['outages'], { MATRIX: 'whole' });
+    expect(commands.filter((command) => /--transport \w+$/.test(command))).to.have.length(3);
   });
 
   it('installs the packages first when they are missing, and stops if that fails', () => {

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { expect } from 'chai';
+import { sample } from '../../support/sample.js';
 import {
   expectListed,
   expectSeparateMsgpackr,
@@ -68,43 +69,42 @@ describe('the package works after an installation with', function () {
     expect(unnameableTypes(project.folder, entries)).to.deep.equal([]);
   });
 
-  it('pnpm from the tarball', async () => {
-    const project = new Project();
-    await project.run(...pnpm, 'add', sources.tarball);
-    await expectWorking(project, NODE, [...pnpm, 'exec', 'flotilla']);
-    await expectWorkingPools(project, NODE);
-  });
-
-  it('pnpm from git', async () => {
-    const project = new Project();
-    await project.run(...pnpm, 'add', `--allow-build=flotilla-rpc@${sources.gitUrl}`, sources.gitUrl);
-    await expectWorking(project, NODE, [...pnpm, 'exec', 'flotilla']);
-  });
-
-  // Yarn 1 would build a git dependency without package-lock.json, so its users let npm pack it, and install that file.
-  it('Yarn 1 from the tarball', async () => {
-    const project = yarnProject();
-    await project.run(...yarn1, 'add', `flotilla-rpc@file:${sources.tarball}`, locked('msgpackr'));
-    await expectWorking(project, NODE, [...yarn1, '--silent', 'flotilla']);
-    await expectSeparateMsgpackr(project, NODE, 'msgpackr');
-  });
-
-  for (const source of ['tarball', 'git'] as const) {
-    it(`Yarn 4 from ${source === 'git' ? 'git' : 'the tarball'}`, async () => {
+  const otherWays: Record<string, () => Promise<void>> = {
+    'pnpm from the tarball': async () => {
+      const project = new Project();
+      await project.run(...pnpm, 'add', sources.tarball);
+      await expectWorking(project, NODE, [...pnpm, 'exec', 'flotilla']);
+      await expectWorkingPools(project, NODE);
+    },
+    'pnpm from git': async () => {
+      const project = new Project();
+      await project.run(...pnpm, 'add', `--allow-build=flotilla-rpc@${sources.gitUrl}`, sources.gitUrl);
+      await expectWorking(project, NODE, [...pnpm, 'exec', 'flotilla']);
+    },
+    // Yarn 1 would build a git dependency without package-lock.json, so its users let npm pack it, and install that file.
+    'Yarn 1 from the tarball': async () => {
       const project = yarnProject();
-      const url = sources.servedGitUrl;
-      if (source === 'git')
-        await project.run(...yarn4, 'config', 'set', 'approvedGitRepositories', '--json', `["${url}"]`);
-      await project.run(
-        ...yarn4,
-        'add',
-        `flotilla-rpc@${source === 'git' ? url : sources.tarball}`,
-        locked('msgpackr'),
-      );
-      await expectWorking(project, [...yarn4, 'node'], [...yarn4, 'flotilla']);
-      await expectSeparateMsgpackr(project, [...yarn4, 'node'], 'msgpackr');
-      if (source === 'tarball') await expectWorkingPools(project, [...yarn4, 'node']);
-    });
+      await project.run(...yarn1, 'add', `flotilla-rpc@file:${sources.tarball}`, locked('msgpackr'));
+      await expectWorking(project, NODE, [...yarn1, '--silent', 'flotilla']);
+      await expectSeparateMsgpackr(project, NODE, 'msgpackr');
+    },
+    'Yarn 4 from the tarball': async () => {
+      const project = yarnProject();
+      await expectYarn4Installs(project, sources.tarball);
+      await expectWorkingPools(project, [...yarn4, 'node']);
+    },
+    'Yarn 4 from git': async () => {
+      const project = yarnProject();
+      await project.run(...yarn4, 'config', 'set', 'approvedGitRepositories', '--json', `["${sources.servedGitUrl}"]`);
+      await expectYarn4Installs(project, sources.servedGitUrl);
+    },
+  };
+  for (const [title, test] of sample(Object.entries(otherWays))) it(title, test);
+
+  async function expectYarn4Installs(project: Project, source: string): Promise<void> {
+    await project.run(...yarn4, 'add', `flotilla-rpc@${source}`, locked('msgpackr'));
+    await expectWorking(project, [...yarn4, 'node'], [...yarn4, 'flotilla']);
+    await expectSeparateMsgpackr(project, [...yarn4, 'node'], 'msgpackr');
   }
 });
 
