@@ -52,7 +52,7 @@ const NAMES_BY_FOLDER: Readonly<Record<string, readonly string[]>> = {
     'segmentation',
   ],
   'integration/transport/tcp': ['first-calls'],
-  'integration/worker': ['readiness', 'reaper-failures', 'threads'],
+  'integration/worker': ['readiness', 'reaper-failures'],
   'process/benches': [
     'actors-suite',
     'application-suite',
