@@ -65,6 +65,8 @@ export interface AssembleClientOptions extends CommonParts {
   readonly interceptors: readonly ClientInterceptor<ClusterCallOptions>[];
   readonly warmMax: number;
   readonly slowStartMs: number;
+  /** Whether every queued call reserves its slot before it is sent. Default false. @internal */
+  readonly alwaysReserves?: boolean;
 }
 
 /** The parts of a `ClusterClient`. */
@@ -101,7 +103,7 @@ export function commonParts(
 export function assembleClient(
   options: AssembleClientOptions,
 ): ClusterClientDependencies & { readonly table: WorkerTable } {
-  const { runtime, settings, open } = options;
+  const { runtime, settings, open, alwaysReserves } = options;
   const { clock, random } = runtime;
   const table = new WorkerTable();
   // The registry, metadata and admin clients share one pool of director connections.
@@ -112,7 +114,14 @@ export function assembleClient(
   const reserve: Reserve<RemoteWorker> = { seek: (route, subset) => workers.seek(route, subset) };
   const subsets = subsetOptions(options, options.warmMax);
   const router = new Router<RemoteWorker>(strategyOf(options), random, () => workers.list(), reserve, subsets);
-  const queue = new CallQueue({ router, waiting, clock, reporter, callsMax: settings.rpc.queuedCallsMax });
+  const queue = new CallQueue({
+    router,
+    waiting,
+    clock,
+    reporter,
+    alwaysReserves,
+    callsMax: settings.rpc.queuedCallsMax,
+  });
   const workers: WorkerSet = workerSet(options, table, watcher, { router, queue, reporter });
   const env: CallEnvironment = {
     router,

@@ -4,7 +4,7 @@ import { VacatedSlots } from '../../../src/client/calls/placements/queued/vacate
 import type { ClusterClient } from '../../../src/client/index.js';
 import type { Options } from '../../../src/config/index.js';
 import { CompleteRpcChannel } from '../../../src/rpc/channel/rpc-channel.js';
-import type { RpcServer, SlotRequest } from '../../../src/rpc/index.js';
+import { defineService, implement, type RpcServer, type SlotRequest, unary } from '../../../src/rpc/index.js';
 import { around } from './mutants.js';
 import { type Job, Pool } from './pool.js';
 
@@ -42,6 +42,28 @@ function workerOf({ runs }: Job): string {
 }
 
 describe('a call after a short call of a method with concurrency', () => {
+  it('gets a lent slot for its own nested call, if a worker has made it', async () => {
+    const pool = await Pool.start('recursion', {}, 1, { latencyMs: RTT_MS / 2 });
+    const { cluster } = pool;
+    await cluster.run(cluster.client('operator').admin.setAccess('worker:*', ['call:*']));
+    const Tree = defineService('tree', { descend: unary<number, string>({ concurrency: 1 }) });
+    const tree = implement(Tree, {
+      async descend(depth, { client }): Promise<string> {
+        if (depth === 0) return 'leaf';
+        // As a pool does for a handler that calls the pool's own method.
+        const endLoan = (Reflect.get(worker, 'server') as RpcServer).lendSlot('tree.descend');
+        return await client
+          .service(Tree)
+          .descend(depth - 1)
+          .finally(endLoan);
+      },
+    });
+    const worker = pool.addWorker(1, [tree]);
+    await cluster.until(() => worker.registered);
+    const { descend } = (await cluster.run(worker.client())).service(Tree);
+    for (const depth of [0, 0, 2]) expect(await cluster.run(descend(depth))).to.equal('leaf');
+  });
+
   it('takes one round trip', async () => {
     const { pool, client } = await warmPool(1, 1);
     for (let call = 0; call < 5; call += 1) {

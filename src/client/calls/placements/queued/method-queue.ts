@@ -29,6 +29,8 @@ export interface MethodQueueDependencies {
   readonly router: Router<RemoteWorker>;
   readonly waiting: WaitingCalls;
   readonly clock: Clock;
+  /** Whether no call may use one of the {@link VacatedSlots}. */
+  readonly alwaysReserves?: boolean | undefined;
   readonly streamTo: (worker: RemoteWorker) => SlotStream;
   readonly mayGrant: (worker: RemoteWorker) => boolean;
 }
@@ -97,7 +99,7 @@ export class MethodQueue {
     const nowMs = clock.nowMs();
     const key = fairnessKeyOf(this.method, call.options);
     const isNext = this.size === 0 && this.keys.allowance(key) > 0;
-    const maySend = isNext && !this.vacated.isStale(nowMs) && maySkipReservation(queued);
+    const maySend = isNext && !this.deps.alwaysReserves && !this.vacated.isStale(nowMs) && maySkipReservation(queued);
     const worker = maySend ? router.pick(this.route(call.options?.filter), call.options) : undefined;
     if (worker === undefined || !this.vacated.has(worker, nowMs)) {
       this.add(queued, callsMax, worker);
