@@ -157,6 +157,22 @@ export const ACCEPTED_DIFFERENCES: readonly AcceptedDifference[] = [
     ],
   },
   {
+    reason:
+      "Not promised: the test recognises Flotilla's stack frames by the folder `src`, which the package does not have.",
+    tests: [
+      {
+        file: '0.5.0/test/integration/cluster/caller-stack.test.ts',
+        title: 'begins at the line that awaits',
+        error: "expected 'Object.sum'",
+      },
+      {
+        file: '0.5.0/test/integration/cluster/caller-stack.test.ts',
+        title: 'includes the line of a metadata request',
+        error: "expected 'Metadata.get'",
+      },
+    ],
+  },
+  {
     reason: 'Not promised: the size of the browser client. A current test has its limit.',
     tests: [
       { file: '0.3.0/test/unit/http/browser/bundle.test.ts', title: 'under 5 KB gzipped', error: 'to be below 5000' },
