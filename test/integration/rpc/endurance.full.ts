@@ -105,7 +105,9 @@ describe('one QUIC connection with loss, cancellations, deadlines and slow reade
         streamWindowBytes: 256 * KiB,
         streamsMax: 64,
         handshakeTimeoutMs: 60_000,
-      };
+        // With `auto`, the final large call on the lossless path may promote the connection, which replaces it.
+        longPackets: 'bulk',
+      } as const;
       const server = await endpoint('worker', 'w1', { transport });
       const client = await endpoint('client', 'c1', { transport });
       const world = new QuicWorld(server, client);
