@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import { expose, seedsUpTo } from './mutant-seeds.js';
-import { type Mutant, replace, violationOf } from './mutation.js';
+import { expose, seedsUpTo } from '../../sim/mutant-seeds.js';
+import { type Mutant, replace, violationOf } from '../../sim/mutation.js';
 
 const product = { count: (): unknown => 1 };
 
