@@ -91,9 +91,11 @@ export class HeldInput {
     }
     // An interceptor may have left a call running that reads the input through a generator.
     onError(closedError());
-    if (caller.closeUnreadInput === 'never') return;
+    // A pipe of an interceptor may have taken messages, which a retry would lack.
+    const isPartlyRead = this.hasReader() || (this.dataListeners() > 0 && this.isDisturbed());
+    if (caller.closeUnreadInput === 'never' && !isPartlyRead) return;
     const mayWait = caller.closeUnreadInput !== 'immediately' && caller.ended?.aborted !== true;
-    const isReusable = !this.hasReader() && !(isNodeStream(this.input) && this.input.destroyed);
+    const isReusable = !isPartlyRead && !(isNodeStream(this.input) && this.input.destroyed);
     if (this.mayBeRetried && mayWait && isReusable) this.awaitRetry(caller);
     else this.discard();
   }

@@ -114,6 +114,18 @@ describe('the unread input of a failed call', () => {
     });
   }
 
+  for (const closeUnreadInput of ['later', 'never'] as const) {
+    it(`is rejected by a retry if the pipe of an interceptor has taken a part, with ${closeUnreadInput}`, async () => {
+      const input = Readable.from(Array.from({ length: 200 }, (_, at) => at));
+      const piping: ClientInterceptor = (next) => (request) =>
+        next({ ...request, input: input.pipe(new PassThrough({ objectMode: true })) });
+      await fail(
+        serviceClient(Streams, world.channel({ interceptors: [piping], closeUnreadInput })).upload(input, BRIEFLY),
+      );
+      expect((await errorOf(world.run(connect().upload(input, BRIEFLY)))).reason).to.equal('INPUT_INVALID');
+    });
+  }
+
   it('stays open for an immediate fallback after the program has peeked at it', async () => {
     const input = open() as Readable;
     input.unshift(input.read());
