@@ -30,16 +30,26 @@ export function trackInitial(state: object, actorId: string, warnings: StateWarn
  * @param valuesMax the number of values after which the search goes no further
  */
 function* mutablePartsOf(root: object, valuesMax = Number.POSITIVE_INFINITY): Iterable<[object, object]> {
-  const found = new Map([[root, isInstance(root) ? root : undefined]]);
+  const found = new Map<object, object | undefined>();
+  const add = (value: unknown, outer: object | undefined): void => {
+    if (isObject(value) && !types.isProxy(value) && !found.has(value))
+      found.set(value, isInstance(value) ? value : outer);
+  };
   let values = 0;
-  // The map grows during the loop.
-  for (const [object, instance] of found) {
-    if (instance !== undefined && isMutable(object)) yield [object, instance];
-    for (const value of valuesOf(object)) {
-      values += 1;
-      if (values > valuesMax) break;
-      if (isObject(value) && !found.has(value)) found.set(value, isInstance(value) ? value : instance);
+  try {
+    add(root, undefined);
+    // The map grows during the loop.
+    for (const [object, instance] of found) {
+      if (instance !== undefined && isMutable(object)) yield [object, instance];
+      if (values >= valuesMax) continue;
+      for (const value of valuesOf(object)) {
+        add(value, instance);
+        values += 1;
+        if (values >= valuesMax) break;
+      }
     }
+  } catch {
+    // An exotic object can throw when its class is examined. A missed warning is better than a failed actor.
   }
 }
 
@@ -50,7 +60,7 @@ function isMutable(object: object): boolean {
 
 /** Runs no getter or iterator of the program. What is behind a `toJSON` method may never be saved. */
 function* valuesOf(object: object): Iterable<unknown> {
-  if (types.isProxy(object) || ArrayBuffer.isView(object) || 'toJSON' in object) return;
+  if (ArrayBuffer.isView(object) || 'toJSON' in object) return;
   if (Array.isArray(object)) yield* Array.prototype.values.call(object);
   else if (types.isSet(object)) yield* Set.prototype.values.call(object);
   else if (types.isMap(object)) {

@@ -95,6 +95,14 @@ describe('a class instance that actors save', () => {
     expect(warnings()).to.deep.equal([]);
   });
 
+  it('does not keep an actor from starting whose handle throws when it is examined', async () => {
+    const { proxy, revoke } = Proxy.revocable({}, {});
+    const derived = Object.create(proxy);
+    revoke();
+    await start({ state: () => ({ db: Object.assign(new Profile(), { query() {}, proxy, derived }) }) });
+    expect(await call('ann', () => 'started')).to.equal('started');
+  });
+
   describe('and that state() returns', () => {
     beforeEach(() => start({ state: () => ({ defaults }) }));
 
