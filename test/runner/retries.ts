@@ -13,7 +13,6 @@ export function mayRetry(file: string): boolean {
  * durability, consistency, compatibility, bounded memory, the absence of leaks, or that a fault or a deploy loses no call.
  */
 const NAMES_BY_FOLDER: Readonly<Record<string, readonly string[]>> = {
-  'integration/actors': ['local-cluster'],
   'integration/benches': ['pipe-endpoint'],
   'integration/cli': ['port-check'],
   'integration/cluster': [
@@ -24,7 +23,6 @@ const NAMES_BY_FOLDER: Readonly<Record<string, readonly string[]>> = {
     'compression-by-kind',
     'failed-handler',
     'gossip',
-    'lapsed-workers',
     'metrics',
     'misspelt-options',
     'node-stats',
@@ -32,7 +30,6 @@ const NAMES_BY_FOLDER: Readonly<Record<string, readonly string[]>> = {
     'services',
     'tracing',
   ],
-  'integration/dashboard': ['jobs'],
   'integration/director': ['many-groups', 'network-datagrams', 'refused-question'],
   'integration/http': ['other-software'],
   'integration/rpc': ['addresses', 'late-bulk-port'],
@@ -44,9 +41,7 @@ const NAMES_BY_FOLDER: Readonly<Record<string, readonly string[]>> = {
     'congestion',
     'connection',
     'driver-cycle',
-    'engines',
     'follow-ups',
-    'lifetime',
     'long-path',
     'options-read',
     'segmentation',
@@ -74,7 +69,6 @@ const NAMES_BY_FOLDER: Readonly<Record<string, readonly string[]>> = {
   ],
   'process/certs': ['openssl-recipe'],
   'process/cli': [
-    'engine',
     'gateway',
     'job-investigation',
     'jobs',
@@ -89,17 +83,13 @@ const NAMES_BY_FOLDER: Readonly<Record<string, readonly string[]>> = {
     'waiting-worker',
     'watchdog',
   ],
-  'process/dashboard': ['dashboard'],
-  'process/deployment': ['image', 'init'],
-  'process/etcd': ['etcdctl', 'loaded-code'],
+  'process/deployment': ['image'],
+  'process/etcd': ['loaded-code'],
   'process/examples': [
     'actors',
     'deployments',
-    'embeddings',
-    'http',
     'image-service',
     'jobs',
-    'large-bodies',
     'membership',
     'metadata',
     'python',
