@@ -72,6 +72,16 @@ export const ACCEPTED_DIFFERENCES: readonly AcceptedDifference[] = [
     ],
   },
   {
+    reason: 'Reworded: the command that the error for a missing permission suggests.',
+    tests: [
+      {
+        file: '0.2.0/test/integration/cluster/context-client.test.ts',
+        title: 'which begins with none',
+        error: 'flotilla access set worker:w1',
+      },
+    ],
+  },
+  {
     reason: 'Reworded: "no option" is now "unknown option".',
     tests: [
       {
@@ -158,18 +168,9 @@ export const ACCEPTED_DIFFERENCES: readonly AcceptedDifference[] = [
   },
   {
     reason:
-      "Not promised: the test recognises Flotilla's stack frames by the folder `src`, which the package does not have.",
+      'Not promised: how many bytes a new connection sends besides its streams. Later tests count only stream bytes.',
     tests: [
-      {
-        file: '0.5.0/test/integration/cluster/caller-stack.test.ts',
-        title: 'begins at the line that awaits',
-        error: "expected 'Object.sum'",
-      },
-      {
-        file: '0.5.0/test/integration/cluster/caller-stack.test.ts',
-        title: 'includes the line of a metadata request',
-        error: "expected 'Metadata.get'",
-      },
+      { file: '0.2.0/test/integration/cluster/compression-by-kind.test.ts', title: 'of replication', error: null },
     ],
   },
   {

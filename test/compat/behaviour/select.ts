@@ -21,6 +21,8 @@ export interface ReleasedTest {
 
 /** Tests of the repository and of its tools, and searches over many seeds. */
 const OTHER_SUBJECTS = /^test\/(fuzz|\w+\/(benches|ci|project))\/|\/invariants\./;
+/** It recognises Flotilla's stack frames by the folder `src`, which the package does not have. */
+const NEEDS_SOURCE_TREE = /\/caller-stack\./;
 /** Most tests of these features need `fixtures.ts` or a simulated cluster. The gate has no time to allow that in all areas. */
 const FEATURES = /^test\/(integration|sim)\/(actors|http|jobs|queue|schedule|worker)\//;
 
@@ -69,7 +71,9 @@ function qualifies(file: TestFile, { version, api }: Release): boolean {
 function testPathsIn(dir: string): string[] {
   return readdirSync(join(dir, 'test'), { recursive: true, encoding: 'utf8' })
     .map((path) => `test/${path}`)
-    .filter((path) => /\.(test|slow|full)\.ts$/.test(path) && !OTHER_SUBJECTS.test(path))
+    .filter(
+      (path) => /\.(test|slow|full)\.ts$/.test(path) && !OTHER_SUBJECTS.test(path) && !NEEDS_SOURCE_TREE.test(path),
+    )
     .sort();
 }
 
