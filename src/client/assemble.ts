@@ -199,7 +199,7 @@ function workerSet(
     silenceMs: settings.rpc.silenceMs,
     lapsedMsMax: settings.balancing.lapsedMsMax ?? LIMITS.lapsedWorkerMsMax,
     onChanged: (worker) => {
-      router.update(worker, !worker.retired && !worker.isDropped);
+      router.update(worker, !worker.retired && worker.standing.presence !== 'dropped');
       queue.wake(worker);
     },
     onEjected: (id) => reporter.reportEjection(id),

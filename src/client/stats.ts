@@ -43,7 +43,7 @@ export interface WorkerStats {
 export function clientStats({ counters, workers, waiting }: CallEnvironment, directorConnected: boolean): ClientStats {
   const sorted = workers
     .list()
-    .filter(({ isMissing }) => !isMissing)
+    .filter(({ standing }) => standing.presence === 'running')
     .map(statsOf)
     .sort((a, b) => (a.id < b.id ? -1 : 1));
   return {
@@ -65,7 +65,7 @@ function statsOf(worker: RemoteWorker): WorkerStats {
     calls,
     latencyMs: worker.latencyMs,
     ejected: outlier.ejectedUntilMs !== 0,
-    suspected: worker.suspected || worker.isDemoted || liveness !== 'alive',
+    suspected: worker.suspected || worker.standing.isDemoted || liveness !== 'alive',
     resumed: openChannel?.resumed ?? false,
     earlyData: openChannel?.earlyData ?? false,
   };
@@ -74,7 +74,7 @@ function statsOf(worker: RemoteWorker): WorkerStats {
 /** Returns a client's metrics: unary calls, including all attempts, and known workers. */
 export function clientMetrics(env: CallEnvironment, methods: CalledMethods, stats: ClientStats): Metric[] {
   const { counters } = env;
-  const lapsed = env.workers.lapsed().filter(({ isMissing }) => !isMissing);
+  const lapsed = env.workers.lapsed();
   const calls = [...methods.byName.values()].flatMap((method) => method.calls?.latencies() ?? []);
   const workers = (matches: (worker: WorkerStats) => boolean): number => stats.workers.filter(matches).length;
   return [

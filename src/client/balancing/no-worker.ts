@@ -41,7 +41,7 @@ export function unreadyNote(workers: readonly RemoteWorker[]): string {
 }
 
 function missingNote(workers: readonly RemoteWorker[]): string {
-  const { length } = workers.filter(({ isMissing }) => isMissing);
+  const { length } = workers.filter(({ standing }) => standing.presence !== 'running');
   return length === 0 ? '' : `; workers that have lost their lease and do not respond: ${length}`;
 }
 

@@ -1,16 +1,13 @@
 import type { WorkerRecord } from '../../registry/index.js';
 import { type Filter, parseFilter } from './filter.js';
+import type { Standing } from './standing.js';
 import { type Candidate, USABILITY } from './strategy.js';
 
 /** A worker that a router can choose. Methods and filters are compared with its registry record. */
 export interface RoutedWorker extends Candidate {
   readonly record: WorkerRecord;
-  /** Whether the worker's lease has expired or gossip has declared it failed. The router must be told of a change. */
-  readonly isDemoted?: boolean;
-  /** Whether the worker is demoted, but responds to this client and can take calls. */
-  readonly isConfirmed?: boolean;
-  /** Whether the worker is demoted, and the client is still finding out if it can take calls. @internal */
-  readonly isAwaited?: boolean;
+  /** @internal */
+  readonly standing?: Standing;
   /** Until this time, the worker counts as overloaded. */
   readonly overloadedUntilMs?: number;
   /** The streams that were assigned to the worker, but do not count as `outstanding` yet. @internal */
@@ -109,7 +106,7 @@ export class Route<L extends RoutedWorker> implements WorkerRoute<L> {
   }
 
   private classify(worker: L): void {
-    if (worker.isDemoted === true) this.demoted.add(worker);
+    if (worker.standing?.isDemoted === true) this.demoted.add(worker);
     const { methods } = worker.record;
     if (methods.some(({ name, concurrency }) => concurrency !== undefined && name === this.method)) {
       this.limited.add(worker);
@@ -133,13 +130,13 @@ export function matchesRoute({ tags, methods }: WorkerRecord, { filter, method }
 }
 
 /** Whether a worker's record is among the best descriptions. A demoted one may be a dead process of an earlier version. */
-export function describesMethod({ isDemoted }: RoutedWorker, { demotedCount, workers }: WorkerRoute): boolean {
-  return isDemoted !== true || demotedCount === workers.length;
+export function describesMethod({ standing }: RoutedWorker, { demotedCount, workers }: WorkerRoute): boolean {
+  return standing?.isDemoted !== true || demotedCount === workers.length;
 }
 
 /** Whether a worker can take calls, and this client has no reason to suspect it. */
-export function isHealthy({ usability, isConfirmed }: RoutedWorker): boolean {
-  return usability === USABILITY.alive || isConfirmed === true;
+export function isHealthy({ usability, standing }: RoutedWorker): boolean {
+  return usability === USABILITY.alive || standing?.tier === 'confirmed';
 }
 
 /**

@@ -58,7 +58,7 @@ export class DemotedWorkers {
       this.workers.add(worker);
       worker.demotion.advance(0);
     }
-    worker.refreshUsability();
+    worker.refreshStanding();
   }
 
   forget(worker: RemoteWorker): void {
@@ -73,20 +73,23 @@ export class DemotedWorkers {
    */
   seek(route: WorkerRoute, subset: readonly RemoteWorker[] | undefined): void {
     if (this.workers.size === 0) return;
-    if (subset?.some((worker) => isHealthy(worker) || (worker.isAwaited && worker.connection !== 'connecting'))) {
-      this.connect(({ isAwaited }) => isAwaited, subset);
+    if (
+      subset?.some((worker) => isHealthy(worker) || (worker.standing.isAwaited && worker.connection !== 'connecting'))
+    ) {
+      this.connect(({ standing }) => standing.isAwaited, subset);
       return;
     }
     const triesSilent = !route.workers.some(isHealthy);
-    this.connect((worker) => (triesSilent || worker.isAwaited) && matchesRoute(worker.record, route));
+    this.connect((worker) => (triesSilent || worker.standing.isAwaited) && matchesRoute(worker.record, route));
   }
 
   /** Returns a worker of the route that has lapsed so recently that it is likely to register again, or to be restarted. */
   justLapsed(route: WorkerRoute): RemoteWorker | undefined {
     const sinceMs = this.deps.clock.nowMs() - JUST_LAPSED_MS;
     for (const worker of this.workers) {
-      const { lapse, record, isDraining } = worker;
-      if (lapse !== undefined && lapse.atMs > sinceMs && !isDraining && matchesRoute(record, route)) return worker;
+      const { lapse, record, standing } = worker;
+      const isRecent = lapse !== undefined && lapse.atMs > sinceMs;
+      if (isRecent && !standing.isDraining && matchesRoute(record, route)) return worker;
     }
     return undefined;
   }
@@ -102,7 +105,7 @@ export class DemotedWorkers {
     const elapsedMs = isRegistryCurrent() ? nowMs - this.checkedAtMs : 0;
     this.checkedAtMs = nowMs;
     this.connectsLeft = CONNECTS_PER_CHECK;
-    if (2 * this.workers.size > this.deps.workerCount()) this.connect(({ isAwaited }) => !isAwaited);
+    if (2 * this.workers.size > this.deps.workerCount()) this.connect(({ standing }) => !standing.isAwaited);
     const ended: RemoteWorker[] = [];
     let unusedBytes = 0;
     for (const worker of this.workers) {
@@ -115,7 +118,7 @@ export class DemotedWorkers {
       if (lapse.ageMs < lapsedMsMax && !isSurplus) continue;
       ended.push(worker);
       const what = `the worker has had no lease for ${lapsedMsMax} ms (balancing.lapsedMsMax), and gets no more calls`;
-      if (!worker.isMissing) logger.warn({ worker: record.id }, what);
+      if (worker.standing.presence === 'running') logger.warn({ worker: record.id }, what);
     }
     return ended;
   }
@@ -137,8 +140,8 @@ export class DemotedWorkers {
     const { logger, onChanged } = this.deps;
     const why = worker.lapse === undefined ? 'gossip has declared the worker failed' : "the worker's lease has expired";
     logger.warn({ worker: worker.record.id }, `${why}, but it responds to this client and stays in use`);
+    worker.refreshStanding();
     onChanged(worker);
-    worker.refreshUsability();
   }
 }
 

@@ -31,7 +31,7 @@ export class ReadinessPoller {
   /** Must be called periodically for each worker that is not ready. */
   poll(worker: RemoteWorker, nowMs: number): void {
     const { router, disconnect } = this.deps;
-    if (worker.isSilent || nowMs < (this.dueMs.get(worker) ?? nowMs)) return;
+    if (!worker.standing.responds || nowMs < (this.dueMs.get(worker) ?? nowMs)) return;
     this.dueMs.set(worker, nowMs + POLL_MS);
     // Otherwise every client would connect to every unready worker, also to those that it never calls.
     const called = worker.record.methods.filter(({ name }) => router.hasRouted(name));

@@ -1,6 +1,7 @@
 import { hashId } from '../../base/index.js';
 import { type Liveness, type WorkerRecord, workerWeight } from '../../registry/index.js';
 import { type NodeChannel, type NodeChannelState, readUnready } from '../../rpc/index.js';
+import { type Standing, standingOf } from '../balancing/standing.js';
 import { type Candidate, USABILITY, type Usability } from '../balancing/strategy.js';
 import type { Demotion } from './demotion.js';
 import { newOutlierRecord, type OutlierRecord } from './outlier-detection.js';
@@ -52,7 +53,9 @@ export class RemoteWorker implements Candidate {
   reportedLoad: number | undefined = undefined;
   weight = 1;
   capacity: number;
-  usability: Usability = USABILITY.failed;
+  standing: Standing;
+  /** The tier of `standing`, as strategies read it. */
+  usability: Usability;
   /** The number of calls that were sent to the worker; every attempt counts. */
   calls = 0;
   /**
@@ -105,7 +108,8 @@ export class RemoteWorker implements Candidate {
     this.hash = hashId(record.id);
     this.zone = zoneOf(record);
     this.capacity = workerWeight(record.tags);
-    this.usability = this.currentUsability();
+    this.standing = this.currentStanding();
+    this.usability = USABILITY_OF[this.standing.tier];
   }
 
   /** The channel to the worker. It is created if necessary, and connects with its first call. */
@@ -139,38 +143,24 @@ export class RemoteWorker implements Candidate {
     return this.openChannel?.latencyEwmaMs ?? 0;
   }
 
-  /** Whether the worker does not answer this client's pings, or has not responded since it was demoted. */
   get isSilent(): boolean {
-    return this.suspected || (this.demotion !== undefined && this.demotion.evidence !== 'responds');
+    return !this.standing.responds;
   }
 
   get isDemoted(): boolean {
-    return this.demotion !== undefined;
+    return this.standing.isDemoted;
   }
 
-  get isConfirmed(): boolean {
-    return this.isDemoted && this.usability !== USABILITY.failed && !this.suspected;
-  }
-
-  /** Whether the worker is demoted, and the client is still finding out if it can take calls. */
   get isAwaited(): boolean {
-    const { demotion, connection } = this;
-    if (demotion === undefined || demotion.evidence === 'silent' || this.isDraining) return false;
-    return connection !== 'unavailable' && (demotion.evidence === 'none' || connection !== 'ready');
+    return this.standing.isAwaited;
   }
 
-  /** Whether the worker has lapsed and has not responded since, so that nothing shows that its process still runs. */
   get isMissing(): boolean {
-    return this.lapse !== undefined && this.demotion?.evidence !== 'responds';
-  }
-
-  /** Whether the worker has lapsed and stayed silent. It is then in no route. */
-  get isDropped(): boolean {
-    return this.lapse !== undefined && this.demotion?.evidence === 'silent';
+    return this.standing.presence !== 'running';
   }
 
   get isDraining(): boolean {
-    return this.record.state === 'draining' || this.openChannel?.peerDraining === true;
+    return this.standing.isDraining;
   }
 
   /** Whether the connection is established, and a packet has arrived on it after this clock time. */
@@ -184,19 +174,20 @@ export class RemoteWorker implements Candidate {
     this.record = record;
     this.zone = zoneOf(record);
     this.capacity = workerWeight(record.tags);
-    this.refreshUsability();
+    this.refreshStanding();
   }
 
   /** Records what the worker itself has reported about its readiness. */
   setUnready(reason: string | undefined): void {
     this.unready = reason;
-    this.refreshUsability();
+    this.refreshStanding();
   }
 
-  /** Must be called when anything has changed that `usability` depends on. */
-  refreshUsability(): void {
+  /** Must be called when anything has changed that `standing` depends on. */
+  refreshStanding(): void {
     const before = this.usability;
-    this.usability = this.currentUsability();
+    this.standing = this.currentStanding();
+    this.usability = USABILITY_OF[this.standing.tier];
     if (this.usability > before) this.host.onUsable(this);
   }
 
@@ -260,7 +251,7 @@ export class RemoteWorker implements Candidate {
   setSuspected(suspected: boolean): void {
     if (this.suspected === suspected) return;
     this.suspected = suspected;
-    this.refreshUsability();
+    this.refreshStanding();
     this.rescueCalls();
   }
 
@@ -270,25 +261,30 @@ export class RemoteWorker implements Candidate {
       let misses = 0;
       for (const call of [...this.unaryCalls]) if (call.moveIfUnsent?.() === false && ++misses >= MISSES_MAX) break;
     }
-    if (!this.isSilent) return;
+    if (this.standing.responds) return;
     for (const call of [...this.unaryCalls]) call.rescue();
   }
 
-  private currentUsability(): Usability {
-    const state = this.connection;
-    if (this.retired || this.isDraining || state === 'closed') return USABILITY.failed;
-    if (this.unready !== undefined || this.outlier.ejectedUntilMs !== 0) return USABILITY.failed;
-    if (this.demotion !== undefined) {
-      return this.demotion.evidence === 'responds' && state === 'ready' ? USABILITY.suspected : USABILITY.failed;
-    }
-    // An idle channel counts as connected, because it connects with its first call and would never get one otherwise.
-    // So does one during that handshake, or the next calls would leave their zone or the worker of their `hashKey`.
-    if (this.suspected || (state === 'connecting' && !this.isDialing) || state === 'unavailable')
-      return USABILITY.suspected;
-    return USABILITY[this.liveness];
+  private currentStanding(): Standing {
+    return standingOf({
+      isExcluded: this.retired || this.unready !== undefined || this.outlier.ejectedUntilMs !== 0,
+      isDraining: this.record.state === 'draining' || this.openChannel?.peerDraining === true,
+      hasLapsed: this.lapse !== undefined,
+      liveness: this.liveness,
+      evidence: this.demotion?.evidence,
+      connection: this.connection,
+      isDialing: this.isDialing,
+      isSuspected: this.suspected,
+    });
   }
 }
 
+const USABILITY_OF: Record<Standing['tier'], Usability> = {
+  healthy: USABILITY.alive,
+  confirmed: USABILITY.suspected,
+  suspected: USABILITY.suspected,
+  unusable: USABILITY.failed,
+};
 /** The weight of the latest report in `reportedLoad`. */
 const REPORT_WEIGHT = 0.25;
 /** Looking for another worker in vain can visit all workers, so it is not done for every waiting call. */

@@ -101,7 +101,7 @@ export class WorkerConnections {
   private admitWaiting(): void {
     for (const queue of [this.urgent, this.waiting]) {
       for (const worker of queue) {
-        if (!isInUse(worker) && !worker.isDemoted) this.deps.disconnect(worker);
+        if (!isInUse(worker) && !worker.standing.isDemoted) this.deps.disconnect(worker);
         else if (this.admit(worker)) worker.channel.connect();
         else return;
       }
@@ -131,7 +131,7 @@ export class WorkerConnections {
     if (!this.dialing.delete(worker)) return false;
     worker.isDialing = false;
     worker.isDialOverdue = isOverdue;
-    worker.refreshUsability();
+    worker.refreshStanding();
     return true;
   }
 }

@@ -86,7 +86,7 @@ export class WorkerSet {
         const worker = this.byId.get(id);
         if (worker === undefined) return;
         this.keepOpenIfBusy(worker);
-        this.setStanding(worker, undefined);
+        this.setClusterView(worker, undefined);
         this.readmitIfNoneHealthy();
       }),
     ];
@@ -111,12 +111,12 @@ export class WorkerSet {
 
   /** All workers except dropped ones. */
   list(): readonly RemoteWorker[] {
-    return [...this.byId.values()].filter(({ isDropped }) => !isDropped);
+    return [...this.byId.values()].filter(({ standing }) => standing.presence !== 'dropped');
   }
 
-  /** The workers of {@link list} whose leases have expired. */
+  /** The workers that respond although their leases have expired. */
   lapsed(): readonly RemoteWorker[] {
-    return this.demoted.list().filter(({ lapse, isDropped }) => lapse !== undefined && !isDropped);
+    return this.demoted.list().filter(({ lapse, standing }) => lapse !== undefined && standing.presence === 'running');
   }
 
   /** Looks for more workers for a route, among the ejected and the demoted ones. */
@@ -150,7 +150,7 @@ export class WorkerSet {
   countFailure(worker: RemoteWorker): void {
     const { outliers, clock, logger } = this.deps;
     if (worker.retired || !outliers.countFailure(worker.outlier, this.countInUse(), clock.nowMs())) return;
-    worker.refreshUsability();
+    worker.refreshStanding();
     this.readmitIfNoneHealthy();
     if (worker.outlier.ejectedUntilMs === 0) return;
     this.deps.onEjected?.(worker.record.id);
@@ -165,7 +165,7 @@ export class WorkerSet {
     const nowMs = this.deps.clock.nowMs();
     worker.overloadedUntilMs = nowMs + OVERLOADED_MS;
     this.deps.outliers.readmit(worker.outlier, nowMs);
-    worker.refreshUsability();
+    worker.refreshStanding();
   }
 
   /** Connects to a worker without a call, if the client has room for another connection. */
@@ -200,7 +200,7 @@ export class WorkerSet {
    * everywhere would otherwise connect the client to half of a large cluster.
    */
   private countInUse(): number {
-    const known = this.byId.size - this.demoted.list().filter(({ isDropped }) => isDropped).length;
+    const known = this.byId.size - this.demoted.list().filter(({ standing }) => standing.presence === 'dropped').length;
     return Math.min(known, Math.max(this.deps.meshMax, this.connections.size));
   }
 
@@ -208,16 +208,21 @@ export class WorkerSet {
     const { worker: record } = change;
     const known = this.byId.get(record.id);
     if (change.type !== 'removed') this.put(record, known);
-    else if (change.cause !== 'expired' || known === undefined || known.isDraining || this.deps.lapsedMsMax === 0) {
+    else if (
+      change.cause !== 'expired' ||
+      known === undefined ||
+      known.standing.isDraining ||
+      this.deps.lapsedMsMax === 0
+    ) {
       this.retire(record.id, change.cause === 'replaced');
-    } else this.setStanding(known, { atMs: this.deps.clock.nowMs(), ageMs: 0 });
+    } else this.setClusterView(known, { atMs: this.deps.clock.nowMs(), ageMs: 0 });
     if (known !== undefined) this.deps.onChanged(known);
   }
 
   private put(record: WorkerRecord, known: RemoteWorker | undefined): void {
     if (known !== undefined && sameProcess(record, known.record)) {
       known.update(record);
-      this.setStanding(known, undefined);
+      this.setClusterView(known, undefined);
       this.setWeight(known, this.deps.clock.nowMs());
       this.watched.add(known);
       return;
@@ -239,7 +244,7 @@ export class WorkerSet {
     this.setWeight(worker, clock.nowMs());
     this.demoted.update(worker, timeouts);
     // Without a channel, a worker that has just been unresponsive would count as healthy.
-    if (timeouts !== undefined && !worker.isDemoted) worker.channel.connect();
+    if (timeouts !== undefined && !worker.standing.isDemoted) worker.channel.connect();
     else this.warmUp(worker);
     onChanged(worker);
   }
@@ -255,7 +260,7 @@ export class WorkerSet {
     channel.onState((state) => {
       if (state === 'closed' && !this.health.has(worker)) return;
       this.connections.onState(worker);
-      worker.refreshUsability();
+      worker.refreshStanding();
     });
     this.health.set(worker, new WorkerHealth(worker, clock.nowMs(), silenceMs));
     this.watched.add(worker);
@@ -265,18 +270,18 @@ export class WorkerSet {
   /** In a large cluster, all clients would connect to the same first workers, which few of them then call. */
   private warmUp(worker: RemoteWorker): void {
     const { table, warmMax } = this.deps;
-    if (worker.isDemoted || table.size > warmMax || this.connectsOnDemand) return;
+    if (worker.standing.isDemoted || table.size > warmMax || this.connectsOnDemand) return;
     if (worker.calls === 0) worker.release();
     worker.channel.connect();
   }
 
   /** Applies a change of the cluster's view of a worker. */
-  private setStanding(worker: RemoteWorker, lapse: Lapse | undefined): void {
-    const wasDemoted = worker.isDemoted;
+  private setClusterView(worker: RemoteWorker, lapse: Lapse | undefined): void {
+    const wasDemoted = worker.standing.isDemoted;
     worker.lapse = lapse;
     worker.liveness = this.deps.table.livenessOf(worker.record.id);
     this.demoted.update(worker);
-    if (worker.isDemoted === wasDemoted) return;
+    if (worker.standing.isDemoted === wasDemoted) return;
     this.warmUp(worker);
     this.deps.onChanged(worker);
   }
@@ -294,7 +299,7 @@ export class WorkerSet {
     this.watched.delete(worker);
     this.demoted.forget(worker);
     worker.retired = true;
-    worker.refreshUsability();
+    worker.refreshStanding();
     this.deps.outliers.forget(worker.outlier);
     if (closeNow || worker.outstanding === 0) this.drop(worker);
     else this.retired.add(worker);
@@ -366,7 +371,7 @@ export class WorkerSet {
     for (const worker of among ?? this.byId.values()) if (isHealthy(worker)) return;
     for (const worker of among ?? this.list()) {
       outliers.readmit(worker.outlier, clock.nowMs());
-      worker.refreshUsability();
+      worker.refreshStanding();
     }
   }
 
@@ -381,7 +386,7 @@ export class WorkerSet {
     this.keepOpenIfBusy(worker);
     this.setWeight(worker, nowMs);
     if (worker.unready !== undefined) this.deps.whileUnready(worker, nowMs);
-    if (this.deps.outliers.readmitWhenDue(worker.outlier, nowMs)) worker.refreshUsability();
+    if (this.deps.outliers.readmitWhenDue(worker.outlier, nowMs)) worker.refreshStanding();
     if (isSettled(worker)) this.watched.delete(worker);
     if (this.health.get(worker)?.check(nowMs) !== 'failed') return;
     const { logger, silenceMs } = this.deps;

@@ -106,7 +106,7 @@ export class Ranking<L extends RoutedWorker> {
 }
 
 function mayBeMember(worker: RoutedWorker, isInPanic: boolean): boolean {
-  return isInPanic ? isHealthy(worker) || worker.isAwaited === true : worker.usability === USABILITY.alive;
+  return isInPanic ? isHealthy(worker) || worker.standing?.isAwaited === true : worker.usability === USABILITY.alive;
 }
 
 function isIdle(worker: RoutedWorker): boolean {
