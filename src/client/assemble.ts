@@ -65,7 +65,7 @@ export interface AssembleClientOptions extends CommonParts {
   readonly interceptors: readonly ClientInterceptor<ClusterCallOptions>[];
   readonly warmMax: number;
   readonly slowStartMs: number;
-  /** Whether every queued call reserves its slot before it is sent. Default false. @internal */
+  /** Whether every queued call reserves its slot, whatever `rpc.alwaysReserveSlots` says. Default false. @internal */
   readonly alwaysReserves?: boolean;
 }
 
@@ -103,7 +103,7 @@ export function commonParts(
 export function assembleClient(
   options: AssembleClientOptions,
 ): ClusterClientDependencies & { readonly table: WorkerTable } {
-  const { runtime, settings, open, alwaysReserves } = options;
+  const { runtime, settings, open } = options;
   const { clock, random } = runtime;
   const table = new WorkerTable();
   // The registry, metadata and admin clients share one pool of director connections.
@@ -119,7 +119,7 @@ export function assembleClient(
     waiting,
     clock,
     reporter,
-    alwaysReserves,
+    alwaysReserves: options.alwaysReserves || settings.rpc.alwaysReserveSlots,
     callsMax: settings.rpc.queuedCallsMax,
   });
   const workers: WorkerSet = workerSet(options, table, watcher, { router, queue, reporter });

@@ -63,6 +63,7 @@ const BEFORE_0_5 = {
       closeUnreadInput: 'never',
       discardOnAbort: false,
       abandonHandlers: false,
+      alwaysReserveSlots: true,
       connectionsPerPeerMax: 1_024,
     },
     transport: { connectionsMax: 4_096 },

@@ -82,6 +82,12 @@ export const rpcSchema = v.strictObject({
       defaultText: 'true',
     }),
   ),
+  alwaysReserveSlots: v.optional(
+    flag({
+      what: "Whether every queued call reserves its slot before it is sent, which costs a round trip. With `false`, a call that follows a short one within 5 ms skips that, and can fail if the worker has crashed in between. A worker's own client always reserves.",
+      defaultText: 'false',
+    }),
+  ),
   queuedCallsMax: v.optional(
     integer(
       { min: 1, max: 10_000_000 },

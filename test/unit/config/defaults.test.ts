@@ -46,9 +46,10 @@ describe('the documented default of an option reaches the component that uses it
     const { classTimeoutsMs, reconnect, ...channel } = channelSettings(settings);
     expect(serverLimits(settings).messageBytesMax).to.equal(channel.messageBytesMax);
     const { queuedCallsMax } = settings.rpc;
-    expectDefaults('rpc', { ...serverLimits(settings), ...channel, queuedCallsMax, timeoutMs: classTimeoutsMs.data });
+    const rpc = { ...serverLimits(settings), ...channel, queuedCallsMax, timeoutMs: classTimeoutsMs.data };
     expectDefaults('reconnect', reconnect);
-    // The client applies this default itself.
+    // The client applies the defaults of the two exceptions itself.
+    expectDefaults('rpc', rpc, ['alwaysReserveSlots']);
     expectDefaults('retry', settings.retry, ['waitForReconnect']);
     expectDefaults('outlier', settings.outlier);
   });

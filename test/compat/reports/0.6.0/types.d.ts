@@ -4096,6 +4096,14 @@ const optionsSchema: v.StrictObjectSchema<{
             kind: "flag";
             allowed: string;
         }>]>, undefined>;
+        readonly alwaysReserveSlots: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<boolean, v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<boolean, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "flag";
+            allowed: string;
+        }>]>, undefined>;
         readonly queuedCallsMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
             what: string;
             larger?: string;
