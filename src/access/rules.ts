@@ -1,4 +1,4 @@
-import { LIMITS, type NodeRole, parseRangePermission, RpcError } from '../base/index.js';
+import { LIMITS, type NodeRole, operationError, parseRangePermission } from '../base/index.js';
 import { coverKeys } from './key-ranges.js';
 import { withEncodedNames } from './lock-names.js';
 
@@ -85,23 +85,26 @@ export function installedRules(operators: readonly string[] = [OPERATOR], worker
 export function checkRule({ who, rights }: AccessRule): void {
   if (!(WHO.test(who) || ETCD_WHO.test(who)) || /O=\s|\s$|,\s*(?:client|worker):/.test(who)) {
     const example = '`client:web`, `client:web-*`, `client:O=shop` or `worker:*`';
-    throw RpcError.of('INPUT_INVALID', `${JSON.stringify(who)} names no certificates; write something like ${example}`);
+    throw operationError(
+      'INPUT_INVALID',
+      `${JSON.stringify(who)} names no certificates; write something like ${example}`,
+    );
   }
   if (rights.length > LIMITS.ruleRightsMax) {
-    throw RpcError.of(
+    throw operationError(
       'INPUT_INVALID',
       `${rights.length} permissions for ${who}; at most ${LIMITS.ruleRightsMax} are allowed`,
     );
   }
   for (const permission of rights) {
     if (permission === '' || permission.length > LIMITS.rightCharsMax) {
-      throw RpcError.of(
+      throw operationError(
         'INPUT_INVALID',
         `a permission has 1 to ${LIMITS.rightCharsMax} characters, not ${permission.length}`,
       );
     }
     if (WITH_TARGET.includes(permission)) {
-      throw RpcError.of(
+      throw operationError(
         'INPUT_INVALID',
         `the permission "${permission}" allows nothing without a target; write it like "${permission}:*"`,
       );
@@ -119,7 +122,7 @@ export function checkSpelling(permission: string): void {
     const range = parseRangePermission(permission);
     if (range !== undefined && (range.to === undefined || range.from < range.to)) return;
     const form = 'write FROM..TO with FROM before TO, and bytes other than letters, digits and /_-: as in %2E';
-    throw RpcError.of('INPUT_INVALID', `the permission ${JSON.stringify(permission)} would match nothing; ${form}`);
+    throw operationError('INPUT_INVALID', `the permission ${JSON.stringify(permission)} would match nothing; ${form}`);
   }
   const meant = permission.split(
     /(?:\s*[,;]\s*|\s+)(?=(?:read|write|watch|call)\s*:|administer\s*(?:,|$))|(?<=^administer)\s*,\s*/i,
@@ -128,7 +131,7 @@ export function checkSpelling(permission: string): void {
   if (corrected.length === 1 && corrected[0] === permission) return;
   const advice = corrected.map((each) => JSON.stringify(each)).join(' ') || 'none';
   const apart = corrected.length > 1 ? ', each as a separate permission' : '';
-  throw RpcError.of(
+  throw operationError(
     'INPUT_INVALID',
     `the permission ${JSON.stringify(permission)} would match nothing; did you mean ${advice}${apart}?`,
   );

@@ -38,11 +38,14 @@ export { connectionLimitMessage, showsConnectionLimit } from './errors/connectio
 export { CONSENSUS_REASONS } from './errors/consensus-reasons.js';
 export { REASONS, type Reason, RPC_REASONS, type RpcReason, type SetupReason } from './errors/error-table.js';
 export {
+  asOperationError,
   atCaller,
   type FailedAttempt,
   FlotillaError,
+  isOperationError,
   isPermanentRejection,
   messageOf,
+  operationError,
   RpcError,
   type RpcErrorOptions,
   rejectAtCaller,

@@ -1,4 +1,4 @@
-import { FlotillaError, RpcError } from './errors/errors.js';
+import { FlotillaError, operationError } from './errors/errors.js';
 import { escapeText } from './escape-text.js';
 import { nearest } from './nearest.js';
 import { DURATION_FORMS, parseDuration, parseNumber } from './units.js';
@@ -77,7 +77,7 @@ export class OptionReader {
 
   private error(message: string): Error {
     const { reason } = this;
-    return reason === 'OPTION_INVALID' ? new FlotillaError(reason, message) : RpcError.of(reason, message);
+    return reason === 'OPTION_INVALID' ? new FlotillaError(reason, message) : operationError(reason, message);
   }
 }
 

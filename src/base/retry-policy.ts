@@ -2,7 +2,7 @@
  * Decides whether a failed attempt is retried, and after what delay. Callers only choose where the next attempt goes.
  */
 import type { RpcReason } from './errors/error-table.js';
-import { type FailedAttempt, RpcError, rowOf } from './errors/errors.js';
+import { asOperationError, type FailedAttempt, RpcError, rowOf } from './errors/errors.js';
 import { type AbortSource, offAbort, onAbort } from './linked-signals.js';
 import type { Random } from './random.js';
 import type { Clock } from './time/clock.js';
@@ -214,8 +214,8 @@ export class Attempts {
     const names = this.failedAttempts.map(({ node, reason }) => (node === undefined ? reason : `${reason} at ${node}`));
     if (this.failures > names.length) names.splice(-1, 0, '...');
     const list = error.reason === 'APPLICATION' ? '' : ` (${this.failures} attempts: ${names.join(', ')})`;
-    const maybeExecuted = error.maybeExecuted || this.maybeExecuted;
-    return error.copy({ maybeExecuted, attempts: [...this.failedAttempts] }, error.message + list);
+    const executed = this.maybeExecuted ? { maybeExecuted: true } : {};
+    return error.copy({ ...executed, attempts: [...this.failedAttempts] }, error.message + list);
   }
 }
 
@@ -241,7 +241,7 @@ export interface Wait {
 export function abortError({ reason: cause }: AbortSource, maybeExecuted: boolean): RpcError {
   if (cause instanceof RpcError) {
     const { code, message, reason, details } = cause;
-    return new RpcError(code, message, { reason, details, maybeExecuted, cause });
+    return asOperationError(new RpcError(code, message, { reason, details, maybeExecuted, cause }));
   }
   return RpcError.of('CANCELLED_BY_CALLER', 'the caller cancelled the call', { maybeExecuted, cause });
 }

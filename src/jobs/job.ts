@@ -1,4 +1,4 @@
-import { interruptible, linkSignals, REASONS, RpcError } from '../base/index.js';
+import { asOperationError, interruptible, linkSignals, operationError, REASONS, RpcError } from '../base/index.js';
 import { readOptions } from './options.js';
 import { fromBytes, type JobRef, type JobUpdate } from './protocol/messages.js';
 import { isUnsuccessful, type JobAttempt, type JobError, type JobStatus } from './protocol/status.js';
@@ -84,7 +84,7 @@ export class JobHandle<Out> implements Job<Out> {
     if (update.input !== undefined) return fromBytes(update.input);
     if (this.statusOf(update).state === 'succeeded') return undefined;
     const message = "reading a job's input needs Flotilla 0.5.0 on the leading director";
-    throw new RpcError('FAILED_PRECONDITION', message, { maybeExecuted: false });
+    throw asOperationError(new RpcError('FAILED_PRECONDITION', message, { maybeExecuted: false }));
   }
 
   async result(options?: JobWaitOptions): Promise<Out> {
@@ -132,7 +132,9 @@ export class JobHandle<Out> implements Job<Out> {
   private statusOf({ status, lacks }: JobUpdate): JobStatus {
     if (status !== undefined) return status;
     if (lacks !== undefined)
-      throw RpcError.of('FORBIDDEN', `reading this job needs the permission ${lacks}`, { details: { right: lacks } });
+      throw operationError('FORBIDDEN', `reading this job needs the permission ${lacks}`, {
+        details: { right: lacks },
+      });
     throw RpcError.of(
       'JOB_UNKNOWN',
       `${this.method} has no job ${JSON.stringify(this.id)}: it was never submitted, or is no longer kept`,
@@ -149,6 +151,6 @@ export class JobHandle<Out> implements Job<Out> {
     // The message is the handler's own. The stack tells which of a parent's many children has failed.
     const frame = `\n    at job ${this.method} ${JSON.stringify(this.id)}`;
     failure.stack = String(failure.stack).replace(/(?=\n {4}at )|$/, () => frame);
-    throw failure;
+    throw asOperationError(failure);
   }
 }

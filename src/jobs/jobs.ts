@@ -1,5 +1,5 @@
 import { randomInt } from 'node:crypto';
-import { isRecord, LIMITS, OPTION, RpcError } from '../base/index.js';
+import { isRecord, LIMITS, OPTION, operationError, RpcError } from '../base/index.js';
 import { encodeRequest, txnCommandOf } from '../metadata/index.js';
 import {
   type CallContext,
@@ -55,7 +55,7 @@ export type {
  */
 export function jobs(client: JobCaller): Jobs {
   if (typeof client?.unary !== 'function')
-    throw RpcError.of('INPUT_INVALID', 'jobs() takes a ClusterClient or context.client');
+    throw operationError('INPUT_INVALID', 'jobs() takes a ClusterClient or context.client');
   const known = BY_CLIENT.get(client);
   if (known !== undefined) return known;
   const directors = directorsOf(client);
@@ -148,7 +148,7 @@ function jobMethod(ref: MethodRef, directors: JobServiceClient, updates: JobUpda
   const { name: method, definition } = ref;
   const get = (id: string): Job => {
     if (OPTION.key.parse(id) === undefined)
-      throw RpcError.of('INPUT_INVALID', `the id of a job is a string, not ${typeof id}`);
+      throw operationError('INPUT_INVALID', `the id of a job is a string, not ${typeof id}`);
     return new JobHandle({ method, id: String(id) }, directors, updates);
   };
   const submit = async (items: readonly JobItem<unknown>[], options: SubmitOptions | undefined): Promise<Job[]> => {
@@ -180,7 +180,7 @@ function jobMethod(ref: MethodRef, directors: JobServiceClient, updates: JobUpda
         list.length > LIMITS.jobsPerRequestMax ||
         options?.id !== undefined
       ) {
-        throw RpcError.of(
+        throw operationError(
           'INPUT_INVALID',
           `all() takes up to ${LIMITS.jobsPerRequestMax} items such as { input, id }, and no common id`,
         );
@@ -209,10 +209,10 @@ function readSelection(given: JobSelection): JobSelection {
   const selection = readOptions('selection', given);
   if (selection.fairnessKey !== undefined) return selection;
   if (isRecord(given) && 'fairnessKey' in given) {
-    throw RpcError.of('INPUT_INVALID', 'fairnessKey has no value: leave it out to select the jobs of all keys');
+    throw operationError('INPUT_INVALID', 'fairnessKey has no value: leave it out to select the jobs of all keys');
   }
   if (selection.state !== undefined) return selection;
-  throw RpcError.of('INPUT_INVALID', 'select the jobs by fairnessKey, by state, or by both');
+  throw operationError('INPUT_INVALID', 'select the jobs by fairnessKey, by state, or by both');
 }
 
 const BY_CLIENT = new WeakMap<JobCaller, Jobs>();

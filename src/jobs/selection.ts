@@ -1,5 +1,5 @@
 /** Operations on the jobs of a method that match a selection. */
-import { LIMITS, RpcError } from '../base/index.js';
+import { LIMITS, operationError, RpcError } from '../base/index.js';
 import type { JobSelection } from './options.js';
 import { LIST_LIMIT_DEFAULT, type ListRequest } from './protocol/messages.js';
 import { hasEnded, isUnsuccessful, type JobStatus } from './protocol/status.js';
@@ -28,7 +28,7 @@ export async function changeJobs(
   const applies = (state: JobStatus['state']): boolean =>
     action === 'cancel' ? !hasEnded(state) : isUnsuccessful(state);
   if (selection.state !== undefined && !applies(selection.state)) {
-    throw RpcError.of('INPUT_INVALID', `cannot ${action} jobs whose state is ${selection.state}`);
+    throw operationError('INPUT_INVALID', `cannot ${action} jobs whose state is ${selection.state}`);
   }
   const change = async ({ id, atMs }: JobStatus): Promise<boolean> => {
     const { status } = await directors.change({ method, id, action, atMs });

@@ -1,4 +1,11 @@
-import { type NodeId, type NodeRole, type PeerIdentity, RpcError, type SocketAddress } from '../base/index.js';
+import {
+  type NodeId,
+  type NodeRole,
+  operationError,
+  type PeerIdentity,
+  RpcError,
+  type SocketAddress,
+} from '../base/index.js';
 
 /** Decides what the peers of a server may do. */
 export interface AccessPolicy {
@@ -96,7 +103,7 @@ export function withRequiredPermissions<Thrown>(
   const needed = [...new Set(permissions())].filter((permission) => permission.includes(':'));
   if (start === undefined || needed.length === 0) return error;
   const { details, maybeExecuted } = error;
-  return RpcError.of('FORBIDDEN', start + grantHint(role, id, needed), { details, maybeExecuted });
+  return operationError('FORBIDDEN', start + grantHint(role, id, needed), { details, maybeExecuted });
 }
 
 function grantHint(role: string, id: string, permissions: readonly string[]): string {

@@ -2,7 +2,7 @@ import {
   type AbortSource,
   type NodeId,
   type NodeRole,
-  RpcError,
+  operationError,
   type Settle,
   type SocketAddress,
 } from '../base/index.js';
@@ -247,5 +247,5 @@ function requireIterable(inputs: unknown, { name }: MethodRef): Messages {
   if (isObject && (Symbol.asyncIterator in inputs || Symbol.iterator in inputs)) {
     return inputs as Messages;
   }
-  throw RpcError.of('INPUT_INVALID', `${name} takes an iterable or async iterable of messages`);
+  throw operationError('INPUT_INVALID', `${name} takes an iterable or async iterable of messages`);
 }

@@ -73,10 +73,13 @@ export class RpcError extends Error {
     return this.maybeExecuted ? this : this.copy({ maybeExecuted: true, cause: this });
   }
 
-  /** Returns a new error with the same fields, except those in `changes`. */
+  /**
+   * Returns a new error with the same fields, except those in `changes`. A copy of a nested call's error still describes that
+   * call, unless `changes` has `maybeExecuted: false`.
+   */
   copy(changes: RpcErrorOptions = {}, message = this.message): RpcError {
     const { reason, details, retryable, maybeExecuted, retryAfterMs, cause, attempts } = this;
-    return new RpcError(this.code, message, {
+    const copy = new RpcError(this.code, message, {
       attempts,
       reason,
       details,
@@ -86,19 +89,46 @@ export class RpcError extends Error {
       ...(retryAfterMs === undefined ? {} : { retryAfterMs }),
       ...changes,
     });
+    return isOperationError(this) && changes.maybeExecuted !== false ? asOperationError(copy) : copy;
   }
 
   /** Converts any thrown value to an `RpcError`. An `RpcError` is returned unchanged. */
   static from(error: unknown): RpcError {
     if (error instanceof RpcError) return error;
     // The caller has passed a wrong option or filter, and nothing was sent.
-    if (error instanceof FlotillaError) return RpcError.of('INPUT_INVALID', error.message, { cause: error });
+    if (error instanceof FlotillaError) return operationError('INPUT_INVALID', error.message, { cause: error });
     if (isError(error) && error.name === 'AbortError') {
       return RpcError.of('CANCELLED_BY_CALLER', error.message, { cause: error });
     }
     return new RpcError('UNKNOWN', messageOf(error), { cause: error });
   }
 }
+
+/**
+ * Marks an `RpcError` as the failure of an operation that application code has requested, such as a call, a write or a save. Its
+ * `maybeExecuted` describes only that operation, so a handler that passes it on does not reject its own call. Other values are
+ * returned unchanged.
+ */
+export function asOperationError<Thrown>(error: Thrown): Thrown | RpcError {
+  if (!(error instanceof RpcError) || isOperationError(error)) return error;
+  return Object.defineProperty(Object.isExtensible(error) ? error : error.copy(), OPERATION, { value: true });
+}
+
+/** Like `RpcError.of`, with the mark of {@link asOperationError}. */
+export function operationError(
+  reason: RpcReason,
+  message: string,
+  options?: Omit<RpcErrorOptions, 'reason'>,
+): RpcError {
+  return asOperationError(RpcError.of(reason, message, options));
+}
+
+export function isOperationError(error: Error): boolean {
+  return OPERATION in error;
+}
+
+/** A registered symbol, because a handler's client and its server may come from different copies of the package. */
+const OPERATION = Symbol.for('flotilla-rpc.operation');
 
 /**
  * Whether the request was rejected permanently: it fails until it, a certificate, an option or a version is changed.
@@ -146,8 +176,8 @@ export async function rejectAtCaller(error: unknown): Promise<never> {
 }
 
 /**
- * Gives an error the stack trace of the code that awaits the running async function or generator. Calls that fail
- * together may share an error, so all but the first get a copy.
+ * Gives an error the stack trace of the code that awaits the running async function or generator, and marks it as that of an
+ * operation. Calls that fail together may share an error, so all but the first get a copy.
  *
  * @param from the running function, which is omitted from the trace
  */
@@ -156,7 +186,7 @@ export function atCaller(error: unknown, from: (...args: never[]) => unknown): u
   const own = traced.has(error) ? error.copy() : error;
   traced.add(own);
   Error.captureStackTrace(own, from);
-  return own;
+  return asOperationError(own);
 }
 
 const traced = new WeakSet<RpcError>();

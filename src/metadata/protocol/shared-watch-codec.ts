@@ -1,5 +1,5 @@
 /** The messages of a stream that many watches share (`flotilla.metadata.watchMany`). */
-import { ByteReader, ByteWriter, LIMITS, MalformedBytes, RpcError } from '../../base/index.js';
+import { ByteReader, ByteWriter, LIMITS, MalformedBytes, operationError, RpcError } from '../../base/index.js';
 import type { KeyRange } from './key-value.js';
 import { readReason } from './reply-codec.js';
 import { decodeWatchMessage, encodeWatchMessage, type WatchMessage } from './watch-codec.js';
@@ -128,7 +128,7 @@ function readDelivery(reader: ByteReader, wholeBytes: number): WatchDelivery {
   }
   if (code !== DELIVERY.failed) throw new MalformedBytes('the type of a delivery is unknown');
   const [reason, text, right] = [readReason(reader), reader.text(), reader.text()];
-  const error = RpcError.of(reason, text, right === '' ? {} : { details: { right } });
+  const error = operationError(reason, text, right === '' ? {} : { details: { right } });
   return { ids, message: { type: 'failed', error } };
 }
 

@@ -5,6 +5,7 @@ import {
   OPTION,
   OptionReader,
   oneOf,
+  operationError,
   pollUntil,
   RpcError,
 } from '../../base/index.js';
@@ -144,7 +145,7 @@ export class RaftGroup implements ReplicatedGroup, GroupInbox {
     if (ended !== undefined) settle.reject(ended);
     else if (this.engine === undefined || !this.tracker.isLeader) settle.reject(notLeader());
     else if (count < 1 || byteListCount(commands) !== count) {
-      settle.reject(RpcError.of('INPUT_INVALID', `the bytes are not a list of ${count} commands`));
+      settle.reject(operationError('INPUT_INVALID', `the bytes are not a list of ${count} commands`));
     } else this.engine.proposer.submit(commands, count, options, settle, this.parts.clock.nowMs());
   }
 

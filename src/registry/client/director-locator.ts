@@ -4,6 +4,7 @@ import {
   formatAddress,
   isIp,
   type NodeId,
+  operationError,
   type Random,
   RpcError,
   type SocketAddress,
@@ -324,7 +325,7 @@ class DirectorProbeRace {
     const { error, rejection } = this;
     if (!this.isLost || error === undefined) this.found.resolve(this.first);
     else if (rejection === undefined || error.reason === rejection.reason) this.found.reject(error);
-    else this.found.reject(RpcError.of(error.reason, `${error.message}; ${rejection.message}`, { cause: error }));
+    else this.found.reject(operationError(error.reason, `${error.message}; ${rejection.message}`, { cause: error }));
   }
 }
 

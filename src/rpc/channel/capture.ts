@@ -2,7 +2,7 @@
  * A call sends its input and options as they were when it was made, however long it waits and however often it is
  * retried. Every entry point captures them with the functions of this file.
  */
-import { isDate, LIMITS, RpcError, typeOf } from '../../base/index.js';
+import { asOperationError, isDate, isPromise, LIMITS, RpcError, typeOf } from '../../base/index.js';
 import type { CallOptions } from '../caller.js';
 import {
   type ClientInterceptor,
@@ -30,7 +30,23 @@ export function capturingChain<Options extends CallOptions>(
   const innermost = withPreparedInput(caller, captureInput, start);
   return interceptors.length === 0
     ? innermost
-    : withPreparedInput(caller, copyInput, chainClient(interceptors, innermost));
+    : withPreparedInput(caller, copyInput, withOperationErrors(chainClient(interceptors, innermost)));
+}
+
+/** An error that an interceptor throws describes the intercepted call. `ownStream` marks those of a stream of replies. */
+function withOperationErrors<Options extends CallOptions>(invoke: ClientInvoke<Options>): ClientInvoke<Options> {
+  return (request) => {
+    try {
+      const result = invoke(request);
+      return isPromise(result) ? result.catch(throwOperationError) : result;
+    } catch (error) {
+      return throwOperationError(error);
+    }
+  };
+}
+
+function throwOperationError(error: unknown): never {
+  throw asOperationError(error);
 }
 
 function withPreparedInput<Options extends CallOptions>(

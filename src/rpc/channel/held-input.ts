@@ -1,5 +1,5 @@
 import { finished, Readable } from 'node:stream';
-import { RpcError } from '../../base/index.js';
+import { asOperationError, operationError, RpcError } from '../../base/index.js';
 import type { Messages } from '../caller.js';
 import { MessageQueue } from '../messages/queue.js';
 import { isIterator, isNodeStream, isOpenBeforeRead, isWebStream, MessageSource } from '../messages/source.js';
@@ -53,7 +53,8 @@ export class HeldInput {
    */
   hold(onError: ErrorListener): void {
     const { input } = this;
-    if (isNodeStream(input) && input.errored) throw RpcError.from(input.errored).copy({ maybeExecuted: false });
+    if (isNodeStream(input) && input.errored)
+      throw asOperationError(RpcError.from(input.errored).copy({ maybeExecuted: false }));
     const isClosed = this.isDiscarded || MessageSource.readerOf(input)?.isTruncated === true;
     // An iterator can ignore `return`, and a socket is left open.
     if (isClosed && (isNodeStream(input) ? input.destroyed : isWebStream(input))) throw closedError();
@@ -150,7 +151,7 @@ export class HeldInput {
 }
 
 function closedError(): RpcError {
-  return RpcError.of(
+  return operationError(
     'INPUT_INVALID',
     'an earlier call has closed this input: open it again for each call; if nothing had read it, see rpc.closeUnreadInput',
   );

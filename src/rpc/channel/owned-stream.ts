@@ -1,5 +1,5 @@
 /** Ties a streaming call to both of its ends in the calling program: the input that it sends, and the reader of its replies. */
-import { type AbortSource, eitherSignal, offAbort, onAbort, RpcError } from '../../base/index.js';
+import { type AbortSource, asOperationError, eitherSignal, offAbort, onAbort, RpcError } from '../../base/index.js';
 import type { CallOptions, Messages } from '../caller.js';
 import { type ClientInvoke, type ClientRequest, hasStreamInput, hasStreamResult } from '../interceptor.js';
 import { iteratorOf } from '../messages/source.js';
@@ -95,7 +95,7 @@ class StreamOwner {
     const { inputError } = this;
     // In a pool, the error has come back as a copy.
     const isOfInput = inputError !== undefined && thrown instanceof RpcError && thrown.message === inputError.message;
-    return isOfInput ? thrown.copy({ cause: inputError.cause }) : thrown;
+    return asOperationError(isOfInput ? thrown.copy({ cause: inputError.cause }) : thrown);
   }
 
   /** Idempotent. */

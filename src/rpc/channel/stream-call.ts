@@ -1,6 +1,7 @@
 import {
   type AbortSource,
   abortError,
+  asOperationError,
   CLOSE_CODES,
   eitherSignal,
   offAbort,
@@ -142,10 +143,8 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
       if (this.writer.write(message)) this.endSide();
       else void this.writer.drained().then(() => this.writer.isClosed || this.sendOnly(message));
     } catch (error) {
-      const failure = RpcError.from(error);
-      this.end(
-        new RpcError(failure.code, failure.message, { reason: failure.reason, maybeExecuted: false, cause: error }),
-      );
+      const { code, message: why, reason } = RpcError.from(error);
+      this.end(asOperationError(new RpcError(code, why, { reason, maybeExecuted: false, cause: error })));
     }
   }
 
@@ -237,7 +236,8 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
           return true;
       }
     } catch (error) {
-      this.end(RpcError.from(error));
+      // The handler has run. Only its answer cannot be read.
+      this.end(RpcError.from(error).asMaybeExecuted());
       return false;
     }
   }

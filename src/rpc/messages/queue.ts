@@ -3,6 +3,7 @@ import {
   abortError,
   type Clock,
   FixedQueue,
+  operationError,
   RpcError,
   stallTolerantTimer,
   type Timer,
@@ -126,7 +127,7 @@ export class MessageQueue implements AsyncIterableIterator<unknown> {
     return new Promise((resolve, reject) => {
       if (this.ended) this.settleEnd(resolve, reject);
       else if (this.waiter !== undefined) {
-        reject(RpcError.of('INPUT_INVALID', 'next() was called while an earlier next() was waiting'));
+        reject(operationError('INPUT_INVALID', 'next() was called while an earlier next() was waiting'));
       } else this.waiter = { resolve, reject };
     });
   }

@@ -1,5 +1,6 @@
 import {
   CONSENSUS_REASONS,
+  isOperationError,
   type Logger,
   type PeerIdentity,
   REASONS,
@@ -16,10 +17,11 @@ export function outputError(thrown: unknown): RpcError {
 }
 
 /**
- * Returns the error for the caller when a handler has failed. An `RpcError` is passed on. If it comes from a call that
- * the handler made itself, its reason becomes `APPLICATION`, because the caller would attribute the original one to
- * this node and this call. For any other error the caller learns only that the handler failed, and the log contains the
- * details.
+ * Returns the error for the caller when a handler has failed. An `RpcError` is passed on. For any other error the caller learns
+ * only that the handler failed, and the log contains the details.
+ *
+ * The result has `maybeExecuted: false` only if a layer has rejected the call before the handler (see {@link asRejection}), or if
+ * the handler has created such an error itself. The error of an operation says nothing about what the handler did before it.
  */
 export function handlerError(
   thrown: unknown,
@@ -34,12 +36,24 @@ export function handlerError(
     return RpcError.of('HANDLER_FAILED', `the handler of ${method} failed${detail === undefined ? '' : `: ${detail}`}`);
   }
   if (Object.hasOwn(thrown, REJECTION)) return thrown;
+  // The framework's handlers forward requests, and track their own effects.
+  if (method.startsWith(INTERNAL_PREFIX)) return isOfDirector(thrown) ? thrown : withOuterReason(thrown);
+  if (isOfDirector(thrown)) return thrown.asMaybeExecuted();
+  const error = withOuterReason(thrown);
+  return isOperationError(error) ? error.asMaybeExecuted() : error;
+}
+
+/** Only directors raise these reasons, so no application handler rejects a call with one. */
+function isOfDirector({ reason }: RpcError): boolean {
+  return Object.hasOwn(CONSENSUS_REASONS, reason);
+}
+
+/**
+ * Replaces a reason that the caller would wrongly attribute to this node and this call with `APPLICATION`. No handler can reject a
+ * call with such a reason, or with an ambiguous one.
+ */
+function withOuterReason(thrown: RpcError): RpcError {
   const { reason, code, message, details, retryable, retryAfterMs } = thrown;
-  // Only directors raise these reasons. An application handler got them from a metadata call, and may have done other
-  // work.
-  if (Object.hasOwn(CONSENSUS_REASONS, reason)) {
-    return method.startsWith(INTERNAL_PREFIX) ? thrown : thrown.asMaybeExecuted();
-  }
   if (!isOfNestedCall(reason)) return thrown;
   if (AMBIGUOUS_REASONS.has(reason)) return thrown.asMaybeExecuted();
   const retryAfter = retryAfterMs === undefined ? {} : { retryAfterMs };

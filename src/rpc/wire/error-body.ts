@@ -4,6 +4,7 @@
  * none of it: an unknown code becomes UNKNOWN, and an unknown reason APPLICATION.
  */
 import {
+  asOperationError,
   isRecord,
   LIMITS,
   RPC_CODES,
@@ -50,7 +51,7 @@ export function readErrorBody(
     if (!isRecord(fields)) throw RpcError.of('MESSAGE_UNDECODABLE', 'not a map');
     const { reason, message, details, retryable, maybeExecuted, retryAfterMs, headers } = fields;
     if (isStringMap(headers)) onHeaders?.(headers);
-    return new RpcError(code, typeof message === 'string' ? message : '', {
+    const error = new RpcError(code, typeof message === 'string' ? message : '', {
       reason: typeof reason === 'string' && Object.hasOwn(RPC_REASONS, reason) ? (reason as RpcReason) : 'APPLICATION',
       ...(details === undefined ? {} : { details }),
       ...(typeof retryable === 'boolean' ? { retryable } : {}),
@@ -59,6 +60,7 @@ export function readErrorBody(
         ? { retryAfterMs: Math.min(retryAfterMs, LIMITS.retryAfterMsMax) }
         : {}),
     });
+    return asOperationError(error);
   } catch {
     return new RpcError(code, 'the peer’s error message cannot be decoded', { reason: 'PEER_VIOLATION' });
   }

@@ -1,4 +1,4 @@
-import { isRecord, LIMITS, RpcError, type SendBuffer } from '../../base/index.js';
+import { isRecord, LIMITS, operationError, RpcError, type SendBuffer } from '../../base/index.js';
 import { DIALECT } from './marks.js';
 import { decodeMessage, MessageEncoder } from './message.js';
 
@@ -260,7 +260,7 @@ export function readCallHead(flags: number, bytes: Buffer, bodyStart: number, en
 export function encodeMethodName(name: string): Buffer {
   const encoded = Buffer.from(name, 'utf8');
   if (encoded.length > LIMITS.methodNameBytesMax) {
-    throw RpcError.of(
+    throw operationError(
       'INPUT_INVALID',
       `a method name may have ${LIMITS.methodNameBytesMax} bytes, not ${encoded.length}`,
     );
@@ -289,14 +289,15 @@ const encoder = new MessageEncoder();
  */
 export function writeHeaders(out: SendBuffer, headers: Readonly<Record<string, string>>): void {
   const lowered = Object.entries(headers).map(([name, value]) => {
-    if (typeof value !== 'string') throw RpcError.of('INPUT_INVALID', `header ${JSON.stringify(name)} is not a string`);
-    if (name.toLowerCase() === '__proto__') throw RpcError.of('INPUT_INVALID', 'a header cannot be named __proto__');
+    if (typeof value !== 'string')
+      throw operationError('INPUT_INVALID', `header ${JSON.stringify(name)} is not a string`);
+    if (name.toLowerCase() === '__proto__') throw operationError('INPUT_INVALID', 'a header cannot be named __proto__');
     return [name.toLowerCase(), value] as const;
   });
   const encoded = encoder.encode(Object.fromEntries(lowered), 'headers', DIALECT.PLAIN);
   const size = encoded.end - encoded.start;
   if (size > LIMITS.headersBytesMax) {
-    throw RpcError.of('INPUT_INVALID', `headers take ${size} bytes encoded; allowed: ${LIMITS.headersBytesMax}`);
+    throw operationError('INPUT_INVALID', `headers take ${size} bytes encoded; allowed: ${LIMITS.headersBytesMax}`);
   }
   const at = out.reserve(2 + size);
   out.bytes.writeUInt16BE(size, at);

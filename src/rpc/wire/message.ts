@@ -3,7 +3,7 @@
  * timestamp, `undefined` the extension type 0, and a `bigint` a 64-bit integer. Marks carry what that cannot express.
  */
 import type { Options } from 'msgpackr';
-import { copyBytes, isError, LIMITS, RpcError } from '../../base/index.js';
+import { copyBytes, isError, LIMITS, operationError, RpcError } from '../../base/index.js';
 import { CapturedMessage, type EncodedMessage } from './captured-message.js';
 import { DIALECT, type Dialect } from './marks.js';
 import { CAPACITY, checkMessage, type MessageFault, WEIGHT_PER_BYTE_MAX } from './message-guard.js';
@@ -71,7 +71,7 @@ export class MessageEncoder {
       return this.encodeTranslated(value, name, dialect);
     } catch (error) {
       if (error instanceof RpcError) throw error;
-      throw RpcError.of('INPUT_INVALID', `the ${name} cannot be encoded: ${describe(error)}`, { cause: error });
+      throw operationError('INPUT_INVALID', `the ${name} cannot be encoded: ${describe(error)}`, { cause: error });
     }
   }
 
@@ -81,7 +81,7 @@ export class MessageEncoder {
     const { bytes, start, end } = this.pack(copy, translation.needs);
     const fault = checkMessage(bytes, start, end);
     if (fault === undefined) return this.result;
-    if (fault !== 'tooMany') throw RpcError.of('INPUT_INVALID', `the ${name} cannot be sent: ${FAULT_TEXT[fault]}`);
+    if (fault !== 'tooMany') throw operationError('INPUT_INVALID', `the ${name} cannot be sent: ${FAULT_TEXT[fault]}`);
     throw RpcError.of('MESSAGE_TOO_LARGE', `${translation.describeSize()}, but ${CAPACITY_TEXT}; ${REMEDY_TEXT}`);
   }
 

@@ -3,7 +3,7 @@
  * {@link Translation}, which rejects what cannot be sent, with its path.
  */
 
-import { isDate, isError, LIMITS, RpcError, typeOf } from '../../base/index.js';
+import { isDate, isError, LIMITS, operationError, type RpcError, typeOf } from '../../base/index.js';
 import {
   DIALECT,
   type Dialect,
@@ -222,7 +222,7 @@ export class Translation {
   }
 
   private error(what: string): RpcError {
-    return RpcError.of('INPUT_INVALID', `${this.location()} ${what}`);
+    return operationError('INPUT_INVALID', `${this.location()} ${what}`);
   }
 
   private location(): string {

@@ -1,5 +1,5 @@
 import { types } from 'node:util';
-import { isError, offAbort, onAbort, RpcError, typeOf } from '../../base/index.js';
+import { isError, offAbort, onAbort, operationError, RpcError, typeOf } from '../../base/index.js';
 import { MetadataEntry, MetadataLeadership, MetadataLease, MetadataLock, MetadataWatch } from '../../metadata/index.js';
 import { fromWire, isData, type PackedError, packError, toWire, unpackError } from './values.js';
 
@@ -271,7 +271,7 @@ function membersOf(object: object): ProxyMember[] {
 function describeSymbol(symbol: symbol): Reference {
   const key = Symbol.keyFor(symbol);
   if (key !== undefined) return { kind: 'symbol', key };
-  throw RpcError.of(
+  throw operationError(
     'INPUT_INVALID',
     `${String(symbol)} cannot be passed to or from a pool: use a string or Symbol.for`,
   );

@@ -3,7 +3,7 @@
  * `Buffer` into a `Uint8Array`, copy its whole underlying `ArrayBuffer`, and drop prototypes.
  */
 import { types } from 'node:util';
-import { FlotillaError, isError, LIMITS, RpcError } from '../../base/index.js';
+import { asOperationError, FlotillaError, isError, isOperationError, LIMITS, RpcError } from '../../base/index.js';
 import { decodeMessage, encodeMessage, joinedMessage } from '../../rpc/index.js';
 
 /** Marks a value whose large buffers are transferred. They are empty for the sender afterwards. */
@@ -155,6 +155,7 @@ export interface PackedError {
   /** The name, the stack, and those properties that can be sent. */
   readonly fields: ReadonlyMap<string, Uint8Array>;
   readonly cause: PackedError | undefined;
+  readonly isOfOperation: boolean;
 }
 
 export function packError(error: Error, depth = 0): PackedError {
@@ -172,14 +173,15 @@ export function packError(error: Error, depth = 0): PackedError {
     message: String(message),
     fields,
     cause: isError(cause) && depth < CAUSES_MAX ? packError(cause, depth + 1) : undefined,
+    isOfOperation: isOperationError(error),
   };
 }
 
-export function unpackError({ type, message, fields, cause }: PackedError): Error {
+export function unpackError({ type, message, fields, cause, isOfOperation }: PackedError): Error {
   const options = cause === undefined ? {} : { cause: unpackError(cause) };
   const error = Reflect.construct(Error, [message, options], ERROR_CLASSES[type] ?? Error);
   for (const [key, bytes] of fields) Reflect.set(error, key, fromWire(bytes));
-  return error;
+  return isOfOperation ? asOperationError(error) : error;
 }
 
 /** Smaller buffers are copied: that is cheap, and a handler can keep them. */

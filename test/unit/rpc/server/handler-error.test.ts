@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { RpcError, silentLogger } from '../../../../src/base/index.js';
+import { asOperationError, operationError, RpcError, silentLogger } from '../../../../src/base/index.js';
 import { handlerError } from '../../../../src/rpc/server/handler-error.js';
 
 function told(thrown: unknown, method = 'demo.run'): RpcError {
@@ -17,6 +17,28 @@ describe('the error of a handler', () => {
       const thrown = RpcError.of(reason, 'no');
       expect(told(thrown), reason).to.equal(thrown);
     }
+  });
+
+  it('of an operation keeps its code and reason, but never makes the call safe to retry', () => {
+    for (const reason of ['FORBIDDEN', 'INPUT_INVALID', 'APPLICATION'] as const) {
+      const nested = operationError(reason, 'no', { retryable: true, maybeExecuted: false, details: 1 });
+      const frozen = asOperationError(Object.freeze(nested.copy({ maybeExecuted: false })));
+      for (const thrown of [nested, nested.copy(), nested.copy({ retryable: true }, 'no'), frozen]) {
+        const { code } = nested;
+        expect(told(thrown), reason).to.include({ code, reason, message: 'no', details: 1, maybeExecuted: true });
+        expect(thrown.maybeExecuted).to.equal(false);
+      }
+    }
+  });
+
+  it('of an operation becomes the handler’s own rejection in a copy with maybeExecuted: false', () => {
+    const thrown = operationError('INPUT_INVALID', 'no').copy({ maybeExecuted: false });
+    expect(told(thrown)).to.equal(thrown);
+  });
+
+  it('of a forwarded request is passed on by the framework’s own handlers', () => {
+    const thrown = operationError('FORBIDDEN', 'no');
+    expect(told(thrown, 'flotilla.metadata.execute')).to.equal(thrown);
   });
 
   it('of a director is passed on as it is', () => {
