@@ -32,7 +32,6 @@ import { ClientReporter } from './client-reporter.js';
 import type { CheckedClientOptions } from './options.js';
 import { createListRouter, WorkerRegistry } from './worker-registry.js';
 import { OutlierDetector } from './workers/outlier-detection.js';
-import { ReadinessPoller } from './workers/readiness-poller.js';
 import type { RemoteWorker } from './workers/remote-worker.js';
 import { WorkerSet } from './workers/worker-set.js';
 
@@ -183,12 +182,10 @@ function workerSet(
 ): WorkerSet {
   const { runtime, settings, open } = options;
   const { clock, logger } = runtime;
-  const isRegistryCurrent = (): boolean => watcher.isConnected;
-  const disconnect = (worker: RemoteWorker): void => workers.connections.disconnectIfUnused(worker);
-  const poller = new ReadinessPoller({ router, isRegistryCurrent, disconnect });
-  const workers: WorkerSet = new WorkerSet({
+  return new WorkerSet({
     table,
-    isRegistryCurrent,
+    router,
+    isRegistryCurrent: () => watcher.isConnected,
     open: ({ address, id }) => open({ address, role: 'worker', id }),
     outliers: new OutlierDetector(settings.outlier),
     clock,
@@ -204,9 +201,7 @@ function workerSet(
     },
     onEjected: (id) => reporter.reportEjection(id),
     onUsable: (worker) => queue.wake(worker),
-    whileUnready: (worker, nowMs) => poller.poll(worker, nowMs),
   });
-  return workers;
 }
 
 /**

@@ -16,8 +16,8 @@ import {
   type MethodRef,
   unreadyReasonOf,
 } from '../../rpc/index.js';
-import { isAnswer } from '../workers/health.js';
 import type { RemoteWorker, UnaryAttempt } from '../workers/remote-worker.js';
+import { isAnswer } from '../workers/worker-probe.js';
 import type { CalledMethod } from './called-methods.js';
 import type { CallEnvironment } from './environment.js';
 import type { CallPlacement, Placement } from './placement.js';

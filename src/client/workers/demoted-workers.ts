@@ -1,20 +1,19 @@
 import { type Clock, LIMITS, type Logger } from '../../base/index.js';
 import { recordBytes } from '../../registry/index.js';
 import { isHealthy, matchesRoute, type WorkerRoute } from '../balancing/route.js';
-import { Demotion } from './demotion.js';
 import type { RemoteWorker } from './remote-worker.js';
 
 export interface DemotedWorkersDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
-  /** The option `rpc.silenceMs`. */
-  readonly silenceMs: number;
   /** The option `balancing.lapsedMsMax`. */
   readonly lapsedMsMax: number;
   /** The number of all workers that the client knows. */
   readonly workerCount: () => number;
   /** Whether a director is keeping the client's registry up to date. */
   readonly isRegistryCurrent: () => boolean;
+  /** Pings a worker, and connects if necessary. An answer must lead to {@link DemotedWorkers.confirm}. */
+  readonly ping: (worker: RemoteWorker) => void;
   /** Called when a dropped worker may have to return to its routes. */
   readonly onChanged: (worker: RemoteWorker) => void;
 }
@@ -49,16 +48,25 @@ export class DemotedWorkers {
    * @param timeouts how many attempts to reach the worker have timed out, if this demotes it
    */
   update(worker: RemoteWorker, timeouts = 0): void {
-    const { clock, silenceMs } = this.deps;
     if (worker.lapse === undefined && worker.liveness !== 'failed') this.forget(worker);
     else if (worker.demotion === undefined) {
-      const onConfirmed = (): void => this.onConfirmed(worker);
-      const { instance } = worker.record;
-      worker.demotion = new Demotion({ worker, instance, timeouts, nowMs: clock.nowMs(), silenceMs, onConfirmed });
+      const retryAtMs = this.deps.clock.nowMs() + pauseMsAfter(timeouts);
+      worker.demotion = { evidence: timeouts === 0 ? 'none' : 'silent', timeouts, retryAtMs };
       this.workers.add(worker);
-      worker.demotion.advance(0);
+      if (worker.connection !== 'idle') this.deps.ping(worker);
     }
     worker.refreshStanding();
+  }
+
+  /** Must be called when a worker has answered a ping. */
+  confirm(worker: RemoteWorker): void {
+    const { demotion, lapse, record } = worker;
+    if (demotion === undefined || demotion.evidence === 'responds') return;
+    demotion.evidence = 'responds';
+    const why = lapse === undefined ? 'gossip has declared the worker failed' : "the worker's lease has expired";
+    this.deps.logger.warn({ worker: record.id }, `${why}, but it responds to this client and stays in use`);
+    worker.refreshStanding();
+    this.deps.onChanged(worker);
   }
 
   forget(worker: RemoteWorker): void {
@@ -130,21 +138,18 @@ export class DemotedWorkers {
       const isDue = worker.connection === 'idle' && nowMs >= (worker.demotion?.retryAtMs ?? nowMs);
       if (!isDue || !isWanted(worker)) continue;
       this.connectsLeft -= 1;
-      worker.demotion?.ping();
+      this.deps.ping(worker);
     }
-  }
-
-  private onConfirmed(worker: RemoteWorker): void {
-    // The answer may arrive after the demotion has ended.
-    if (!this.workers.has(worker)) return;
-    const { logger, onChanged } = this.deps;
-    const why = worker.lapse === undefined ? 'gossip has declared the worker failed' : "the worker's lease has expired";
-    logger.warn({ worker: worker.record.id }, `${why}, but it responds to this client and stays in use`);
-    worker.refreshStanding();
-    onChanged(worker);
   }
 }
 
+/** The pause doubles with each timeout after the second, because the worker is probably dead. */
+function pauseMsAfter(timeouts: number): number {
+  return timeouts <= 1 ? 0 : Math.min(PAUSE_MS_MAX, PAUSE_MS * 2 ** (timeouts - 2));
+}
+
+const PAUSE_MS = 5_000;
+const PAUSE_MS_MAX = 60_000;
 /** Thousands of workers may lapse together, and must not get a handshake from every client at the same moment. */
 const CONNECTS_PER_CHECK = 4;
 /** Long enough for a supervisor to restart a worker, or for slow directors to accept its registration. */

@@ -1,13 +1,12 @@
-import { isRecord } from '../../base/index.js';
-import { readUnready } from '../../rpc/index.js';
 import type { Router } from '../balancing/router.js';
-import { sendPing } from './ping.js';
 import type { RemoteWorker } from './remote-worker.js';
+import type { WorkerProbe } from './worker-probe.js';
 
 export interface ReadinessPollerDependencies {
   readonly router: Router<RemoteWorker>;
   /** Whether a director is keeping the client's registry up to date. */
   readonly isRegistryCurrent: () => boolean;
+  readonly probeOf: (worker: RemoteWorker) => WorkerProbe | undefined;
   /** Closes the connection to a worker, unless a call uses it. */
   readonly disconnect: (worker: RemoteWorker) => void;
 }
@@ -30,7 +29,7 @@ export class ReadinessPoller {
 
   /** Must be called periodically for each worker that is not ready. */
   poll(worker: RemoteWorker, nowMs: number): void {
-    const { router, disconnect } = this.deps;
+    const { router, probeOf, disconnect } = this.deps;
     if (!worker.standing.responds || nowMs < (this.dueMs.get(worker) ?? nowMs)) return;
     this.dueMs.set(worker, nowMs + POLL_MS);
     // Otherwise every client would connect to every unready worker, also to those that it never calls.
@@ -39,15 +38,8 @@ export class ReadinessPoller {
     const isLarge = called.every(({ name }) => router.subsetOf(router.route(name, undefined)) !== undefined);
     const takesTurns = isLarge && worker.connection === 'idle';
     if (takesTurns && !this.hasTurn(worker, nowMs)) return;
-    const end = (): void => {
+    probeOf(worker)?.ping(POLL_MS, () => {
       if (takesTurns) void Promise.resolve().then(() => disconnect(worker));
-    };
-    sendPing(worker.channel, POLL_MS, {
-      resolve: (pong) => {
-        if (isRecord(pong) && pong.instance === worker.record.instance) worker.setUnready(readUnready(pong));
-        end();
-      },
-      reject: end,
     });
   }
 

@@ -1,9 +1,8 @@
 import { hashId } from '../../base/index.js';
 import { type Liveness, type WorkerRecord, workerWeight } from '../../registry/index.js';
 import { type NodeChannel, type NodeChannelState, readUnready } from '../../rpc/index.js';
-import { type Standing, standingOf } from '../balancing/standing.js';
+import { type Evidence, type Standing, standingOf } from '../balancing/standing.js';
 import { type Candidate, USABILITY, type Usability } from '../balancing/strategy.js';
-import type { Demotion } from './demotion.js';
 import { newOutlierRecord, type OutlierRecord } from './outlier-detection.js';
 
 /** An in-flight attempt of a unary call. */
@@ -22,6 +21,15 @@ export interface Lapse {
   readonly atMs: number;
   /** The time since then that counts towards `balancing.lapsedMsMax`. */
   ageMs: number;
+}
+
+/** A client's own findings about a worker that the cluster has given up on. */
+export interface Demotion {
+  evidence: Evidence;
+  /** How many attempts in a row to reach the worker had timed out before. */
+  readonly timeouts: number;
+  /** The earliest clock time for the next attempt. */
+  readonly retryAtMs: number;
 }
 
 /** What all workers of a client share. */

@@ -1,28 +1,27 @@
-import { type Clock, type Logger, type NodeId, sameAddress, type Timer } from '../../base/index.js';
+import { type NodeId, sameAddress, type Timer } from '../../base/index.js';
 import type { WorkerChange, WorkerRecord, WorkerTable } from '../../registry/index.js';
 import { ClassLatency, type NodeChannel } from '../../rpc/index.js';
 import { isHealthy, type WorkerRoute } from '../balancing/route.js';
+import type { Router } from '../balancing/router.js';
 import type { ClientSizes } from '../balancing/sizes.js';
-import { DemotedWorkers } from './demoted-workers.js';
-import { type ProbeCallback, pingWorker, WorkerHealth } from './health.js';
+import { DemotedWorkers, type DemotedWorkersDependencies } from './demoted-workers.js';
 import type { OutlierDetector } from './outlier-detection.js';
+import { ReadinessPoller } from './readiness-poller.js';
 import { type Lapse, RemoteWorker, type WorkerHost } from './remote-worker.js';
 import { WorkerConnections } from './worker-connections.js';
+import { PROBE_TIMEOUT_MS, type ProbeCallback, WorkerProbe } from './worker-probe.js';
 
-export interface WorkerSetDependencies extends Pick<ClientSizes, 'connectedMax' | 'meshMax'> {
+export interface WorkerSetDependencies
+  extends Pick<ClientSizes, 'connectedMax' | 'meshMax'>,
+    Pick<DemotedWorkersDependencies, 'clock' | 'logger' | 'lapsedMsMax' | 'isRegistryCurrent'> {
   readonly table: WorkerTable;
-  /** Whether a director is keeping the table up to date. */
-  readonly isRegistryCurrent: () => boolean;
+  readonly router: Router<RemoteWorker>;
   readonly open: (record: WorkerRecord) => NodeChannel;
   readonly outliers: OutlierDetector;
-  readonly clock: Clock;
-  readonly logger: Logger;
   /** Up to this many workers, connections are opened eagerly; beyond that, on the first call. */
   readonly warmMax: number;
   /** The option `rpc.silenceMs`. */
   readonly silenceMs: number;
-  /** The option `balancing.lapsedMsMax`. */
-  readonly lapsedMsMax: number;
   /** Duration of a new worker's slow start. */
   readonly slowStartMs: number;
   /** Called when a worker was added, removed or demoted, or its registry record has changed. */
@@ -31,8 +30,6 @@ export interface WorkerSetDependencies extends Pick<ClientSizes, 'connectedMax' 
   readonly onEjected?: ((id: NodeId) => void) | undefined;
   /** Called when a worker's usability has risen. */
   readonly onUsable: (worker: RemoteWorker) => void;
-  /** Called periodically for each worker that is not ready. */
-  readonly whileUnready: (worker: RemoteWorker, nowMs: number) => void;
 }
 
 /**
@@ -45,17 +42,19 @@ export class WorkerSet {
   private readonly deps: WorkerSetDependencies;
   private readonly byId = new Map<NodeId, RemoteWorker>();
   private readonly demoted: DemotedWorkers;
+  private readonly readiness: ReadinessPoller;
   /** Workers that have left or were replaced. Each stays here until its last call has ended. */
   private readonly retired = new Set<RemoteWorker>();
   /** The latencies that closed channels have measured. */
   private readonly pastLatency = new ClassLatency();
   /** The workers that have a channel. */
-  private readonly health = new Map<RemoteWorker, WorkerHealth>();
+  private readonly probes = new Map<RemoteWorker, WorkerProbe>();
   /** The workers of `byId` for which the timer may have something to do. */
   private readonly watched = new Set<RemoteWorker>();
   private readonly host: WorkerHost;
   private readonly stopListening: (() => void)[];
   private timer: Timer | undefined;
+  private checkedAtMs: number;
   private closed = false;
   /** Whether workers that are added now get a slow start. */
   private slowStarts = false;
@@ -63,6 +62,7 @@ export class WorkerSet {
   constructor(deps: WorkerSetDependencies) {
     this.deps = deps;
     const { table, clock } = deps;
+    this.checkedAtMs = clock.nowMs();
     this.host = {
       open: (worker) => this.open(worker),
       isSaturated: () => this.connections.isSaturated,
@@ -72,6 +72,12 @@ export class WorkerSet {
     this.demoted = new DemotedWorkers({
       ...deps,
       workerCount: () => this.byId.size,
+      ping: (worker) => this.probeOf(worker)?.confirm(),
+    });
+    this.readiness = new ReadinessPoller({
+      ...deps,
+      probeOf: (worker) => this.probeOf(worker),
+      disconnect: (worker) => this.connections.disconnectIfUnused(worker),
     });
     this.stopListening = [
       table.onChange((change) => {
@@ -142,7 +148,7 @@ export class WorkerSet {
   latency(): ClassLatency {
     const sum = new ClassLatency();
     sum.merge(this.pastLatency);
-    for (const worker of this.health.keys()) sum.merge(worker.channel.latency);
+    for (const worker of this.probes.keys()) sum.merge(worker.channel.latency);
     return sum;
   }
 
@@ -176,9 +182,14 @@ export class WorkerSet {
 
   /** Pings a worker, and reports within 500 ms whether it has responded. Concurrent probes share one ping. */
   probe(worker: RemoteWorker, done?: ProbeCallback): void {
-    const health = worker.channel.state === 'closed' ? undefined : this.health.get(worker);
-    if (health === undefined) done?.(false);
-    else health.probe(done);
+    const probe = this.probeOf(worker);
+    if (probe === undefined) done?.(false);
+    else probe.probe(done);
+  }
+
+  /** Creates the worker's channel if necessary. Returns `undefined` if it is closed. */
+  private probeOf(worker: RemoteWorker): WorkerProbe | undefined {
+    return worker.channel.state === 'closed' ? undefined : this.probes.get(worker);
   }
 
   async close(): Promise<void> {
@@ -250,7 +261,7 @@ export class WorkerSet {
   }
 
   private open(worker: RemoteWorker): NodeChannel {
-    const { open, clock, silenceMs } = this.deps;
+    const { open, silenceMs } = this.deps;
     const channel = open(worker.record);
     if (worker.retired) {
       void channel.close();
@@ -258,11 +269,12 @@ export class WorkerSet {
     }
     channel.setConnectGate?.(() => this.connections.request(worker));
     channel.onState((state) => {
-      if (state === 'closed' && !this.health.has(worker)) return;
+      if (state === 'closed' && !this.probes.has(worker)) return;
       this.connections.onState(worker);
       worker.refreshStanding();
     });
-    this.health.set(worker, new WorkerHealth(worker, clock.nowMs(), silenceMs));
+    const onPong = (): void => this.demoted.confirm(worker);
+    this.probes.set(worker, new WorkerProbe(worker, channel, { silenceMs, onPong }));
     this.watched.add(worker);
     return channel;
   }
@@ -316,10 +328,9 @@ export class WorkerSet {
       return;
     }
     const { heardMs } = worker.channel;
-    const onSilence = (): void => {
-      if (this.retired.has(worker) && worker.channel.heardMs === heardMs) this.drop(worker);
-    };
-    pingWorker(worker, { resolve: () => undefined, reject: onSilence });
+    this.probeOf(worker)?.ping(PROBE_TIMEOUT_MS, (error) => {
+      if (error !== undefined && this.retired.has(worker) && worker.channel.heardMs === heardMs) this.drop(worker);
+    });
   }
 
   private drop(worker: RemoteWorker): void {
@@ -334,7 +345,7 @@ export class WorkerSet {
   }
 
   private closeChannel(worker: RemoteWorker): Promise<void> | undefined {
-    if (!this.health.delete(worker)) return undefined;
+    if (!this.probes.delete(worker)) return undefined;
     this.connections.forget(worker);
     this.pastLatency.merge(worker.channel.latency);
     return worker.channel.close();
@@ -347,21 +358,21 @@ export class WorkerSet {
   private checkAll(): void {
     if (this.closed) return;
     const nowMs = this.deps.clock.nowMs();
+    // A long step means that this process was paused. Answers that arrived meanwhile have not been read yet.
+    const stepMs = Math.min(nowMs - this.checkedAtMs, STEP_MAX_MS);
+    this.checkedAtMs = nowMs;
     this.deps.table.removeUnconfirmed(nowMs);
     const ended = this.demoted.check(nowMs);
     for (const { record } of ended) this.retire(record.id, false);
     for (const worker of ended) this.deps.onChanged(worker);
     for (const worker of this.watched) this.check(worker, nowMs);
-    for (const worker of this.retired) this.checkRetired(worker, nowMs);
+    for (const worker of this.retired) if (worker.outstanding === 0) this.drop(worker);
+    for (const [worker, probe] of this.probes) this.checkChannel(worker, probe, stepMs);
     this.connections.check(nowMs, this.connectsOnDemand);
     this.readmitIfNoneHealthy();
-    this.rescueCalls();
+    // Calls may have found no other worker, or no retry budget, when theirs became unresponsive.
+    for (const worker of [...this.probes.keys()]) worker.rescueCalls();
     this.setTimer();
-  }
-
-  /** Retries the rescue of calls that found no other worker, or no retry budget, when theirs became unresponsive. */
-  private rescueCalls(): void {
-    for (const worker of [...this.health.keys()]) worker.rescueCalls();
   }
 
   /** When all other workers have failed, left or are unreachable, an ejected one is better than none. */
@@ -383,33 +394,31 @@ export class WorkerSet {
   }
 
   private check(worker: RemoteWorker, nowMs: number): void {
-    this.keepOpenIfBusy(worker);
     this.setWeight(worker, nowMs);
-    if (worker.unready !== undefined) this.deps.whileUnready(worker, nowMs);
+    if (worker.unready !== undefined) this.readiness.poll(worker, nowMs);
     if (this.deps.outliers.readmitWhenDue(worker.outlier, nowMs)) worker.refreshStanding();
     if (isSettled(worker)) this.watched.delete(worker);
-    if (this.health.get(worker)?.check(nowMs) !== 'failed') return;
-    const { logger, silenceMs } = this.deps;
-    const what = `nothing received from the worker for ${silenceMs} ms (rpc.silenceMs): its calls fail, reconnecting`;
-    // The directors report a lapsed worker, and one that is known to be silent has been reported before.
-    const isNews = worker.lapse === undefined && worker.demotion?.evidence !== 'silent';
-    if (isNews) logger.warn({ worker: worker.record.id }, what);
-    this.reconnect(worker);
   }
 
-  private checkRetired(worker: RemoteWorker, nowMs: number): void {
+  private checkChannel(worker: RemoteWorker, probe: WorkerProbe, stepMs: number): void {
     this.keepOpenIfBusy(worker);
-    const liveness = this.health.get(worker)?.check(nowMs);
-    if (worker.outstanding === 0 || liveness === 'failed') this.drop(worker);
+    probe.check(stepMs);
+    if (!probe.hasFailed) return;
+    if (worker.retired) this.drop(worker);
+    else this.reconnect(worker);
   }
 
   /** Fails the in-flight calls of an unresponsive worker, and opens a new channel to it. */
   private reconnect(worker: RemoteWorker): void {
+    const { logger, silenceMs, onChanged } = this.deps;
     const { record, lapse, demotion } = worker;
     const earlierTimeouts = demotion?.evidence === 'silent' ? demotion.timeouts : 0;
+    const what = `nothing received from the worker for ${silenceMs} ms (rpc.silenceMs): its calls fail, reconnecting`;
+    // The directors report a lapsed worker, and one that is known to be silent has been reported before.
+    if (lapse === undefined && earlierTimeouts === 0) logger.warn({ worker: record.id }, what);
     this.retire(record.id, true);
     this.add(record, lapse, earlierTimeouts + 1);
-    this.deps.onChanged(worker);
+    onChanged(worker);
   }
 
   private setWeight(worker: RemoteWorker, nowMs: number): void {
@@ -435,6 +444,8 @@ function sameProcess(a: WorkerRecord, b: WorkerRecord): boolean {
 }
 
 const CHECK_INTERVAL_MS = 100;
+/** Maximum time that one check may add to a worker's silence. */
+const STEP_MAX_MS = 200;
 /** The share of its capacity that a worker gets at the beginning of its slow start. */
 const SHARE_MIN = 0.1;
 /** How long a worker counts as overloaded after it has shed a call. */

@@ -383,6 +383,37 @@ describe('the workers of a cluster client', () => {
     expect(await result).to.equal('slow');
   });
 
+  it('report their readiness in the answer to any ping', () => {
+    const cluster = new FakeCluster({ workers: 1 });
+    const channel = cluster.channel('w1');
+    const worker = cluster.env.workers.get(nodeId('w1'))!;
+    channel.silent = true;
+    for (const [pong, tier] of [
+      [{ instance: 'i1', unready: 'no database' }, 'unusable'],
+      [{ instance: 'another' }, 'unusable'],
+      [{ instance: 'i1' }, 'healthy'],
+    ] as const) {
+      cluster.env.workers.probe(worker);
+      channel.pings.shift()!.settle.resolve(pong);
+      expect(worker.standing.tier).to.equal(tier);
+    }
+  });
+
+  it('share one short ping between probes, while the ping that confirms them is unanswered', () => {
+    const cluster = new FakeCluster({ workers: 1 });
+    const channel = cluster.channel('w1');
+    const worker = cluster.env.workers.get(nodeId('w1'))!;
+    channel.silent = true;
+    cluster.expire('w1');
+    const outcomes: boolean[] = [];
+    for (let n = 0; n < 2; n += 1) cluster.env.workers.probe(worker, (hasResponded) => outcomes.push(hasResponded));
+    expect(channel.pings.map(({ options }) => options?.timeoutMs)).to.deep.equal([5_000, 500]);
+    channel.pings.pop()!.settle.reject(RpcError.of('DEADLINE', 'no answer'));
+    expect(outcomes).to.deep.equal([false, false]);
+    channel.pings.pop()!.settle.resolve({ instance: 'i1' });
+    expect(worker.standing).to.include({ tier: 'confirmed', responds: true });
+  });
+
   it('are measured together, including those that were removed', async () => {
     const cluster = new FakeCluster({ workers: 3 });
     for (const id of ['w1', 'w2', 'w3']) cluster.channel(id).latency.data.record(10);
