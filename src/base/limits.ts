@@ -19,6 +19,8 @@ export const LIMITS = {
   helloBytesMax: 64 * KiB,
   /** Bytes sent by either side after which a streaming call without a `priority` becomes bulk. */
   transferBytes: 256 * KiB,
+  /** Input of a streaming call that a client keeps for a retry. Beyond this, it waits until a worker accepts the call. */
+  resendBytesMax: 8 * MiB,
   /** Size of a method name in UTF-8. */
   methodNameBytesMax: 255,
   /** Size of the encoded headers of a call. */

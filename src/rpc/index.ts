@@ -46,6 +46,7 @@ export {
 export { lateImplementation } from './late-implementation.js';
 export { ClassLatency, type ClassLatencySummary, MethodCalls, type MethodLatency } from './latency.js';
 export { BackgroundCompressor, type CompressionPolicy } from './messages/payload.js';
+export { ResendableSource } from './messages/resendable-source.js';
 export { MessageSource } from './messages/source.js';
 export { expiredError, isShed, shedError } from './overload/errors.js';
 export { hasWaited, isExemptFromShedding, LoadShedder, type TimedCall } from './overload/load-shedder.js';

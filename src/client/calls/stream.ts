@@ -2,9 +2,9 @@ import { atCaller, eitherSignal, type FlotillaError, offAbort, onAbort, RpcError
 import {
   type ClientRequest,
   type ClusterCallOptions,
-  MessageSource,
   type Messages,
   RESUME_HEADER,
+  ResendableSource,
 } from '../../rpc/index.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
 import { recordFailure, recordSuccess } from './call.js';
@@ -14,19 +14,20 @@ import { type AttemptHandler, CallRetries } from './retries.js';
 
 type StreamRequest = ClientRequest<ClusterCallOptions>;
 
-/** Calls a client stream. It may be retried as long as none of its inputs has been read. */
+/** Calls a client stream. It may be retried as long as no handler may have read its input. */
 export async function streamReply(
   env: CallEnvironment,
   placement: Placement,
   request: StreamRequest,
 ): Promise<unknown> {
   const stream = new StreamAttempts(env, placement, request, env.classTimeoutsMs[request.options.priority ?? 'data']);
-  const inputs = new MessageSource(request.input as Messages);
+  const inputs = new ResendableSource(request.input as Messages);
   for (;;) {
     let worker: RemoteWorker;
     try {
       worker = await stream.nextWorker;
     } catch (error) {
+      inputs.endAttempts();
       throw atCaller(error, streamReply);
     }
     try {
@@ -34,14 +35,14 @@ export async function streamReply(
       stream.succeeded(worker);
       return value;
     } catch (error) {
-      stream.failed(worker, RpcError.from(error), !inputs.isOpened);
+      stream.failed(worker, RpcError.from(error), inputs.isResendable);
     }
   }
 }
 
 /**
- * Calls a server stream or a bidirectional stream. It may be retried as long as no reply has been delivered and no input
- * has been read.
+ * Calls a server stream or a bidirectional stream. It may be retried as long as no reply has been delivered and no handler
+ * may have read its input.
  */
 export async function* streamReplies(
   env: CallEnvironment,
@@ -51,12 +52,13 @@ export async function* streamReplies(
   const { method, input } = request;
   const stream = new StreamAttempts(env, placement, request, 0);
   const signal = eitherSignal(request.options.signal, request.options.context?.signal);
-  const inputs = method.definition.kind === 'bidiStream' ? new MessageSource(input as Messages) : undefined;
+  const inputs = method.definition.kind === 'bidiStream' ? new ResendableSource(input as Messages) : undefined;
   for (;;) {
     let worker: RemoteWorker;
     try {
       worker = await stream.nextWorker;
     } catch (error) {
+      inputs?.endAttempts();
       throw atCaller(error, streamReplies);
     }
     let delivered = false;
@@ -79,7 +81,7 @@ export async function* streamReplies(
     } catch (error) {
       const isResumed = request.options.headers?.[RESUME_HEADER] !== undefined;
       delivered ||= isResumed && env.clock.nowMs() - openedMs > ESTABLISHED_MS;
-      stream.failed(worker, RpcError.from(error), !delivered && inputs?.isOpened !== true);
+      stream.failed(worker, RpcError.from(error), !delivered && inputs?.isResendable !== false);
     } finally {
       offAbort(signal, abandon);
       abandon();

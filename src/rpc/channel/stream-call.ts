@@ -18,11 +18,13 @@ import {
 import type { CallOptions, MethodRef } from '../caller.js';
 import { messageBytes, readPayload } from '../messages/payload.js';
 import { MessageQueue } from '../messages/queue.js';
+import { ResendableSource } from '../messages/resendable-source.js';
 import { MessageWriter } from '../messages/writer.js';
 import type { Headers } from '../service.js';
 import { readErrorBody } from '../wire/error-body.js';
 import { FRAME, readHeaders, STREAM_KIND, streamLengthMax, UNDECIDED_CLASS, writePreamble } from '../wire/frame.js';
 import { type FrameSink, RpcFrameReader } from '../wire/frame-reader.js';
+import { Acceptance } from './acceptance.js';
 import { type InFlightCall, watchSignals } from './call.js';
 import type { ClientConnection } from './connection.js';
 
@@ -47,6 +49,8 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
   private readonly reader: RpcFrameReader;
   private readonly onHeaders: ((headers: Headers) => void) | undefined;
   private readonly signal: AbortSource | undefined;
+  /** Set while the input is kept for another attempt. */
+  private acceptance: Acceptance | undefined;
   private id = -1;
   private ended = false;
   /** Whether this side of the stream has ended. */
@@ -126,8 +130,10 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
 
   /** Sends all messages and ends this side of the stream. If the iterable fails, the call fails with its error. */
   async sendAll(messages: AsyncIterable<unknown> | Iterable<unknown>): Promise<void> {
+    if (messages instanceof ResendableSource && !this.writer.isClosed)
+      this.acceptance = new Acceptance(this.connection, messages);
     try {
-      await this.writer.writeAll(messages);
+      await this.writer.writeAll(this.acceptance?.messages ?? messages);
       if (!this.ended) this.endSide();
     } catch (error) {
       // Closing an input that the server no longer reads can fail its pending read, and the reply is still to come.
@@ -202,11 +208,15 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
 
   // Methods of FrameSink
 
-  onFrame(type: number, flags: number, _callId: number, bytes: Buffer, start: number, end: number): boolean {
+  onFrame(type: number, flags: number, callId: number, bytes: Buffer, start: number, end: number): boolean {
     if (this.ended) return false;
     try {
       switch (type) {
+        case FRAME.ACCEPTED:
+          this.onAccepted();
+          return true;
         case FRAME.MESSAGE:
+          this.onAccepted();
           this.repliedBytes += end - start;
           this.replies.push(
             readPayload(flags, bytes, start, end, this.connection.options.messageBytesMax),
@@ -221,6 +231,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
         case FRAME.ERROR:
           this.connection.readLoad(bytes, start, end);
           this.answered = true;
+          this.acceptance?.onErrorFrame(callId);
           this.end(readErrorBody(bytes, start, end, this.onHeaders));
           return false;
         case FRAME.HEADERS: {
@@ -244,6 +255,11 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
 
   // Private
 
+  private onAccepted(): void {
+    this.acceptance?.confirm();
+    this.acceptance = undefined;
+  }
+
   private endSide(): void {
     this.sideEnded = true;
     this.stream.end();
@@ -266,6 +282,8 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
     if (!serverFinished) this.stream.stop(code);
     // After its END frame, the server no longer reads messages that this side may still be sending.
     if (!serverFinished || !this.sideEnded) this.stream.reset(code);
+    if (error?.maybeExecuted === false) this.acceptance?.onRejected();
+    else this.onAccepted();
     this.writer.close();
     this.replies.finish(error);
   }
@@ -276,6 +294,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
     this.unregister();
     this.stream.stop(code);
     this.stream.reset(code);
+    this.onAccepted();
     this.writer.close();
   }
 

@@ -27,6 +27,8 @@ export class MessageQueue implements AsyncIterableIterator<unknown> {
   setSenderPaused: ((isPaused: boolean) => boolean) | undefined;
   /** When it is aborted, the reader gets its error instead of the waiting messages, even if the stream has ended. */
   signal: AbortSource | undefined;
+  /** Called when the reader first asks for a message. */
+  onFirstRead: (() => void) | undefined;
   private readonly stream: Stream;
   private readonly onAbandoned: () => void;
   private readonly unread: UnreadStreams | undefined;
@@ -105,6 +107,10 @@ export class MessageQueue implements AsyncIterableIterator<unknown> {
   }
 
   next(): Promise<IteratorResult<unknown>> {
+    if (this.onFirstRead !== undefined) {
+      this.onFirstRead();
+      this.onFirstRead = undefined;
+    }
     if (this.values.length > 0 && this.signal?.aborted === true) this.evict(abortError(this.signal, true));
     if (this.lastBytes > 0) this.onFreed(this.lastBytes);
     this.lastBytes = 0;

@@ -4,6 +4,7 @@ import { beginFrame, endFrame, FLAG, FRAME } from '../wire/frame.js';
 import { DIALECT, type Dialect } from '../wire/marks.js';
 import { captureMessage, encodedBytes, encodeMessage } from '../wire/message.js';
 import { appendMessage, type Compression, compressMessage, tooLarge } from './payload.js';
+import { AttemptMessages } from './resendable-source.js';
 import { MessageSource } from './source.js';
 
 /** A writer that never has to wait checks the clock after this many messages. */
@@ -28,7 +29,7 @@ export class MessageWriter {
   private readonly bytesMax: number;
   private readonly compression: Compression | undefined;
   private wake: (() => void) | undefined;
-  private source: MessageSource | undefined;
+  private source: MessageSource | AttemptMessages | undefined;
   private closed = false;
   private messagesSinceCheck = 0;
   private yieldedMs: number;
@@ -144,7 +145,8 @@ export class MessageWriter {
    */
   async writeAll(messages: AsyncIterable<unknown> | Iterable<unknown>): Promise<void> {
     if (this.closed) return;
-    this.source = messages instanceof MessageSource ? messages : new MessageSource(messages);
+    const isClosable = messages instanceof MessageSource || messages instanceof AttemptMessages;
+    this.source = isClosable ? messages : new MessageSource(messages);
     for await (const message of this.source) {
       if (this.closed) return;
       for (let unsent = message; !this.write(unsent); ) {

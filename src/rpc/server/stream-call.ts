@@ -25,9 +25,17 @@ import { expiredError, overloaded } from '../overload/errors.js';
 import type { MethodKind } from '../service.js';
 import { isRedirect } from '../sharding.js';
 import { writeErrorBody } from '../wire/error-body.js';
-import { beginFrame, endFrame, FRAME, readCallHead, streamLengthMax, UNDECIDED_CLASS } from '../wire/frame.js';
+import {
+  beginFrame,
+  endFrame,
+  FRAME,
+  readCallHead,
+  streamLengthMax,
+  UNDECIDED_CLASS,
+  writeEmptyFrame,
+} from '../wire/frame.js';
 import { type FrameFault, type FrameSink, RpcFrameReader } from '../wire/frame-reader.js';
-import { HEARTBEAT_FEATURE } from '../wire/hello.js';
+import { ACCEPT_FEATURE, HEARTBEAT_FEATURE } from '../wire/hello.js';
 import type { StoppableCall } from './call-stopper.js';
 import type { ConnectionCalls, ServerCall } from './connection-calls.js';
 import { backlogFor, DeferredCall } from './deferred-call.js';
@@ -231,7 +239,15 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     this.inputs = new MessageQueue(this.stream, onAbandoned, undefined, (freed) => {
       if (call.hasSlot) this.calls.hold(call, -freed);
     });
+    if (this.calls.supports(ACCEPT_FEATURE)) this.inputs.onFirstRead = () => this.sendAccepted(call);
     this.start(call, kind, this.inputs);
+  }
+
+  /** Lets the client free the input that it keeps for a retry. Before this, an interceptor or a pool may still reject the call. */
+  private sendAccepted(call: ServerCall): void {
+    if (this.answered) return;
+    writeEmptyFrame(this.stream.out, FRAME.ACCEPTED, 0, call.callId);
+    this.stream.flush();
   }
 
   private readResumeHeader(call: ServerCall): void {

@@ -51,6 +51,8 @@ export const FRAME = {
   END: 0x22,
   /** Reply headers of a call stream, at most once and before its first message. */
   HEADERS: 0x23,
+  /** The handler has begun to read the messages of a call stream. Sent to clients with the feature `accept`. */
+  ACCEPTED: 0x24,
 } as const;
 
 export type FrameType = (typeof FRAME)[keyof typeof FRAME];

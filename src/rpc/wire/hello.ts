@@ -34,6 +34,9 @@ export const CLOCK_FEATURE = 'clock';
 /** A server with this feature grants a free slot to a call that arrives with the slot id `any`. */
 export const ANY_SLOT_FEATURE = 'any-slot';
 
+/** A server with this feature sends ACCEPTED frames. */
+export const ACCEPT_FEATURE = 'accept';
+
 /** The optional features of the protocol that this code supports. */
 export const FEATURES: readonly string[] = [
   'deflate-raw',
@@ -46,6 +49,7 @@ export const FEATURES: readonly string[] = [
   PAUSE_FEATURE,
   CLOCK_FEATURE,
   ANY_SLOT_FEATURE,
+  ACCEPT_FEATURE,
 ];
 
 export interface Hello {

@@ -146,10 +146,15 @@ export function captureMessage(value: unknown, name = 'input'): unknown {
   return message;
 }
 
-/** Whether a result of {@link captureMessage} has at most about `bytesMax` bytes. A string counts by its length. */
+/** The approximate size of a result of {@link captureMessage}. A string counts by its length, and other primitives as 0. */
+export function capturedBytes(message: unknown): number {
+  if (message instanceof CapturedMessage) return encodedBytes(message);
+  return typeof message === 'string' ? message.length : 0;
+}
+
+/** Whether a result of {@link captureMessage} has at most about `bytesMax` bytes. */
 export function isSmallMessage(message: unknown, bytesMax: number): boolean {
-  if (message instanceof CapturedMessage) return encodedBytes(message) <= bytesMax;
-  return typeof message !== 'string' || message.length <= bytesMax;
+  return capturedBytes(message) <= bytesMax;
 }
 
 /** The first half of {@link captureMessage}, for the hot path. The message may be sent before {@link endCapture}. */
