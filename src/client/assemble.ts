@@ -26,7 +26,7 @@ import type { Strategy } from './balancing/strategy.js';
 import { createStrategy } from './balancing/strategy.js';
 import type { SubsetOptions } from './balancing/subset/policy.js';
 import type { CallEnvironment } from './calls/environment.js';
-import { CallQueue } from './calls/placements/queued/call-queue.js';
+import { CallQueue } from './calls/queue/call-queue.js';
 import { WaitingCalls } from './calls/waiting-calls.js';
 import { ClientReporter } from './client-reporter.js';
 import type { CheckedClientOptions } from './options.js';
@@ -115,7 +115,6 @@ export function assembleClient(
   const router = new Router<RemoteWorker>(strategyOf(options), random, () => workers.list(), reserve, subsets);
   const queue = new CallQueue({
     router,
-    waiting,
     clock,
     reporter,
     alwaysReserves: options.alwaysReserves || settings.rpc.alwaysReserveSlots,
@@ -138,6 +137,7 @@ export function assembleClient(
     waitForReconnect: settings.retry.waitForReconnect,
     closeUnreadInput: settings.rpc.closeUnreadInput,
     loadShedding: settings.rpc.loadShedding,
+    methodCalls: new Map(),
     shardOwners: new WeakMap(),
     reporter,
     counters: { retries: 0, rescues: 0, hedges: 0, retriesDenied: 0, callsShed: 0 },

@@ -32,10 +32,11 @@ import { noWorker } from './balancing/no-worker.js';
 import { advertisedBy } from './balancing/router.js';
 import { broadcast, type WorkerResult } from './calls/broadcast.js';
 import { ClusterCall } from './calls/call.js';
-import { CalledMethods } from './calls/called-methods.js';
 import type { CallEnvironment } from './calls/environment.js';
+import { withShard } from './calls/pickers/owner.js';
 import { resumableStream } from './calls/resumable-stream.js';
 import { streamReplies, streamReply } from './calls/stream.js';
+import { closedError } from './calls/waiting-calls.js';
 import { openParts } from './connect.js';
 import { CurrentDirector } from './current-director.js';
 import { type DrainOptions, drainTimeoutMs } from './drain.js';
@@ -69,7 +70,6 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   private readonly closed = new AbortController();
   private readonly deps: ClusterClientDependencies;
   private readonly env: CallEnvironment;
-  private readonly methods: CalledMethods;
   private readonly director: CurrentDirector;
   private openedMetadata: Metadata | undefined;
   private jobPolls: JobPolls | undefined;
@@ -80,7 +80,6 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
     requireFactory(deps?.env, 'ClusterClient.connect');
     this.deps = deps;
     this.env = deps.env;
-    this.methods = new CalledMethods(deps.env);
     this.registry = deps.registry;
     this.director = new CurrentDirector(deps.watcher, deps.env);
     this.admin = new ClusterAdmin(this.director);
@@ -176,7 +175,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
     filter?: string,
     options?: ClusterCallOptions,
   ): Promise<WorkerResult[]> {
-    if (this.env.closed || this.env.draining) throw RpcError.of('CLOSED', 'the client was closed');
+    if (this.env.closed || this.env.draining) throw closedError();
     const checked = withFilter(options, filter);
     const { router } = this.env;
     const ref = router.advertised(method);
@@ -213,7 +212,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
 
   /** Returns the client's metrics. `formatMetrics` renders them as text. */
   metrics(): readonly Metric[] {
-    return [...this.deps.measure(), ...clientMetrics(this.env, this.methods, this.stats())];
+    return [...this.deps.measure(), ...clientMetrics(this.env, this.stats())];
   }
 
   /** Returns a snapshot of the client's counters and of each worker's state. */
@@ -223,18 +222,17 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
 
   unary(method: MethodRef, input: unknown, options?: ClusterCallOptions): Promise<unknown> {
     if (method.definition.isServedByDirectors === true) return this.callDirectors(method, input, options ?? {});
-    const called = this.methods.get(method);
-    const { placement } = called;
+    const { shardOf } = method.definition;
     const isIntercepted = this.deps.interceptors.length > 0;
-    if (isIntercepted && placement.prepare === undefined) {
+    if (isIntercepted && shardOf === undefined) {
       return this.invoke({ method, input, options: options ?? {} }) as Promise<unknown>;
     }
     try {
       let checked = options === undefined ? undefined : CALL_OPTIONS.read(options);
-      if (placement.prepare !== undefined) checked = placement.prepare(checked, input);
+      if (shardOf !== undefined) checked = withShard(shardOf, input, checked);
       if (isIntercepted) return this.invoke({ method, input, options: checked ?? {} }) as Promise<unknown>;
       const message = beginCapture(input);
-      const result = new ClusterCall(this.env, method, called, message, checked).start();
+      const result = new ClusterCall(this.env, method, message, checked).start();
       endCapture(message);
       return result;
     } catch (error) {
@@ -243,14 +241,13 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   }
 
   serverStream(method: MethodRef, input: unknown, options?: ClusterCallOptions): AsyncIterable<unknown> {
-    const { placement } = this.methods.get(method);
-    const { resume } = method.definition;
+    const { resume, shardOf } = method.definition;
     const open = (message: unknown, given: ClusterCallOptions) =>
       this.invoke({ method, input: message, options: given }) as AsyncIterable<unknown>;
-    if (placement.prepare === undefined && resume === undefined) return open(input, options ?? {});
+    if (shardOf === undefined && resume === undefined) return open(input, options ?? {});
     try {
       const own = CALL_OPTIONS.read(options);
-      const checked = placement.prepare?.(own, input) ?? own;
+      const checked = shardOf === undefined ? own : withShard(shardOf, input, own);
       if (resume === undefined) return open(input, checked);
       const first = copyInput('serverStream', input);
       const start: ClientInvoke<ClusterCallOptions> = (owned) =>
@@ -352,9 +349,8 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
     const { method, input, options } = request;
     const { kind, isServedByDirectors } = method.definition;
     if (isServedByDirectors === true) return this.director.leader(method, input, options);
-    const called = this.methods.get(method);
-    if (kind === 'unary') return new ClusterCall(this.env, method, called, input, options).start();
-    return (kind === 'clientStream' ? streamReply : streamReplies)(this.env, called.placement, request);
+    if (kind === 'unary') return new ClusterCall(this.env, method, input, options).start();
+    return (kind === 'clientStream' ? streamReply : streamReplies)(this.env, request);
   }
 
   /** Interceptors see the submits of jobs, so that the headers that they add reach the handler. */

@@ -12,7 +12,7 @@ import {
 import type { RegistryWatcher } from '../registry/index.js';
 import { type CallOptions, type MethodRef, type NodeChannel, watchSignals } from '../rpc/index.js';
 import type { CallEnvironment } from './calls/environment.js';
-import { causedNoLoad } from './calls/placement.js';
+import { causedNoLoad, classify } from './calls/retry-rules.js';
 
 /**
  * Sends calls to the director from which the client currently receives the registry. A call that certainly did not
@@ -142,8 +142,7 @@ export class CurrentDirector implements DirectorCaller {
     const { clock, waiting } = this.env;
     const pauseMs = attempts.retryDelayMs(error, isIdempotent, clock.nowMs());
     if (pauseMs === undefined) throw attempts.outcome(lastError());
-    const signal = watchSignals(options);
-    const finalError = await waiting.pause(attempts, { pauseMs, signal, timeoutError: lastError });
+    const finalError = await waiting.pause({ attempts, options }, { pauseMs, explain: lastError });
     if (finalError !== undefined) throw finalError;
   }
 
@@ -171,7 +170,7 @@ function noLeader(cause: RpcError, { maybeExecuted }: Attempts): RpcError {
  */
 const RETRY: RetryPolicy = {
   backoff: { baseMs: 50, maxMs: 50 },
-  only: (error) => causedNoLoad(error) || error.reason === 'CONNECTION_LOST' || error.reason === 'PROPOSAL_UNKNOWN',
+  only: (error) => causedNoLoad(classify(error)) || ['CONNECTION_LOST', 'PROPOSAL_UNKNOWN'].includes(error.reason),
   listsAttempts: false,
 };
 const LEADER_RETRY: RetryPolicy = {

@@ -79,7 +79,8 @@ export class JobPolls {
         const error = RpcError.from(thrown);
         if (signal.aborted || !isOutage(error)) return error;
         const pauseMs = Math.max(error.retryAfterMs ?? 0, PAUSE_MS_MIN * (1 + random.float()));
-        const ended = await waiting.pause(Attempts.single(Number.POSITIVE_INFINITY), { pauseMs, signal, timeoutError });
+        const call = { attempts: Attempts.single(Number.POSITIVE_INFINITY), options: { signal } };
+        const ended = await waiting.pause(call, { pauseMs, explain: timeoutError });
         if (ended !== undefined) return ended;
       }
     }

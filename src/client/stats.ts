@@ -2,7 +2,6 @@ import { formatAddress } from '../base/index.js';
 import { callDurations } from '../node/index.js';
 import { countersOf, type Metric, single } from '../observability/index.js';
 import type { ClassLatencySummary, NodeChannelState } from '../rpc/index.js';
-import type { CalledMethods } from './calls/called-methods.js';
 import type { CallCounters, CallEnvironment } from './calls/environment.js';
 import type { RemoteWorker } from './workers/remote-worker.js';
 
@@ -72,10 +71,10 @@ function statsOf(worker: RemoteWorker): WorkerStats {
 }
 
 /** Returns a client's metrics: unary calls, including all attempts, and known workers. */
-export function clientMetrics(env: CallEnvironment, methods: CalledMethods, stats: ClientStats): Metric[] {
+export function clientMetrics(env: CallEnvironment, stats: ClientStats): Metric[] {
   const { counters } = env;
   const lapsed = env.workers.lapsed();
-  const calls = [...methods.byName.values()].flatMap((method) => method.calls?.latencies() ?? []);
+  const calls = [...env.methodCalls.values()].flatMap((method) => method.latencies());
   const workers = (matches: (worker: WorkerStats) => boolean): number => stats.workers.filter(matches).length;
   return [
     callDurations('client_call_duration_seconds', 'Duration of unary calls, including all attempts.', calls),

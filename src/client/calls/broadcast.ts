@@ -8,8 +8,8 @@ import {
   capturingChain,
 } from '../../rpc/index.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
-import { recordFailure, recordSuccess } from './call.js';
 import type { CallEnvironment } from './environment.js';
+import { recordFailure, recordSuccess } from './outcomes.js';
 
 /** The result of `callAllWorkers` at one worker: a value or an error. */
 export type WorkerResult<T = unknown> =

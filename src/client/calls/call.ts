@@ -2,26 +2,17 @@ import {
   type Clock,
   type FlotillaError,
   linkSignals,
-  REASONS,
   RpcError,
   rejectAtCaller,
   type Settle,
   type Timer,
 } from '../../base/index.js';
-import {
-  type ClusterCallOptions,
-  isShed,
-  isSmallMessage,
-  MethodCalls,
-  type MethodRef,
-  unreadyReasonOf,
-} from '../../rpc/index.js';
+import { type ClusterCallOptions, isSmallMessage, MethodCalls, type MethodRef } from '../../rpc/index.js';
 import type { RemoteWorker, UnaryAttempt } from '../workers/remote-worker.js';
-import { isAnswer } from '../workers/worker-probe.js';
-import type { CalledMethod } from './called-methods.js';
+import { type AttemptHandler, CallLoop, pickFirst } from './call-loop.js';
 import type { CallEnvironment } from './environment.js';
-import type { CallPlacement, Placement } from './placement.js';
-import { type AttemptHandler, CallRetries, type ExtraKind } from './retries.js';
+import { ExtraAttempts, type ExtraKind } from './extra-attempts.js';
+import { recordFailure, recordSuccess } from './outcomes.js';
 
 /**
  * One unary call of a cluster client, with all its attempts. Usually only the main attempt is in flight. An extra
@@ -36,14 +27,13 @@ export class ClusterCall implements Settle, UnaryAttempt, AttemptHandler {
   private readonly method: MethodRef;
   private readonly input: unknown;
   private options: ClusterCallOptions | undefined;
-  private readonly called: CalledMethod;
-  private readonly placement: Placement;
   /** Resolves the promise of the call, with its value or with a promise that rejects. */
   private settleWith: (result: unknown) => void = ignore;
   private readonly startedAtMs: number;
   /** Where the main attempt was sent. */
   private worker: RemoteWorker | undefined = undefined;
-  private lazyRetries: CallRetries | undefined = undefined;
+  private lazyLoop: CallLoop | undefined = undefined;
+  private lazyPolicy: ExtraAttempts | undefined = undefined;
   private settled = false;
   private mainRuns = false;
   /** The workers of the extra attempts that are running. */
@@ -54,17 +44,9 @@ export class ClusterCall implements Settle, UnaryAttempt, AttemptHandler {
   /** Whether a rescue waits for its worker to respond. */
   private isProbing = false;
 
-  constructor(
-    env: CallEnvironment,
-    method: MethodRef,
-    called: CalledMethod,
-    input: unknown,
-    options: ClusterCallOptions | undefined,
-  ) {
+  constructor(env: CallEnvironment, method: MethodRef, input: unknown, options: ClusterCallOptions | undefined) {
     this.env = env;
     this.method = method;
-    this.called = called;
-    this.placement = called.placement;
     this.input = input;
     this.options = options;
     this.startedAtMs = env.clock.nowMs();
@@ -90,7 +72,7 @@ export class ClusterCall implements Settle, UnaryAttempt, AttemptHandler {
     const worker = this.worker as RemoteWorker;
     this.mainRuns = false;
     worker.removeCall(this);
-    this.lazyRetries?.placement.release(false);
+    this.lazyLoop?.picker.onEnd(worker, undefined);
     recordSuccess(this.env, worker);
     this.succeed(value, worker);
   }
@@ -100,19 +82,20 @@ export class ClusterCall implements Settle, UnaryAttempt, AttemptHandler {
     const worker = this.worker as RemoteWorker;
     this.mainRuns = false;
     worker.removeCall(this);
-    this.lazyRetries?.placement.release(true);
-    recordFailure(this.env, worker, error, this.retries().placement);
+    const loop = this.loop();
+    loop.picker.onEnd(worker, error);
+    recordFailure(this.env, worker, error, loop.picker);
     if (this.settled) return;
-    if (this.extras.length === 0 || isFinal(error)) {
-      this.retries().retry(error, worker, true);
+    if (this.extras.length === 0 || loop.classify(error, worker) === 'final') {
+      loop.onFailure(error, worker, true);
       return;
     }
-    this.retries().failedWhileOthersRun(error, worker);
+    this.policy().onFailure(error, worker);
     this.mainError = error;
   }
 
   attempt(worker: RemoteWorker): void {
-    this.send(worker, this.retries().attemptOptions(worker));
+    this.send(worker, this.loop().attemptOptions(worker));
   }
 
   giveUp(error: RpcError | FlotillaError): void {
@@ -125,7 +108,7 @@ export class ClusterCall implements Settle, UnaryAttempt, AttemptHandler {
    */
   rescue(): void {
     if (this.isProbing || this.expectsAnswer() || !this.allowsExtra('rescues')) return;
-    const other = this.retries().pickExtraWorker(this.running());
+    const other = this.policy().pick(this.running());
     if (other === undefined) return;
     this.isProbing = true;
     this.env.workers.probe(other, (hasResponded) => {
@@ -138,7 +121,7 @@ export class ClusterCall implements Settle, UnaryAttempt, AttemptHandler {
   moveIfUnsent(): boolean {
     if (!this.mainRuns || this.settled || this.extras.length > 0) return true;
     const worker = this.worker as RemoteWorker;
-    const other = this.retries().pickConnectedWorker(worker);
+    const other = this.policy().pickConnected(worker);
     if (other === undefined || worker.channel.withdraw?.(this) !== true) return false;
     worker.removeCall(this);
     worker.countEnd();
@@ -150,19 +133,19 @@ export class ClusterCall implements Settle, UnaryAttempt, AttemptHandler {
     const { env, options } = this;
     let worker: RemoteWorker | undefined;
     try {
-      if (!env.closed && !env.draining) worker = this.placement.pickFirst(this.method, options);
+      if (!env.closed && !env.draining) worker = pickFirst(env, this.method, options);
     } catch (error) {
       this.fail(error);
       return;
     }
-    if (worker === undefined) this.retries().begin();
+    if (worker === undefined) this.loop().start();
     else this.send(worker, options);
   }
 
   private startHedge(options: ClusterCallOptions, afterMs: number): void {
     this.hedge = new Hedge(this.env.clock, options, afterMs, () => {
       if (this.extras.length > 0 || !this.allowsExtra('hedges')) return;
-      const other = this.retries().pickExtraWorker(this.running());
+      const other = this.policy().pick(this.running());
       if (other !== undefined) this.sendExtra(other, 'hedges');
     });
     this.options = this.hedge.options;
@@ -182,12 +165,12 @@ export class ClusterCall implements Settle, UnaryAttempt, AttemptHandler {
   }
 
   private allowsExtra(why: ExtraKind): boolean {
-    // Once all attempts have failed, `CallRetries` decides when and where the next one is sent.
-    return !this.settled && !this.env.closed && this.isRunning() && this.retries().allowsExtra(this.running(), why);
+    // Once all attempts have failed, `CallLoop` decides when and where the next one is sent.
+    return !this.settled && !this.env.closed && this.isRunning() && this.policy().allows(this.running(), why);
   }
 
   private sendExtra(other: RemoteWorker, why: ExtraKind): void {
-    this.retries().countExtra(why);
+    this.policy().count(why);
     const end = (): void => {
       other.removeCall(extra);
       this.extras = this.extras.filter((worker) => worker !== other);
@@ -209,17 +192,18 @@ export class ClusterCall implements Settle, UnaryAttempt, AttemptHandler {
     this.extras = [...this.extras, other];
     other.countStart();
     other.addCall(extra);
-    other.channel.begin(this.method, this.input, this.retries().attemptOptions(other), extra);
+    other.channel.begin(this.method, this.input, this.loop().attemptOptions(other), extra);
   }
 
   private extraFailed(error: RpcError, worker: RemoteWorker): void {
     const { mainError } = this;
-    this.retries().extraFailed(error, worker);
+    this.policy().onExtraFailure(error, worker);
     // The error may be specific to that worker (a missing method, for example), so wait for one that is merely slow.
-    if (isFinal(error) && !this.expectsAnswer()) this.retries().retry(error, worker, true);
+    const isFinal = this.loop().classify(error, worker) === 'final';
+    if (isFinal && !this.expectsAnswer()) this.loop().onFailure(error, worker, true);
     else if (!this.isRunning() && mainError !== undefined) {
       this.mainError = undefined;
-      this.retries().retry(mainError, this.worker, true);
+      this.loop().onFailure(mainError, this.worker as RemoteWorker, true);
     }
   }
 
@@ -248,21 +232,26 @@ export class ClusterCall implements Settle, UnaryAttempt, AttemptHandler {
   }
 
   private statistics(): MethodCalls {
-    this.called.calls ??= new MethodCalls(this.method.name);
-    return this.called.calls;
+    const { name } = this.method;
+    let calls = this.env.methodCalls.get(name);
+    if (calls === undefined) {
+      calls = new MethodCalls(name);
+      this.env.methodCalls.set(name, calls);
+    }
+    return calls;
   }
 
-  private retries(): CallRetries {
-    const { env, method, options, placement, startedAtMs } = this;
+  private loop(): CallLoop {
+    const { env, method, options, startedAtMs } = this;
     const timeoutMs = env.classTimeoutsMs[options?.priority ?? 'data'];
-    this.lazyRetries ??= new CallRetries(env, method, options, placement, startedAtMs, timeoutMs, this);
-    return this.lazyRetries;
+    this.lazyLoop ??= new CallLoop(env, method, options, startedAtMs, timeoutMs, this);
+    return this.lazyLoop;
   }
-}
 
-/** Whether a retry cannot help. `CLOSED` only means that the channel to one worker was closed. */
-function isFinal({ retryable, reason }: RpcError): boolean {
-  return !retryable && reason !== 'CLOSED';
+  private policy(): ExtraAttempts {
+    this.lazyPolicy ??= new ExtraAttempts(this.loop());
+    return this.lazyPolicy;
+  }
 }
 
 function ignore(): void {}
@@ -295,42 +284,4 @@ class Hedge {
     this.slower.abort();
     this.linked?.unlink();
   }
-}
-
-/** Records that `worker` has answered a call with a result. Successes refill the retry budget. */
-export function recordSuccess(env: CallEnvironment, worker: RemoteWorker): void {
-  worker.countAnswer();
-  worker.succeededMs = worker.answeredMs;
-  worker.outlier.failures = 0;
-  env.budget.deposit();
-}
-
-/** Records that a call on `worker` has failed. Errors that are the worker's fault count towards its ejection. */
-export function recordFailure(
-  env: CallEnvironment,
-  worker: RemoteWorker,
-  error: RpcError,
-  placement?: CallPlacement,
-): void {
-  const answered = isAnswer(error);
-  if (answered) worker.countAnswer();
-  else worker.countEnd();
-  // One overloaded actor says nothing about its worker.
-  if (isShed(error) && !error.maybeExecuted && placement?.waitsAtWorker !== true) env.workers.markOverloaded(worker);
-  const isExcused = error.reason === 'DEADLINE' && isTimeoutExcused(worker, placement, env.clock.nowMs());
-  if (REASONS[error.reason].againstPeer && !isExcused) {
-    if (placement?.isFailureCounted(worker) !== true) env.workers.countFailure(worker);
-  } else if (answered) worker.outlier.failures = 0;
-  if (error.reason === 'DRAINING') worker.setUnready(unreadyReasonOf(error) ?? worker.unready);
-}
-
-/** A call that was in the queue, a mailbox or a backlog may have spent its time there, through no fault of the worker. */
-function isTimeoutExcused(worker: RemoteWorker, placement: CallPlacement | undefined, nowMs: number): boolean {
-  // With an idle channel, the call has waited for the client's turn to connect.
-  if (nowMs < worker.overloadedUntilMs || worker.connection === 'idle') return true;
-  if (placement === undefined) return false;
-  const { isGranted, waitsAtWorker, call } = placement;
-  // The first timeouts of an overload come before any call is shed, but the worker has been completing others.
-  const wasProductive = worker.succeededMs > (call.startedAtMs + nowMs) / 2;
-  return isGranted || waitsAtWorker || wasProductive || call.options?.isTimeoutUntrusted === true;
 }

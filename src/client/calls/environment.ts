@@ -1,11 +1,11 @@
 import type { Clock, NodeId, Random } from '../../base/index.js';
-import type { BackoffOptions, ChannelOptions, RetryBudget } from '../../rpc/index.js';
+import type { BackoffOptions, ChannelOptions, MethodCalls, RetryBudget } from '../../rpc/index.js';
 import type { TrafficClass } from '../../transport/index.js';
 import type { Router } from '../balancing/router.js';
 import type { ClientReporter } from '../client-reporter.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
 import type { WorkerSet } from '../workers/worker-set.js';
-import type { CallQueue } from './placements/queued/call-queue.js';
+import type { CallQueue } from './queue/call-queue.js';
 import type { WaitingCalls } from './waiting-calls.js';
 
 /** Dependencies and settings shared by all calls of one client. */
@@ -33,6 +33,8 @@ export interface CallEnvironment {
   /** The option `rpc.loadShedding`. Default true. */
   readonly loadShedding?: boolean | undefined;
   readonly counters: CallCounters;
+  /** The statistics of unary calls, by method name. */
+  readonly methodCalls: Map<string, MethodCalls>;
   /** The workers that were last known to own each shard, by the `shardOf` function of the methods. */
   readonly shardOwners: WeakMap<object, (NodeId | undefined)[]>;
   /** Reports failures that only this client can observe to the director. */

@@ -1,173 +1,109 @@
 import { backoffMs, type RpcError } from '../../base/index.js';
-import { watchSignals } from '../../rpc/index.js';
+import type { WorkerRoute } from '../balancing/route.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
 import { ABSENCE_MS_MAX, type LostWorkers, mayRiskAnother } from './lost-workers.js';
-import { type CallPlacement, isStarting, type PlacedCall } from './placement.js';
+import type { CallView, Step } from './pickers/picker.js';
+import type { InterruptedRule } from './retry-rules.js';
 
 /**
- * Carries an idempotent call through an interruption of the network. The call waits until its deadline for a worker
- * that it can reach.
- *
- * A request that is written to a dead connection may have been executed for all the client knows, and so uses one of
- * the call's attempts. The other connections may be dead too, and a new one accepts 0-RTT data before anything has
- * arrived. So each further attempt waits until its worker has responded.
+ * Tells an idempotent call how to get through an interruption of the network. The call waits until its deadline for a worker
+ * that it can reach. Like a picker, this class only answers.
  */
 export class Interruption {
-  private readonly lost: LostWorkers;
+  /** A worker has to respond after this time before it gets the call, because its connection may have been lost too. */
+  sinceMs: number;
   private readonly call: InterruptedCall;
-  /** The latest failure, with which the call ends if no worker can be reached. */
-  private error: RpcError;
-  /** The start of the current round. A worker has to respond after this time. */
-  private sinceMs: number;
+  private readonly lost: LostWorkers;
+  /** Why the call waits, and so the error with which it ends. */
+  private cause: RpcError;
   /** When a worker that serves the call was last seen in the registry. */
   private servedMs: number;
   private pauses = 0;
-  /** Whether the next attempt needs a token that the retry budget did not have. */
+  /** Whether the next attempt needs a token that it has not got yet. */
   private needsToken = false;
   /** Whether no attempt may follow. The call then waits only to find out whether it has taken down its workers. */
   private isExhausted = false;
 
-  constructor(call: InterruptedCall, error: RpcError, lost: LostWorkers) {
+  constructor(call: InterruptedCall, cause: RpcError, lost: LostWorkers) {
     this.call = call;
-    this.error = error;
+    this.cause = cause;
     this.lost = lost;
     this.sinceMs = call.env.clock.nowMs();
     this.servedMs = this.sinceMs;
   }
 
   /**
-   * Whether {@link onFailure} handles an error. The calls that have waited arrive together, so a worker may reject some.
-   */
-  handles(error: RpcError): boolean {
-    const isRejected = !error.maybeExecuted && (error.reason === 'OVERLOADED' || error.reason === 'DRAINING');
-    return isRejected || isUnreachable(error);
-  }
-
-  /**
-   * Continues after a failed attempt. Only one that may have been executed counts towards `attemptsMax`.
+   * Applies the rule for a failed attempt. Returns `undefined` if the call may pick immediately.
    *
-   * @param isRepeated whether the call has failed at that worker before, so that it backs off first
+   * @param isRepeated whether the call has failed at that worker before
    */
-  onFailure(error: RpcError, isRepeated: boolean): void {
-    const { env, attempts, placement } = this.call;
-    this.error = error;
-    this.sinceMs = env.clock.nowMs();
-    this.servedMs = this.sinceMs;
+  onFailure(error: RpcError, rule: InterruptedRule, isRepeated: boolean): Step | undefined {
+    const { attempts } = this.call;
+    this.cause = error;
+    this.restart();
     attempts.countOnlyExecuted(error);
-    if (attempts.retry(error, true, error.maybeExecuted ? 'free' : 'uncounted') === 'no') {
-      this.isExhausted = true;
-      this.proceed();
-      return;
-    }
-    this.needsToken = error.maybeExecuted;
-    if (placement.countsRetries && !this.needsToken) env.counters.retries += 1;
-    if (isRepeated || error.reason === 'OVERLOADED') this.pause();
-    else this.proceed();
+    this.isExhausted = attempts.retry(error, true, error.maybeExecuted ? 'free' : 'uncounted') === 'no';
+    if (this.isExhausted) return undefined;
+    this.needsToken = rule.needsToken;
+    if (!this.needsToken) this.call.count('retries');
+    return isRepeated || rule.next === 'backOff' ? this.pause() : undefined;
   }
 
-  /** Continues after the placement has found no worker. */
-  onNoWorker(error: RpcError): void {
-    const { call } = this;
-    const nowMs = call.env.clock.nowMs();
-    call.failedAt = undefined;
-    if (call.route().workers.length > 0) this.servedMs = nowMs;
-    if (nowMs - this.servedMs >= ABSENCE_MS_MAX) call.giveUp(error);
-    else this.pause();
+  /** No worker can be picked. */
+  onNoWorker(error: RpcError, { workers }: WorkerRoute<RemoteWorker>): Step {
+    const nowMs = this.call.env.clock.nowMs();
+    if (workers.length > 0) this.servedMs = nowMs;
+    return nowMs - this.servedMs >= ABSENCE_MS_MAX ? error : this.pause();
   }
 
-  /** Calls `send` when the worker has responded. If it does not, the placement is asked again. */
-  whenResponsive(worker: RemoteWorker, send: () => void): void {
-    const { call } = this;
-    const { clock, workers } = call.env;
-    if (worker.hasRespondedSince(this.sinceMs)) {
-      send();
-      return;
-    }
-    this.sinceMs = clock.nowMs();
+  /** Begins a new round, in which a worker has to respond. */
+  restart(): void {
+    this.sinceMs = this.call.env.clock.nowMs();
     this.servedMs = this.sinceMs;
-    const resume = this.suspend(() => call.placement.release(true));
-    workers.probe(worker, (hasResponded) => {
-      if (!resume()) return;
-      if (hasResponded) return send();
-      call.placement.release(true);
-      if (call.failedAt?.includes(worker) !== true) call.failedAt = [...(call.failedAt ?? []), worker];
-      this.pause(clock.nowMs() - this.sinceMs);
-    });
   }
 
-  /** Asks the placement for a worker, unless the guard against poison calls or the retry budget prevents it. */
-  private proceed(): void {
+  /** Returns `undefined` if the call may pick a worker. The guard against poison calls or the retry budget can prevent that. */
+  check(): Step | undefined {
     const { call, lost } = this;
-    const { budget, clock, counters } = call.env;
+    const { budget, clock } = call.env;
     const silent = lost.countSilent();
     const ended = lost.countEnded();
     const isSafe = this.mayRiskAnother(silent);
-    if (!this.mayRiskAnother(ended) || (isSafe && this.isExhausted)) {
-      this.giveUp(ended);
-      return;
-    }
+    if (!this.mayRiskAnother(ended) || (isSafe && this.isExhausted)) return this.finalError(ended);
     // The budget protects the workers that remain. If all are alive, the retry adds no load to any of them.
     if (isSafe && this.needsToken && budget.tokensMax > 0 && (silent === 0 || budget.withdraw())) {
       this.needsToken = false;
-      if (call.placement.countsRetries) counters.retries += 1;
+      call.count('retries');
     }
-    if (isSafe && !this.needsToken) call.begin();
-    else if (ended === silent || budget.tokensMax === 0) this.giveUp(ended);
-    else {
-      this.sinceMs = clock.nowMs();
-      lost.probe();
-      this.pause();
-    }
+    if (isSafe && !this.needsToken) return undefined;
+    if (ended === silent || budget.tokensMax === 0) return this.finalError(ended);
+    this.sinceMs = clock.nowMs();
+    lost.probe();
+    return this.pause();
   }
 
   /** @param waitedMs the part of the backoff that has passed already */
-  private pause(waitedMs = 0): void {
-    const { backoff, clock, interrupted, random } = this.call.env;
+  pause(waitedMs = 0): Step {
+    const { backoff, interrupted, random } = this.call.env;
     if (this.pauses === 0 && interrupted.count >= interrupted.countMax) {
-      this.call.giveUp(this.explained(`${interrupted.count} calls already wait for a connection (rpc.queuedCallsMax)`));
-      return;
+      return this.explained(`${interrupted.count} calls already wait for a connection (rpc.queuedCallsMax)`);
     }
-    const pauseMs = Math.max(
-      this.error.retryAfterMs ?? 0,
-      backoffMs(backoff, this.pauses++, random.float()) - waitedMs,
+    const leftMs = backoffMs(backoff, this.pauses++, random.float()) - waitedMs;
+    return { pauseMs: Math.max(this.cause.retryAfterMs ?? 0, leftMs), explain: () => this.timeoutError() };
+  }
+
+  timeoutError(): RpcError {
+    return this.finalError(
+      this.lost.countUnregistered(),
+      this.explained('no worker could be reached before the deadline'),
     );
-    const timer = clock.setTimer(pauseMs, () => resume() && this.proceed());
-    const resume = this.suspend(() => timer.cancel());
   }
 
-  /**
-   * Starts a wait, which the call's deadline, its signal or the closing of the client may end; `onEnd` is called then.
-   * Returns a function that ends the wait, and returns whether the call is still running.
-   */
-  private suspend(onEnd: () => void): () => boolean {
-    const { env, attempts, options } = this.call;
-    let isRunning = true;
-    env.interrupted.count += 1;
-    const timeoutError = (): RpcError => this.explained('no worker could be reached before the deadline');
-    const stop = env.waiting.watch(attempts, watchSignals(options), timeoutError, (error) => {
-      isRunning = false;
-      env.interrupted.count -= 1;
-      onEnd();
-      if (error.reason === this.error.reason) this.giveUp(this.lost.countUnregistered(), error);
-      else this.call.giveUp(error);
-    });
-    return () => {
-      stop?.();
-      if (isRunning) env.interrupted.count -= 1;
-      return isRunning;
-    };
-  }
-
-  /** Fails the call. It is not retryable if it may have taken down too many workers. */
-  private giveUp(lostCount: number, otherwise = this.error): void {
-    const { call } = this;
-    if (!this.mayRiskAnother(lostCount)) {
-      call.giveUp(this.lost.finalError(this.error));
-      return;
-    }
-    const isOverBudget = this.needsToken && call.env.budget.tokens < 1;
-    if (isOverBudget && call.placement.countsRetries) call.env.counters.retriesDenied += 1;
-    call.giveUp(otherwise);
+  /** The error is not retryable if the call may have taken down too many workers. */
+  private finalError(lostCount: number, otherwise = this.cause): RpcError {
+    if (!this.mayRiskAnother(lostCount)) return this.lost.finalError(this.cause);
+    if (this.needsToken && this.call.env.budget.tokens < 1) this.call.count('retriesDenied');
+    return otherwise;
   }
 
   private mayRiskAnother(lostCount: number): boolean {
@@ -175,17 +111,10 @@ export class Interruption {
   }
 
   private explained(why: string): RpcError {
-    return this.error.copy({}, `${this.error.message}; ${why}`);
+    return this.cause.copy({}, `${this.cause.message}; ${why}`);
   }
 }
 
-/** Whether an attempt has failed because its connection broke or could not be made, or its worker is still restarting. */
-export function isUnreachable(error: RpcError): boolean {
-  const { reason } = error;
-  return reason === 'CONNECTION_LOST' || reason === 'NOT_CONNECTED' || reason === 'CONNECT_FAILED' || isStarting(error);
-}
-
-interface InterruptedCall extends Omit<PlacedCall, 'failedAt'> {
-  readonly placement: CallPlacement;
-  failedAt: RemoteWorker[] | undefined;
+interface InterruptedCall extends CallView {
+  count(counter: 'retries' | 'retriesDenied'): void;
 }

@@ -1,7 +1,7 @@
 import { Attempts, backoffMs, RpcError } from '../../base/index.js';
-import { type AnyMethod, type ClusterCallOptions, RESUME_HEADER, watchSignals } from '../../rpc/index.js';
+import { type AnyMethod, type ClusterCallOptions, RESUME_HEADER } from '../../rpc/index.js';
 import type { CallEnvironment } from './environment.js';
-import { pauseTimeout } from './waiting-calls.js';
+import { waitTimeout } from './waiting-calls.js';
 
 /** A server stream that is reopened after transient errors. All its parts share the timeout in `options`. */
 export async function* resumableStream(
@@ -33,8 +33,8 @@ export async function* resumableStream(
       hasStarted = true;
       if (clock.nowMs() - openedMs > BACKOFF.maxMs) failures = 0;
       const pauseMs = Math.max(error.retryAfterMs ?? 0, backoffMs(BACKOFF, failures, random.float()));
-      const signal = watchSignals(options);
-      const ended = await waiting.pause(Attempts.single(deadlineMs), { pauseMs, signal, timeoutError: pauseTimeout });
+      const call = { attempts: Attempts.single(deadlineMs), options };
+      const ended = await waiting.pause(call, { pauseMs, explain: () => waitTimeout(error) });
       if (ended !== undefined) throw ended.copy({ maybeExecuted: true, cause: error });
       // The retries of an idempotent call guard against a stream that crashes its workers. Without workers the stream waits in
       // the queue, where an autoscaler sees it.

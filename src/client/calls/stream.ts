@@ -7,20 +7,15 @@ import {
   ResendableSource,
 } from '../../rpc/index.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
-import { recordFailure, recordSuccess } from './call.js';
+import { type AttemptHandler, CallLoop } from './call-loop.js';
 import type { CallEnvironment } from './environment.js';
-import type { Placement } from './placement.js';
-import { type AttemptHandler, CallRetries } from './retries.js';
+import { recordFailure, recordSuccess } from './outcomes.js';
 
 type StreamRequest = ClientRequest<ClusterCallOptions>;
 
 /** Calls a client stream. It may be retried as long as no handler may have read its input. */
-export async function streamReply(
-  env: CallEnvironment,
-  placement: Placement,
-  request: StreamRequest,
-): Promise<unknown> {
-  const stream = new StreamAttempts(env, placement, request, env.classTimeoutsMs[request.options.priority ?? 'data']);
+export async function streamReply(env: CallEnvironment, request: StreamRequest): Promise<unknown> {
+  const stream = new StreamAttempts(env, request, env.classTimeoutsMs[request.options.priority ?? 'data']);
   const inputs = new ResendableSource(request.input as Messages);
   for (;;) {
     let worker: RemoteWorker;
@@ -46,11 +41,10 @@ export async function streamReply(
  */
 export async function* streamReplies(
   env: CallEnvironment,
-  placement: Placement,
   request: StreamRequest,
 ): AsyncGenerator<unknown, void, undefined> {
   const { method, input } = request;
-  const stream = new StreamAttempts(env, placement, request, 0);
+  const stream = new StreamAttempts(env, request, 0);
   const signal = eitherSignal(request.options.signal, request.options.context?.signal);
   const inputs = method.definition.kind === 'bidiStream' ? new ResendableSource(input as Messages) : undefined;
   for (;;) {
@@ -95,25 +89,20 @@ export async function* streamReplies(
  */
 const ESTABLISHED_MS = 30_000;
 
-/** The attempts of one stream. Exposes the decisions of `CallRetries` as promises, and counts each attempt at its worker. */
+/** The attempts of one stream. Exposes the decisions of `CallLoop` as promises, and counts each attempt at its worker. */
 class StreamAttempts implements AttemptHandler {
   /** Resolves to the worker for the next attempt, or rejects when no attempt follows. */
   nextWorker: Promise<RemoteWorker>;
   attempt: (worker: RemoteWorker) => void = () => undefined;
   giveUp: (error: RpcError | FlotillaError) => void = () => undefined;
-  private readonly retries: CallRetries;
+  private readonly loop: CallLoop;
   private isOpen = false;
 
   /** @param defaultTimeoutMs the timeout of a call that has none in its options; 0 for no timeout */
-  constructor(
-    env: CallEnvironment,
-    placement: Placement,
-    { method, options }: StreamRequest,
-    defaultTimeoutMs: number,
-  ) {
-    this.retries = new CallRetries(env, method, options, placement, env.clock.nowMs(), defaultTimeoutMs, this);
+  constructor(env: CallEnvironment, { method, options }: StreamRequest, defaultTimeoutMs: number) {
+    this.loop = new CallLoop(env, method, options, env.clock.nowMs(), defaultTimeoutMs, this);
     this.nextWorker = this.newDecision();
-    this.retries.begin();
+    this.loop.start();
   }
 
   /** Starts an attempt and returns its options. Only the first outcome that is reported for it is recorded. */
@@ -121,28 +110,28 @@ class StreamAttempts implements AttemptHandler {
     this.isOpen = true;
     worker.streamsToOpen -= 1;
     worker.countStart();
-    return this.retries.attemptOptions(worker);
+    return this.loop.attemptOptions(worker);
   }
 
   succeeded(worker: RemoteWorker): void {
-    if (this.close(false)) recordSuccess(this.retries.env, worker);
+    if (this.close(worker)) recordSuccess(this.loop.env, worker);
   }
 
   failed(worker: RemoteWorker, error: RpcError, inputReusable: boolean): void {
-    if (this.close(true)) recordFailure(this.retries.env, worker, error, this.retries.placement);
+    if (this.close(worker, error)) recordFailure(this.loop.env, worker, error, this.loop.picker);
     this.nextWorker = this.newDecision();
-    this.retries.retry(error, worker, inputReusable);
+    this.loop.onFailure(error, worker, inputReusable);
   }
 
   /** The consumer has stopped reading before the end of the stream. */
   abandoned(worker: RemoteWorker): void {
-    if (this.close(false)) worker.countEnd();
+    if (this.close(worker)) worker.countEnd();
   }
 
   /** Returns whether the attempt was still open. */
-  private close(hasFailed: boolean): boolean {
+  private close(worker: RemoteWorker, error?: RpcError): boolean {
     const { isOpen } = this;
-    if (isOpen) this.retries.placement.release(hasFailed);
+    if (isOpen) this.loop.picker.onEnd(worker, error);
     this.isOpen = false;
     return isOpen;
   }

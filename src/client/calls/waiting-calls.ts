@@ -1,20 +1,23 @@
-import {
-  type AbortSource,
-  type Attempts,
-  type Clock,
-  RpcError,
-  type Wait,
-  type WaitOptions,
-} from '../../base/index.js';
+import { type Attempts, type Clock, RpcError, type Wait as Watch } from '../../base/index.js';
+import { type CallOptions, watchSignals } from '../../rpc/index.js';
+import type { RemoteWorker } from '../workers/remote-worker.js';
 
-/**
- * Calls that back off before their next attempt or are in the queue. Each wait ends exactly once: the call continues,
- * its deadline passes, its caller cancels it, or the client is closed.
- */
+/** What a call waits for: the end of a pause, or an event. */
+export interface Wait {
+  readonly pauseMs?: number;
+  /** Arranges for `wake` to be called at the event, perhaps immediately. The returned function is called when the wait ends. */
+  subscribe?(wake: Wake): () => void;
+  /** The call's error if its deadline passes during the wait. */
+  explain(): RpcError;
+}
+
+/** Ends a wait with the worker for the next attempt, with the call's error, or with nothing if the call is to pick again. */
+export type Wake = (outcome?: RemoteWorker | RpcError) => void;
+
+/** The calls of a client that wait for anything before their next attempt. */
 export class WaitingCalls {
   private readonly clock: Clock;
-  /** The waits, by the function that stops them. */
-  private readonly waits = new Map<() => void, Wait>();
+  private readonly watches = new Set<Watch>();
   private isClosed = false;
 
   constructor(clock: Clock) {
@@ -22,58 +25,55 @@ export class WaitingCalls {
   }
 
   get size(): number {
-    return this.waits.size;
+    return this.watches.size;
   }
 
-  /**
-   * Runs {@link Attempts.wait}, and ends it when the client is closed. Returns a function that stops the wait, or
-   * `undefined` when the call has failed immediately.
-   */
-  wait(
-    attempts: Attempts,
-    options: WaitOptions,
-    done: (error: RpcError | undefined) => void,
-  ): (() => void) | undefined {
-    const stop = (): void => {
-      this.waits.get(stop)?.stop();
-      this.waits.delete(stop);
+  /** Calls `resume` exactly once: when the wait is over, or with an error at the deadline, on cancellation or on `close`. */
+  park(call: ParkedCall, wait: Wait, resume: Wake): void {
+    const signal = watchSignals(call.options);
+    let isOver = false;
+    let watch: Watch | undefined;
+    let unsubscribe: (() => void) | undefined;
+    const end: Wake = (outcome) => {
+      if (isOver) return;
+      isOver = true;
+      watch?.stop();
+      if (watch !== undefined) this.watches.delete(watch);
+      unsubscribe?.();
+      resume(outcome);
     };
-    const wait = attempts.wait(this.clock, options, (error) => {
-      this.waits.delete(stop);
-      done(error);
-    });
-    if (this.isClosed) wait?.fail(closedError());
-    if (this.isClosed || wait === undefined) return undefined;
-    this.waits.set(stop, wait);
-    return stop;
+    if (!this.isClosed && signal?.aborted !== true) unsubscribe = wait.subscribe?.(end);
+    if (isOver) {
+      unsubscribe?.();
+      return;
+    }
+    watch = call.attempts.wait(this.clock, { pauseMs: wait.pauseMs, signal, timeoutError: () => wait.explain() }, end);
+    if (this.isClosed) watch?.fail(closedError());
+    else if (watch !== undefined) this.watches.add(watch);
   }
 
-  /** Like {@link wait}, as a promise of the error that ends the call, or of `undefined` if it may continue. */
-  pause(attempts: Attempts, options: WaitOptions): Promise<RpcError | undefined> {
-    return new Promise((done) => this.wait(attempts, options, done));
-  }
-
-  /** Like {@link wait} without a pause: the call waits until the returned function is called, or until it fails. */
-  watch(
-    attempts: Attempts,
-    signal: AbortSource | undefined,
-    timeoutError: () => RpcError,
-    fail: (error: RpcError) => void,
-  ): (() => void) | undefined {
-    return this.wait(attempts, { signal, timeoutError }, (error) => fail(error as RpcError));
+  /** Like {@link park}, as a promise of the error that ends the call, or of `undefined` if it may continue. */
+  async pause(call: ParkedCall, wait: Wait): Promise<RpcError | undefined> {
+    const outcome = await new Promise((resume) => this.park(call, wait, resume));
+    return outcome instanceof RpcError ? outcome : undefined;
   }
 
   close(): void {
     this.isClosed = true;
-    for (const wait of this.waits.values()) wait.fail(closedError());
+    for (const watch of this.watches) watch.fail(closedError());
   }
 }
 
-function closedError(): RpcError {
+interface ParkedCall {
+  readonly attempts: Attempts;
+  readonly options: CallOptions | undefined;
+}
+
+export function closedError(): RpcError {
   return RpcError.of('CLOSED', 'the client was closed');
 }
 
-/** The error of a call whose deadline passes during a pause, if no failure explains it better. */
-export function pauseTimeout(): RpcError {
-  return RpcError.of('DEADLINE', 'the call timed out waiting for a worker', { maybeExecuted: false });
+/** The error of a call whose deadline passes while it waits because of `cause`. */
+export function waitTimeout(cause: RpcError): RpcError {
+  return RpcError.of('DEADLINE', `the call timed out waiting for a worker: ${cause.message}`, { maybeExecuted: false });
 }

@@ -33,7 +33,7 @@ export interface RetriedCallRequest {
 
 /**
  * A unary call to one node, which is retried on the same channel while that is safe and may succeed. A `ClusterClient`
- * uses `CallRetries` (`src/client/calls/retries.ts`) instead for calls to workers, because it can retry on another
+ * uses `CallLoop` (`src/client/calls/call-loop.ts`) instead for calls to workers, because it can retry on another
  * worker.
  */
 export class RetriedCall implements Settle {

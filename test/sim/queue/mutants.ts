@@ -1,7 +1,7 @@
 import { Rotation, type RpcError } from '../../../src/base/index.js';
-import { KeyShares } from '../../../src/client/calls/placements/queued/key-shares.js';
-import { QueueEntry } from '../../../src/client/calls/placements/queued/subqueue.js';
-import { CallRetries } from '../../../src/client/calls/retries.js';
+import { CallLoop } from '../../../src/client/calls/call-loop.js';
+import { KeyShares } from '../../../src/client/calls/queue/key-shares.js';
+import { QueueEntry } from '../../../src/client/calls/queue/subqueue.js';
 import type { RemoteWorker } from '../../../src/client/workers/remote-worker.js';
 import { ANY_SLOT, type SlotRequest } from '../../../src/rpc/index.js';
 import { ConnectionCalls, type ServerCall } from '../../../src/rpc/server/connection-calls.js';
@@ -64,9 +64,10 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: 'queues a call again whose worker was lost',
     breaks: /nothing runs twice/,
     install: () =>
-      around(CallRetries, 'retry', (retries: CallRetries, proceed, error: RpcError, worker: RemoteWorker) => {
-        const queued = retries.placement as unknown as { wait(needsSlot: boolean, avoided: RemoteWorker[]): void };
-        if (error.reason === 'CONNECTION_LOST' || error.reason === 'CLOSED') queued.wait(true, [worker]);
+      around(CallLoop, 'onFailure', (loop: CallLoop, proceed, error: RpcError, worker: RemoteWorker) => {
+        const isLost = error.reason === 'CONNECTION_LOST' || error.reason === 'CLOSED';
+        loop.failedAt = isLost ? [worker] : loop.failedAt;
+        if (isLost) loop.start();
         else proceed();
       }),
   },

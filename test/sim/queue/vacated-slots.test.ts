@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import { SlotStream } from '../../../src/client/calls/placements/queued/slot-stream.js';
-import { VacatedSlots } from '../../../src/client/calls/placements/queued/vacated-slots.js';
+import { SlotStream } from '../../../src/client/calls/queue/slot-stream.js';
+import { VacatedSlots } from '../../../src/client/calls/queue/vacated-slots.js';
 import type { ClusterClient } from '../../../src/client/index.js';
 import type { Options } from '../../../src/config/index.js';
 import { CompleteRpcChannel } from '../../../src/rpc/channel/rpc-channel.js';

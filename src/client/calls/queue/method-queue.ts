@@ -1,4 +1,4 @@
-import { type Clock, RpcError, Tally, type Timer } from '../../../../base/index.js';
+import { type Clock, RpcError, Tally, type Timer } from '../../../base/index.js';
 import {
   ANY_SLOT,
   fairnessKeyOf,
@@ -10,24 +10,21 @@ import {
   type SlotGrant,
   type SlotRequest,
   shedError,
-  watchSignals,
-} from '../../../../rpc/index.js';
-import { requiredTags } from '../../../balancing/filter.js';
-import { unreadyNote } from '../../../balancing/no-worker.js';
-import type { WorkerRoute } from '../../../balancing/route.js';
-import type { Router } from '../../../balancing/router.js';
-import type { QueueReport } from '../../../client-reporter.js';
-import type { RemoteWorker } from '../../../workers/remote-worker.js';
-import type { WaitingCalls } from '../../waiting-calls.js';
+} from '../../../rpc/index.js';
+import { requiredTags } from '../../balancing/filter.js';
+import { unreadyNote } from '../../balancing/no-worker.js';
+import type { WorkerRoute } from '../../balancing/route.js';
+import type { Router } from '../../balancing/router.js';
+import type { QueueReport } from '../../client-reporter.js';
+import type { RemoteWorker } from '../../workers/remote-worker.js';
 import { KeyShares } from './key-shares.js';
 import type { SlotStream } from './slot-stream.js';
-import { type QueuedCall, QueueEntry, type Slot, type Subqueue } from './subqueue.js';
+import type { QueuedCall, QueueEntry, Slot, Subqueue } from './subqueue.js';
 import { Subqueues } from './subqueues.js';
 import { VacatedSlots } from './vacated-slots.js';
 
 export interface MethodQueueDependencies {
   readonly router: Router<RemoteWorker>;
-  readonly waiting: WaitingCalls;
   readonly clock: Clock;
   /** Whether no call may use one of the {@link VacatedSlots}. */
   readonly alwaysReserves?: boolean | undefined;
@@ -93,20 +90,19 @@ export class MethodQueue {
   }
 
   /** Sends a new call immediately if its worker has one of the {@link VacatedSlots}, and otherwise adds it. */
-  sendOrAdd(queued: QueuedCall, callsMax: number): void {
-    const { call } = queued;
+  sendOrAdd(entry: QueueEntry, callsMax: number): void {
+    const { queued, call, fairnessKey: key } = entry;
     const { router, clock } = this.deps;
     const nowMs = clock.nowMs();
-    const key = fairnessKeyOf(this.method, call.options);
     const isNext = this.size === 0 && this.keys.allowance(key) > 0;
     const maySend = isNext && !this.deps.alwaysReserves && !this.vacated.isStale(nowMs) && maySkipReservation(queued);
     const worker = maySend ? router.pick(this.route(call.options?.filter), call.options) : undefined;
     if (worker === undefined || !this.vacated.has(worker, nowMs)) {
-      this.add(queued, callsMax, worker);
+      this.add(entry, callsMax, worker);
       return;
     }
     this.shedder.onSpareCapacity(nowMs);
-    queued.send(worker, this.occupySlot(worker, ANY_SLOT, call, key, nowMs));
+    queued.grant(worker, this.occupySlot(worker, ANY_SLOT, call, key, nowMs));
   }
 
   /**
@@ -114,19 +110,8 @@ export class MethodQueue {
    *
    * @param picked the worker that the strategy has already picked for the call
    */
-  add(queued: QueuedCall, callsMax: number, picked?: RemoteWorker): void {
-    const { call } = queued;
-    const entry = new QueueEntry(queued);
-    entry.stopWaiting = this.deps.waiting.watch(
-      call.attempts,
-      watchSignals(call.options),
-      () => this.timeoutError(call),
-      (error) => {
-        this.dequeue(entry);
-        call.giveUp(error);
-      },
-    );
-    if (entry.stopWaiting === undefined) return;
+  add(entry: QueueEntry, callsMax: number, picked?: RemoteWorker): void {
+    const { queued, call } = entry;
     entry.foundQueueEmpty = this.size === 0;
     this.size += 1;
     this.needsSlots ||= queued.needsSlot;
@@ -147,7 +132,7 @@ export class MethodQueue {
   private rejectSurplus(added: QueueEntry, callsMax: number): QueueEntry {
     const surplus = this.keys.surplus(added, this.size, [...this.subqueues.values()]);
     this.dequeue(surplus);
-    surplus.call.giveUp(
+    surplus.queued.reject(
       RpcError.of('QUEUE_FULL', `${callsMax} calls of ${this.method} are already queued (rpc.queuedCallsMax)`),
     );
     return surplus;
@@ -190,7 +175,7 @@ export class MethodQueue {
       entry.subqueue.markServed(entry, worker);
       this.dequeue(entry);
       if (entry.foundQueueEmpty && !hasWaited(entry.call, nowMs)) this.shedder.onSpareCapacity(nowMs);
-      entry.queued.send(worker, this.occupySlot(worker, id, entry.call, entry.fairnessKey, nowMs));
+      entry.queued.grant(worker, this.occupySlot(worker, id, entry.call, entry.fairnessKey, nowMs));
     }
     if (isFull) this.onFull(worker);
   }
@@ -209,7 +194,7 @@ export class MethodQueue {
     const { discipline, size } = (oldest.subqueue as Subqueue).listOf(oldest);
     if (!discipline.sheds(oldest.call, size, nowMs)) return false;
     this.dequeue(oldest);
-    oldest.call.giveUp(shedError('the workers are', this.method));
+    oldest.queued.reject(shedError('the workers are', this.method));
     return true;
   }
 
@@ -295,10 +280,10 @@ export class MethodQueue {
     return this.deps.router.route(this.method, filter);
   }
 
-  private dequeue(entry: QueueEntry): void {
+  /** Removes a call, if it still waits. */
+  dequeue(entry: QueueEntry): void {
     const { subqueue } = entry;
     if (subqueue === undefined) return;
-    entry.stopWaiting?.();
     subqueue.remove(entry);
     this.size -= 1;
     this.keys.countWaiting(-1, entry.fairnessKey);
@@ -456,7 +441,7 @@ export class MethodQueue {
       if (entry.subqueue !== subqueue) continue;
       subqueue.markServed(entry, worker);
       this.dequeue(entry);
-      entry.queued.send(worker, undefined);
+      entry.queued.grant(worker, undefined);
     }
   }
 
@@ -498,7 +483,7 @@ export class MethodQueue {
     while (oldest !== undefined && this.sheds(oldest, nowMs)) oldest = subqueue.first;
   }
 
-  private timeoutError({ options, startedAtMs }: QueuedCall['call']): RpcError {
+  timeoutError({ options, startedAtMs }: QueuedCall['call']): RpcError {
     const filter = options?.filter;
     const { workers } = this.route(filter);
     const { length } = workers;

@@ -1,9 +1,10 @@
-import { readUnready, type SlotGrant } from '../../../../rpc/index.js';
-import type { ClientReporter, QueueReport } from '../../../client-reporter.js';
-import type { RemoteWorker } from '../../../workers/remote-worker.js';
+import type { RpcError } from '../../../base/index.js';
+import { readUnready, type SlotGrant } from '../../../rpc/index.js';
+import type { ClientReporter, QueueReport } from '../../client-reporter.js';
+import type { RemoteWorker } from '../../workers/remote-worker.js';
 import { MethodQueue, type MethodQueueDependencies } from './method-queue.js';
 import { SlotStream, type SlotStreamListener } from './slot-stream.js';
-import type { QueuedCall } from './subqueue.js';
+import { type QueuedCall, QueueEntry } from './subqueue.js';
 
 export interface CallQueueDependencies extends Omit<MethodQueueDependencies, 'streamTo' | 'mayGrant'> {
   /** The option `rpc.queuedCallsMax`. */
@@ -36,13 +37,24 @@ export class CallQueue implements SlotStreamListener {
     return this.streams.get(worker)?.isSupported ?? true;
   }
 
-  /** @param isNew false for a requeued call, which is exempt from the queue limit */
-  add(queued: QueuedCall, isNew: boolean): void {
+  /**
+   * Queues a call, and returns a function that removes it if it still waits.
+   *
+   * @param isNew false for a requeued call, which is exempt from the queue limit
+   */
+  add(queued: QueuedCall, isNew: boolean): () => void {
     const { callsMax, reporter } = this.deps;
     const queue = this.queueOf(queued.call.method.name);
-    if (isNew) queue.sendOrAdd(queued, callsMax);
-    else queue.add(queued, Number.POSITIVE_INFINITY);
+    const entry = new QueueEntry(queued);
+    if (isNew) queue.sendOrAdd(entry, callsMax);
+    else queue.add(entry, Number.POSITIVE_INFINITY);
     reporter.reportQueues(this);
+    return () => queue.dequeue(entry);
+  }
+
+  /** The error of a call whose deadline passes in the queue. */
+  timeoutError(call: QueuedCall['call']): RpcError {
+    return this.queueOf(call.method.name).timeoutError(call);
   }
 
   /** Must be called when a worker has changed, or has become usable. */

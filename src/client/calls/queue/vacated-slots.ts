@@ -1,6 +1,6 @@
-import { ANY_SLOT_FEATURE } from '../../../../rpc/index.js';
-import { USABILITY } from '../../../balancing/strategy.js';
-import type { RemoteWorker } from '../../../workers/remote-worker.js';
+import { ANY_SLOT_FEATURE } from '../../../rpc/index.js';
+import { USABILITY } from '../../balancing/strategy.js';
+import type { RemoteWorker } from '../../workers/remote-worker.js';
 
 /**
  * The slots of a method that this client's short calls have just left. They are probably still free, so a call may be

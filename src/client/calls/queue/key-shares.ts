@@ -1,6 +1,6 @@
-import { Tally } from '../../../../base/index.js';
-import { KEYS_PER_REQUEST_MAX, type KeyRequest, NO_KEY, SLOTS_PER_MESSAGE_MAX } from '../../../../rpc/index.js';
-import { TRAFFIC_CLASSES, type TrafficClass } from '../../../../transport/index.js';
+import { Tally } from '../../../base/index.js';
+import { KEYS_PER_REQUEST_MAX, type KeyRequest, NO_KEY, SLOTS_PER_MESSAGE_MAX } from '../../../rpc/index.js';
+import { TRAFFIC_CLASSES, type TrafficClass } from '../../../transport/index.js';
 import type { KeyList, QueueEntry, Subqueue } from './subqueue.js';
 
 /** How much of a method's queue and slots each fairness key uses in this client. */

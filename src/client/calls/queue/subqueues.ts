@@ -1,8 +1,8 @@
-import type { LoadShedder } from '../../../../rpc/index.js';
-import { matchesRoute, type WorkerRoute } from '../../../balancing/route.js';
-import type { Router } from '../../../balancing/router.js';
-import { USABILITY } from '../../../balancing/strategy.js';
-import type { RemoteWorker } from '../../../workers/remote-worker.js';
+import type { LoadShedder } from '../../../rpc/index.js';
+import { matchesRoute, type WorkerRoute } from '../../balancing/route.js';
+import type { Router } from '../../balancing/router.js';
+import { USABILITY } from '../../balancing/strategy.js';
+import type { RemoteWorker } from '../../workers/remote-worker.js';
 import { type QueuedCall, type QueueEntry, Subqueue } from './subqueue.js';
 
 /** Groups the waiting calls of a method by the workers that may serve them. */

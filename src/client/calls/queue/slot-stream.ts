@@ -1,4 +1,4 @@
-import { type Clock, RpcError, type Timer } from '../../../../base/index.js';
+import { type Clock, RpcError, type Timer } from '../../../base/index.js';
 import {
   isSlotGrant,
   methodRef,
@@ -6,8 +6,8 @@ import {
   SlotOutbox,
   type SlotRequest,
   SlotService,
-} from '../../../../rpc/index.js';
-import type { RemoteWorker } from '../../../workers/remote-worker.js';
+} from '../../../rpc/index.js';
+import type { RemoteWorker } from '../../workers/remote-worker.js';
 
 export interface SlotStreamListener {
   onGrant(worker: RemoteWorker, grant: SlotGrant): void;

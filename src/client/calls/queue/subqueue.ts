@@ -1,4 +1,4 @@
-import { type Attempts, Rotation, type RpcError } from '../../../../base/index.js';
+import { Rotation, type RpcError } from '../../../base/index.js';
 import {
   type ANY_SLOT,
   type ClusterCallOptions,
@@ -7,20 +7,18 @@ import {
   type MethodRef,
   QueueDiscipline,
   type TimedCall,
-} from '../../../../rpc/index.js';
-import { TRAFFIC_CLASSES, type TrafficClass } from '../../../../transport/index.js';
-import type { Filter } from '../../../balancing/filter.js';
-import { USABILITY } from '../../../balancing/strategy.js';
-import type { RemoteWorker } from '../../../workers/remote-worker.js';
+} from '../../../rpc/index.js';
+import { TRAFFIC_CLASSES, type TrafficClass } from '../../../transport/index.js';
+import type { Filter } from '../../balancing/filter.js';
+import { USABILITY } from '../../balancing/strategy.js';
+import type { RemoteWorker } from '../../workers/remote-worker.js';
 
 /** What the queue needs to know about a call. */
 export interface QueuedCall {
   readonly call: TimedCall & {
     readonly method: MethodRef;
     readonly options: ClusterCallOptions | undefined;
-    readonly attempts: Attempts;
     readonly hasSmallInput: boolean;
-    giveUp(error: RpcError): void;
   };
   /** Orders calls of the same priority and start time. A requeued call keeps its position. */
   readonly sequence: number;
@@ -28,8 +26,9 @@ export interface QueuedCall {
   readonly needsSlot: boolean;
   /** Workers at which the call has failed. They are used only as a last resort. */
   readonly avoided: readonly RemoteWorker[] | undefined;
-  /** Either this or `call.giveUp` is called, once. `slot` is `undefined` for a worker that grants none. */
-  send(worker: RemoteWorker, slot: Slot | undefined): void;
+  /** At most one of `grant` and `reject` is called, once. `slot` is `undefined` for a worker that grants none. */
+  grant(worker: RemoteWorker, slot: Slot | undefined): void;
+  reject(error: RpcError): void;
 }
 
 /** A slot that a worker has granted, or is expected to grant when the call arrives. */
@@ -50,8 +49,6 @@ export class QueueEntry {
   next: QueueEntry | undefined = undefined;
   /** Whether no other call of the method was waiting when this one arrived. */
   foundQueueEmpty = false;
-  /** Stops watching the call's deadline and signals. */
-  stopWaiting: (() => void) | undefined = undefined;
 
   constructor(queued: QueuedCall) {
     this.queued = queued;

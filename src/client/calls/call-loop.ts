@@ -1,0 +1,329 @@
+import { Attempts, FlotillaError, type RetryCost, RpcError } from '../../base/index.js';
+import {
+  type ClusterCallOptions,
+  isExemptFromShedding,
+  isIdempotent,
+  isLimited,
+  isShed,
+  type MethodRef,
+} from '../../rpc/index.js';
+import type { WorkerRoute } from '../balancing/route.js';
+import { RemoteWorker } from '../workers/remote-worker.js';
+import { callIdWait, isInBurst } from './call-id-wait.js';
+import type { CallEnvironment } from './environment.js';
+import { Interruption } from './interruption.js';
+import { LostWorkers } from './lost-workers.js';
+import { BalancedPicker } from './pickers/balanced.js';
+import { knownOwner, OwnerPicker } from './pickers/owner.js';
+import type { CallView, Picker, Step } from './pickers/picker.js';
+import { QueuedPicker } from './pickers/queued.js';
+import { classify, type Failure, isUnreachable, RULES, type Rule } from './retry-rules.js';
+import { closedError, type Wait, type Wake } from './waiting-calls.js';
+
+/**
+ * Owns a call of any kind between its attempts. It asks a {@link Picker} for a worker, waits, and looks up in {@link RULES} what
+ * follows a failure. A unary call creates it only after a failure, or if {@link pickFirst} finds no worker. Calls to one
+ * fixed node are retried by `RetriedCall` in `src/rpc/channel/retried-call.ts`.
+ */
+export class CallLoop implements CallView {
+  readonly env: CallEnvironment;
+  readonly method: MethodRef;
+  readonly options: ClusterCallOptions | undefined;
+  readonly startedAtMs: number;
+  readonly deadlineMs: number;
+  readonly attempts: Attempts;
+  picker: Picker;
+  failedAt: readonly RemoteWorker[] | undefined = undefined;
+  /** Set when an idempotent call cannot reach a worker. So is `interruption`, unless `retry.waitForReconnect` is off. */
+  lost: LostWorkers | undefined = undefined;
+  private interruption: Interruption | undefined = undefined;
+  private readonly handler: AttemptHandler;
+  /** The errors of {@link recordEarly}. */
+  private recorded: readonly RpcError[] | undefined = undefined;
+
+  /** @param defaultTimeoutMs the timeout of a call that has none in its options; 0 for no timeout */
+  constructor(
+    env: CallEnvironment,
+    method: MethodRef,
+    options: ClusterCallOptions | undefined,
+    startedAtMs: number,
+    defaultTimeoutMs: number,
+    handler: AttemptHandler,
+  ) {
+    this.env = env;
+    this.method = method;
+    this.options = options;
+    this.handler = handler;
+    this.startedAtMs = startedAtMs;
+    const timeoutMs = options?.timeoutMs ?? defaultTimeoutMs;
+    const ownDeadlineMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : startedAtMs + timeoutMs;
+    this.deadlineMs = Math.min(ownDeadlineMs, options?.context?.deadline ?? Number.POSITIVE_INFINITY);
+    this.attempts = new Attempts(env, this.deadlineMs);
+    if (method.definition.shardOf !== undefined) this.picker = new OwnerPicker(this);
+    else this.picker = startsQueued(method, options) ? new QueuedPicker(this) : new BalancedPicker(this);
+  }
+
+  get hasSmallInput(): boolean {
+    return this.handler.hasSmallInput === true;
+  }
+
+  /** The caller's definition may be older than that of the workers. */
+  get isExempt(): boolean {
+    const { env, method } = this;
+    const deciding = method.definition.loadShedding === undefined ? env.router.advertised(method.name) : method;
+    return isExemptFromShedding(deciding?.definition, env);
+  }
+
+  route(): WorkerRoute<RemoteWorker> {
+    return this.env.router.route(this.method.name, this.options?.filter);
+  }
+
+  /** Starts a call that has made no attempt. A draining client lets only the calls continue that have started. */
+  start(): void {
+    this.take(this.env.draining ? closedError() : undefined);
+  }
+
+  /** @param inputReusable false when the call's input cannot be sent a second time */
+  onFailure(thrown: RpcError, worker: RemoteWorker, inputReusable: boolean): void {
+    const error = this.errorOf(thrown, worker);
+    const failure = this.refine(classify(error), error, worker);
+    const rule = inputReusable ? RULES[failure][this.picker.mode] : RULES.final[this.picker.mode];
+    const isRepeated = this.failedAt?.includes(worker) === true;
+    if (rule.cost !== 'none' && this.recorded?.includes(thrown) !== true) this.record(error, worker);
+    if (this.interruption !== undefined && rule.ifInterrupted !== undefined) {
+      this.take(this.interruption.onFailure(error, rule.ifInterrupted, isRepeated));
+    } else if (inputReusable && isUnreachable(failure) && this.lost?.areTooMany(this.route())) {
+      this.take(this.lost.finalError(error));
+    } else this.take(this.apply(rule, error, worker));
+  }
+
+  /** Records a failure while other attempts are running. It may be passed to {@link onFailure} when they have ended. */
+  recordEarly(thrown: RpcError, worker: RemoteWorker): void {
+    this.record(this.errorOf(thrown, worker), worker);
+    this.recorded = [...(this.recorded ?? []), thrown];
+  }
+
+  classify(thrown: RpcError, worker: RemoteWorker): Failure {
+    return classify(this.errorOf(thrown, worker));
+  }
+
+  /** The search for an owner does not appear in the client's counters. */
+  count(counter: 'retries' | 'retriesDenied'): void {
+    if (this.picker.mode !== 'owner') this.env.counters[counter] += 1;
+  }
+
+  /** Returns the caller's options for an attempt that is made now, with the time that the call has left. */
+  attemptOptions(worker: RemoteWorker): ClusterCallOptions {
+    const leftMs = this.deadlineMs - this.env.clock.nowMs();
+    // A timeout of 0 would mean no deadline, so a call without time left gets the smallest positive number.
+    const timeoutMs = leftMs === Number.POSITIVE_INFINITY ? 0 : Math.max(leftMs, Number.EPSILON);
+    // The channel must not wait for its one worker: the loop waits, for any worker.
+    const own = { waitForReady: false, timeoutMs, headers: this.picker.headersFor(worker) };
+    return this.attempts.optionsFor(this.options === undefined ? own : Object.assign({}, this.options, own));
+  }
+
+  /** The loop. Without a step, the call picks. */
+  private take(given: Step | undefined): void {
+    let step: Step;
+    try {
+      step = given ?? this.pick();
+    } catch (error) {
+      this.handler.giveUp(error instanceof FlotillaError ? error : RpcError.from(error));
+      return;
+    }
+    if (step instanceof RemoteWorker) this.send(step);
+    else if (step instanceof RpcError) this.fail(step);
+    else this.park(step, (next) => this.take(next));
+  }
+
+  /** @throws FlotillaError `FILTER_INVALID` */
+  private pick(): Step {
+    const { env, method } = this;
+    if (env.closed) return closedError();
+    const obstacle = this.interruption?.check();
+    if (obstacle !== undefined) return obstacle;
+    const route = this.route();
+    if (route.workers.length === 0 && env.router.advertised(method.name) === undefined) {
+      env.reporter.reportUnserved(method.name);
+    }
+    const step = this.pickerFor(route).pick(route);
+    return step instanceof RemoteWorker || this.picker.mode !== 'balanced' ? step : this.withoutWorker(step, route);
+  }
+
+  /** The other modes wait for a worker anyway. A balanced call does so only if it is interrupted. */
+  private withoutWorker(step: Wait | RpcError, route: WorkerRoute<RemoteWorker>): Step {
+    const error = step instanceof RpcError ? step : step.explain();
+    const isRunning = route.workers.some(({ isDraining, isMissing }) => !isDraining && !isMissing);
+    if (isRunning || this.env.workers.justLapsed(route) !== undefined) this.interrupt(error);
+    if (this.interruption !== undefined) {
+      this.failedAt = undefined;
+      return this.interruption.onNoWorker(error, route);
+    }
+    if (step !== error || !this.attempts.hasRetried) return step;
+    this.attempts.failed(error);
+    return this.charge(error, 'free') ? this.backOff(error) : error;
+  }
+
+  /** Some rows apply only under a condition that the error does not show. */
+  private refine(failure: Failure, error: RpcError, worker: RemoteWorker): Failure {
+    const { waiting, interrupted } = this.env;
+    if (failure === 'earlyData' && !this.attempts.resendsAfterHandshake(error)) return 'notStarted';
+    if (failure === 'noCallId' && (!isInBurst(worker) || waiting.size >= interrupted.countMax)) return 'noStream';
+    const isUnknown = error.reason === 'METHOD_UNKNOWN' && !error.maybeExecuted;
+    return isUnknown && this.route().workers.length > 0 ? 'outdated' : failure;
+  }
+
+  private apply({ next, cost }: Rule, error: RpcError, worker: RemoteWorker): Step | undefined {
+    const pay = (): boolean => cost === 'none' || this.charge(error, cost);
+    switch (next) {
+      case 'fail':
+        return error;
+      case 'sameWorker':
+        return worker;
+      case 'pick':
+        return undefined;
+      case 'failOver':
+        return pay() ? (this.failOver() ?? this.backOff(error)) : error;
+      case 'backOff':
+        return pay() ? this.backOff(error) : error;
+      case 'pickWithCapacity': {
+        const other = this.pickWithCapacity();
+        return other !== undefined && pay() ? other : error;
+      }
+      case 'awaitCallId':
+        return callIdWait(worker, error, this.env.clock);
+      case 'awaitSlot':
+        return this.switchTo(QueuedPicker).awaitSlot(error, worker);
+      case 'findOwner':
+        // The attempts of another mode were part of the search, which only the deadline limits.
+        if (this.picker.mode !== 'owner') this.attempts.resetCount();
+        return this.switchTo(OwnerPicker).findOwner(error);
+    }
+  }
+
+  /** Returns whether idempotency, `attemptsMax` and the retry budget allow a retry, and counts it. */
+  private charge(error: RpcError, cost: RetryCost): boolean {
+    const verdict = this.attempts.retry(error, isIdempotent(this.method, this.options), cost);
+    if (verdict !== 'no') this.count(verdict === 'yes' ? 'retries' : 'retriesDenied');
+    return verdict === 'yes';
+  }
+
+  private failOver(): Step | undefined {
+    if (this.env.clock.nowMs() >= this.deadlineMs) return undefined;
+    const route = this.route();
+    return this.pickerFor(route).failOver(route);
+  }
+
+  private backOff(error: RpcError): Step {
+    this.failedAt = undefined;
+    return this.picker.backOff(error);
+  }
+
+  private pickWithCapacity(): RemoteWorker | undefined {
+    const { env, options } = this;
+    if (options?.hashKey !== undefined || !this.picker.allowsExtraAttempt()) return undefined;
+    return env.router.pickAlive(this.route(), options, this.failedAt ?? [], env.clock.nowMs());
+  }
+
+  /** A balanced call moves to the queue if a worker limits its method. */
+  private pickerFor({ isLimited }: WorkerRoute<RemoteWorker>): Picker {
+    return isLimited && this.picker.mode === 'balanced' ? this.switchTo(QueuedPicker) : this.picker;
+  }
+
+  private switchTo<Next extends Picker>(Kind: new (call: CallView) => Next): Next {
+    const picker = this.picker instanceof Kind ? this.picker : new Kind(this);
+    this.picker = picker;
+    return picker;
+  }
+
+  private send(worker: RemoteWorker): void {
+    const { env, interruption } = this;
+    if (interruption === undefined || worker.hasRespondedSince(interruption.sinceMs)) {
+      this.handler.attempt(worker);
+      return;
+    }
+    interruption.restart();
+    const response: Wait = {
+      explain: () => interruption.timeoutError(),
+      subscribe(wake) {
+        env.workers.probe(worker, (hasResponded) => wake(hasResponded ? worker : undefined));
+        return () => undefined;
+      },
+    };
+    this.park(response, (outcome) => {
+      if (outcome instanceof RemoteWorker) return this.handler.attempt(outcome);
+      this.picker.onEnd(worker, outcome ?? RpcError.of('NOT_CONNECTED', 'no response'));
+      if (this.failedAt?.includes(worker) !== true) this.failedAt = [...(this.failedAt ?? []), worker];
+      this.take(outcome ?? interruption.pause(env.clock.nowMs() - interruption.sinceMs));
+    });
+  }
+
+  private park(wait: Wait, resume: Wake): void {
+    const { waiting, interrupted } = this.env;
+    if (this.interruption === undefined) {
+      waiting.park(this, wait, resume);
+      return;
+    }
+    interrupted.count += 1;
+    waiting.park(this, wait, (outcome) => {
+      interrupted.count -= 1;
+      resume(outcome);
+    });
+  }
+
+  private fail(error: RpcError): void {
+    if (isShed(error)) this.env.counters.callsShed += 1;
+    this.handler.giveUp(this.attempts.outcome(error));
+  }
+
+  private record(error: RpcError, worker: RemoteWorker): void {
+    this.attempts.failed(error, worker.record.id);
+    this.failedAt = [...(this.failedAt ?? []), worker];
+    if (!isUnreachable(classify(error))) return;
+    this.interrupt(error);
+    if (error.maybeExecuted) this.lost?.add(worker);
+  }
+
+  /** Records that the call cannot reach a worker. */
+  private interrupt(error: RpcError): void {
+    if (!isIdempotent(this.method, this.options)) return;
+    this.lost ??= new LostWorkers(this.env);
+    if (this.env.waitForReconnect !== false) this.interruption ??= new Interruption(this, error, this.lost);
+  }
+
+  /** While the client is open, `CLOSED` only means that the channel to one worker was closed. */
+  private errorOf(thrown: RpcError, { record }: RemoteWorker): RpcError {
+    if (thrown.reason !== 'CLOSED' || this.env.closed) return thrown;
+    const reason = thrown.maybeExecuted ? 'CONNECTION_LOST' : 'NOT_CONNECTED';
+    return RpcError.of(reason, `the connection to worker ${record.id} was closed`, { cause: thrown });
+  }
+}
+
+/** Carries out the decisions of a {@link CallLoop}. Each `start` and `onFailure` leads to exactly one of the two callbacks. */
+export interface AttemptHandler {
+  /** See {@link CallView.hasSmallInput}. Default false. */
+  readonly hasSmallInput?: boolean;
+  attempt(worker: RemoteWorker): void;
+  giveUp(error: RpcError | FlotillaError): void;
+}
+
+/**
+ * Picks the worker for the first attempt of a unary call, without allocating. Returns `undefined` if the call needs its loop.
+ *
+ * @throws FlotillaError `FILTER_INVALID`
+ */
+export function pickFirst(
+  env: CallEnvironment,
+  method: MethodRef,
+  options: ClusterCallOptions | undefined,
+): RemoteWorker | undefined {
+  const { shardOf } = method.definition;
+  if (shardOf !== undefined) return knownOwner(env, shardOf, options);
+  if (startsQueued(method, options)) return undefined;
+  const route = env.router.route(method.name, options?.filter);
+  return route.isLimited ? undefined : env.router.pick(route, options);
+}
+
+function startsQueued({ definition }: MethodRef, options: ClusterCallOptions | undefined): boolean {
+  return options?.waitForReady === true || isLimited(definition);
+}

@@ -1,0 +1,40 @@
+/** What the outcome of an attempt says about its worker. */
+import { REASONS, type RpcError } from '../../base/index.js';
+import { isShed, unreadyReasonOf } from '../../rpc/index.js';
+import { isAnswer } from '../workers/worker-probe.js';
+import type { RemoteWorker } from '../workers/remote-worker.js';
+import type { CallEnvironment } from './environment.js';
+import type { Picker } from './pickers/picker.js';
+
+/** Records that `worker` has answered a call with a result. Successes refill the retry budget. */
+export function recordSuccess(env: CallEnvironment, worker: RemoteWorker): void {
+  worker.countAnswer();
+  worker.succeededMs = worker.answeredMs;
+  worker.outlier.failures = 0;
+  env.budget.deposit();
+}
+
+/** Records that a call on `worker` has failed. Errors that are the worker's fault count towards its ejection. */
+export function recordFailure(env: CallEnvironment, worker: RemoteWorker, error: RpcError, picker?: Picker): void {
+  const answered = isAnswer(error);
+  if (answered) worker.countAnswer();
+  else worker.countEnd();
+  // One overloaded actor says nothing about its worker.
+  if (isShed(error) && !error.maybeExecuted && picker?.mode !== 'owner') env.workers.markOverloaded(worker);
+  const isExcused = error.reason === 'DEADLINE' && isTimeoutExcused(worker, picker, env.clock.nowMs());
+  if (REASONS[error.reason].againstPeer && !isExcused) {
+    if (picker?.isFailureCounted(worker) !== true) env.workers.countFailure(worker);
+  } else if (answered) worker.outlier.failures = 0;
+  if (error.reason === 'DRAINING') worker.setUnready(unreadyReasonOf(error) ?? worker.unready);
+}
+
+/** A call that was in the queue, a mailbox or a backlog may have spent its time there, through no fault of the worker. */
+function isTimeoutExcused(worker: RemoteWorker, picker: Picker | undefined, nowMs: number): boolean {
+  // With an idle channel, the call has waited for the client's turn to connect.
+  if (nowMs < worker.overloadedUntilMs || worker.connection === 'idle') return true;
+  if (picker === undefined) return false;
+  const { isGranted, mode, call } = picker;
+  // The first timeouts of an overload come before any call is shed, but the worker has been completing others.
+  const wasProductive = worker.succeededMs > (call.startedAtMs + nowMs) / 2;
+  return isGranted || mode === 'owner' || wasProductive || call.options?.isTimeoutUntrusted === true;
+}

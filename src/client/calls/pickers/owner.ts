@@ -1,0 +1,158 @@
+import { backoffMs, type NodeId, type RpcError } from '../../../base/index.js';
+import {
+  type AnyMethod,
+  type ClusterCallOptions,
+  redirectTarget,
+  redirectTimeout,
+  redirectWaitMs,
+} from '../../../rpc/index.js';
+import { noWorker } from '../../balancing/no-worker.js';
+import type { WorkerRoute } from '../../balancing/route.js';
+import { USABILITY } from '../../balancing/strategy.js';
+import type { RemoteWorker } from '../../workers/remote-worker.js';
+import type { CallEnvironment } from '../environment.js';
+import { waitTimeout } from '../waiting-calls.js';
+import { type CallView, Picker, type Step } from './picker.js';
+
+/**
+ * Searches for the owner of a call's shard; see `src/rpc/sharding.ts`. An unresponsive owner gets no call, because the outcome
+ * would be unknown. The call goes to other workers instead, until one of them takes over or the owner recovers.
+ */
+export class OwnerPicker extends Picker {
+  readonly mode = 'owner';
+  /** The owners by shard. */
+  private readonly owners: (NodeId | undefined)[];
+  private readonly shard: number;
+  /** When the search for the owner ends. */
+  private endMs: number;
+  private misses = 0;
+  /** The owner that the last redirect named. */
+  private target: NodeId | undefined;
+  /** A draining worker that has rejected the call. Asking it again would risk a call in flight when it closes. */
+  private avoided: RemoteWorker | undefined;
+
+  constructor(call: CallView) {
+    super(call);
+    const options: ShardedOptions | undefined = call.options;
+    const { shardOf } = call.method.definition;
+    this.owners = (shardOf && call.env.shardOwners.get(shardOf)) ?? [];
+    if (shardOf !== undefined) call.env.shardOwners.set(shardOf, this.owners);
+    this.shard = options?.shard ?? 0;
+    this.endMs = endOfSearch(call);
+  }
+
+  pick(route: WorkerRoute<RemoteWorker>): Step {
+    const { env, options } = this.call;
+    const worker = this.pickWorker(route);
+    if (worker !== undefined) {
+      this.owners[this.shard] = worker.record.id;
+      return worker;
+    }
+    const error = noWorker(route, env.router.known);
+    // If any worker has served these shards, a lack of workers is treated as a deployment, not a wrong name.
+    const waits = this.owners.length > 0 || route.workers.length > 0 || options?.waitForReady === true;
+    return waits && error.retryable ? this.backOff(error) : error;
+  }
+
+  /** Continues the search after a worker has rejected the call because it does not serve the shard. */
+  findOwner(error: RpcError): Step {
+    const { call } = this;
+    const waitMs = redirectWaitMs(error);
+    if (waitMs !== undefined) this.endMs = Math.min(call.deadlineMs, endOfSearch(call) + waitMs);
+    this.target = redirectTarget(error);
+    this.owners[this.shard] = this.target;
+    this.misses += 1;
+    const owner = this.misses <= 2 && call.env.clock.nowMs() < this.endMs ? this.usableOwner() : undefined;
+    const timeoutError = (): RpcError => redirectTimeout(error, !Number.isFinite(call.deadlineMs));
+    return owner ?? this.pause(error, timeoutError) ?? timeoutError();
+  }
+
+  override backOff(error: RpcError): Step {
+    this.misses += 1;
+    // A quiet stream may have been open at its last owner for any time.
+    if (error.maybeExecuted) this.endMs = endOfSearch(this.call);
+    return this.pause(error, () => waitTimeout(error)) ?? error;
+  }
+
+  override onEnd(worker: RemoteWorker, error: RpcError | undefined): void {
+    // A closing shard accepts nested calls at intervals.
+    const isNested = this.call.options?.context !== undefined;
+    if (worker.isDraining && !isNested && error?.reason !== 'OVERLOADED') this.avoided = worker;
+  }
+
+  /** Only the owner can serve the call. */
+  override allowsExtraAttempt(): boolean {
+    return false;
+  }
+
+  /** `undefined` if the attempt after the pause would have no time for its reply, which names what the call waits for. */
+  private pause({ retryAfterMs = 0 }: RpcError, explain: () => RpcError): Step | undefined {
+    const { clock, random } = this.call.env;
+    const pauseMs = Math.max(retryAfterMs, backoffMs(BACKOFF, this.misses, random.float()));
+    return clock.nowMs() + 2 * pauseMs < this.endMs ? { pauseMs, explain } : undefined;
+  }
+
+  private pickWorker(route: WorkerRoute<RemoteWorker>): RemoteWorker | undefined {
+    const { random, router } = this.call.env;
+    const owner = this.usableOwner();
+    if (owner !== undefined) return owner;
+    const member = router.subsetOf(route) === undefined ? undefined : router.pick(route, undefined);
+    if (member?.usability === USABILITY.alive) return member;
+    // A demoted worker is unlikely to get the lease of a shard.
+    const others = route.workers.filter((worker) => isReachable(worker) && !worker.isDemoted);
+    if (others.length > 0) return others[random.int(others.length)];
+    const mayOwn = (worker: RemoteWorker): boolean => worker.isDraining && !worker.isSilent;
+    return router.pick(route, undefined) ?? (this.misses === 0 ? route.workers.find(mayOwn) : undefined);
+  }
+
+  /** A draining worker serves the shards that streams hold there, but gets a call only after a redirect to it. */
+  private usableOwner(): RemoteWorker | undefined {
+    const { env, method } = this.call;
+    const target = env.workers.get(this.target);
+    const isLingering = target?.isDraining === true && target !== this.avoided;
+    const owner = isLingering ? target : env.workers.get(this.owners[this.shard]);
+    if (owner === undefined || !owner.record.methods.some(({ name }) => name === method.name)) return undefined;
+    // The call waits for the handshake. Nothing else would keep the connection open until its next attempt.
+    const isUntried = owner.connection === 'idle' || owner.isDialing;
+    if (env.workers.connectsOnDemand && isUntried && owner.usability === USABILITY.alive) return owner;
+    if (owner.connection === 'idle') env.workers.connect(owner);
+    return (isLingering ? isResponsive(owner) : isReachable(owner)) ? owner : undefined;
+  }
+}
+
+/** Adds the shard of an input to the options of its call, before the input is encoded. May modify the options. */
+export function withShard(shardOf: ShardOf, input: unknown, options: ClusterCallOptions | undefined): ShardedOptions {
+  const shard = shardOf(input);
+  return options === undefined ? { shard } : Object.assign(options, { shard });
+}
+
+/** The worker that was last known to own the shard of a call, if it can get the call immediately. */
+export function knownOwner(
+  { workers, shardOwners }: CallEnvironment,
+  shardOf: ShardOf,
+  options: ShardedOptions | undefined,
+): RemoteWorker | undefined {
+  const owner = workers.get(shardOwners.get(shardOf)?.[options?.shard ?? 0]);
+  return owner !== undefined && isReachable(owner) ? owner : undefined;
+}
+
+type ShardOf = NonNullable<AnyMethod['shardOf']>;
+
+interface ShardedOptions extends ClusterCallOptions {
+  readonly shard?: number;
+}
+
+function endOfSearch({ env, deadlineMs }: CallView): number {
+  return Number.isFinite(deadlineMs) ? deadlineMs : env.clock.nowMs() + env.classTimeoutsMs.data;
+}
+
+/** An ejected worker counts as reachable, because no other worker can serve its shards. */
+function isReachable(worker: RemoteWorker): boolean {
+  return isResponsive(worker) && !worker.isDraining;
+}
+
+function isResponsive({ isSilent, connection }: RemoteWorker): boolean {
+  return !isSilent && connection === 'ready';
+}
+
+const BACKOFF = { baseMs: 2, maxMs: 200 };

@@ -1,0 +1,111 @@
+import { backoffMs, type RpcError } from '../../../base/index.js';
+import { type ClusterCallOptions, isLimited, SLOT_HEADER } from '../../../rpc/index.js';
+import type { WorkerRoute } from '../../balancing/route.js';
+import type { RemoteWorker } from '../../workers/remote-worker.js';
+import type { QueuedCall, Slot } from '../queue/subqueue.js';
+import { classify } from '../retry-rules.js';
+import { type Wait, type Wake, waitTimeout } from '../waiting-calls.js';
+import { Picker, type Step } from './picker.js';
+
+/** Lets a call wait in the client's queue for a slot or a usable worker. It keeps its position across all its attempts. */
+export class QueuedPicker extends Picker implements QueuedCall, Wait {
+  readonly mode = 'queued';
+  /** 0 until the call first enters the queue. */
+  sequence = 0;
+  needsSlot = false;
+  avoided: readonly RemoteWorker[] | undefined = undefined;
+  private wake: Wake | undefined = undefined;
+  private worker: RemoteWorker | undefined = undefined;
+  private slot: Slot | undefined = undefined;
+  private pauses = 0;
+  /** The worker's consecutive failures when the attempt was sent. */
+  private failuresBefore = 0;
+
+  pick(route: WorkerRoute<RemoteWorker>): Step {
+    const { env, method, options, failedAt } = this.call;
+    if (this.waitsForSlot(route)) return this.wait(true, failedAt);
+    const worker = env.queue.hasWaiting(method.name) ? undefined : env.router.pick(route, options, failedAt);
+    return worker === undefined || worker.connection === 'unavailable' ? this.wait(false, undefined) : worker;
+  }
+
+  override failOver(route: WorkerRoute<RemoteWorker>): Step | undefined {
+    const other = super.failOver(route);
+    return other !== undefined && this.waitsForSlot(route) ? this.wait(true, this.call.failedAt) : other;
+  }
+
+  /**
+   * Queues a call that was rejected as overloaded. It backs off first if a slot will not help: the worker grants none, or
+   * has reached a limit that grants do not cover, such as memory.
+   */
+  awaitSlot(error: RpcError, worker: RemoteWorker): Wait {
+    const { queue, backoff, random } = this.call.env;
+    this.needsSlot = true;
+    if (queue.mayGrant(worker) && (!this.isGranted || classify(error) === 'noSlot')) return this;
+    const pauseMs = Math.max(error.retryAfterMs ?? 0, backoffMs(backoff, this.pauses++, random.float()));
+    return { pauseMs, explain: () => waitTimeout(error) };
+  }
+
+  override onEnd(_worker: RemoteWorker, error: RpcError | undefined): void {
+    this.slot?.release(error !== undefined);
+    this.slot = undefined;
+  }
+
+  /** An extra attempt must not overtake calls that wait for a slot. */
+  override allowsExtraAttempt(): boolean {
+    return !(this.isGranted && this.call.env.queue.hasWaiting(this.call.method.name));
+  }
+
+  /** The calls of a batch fail together, which is one failure of the worker. */
+  override isFailureCounted({ outlier }: RemoteWorker): boolean {
+    return this.call.method.definition.batch !== undefined && outlier.failures > this.failuresBefore;
+  }
+
+  override headersFor(worker: RemoteWorker): ClusterCallOptions['headers'] {
+    const headers = this.call.options?.headers;
+    if (this.slot === undefined || worker !== this.worker) return headers;
+    const own: Record<string, string> = headers === undefined ? {} : { ...headers };
+    own[SLOT_HEADER] = String(this.slot.id);
+    return own;
+  }
+
+  // Methods of Wait and QueuedCall
+
+  subscribe(wake: Wake): () => void {
+    const { queue } = this.call.env;
+    const isNew = this.sequence === 0;
+    if (isNew) this.sequence = queue.nextSequence();
+    this.wake = wake;
+    return queue.add(this, isNew);
+  }
+
+  explain(): RpcError {
+    return this.call.env.queue.timeoutError(this.call);
+  }
+
+  grant(worker: RemoteWorker, slot: Slot | undefined): void {
+    this.worker = worker;
+    this.slot = slot;
+    this.failuresBefore = worker.outlier.failures;
+    this.isGranted = slot !== undefined;
+    this.wake?.(worker);
+  }
+
+  reject(error: RpcError): void {
+    this.wake?.(error);
+  }
+
+  /** An input stream cannot be resent after a rejection, so it acquires its slot first. */
+  private waitsForSlot(route: WorkerRoute<RemoteWorker>): boolean {
+    const { definition } = this.call.method;
+    const { kind } = definition;
+    const hasInputStream = kind === 'clientStream' || kind === 'bidiStream';
+    return route.isLimited || isLimited(definition) || this.needsSlot || hasInputStream;
+  }
+
+  /** The wait for a slot or, if `needsSlot` is false, for a usable worker. */
+  private wait(needsSlot: boolean, avoided: readonly RemoteWorker[] | undefined): Wait {
+    this.needsSlot ||= needsSlot;
+    this.avoided = avoided;
+    return this;
+  }
+}
