@@ -97,7 +97,7 @@ function afterFailure(record: JobRecord, report: FailureReport, circumstances: C
   if (isOfferedElsewhere) return { state: 'waiting', error };
 
   const failures = record.failures + 1;
-  // `maybeExecuted` does not count, because the error may come from a call that the handler made.
+  // `maybeExecuted` does not count, because a worker of 0.5.0 may have taken it from a call that the handler made.
   if (!isIdempotent(record)) {
     return { state: error.reason === 'DEADLINE' ? 'interrupted' : 'failed', atMs: wallMs, failures, error };
   }

@@ -31,6 +31,14 @@ describe('the error of a handler', () => {
     }
   });
 
+  it('of an operation is recognised if another copy of the package has created it', async () => {
+    const url = new URL('../../../../src/base/errors/errors.js?copy', import.meta.url);
+    const other: typeof import('../../../../src/base/errors/errors.js') = await import(url.href);
+    expect(other.RpcError).to.not.equal(RpcError);
+    expect(told(other.operationError('FORBIDDEN', 'no').copy())).to.include({ maybeExecuted: true });
+    expect(told(other.RpcError.of('FORBIDDEN', 'no'))).to.include({ maybeExecuted: false });
+  });
+
   it('of an operation becomes the handler’s own rejection in a copy with maybeExecuted: false', () => {
     const thrown = operationError('INPUT_INVALID', 'no').copy({ maybeExecuted: false });
     expect(told(thrown)).to.equal(thrown);
