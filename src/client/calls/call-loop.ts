@@ -153,7 +153,7 @@ export class CallLoop implements CallView {
   /** The other modes wait for a worker anyway. A balanced call does so only if it is interrupted. */
   private withoutWorker(step: Wait | RpcError, route: WorkerRoute<RemoteWorker>): Step {
     const error = step instanceof RpcError ? step : step.explain();
-    const isRunning = route.workers.some(({ isDraining, isMissing }) => !isDraining && !isMissing);
+    const isRunning = route.workers.some(({ standing }) => !standing.isDraining && standing.presence === 'running');
     if (isRunning || this.env.workers.justLapsed(route) !== undefined) this.interrupt(error);
     if (this.interruption !== undefined) {
       this.failedAt = undefined;

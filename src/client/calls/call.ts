@@ -153,7 +153,7 @@ export class ClusterCall implements Settle, UnaryAttempt, AttemptHandler {
 
   /** Whether an attempt is running at a responsive worker. */
   private expectsAnswer(): boolean {
-    return (this.mainRuns && this.worker?.isSilent === false) || this.extras.some(({ isSilent }) => !isSilent);
+    return this.running().some(({ standing }) => standing.responds);
   }
 
   private isRunning(): boolean {

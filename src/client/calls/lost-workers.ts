@@ -78,7 +78,7 @@ export class LostWorkers {
 
   /** A lapsed worker that responds counts as registered. */
   private isRegistered(loss: Loss): boolean {
-    return this.known(loss)?.isMissing === false;
+    return this.known(loss)?.standing.presence === 'running';
   }
 
   private known({ record }: Loss): RemoteWorker | undefined {
@@ -89,7 +89,8 @@ export class LostWorkers {
 
 /** Whether a call that may have taken down `lostCount` workers of a route may be sent to one more. */
 export function mayRiskAnother(lostCount: number, { workers }: WorkerRoute<RemoteWorker>): boolean {
-  return lostCount < 2 || 2 * (lostCount + 1) <= workers.filter(({ isMissing }) => !isMissing).length;
+  if (lostCount < 2) return true;
+  return 2 * (lostCount + 1) <= workers.filter(({ standing }) => standing.presence === 'running').length;
 }
 
 /** How long a call waits for a worker whose lease has expired. The worker may only be cut off from the directors. */

@@ -151,26 +151,6 @@ export class RemoteWorker implements Candidate {
     return this.openChannel?.latencyEwmaMs ?? 0;
   }
 
-  get isSilent(): boolean {
-    return !this.standing.responds;
-  }
-
-  get isDemoted(): boolean {
-    return this.standing.isDemoted;
-  }
-
-  get isAwaited(): boolean {
-    return this.standing.isAwaited;
-  }
-
-  get isMissing(): boolean {
-    return this.standing.presence !== 'running';
-  }
-
-  get isDraining(): boolean {
-    return this.standing.isDraining;
-  }
-
   /** Whether the connection is established, and a packet has arrived on it after this clock time. */
   hasRespondedSince(sinceMs: number): boolean {
     return this.openChannel?.hello !== undefined && this.openChannel.heardMs > sinceMs;

@@ -29,8 +29,8 @@ export class BalancedPicker extends Picker {
     if (this.hasAskedUnready) return undefined;
     const { env } = this.call;
     const responsive = workers.filter(
-      ({ unready, isDraining, isSilent, connection }) =>
-        unready !== undefined && !isDraining && !isSilent && connection !== 'unavailable',
+      ({ unready, standing, connection }) =>
+        unready !== undefined && !standing.isDraining && standing.responds && connection !== 'unavailable',
     );
     if (responsive.length === 0) return undefined;
     this.hasAskedUnready = true;
@@ -46,7 +46,7 @@ export class BalancedPicker extends Picker {
    */
   private awaitDemoted({ workers }: WorkerRoute<RemoteWorker>, error: RpcError): Wait | undefined {
     const { clock, random, silenceMs } = this.call.env;
-    if (!workers.some(({ isAwaited }) => isAwaited)) return undefined;
+    if (!workers.some(({ standing }) => standing.isAwaited)) return undefined;
     this.awaiting ??= { pauses: 0, endMs: clock.nowMs() + silenceMs, error };
     if (clock.nowMs() >= this.awaiting.endMs) return undefined;
     this.awaiting.error = error;

@@ -77,7 +77,7 @@ export class OwnerPicker extends Picker {
   override onEnd(worker: RemoteWorker, error: RpcError | undefined): void {
     // A closing shard accepts nested calls at intervals.
     const isNested = this.call.options?.context !== undefined;
-    if (worker.isDraining && !isNested && error?.reason !== 'OVERLOADED') this.avoided = worker;
+    if (worker.standing.isDraining && !isNested && error?.reason !== 'OVERLOADED') this.avoided = worker;
   }
 
   /** Only the owner can serve the call. */
@@ -99,9 +99,9 @@ export class OwnerPicker extends Picker {
     const member = router.subsetOf(route) === undefined ? undefined : router.pick(route, undefined);
     if (member?.usability === USABILITY.alive) return member;
     // A demoted worker is unlikely to get the lease of a shard.
-    const others = route.workers.filter((worker) => isReachable(worker) && !worker.isDemoted);
+    const others = route.workers.filter((worker) => isReachable(worker) && !worker.standing.isDemoted);
     if (others.length > 0) return others[random.int(others.length)];
-    const mayOwn = (worker: RemoteWorker): boolean => worker.isDraining && !worker.isSilent;
+    const mayOwn = ({ standing }: RemoteWorker): boolean => standing.isDraining && standing.responds;
     return router.pick(route, undefined) ?? (this.misses === 0 ? route.workers.find(mayOwn) : undefined);
   }
 
@@ -109,7 +109,7 @@ export class OwnerPicker extends Picker {
   private usableOwner(): RemoteWorker | undefined {
     const { env, method } = this.call;
     const target = env.workers.get(this.target);
-    const isLingering = target?.isDraining === true && target !== this.avoided;
+    const isLingering = target?.standing.isDraining === true && target !== this.avoided;
     const owner = isLingering ? target : env.workers.get(this.owners[this.shard]);
     if (owner === undefined || !owner.record.methods.some(({ name }) => name === method.name)) return undefined;
     // The call waits for the handshake. Nothing else would keep the connection open until its next attempt.
@@ -148,11 +148,11 @@ function endOfSearch({ env, deadlineMs }: CallView): number {
 
 /** An ejected worker counts as reachable, because no other worker can serve its shards. */
 function isReachable(worker: RemoteWorker): boolean {
-  return isResponsive(worker) && !worker.isDraining;
+  return isResponsive(worker) && !worker.standing.isDraining;
 }
 
-function isResponsive({ isSilent, connection }: RemoteWorker): boolean {
-  return !isSilent && connection === 'ready';
+function isResponsive({ standing, connection }: RemoteWorker): boolean {
+  return standing.responds && connection === 'ready';
 }
 
 const BACKOFF = { baseMs: 2, maxMs: 200 };
