@@ -66,7 +66,7 @@ export const RULES = {
   // That worker is not picked again until it is ready, except as an owner.
   unready: { balanced: PICK, queued: PICK, owner: UNAVAILABLE.owner },
   earlyData: { balanced: SAME_WORKER, queued: SAME_WORKER, owner: SAME_WORKER },
-  noCallId: { balanced: AWAIT_CALL_ID, queued: failOver('unlimited'), owner: backOff('token') },
+  noCallId: { balanced: AWAIT_CALL_ID, queued: AWAIT_CALL_ID, owner: AWAIT_CALL_ID },
   noStream: { balanced: failOver('free'), queued: failOver('unlimited'), owner: backOff('token') },
   atLimit: { balanced: AT_LIMIT, queued: AWAIT_SLOT, owner: AT_LIMIT },
   noSlot: { balanced: AWAIT_SLOT, queued: AWAIT_SLOT, owner: AT_LIMIT },
