@@ -19,8 +19,11 @@ export class Interruption {
   /** When a worker that serves the call was last seen in the registry. */
   private servedMs: number;
   private pauses = 0;
-  /** Whether the next attempt needs a token that it has not got yet. */
-  private needsToken = false;
+  /** Why the next attempt needs a token that it has not got yet: the last one was lost, or rejected at a limit. */
+  private needsToken: 'lost' | 'rejected' | undefined = undefined;
+  /** When a worker first rejected the call at a limit, and until when the call waits for a token after the last rejection. */
+  private firstRejectedMs: number | undefined = undefined;
+  private tokenWaitEndMs = 0;
   /** Whether no attempt may follow. The call then waits only to find out whether it has taken down its workers. */
   private isExhausted = false;
 
@@ -44,8 +47,9 @@ export class Interruption {
     attempts.countOnlyExecuted(error);
     this.isExhausted = attempts.retry(error, true, error.maybeExecuted ? 'free' : 'uncounted') === 'no';
     if (this.isExhausted) return undefined;
-    this.needsToken = rule.needsToken;
-    if (!this.needsToken) this.call.count('retries');
+    if (!rule.needsToken) this.call.count('retries');
+    else if (error.maybeExecuted) this.needsToken = 'lost';
+    else this.awaitToken();
     return isRepeated || rule.next === 'backOff' ? this.pause() : undefined;
   }
 
@@ -70,12 +74,11 @@ export class Interruption {
     const ended = lost.countEnded();
     const isSafe = this.mayRiskAnother(silent);
     if (!this.mayRiskAnother(ended) || (isSafe && this.isExhausted)) return this.finalError(ended);
-    // The budget protects the workers that remain. If all are alive, the retry adds no load to any of them.
-    if (isSafe && this.needsToken && budget.tokensMax > 0 && (silent === 0 || budget.withdraw())) {
-      this.needsToken = false;
+    if (isSafe && this.needsToken !== undefined && this.getsToken(silent)) {
+      this.needsToken = undefined;
       call.count('retries');
     }
-    if (isSafe && !this.needsToken) return undefined;
+    if (isSafe && this.needsToken !== 'lost') return this.needsToken === undefined ? undefined : this.pause();
     if (ended === silent || budget.tokensMax === 0) return this.finalError(ended);
     this.sinceMs = clock.nowMs();
     lost.probe();
@@ -99,10 +102,29 @@ export class Interruption {
     );
   }
 
+  /**
+   * Only successes earn tokens, so the calls that resume together after an outage could all wait for each other. The wait
+   * therefore lasts at most as long as the call has been rejected so far, which doubles the intervals between its attempts.
+   */
+  private awaitToken(): void {
+    const nowMs = this.call.env.clock.nowMs();
+    this.needsToken = 'rejected';
+    this.firstRejectedMs ??= nowMs;
+    this.tokenWaitEndMs = nowMs + (nowMs - this.firstRejectedMs);
+  }
+
+  /** Takes a token, or finds that the call may do without. */
+  private getsToken(silentCount: number): boolean {
+    const { budget, clock } = this.call.env;
+    if (this.needsToken === 'rejected') return budget.withdraw() || clock.nowMs() >= this.tokenWaitEndMs;
+    // The budget protects the workers that remain. If all are alive, the retry adds no load to any of them.
+    return budget.tokensMax > 0 && (silentCount === 0 || budget.withdraw());
+  }
+
   /** The error is not retryable if the call may have taken down too many workers. */
   private finalError(lostCount: number, otherwise = this.cause): RpcError {
     if (!this.mayRiskAnother(lostCount)) return this.lost.finalError(this.cause);
-    if (this.needsToken && this.call.env.budget.tokens < 1) this.call.count('retriesDenied');
+    if (this.needsToken !== undefined && this.call.env.budget.tokens < 1) this.call.count('retriesDenied');
     return otherwise;
   }
 

@@ -48,7 +48,7 @@ const MOVE_TO_CAPACITY: Rule = { next: 'pickWithCapacity', cost: 'free' };
 
 const RECONNECT: InterruptedRule = { next: 'pick', needsToken: false };
 const RUN_AGAIN: InterruptedRule = { next: 'pick', needsToken: true };
-const SLOW_DOWN: InterruptedRule = { next: 'backOff', needsToken: false };
+const SLOW_DOWN: InterruptedRule = { next: 'backOff', needsToken: true };
 
 /** The attempt has put no load on a worker, so a call that is prepared to wait has no limit on such attempts. */
 const UNAVAILABLE = {
