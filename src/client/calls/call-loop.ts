@@ -156,8 +156,9 @@ export class CallLoop implements CallView {
     const isRunning = route.workers.some(({ standing }) => !standing.isDraining && standing.presence === 'running');
     if (isRunning || this.env.workers.justLapsed(route) !== undefined) this.interrupt(error);
     if (this.interruption !== undefined) {
+      const next = this.interruption.onNoWorker(error, route);
       this.failedAt = undefined;
-      return this.interruption.onNoWorker(error, route);
+      return next;
     }
     if (step !== error || !this.attempts.hasRetried) return step;
     this.attempts.failed(error);
@@ -252,9 +253,10 @@ export class CallLoop implements CallView {
     };
     this.park(response, (outcome) => {
       if (outcome instanceof RemoteWorker) return this.handler.attempt(outcome);
-      this.picker.onEnd(worker, outcome ?? RpcError.of('NOT_CONNECTED', 'no response'));
+      const silence = RpcError.of('NOT_CONNECTED', `worker ${worker.record.id} does not respond`);
+      this.picker.onEnd(worker, silence);
       if (this.failedAt?.includes(worker) !== true) this.failedAt = [...(this.failedAt ?? []), worker];
-      this.take(outcome ?? interruption.pause(env.clock.nowMs() - interruption.sinceMs));
+      this.take(outcome ?? interruption.onSilence(silence));
     });
   }
 

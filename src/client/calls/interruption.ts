@@ -3,7 +3,7 @@ import type { WorkerRoute } from '../balancing/route.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
 import { ABSENCE_MS_MAX, type LostWorkers, mayRiskAnother } from './lost-workers.js';
 import type { CallView, Step } from './pickers/picker.js';
-import type { InterruptedRule } from './retry-rules.js';
+import { classify, type InterruptedRule, isUnreachable } from './retry-rules.js';
 
 /**
  * Tells an idempotent call how to get through an interruption of the network. The call waits until its deadline for a worker
@@ -53,11 +53,20 @@ export class Interruption {
     return isRepeated || rule.next === 'backOff' ? this.pause() : undefined;
   }
 
-  /** No worker can be picked. */
+  /** No worker can be picked, or none at which the call has not just failed. */
   onNoWorker(error: RpcError, { workers }: WorkerRoute<RemoteWorker>): Step {
     const nowMs = this.call.env.clock.nowMs();
+    // A lost connection explains why no worker is left, but not why those that are there take no calls.
+    const areUnreachable = isUnreachable(classify(this.cause)) && workers.every(({ unready }) => unready === undefined);
+    if (!areUnreachable && this.call.failedAt === undefined) this.cause = error;
     if (workers.length > 0) this.servedMs = nowMs;
     return nowMs - this.servedMs >= ABSENCE_MS_MAX ? error : this.pause();
+  }
+
+  /** The worker that was picked has not responded. */
+  onSilence(error: RpcError): Step {
+    if (!isUnreachable(classify(this.cause))) this.cause = error;
+    return this.pause(this.call.env.clock.nowMs() - this.sinceMs);
   }
 
   /** Begins a new round, in which a worker has to respond. */
@@ -86,7 +95,7 @@ export class Interruption {
   }
 
   /** @param waitedMs the part of the backoff that has passed already */
-  pause(waitedMs = 0): Step {
+  private pause(waitedMs = 0): Step {
     const { backoff, interrupted, random } = this.call.env;
     if (this.pauses === 0 && interrupted.count >= interrupted.countMax) {
       return this.explained(`${interrupted.count} calls already wait for a connection (rpc.queuedCallsMax)`);

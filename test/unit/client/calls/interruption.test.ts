@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import { RpcError } from '../../../../src/base/index.js';
+import { unreadyError } from '../../../../src/rpc/index.js';
 import { errorOf, FakeCluster, GET } from '../fake-cluster.js';
 
 /** One worker, whose first `connectFailures` calls find no connection. It runs `slots` calls at a time, for 50 ms each. */
@@ -38,5 +39,32 @@ describe('an interrupted call that a worker rejects at a limit', () => {
     const results = Promise.all(Array.from({ length: 500 }, () => cluster.client.unary(GET, {})));
     await cluster.clock.advance(30_000);
     expect(new Set(await results)).to.deep.equal(new Set(['ok']));
+  });
+});
+
+describe('the error of an interrupted call at its deadline', () => {
+  async function lostCall() {
+    const cluster = new FakeCluster({ workers: 1 });
+    const result = errorOf(cluster.client.unary(GET, {}, { timeoutMs: 5_000 }));
+    cluster.holder().fail('CONNECT_FAILED');
+    await cluster.clock.advance(100);
+    return { cluster, result };
+  }
+
+  it('names the unready worker that it has waited for since', async () => {
+    const { cluster, result } = await lostCall();
+    cluster.channel('w1').auto = ({ settle }) => settle.reject(unreadyError('no database'));
+    cluster.holder().calls.pop()!.settle.reject(unreadyError('no database'));
+    await cluster.clock.advance(4_900);
+    expect(await result).to.include({ reason: 'NO_WORKER' });
+    expect((await result).message).to.include('w1 is not ready: no database');
+  });
+
+  it('names the silence of a worker that was overloaded before', async () => {
+    const { cluster, result } = await lostCall();
+    cluster.holder().fail('OVERLOADED');
+    cluster.channel('w1').setState('unavailable');
+    await cluster.clock.advance(4_900);
+    expect(await result).to.include({ reason: 'NOT_CONNECTED', maybeExecuted: false });
   });
 });
