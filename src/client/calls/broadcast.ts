@@ -1,4 +1,4 @@
-import { type NodeId, RpcError } from '../../base/index.js';
+import { Attempts, type NodeId, RpcError } from '../../base/index.js';
 import {
   type CallerLifetime,
   type ClientInterceptor,
@@ -10,6 +10,9 @@ import {
 import type { RemoteWorker } from '../workers/remote-worker.js';
 import type { CallEnvironment } from './environment.js';
 import { recordFailure, recordSuccess } from './outcomes.js';
+import { responseWait } from './response-wait.js';
+
+type BroadcastRequest = ClientRequest<ClusterCallOptions>;
 
 /** The result of `callAllWorkers` at one worker: a value or an error. */
 export type WorkerResult<T = unknown> =
@@ -24,7 +27,7 @@ export async function broadcast(
   env: CallEnvironment,
   caller: CallerLifetime,
   candidates: readonly RemoteWorker[],
-  request: ClientRequest<ClusterCallOptions>,
+  request: BroadcastRequest,
   interceptors: readonly ClientInterceptor<ClusterCallOptions>[],
 ): Promise<WorkerResult[]> {
   const shared = interceptors.length > 0 ? request : encodedOnce(request);
@@ -34,7 +37,9 @@ export async function broadcast(
   const results = await Promise.all(
     workers.map(async (worker): Promise<WorkerResult | undefined> => {
       const id = worker.record.id;
-      const invoke = capturingChain<ClusterCallOptions>(caller, interceptors, (passed) => callOne(env, worker, passed));
+      const invoke = capturingChain<ClusterCallOptions>(caller, interceptors, (passed) =>
+        env.workers.isQuiet(worker) ? callAfterPing(env, worker, passed) : callOne(env, worker, passed),
+      );
       try {
         if (isMissing(worker) && !(await answersPing(env, worker, request.options))) return undefined;
         return { worker: id, ok: true, value: await invoke(shared) };
@@ -68,7 +73,7 @@ function isMissing({ standing }: RemoteWorker): boolean {
   return standing.presence !== 'running';
 }
 
-function encodedOnce(request: ClientRequest<ClusterCallOptions>): ClientRequest<ClusterCallOptions> {
+function encodedOnce(request: BroadcastRequest): BroadcastRequest {
   try {
     return { ...request, input: captureMessage(request.input) };
   } catch {
@@ -77,10 +82,21 @@ function encodedOnce(request: ClientRequest<ClusterCallOptions>): ClientRequest<
   }
 }
 
+/** The ping replaces a connection that has expired. No other worker can take the call, so a silent one gets it too. */
+async function callAfterPing(env: CallEnvironment, worker: RemoteWorker, request: BroadcastRequest): Promise<unknown> {
+  const { clock, waiting } = env;
+  const { options } = request;
+  const deadlineMs = clock.nowMs() + (options.timeoutMs || Number.POSITIVE_INFINITY);
+  const error = await waiting.pause({ attempts: Attempts.single(deadlineMs), options }, responseWait(env, worker));
+  if (error !== undefined) throw error;
+  const timeoutMs = options.timeoutMs && Math.max(deadlineMs - clock.nowMs(), Number.EPSILON);
+  return await callOne(env, worker, { ...request, options: { ...options, timeoutMs } });
+}
+
 function callOne(
   env: CallEnvironment,
   worker: RemoteWorker,
-  { method, input, options }: ClientRequest<ClusterCallOptions>,
+  { method, input, options }: BroadcastRequest,
 ): Promise<unknown> {
   return new Promise((resolve, reject) => {
     worker.countStart();

@@ -17,8 +17,9 @@ import { BalancedPicker } from './pickers/balanced.js';
 import { knownOwner, OwnerPicker } from './pickers/owner.js';
 import type { CallView, Picker, Step } from './pickers/picker.js';
 import { QueuedPicker } from './pickers/queued.js';
+import { responseWait } from './response-wait.js';
 import { classify, type Failure, isUnreachable, RULES, type Rule } from './retry-rules.js';
-import { closedError, type Wait, type Wake } from './waiting-calls.js';
+import { closedError, type Wait, type Wake, waitTimeout } from './waiting-calls.js';
 
 /**
  * Owns a call of any kind between its attempts. It asks a {@link Picker} for a worker, waits, and looks up in {@link RULES} what
@@ -78,9 +79,13 @@ export class CallLoop implements CallView {
     return this.env.router.route(this.method.name, this.options?.filter);
   }
 
-  /** Starts a call that has made no attempt. A draining client lets only the calls continue that have started. */
-  start(): void {
-    this.take(this.env.draining ? closedError() : undefined);
+  /**
+   * Starts a call that has made no attempt. A draining client lets only the calls continue that have started.
+   *
+   * @param picked the result of {@link pickFirst}
+   */
+  start(picked?: RemoteWorker): void {
+    this.take(this.env.draining ? closedError() : picked);
   }
 
   /** @param inputReusable false when the call's input cannot be sent a second time */
@@ -237,27 +242,32 @@ export class CallLoop implements CallView {
     return picker;
   }
 
+  /** No call is sent into a connection that is probably dead. After an interruption, every connection is in doubt. */
   private send(worker: RemoteWorker): void {
     const { env, interruption } = this;
-    if (interruption === undefined || worker.hasRespondedSince(interruption.sinceMs)) {
+    const isInDoubt = interruption !== undefined && !worker.hasRespondedSince(interruption.sinceMs);
+    if (!isInDoubt && !env.workers.isQuiet(worker)) {
       this.handler.attempt(worker);
       return;
     }
-    interruption.restart();
-    const response: Wait = {
-      explain: () => interruption.timeoutError(),
-      subscribe(wake) {
-        env.workers.probe(worker, (hasResponded) => wake(hasResponded ? worker : undefined));
-        return () => undefined;
-      },
-    };
-    this.park(response, (outcome) => {
+    const sinceMs = env.clock.nowMs();
+    interruption?.restart();
+    this.park(responseWait(env, worker, interruption && (() => interruption.timeoutError())), (outcome) => {
       if (outcome instanceof RemoteWorker) return this.handler.attempt(outcome);
       const silence = RpcError.of('NOT_CONNECTED', `worker ${worker.record.id} does not respond`);
       this.picker.onEnd(worker, silence);
-      if (this.failedAt?.includes(worker) !== true) this.failedAt = [...(this.failedAt ?? []), worker];
-      this.take(outcome ?? interruption.onSilence(silence));
+      this.take(outcome ?? this.afterSilence(worker, silence, sinceMs));
     });
+  }
+
+  /** The worker is suspected by now, so the next pick prefers others. The pause matters if the ping has failed immediately. */
+  private afterSilence(worker: RemoteWorker, error: RpcError, sinceMs: number): Step {
+    const { clock, backoff } = this.env;
+    if (this.interruption === undefined) {
+      return { pauseMs: Math.max(0, sinceMs + backoff.baseMs - clock.nowMs()), explain: () => waitTimeout(error) };
+    }
+    if (this.failedAt?.includes(worker) !== true) this.failedAt = [...(this.failedAt ?? []), worker];
+    return this.interruption.onSilence(error);
   }
 
   private park(wait: Wait, resume: Wake): void {

@@ -7,7 +7,15 @@ import {
   type Settle,
   type Timer,
 } from '../../base/index.js';
-import { type ClusterCallOptions, isSmallMessage, MethodCalls, type MethodRef } from '../../rpc/index.js';
+import {
+  type ClusterCallOptions,
+  isIdempotent,
+  isSmallMessage,
+  LANE_PAYLOAD_MAX,
+  MethodCalls,
+  type MethodRef,
+} from '../../rpc/index.js';
+import type { TrafficClass } from '../../transport/index.js';
 import type { RemoteWorker, UnaryAttempt } from '../workers/remote-worker.js';
 import { type AttemptHandler, CallLoop, pickFirst } from './call-loop.js';
 import type { CallEnvironment } from './environment.js';
@@ -139,7 +147,15 @@ export class ClusterCall implements Settle, UnaryAttempt, AttemptHandler {
       return;
     }
     if (worker === undefined) this.loop().start();
-    else this.send(worker, options);
+    else if (!env.workers.isQuiet(worker, this.startedAtMs) || this.servesAsPing()) this.send(worker, options);
+    // The channel would have given a large input the timeout of its traffic class.
+    else this.loop(isSmallMessage(this.input, LANE_PAYLOAD_MAX) ? 'data' : 'bulk').start(worker);
+  }
+
+  /** A call that can be retried, rescued or hedged risks no more on a dead connection than a ping does. */
+  private servesAsPing(): boolean {
+    const { attemptsMax, budget } = this.env;
+    return isIdempotent(this.method, this.options) && attemptsMax > 1 && budget.tokens >= 1;
   }
 
   private startHedge(options: ClusterCallOptions, afterMs: number): void {
@@ -241,9 +257,9 @@ export class ClusterCall implements Settle, UnaryAttempt, AttemptHandler {
     return calls;
   }
 
-  private loop(): CallLoop {
+  private loop(defaultClass: TrafficClass = 'data'): CallLoop {
     const { env, method, options, startedAtMs } = this;
-    const timeoutMs = env.classTimeoutsMs[options?.priority ?? 'data'];
+    const timeoutMs = env.classTimeoutsMs[options?.priority ?? defaultClass];
     this.lazyLoop ??= new CallLoop(env, method, options, startedAtMs, timeoutMs, this);
     return this.lazyLoop;
   }

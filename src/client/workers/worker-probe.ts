@@ -73,8 +73,9 @@ export class WorkerProbe {
   }
 
   /**
-   * Reports within 500 ms whether the worker has responded, and suspects it if not. Concurrent probes share one ping. It is
-   * not shared with {@link confirm}, because only a call's own deadline allows for a stall of this process.
+   * Reports within 500 ms, or 3 round trips if that is longer, whether the worker has responded, and suspects it if not.
+   * Concurrent probes share one ping. It is not shared with {@link confirm}, because only a call's own deadline allows for a
+   * stall of this process.
    */
   probe(done: ProbeCallback = () => undefined): void {
     if (this.waiting !== undefined) {
@@ -84,7 +85,7 @@ export class WorkerProbe {
     const waiting = [done];
     this.waiting = waiting;
     this.worker.isProbed = true;
-    this.ping(PROBE_TIMEOUT_MS, (error) => {
+    this.ping(Math.max(PROBE_TIMEOUT_MS, 3 * this.channel.rttMs()), (error) => {
       this.waiting = undefined;
       this.worker.isProbed = false;
       if (error?.reason === 'DEADLINE' && this.channel.state !== 'idle') this.worker.setSuspected(true);

@@ -1,4 +1,4 @@
-import { type NodeId, sameAddress, type Timer } from '../../base/index.js';
+import { type NodeId, STALL_MS, sameAddress, type Timer } from '../../base/index.js';
 import type { WorkerChange, WorkerRecord, WorkerTable } from '../../registry/index.js';
 import { ClassLatency, type NodeChannel } from '../../rpc/index.js';
 import { isHealthy, type WorkerRoute } from '../balancing/route.js';
@@ -55,6 +55,9 @@ export class WorkerSet {
   private readonly stopListening: (() => void)[];
   private timer: Timer | undefined;
   private checkedAtMs: number;
+  /** The wall-clock time when this process was last seen running, and the clock time when it last resumed after a pause. */
+  private runningWallMs: number;
+  private resumedMs = Number.NEGATIVE_INFINITY;
   private closed = false;
   /** Whether workers that are added now get a slow start. */
   private slowStarts = false;
@@ -63,6 +66,7 @@ export class WorkerSet {
     this.deps = deps;
     const { table, clock } = deps;
     this.checkedAtMs = clock.nowMs();
+    this.runningWallMs = clock.wallMs();
     this.host = {
       open: (worker) => this.open(worker),
       isSaturated: () => this.connections.isSaturated,
@@ -180,7 +184,26 @@ export class WorkerSet {
     if (!worker.retired && this.connections.request(worker) === undefined) channel.connect();
   }
 
-  /** Pings a worker, and reports within 500 ms whether it has responded. Concurrent probes share one ping. */
+  /**
+   * Whether a worker's connection is open, but nothing recent shows that it works. The worker may have died, or have given
+   * up on this process while that was paused. A handshake is proof enough, so a worker without a connection is not quiet.
+   */
+  isQuiet(worker: RemoteWorker, nowMs = this.deps.clock.nowMs()): boolean {
+    this.noticePause(nowMs);
+    return worker.isConnected && !worker.hasRespondedSince(Math.max(nowMs - QUIET_MS, this.resumedMs + STALL_MS));
+  }
+
+  /**
+   * Packets that have waited in the socket during a pause seem new just after it. Only the wall clock shows every pause,
+   * because the other one stands still while the machine is suspended.
+   */
+  private noticePause(nowMs: number): void {
+    const wallMs = this.deps.clock.wallMs();
+    if (wallMs - this.runningWallMs > QUIET_MS) this.resumedMs = nowMs;
+    this.runningWallMs = wallMs;
+  }
+
+  /** See {@link WorkerProbe.probe}. */
   probe(worker: RemoteWorker, done?: ProbeCallback): void {
     const probe = this.probeOf(worker);
     if (probe === undefined) done?.(false);
@@ -361,6 +384,7 @@ export class WorkerSet {
     // A long step means that this process was paused. Answers that arrived meanwhile have not been read yet.
     const stepMs = Math.min(nowMs - this.checkedAtMs, STEP_MAX_MS);
     this.checkedAtMs = nowMs;
+    this.noticePause(nowMs);
     this.deps.table.removeUnconfirmed(nowMs);
     const ended = this.demoted.check(nowMs);
     for (const { record } of ended) this.retire(record.id, false);
@@ -444,6 +468,8 @@ function sameProcess(a: WorkerRecord, b: WorkerRecord): boolean {
 }
 
 const CHECK_INTERVAL_MS = 100;
+/** A connection counts as working for this long after its last packet. */
+const QUIET_MS = 500;
 /** Maximum time that one check may add to a worker's silence. */
 const STEP_MAX_MS = 200;
 /** The share of its capacity that a worker gets at the beginning of its slow start. */
