@@ -45,7 +45,12 @@ describe('the workers of a cluster client', () => {
             cluster.add(worker, { instance: `r${instance}` });
           } else await cluster.clock.advance(ms);
           const held = cluster.everyChannel.reduce((sum, { calls: { length } }) => sum + length, 0);
-          expect(cluster.env.workers.outstanding()).to.equal(held);
+          // A call that waits for a ping counts at its worker too.
+          const isPinging = cluster.everyChannel.some(({ pings }) => pings.length > 0);
+          expect(cluster.env.workers.outstanding()).to.be.within(
+            held,
+            held + (isPinging ? cluster.env.waiting.size : 0),
+          );
         }
         for (const channel of cluster.everyChannel) channel.silent = false;
         for (const { pings } of cluster.everyChannel) for (const { settle } of pings.splice(0)) settle.resolve({});

@@ -1,0 +1,137 @@
+import { expect } from 'chai';
+import { defineActor, implementActor } from '../../../src/actors/index.js';
+import type { RpcError } from '../../../src/base/index.js';
+import type { Options } from '../../../src/config/index.js';
+import { bidiStream, clientStream, defineService, implement, serverStream, unary } from '../../../src/rpc/index.js';
+import { ActorCluster } from '../actors/actor-cluster.js';
+
+const Work = defineService('work', {
+  write: unary<unknown, string>(),
+  read: unary<void, string>({ idempotent: true }),
+  limited: unary<void, string>({ concurrency: 2 }),
+  list: serverStream<void, string>(),
+  upload: clientStream<number, string>(),
+  chat: bidiStream<number, string>(),
+  slow: unary<Uint8Array, string>(),
+});
+const Cell = defineActor('cell', { write: unary<void, string>() });
+
+async function start(count: number, options: Options = {}) {
+  const cluster = new ActorCluster(`quiet connections ${count}`, options);
+  const cells = implementActor(Cell, { state: () => 0, handlers: { write: () => 'ok' } });
+  const service = implement(Work, {
+    write: () => 'ok',
+    read: () => 'ok',
+    limited: () => 'ok',
+    async *list() {
+      yield 'ok';
+    },
+    async upload(parts) {
+      for await (const _ of parts);
+      return 'ok';
+    },
+    async *chat(parts) {
+      for await (const _ of parts) yield 'ok';
+    },
+    slow: () => cluster.sleep(3_000).then(() => 'ok'),
+  });
+  await cluster.begin(1, [cells]);
+  const workers = Array.from({ length: count }, (_, index) => cluster.worker(`w${index + 1}`, [service, cells]));
+  const client = cluster.client();
+  await cluster.pass(1_000);
+  const work = client.service(Work);
+  const last = async (stream: AsyncIterable<string>) => {
+    let message: string | undefined;
+    for await (message of stream);
+    return message;
+  };
+  const kinds: Record<string, () => Promise<unknown>> = {
+    plain: () => work.write(1),
+    idempotent: () => work.read(),
+    waitForReady: () => work.write(1, { waitForReady: true }),
+    limited: () => work.limited(),
+    actor: () => Cell.at(client, 'a').write(),
+    serverStream: () => last(work.list()),
+    clientStream: () => work.upload([1, 2]),
+    bidiStream: () => last(work.chat([1])),
+  };
+  /** Makes four calls of each kind concurrently, and returns their errors. */
+  const failures = async (): Promise<string[]> => {
+    const errors: string[] = [];
+    const calls = Object.entries(kinds).flatMap(([kind, call]) =>
+      Array.from({ length: 4 }, () => call().catch((error: RpcError) => errors.push(`${kind}: ${error.message}`))),
+    );
+    await cluster.run(Promise.all(calls));
+    return errors;
+  };
+  expect(await failures()).to.deep.equal([]);
+  const pings = () => client.stats().latencyMs.control.count;
+  return { cluster, client, work, workers, kinds, failures, pings };
+}
+
+describe('a call for a connection on which nothing has arrived recently, in virtual time', () => {
+  for (const dead of [0, 1]) {
+    it(`goes to the other worker if worker ${dead + 1} was killed 600 ms ago`, async () => {
+      const { cluster, workers, failures } = await start(2);
+      cluster.crash(workers[dead]!);
+      await cluster.pass(600);
+      expect(await failures()).to.deep.equal([]);
+    });
+  }
+
+  it('reports that it was not executed if its only worker is dead', async () => {
+    const { cluster, workers, work } = await start(1);
+    cluster.crash(workers[0]!);
+    await cluster.pass(600);
+    expect(await cluster.run(work.write(1).catch((error) => error))).to.include({ maybeExecuted: false });
+  });
+
+  for (const delayMs of [undefined, 0, 10, 200]) {
+    it(`succeeds ${delayMs === undefined ? 'immediately' : `${delayMs} ms`} after a pause beyond the idle timeout`, async () => {
+      const { cluster, client, failures } = await start(2);
+      cluster.process(client).pause();
+      await cluster.pass(45_000);
+      cluster.process(client).resume();
+      if (delayMs !== undefined) await cluster.pass(delayMs);
+      const everywhere = client.callAllWorkers('work.write', 1);
+      expect(await failures()).to.deep.equal([]);
+      expect((await cluster.run(everywhere)).map(({ ok }) => ok)).to.deep.equal([true, true]);
+    });
+  }
+
+  it('waits for a worker that is only paused', async () => {
+    const { cluster, workers, work } = await start(1);
+    cluster.process(workers[0]!).pause();
+    await cluster.pass(600);
+    const result = work.write(1);
+    await cluster.pass(1_500);
+    cluster.process(workers[0]!).resume();
+    expect(await cluster.run(result)).to.equal('ok');
+  });
+
+  it('shares one ping with the calls that are made with it', async () => {
+    const { cluster, work, pings } = await start(1);
+    await cluster.pass(600);
+    const before = pings();
+    await cluster.run(Promise.all([work.write(1), work.write(2), work.write(3)]));
+    expect(pings() - before).to.equal(1);
+  });
+
+  it('needs no ping if it can be retried, or once the connection is in use', async () => {
+    const { cluster, work, pings } = await start(1);
+    await cluster.pass(600);
+    const before = pings();
+    await cluster.run(work.read());
+    for (let count = 0; count < 10; count += 1) {
+      await cluster.pass(400);
+      await cluster.run(work.write(1));
+    }
+    expect(pings()).to.equal(before);
+  });
+
+  it('keeps the timeout of the bulk class if its input is large', async () => {
+    const { cluster, work } = await start(1, { network: { data: { timeoutMs: 2_000 }, bulk: { timeoutMs: 10_000 } } });
+    await cluster.pass(600);
+    expect(await cluster.run(work.slow(new Uint8Array(200_000)))).to.equal('ok');
+  });
+});
