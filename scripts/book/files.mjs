@@ -1,10 +1,12 @@
 import { includeCode } from './include-code.mjs';
 import { closeCodesTable, errorsPage, fillIn, layersGraph, limitsPage, modulesTable, optionsPage } from './pages.mjs';
+import { retryTable } from './retry-table.mjs';
 
 /** Maps the path of each fully or partly generated file to its expected text. */
-export function generatedFiles({ base, config, units, read }) {
+export function generatedFiles({ base, config, units, retryRules, read }) {
   return {
     ...chaptersWithCode(read),
+    'book/src/guide/errors.md': fillIn(read('book/src/guide/errors.md'), 'retry-table', retryTable(retryRules)),
     'book/src/reference/errors.md': errorsPage(base),
     'book/src/reference/limits.md': limitsPage(base.LIMITS, read('src/base/limits.ts')),
     'book/src/reference/options.md': optionsPage(config),

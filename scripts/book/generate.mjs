@@ -9,9 +9,10 @@ const root = join(fileURLToPath(import.meta.url), '../../..');
 const { UNITS } = createRequire(import.meta.url)('../../.ci/layers/table.cjs');
 const base = await import('../../dist/src/base/index.js');
 const config = await import('../../dist/src/config/index.js');
+const { RULES } = await import('../../dist/src/client/calls/retry-rules.js');
 const read = (path) => readFileSync(join(root, path), 'utf8');
 
-for (const [path, text] of Object.entries(generatedFiles({ base, config, units: UNITS, read }))) {
+for (const [path, text] of Object.entries(generatedFiles({ base, config, units: UNITS, retryRules: RULES, read }))) {
   if (existsSync(join(root, path)) && text === read(path)) continue;
   writeFileSync(join(root, path), text);
   console.log(`wrote ${path}`);

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { expect } from 'chai';
 import * as base from '../../../src/base/index.js';
+import { RULES } from '../../../src/client/calls/retry-rules.js';
 import * as config from '../../../src/config/index.js';
 import { FLAG, FRAME, STREAM_KIND } from '../../../src/rpc/wire/frame.js';
 import { PROJECT_ROOT, readProjectFile } from './project-root.js';
@@ -13,6 +14,7 @@ interface Generator {
     base: object;
     config: object;
     units: readonly object[];
+    retryRules: object;
     read(path: string): string;
   }): Readonly<Record<string, string>>;
 }
@@ -24,7 +26,7 @@ describe('pages made from tables in the code', () => {
   before(async () => {
     const url = pathToFileURL(join(PROJECT_ROOT, 'scripts/book/files.mjs')).href;
     const { generatedFiles } = (await import(url)) as Generator;
-    files = generatedFiles({ base, config, units: UNITS, read: readProjectFile });
+    files = generatedFiles({ base, config, units: UNITS, retryRules: RULES, read: readProjectFile });
   });
 
   it('are current (npm run book:generate writes them)', () => {
