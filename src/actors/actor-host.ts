@@ -51,6 +51,12 @@ export class ActorHost implements Attachment, ShardHost {
   /** Why the last membership could not begin or has failed. */
   private problem: { readonly message: string; readonly rejection: RpcError | undefined } | undefined;
   private readonly stopping = new AbortController();
+  /** Aborted when no call of this worker can need an actor any more. */
+  private readonly callsEnded = new AbortController();
+  /** During a drain, when its streams are cut. */
+  private leavesAtMs: number | undefined;
+  /** Set while a draining worker has a membership only to borrow shards. */
+  private borrowing: Promise<void> | undefined;
   private readonly settled = deferred<void>();
   private timer: Timer | undefined;
   private sweptAtMs = 0;
@@ -94,14 +100,22 @@ export class ActorHost implements Attachment, ShardHost {
   async drain(timeoutMs: number): Promise<void> {
     const { membership } = this;
     this.stopping.abort();
-    if (membership === undefined) return;
     // The end of a drain is reserved for releasing the last shards, so that no call is on its way when the worker closes.
-    membership.leave(timeoutMs - Math.min(timeoutMs / 20, HANDOVER_MS));
+    const graceMs = timeoutMs - Math.min(timeoutMs / 20, HANDOVER_MS);
+    this.leavesAtMs = this.worker.clock.nowMs() + graceMs;
+    if (membership === undefined) return;
+    membership.leave(graceMs);
     await Promise.race([this.released, membership.handedOver.promise]);
+  }
+
+  onCallsEnded(): void {
+    this.callsEnded.abort();
+    this.membership?.stopBorrowing();
   }
 
   async close(): Promise<void> {
     this.stopping.abort();
+    this.callsEnded.abort();
     this.timer?.cancel();
     if (this.membership === undefined) return;
     this.membership.end();
@@ -117,7 +131,10 @@ export class ActorHost implements Attachment, ShardHost {
     if (typeof key !== 'string') throw badKey(context);
     const number = shardOfKey(key);
     const shard = this.membership?.shards[number];
-    if (shard?.accepts(key, context, holdingMethod) !== true) throw this.redirection(number, context);
+    if (shard?.accepts(key, context, holdingMethod) !== true) {
+      if ((context as { readonly isOwnWork?: boolean }).isOwnWork === true) this.borrow(number);
+      throw this.redirection(number, context);
+    }
     const active = shard.actors.get(key);
     if (active !== undefined) return active;
     // Keys with lone surrogates would share their UTF-8 form, and so their state.
@@ -133,6 +150,22 @@ export class ActorHost implements Attachment, ShardHost {
       throw asRejection(RpcError.of('OVERLOADED', `the worker has ${actorsMax} active actors of ${name} (actorsMax)`));
     }
     return shard.activate(key, fingerprint);
+  }
+
+  /** On the last worker, or if all drain together, nobody else would take a shard that an in-flight call needs. */
+  private borrow(shard: number): void {
+    const { leavesAtMs, membership } = this;
+    if (leavesAtMs === undefined || this.callsEnded.signal.aborted) return;
+    if (membership !== undefined) {
+      membership.borrow(shard);
+      return;
+    }
+    // The call is retried, and so asks again if this fails.
+    this.borrowing ??= this.runMembership(this.callsEnded.signal, { shard, leavesAtMs })
+      .catch((error: unknown) => (this.callsEnded.signal.aborted ? undefined : this.report(error)))
+      .finally(() => {
+        this.borrowing = undefined;
+      });
   }
 
   private redirection(shard: number, context: CallContext): RpcError {
@@ -167,7 +200,7 @@ export class ActorHost implements Attachment, ShardHost {
     const { signal } = this.stopping;
     while (!signal.aborted) {
       try {
-        await this.runMembership();
+        await this.runMembership(signal);
       } catch (error) {
         if (!signal.aborted) this.report(error);
       }
@@ -175,25 +208,32 @@ export class ActorHost implements Attachment, ShardHost {
     }
   }
 
-  private async runMembership(): Promise<void> {
-    const { signal } = this.stopping;
+  /** @param loan set if a draining worker needs a shard after its handover */
+  private async runMembership(signal: AbortSignal, loan?: { shard: number; leavesAtMs: number }): Promise<void> {
     const { name, prefix, leaseMs } = this.settings;
     const { metadata } = await this.worker.client();
     const owners = await metadata.range({ prefix: `${prefix}owners/` }, { signal });
+    if (loan !== undefined && owners.items.some(({ key }) => key.startsWith(`${prefix}owners/members/`))) return;
     const lease = await metadata.lease(leaseMs, { signal, timeoutMs: leaseMs });
     const released = deferred<void>();
+    let membership: ShardMembership | undefined;
     try {
       if (signal.aborted) return;
-      this.membership = new ShardMembership(this, metadata, lease, owners);
+      membership = new ShardMembership(this, metadata, lease, owners);
+      this.membership = membership;
       this.released = released.promise;
-      await this.membership.run(() => {
+      if (loan !== undefined) {
+        membership.leave(loan.leavesAtMs - this.worker.clock.nowMs());
+        membership.borrow(loan.shard);
+      }
+      await membership.run(() => {
         this.problem = undefined;
         this.settled.resolve();
       });
       if (lease.lost.aborted) this.worker.logger.warn({ type: name, leaseMs }, 'the actors have lost their lease');
     } finally {
       await lease.revoke().catch(() => undefined);
-      this.membership = undefined;
+      if (this.membership === membership) this.membership = undefined;
       released.resolve();
     }
   }

@@ -14,6 +14,9 @@ import { type ActorStore, claimKey, metadataStore } from './store.js';
  *
  * An unready worker withdraws its member key, so the others divide the free shards. It keeps its claims on the shards
  * with active actors.
+ *
+ * A draining worker hands all its shards over. If no member is left to take them, it borrows those that its own calls need: it
+ * claims each for a moment, without being a member.
  */
 export class ShardMembership {
   /** The shards that this worker has claimed, by number. */
@@ -21,7 +24,7 @@ export class ShardMembership {
   readonly lease: MetadataLease;
   readonly store: ActorStore;
   readonly owners = new Owners();
-  /** Resolves after {@link leave}, when only lingering shards are left. */
+  /** Resolves after {@link leave}, when only lingering and borrowed shards are left. */
   readonly handedOver = deferred<void>();
   private readonly host: ShardHost;
   private readonly metadata: Metadata;
@@ -31,6 +34,8 @@ export class ShardMembership {
   private readonly claimedAtMs: number[] = [];
   /** The keys of workers that did not respond. One that was only paused writes new keys, and keeps those. */
   private readonly evicted = new WeakSet<OwnerRecord>();
+  /** The shards to borrow as soon as they are free. */
+  private readonly wanted = new Set<number>();
   private readonly ended = new AbortController();
   private changed = deferred<void>();
   private seenRevision = 0;
@@ -100,6 +105,19 @@ export class ShardMembership {
     this.wake();
   }
 
+  /** After {@link leave}, claims a shard for a moment, unless there is a member to take it. */
+  borrow(shard: number): void {
+    this.wanted.add(shard);
+    this.wake();
+  }
+
+  /** Lets the borrowed shards accept no more calls. */
+  stopBorrowing(): void {
+    this.wanted.clear();
+    for (const shard of this.shards) if (shard?.isBorrowed === true) shard.close();
+    this.wake();
+  }
+
   onMovable(): void {
     if (this.hasSurplus) this.wake();
   }
@@ -160,7 +178,19 @@ export class ShardMembership {
     this.claimedAtMs[number] = this.host.worker.clock.nowMs();
     this.shards[number]?.drop('its shard has lost its claim');
     const isOwn = entry?.lease === this.lease.id;
-    this.shards[number] = isOwn ? new Shard(this.host, this, number, entry.modRevision) : undefined;
+    const shard = isOwn ? new Shard(this.host, this, number, entry.modRevision) : undefined;
+    this.shards[number] = shard;
+    if (shard !== undefined && this.wanted.delete(number)) this.keepBriefly(shard);
+  }
+
+  /** The time is limited, so that the calls of other workers cannot prolong the drain. */
+  private keepBriefly(shard: Shard): void {
+    const giveBack = (): void => {
+      shard.isBorrowed = false;
+      this.wake();
+    };
+    shard.isBorrowed = true;
+    this.host.worker.clock.setTimer(BORROWED_MS, giveBack, { unref: true });
   }
 
   private async balance(onSettled: () => void): Promise<void> {
@@ -168,8 +198,11 @@ export class ShardMembership {
     while (!signal.aborted) {
       this.changed = deferred();
       const transaction = this.seenRevision < this.writtenRevision ? undefined : this.nextStep(onSettled);
-      if (this.isLeaving && this.shards.every((shard) => shard === undefined || shard.isReleased)) return;
-      if (this.isLeaving && this.shards.every((shard) => shard?.isLingering !== false)) this.handedOver.resolve();
+      if (this.isLeaving) {
+        const claimed = this.shards.filter((shard) => shard !== undefined);
+        if (this.wanted.size === 0 && claimed.every(({ isReleased }) => isReleased)) return;
+        if (claimed.every(({ isLingering, isBorrowed }) => isLingering || isBorrowed)) this.handedOver.resolve();
+      }
       try {
         const result = transaction && (await this.metadata.txn(transaction, WRITE));
         if (result?.succeeded === true) this.writtenRevision = result.revision;
@@ -219,10 +252,7 @@ export class ShardMembership {
         do: over.map(({ number }) => ({ delete: keyOf(number) })),
       };
     }
-    const keys = plans
-      .flatMap(({ claims }) => claims)
-      .slice(0, BATCH_MAX)
-      .map(keyOf);
+    const keys = [...plans.flatMap(({ claims }) => claims), ...this.shardsToBorrow()].slice(0, BATCH_MAX).map(keyOf);
     if (keys.length > 0) {
       const value = { json };
       return { if: keys.map((key) => ({ key, exists: false })), do: keys.map((put) => ({ put, value, lease })) };
@@ -233,6 +263,11 @@ export class ShardMembership {
       return { put: `${settings.prefix}owners/needs/${shard}`, value: { json: { ...writer, ...need } }, lease };
     });
     return needs.length === 0 ? undefined : { do: needs };
+  }
+
+  private shardsToBorrow(): number[] {
+    if (this.owners.members.size > 0) this.wanted.clear();
+    return [...this.wanted].filter((shard) => !this.owners.claims.has(shard));
   }
 
   private offerEmptyShards(): void {
@@ -246,7 +281,7 @@ export class ShardMembership {
     if (this.isLeaving || !members.includes(this.lease.id)) {
       const { leavesAtMs } = this;
       const graceMs = leavesAtMs === undefined ? settings.handlerTimeoutMs : leavesAtMs - worker.clock.nowMs();
-      for (const shard of own) shard.leave(Math.max(0, graceMs));
+      for (const shard of own) if (!shard.isBorrowed) shard.leave(Math.max(0, graceMs));
       return { claims: [], isSettled: true };
     }
     const owners = shards.map((shard) => this.owners.claims.get(shard)?.lease);
@@ -287,4 +322,6 @@ const BATCH_MAX = 64;
 const RETRY_MS = 100;
 /** Long enough for the calls that wait for a shard to find its owner. */
 const OWNED_MS_MIN = 1_000;
+/** Several times a client's maximum backoff. */
+const BORROWED_MS = 1_000;
 const PROBE_MS = 1_000;

@@ -36,6 +36,8 @@ export class Shard implements ActivationShard {
   readonly actors = new Map<string, Activation>();
   isOpen = true;
   isReleased = false;
+  /** Set while a draining worker keeps the shard open for nested calls, because no other worker takes it. */
+  isBorrowed = false;
   busyCount = 0;
   /** When the streams of a lingering shard are cut. */
   lingersUntilMs = 0;
@@ -84,7 +86,7 @@ export class Shard implements ActivationShard {
    * @param holdingMethod the call's method, if it is a stream that cannot resume
    */
   accepts(key: string, context: CallContext, holdingMethod: ActorMethod | undefined): boolean {
-    if (!this.isHeld) return false;
+    if (!this.isHeld || (this.isBorrowed && context.peer.role !== 'worker')) return false;
     if (!this.isOpen && !this.isTooUrgentToWait(context)) {
       if (context.headers[CHAIN_HEADER] === undefined || !this.acceptsNested(key)) return false;
     }

@@ -66,6 +66,8 @@ export interface AssembleClientOptions extends CommonParts {
   readonly slowStartMs: number;
   /** Whether every queued call reserves its slot, whatever `rpc.alwaysReserveSlots` says. Default false. @internal */
   readonly alwaysReserves?: boolean;
+  /** The id of the worker that the client belongs to, if any. @internal */
+  readonly ownId?: WorkerRecord['id'] | undefined;
 }
 
 /** The parts of a `ClusterClient`. */
@@ -185,6 +187,7 @@ function workerSet(
   return new WorkerSet({
     table,
     router,
+    ownId: options.ownId,
     isRegistryCurrent: () => watcher.isConnected,
     open: ({ address, id }) => open({ address, role: 'worker', id }),
     outliers: new OutlierDetector(settings.outlier),

@@ -76,6 +76,7 @@ export class NodeClient implements ClientOfNode {
       // A call without a reservation holds back its client's further requests for slots until it is answered. It would wait
       // forever for a nested call of the same client, which needs one of the slots that a pool lends to workers.
       alwaysReserves: runtime.identity.role === 'worker',
+      ownId: runtime.identity.role === 'worker' ? runtime.identity.id : undefined,
       // It knows no workers that it could ask where the directors have moved, but its node finds them.
       watching: directorsOnly ? { directorsOnly, gossipedDirectors: () => directors().map(formatAddress) } : undefined,
       // The application may close this client. The next use opens a new one.

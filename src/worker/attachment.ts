@@ -60,6 +60,8 @@ export interface Attachment {
   onReadinessChange?(): void;
   /** Called when the worker begins to drain. The worker waits for it at most `timeoutMs`, and keeps its client open that long. */
   drain(timeoutMs: number): Promise<void>;
+  /** Called in a drain when the worker's calls have ended, so that none of them can need the attachment. @internal */
+  onCallsEnded?(): void;
   /** Called last, with or without a drain, before the client of the worker is closed. It must not reject. */
   close(): void | Promise<void>;
 }

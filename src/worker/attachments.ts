@@ -59,6 +59,10 @@ export class Attachments {
     return this.settle(this.draining ?? [], timeoutMs);
   }
 
+  onCallsEnded(): void {
+    for (const attachment of this.all) attachment.onCallsEnded?.();
+  }
+
   /** Idempotent. */
   async close(): Promise<void> {
     this.closing ??= Promise.all(this.all.map((attachment) => attachment.close()));

@@ -337,6 +337,7 @@ export class Worker implements AsyncDisposable {
   /**
    * Shuts the worker down without losing calls. It hands its actors over, notifies the director, rejects new calls with
    * `DRAINING` (clients send them to other workers), waits at most `timeoutMs` for in-flight calls, and deregisters.
+   * Meanwhile, those calls can still reach the worker's own services and actors through `context.client`.
    * Then it releases the locks and resigns the leaderships of `client()` and `context.client`, after aborting their
    * `lost` signals, and closes.
    *
@@ -352,7 +353,7 @@ export class Worker implements AsyncDisposable {
     const leftMs = attachments.isEmpty ? timeoutMs : Math.max(0, endMs - clock.nowMs());
     await this.registration.drain();
     const leaving = this.gossip?.leave();
-    const hasAnswered = await this.server.drain({ timeoutMs: leftMs });
+    const hasAnswered = await this.finishCalls(leftMs);
     const idle = (attachments.isEmpty || (await attachments.drained(endMs - clock.nowMs()))) && hasAnswered;
     await reporting;
     this.jobs.close();
@@ -384,6 +385,21 @@ export class Worker implements AsyncDisposable {
 
   private get unready(): string | undefined {
     return this.causes.reason;
+  }
+
+  /** Rejects new calls, and resolves to whether the in-flight ones have ended within `timeoutMs`. */
+  private async finishCalls(timeoutMs: number): Promise<boolean> {
+    const { server, attachments } = this;
+    const { clock } = this.runtime;
+    const endMs = clock.nowMs() + timeoutMs;
+    const left = () => ({ timeoutMs: Math.max(0, endMs - clock.nowMs()) });
+    server.startDraining();
+    if (!attachments.isEmpty) await attachments.drained(timeoutMs);
+    server.endBackgroundWork();
+    const isIdle = await server.drain(left());
+    // Until now, other workers could still reach the actors that this one has kept for its calls.
+    attachments.onCallsEnded();
+    return isIdle && (await server.drain(left()));
   }
 
   private applyReadiness(): void {

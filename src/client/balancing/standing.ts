@@ -23,6 +23,8 @@ export interface WorkerFacts {
   /** Whether the worker is retired, unready or ejected. */
   readonly isExcluded: boolean;
   readonly isDraining: boolean;
+  /** Whether it is the draining worker of this client, which still serves the nested calls of its own handlers. */
+  readonly isLastResort: boolean;
   readonly hasLapsed: boolean;
   readonly liveness: Liveness;
   /** `undefined` unless the worker is demoted. */
@@ -47,7 +49,8 @@ export function standingOf(facts: WorkerFacts): Standing {
 }
 
 function tierOf(facts: WorkerFacts): Standing['tier'] {
-  const { evidence, connection, isSuspected } = facts;
+  const { evidence, connection } = facts;
+  const isSuspected = facts.isSuspected || facts.isLastResort;
   if (facts.isExcluded || facts.isDraining || connection === 'closed') return 'unusable';
   if (evidence !== undefined) {
     if (evidence !== 'responds' || connection !== 'ready') return 'unusable';

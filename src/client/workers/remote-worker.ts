@@ -1,4 +1,4 @@
-import { hashId } from '../../base/index.js';
+import { hashId, type NodeId } from '../../base/index.js';
 import { type Liveness, type WorkerRecord, workerWeight } from '../../registry/index.js';
 import { type NodeChannel, type NodeChannelState, readUnready } from '../../rpc/index.js';
 import { type Evidence, type Standing, standingOf } from '../balancing/standing.js';
@@ -34,6 +34,8 @@ export interface Demotion {
 
 /** What all workers of a client share. */
 export interface WorkerHost {
+  /** The id of the worker that this client belongs to, if any. */
+  readonly ownId?: NodeId | undefined;
   /** Creates the channel to a worker. */
   open(worker: RemoteWorker): NodeChannel;
   /** Whether the client is at its connection limit, and all its connections are in use. */
@@ -254,9 +256,12 @@ export class RemoteWorker implements Candidate {
   }
 
   private currentStanding(): Standing {
+    const isDraining = this.record.state === 'draining' || this.openChannel?.peerDraining === true;
+    const isOwn = this.record.id === this.host.ownId;
     return standingOf({
       isExcluded: this.retired || this.unready !== undefined || this.outlier.ejectedUntilMs !== 0,
-      isDraining: this.record.state === 'draining' || this.openChannel?.peerDraining === true,
+      isDraining: isDraining && !isOwn,
+      isLastResort: isDraining && isOwn,
       hasLapsed: this.lapse !== undefined,
       liveness: this.liveness,
       evidence: this.demotion?.evidence,

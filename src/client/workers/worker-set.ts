@@ -15,6 +15,8 @@ export interface WorkerSetDependencies
   extends Pick<ClientSizes, 'connectedMax' | 'meshMax'>,
     Pick<DemotedWorkersDependencies, 'clock' | 'logger' | 'lapsedMsMax' | 'isRegistryCurrent'> {
   readonly table: WorkerTable;
+  /** The id of the worker that this client belongs to, if any. */
+  readonly ownId?: NodeId | undefined;
   readonly router: Router<RemoteWorker>;
   readonly open: (record: WorkerRecord) => NodeChannel;
   readonly outliers: OutlierDetector;
@@ -68,6 +70,7 @@ export class WorkerSet {
     this.checkedAtMs = clock.nowMs();
     this.runningWallMs = clock.wallMs();
     this.host = {
+      ownId: deps.ownId,
       open: (worker) => this.open(worker),
       isSaturated: () => this.connections.isSaturated,
       onUsable: deps.onUsable,

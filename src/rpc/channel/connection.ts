@@ -41,7 +41,15 @@ import {
   writeTimestamp,
 } from '../wire/frame.js';
 import type { FrameFault } from '../wire/frame-reader.js';
-import { dialectOf, FEATURES, type HelloAck, PAUSE_FEATURE, PROTOCOL_VERSIONS, parseHelloAck } from '../wire/hello.js';
+import {
+  dialectOf,
+  FEATURES,
+  type HelloAck,
+  isSameWorker,
+  PAUSE_FEATURE,
+  PROTOCOL_VERSIONS,
+  parseHelloAck,
+} from '../wire/hello.js';
 import { DIALECT, type Dialect } from '../wire/marks.js';
 import { decodeMessage, type EncodedMessage, encodedBytes, encodeMessage } from '../wire/message.js';
 import { CallTable, ClientCall, type InFlightCall, watchSignals } from './call.js';
@@ -238,6 +246,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
         connection.close(CLOSE_CODES.EXCESSIVE_LOAD, 'the peer allows too few streams');
         return;
       }
+      lanes.isOwn = isSameWorker(this.options.identity, this.options.target);
       this.lanes = lanes;
       this.sendHello(lanes.control);
     }

@@ -142,6 +142,8 @@ export class ClientLanes {
   readonly control: ClientLane;
   /** Only TCP connections have one. */
   readonly starter: StarterLane | undefined;
+  /** Whether the connection leads from a worker's client to that worker. */
+  isOwn = false;
   private readonly data: readonly ClientLane[];
   private readonly compression: CompressionPolicy;
   /** Until the server's hello has arrived, methods are called by name, without compression or a timestamp. */
@@ -270,7 +272,8 @@ export class ClientLanes {
   ): number {
     const number = this.methodNumbers.get(name);
     const headers = options === undefined ? undefined : headersWithKey(name, options);
-    const flags = payloadFlags | (number === undefined ? FLAG.NAMED : 0) | (headers === undefined ? 0 : FLAG.HEADERS);
+    let flags = payloadFlags | (number === undefined ? FLAG.NAMED : 0) | (headers === undefined ? 0 : FLAG.HEADERS);
+    if (this.isOwn && options?.context !== undefined) flags |= FLAG.NESTED;
     const mark = beginFrame(out, type, this.sendsTimestamps ? flags | FLAG.TIMESTAMP : flags, id);
     if (this.sendsTimestamps) writeTimestamp(out, nowMs);
     writeCallHead(out, wireTimeout(deadlineMs, nowMs), number ?? nameBytes(name), headers);

@@ -21,7 +21,7 @@ import type { CallContext, Headers } from '../service.js';
 import { ANY_SLOT, SLOT_HEADER } from '../slot-service.js';
 import { unreadyError } from '../unready.js';
 import type { CallHead } from '../wire/frame.js';
-import { dialectOf, type Hello } from '../wire/hello.js';
+import { dialectOf, type Hello, isSameWorker } from '../wire/hello.js';
 import type { Dialect } from '../wire/marks.js';
 import type { AbandonedHandlers } from './abandoned-handlers.js';
 import type { RootContext } from './async-context.js';
@@ -53,6 +53,8 @@ export class ConnectionCalls implements MessageReceiver {
   readonly messageBytesMax: number;
   /** Which marks the client decodes. */
   readonly dialect: Dialect;
+  /** Whether the caller is this worker's own client. */
+  readonly isOwn: boolean;
   private readonly hello: Hello;
   private readonly callerClock: CallerClock | undefined;
   private readonly watched = new Map<number, StoppableCall>();
@@ -72,6 +74,7 @@ export class ConnectionCalls implements MessageReceiver {
     this.peerCalls = server.slots.join(peer.fingerprint);
     this.messageBytesMax = hello.messageBytesMax;
     this.dialect = dialectOf(hello);
+    this.isOwn = isSameWorker(server.identity, hello);
     this.hello = hello;
     this.callerClock = callerClock;
     this.deadlines = new DeadlineTimer(server.clock, (nowMs) => this.expire(nowMs));
@@ -127,7 +130,7 @@ export class ConnectionCalls implements MessageReceiver {
    * @throws RpcError why the call was rejected; the rejection is counted
    */
   admit(
-    { methodName, methodNumber, sentMs, timeoutMs, headers }: CallHead,
+    { methodName, methodNumber, sentMs, timeoutMs, headers, isNested }: CallHead,
     callId: number,
     trafficClass: TrafficClass,
     isChild = false,
@@ -139,7 +142,8 @@ export class ConnectionCalls implements MessageReceiver {
       const which = methodName === undefined ? 'with that number' : JSON.stringify(methodName);
       throw RpcError.of('METHOD_UNKNOWN', `${server.identity.id} serves no method ${which}`);
     }
-    if (server.draining && served.definition.isServedWhileDraining !== true) {
+    const isOwnWork = this.isOwn && this.isOfRunningWork(served, isNested);
+    if (server.draining && !isOwnWork && served.definition.isServedWhileDraining !== true) {
       server.counters.refusedDraining++;
       throw RpcError.of('DRAINING', `${server.identity.id} is draining`);
     }
@@ -167,6 +171,7 @@ export class ConnectionCalls implements MessageReceiver {
     capacity?.count(1, this.peer.fingerprint, key);
     call.capacity = capacity;
     call.isGranted = isGranted;
+    call.isOwnWork = isOwnWork;
     return call;
   }
 
@@ -375,6 +380,11 @@ export class ConnectionCalls implements MessageReceiver {
 
   // Private
 
+  /** Whether a call of the worker's own client belongs to work that a drain lets finish. Queued calls need the slot exchange. */
+  private isOfRunningWork({ isWork }: ServedMethod, isNested: boolean): boolean {
+    return isNested || !isWork || this.server.hasBackgroundWork === true;
+  }
+
   /**
    * Shortens the deadline of a call by the time that its request has waited in buffers.
    *
@@ -495,6 +505,8 @@ export interface CallServer
   readonly handlerLatency: ClassLatency;
   readonly clientFor: NonNullable<ServerOptions['clientFor']>;
   readonly draining: boolean;
+  /** Whether work outside handlers, such as the run of a schedule, may still call this worker through its own client. @internal */
+  readonly hasBackgroundWork?: boolean;
   /** Why the application's methods accept no calls. */
   readonly unready?: string | undefined;
   /** The number of in-flight calls, but at most 65,535, as it is sent with every reply. */
@@ -555,6 +567,8 @@ export class ServerCall implements CallContext {
   chargedPeer: PeerCalls | undefined = undefined;
   /** Whether a slot was reserved for the call before it was sent. */
   isGranted = false;
+  /** Whether this worker has made the call itself, for work that a drain lets finish. @internal */
+  isOwnWork = false;
   /** Set for a call that has come from the backlog. */
   onFinish: (() => void) | undefined = undefined;
   /** Set for a call with a stream whose client accepts heartbeats. */

@@ -15,6 +15,7 @@ import {
   type Stream,
   type StreamHandler,
 } from '../../transport/index.js';
+import type { CallPeer } from '../access-policy.js';
 import { DelayProbes } from '../messages/delay-probes.js';
 import { appendMessage } from '../messages/payload.js';
 import {
@@ -138,9 +139,14 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
 
   // Called by the server
 
-  /** Notifies the client that this node accepts no new calls. */
+  /** The peer of the worker's own client; `undefined` for any other connection. */
+  get ownPeer(): CallPeer | undefined {
+    return this.calls?.isOwn === true ? this.calls.peer : undefined;
+  }
+
+  /** Notifies the client that this node accepts no new calls. The worker's own client may still make nested ones. */
   sendGoingAway(): void {
-    this.sendEmpty(FRAME.GOING_AWAY);
+    if (this.ownPeer === undefined) this.sendEmpty(FRAME.GOING_AWAY);
     this.calls?.stopResumable(this.server.stopper);
   }
 
@@ -222,7 +228,7 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
       id: server.identity.id,
       role: server.identity.role,
       messageBytesMax: server.limits.messageBytesMax,
-      draining: server.draining,
+      draining: server.draining && this.ownPeer === undefined,
       ...(bulkPort === undefined ? {} : { bulkPort }),
     };
     appendMessage(lane.out, encodeMessage({ ...ack, methods: server.announcedMethods }));

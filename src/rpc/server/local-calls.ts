@@ -85,7 +85,7 @@ export class LocalCalls {
     if (slot !== undefined) all[SLOT_HEADER] = String(slot);
     if (fairnessKey !== undefined) all[FAIRNESS_HEADER] = fairnessKey;
     const head = { sentMs: Number.NaN, methodName: method, methodNumber: 0, timeoutMs, headers: all, payloadStart: 0 };
-    const call = this.calls.admit(head, 0, 'data', request.isChild);
+    const call = this.calls.admit({ isNested: false, ...head }, 0, 'data', request.isChild);
     call.peer = request.peer;
     this.calls.takeSlot(call);
     return new LocalCall(this.calls, call, new JobCall(request), request.input, receive);

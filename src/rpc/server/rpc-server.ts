@@ -89,6 +89,8 @@ export class CompleteRpcServer {
   /** @deprecated This is `undefined` when a function chooses it for each method. @hidden */
   readonly compression: CompressionPolicy | undefined;
   draining = false;
+  /** See {@link endBackgroundWork}. @internal */
+  hasBackgroundWork = true;
   /** Why the application's methods accept no calls; see {@link setUnready}. @internal */
   unready: string | undefined = undefined;
   private readonly open = new Set<ServerConnection>();
@@ -178,12 +180,27 @@ export class CompleteRpcServer {
     if (reason !== undefined) this.methods.rejectWaiting(asRejection(unreadyError(reason)));
   }
 
-  /** Rejects new calls with `DRAINING` from now on, and notifies the clients. */
+  /**
+   * Rejects new calls with `DRAINING` from now on, and notifies the clients. A worker still accepts the calls that its in-flight
+   * handlers make.
+   */
   startDraining(): void {
     if (this.draining) return;
     this.draining = true;
     for (const connection of this.open) connection.sendGoingAway();
-    this.grants.close();
+    this.grants.close(new Set([...this.open].map(({ ownPeer }) => ownPeer)));
+  }
+
+  /**
+   * From now on, a draining worker accepts only nested calls from its own client. Until then it accepts all of that client's
+   * calls, because those of a schedule's run have no parent call.
+   *
+   * @internal
+   */
+  endBackgroundWork(): void {
+    this.hasBackgroundWork = false;
+    // A subscription may have resumed here in the meantime.
+    for (const connection of this.open) if (connection.ownPeer !== undefined) connection.sendGoingAway();
   }
 
   /**

@@ -71,10 +71,6 @@ export class SlotDemands<Demand extends WaitingDemand> {
     if (byPeer?.size === 0) this.pools.delete(pool);
   }
 
-  clear(): void {
-    this.pools.clear();
-  }
-
   /** Whether a certificate holds at least 2 slots more than another one that waits for the pool. */
   exceedsShare(pool: SlotPool, fingerprint: string): boolean {
     if (!this.isFair) return false;

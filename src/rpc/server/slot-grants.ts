@@ -91,10 +91,12 @@ export class SlotGrants {
     return this.demands.isWanted(pool);
   }
 
-  /** Ends the exchanges with all clients, whose calls then wait for other workers. */
-  close(): void {
-    this.demands.clear();
-    for (const client of this.clients) this.remove(client);
+  /** Ends the exchanges with all clients but those `spared`. Their calls then wait for other workers. */
+  close(spared: ReadonlySet<CallPeer | undefined>): void {
+    const leaving = [...this.clients].filter(({ caller }) => !spared.has(caller));
+    // First, or the slots of one leaving client would go to the next.
+    for (const { requests } of leaving) for (const request of requests.values()) this.withdraw(request);
+    for (const client of leaving) this.remove(client);
   }
 
   /** Answers one client's requests for slots until they end. */

@@ -68,6 +68,8 @@ export const FLAG = {
   LATE: 0x08,
   /** REQUEST, OPEN: the head begins with the time on the client's clock. Sent to servers with the feature `clock`. */
   TIMESTAMP: 0x10,
+  /** REQUEST, OPEN: a handler makes the call. A worker sends it only to itself, so it needs no feature. */
+  NESTED: 0x20,
 } as const;
 
 /** Maximum number of lanes that a server accepts on one connection, including the control lane. */
@@ -191,6 +193,7 @@ export interface CallHead {
   headers: Readonly<Record<string, string>> | undefined;
   /** The offset at which the payload begins. */
   payloadStart: number;
+  isNested: boolean;
 }
 
 const head: CallHead = {
@@ -200,6 +203,7 @@ const head: CallHead = {
   methodNumber: -1,
   headers: undefined,
   payloadStart: 0,
+  isNested: false,
 };
 
 /** Appends a head, after its timestamp. `method` is the method's number, or with the flag NAMED its name in UTF-8. */
@@ -250,6 +254,7 @@ export function readCallHead(flags: number, bytes: Buffer, bodyStart: number, en
   }
   head.headers = undefined;
   head.payloadStart = at;
+  head.isNested = (flags & FLAG.NESTED) !== 0;
   if ((flags & FLAG.HEADERS) !== 0) readHeaders(bytes, at, end, head);
   return head;
 }

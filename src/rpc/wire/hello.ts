@@ -117,6 +117,14 @@ export function dialectOf({ features }: Pick<Hello, 'features'>): Dialect {
   return readsCollections ? DIALECT.COLLECTIONS : DIALECT.PLAIN;
 }
 
+/** Whether both ends of a connection are one worker. Workers may share a certificate, so only their ids tell. */
+export function isSameWorker(
+  own: Pick<Hello, 'id' | 'role'>,
+  peer: { id?: NodeId | undefined; role?: NodeRole | undefined },
+): boolean {
+  return own.role === 'worker' && peer.role === 'worker' && own.id === peer.id;
+}
+
 function identity(fields: Readonly<Record<string, unknown>>): { id: NodeId; role: NodeRole } {
   const role = NODE_ROLES.find((known) => known === fields.role);
   if (role === undefined) throw invalid('role');

@@ -4,6 +4,7 @@ import { type Standing, standingOf, type WorkerFacts } from '../../../../src/cli
 const CONNECTED: WorkerFacts = {
   isExcluded: false,
   isDraining: false,
+  isLastResort: false,
   hasLapsed: false,
   liveness: 'alive',
   evidence: undefined,
@@ -27,6 +28,7 @@ const TABLE: [string, Partial<WorkerFacts>, string][] = [
   ['has a closed channel', { connection: 'closed' }, 'unusable running responds'],
   ['is retired, unready or ejected', { isExcluded: true }, 'unusable running responds'],
   ['is draining', { isDraining: true }, 'unusable running responds isDraining'],
+  ['is draining and owns the client', { isLastResort: true }, 'suspected running responds'],
   ['gossip has declared failed', FAILED, 'unusable running isAwaited isDemoted'],
   ['has failed and responds', { ...FAILED, evidence: 'responds' }, 'confirmed running responds isDemoted'],
   ['has failed and stays silent', { ...FAILED, evidence: 'silent' }, 'unusable running isDemoted'],
