@@ -17,6 +17,7 @@ import { Queries } from './queries.js';
 import { queueRows } from './queue-rows.js';
 import { type CheckedRequest, checkRequest } from './requests.js';
 import { Submissions } from './submissions.js';
+import { UnsentClaims } from './unsent-claims.js';
 import { WorkerLinks } from './worker-links.js';
 import { WorkerRequests } from './worker-requests.js';
 
@@ -49,6 +50,8 @@ export class JobBroker {
     this.placement = new Placement(deps, this.links);
     this.claims = new Claims(deps, this.table, this.links, this.placement);
     const { table, quota, claims } = this;
+    const unsent = new UnsentClaims(clock, table.journal, claims, this.ended, () => this.dispatch());
+    claims.onSendable = (link) => unsent.watch(link);
     this.families = new Families(clock, table, claims);
     this.dispatcher = new Dispatcher(clock, table, quota, this.placement, claims);
     this.workers = new WorkerRequests(deps, table, quota, this.links, claims);

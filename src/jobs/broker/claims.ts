@@ -31,6 +31,8 @@ import type { WorkerLinks } from './worker-links.js';
 export class Claims {
   /** The current claim of each running job. */
   readonly running = new Map<JobEntry, Claim>();
+  /** Called when a claim has entered the link's outbox. */
+  onSendable: (link: WorkerLink) => void = () => undefined;
   private readonly deps: BrokerDependencies;
   private readonly table: JobTable;
   private readonly links: WorkerLinks;
@@ -98,6 +100,7 @@ export class Claims {
         if (!this.isCurrent(claim)) continue;
         claim.link.outbox.add(claim);
         claim.link.answer?.();
+        this.onSendable(claim.link);
       }
     };
     // After a failure, the next broker decides.

@@ -3,6 +3,7 @@ import { type AttemptOrder, BATCH_BYTES, type MethodOffer } from '../protocol/me
 import { WorkerIsolation } from './isolation.js';
 import type { JobEntry } from './job-queue.js';
 import { LentSlots } from './lent-slots.js';
+import { PollTiming } from './poll-timing.js';
 import { depthOf, type JobRecord } from './record.js';
 
 /** One attempt of a job on one worker. It holds a slot of the worker and of its key, even after a cancellation. */
@@ -30,6 +31,7 @@ export class WorkerLink {
   /** The tokens of the claims with `isParent`. */
   readonly parents = new Set<string>();
   readonly isolation = new WorkerIsolation();
+  readonly polls = new PollTiming();
   /** The claims that are committed and not yet sent. */
   readonly outbox = new Set<Claim>();
   offers = new Map<string, MethodOffer>();
@@ -74,7 +76,7 @@ export class WorkerLink {
 
   /** A child can also use the slots of parents, which could otherwise wait for it in all slots. */
   hasSlot(method: string, depth: number, nowMs: number): boolean {
-    if (this.isDraining || !this.isAwake(nowMs)) return false;
+    if (this.isDraining || !this.isAwake(nowMs) || this.polls.isOverdue(nowMs)) return false;
     const lentClaims = this.lentClaims.availableAt(depth);
     if (this.claims.size >= Math.min(LIMITS.jobsPerWorkerMax + lentClaims, CLAIMS_WITH_PARENTS_MAX)) return false;
     const busyUntilMs = lentClaims > 0 ? this.busyForChildrenUntilMs : this.busyUntilMs;

@@ -62,13 +62,19 @@ export class WorkerRequests {
     link.heardMs = this.deps.clock.nowMs();
     const sleep = link.claims.size === 0 && link.heardMs - link.usedMs > IDLE_MS;
     if (sleep) this.links.forget(link);
-    const start = link.send(({ entry, record }) => this.table.messageOf(entry, record));
+    link.polls.onReply(link.heardMs);
+    // Suppose that the worker was killed while its poll was held. Jobs in this reply would be interrupted, although they have
+    // never started. So a quiet worker gets them in the reply to its next poll.
+    const start = link.polls.isQuiet(link.heardMs)
+      ? []
+      : link.send(({ entry, record }) => this.table.messageOf(entry, record));
     return { session, start, stop, lost, parents: [...link.parents], sleep };
   }
 
   async report({ instance, reports, checks = [], ready }: ReportRequest, peer: CallPeer): Promise<ReportReply> {
     const { journal } = this.table;
     const link = this.links.byName.get(`${peer.id} ${instance}`);
+    link?.polls.onReport(this.deps.clock.nowMs());
     const postponed: string[] = [];
     let knowsAll = true;
     for (const report of reports) {
@@ -159,6 +165,7 @@ export class WorkerRequests {
     link.sequence = request.sequence;
     link.isDraining = request.isDraining;
     link.heardMs = this.deps.clock.nowMs();
+    link.polls.onPoll(link.heardMs);
     if (request.offers !== undefined) link.offers = new Map(request.offers.map((offer) => [offer.method, offer]));
     if (this.table.journal.outOfSpace === undefined) this.returnUndelivered(link, request);
     this.claims.offerAll(link);
