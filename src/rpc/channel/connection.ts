@@ -55,6 +55,7 @@ import { decodeMessage, type EncodedMessage, encodedBytes, encodeMessage } from 
 import { CallTable, ClientCall, type InFlightCall, watchSignals } from './call.js';
 import { type ClientLane, type ClientLaneOwner, ClientLanes, ReplyStream } from './lane.js';
 import type { ChannelOptions } from './options.js';
+import { TimestampClock } from './timestamp-clock.js';
 
 /**
  * The client's side of one connection: the hello, the lanes and the in-flight calls. It does not reconnect; that is the
@@ -88,6 +89,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
   private postponedMs = Number.NEGATIVE_INFINITY;
   private readonly owner: ConnectionOwner;
   private readonly deadlines: DeadlineTimer;
+  private readonly timestamps: TimestampClock;
   private readonly withdrawn = new WithdrawnIds();
   private readonly freeId = (id: number): void => void this.calls.remove(id);
   /** The number of calls with their own stream that this connection has carried. */
@@ -101,6 +103,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     this.calls = new CallTable(options.allCalls);
     this.unread = new UnreadStreams(options.clock, options.unreadStreamsMax[socket], () => owner.onWornOut(this));
     this.probes = new DelayProbes(options.clock);
+    this.timestamps = new TimestampClock(options.clock);
     this.readMs = options.clock.nowMs();
     this.deadlines = new DeadlineTimer(options.clock, (nowMs) => this.expire(nowMs));
   }
@@ -241,7 +244,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     const early = connection.state === 'early';
     this.state = early ? 'early' : 'open';
     if (this.lanes === undefined) {
-      const lanes = ClientLanes.open(connection, this, this.options.lanes, this.options.compression);
+      const lanes = ClientLanes.open(connection, this, this.options.lanes, this.options.compression, this.timestamps);
       if (lanes === undefined) {
         connection.close(CLOSE_CODES.EXCESSIVE_LOAD, 'the peer allows too few streams');
         return;
@@ -383,7 +386,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
   private sendClock(): void {
     const lane = (this.lanes as ClientLanes).control;
     const mark = beginFrame(lane.out, FRAME.CLOCK, 0, 0);
-    writeTimestamp(lane.out, this.options.clock.nowMs());
+    writeTimestamp(lane.out, this.timestamps.at(this.options.clock.nowMs()));
     endFrame(lane.out, mark);
     lane.written(mark, true);
   }

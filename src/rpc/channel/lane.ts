@@ -36,6 +36,7 @@ import {
 import { type FrameFault, type FrameSink, RpcFrameReader } from '../wire/frame-reader.js';
 import { CLOCK_FEATURE, type HelloAck } from '../wire/hello.js';
 import { type EncodedMessage, encodedBytes } from '../wire/message.js';
+import type { TimestampClock } from './timestamp-clock.js';
 
 /** The client's side of a lane: a stream that stays open and carries the frames of many calls. */
 export class ClientLane implements StreamHandler {
@@ -149,6 +150,7 @@ export class ClientLanes {
   /** Until the server's hello has arrived, methods are called by name, without compression or a timestamp. */
   private readonly methodNumbers = new Map<string, number>();
   private mayCompress = false;
+  private readonly timestamps: TimestampClock;
   private sendsTimestamps = false;
   private cursor = 0;
 
@@ -157,7 +159,9 @@ export class ClientLanes {
     data: readonly ClientLane[],
     starter: StarterLane | undefined,
     compression: CompressionPolicy,
+    timestamps: TimestampClock,
   ) {
+    this.timestamps = timestamps;
     this.starter = starter;
     this.control = control;
     this.data = data;
@@ -173,6 +177,7 @@ export class ClientLanes {
     owner: ClientLaneOwner,
     count: number,
     compression: CompressionPolicy,
+    timestamps: TimestampClock,
   ): ClientLanes | undefined {
     const control = openLane(connection, owner, 'control');
     const data: ClientLane[] = [];
@@ -184,7 +189,7 @@ export class ClientLanes {
     // A single lane delivers all calls in order, which a second one would break.
     const hasStarter = connection.protocol === 'tcp' && count > 1 && 1 + count < LANES_MAX;
     const starter = hasStarter ? new StarterLane(connection, owner, data[0] as ClientLane) : undefined;
-    return new ClientLanes(control, data, starter, compression);
+    return new ClientLanes(control, data, starter, compression, timestamps);
   }
 
   /** Whether the data lane of the latest request has unsent bytes. */
@@ -274,8 +279,10 @@ export class ClientLanes {
     const headers = options === undefined ? undefined : headersWithKey(name, options);
     let flags = payloadFlags | (number === undefined ? FLAG.NAMED : 0) | (headers === undefined ? 0 : FLAG.HEADERS);
     if (this.isOwn && options?.context !== undefined) flags |= FLAG.NESTED;
-    const mark = beginFrame(out, type, this.sendsTimestamps ? flags | FLAG.TIMESTAMP : flags, id);
-    if (this.sendsTimestamps) writeTimestamp(out, nowMs);
+    const sentMs = this.sendsTimestamps ? this.timestamps.ofCall(nowMs) : Number.NaN;
+    const hasTimestamp = !Number.isNaN(sentMs);
+    const mark = beginFrame(out, type, hasTimestamp ? flags | FLAG.TIMESTAMP : flags, id);
+    if (hasTimestamp) writeTimestamp(out, sentMs);
     writeCallHead(out, wireTimeout(deadlineMs, nowMs), number ?? nameBytes(name), headers);
     return mark;
   }

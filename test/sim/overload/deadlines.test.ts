@@ -45,6 +45,19 @@ describe('a request that waits in a buffer', () => {
     });
   }
 
+  it('is still recognised after its client was suspended', async () => {
+    const loaded = await LoadedCluster.start('suspended');
+    const client = await loaded.client();
+    loaded.cluster.process(client).nowMs = () => loaded.nowMs - 4_000;
+    loaded.call(client, 'cheap');
+    await loaded.finish(6_000);
+    loaded.call(client, 'computing').size = 20;
+    await loaded.cluster.clock.advance(10);
+    const { runs, deadlineMs } = loaded.call(client, 'cheap');
+    await loaded.finish();
+    expect(runs[0]!.deadlineMs).to.be.closeTo(deadlineMs, 3);
+  });
+
   it('is served by a worker that drains after reading it', async () => {
     const loaded = await LoadedCluster.start('drain');
     const calls = loaded.burst(100, await loaded.client(), 'computing', { timeoutMs: 5_000 });

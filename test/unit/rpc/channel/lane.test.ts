@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { SendBuffer } from '../../../../src/base/index.js';
 import { ClientLane, type ClientLaneOwner, ClientLanes } from '../../../../src/rpc/channel/lane.js';
+import type { TimestampClock } from '../../../../src/rpc/channel/timestamp-clock.js';
 import type { Connection, Stream } from '../../../../src/transport/index.js';
 
 describe('the requests of one event-loop iteration on a lane', () => {
@@ -40,7 +41,8 @@ describe('the lanes of a connection', () => {
       return { out, flush: () => out.clear(), setHandler: () => undefined };
     };
     const compression = { algorithm: 'gzip', aboveBytes: 0, streamsAboveBytes: 0 } as const;
-    const lanes = ClientLanes.open({ openStream } as unknown as Connection, {} as ClientLaneOwner, 4, compression)!;
+    const [connection, timestamps] = [{ openStream } as unknown as Connection, {} as TimestampClock];
+    const lanes = ClientLanes.open(connection, {} as ClientLaneOwner, 4, compression, timestamps)!;
     const lanesUsed = (isOnlyCall: boolean) => new Set(Array.from({ length: 8 }, () => lanes.next(isOnlyCall))).size;
     expect([lanesUsed(false), lanesUsed(true)]).to.deep.equal([4, 1]);
   });
