@@ -37,6 +37,12 @@ export interface Connection {
   readonly heardMs?: number;
   /** Suspends the idle timeout until `untilMs` on the node's clock, for a peer that is alive but cannot send. */
   keepOpen?(untilMs: number): void;
+  /**
+   * On a client: whether the peer may have ended the open connection at its idle timeout, as after a long pause of this process.
+   *
+   * @internal
+   */
+  readonly mayHaveExpired?: boolean;
   /** The smoothed round-trip time in milliseconds; 0 before the first sample. */
   rttMs(): number;
   /**

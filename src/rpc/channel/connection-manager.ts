@@ -31,7 +31,7 @@ export interface ChannelCounters {
   /** Established connections that were resumed with a session ticket, and those that offered 0-RTT data. */
   resumed: number;
   earlyData: number;
-  /** Connections that were replaced because of their age or the number of their streams. */
+  /** Connections that were replaced because of their age, the number of their streams, or a long pause of this process. */
   rotations: number;
   /** Calls that were retried after a failure. */
   retries: number;
@@ -116,6 +116,17 @@ export class ConnectionManager implements ConnectionOwner {
     return count;
   }
 
+  /**
+   * Returns the connection for a new call. If the current one may have expired, the call has to wait for its replacement.
+   * In-flight calls stay on it, because it may also be intact.
+   */
+  forNewCall(): ClientConnection | undefined {
+    const { current } = this;
+    if (current?.mayHaveExpired !== true) return current;
+    if (this.dialing === undefined) this.rotate();
+    return undefined;
+  }
+
   /** Connects if the manager is idle. After a failure, the next attempt follows after the backoff. */
   start(): void {
     if (this.state !== 'idle') return;
@@ -179,6 +190,7 @@ export class ConnectionManager implements ConnectionOwner {
     const { bulkPort } = main;
     const { id } = main.ack;
     if (bulkPort === undefined) return main;
+    if (this.bulk?.mayHaveExpired === true) this.onWornOut(this.bulk);
     if (this.bulk === undefined) {
       // Behind a port mapping, the same port of the same host may belong to another node.
       const address = { host: (main.remote ?? target.address).host, port: bulkPort };
@@ -207,6 +219,7 @@ export class ConnectionManager implements ConnectionOwner {
   divertsToBulk(method: string): boolean {
     const left = this.bulkCallsLeft.size === 0 ? undefined : this.bulkCallsLeft.get(method);
     if (left === undefined || this.bulk?.ack === undefined || this.bulk.calls.size >= DIVERTED_CALLS_MAX) return false;
+    if (this.bulk.mayHaveExpired) return false;
     if (left > 1) this.bulkCallsLeft.set(method, left - 1);
     else this.bulkCallsLeft.delete(method);
     return true;
@@ -298,6 +311,7 @@ export class ConnectionManager implements ConnectionOwner {
     } else if (connection === this.dialing) {
       this.dialing = undefined;
       this.counters.connectFailures++;
+      this.retireIfExpired();
       if (this.current !== undefined) this.schedule(() => this.dial());
       else if (!this.restoreSuspect()) this.unavailable(reason);
     } else if (connection === this.current) {
@@ -392,6 +406,14 @@ export class ConnectionManager implements ConnectionOwner {
     this.current = suspect.connection;
     this.use(suspect.connection);
     return true;
+  }
+
+  /** Without a replacement, calls must fail or wait as they do without any connection. */
+  private retireIfExpired(): void {
+    const { current } = this;
+    if (current?.mayHaveExpired !== true) return;
+    this.current = undefined;
+    this.retire(current);
   }
 
   private retire(connection: ClientConnection): void {

@@ -116,6 +116,11 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     return Math.max(this.connection?.heardMs ?? this.readMs, this.stallEndedMs);
   }
 
+  /** Whether a new call could be lost, because the peer may have ended the connection at its idle timeout. */
+  get mayHaveExpired(): boolean {
+    return this.connection?.mayHaveExpired === true;
+  }
+
   get remote(): SocketAddress | undefined {
     return this.connection?.remote;
   }

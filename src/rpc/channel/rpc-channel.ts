@@ -364,7 +364,7 @@ export class CompleteRpcChannel implements Caller {
     deadlineMs: number,
     settle: Settle,
   ): void {
-    const { current } = this.connections;
+    const current = this.connections.forNewCall();
     const isUsable = current !== undefined && canCarry(current, method, options);
     let obstacle: ReturnType<ClientConnection['start']>;
     if (isUsable && options?.priority === 'bulk') obstacle = 'needsStream';

@@ -81,7 +81,8 @@ export class StreamCalls {
   private startUnary(main: ClientConnection, call: LargeCall, wasQueued: boolean): void {
     const { connections, admission, latency, uploads } = this;
     const { method, input, options, deadlineMs, settle } = call;
-    const carrier = connections.bulkConnection(main);
+    // A queued call may start long after it was admitted.
+    const carrier = main.mayHaveExpired ? connections.forNewCall() : connections.bulkConnection(main);
     const fail = (error: unknown) => settle.reject(RpcError.from(error));
     if (carrier === undefined || carrier.state === 'connecting' || carrier.state === 'early') {
       const proceed = () => this.startUnary(connections.current ?? main, call, wasQueued);
@@ -206,7 +207,7 @@ export class StreamCalls {
       const open = () => {
         const rejection = admission.rejection(options, deadlineMs);
         if (rejection !== undefined) return reject(rejection);
-        const { current } = connections;
+        const current = connections.forNewCall();
         if (current === undefined || !canCarry(current, method, gated)) {
           return admission.waitOrFail(method, gated, deadlineMs, open, reject);
         }

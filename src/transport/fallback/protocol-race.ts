@@ -113,6 +113,10 @@ export class ProtocolRace implements Connection {
     return Math.max((this.chosen ?? this.first).heardMs ?? 0, this.tcpAnsweredMs);
   }
 
+  get mayHaveExpired(): boolean {
+    return this.chosen?.mayHaveExpired === true;
+  }
+
   rttMs(): number {
     return this.chosen?.rttMs() ?? 0;
   }

@@ -38,6 +38,8 @@ export class MemoryConnection implements Connection, MemoryStreamCarrier {
   handler: ConnectionHandler;
   handshake: MemoryHandshake = NO_HANDSHAKE;
   heardMs: number;
+  /** @internal */
+  mayHaveExpired = false;
   /** 0-RTT data that has arrived at a paused server. */
   private readonly unread: (readonly Frame[])[] = [];
   /** The other side, set once the server has received the client's hello. */

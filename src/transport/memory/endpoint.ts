@@ -9,6 +9,7 @@ import {
   type NodeEndpoint,
 } from '../endpoint.js';
 import { EndpointCounters } from '../endpoint-counters.js';
+import { USABLE_SHARE } from '../idle-expiry.js';
 import type { SessionStore } from '../session-store.js';
 import { MemoryConnection, type MemoryConnectionHost, type PacketNetwork } from './connection.js';
 import { ClientHandshake, type ClientHello, reasonToReject, ServerHandshake } from './handshake.js';
@@ -50,6 +51,8 @@ export class MemoryEndpoint implements NodeEndpoint, MemoryConnectionHost {
   private acceptHandler: ((connection: Connection) => ConnectionHandler) | undefined;
   private readonly live = new Set<MemoryConnection>();
   private closed = false;
+  /** On the network's clock. */
+  private pausedMs: number | undefined;
   /** @deprecated Internal. @hidden */
   denied: ReadonlySet<string> = new Set();
 
@@ -181,12 +184,19 @@ export class MemoryEndpoint implements NodeEndpoint, MemoryConnectionHost {
    * idle timeouts expire.
    */
   standStill(): void {
+    this.pausedMs ??= this.network.clock.nowMs();
     for (const connection of this.live) connection.other?.onPeerUnreachable('standstill');
   }
 
   /** Ends {@link standStill}. */
   goOn(): void {
-    for (const connection of this.live) connection.other?.onPeerReachable('standstill');
+    const nowMs = this.network.clock.nowMs();
+    const isExpired = nowMs - (this.pausedMs ?? nowMs) >= USABLE_SHARE * this.options.idleTimeoutMs;
+    this.pausedMs = undefined;
+    for (const connection of this.live) {
+      connection.other?.onPeerReachable('standstill');
+      if (isExpired && connection.state === 'open') connection.mayHaveExpired = true;
+    }
   }
 
   /** @deprecated Internal. @hidden */

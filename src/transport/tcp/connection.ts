@@ -24,6 +24,7 @@ import {
   type TrafficClass,
 } from '../connection.js';
 import type { ConnectTarget } from '../endpoint.js';
+import { IdleExpiry } from '../idle-expiry.js';
 import { reasonToDisconnect } from '../tls/peer-certificate.js';
 import type { TcpContext } from './context.js';
 import type { TcpLink, TcpLinkOwner } from './link.js';
@@ -50,6 +51,7 @@ export class TcpConnection implements Connection, TcpLinkOwner, TcpStreamCarrier
   private readonly host: TcpConnectionHost;
   private readonly target: ConnectTarget | undefined;
   private readonly streams: TcpStreamSet;
+  private readonly expiry: IdleExpiry;
   private readonly startedMs: number;
   /** The open links, starting with the control link. */
   private readonly links: TcpLink[] = [];
@@ -75,6 +77,7 @@ export class TcpConnection implements Connection, TcpLinkOwner, TcpStreamCarrier
     this.initiator = target !== undefined;
     this.startedMs = host.clock.nowMs();
     this.idleTimeoutMs = host.options.idleTimeoutMs;
+    this.expiry = new IdleExpiry(host.clock);
     this.streams = new TcpStreamSet(this, host);
   }
 
@@ -86,6 +89,11 @@ export class TcpConnection implements Connection, TcpLinkOwner, TcpStreamCarrier
     let heardMs = Math.max(this.startedMs, this.dials.get('control')?.link.heardMs ?? this.startedMs);
     for (const link of this.links) heardMs = Math.max(heardMs, link.heardMs);
     return heardMs;
+  }
+
+  /** @internal */
+  get mayHaveExpired(): boolean {
+    return this.expiry.hasPassed;
   }
 
   get unsentBytes(): number {
@@ -198,6 +206,7 @@ export class TcpConnection implements Connection, TcpLinkOwner, TcpStreamCarrier
       link.checkSession();
       this.checkLiveness(link, nowMs);
     }
+    this.renewExpiry();
     if (this.initiator && this.links.some(({ isWornOut }) => isWornOut))
       this.guarded(() => this.handler.onWornOut?.(this));
     if (!this.initiator && connectionAgeMsMax > 0 && nowMs - this.startedMs > connectionAgeMsMax * AGE_GRACE) {
@@ -293,6 +302,13 @@ export class TcpConnection implements Connection, TcpLinkOwner, TcpStreamCarrier
     this.closeWith(closedLocally('timeout', 0, `nothing received from the peer for ${idleTimeoutMs} ms`, true));
   }
 
+  /** The timeout of any link ends the whole connection. */
+  private renewExpiry(): void {
+    if (!this.initiator || this.state !== 'open') return;
+    const activeMs = Math.min(...this.links.map(({ heardMs, sentMs }) => Math.min(heardMs, sentMs)));
+    this.expiry.renew(activeMs, this.idleTimeoutMs, this.keptOpenUntilMs);
+  }
+
   private onDialFailed(trafficClass: TrafficClass, reason: CloseReason): void {
     const [first] = this.links;
     if (first === undefined || this.state === 'closed') {
@@ -312,6 +328,7 @@ export class TcpConnection implements Connection, TcpLinkOwner, TcpStreamCarrier
   private open(): void {
     if (this.state === 'closed') return;
     this.state = 'open';
+    this.renewExpiry();
     this.host.counters[this.initiator ? 'connectionsOpened' : 'connectionsAccepted'] += 1;
     this.handler.onOpen(this);
   }

@@ -187,6 +187,11 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
     return this.maintenance.lastReceivedMs;
   }
 
+  /** @internal */
+  get mayHaveExpired(): boolean {
+    return this.maintenance.expiry.hasPassed;
+  }
+
   readonly rttMs = (): number => this.native?.pathStats()?.rtt ?? 0;
 
   readonly streamsLeft = (): StreamsLeft => ({
@@ -459,6 +464,7 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
     const isDialling = this.initiator && !this.confirmed && this.phase !== 'closed';
     if (isDialling) this.path.probeIfUnresponsive(nowMs, this.sender.sentBytes);
     if (!this.usable) return;
+    if (this.initiator && this.confirmed) maintenance.renewExpiry();
     this.findStoppedStreams(native);
     maintenance.countLosses(native, nowMs);
     if (maintenance.keyUse >= KEY_USE_TO_CLOSE) {
@@ -520,6 +526,7 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
     this.handler = handler;
     this.phase = 'open';
     this.wasOpen = true;
+    if (this.initiator) this.maintenance.renewExpiry();
     this.handshake.onOpen(this.earlyData);
     handler.onOpen(this);
   }

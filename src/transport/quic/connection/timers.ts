@@ -1,5 +1,6 @@
 import type { Clock, Timer } from '../../../base/index.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
+import { IdleExpiry } from '../../idle-expiry.js';
 import type { NativeConnection } from '../native.js';
 import type { TransportOptions } from '../options.js';
 
@@ -110,6 +111,7 @@ export class ConnectionMaintenance {
   lastHousekeepingMs: number;
   /** The idle timeout is suspended until this time. */
   keptOpenUntilMs = 0;
+  readonly expiry: IdleExpiry;
   private received = 0;
   receivedBytes = 0;
   /** The fraction of {@link packetsPerKeyMax} that the busier direction has used. May lag by a few seconds. */
@@ -132,6 +134,7 @@ export class ConnectionMaintenance {
     this.onStopScanDue = onStopScanDue;
     this.options = options;
     this.counters = counters;
+    this.expiry = new IdleExpiry(clock);
     this.startedMs = clock.nowMs();
     this.lastReceivedMs = this.startedMs;
     this.lossesMs = this.startedMs;
@@ -158,6 +161,10 @@ export class ConnectionMaintenance {
       this.keptOpenUntilMs = Math.max(this.keptOpenUntilMs, nowMs + POSTPONE_AFTER_MS);
     }
     return nowMs < this.keptOpenUntilMs && nowMs - this.lastReceivedMs > POSTPONE_AFTER_MS;
+  }
+
+  renewExpiry(): void {
+    this.expiry.renew(this.lastReceivedMs, this.options.idleTimeoutMs, this.keptOpenUntilMs);
   }
 
   isHandshakeOverdue(nowMs: number): boolean {
