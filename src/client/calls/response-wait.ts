@@ -12,12 +12,9 @@ export function responseWait({ workers }: CallEnvironment, worker: RemoteWorker,
   return {
     explain: explain ?? (() => RpcError.of('DEADLINE', message, { maybeExecuted: false })),
     subscribe(wake) {
-      const wasConnected = worker.isConnected;
       // Otherwise a whole burst would wait for the least loaded worker.
       worker.outstanding += 1;
       workers.probe(worker, (hasAnswered) => {
-        // The connection had expired unnoticed, which is no reason to back off.
-        if (wasConnected && worker.connection === 'unavailable') worker.channel.connect();
         // A slow worker misses pings, but its packets show that the connection works.
         wake(hasAnswered || (worker.isConnected && !workers.isQuiet(worker)) ? worker : undefined);
       });

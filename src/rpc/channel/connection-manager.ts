@@ -317,6 +317,8 @@ export class ConnectionManager implements ConnectionOwner {
     } else if (connection === this.current) {
       this.current = undefined;
       this.bulkFailed = false;
+      // A connection that has expired during a pause of this process says nothing about the peer.
+      if (this.dialing === undefined && connection.mayHaveExpired) this.rotate();
       if (this.dialing === undefined) this.unavailable(reason);
       else this.setState('connecting');
     }

@@ -39,6 +39,15 @@ describe('a call after its client was paused', () => {
     expect(channel.counters).to.include({ connects: 2, retries: 0 });
   });
 
+  it('waits for a new connection too if the old one has ended by then', async () => {
+    const { channel, orders } = await afterPause(33_000);
+    const states: string[] = [];
+    channel.onState((state) => states.push(state));
+    await world.pass(35_000);
+    expect(states).to.deep.equal(['connecting', 'ready']);
+    expect(await world.run(orders.place(null))).to.equal('placed');
+  });
+
   it('uses the old connection after a shorter pause', async () => {
     const { channel, orders } = await afterPause(20_000);
     expect(await world.run(orders.place(null))).to.equal('placed');
