@@ -94,7 +94,7 @@ export class QueuedPicker extends Picker implements QueuedCall, Wait {
     this.wake?.(error);
   }
 
-  /** An input stream cannot be resent after a rejection, so it acquires its slot first. */
+  /** Without a reservation, an upload would take its slot after its handler has started, too late for a retry. */
   private waitsForSlot(route: WorkerRoute<RemoteWorker>): boolean {
     const { definition } = this.call.method;
     const { kind } = definition;

@@ -60,9 +60,6 @@ export class MethodQueue {
   /** Whether the workers have changed since the last {@link reassign}. */
   private isOutdated = false;
   private timer: Timer | undefined;
-  private timerDueMs = 0;
-  /** Whether the timer last fired more than {@link STALE_MS} late. */
-  private wasBlocked = false;
 
   constructor(method: string, deps: MethodQueueDependencies) {
     this.method = method;
@@ -166,7 +163,7 @@ export class MethodQueue {
     const nowMs = this.deps.clock.nowMs();
     for (const [at, id] of slots.entries()) {
       const entry = this.viableEntryFor(worker, keys?.[at], nowMs);
-      if (entry?.subqueue === undefined || this.mayHaveExpiredFor(entry)) {
+      if (entry?.subqueue === undefined) {
         unused.push(id);
         continue;
       }
@@ -255,25 +252,12 @@ export class MethodQueue {
     if (this.keys.limit !== undefined) {
       if (entry !== undefined && this.keys.allowance(key) > 0) return entry;
       const [next] = this.keyRequests(worker, 1);
-      const other = next && this.subqueues.firstFor(worker, next.key);
       // The worker rejects the call if other clients have that key at its limit.
-      return other === undefined || hasInputStream(other) ? undefined : other;
+      return next && this.subqueues.firstFor(worker, next.key);
     }
     const first = this.subqueues.firstFor(worker);
     // Each worker has its own rotation. A new key does not wait until every one of them has served the other keys.
     return entry?.priority === first?.priority ? entry?.subqueue?.newcomerBefore(entry, worker) : first;
-  }
-
-  /**
-   * A grant may have expired while this process's event loop was blocked. Other calls are simply requeued after the
-   * rejection, but an input stream cannot be sent twice, so it requests a new slot.
-   */
-  private mayHaveExpiredFor(entry: QueueEntry): boolean {
-    return hasInputStream(entry) && (this.wasBlocked || this.isTimerLate());
-  }
-
-  private isTimerLate(): boolean {
-    return this.deps.clock.nowMs() - this.timerDueMs > STALE_MS;
   }
 
   private route(filter: string | undefined): WorkerRoute<RemoteWorker> {
@@ -294,7 +278,6 @@ export class MethodQueue {
     if (this.size > 0) return;
     this.needsSlots = false;
     this.isOutdated = false;
-    this.wasBlocked = false;
     this.timer?.cancel();
     this.timer = undefined;
   }
@@ -452,7 +435,6 @@ export class MethodQueue {
     if (this.deps.router.subsetOf(route) === undefined) workers = route.workers.length;
     else for (const { requested } of this.subqueues.values()) workers += requested.size;
     const intervalMs = Math.max(UPDATE_MS, Math.min(workers, route.workers.length));
-    this.timerDueMs = this.deps.clock.nowMs() + intervalMs;
     return this.deps.clock.setTimer(intervalMs, () => this.onTimer(intervalMs));
   }
 
@@ -462,7 +444,6 @@ export class MethodQueue {
     const nowMs = this.deps.clock.nowMs();
     const isStranded = (subqueue: Subqueue): boolean =>
       (subqueue.pinned !== undefined || subqueue.avoided.length > 0) && !this.subqueues.hasWorker(subqueue);
-    this.wasBlocked = this.isTimerLate();
     this.timer = this.setTimer();
     if (this.isOutdated || subqueues.some(isStranded)) this.reassign();
     for (const subqueue of this.subqueues.values()) {
@@ -505,16 +486,9 @@ function maySkipReservation({ call, needsSlot, avoided }: QueuedCall): boolean {
   return call.hasSmallInput && call.method.definition.batch === undefined && call.options?.priority !== 'bulk';
 }
 
-function hasInputStream({ call }: QueueEntry): boolean {
-  const { kind } = call.method.definition;
-  return kind === 'clientStream' || kind === 'bidiStream';
-}
-
 const ALL = Number.POSITIVE_INFINITY;
 /** How many keys a request names beyond the worker's slots. A client's share of a worker grows with its keys up to that. */
 const KEYS_AHEAD = 16;
 /** How many more workers are asked for each one that is at capacity. */
 const PROBES_PER_FULL = 2;
 const UPDATE_MS = 20;
-/** Shorter than the 2 s for which a worker reserves a slot. */
-const STALE_MS = 1_500;
