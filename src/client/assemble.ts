@@ -64,8 +64,6 @@ export interface AssembleClientOptions extends CommonParts {
   readonly interceptors: readonly ClientInterceptor<ClusterCallOptions>[];
   readonly warmMax: number;
   readonly slowStartMs: number;
-  /** Whether every queued call reserves its slot, whatever `rpc.alwaysReserveSlots` says. Default false. @internal */
-  readonly alwaysReserves?: boolean;
   /** The id of the worker that the client belongs to, if any. @internal */
   readonly ownId?: WorkerRecord['id'] | undefined;
 }
@@ -119,7 +117,9 @@ export function assembleClient(
     router,
     clock,
     reporter,
-    alwaysReserves: options.alwaysReserves || settings.rpc.alwaysReserveSlots,
+    // A call without a reservation holds back its client's further requests for slots until it is answered. It would wait
+    // forever for a nested call of the same client, which needs one of the slots that a pool lends to workers.
+    alwaysReserves: options.ownId !== undefined || settings.rpc.alwaysReserveSlots,
     callsMax: settings.rpc.queuedCallsMax,
   });
   const workers: WorkerSet = workerSet(options, table, watcher, { router, queue, reporter });

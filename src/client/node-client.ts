@@ -73,9 +73,6 @@ export class NodeClient implements ClientOfNode {
       directors: directors(),
       open: channelOpener(runtime, settings),
       strategy: undefined,
-      // A call without a reservation holds back its client's further requests for slots until it is answered. It would wait
-      // forever for a nested call of the same client, which needs one of the slots that a pool lends to workers.
-      alwaysReserves: runtime.identity.role === 'worker',
       ownId: runtime.identity.role === 'worker' ? runtime.identity.id : undefined,
       // It knows no workers that it could ask where the directors have moved, but its node finds them.
       watching: directorsOnly ? { directorsOnly, gossipedDirectors: () => directors().map(formatAddress) } : undefined,

@@ -70,8 +70,8 @@ export interface CallOptions {
    */
   readonly isTimeoutUntrusted?: boolean | undefined;
   /**
-   * Ends a streaming call whose input has failed, or whose reader has left. It is separate from `signal`, which
-   * interceptors read and replace.
+   * Ends a streaming call whose input has failed or whose reader has left, and the slower attempt of a hedged call. It is
+   * separate from `signal`, which interceptors read and replace.
    *
    * @internal
    */

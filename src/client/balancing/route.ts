@@ -10,8 +10,6 @@ export interface RoutedWorker extends Candidate {
   readonly standing?: Standing;
   /** Until this time, the worker counts as overloaded. */
   readonly overloadedUntilMs?: number;
-  /** The streams that were assigned to the worker, but do not count as `outstanding` yet. @internal */
-  readonly streamsToOpen?: number;
   /** The moving average of `othersLoad`, which does not expire. `undefined` without a report. @internal */
   reportedLoad?: number | undefined;
   /** Set if the client has a channel to the worker. @internal */
@@ -148,6 +146,6 @@ export function isInPanic({ demotedCount, workers }: WorkerRoute): boolean {
 }
 
 /** This client's calls at a worker, including those that it is about to send. */
-export function ownLoadOf({ outstanding, slotsToRequest = 0, streamsToOpen = 0 }: RoutedWorker): number {
-  return outstanding + slotsToRequest + streamsToOpen;
+export function ownLoadOf({ outstanding, slotsToRequest = 0 }: RoutedWorker): number {
+  return outstanding + slotsToRequest;
 }

@@ -39,8 +39,6 @@ export class CallLoop implements CallView {
   lost: LostWorkers | undefined = undefined;
   private interruption: Interruption | undefined = undefined;
   private readonly handler: AttemptHandler;
-  /** The errors of {@link recordEarly}. */
-  private recorded: readonly RpcError[] | undefined = undefined;
 
   /** @param defaultTimeoutMs the timeout of a call that has none in its options; 0 for no timeout */
   constructor(
@@ -88,24 +86,30 @@ export class CallLoop implements CallView {
     this.take(this.env.draining ? closedError() : picked);
   }
 
-  /** @param inputReusable false when the call's input cannot be sent a second time */
-  onFailure(thrown: RpcError, worker: RemoteWorker, inputReusable: boolean): void {
+  /**
+   * @param inputReusable false when the call's input cannot be sent a second time
+   * @param isRecorded whether the failure was passed to {@link record}, because other attempts were running
+   */
+  onFailure(thrown: RpcError, worker: RemoteWorker, inputReusable: boolean, isRecorded = false): void {
     const error = this.errorOf(thrown, worker);
-    const failure = this.refine(classify(error), error, worker);
-    const rule = inputReusable ? RULES[failure][this.picker.mode] : RULES.final[this.picker.mode];
+    const failure = inputReusable ? this.refine(classify(error), error, worker) : 'final';
+    const rule = RULES[failure][this.picker.mode];
     const isRepeated = this.failedAt?.includes(worker) === true;
-    if (rule.cost !== 'none' && this.recorded?.includes(thrown) !== true) this.record(error, worker);
+    if (rule.cost !== 'none' && !isRecorded) this.record(error, worker);
     if (this.interruption !== undefined && rule.ifInterrupted !== undefined) {
       this.take(this.interruption.onFailure(error, rule.ifInterrupted, isRepeated));
-    } else if (inputReusable && isUnreachable(failure) && this.lost?.areTooMany(this.route())) {
+    } else if (isUnreachable(failure) && this.lost?.mayRiskAnother() === false) {
       this.take(this.lost.finalError(error));
     } else this.take(this.apply(rule, error, worker));
   }
 
-  /** Records a failure while other attempts are running. It may be passed to {@link onFailure} when they have ended. */
-  recordEarly(thrown: RpcError, worker: RemoteWorker): void {
-    this.record(this.errorOf(thrown, worker), worker);
-    this.recorded = [...(this.recorded ?? []), thrown];
+  record(thrown: RpcError, worker: RemoteWorker): void {
+    const error = this.errorOf(thrown, worker);
+    this.attempts.failed(error, worker.record.id);
+    this.failedAt = [...(this.failedAt ?? []), worker];
+    if (!isUnreachable(classify(error))) return;
+    this.interrupt(error);
+    if (error.maybeExecuted) this.lost?.add(worker);
   }
 
   classify(thrown: RpcError, worker: RemoteWorker): Failure {
@@ -243,7 +247,7 @@ export class CallLoop implements CallView {
   }
 
   /** No call is sent into a connection that is probably dead. After an interruption, every connection is in doubt. */
-  private send(worker: RemoteWorker): void {
+  send(worker: RemoteWorker): void {
     const { env, interruption } = this;
     const isInDoubt = interruption !== undefined && !worker.hasRespondedSince(interruption.sinceMs);
     if (!isInDoubt && !env.workers.isQuiet(worker)) {
@@ -288,18 +292,10 @@ export class CallLoop implements CallView {
     this.handler.giveUp(this.attempts.outcome(error));
   }
 
-  private record(error: RpcError, worker: RemoteWorker): void {
-    this.attempts.failed(error, worker.record.id);
-    this.failedAt = [...(this.failedAt ?? []), worker];
-    if (!isUnreachable(classify(error))) return;
-    this.interrupt(error);
-    if (error.maybeExecuted) this.lost?.add(worker);
-  }
-
   /** Records that the call cannot reach a worker. */
   private interrupt(error: RpcError): void {
     if (!isIdempotent(this.method, this.options)) return;
-    this.lost ??= new LostWorkers(this.env);
+    this.lost ??= new LostWorkers(this);
     if (this.env.waitForReconnect !== false) this.interruption ??= new Interruption(this, error, this.lost);
   }
 

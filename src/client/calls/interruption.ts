@@ -1,7 +1,7 @@
 import { backoffMs, type RpcError } from '../../base/index.js';
 import type { WorkerRoute } from '../balancing/route.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
-import { ABSENCE_MS_MAX, type LostWorkers, mayRiskAnother } from './lost-workers.js';
+import { ABSENCE_MS_MAX, type LostWorkers } from './lost-workers.js';
 import type { CallView, Step } from './pickers/picker.js';
 import { classify, type InterruptedRule, isUnreachable } from './retry-rules.js';
 
@@ -81,8 +81,8 @@ export class Interruption {
     const { budget, clock } = call.env;
     const silent = lost.countSilent();
     const ended = lost.countEnded();
-    const isSafe = this.mayRiskAnother(silent);
-    if (!this.mayRiskAnother(ended) || (isSafe && this.isExhausted)) return this.finalError(ended);
+    const isSafe = lost.mayRiskAnother(silent);
+    if (!lost.mayRiskAnother(ended) || (isSafe && this.isExhausted)) return this.finalError(ended);
     if (isSafe && this.needsToken !== undefined && this.getsToken(silent)) {
       this.needsToken = undefined;
       call.count('retries');
@@ -132,13 +132,9 @@ export class Interruption {
 
   /** The error is not retryable if the call may have taken down too many workers. */
   private finalError(lostCount: number, otherwise = this.cause): RpcError {
-    if (!this.mayRiskAnother(lostCount)) return this.lost.finalError(this.cause);
+    if (!this.lost.mayRiskAnother(lostCount)) return this.lost.finalError(this.cause);
     if (this.needsToken !== undefined && this.call.env.budget.tokens < 1) this.call.count('retriesDenied');
     return otherwise;
-  }
-
-  private mayRiskAnother(lostCount: number): boolean {
-    return mayRiskAnother(lostCount, this.call.route());
   }
 
   private explained(why: string): RpcError {

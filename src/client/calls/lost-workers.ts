@@ -1,8 +1,7 @@
 import type { RpcError } from '../../base/index.js';
 import type { WorkerRecord } from '../../registry/index.js';
-import type { WorkerRoute } from '../balancing/route.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
-import type { CallEnvironment } from './environment.js';
+import type { CallView } from './pickers/picker.js';
 
 /**
  * The guard against poison calls. It tracks the workers whose connection was lost while they may have been running one
@@ -13,16 +12,16 @@ import type { CallEnvironment } from './environment.js';
  * it has *ended* only when the registry shows that.
  */
 export class LostWorkers {
-  private readonly env: CallEnvironment;
+  private readonly call: CallView;
   private losses: Loss[] = [];
 
-  constructor(env: CallEnvironment) {
-    this.env = env;
+  constructor(call: CallView) {
+    this.call = call;
   }
 
   add({ record }: RemoteWorker): void {
     const others = this.losses.filter((loss) => !isSameProcess(loss.record, record));
-    const nowMs = this.env.clock.nowMs();
+    const nowMs = this.call.env.clock.nowMs();
     this.losses = [...others, { record, atMs: nowMs, registeredMs: nowMs }];
   }
 
@@ -30,7 +29,7 @@ export class LostWorkers {
   probe(): void {
     for (const loss of this.losses) {
       const worker = this.known(loss);
-      if (worker !== undefined) this.env.workers.probe(worker);
+      if (worker !== undefined) this.call.env.workers.probe(worker);
     }
   }
 
@@ -52,7 +51,7 @@ export class LostWorkers {
 
   /** Counts the silent workers that were restarted, have left, or have been unregistered for {@link ABSENCE_MS_MAX}. */
   countEnded(): number {
-    const { workers, clock } = this.env;
+    const { workers, clock } = this.call.env;
     const nowMs = clock.nowMs();
     let count = 0;
     for (const loss of this.losses) {
@@ -65,9 +64,11 @@ export class LostWorkers {
     return count;
   }
 
-  /** Whether so many workers are silent that the call must not be sent to another one. */
-  areTooMany(route: WorkerRoute<RemoteWorker>): boolean {
-    return !mayRiskAnother(this.countSilent(), route);
+  /** Whether a call that may have taken down this many workers may be sent to one more. */
+  mayRiskAnother(lostCount = this.countSilent()): boolean {
+    if (lostCount < 2) return true;
+    const running = this.call.route().workers.filter(({ standing }) => standing.presence === 'running');
+    return 2 * (lostCount + 1) <= running.length;
   }
 
   /** The error of a call that this guard stops. */
@@ -82,15 +83,9 @@ export class LostWorkers {
   }
 
   private known({ record }: Loss): RemoteWorker | undefined {
-    const worker = this.env.workers.get(record.id);
+    const worker = this.call.env.workers.get(record.id);
     return worker !== undefined && isSameProcess(worker.record, record) ? worker : undefined;
   }
-}
-
-/** Whether a call that may have taken down `lostCount` workers of a route may be sent to one more. */
-export function mayRiskAnother(lostCount: number, { workers }: WorkerRoute<RemoteWorker>): boolean {
-  if (lostCount < 2) return true;
-  return 2 * (lostCount + 1) <= workers.filter(({ standing }) => standing.presence === 'running').length;
 }
 
 /** How long a call waits for a worker whose lease has expired. The worker may only be cut off from the directors. */

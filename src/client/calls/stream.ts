@@ -6,7 +6,7 @@ import {
   RESUME_HEADER,
   ResendableSource,
 } from '../../rpc/index.js';
-import type { RemoteWorker } from '../workers/remote-worker.js';
+import { RemoteWorker } from '../workers/remote-worker.js';
 import { type AttemptHandler, CallLoop } from './call-loop.js';
 import type { CallEnvironment } from './environment.js';
 import { recordFailure, recordSuccess } from './outcomes.js';
@@ -15,22 +15,17 @@ type StreamRequest = ClientRequest<ClusterCallOptions>;
 
 /** Calls a client stream. It may be retried as long as no handler may have read its input. */
 export async function streamReply(env: CallEnvironment, request: StreamRequest): Promise<unknown> {
-  const stream = new StreamAttempts(env, request, env.classTimeoutsMs[request.options.priority ?? 'data']);
   const inputs = new ResendableSource(request.input as Messages);
+  const stream = new StreamAttempts(env, request, inputs, env.classTimeoutsMs[request.options.priority ?? 'data']);
   for (;;) {
-    let worker: RemoteWorker;
+    const worker = await stream.next;
+    if (!(worker instanceof RemoteWorker)) throw atCaller(worker, streamReply);
     try {
-      worker = await stream.nextWorker;
-    } catch (error) {
-      inputs.endAttempts();
-      throw atCaller(error, streamReply);
-    }
-    try {
-      const value = await worker.channel.clientStream(request.method, inputs, stream.open(worker));
+      const value = await worker.channel.clientStream(request.method, inputs, stream.loop.attemptOptions(worker));
       stream.succeeded(worker);
       return value;
     } catch (error) {
-      stream.failed(worker, RpcError.from(error), inputs.isResendable);
+      stream.failed(worker, RpcError.from(error), false);
     }
   }
 }
@@ -44,23 +39,19 @@ export async function* streamReplies(
   request: StreamRequest,
 ): AsyncGenerator<unknown, void, undefined> {
   const { method, input } = request;
-  const stream = new StreamAttempts(env, request, 0);
   const signal = eitherSignal(request.options.signal, request.options.context?.signal);
   const inputs = method.definition.kind === 'bidiStream' ? new ResendableSource(input as Messages) : undefined;
+  const stream = new StreamAttempts(env, request, inputs, 0);
   for (;;) {
-    let worker: RemoteWorker;
-    try {
-      worker = await stream.nextWorker;
-    } catch (error) {
-      inputs?.endAttempts();
-      throw atCaller(error, streamReplies);
-    }
+    const worker = await stream.next;
+    if (!(worker instanceof RemoteWorker)) throw atCaller(worker, streamReplies);
     let delivered = false;
+    let failure: RpcError | undefined;
     const openedMs = env.clock.nowMs();
     // A reader that has aborted the call may never ask for another reply.
     const abandon = (): void => stream.abandoned(worker);
     try {
-      const options = stream.open(worker);
+      const options = stream.loop.attemptOptions(worker);
       const replies =
         inputs === undefined
           ? worker.channel.serverStream(method, input, options)
@@ -73,13 +64,13 @@ export async function* streamReplies(
       stream.succeeded(worker);
       return;
     } catch (error) {
-      const isResumed = request.options.headers?.[RESUME_HEADER] !== undefined;
-      delivered ||= isResumed && env.clock.nowMs() - openedMs > ESTABLISHED_MS;
-      stream.failed(worker, RpcError.from(error), !delivered && inputs?.isResendable !== false);
+      failure = RpcError.from(error);
     } finally {
       offAbort(signal, abandon);
-      abandon();
+      if (failure === undefined) abandon();
     }
+    const isResumed = request.options.headers?.[RESUME_HEADER] !== undefined;
+    stream.failed(worker, failure, delivered || (isResumed && env.clock.nowMs() - openedMs > ESTABLISHED_MS));
   }
 }
 
@@ -89,38 +80,47 @@ export async function* streamReplies(
  */
 const ESTABLISHED_MS = 30_000;
 
-/** The attempts of one stream. Exposes the decisions of `CallLoop` as promises, and counts each attempt at its worker. */
+/** The attempts of one stream. Only the first outcome that is reported for an attempt is recorded. */
 class StreamAttempts implements AttemptHandler {
-  /** Resolves to the worker for the next attempt, or rejects when no attempt follows. */
-  nextWorker: Promise<RemoteWorker>;
-  attempt: (worker: RemoteWorker) => void = () => undefined;
-  giveUp: (error: RpcError | FlotillaError) => void = () => undefined;
-  private readonly loop: CallLoop;
+  /** Resolves to the worker for the next attempt, or to the call's error when none follows. */
+  next: Promise<Decision>;
+  readonly loop: CallLoop;
+  private readonly inputs: ResendableSource | undefined;
+  private decide: (decision: Decision) => void = () => undefined;
   private isOpen = false;
 
   /** @param defaultTimeoutMs the timeout of a call that has none in its options; 0 for no timeout */
-  constructor(env: CallEnvironment, { method, options }: StreamRequest, defaultTimeoutMs: number) {
-    this.loop = new CallLoop(env, method, options, env.clock.nowMs(), defaultTimeoutMs, this);
-    this.nextWorker = this.newDecision();
+  constructor(
+    env: CallEnvironment,
+    request: StreamRequest,
+    inputs: ResendableSource | undefined,
+    defaultTimeoutMs: number,
+  ) {
+    this.loop = new CallLoop(env, request.method, request.options, env.clock.nowMs(), defaultTimeoutMs, this);
+    this.inputs = inputs;
+    this.next = this.newDecision();
     this.loop.start();
   }
 
-  /** Starts an attempt and returns its options. Only the first outcome that is reported for it is recorded. */
-  open(worker: RemoteWorker): ClusterCallOptions {
+  attempt(worker: RemoteWorker): void {
     this.isOpen = true;
-    worker.streamsToOpen -= 1;
     worker.countStart();
-    return this.loop.attemptOptions(worker);
+    this.decide(worker);
+  }
+
+  giveUp(error: RpcError | FlotillaError): void {
+    this.inputs?.endAttempts();
+    this.decide(error);
   }
 
   succeeded(worker: RemoteWorker): void {
     if (this.close(worker)) recordSuccess(this.loop.env, worker);
   }
 
-  failed(worker: RemoteWorker, error: RpcError, inputReusable: boolean): void {
+  failed(worker: RemoteWorker, error: RpcError, hasDelivered: boolean): void {
     if (this.close(worker, error)) recordFailure(this.loop.env, worker, error, this.loop.picker);
-    this.nextWorker = this.newDecision();
-    this.loop.onFailure(error, worker, inputReusable);
+    this.next = this.newDecision();
+    this.loop.onFailure(error, worker, !hasDelivered && this.inputs?.isResendable !== false);
   }
 
   /** The consumer has stopped reading before the end of the stream. */
@@ -136,13 +136,11 @@ class StreamAttempts implements AttemptHandler {
     return isOpen;
   }
 
-  private newDecision(): Promise<RemoteWorker> {
-    return new Promise((resolve, reject) => {
-      this.attempt = (worker) => {
-        worker.streamsToOpen += 1;
-        resolve(worker);
-      };
-      this.giveUp = reject;
+  private newDecision(): Promise<Decision> {
+    return new Promise((resolve) => {
+      this.decide = resolve;
     });
   }
 }
+
+type Decision = RemoteWorker | RpcError | FlotillaError;

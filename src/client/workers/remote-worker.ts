@@ -58,7 +58,6 @@ export class RemoteWorker implements Candidate {
   outstanding = 0;
   /** @internal */
   slotsToRequest = 0;
-  streamsToOpen = 0;
   othersLoad = 0;
   reportedLoad: number | undefined = undefined;
   weight = 1;

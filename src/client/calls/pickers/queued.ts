@@ -7,13 +7,15 @@ import { classify } from '../retry-rules.js';
 import { type Wait, type Wake, waitTimeout } from '../waiting-calls.js';
 import { Picker, type Step } from './picker.js';
 
-/** Lets a call wait in the client's queue for a slot or a usable worker. It keeps its position across all its attempts. */
+/**
+ * Lets a call wait in the client's queue for a slot or a usable worker. It keeps its position across all its attempts.
+ * The picker is itself the wait for the queue.
+ */
 export class QueuedPicker extends Picker implements QueuedCall, Wait {
   readonly mode = 'queued';
   /** 0 until the call first enters the queue. */
   sequence = 0;
   needsSlot = false;
-  avoided: readonly RemoteWorker[] | undefined = undefined;
   private wake: Wake | undefined = undefined;
   private worker: RemoteWorker | undefined = undefined;
   private slot: Slot | undefined = undefined;
@@ -23,14 +25,14 @@ export class QueuedPicker extends Picker implements QueuedCall, Wait {
 
   pick(route: WorkerRoute<RemoteWorker>): Step {
     const { env, method, options, failedAt } = this.call;
-    if (this.waitsForSlot(route)) return this.wait(true, failedAt);
+    if (this.waitsForSlot(route)) return this;
     const worker = env.queue.hasWaiting(method.name) ? undefined : env.router.pick(route, options, failedAt);
-    return worker === undefined || worker.connection === 'unavailable' ? this.wait(false, undefined) : worker;
+    return worker === undefined || worker.connection === 'unavailable' ? this : worker;
   }
 
   override failOver(route: WorkerRoute<RemoteWorker>): Step | undefined {
     const other = super.failOver(route);
-    return other !== undefined && this.waitsForSlot(route) ? this.wait(true, this.call.failedAt) : other;
+    return other !== undefined && this.waitsForSlot(route) ? this : other;
   }
 
   /**
@@ -99,13 +101,7 @@ export class QueuedPicker extends Picker implements QueuedCall, Wait {
     const { definition } = this.call.method;
     const { kind } = definition;
     const hasInputStream = kind === 'clientStream' || kind === 'bidiStream';
-    return route.isLimited || isLimited(definition) || this.needsSlot || hasInputStream;
-  }
-
-  /** The wait for a slot or, if `needsSlot` is false, for a usable worker. */
-  private wait(needsSlot: boolean, avoided: readonly RemoteWorker[] | undefined): Wait {
-    this.needsSlot ||= needsSlot;
-    this.avoided = avoided;
-    return this;
+    this.needsSlot ||= route.isLimited || isLimited(definition) || hasInputStream;
+    return this.needsSlot;
   }
 }

@@ -481,8 +481,8 @@ export class MethodQueue {
 }
 
 /** A worker forms its batches from reservations, and a bulk call may have to wait for another connection. */
-function maySkipReservation({ call, needsSlot, avoided }: QueuedCall): boolean {
-  if (!needsSlot || avoided !== undefined) return false;
+function maySkipReservation({ call, needsSlot }: QueuedCall): boolean {
+  if (!needsSlot || call.failedAt !== undefined) return false;
   return call.hasSmallInput && call.method.definition.batch === undefined && call.options?.priority !== 'bulk';
 }
 

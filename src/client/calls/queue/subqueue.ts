@@ -19,13 +19,13 @@ export interface QueuedCall {
     readonly method: MethodRef;
     readonly options: ClusterCallOptions | undefined;
     readonly hasSmallInput: boolean;
+    /** A call that needs a slot uses these workers only as a last resort. */
+    readonly failedAt: readonly RemoteWorker[] | undefined;
   };
   /** Orders calls of the same priority and start time. A requeued call keeps its position. */
   readonly sequence: number;
   /** Whether the call must have a slot even if no worker advertises a limit. Otherwise it only waits for a worker. */
   readonly needsSlot: boolean;
-  /** Workers at which the call has failed. They are used only as a last resort. */
-  readonly avoided: readonly RemoteWorker[] | undefined;
   /** At most one of `grant` and `reject` is called, once. `slot` is `undefined` for a worker that grants none. */
   grant(worker: RemoteWorker, slot: Slot | undefined): void;
   reject(error: RpcError): void;

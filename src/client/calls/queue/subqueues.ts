@@ -30,7 +30,9 @@ export class Subqueues {
   }
 
   /** Returns the subqueue of a call, and creates it if necessary. */
-  obtain({ call: { options }, avoided: failedAt = NONE }: QueuedCall): Subqueue {
+  obtain({ call, needsSlot }: QueuedCall): Subqueue {
+    const { options } = call;
+    const failedAt = (needsSlot ? call.failedAt : undefined) ?? NONE;
     const filter = options?.filter;
     const route = this.router.route(this.method, filter);
     const isAlternative = (worker: RemoteWorker): boolean =>

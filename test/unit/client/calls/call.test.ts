@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { RpcError } from '../../../../src/base/index.js';
-import type { ClusterCallOptions } from '../../../../src/rpc/index.js';
+import { type ClusterCallOptions, watchSignals } from '../../../../src/rpc/index.js';
 import { errorOf, FakeCluster, GET, PUT } from '../fake-cluster.js';
 
 describe('a call of a cluster client', () => {
@@ -104,7 +104,7 @@ describe('a call of a cluster client', () => {
     await cluster.clock.advance(1);
     expect(cluster.outstanding()).to.deep.equal([1, 1]);
     const second = [...cluster.channels.values()].find((channel) => channel !== first);
-    const lost = first.calls[0]?.options?.signal;
+    const lost = watchSignals(first.calls[0]?.options);
     second?.answer('second');
     expect(await result).to.equal('second');
     expect(lost?.aborted).to.equal(true);
