@@ -60,7 +60,8 @@ describe('nodes detect and log, in virtual time', () => {
     const followers = world.directors.filter((director) => director !== leader);
     for (const follower of followers) follower.pause();
     leader.kill();
-    await world.run(2_000);
+    // The log counts the pause from the end of the election timeout, which is random.
+    await world.run(3_000);
     for (const follower of followers) follower.resume();
     const tells = says(
       /no leader is known; the last message from d\d arrived \d+ ms ago \(this process was paused for \d{4} ms\)/,
