@@ -142,6 +142,15 @@ describe('a call in flight on a draining worker', () => {
     });
   }
 
+  it('finds the owner of an actor on a worker that it has never called', async () => {
+    const { cluster, workers, client, drain } = await start(2);
+    const own = await cluster.run(workers[0]!.client());
+    await cluster.run(own.service(Tools).plain(undefined, { filter: 'name=w1' }));
+    const call = client.service(Front).run('a new actor', { filter: 'name=w1' });
+    await cluster.pass(100);
+    expect((await cluster.run(Promise.all([call, drain(workers.slice(0, 1))])))[0]).to.equal(1);
+  });
+
   it('calls other actors from an actor of the last worker', async () => {
     const { cluster, client, drain } = await start(1);
     const call = Album.at(client, 'a').addThrough(['wait', 'b', 'c']);

@@ -99,7 +99,9 @@ export class OwnerPicker extends Picker {
     const member = router.subsetOf(route) === undefined ? undefined : router.pick(route, undefined);
     if (member?.usability === USABILITY.alive) return member;
     // A demoted worker is unlikely to get the lease of a shard.
-    const others = route.workers.filter((worker) => isReachable(worker) && !worker.standing.isDemoted);
+    // The client's own draining worker is suspected too: it may know no owner, and would be asked forever.
+    const isPromising = ({ standing }: RemoteWorker): boolean => !standing.isDemoted && standing.tier !== 'suspected';
+    const others = route.workers.filter((worker) => isReachable(worker) && isPromising(worker));
     if (others.length > 0) return others[random.int(others.length)];
     const mayOwn = ({ standing }: RemoteWorker): boolean => standing.isDraining && standing.responds;
     return router.pick(route, undefined) ?? (this.misses === 0 ? route.workers.find(mayOwn) : undefined);
