@@ -429,6 +429,9 @@ export class WorkerSet {
 
   private checkChannel(worker: RemoteWorker, probe: WorkerProbe, stepMs: number): void {
     this.keepOpenIfBusy(worker);
+    // Calls that wait for a slot send nothing that would reveal a connection that has expired during a pause.
+    const isUnproven = worker.isConnected && !worker.hasRespondedSince(this.resumedMs + STALL_MS);
+    if (worker.isAskedForSlots && isUnproven) probe.probe();
     probe.check(stepMs);
     if (!probe.hasFailed) return;
     if (worker.retired) this.drop(worker);

@@ -3,6 +3,7 @@ import { defineActor, implementActor } from '../../../src/actors/index.js';
 import type { RpcError } from '../../../src/base/index.js';
 import type { Options } from '../../../src/config/index.js';
 import { bidiStream, clientStream, defineService, implement, serverStream, unary } from '../../../src/rpc/index.js';
+import type { MemoryNetworkOptions } from '../../../src/transport/memory/options.js';
 import { ActorCluster } from '../actors/actor-cluster.js';
 
 const Work = defineService('work', {
@@ -16,8 +17,8 @@ const Work = defineService('work', {
 });
 const Cell = defineActor('cell', { write: unary<void, string>() });
 
-async function start(count: number, options: Options = {}) {
-  const cluster = new ActorCluster(`quiet connections ${count}`, options);
+async function start(count: number, options: Options = {}, network: Partial<MemoryNetworkOptions> = {}) {
+  const cluster = new ActorCluster(`quiet connections ${count}`, options, undefined, network);
   const cells = implementActor(Cell, { state: () => 0, handlers: { write: () => 'ok' } });
   const service = implement(Work, {
     write: () => 'ok',
@@ -98,6 +99,14 @@ describe('a call for a connection on which nothing has arrived recently, in virt
       expect((await cluster.run(everywhere)).map(({ ok }) => ok)).to.deep.equal([true, true]);
     });
   }
+
+  it('gets a slot after a pause beyond the idle timeout, even if no reset reveals the expiry', async () => {
+    const { cluster, client, work } = await start(1, {}, { resets: false });
+    cluster.pause(client);
+    await cluster.pass(45_000);
+    cluster.resume(client);
+    expect(await cluster.run(work.limited(undefined, { timeoutMs: 3_000 }))).to.equal('ok');
+  });
 
   it('waits for a worker that is only paused', async () => {
     const { cluster, workers, work } = await start(1);

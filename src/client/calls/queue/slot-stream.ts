@@ -54,14 +54,18 @@ export class SlotStream {
     const outbox = new SlotOutbox<SlotRequest>();
     this.outbox = outbox;
     let pauseMs = PAUSE_MS;
+    const abandoned = new AbortController();
+    let endTimer: Timer | undefined;
     // A connection that was replaced stays open until its last call has ended.
     const stopListening = worker.channel.onReplaced(() => {
       pauseMs = 0;
       outbox.close();
+      // If that connection has expired, the worker's end of the stream never arrives.
+      endTimer ??= clock.setTimer(END_MS, () => abandoned.abort(), { unref: true });
     });
     this.closeWhenIdle(outbox);
     try {
-      for await (const grant of worker.channel.bidiStream(EXCHANGE, outbox, OPTIONS)) {
+      for await (const grant of worker.channel.bidiStream(EXCHANGE, outbox, { signal: abandoned.signal, ...OPTIONS })) {
         if (!isSlotGrant(grant)) break;
         listener.onGrant(worker, grant);
       }
@@ -69,6 +73,7 @@ export class SlotStream {
       if (error instanceof RpcError && error.reason === 'METHOD_UNKNOWN') this.isSupported = false;
     }
     stopListening();
+    endTimer?.cancel();
     outbox.close();
     this.idleTimer?.cancel();
     this.outbox = undefined;
@@ -94,4 +99,6 @@ export class SlotStream {
 const EXCHANGE = methodRef(SlotService, 'exchange');
 const OPTIONS = { priority: 'control', waitForReady: true, timeoutMs: 0 } as const;
 const PAUSE_MS = 50;
+/** How long the stream on a replaced connection may take to end. */
+const END_MS = 500;
 const IDLE_MS = 10_000;
