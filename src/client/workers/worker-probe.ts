@@ -47,7 +47,9 @@ export class WorkerProbe {
   /** Whether the worker's calls must be given up. Packets postpone that (CPU starvation), as does a report that it is busy. */
   get hasFailed(): boolean {
     const isSilent = this.silentMs >= this.deps.silenceMs;
-    return this.worker.standing.isDemoted ? isSilent || this.isReplaced : isSilent && this.worker.suspected;
+    // The calls on this connection run in the process that has answered, so they can finish.
+    const isReplaced = this.isReplaced && this.worker.outstanding === 0;
+    return this.worker.standing.isDemoted ? isSilent || isReplaced : isSilent && this.worker.suspected;
   }
 
   /** Must be called about every 100 ms, with the time that has passed. Also expires the load that the worker has reported. */

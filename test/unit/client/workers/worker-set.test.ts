@@ -323,6 +323,21 @@ describe('the workers of a cluster client', () => {
     expect(await put).to.include({ reason: 'NO_WORKER', maybeExecuted: false });
   });
 
+  it('finish the calls that have reached a successor before their lease has expired', async () => {
+    const cluster = new FakeCluster({ workers: 1 });
+    const channel = cluster.channel('w1');
+    const put = cluster.client.unary(PUT, {});
+    channel.silent = true;
+    cluster.expire('w1');
+    await cluster.clock.advance(100);
+    for (const { settle } of channel.pings.splice(0)) settle.resolve({ instance: 'second' });
+    await cluster.clock.advance(200);
+    channel.calls.shift()?.settle.resolve('done');
+    expect(await put).to.equal('done');
+    await cluster.clock.advance(200);
+    expect(channel.state).to.equal('closed');
+  });
+
   it('are not suspected any more when they restart', () => {
     const cluster = new FakeCluster({ workers: 2 });
     cluster.table.setLiveness(nodeId('w1'), 'failed');
