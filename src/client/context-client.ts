@@ -1,4 +1,4 @@
-import { eitherSignal } from '../base/index.js';
+import { Attempts, asOperationError, eitherSignal, operationError, type RpcError } from '../base/index.js';
 import type { Metadata } from '../metadata/index.js';
 import {
   CALL_OPTIONS,
@@ -16,6 +16,7 @@ import {
   type Service,
   type ServiceClient,
   serviceClient,
+  watchSignals,
 } from '../rpc/index.js';
 import type { WorkerResult } from './calls/broadcast.js';
 import type { ClusterClient } from './cluster-client.js';
@@ -135,7 +136,7 @@ export class ContextClient implements Caller<ClusterCallOptions> {
     const within = this.within(options);
     if (node.isReady) return await call(node.client, input, within);
     const captured = node.client.capture(kind, input);
-    return await call(await node.ready(), captured, within);
+    return await call(await readyClient(node, within), captured, within);
   }
 
   /** Like {@link whenReady}, for a call that begins when its first reply is read. */
@@ -146,7 +147,7 @@ export class ContextClient implements Caller<ClusterCallOptions> {
   ): AsyncGenerator<unknown> {
     const { node } = this;
     async function* read(captured: unknown, within: ClusterCallOptions): AsyncGenerator<unknown> {
-      yield* call(await node.ready(), captured, within);
+      yield* call(await readyClient(node, within), captured, within);
     }
     return ownStream(this.lifetime(), request, ({ input, options }) => {
       try {
@@ -176,6 +177,32 @@ export class ContextClient implements Caller<ClusterCallOptions> {
     const chain = before === undefined || own === undefined ? (before ?? own) : `${before},${own}`;
     return Object.assign(checked, { headers: { ...checked.headers, [CHAIN_HEADER]: chain } });
   }
+}
+
+/**
+ * Waits for the client's list of workers on behalf of a call, and deducts that time from the call's `timeoutMs`.
+ *
+ * @throws RpcError `DEADLINE`; the reason of the call's signal; `CONNECT_FAILED` when no director answers
+ */
+async function readyClient(node: ClientOfNode, options: ClusterCallOptions): Promise<ClusterClient> {
+  if (node.isReady) return await node.ready();
+  const { clock } = node.client.lifetime;
+  const deadlineMs = clock.nowMs() + (options.timeoutMs || Number.POSITIVE_INFINITY);
+  const timeoutError = (): RpcError =>
+    operationError('DEADLINE', 'the call timed out waiting for a director to list the workers', {
+      maybeExecuted: false,
+    });
+  const client = await new Promise<ClusterClient>((resolve, reject) => {
+    const wait = Attempts.single(deadlineMs).wait(clock, { signal: watchSignals(options), timeoutError }, (error) =>
+      reject(asOperationError(error)),
+    );
+    node
+      .ready()
+      .then(resolve, reject)
+      .finally(() => wait?.stop());
+  });
+  if (options.timeoutMs) Object.assign(options, { timeoutMs: Math.max(deadlineMs - clock.nowMs(), Number.EPSILON) });
+  return client;
 }
 
 type ClientOperation<Result> = (client: ClusterClient, input: unknown, options: ClusterCallOptions) => Result;
