@@ -41,12 +41,7 @@ export class ClientMachine extends Machine {
       () => {
         if (!isAlive()) return;
         this.joinedMs = world.nowMs;
-        const user: User = { machine: this, client, random: this.random.fork(`use ${life}`), isAlive };
-        startCalls(user);
-        startKeys(user);
-        startWatches(user);
-        startLocks(user);
-        startOldReads(user);
+        this.use({ machine: this, client, random: this.random.fork(`use ${life}`), isAlive });
       },
       () => {
         if (!isAlive()) return;
@@ -54,6 +49,15 @@ export class ClientMachine extends Machine {
         process.setTimer(RESTART_MS, () => this.start());
       },
     );
+  }
+
+  /** Starts the workloads of a process that has joined the cluster. */
+  protected use(user: User): void {
+    startCalls(user);
+    startKeys(user);
+    startWatches(user);
+    startLocks(user);
+    startOldReads(user);
   }
 
   protected async finish(timeoutMs: number): Promise<void> {

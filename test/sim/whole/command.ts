@@ -128,7 +128,7 @@ async function repeat(seed: number, numbers: readonly number[] | undefined, log:
   }
 }
 
-function printingLogger({ id, world }: Machine): Logger {
+export function printingLogger({ id, world }: Machine): Logger {
   const at = (level: string) => (fields: object, message: string) =>
     print(`${Math.round(world.nowMs)} ms ${id} ${level}: ${message} ${JSON.stringify(fields)}`);
   return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') };

@@ -28,17 +28,19 @@ export abstract class Machine {
   illSinceMs = Number.POSITIVE_INFINITY;
   /** When the last process ended. */
   endedMs = Number.NEGATIVE_INFINITY;
+  /** How long the node may take to finish its work in a {@link restart}. */
+  protected readonly drainMs: number = 3_000;
   private endpoints: MemoryEndpoint[] = [];
   private readonly tickets = new Map<string, Uint8Array>();
 
-  constructor(world: World, role: NodeRole, id: string) {
+  constructor(world: World, role: NodeRole, id: string, process = new SimulatedProcess({ clock: world.clock })) {
     this.world = world;
     this.role = role;
     this.id = id;
     this.host = world.newHost();
     this.firstAdvertised = this.advertised;
     this.random = world.random.fork(`${id} at ${this.host}`);
-    this.process = new SimulatedProcess({ clock: world.clock });
+    this.process = process;
   }
 
   get address(): SocketAddress {
@@ -102,8 +104,8 @@ export abstract class Machine {
       this.kill();
       this.world.after(RESTART_MS, () => this.start());
     };
-    this.world.expectEnd(this, DRAIN_MS + CLOSE_MS, 'the end', () => hasEnded);
-    this.finish(DRAIN_MS).then(end, (error: unknown) =>
+    this.world.expectEnd(this, this.drainMs + CLOSE_MS, 'the end', () => hasEnded);
+    this.finish(this.drainMs).then(end, (error: unknown) =>
       this.world.checks.fail(`${this.id} cannot end: ${String(error)}`),
     );
   }
@@ -201,7 +203,6 @@ export abstract class Machine {
 }
 
 const RESTART_MS = 300;
-const DRAIN_MS = 3_000;
 /** The extra time that a shutdown may take, because the disk may hang. */
 const CLOSE_MS = 16_000;
 export const PORT = 7_400;

@@ -1,5 +1,13 @@
 import { formatAddress, RpcError } from '../../../src/base/index.js';
-import { bidiStream, clientStream, defineService, implement, serverStream, unary } from '../../../src/rpc/index.js';
+import {
+  bidiStream,
+  clientStream,
+  defineService,
+  type Implementation,
+  implement,
+  serverStream,
+  unary,
+} from '../../../src/rpc/index.js';
 import { checkOptions } from '../../../src/worker/options.js';
 import { type Readiness, readiness } from '../../../src/worker/readiness/readiness.js';
 import { Worker } from '../../../src/worker/worker.js';
@@ -82,7 +90,7 @@ export class WorkerMachine extends Machine {
       tls: NO_TLS,
       listen: formatAddress(this.address),
       join: [...this.told],
-      services: [this.jobs(), this.readiness],
+      services: [...this.services(), this.readiness],
       tags: { machine: this.id },
     });
     this.worker = Worker.assemble(checked, runtime, { watch: this.thread.watch });
@@ -97,6 +105,11 @@ export class WorkerMachine extends Machine {
     this.readiness = undefined;
     this.readySinceMs = Number.NEGATIVE_INFINITY;
     this.thread.end();
+  }
+
+  /** The services of a new process. */
+  protected services(): Implementation[] {
+    return [this.jobs()];
   }
 
   private jobs() {
