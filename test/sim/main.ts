@@ -1,19 +1,22 @@
 /**
- * * `npm run sim -- [groups|clusters|actors|outages] [--seeds N] [--first SEED]` simulates Raft groups, whole clusters
- * or actors, one per seed, and stops at the first that violates a guarantee. Without a kind it simulates all three. The
- * same seed always gives the same run. `clusters` has three more options: `--faults 0,3` injects only these faults of a
- * seed, `--log` prints what the nodes log, and `--all` continues after failures, which it prints. `outages` injects
- * each kind of fault in isolation, `--seeds` times, and prints what users notice. Exit code 0: all guarantees held, 1:
- * one was violated, 2: usage.
+ * `npm run sim -- [groups|clusters|actors|programs|outages] [--seeds N] [--first SEED]` simulates Raft groups, whole
+ * clusters, actors or generated programs, one per seed, and stops at the first that violates a guarantee. Without a kind it
+ * simulates all four. The same seed always gives the same run. `clusters` and `programs` have more options: `--log` prints
+ * what the nodes log, and `--all` continues after failures, which it prints. `clusters --faults 0,3` injects only these
+ * faults of a seed, and `programs --episodes drain,pause` plays only these episodes. `outages` injects each kind of fault in
+ * isolation, `--seeds` times, and prints what users notice.
+ *
+ * Exit code 0: all guarantees held, 1: one was violated, 2: usage.
  */
 import { parseArgs } from 'node:util';
 import { simulateActorSeeds } from './actors/command.js';
+import { simulatePrograms } from './programs/command.js';
 import { Progress } from './progress.js';
 import { addCounts, NO_COUNTS, type SimCounts } from './raft/sim-counts.js';
 import { simulate } from './raft/simulate.js';
 import { printOutages, simulateClusters } from './whole/command.js';
 
-const KINDS = ['both', 'groups', 'clusters', 'actors', 'outages'];
+const KINDS = ['both', 'groups', 'clusters', 'actors', 'programs', 'outages'];
 const OUTAGES_DEFAULT = '20';
 const GROUPS_DEFAULT = '1000';
 const CLUSTERS_DEFAULT = '100';
@@ -25,21 +28,32 @@ async function main(): Promise<number> {
       seeds: { type: 'string' },
       first: { type: 'string', default: '1' },
       faults: { type: 'string' },
+      episodes: { type: 'string' },
       log: { type: 'boolean', default: false },
       all: { type: 'boolean', default: false },
     },
   });
   const [kind = 'both'] = positionals;
   if (!KINDS.includes(kind))
-    throw new Error(`${JSON.stringify(kind)} cannot be simulated; choose groups, clusters, actors or outages`);
+    throw new Error(
+      `${JSON.stringify(kind)} cannot be simulated; choose groups, clusters, actors, programs or outages`,
+    );
   const first = wholeNumber('--first', values.first);
   const faults = values.faults
     ?.split(',')
     .filter((text) => text !== '')
     .map(Number);
-  const isOne = faults !== undefined || values.log;
-  if (kind !== 'clusters' && (isOne || values.all)) throw new Error('--faults, --log and --all are for clusters');
+  const { log, all } = values;
+  if (kind !== 'clusters' && faults !== undefined) throw new Error('--faults is for clusters');
+  if (kind !== 'programs' && values.episodes !== undefined) throw new Error('--episodes is for programs');
+  if (kind !== 'clusters' && kind !== 'programs' && (log || all))
+    throw new Error('--log and --all are for clusters and programs');
   if (kind === 'outages') return await printOutages(wholeNumber('--seeds', values.seeds ?? OUTAGES_DEFAULT));
+  if (kind === 'programs' || kind === 'both') {
+    const seeds = wholeNumber('--seeds', values.seeds ?? CLUSTERS_DEFAULT);
+    const code = await simulatePrograms({ seeds, first, log, all, episodes: values.episodes?.split(',') });
+    if (code !== 0 || kind === 'programs') return code;
+  }
   if (kind === 'actors' || kind === 'both') {
     const code = await simulateActorSeeds(wholeNumber('--seeds', values.seeds ?? CLUSTERS_DEFAULT), first);
     if (code !== 0 || kind === 'actors') return code;
@@ -49,7 +63,7 @@ async function main(): Promise<number> {
     if (code !== 0 || kind === 'groups') return code;
   }
   const seeds = wholeNumber('--seeds', values.seeds ?? CLUSTERS_DEFAULT);
-  return await simulateClusters({ seeds, first, faults, log: values.log, all: values.all });
+  return await simulateClusters({ seeds, first, faults, log, all });
 }
 
 async function simulateGroups(seeds: number, first: number): Promise<number> {

@@ -1,0 +1,54 @@
+/** Calls through the gateway's fetch handler in virtual time. The browser client cannot, because it sets real timers. */
+import type { Clock } from '../../../src/base/index.js';
+import {
+  chunksOf,
+  END_STREAM,
+  ENVELOPES_TYPE,
+  encodeEnvelope,
+  readEnvelopes,
+} from '../../../src/http/browser/envelope.js';
+import { type ErrorJson, errorFromJson } from '../../../src/http/browser/gateway-error.js';
+import type { FetchHandler } from '../../../src/http/gateway.js';
+import { systemClock } from '../../../src/system/index.js';
+import { hasReplyStream, isUpload, type Script, timeoutMsOf } from './program.js';
+
+/** @throws GatewayError */
+export async function* fetchReplies(
+  gateway: FetchHandler,
+  script: Script,
+  input: unknown,
+  headers: Record<string, string>,
+): AsyncGenerator<unknown> {
+  const { method } = script;
+  const isStream = isUpload(method) || hasReplyStream(method);
+  const messages = isUpload(method) ? (input as AsyncIterable<unknown>) : [input];
+  const request = new Request(`http://localhost/${method.service}/${method.name}`, {
+    method: 'POST',
+    headers: {
+      ...headers,
+      'content-type': isStream ? ENVELOPES_TYPE : 'application/json',
+      'connect-timeout-ms': String(timeoutMsOf(script)),
+    },
+    body: isStream ? envelopesOf(messages) : JSON.stringify(input),
+    duplex: 'half',
+  } as RequestInit);
+  const response = await gateway(request);
+  if (!response.ok) throw errorFromJson((await response.json()) as ErrorJson);
+  if (!isStream) return yield await response.json();
+  for await (const { flags, text } of readEnvelopes(chunksOf(response.body))) {
+    const message = JSON.parse(text);
+    if (flags !== END_STREAM) yield message;
+    else if (message.error !== undefined) throw errorFromJson(message.error);
+  }
+}
+
+/** A gateway takes its time from the system clock. This replaces that clock until the returned function is called. */
+export function useAsSystemClock(clock: Clock): () => void {
+  const { nowMs, setTimer } = systemClock;
+  Object.assign(systemClock, { nowMs: clock.nowMs.bind(clock), setTimer: clock.setTimer.bind(clock) });
+  return () => void Object.assign(systemClock, { nowMs, setTimer });
+}
+
+async function* envelopesOf(messages: AsyncIterable<unknown> | Iterable<unknown>): AsyncGenerator<Uint8Array> {
+  for await (const message of messages) yield encodeEnvelope(0, JSON.stringify(message));
+}

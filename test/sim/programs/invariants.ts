@@ -1,0 +1,64 @@
+import { isDeepStrictEqual } from 'node:util';
+import { DEATH_NOTICED_MS } from './episodes.js';
+import { isExplained } from './explanations.js';
+import { rejectionOf } from './handlers.js';
+import { type Call, type History, rootOf } from './history.js';
+import { hasReplyStream, REPLIES } from './program.js';
+
+/** A guarantee that holds for every kind of call. */
+export interface Invariant {
+  readonly name: string;
+  /** Whether the guarantee promises anything for this call. Runs count these calls, to show that the check is not idle. */
+  covers(call: Call): boolean;
+  /** How a call that it covers violates the guarantee, or `undefined`. */
+  check(call: Call, history: History): string | undefined;
+}
+
+/** A new guarantee gets an entry here, and a mutant in `mutants.ts`. */
+export const INVARIANTS: readonly Invariant[] = [
+  {
+    name: 'at most once',
+    covers: () => true,
+    check(call) {
+      const { script, runs, error } = call;
+      const executions = runs.filter(({ outcome }) => outcome !== 'rejected').length;
+      if (executions > 1 && !script.method.isIdempotent) return `its handler ran ${executions} times`;
+      if (executions > 0 && error?.maybeExecuted === false) return 'its handler ran, but maybeExecuted is false';
+      // An attempt that was lost may have run, for all that the client knows.
+      const isOnlyRejected = isOrderly(call) && executions === 0 && error?.message.includes(rejectionOf(call));
+      return isOnlyRejected && error?.maybeExecuted ? 'its handler rejected it, but maybeExecuted is true' : undefined;
+    },
+  },
+  {
+    name: 'an orderly drain fails no call',
+    covers: isOrderly,
+    check: unexplainedFailure,
+  },
+  {
+    name: 'no call is sent into a dead connection',
+    covers(call) {
+      const { kind, eventMs = Number.POSITIVE_INFINITY } = call.episode;
+      return rootOf(call).startedMs >= eventMs + (kind === 'death' ? DEATH_NOTICED_MS : 0);
+    },
+    check: unexplainedFailure,
+  },
+  {
+    name: 'a successful call is complete',
+    covers: ({ endedMs, error }) => endedMs !== undefined && error === undefined,
+    check({ id, script, runs, replies }) {
+      const hasRun = runs.some((run) => run.outcome === 'returned' && isDeepStrictEqual(run.inputs, script.inputs));
+      if (!hasRun) return 'no handler has read its whole input and returned';
+      const expected = hasReplyStream(script.method) ? REPLIES : [id];
+      return isDeepStrictEqual(replies, expected) ? undefined : `its replies are [${replies}], not [${expected}]`;
+    },
+  },
+];
+
+function isOrderly({ episode }: Call): boolean {
+  return episode.kind === 'drain' || episode.kind === 'deploy';
+}
+
+function unexplainedFailure(call: Call, history: History): string | undefined {
+  if (call.error === undefined || isExplained(call, history)) return undefined;
+  return `it failed with ${call.error.reason}, which its program does not explain`;
+}

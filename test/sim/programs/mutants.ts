@@ -1,0 +1,61 @@
+import { RpcError } from '../../../src/base/index.js';
+import { WorkerSet } from '../../../src/client/workers/worker-set.js';
+import { ResendableSource } from '../../../src/rpc/index.js';
+import { MessageQueue } from '../../../src/rpc/messages/queue.js';
+import { Worker } from '../../../src/worker/worker.js';
+import { type Mutant, replace, replaceGetter } from '../mutation.js';
+import type { Episode } from './episodes.js';
+import { headingOf } from './simulate.js';
+
+export interface ProgramMutant extends Mutant {
+  /** The episodes that expose it. Leaving the others out makes the search for a seed short. */
+  readonly kinds: readonly Episode['kind'][];
+}
+
+export const MUTANTS: readonly ProgramMutant[] = [
+  {
+    name: 'takes the error of a nested call for a rejection of the outer one',
+    breaks: violationOf('at most once'),
+    kinds: ['deploy'],
+    install: () =>
+      replace(RpcError.prototype, 'asMaybeExecuted', function unchanged(this: RpcError) {
+        return this;
+      }),
+  },
+  {
+    name: 'closes a draining worker before its calls have ended',
+    breaks: violationOf('an orderly drain fails no call'),
+    kinds: ['deploy'],
+    install: () => replace(Worker.prototype, 'finishCalls', async () => false),
+  },
+  {
+    name: 'fails an upload that has met a draining worker',
+    breaks: violationOf('an orderly drain fails no call'),
+    kinds: ['deploy', 'deploy'],
+    install: () =>
+      replaceGetter(ResendableSource.prototype, 'isResendable', function isUnread(this: ResendableSource) {
+        return !this.isOpened;
+      }),
+  },
+  {
+    name: 'sends calls into quiet connections without a ping',
+    breaks: violationOf('no call is sent into a dead connection'),
+    kinds: ['death', 'death'],
+    install: () => replace(WorkerSet.prototype, 'isQuiet', () => false),
+  },
+  {
+    name: 'ends a failed stream as if it were complete',
+    breaks: violationOf('a successful call is complete'),
+    kinds: ['deploy'],
+    install: () => {
+      const { finish } = MessageQueue.prototype;
+      return replace(MessageQueue.prototype, 'finish', function succeed(this: MessageQueue, error?: RpcError) {
+        finish.call(this, error?.reason === 'APPLICATION' ? undefined : error);
+      });
+    },
+  },
+];
+
+function violationOf(invariant: string): RegExp {
+  return new RegExp(headingOf(invariant));
+}
