@@ -23,7 +23,7 @@ import { DeadlockDetector } from './deadlocks.js';
 import { type KeyedInput, shardOfKey } from './definition/index.js';
 import { Mailboxes } from './mailboxes.js';
 import { meets } from './owners.js';
-import { HANDOVER_MS, type ShardHost } from './shard.js';
+import { HANDOVER_MS, isOwnWork, type ShardHost } from './shard.js';
 import { ShardMembership } from './shard-membership.js';
 import { StateWarnings } from './state/index.js';
 import { StreamDurations } from './stream-durations.js';
@@ -132,7 +132,7 @@ export class ActorHost implements Attachment, ShardHost {
     const number = shardOfKey(key);
     const shard = this.membership?.shards[number];
     if (shard?.accepts(key, context, holdingMethod) !== true) {
-      if ((context as { readonly isOwnWork?: boolean }).isOwnWork === true) this.borrow(number);
+      if (isOwnWork(context)) this.borrow(number);
       throw this.redirection(number, context);
     }
     const active = shard.actors.get(key);

@@ -86,7 +86,7 @@ export class Shard implements ActivationShard {
    * @param holdingMethod the call's method, if it is a stream that cannot resume
    */
   accepts(key: string, context: CallContext, holdingMethod: ActorMethod | undefined): boolean {
-    if (!this.isHeld || (this.isBorrowed && context.peer.role !== 'worker')) return false;
+    if (!this.isHeld || (this.isBorrowed && !mayUseBorrowedShard(context, holdingMethod))) return false;
     if (!this.isOpen && !this.isTooUrgentToWait(context)) {
       if (context.headers[CHAIN_HEADER] === undefined || !this.acceptsNested(key)) return false;
     }
@@ -238,6 +238,16 @@ export class Shard implements ActivationShard {
     this.lingering = undefined;
     this.lingersUntilMs = 0;
   }
+}
+
+/** Whether the worker has made the call itself, for work that its drain lets finish. */
+export function isOwnWork(context: CallContext): boolean {
+  return (context as { readonly isOwnWork?: boolean }).isOwnWork === true;
+}
+
+/** A stream of another worker could hold the shard until the drain times out. If that worker drains too, it borrows the shard next. */
+function mayUseBorrowedShard(context: CallContext, holdingMethod: ActorMethod | undefined): boolean {
+  return holdingMethod === undefined ? context.peer.role === 'worker' : isOwnWork(context);
 }
 
 /** Longer than a client's maximum backoff. */

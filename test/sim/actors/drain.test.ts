@@ -23,6 +23,8 @@ const Album = defineActor('album', {
   /** Adds to each of these albums through the one before it. */
   addThrough: unary<string[], number>(),
   list: serverStream<void, number>(),
+  /** Never ends. */
+  watch: serverStream<void, number>(),
 });
 const Tools = defineService('tools', {
   plain: unary<void, number>(),
@@ -34,12 +36,20 @@ const Tools = defineService('tools', {
   /** Calls itself this many times, and then an actor. */
   deep: unary<number, number>(),
 });
-const Front = defineService('front', { run: unary<string, number>() });
+const Front = defineService('front', {
+  run: unary<string, number>(),
+  /** Calls the album `listed` in the middle of its work. */
+  linger: unary<void, void>(),
+});
 
 async function sum(numbers: AsyncIterable<number>): Promise<number> {
   let total = 0;
   for await (const number of numbers) total += number;
   return total;
+}
+
+async function* endless(cluster: ActorCluster): AsyncGenerator<number> {
+  for (;;) yield await cluster.sleep(200).then(() => 1);
 }
 
 /** What a handler does after the drain has begun, and the result. The album `active` starts with 1. */
@@ -82,6 +92,7 @@ async function start(workerCount: number, extra: (cluster: ActorCluster) => Retu
         await cluster.sleep(2_000);
         yield 2;
       },
+      watch: () => endless(cluster),
     },
   });
   const tools = implement(Tools, {
@@ -97,6 +108,11 @@ async function start(workerCount: number, extra: (cluster: ActorCluster) => Retu
     async run(name: string, { client }: CallContext) {
       await cluster.sleep(WORK_MS);
       return await NESTED[name]![0](client);
+    },
+    async linger(_input, { client }) {
+      await cluster.sleep(WORK_MS);
+      await Album.at(client, 'listed').add();
+      await cluster.sleep(WORK_MS);
     },
   });
   const services = [album, tools, front, ...extra(cluster)];
@@ -201,6 +217,30 @@ describe('a call in flight on a draining worker', () => {
         .then(() => reasonOf(sum(Album.at(other, 'active').list(undefined, { timeoutMs: 3_000 }))));
     expect(await cluster.run(inFlight)).to.equal(2);
     expect(await cluster.run(drained)).to.be.below(TIMEOUT_MS / 2);
+  });
+
+  it('does not let an endless stream of another worker hold a borrowed shard', async () => {
+    const { cluster, workers, client, drain } = await start(1);
+    const other = await cluster.run(cluster.worker('other').client());
+    await cluster.run(Album.at(other, 'listed').add());
+    const inFlight = client.service(Front).linger();
+    await cluster.pass(100);
+    const drained = drain(workers);
+    await cluster.pass(WORK_MS + 100);
+    expect((await cluster.owners('album')).size, 'the shard is borrowed').to.equal(1);
+    void reasonOf(sum(Album.at(other, 'listed').watch()));
+    await cluster.run(inFlight);
+    expect(await cluster.run(drained)).to.be.below(TIMEOUT_MS / 2);
+  });
+
+  it('shares the stream of an actor with the calls of other draining workers', async () => {
+    const { cluster, workers, client, drain } = await start(3);
+    const calls = workers.map(({ id }) =>
+      client.service(Front).run('the stream of an actor', { filter: `name=${id}` }),
+    );
+    await cluster.pass(100);
+    const [sums] = await cluster.run(Promise.all([Promise.all(calls), drain()]));
+    expect(sums).to.deep.equal([3, 3, 3]);
   });
 });
 
