@@ -54,6 +54,8 @@ export interface StoppableCall {
   readonly streamPermission?: string | undefined;
   /** Whether its caller continues it at another server when it is stopped. */
   readonly isResumable?: boolean;
+  /** Whether a drain stops it instead of waiting for it. @internal */
+  readonly isStoppedByDrain?: boolean;
   stop(error: RpcError): void;
   /** Stops or restarts the replies of a stream. */
   setPaused?(isPaused: boolean): void;

@@ -143,7 +143,8 @@ export class ConnectionCalls implements MessageReceiver {
       throw RpcError.of('METHOD_UNKNOWN', `${server.identity.id} serves no method ${which}`);
     }
     const isOwnWork = this.isOwn && this.isOfRunningWork(served, isNested);
-    if (server.draining && !isOwnWork && served.definition.isServedWhileDraining !== true) {
+    const isLate = this.isClosedTo(served);
+    if (isLate && !isOwnWork) {
       server.counters.refusedDraining++;
       throw RpcError.of('DRAINING', `${server.identity.id} is draining`);
     }
@@ -154,10 +155,7 @@ export class ConnectionCalls implements MessageReceiver {
       server.counters.refusedEarlyData++;
       throw RpcError.of('EARLY_DATA_REFUSED', `${served.name} is not idempotent and arrived in 0-RTT data`);
     }
-    const key = headers?.[FAIRNESS_HEADER] ?? NO_KEY;
-    if (key.length > LIMITS.fairnessKeyCharsMax) {
-      throw RpcError.of('INPUT_INVALID', `the fairness key has more than ${LIMITS.fairnessKeyCharsMax} characters`);
-    }
+    const key = fairnessKeyOf(headers);
     const slotId = headers?.[SLOT_HEADER];
     const isGranted = slotId !== undefined && this.claimSlot(slotId, served, key, trafficClass);
     const { capacity } = served;
@@ -172,6 +170,7 @@ export class ConnectionCalls implements MessageReceiver {
     call.capacity = capacity;
     call.isGranted = isGranted;
     call.isOwnWork = isOwnWork;
+    call.isOfBackgroundWork = isLate && served.isWork && !isNested;
     return call;
   }
 
@@ -361,11 +360,11 @@ export class ConnectionCalls implements MessageReceiver {
     }
   }
 
-  /** Ends the streams that continue elsewhere. A subscription would otherwise use up the whole drain timeout. */
-  stopResumable(stopper: CallStopper): void {
-    const resumable = [...this.watched.values()].filter(({ isResumable }) => isResumable === true);
-    if (resumable.length > 0)
-      stopper.stop(resumable, RpcError.of('DRAINING', `${this.server.identity.id} is draining`));
+  /** Ends the streams that a drain does not wait for. A subscription would otherwise use up the whole drain timeout. */
+  stopUnawaited(stopper: CallStopper): void {
+    const unawaited = [...this.watched.values()].filter(({ isStoppedByDrain }) => isStoppedByDrain === true);
+    if (unawaited.length > 0)
+      stopper.stop(unawaited, RpcError.of('DRAINING', `${this.server.identity.id} is draining`));
   }
 
   /** Stops all calls, because the connection has ended. */
@@ -379,6 +378,11 @@ export class ConnectionCalls implements MessageReceiver {
   }
 
   // Private
+
+  /** Whether a drain has ended new calls of the method. */
+  private isClosedTo({ definition }: ServedMethod): boolean {
+    return this.server.draining && definition.isServedWhileDraining !== true;
+  }
 
   /** Whether a call of the worker's own client belongs to work that a drain lets finish. Queued calls need the slot exchange. */
   private isOfRunningWork({ isWork }: ServedMethod, isNested: boolean): boolean {
@@ -569,6 +573,8 @@ export class ServerCall implements CallContext {
   isGranted = false;
   /** Whether this worker has made the call itself, for work that a drain lets finish. @internal */
   isOwnWork = false;
+  /** Whether a draining worker has accepted the call only because it may belong to the run of a schedule. @internal */
+  isOfBackgroundWork = false;
   /** Set for a call that has come from the backlog. */
   onFinish: (() => void) | undefined = undefined;
   /** Set for a call with a stream whose client accepts heartbeats. */
@@ -719,3 +725,12 @@ const NO_HEADERS: Headers = Object.freeze({});
 /** Message memory is accounted in units of this size. */
 const COUNTED_BYTES = 16 * 1024;
 const CALL_ID_IN_USE = 'a call has id 0, or the id of another in-flight call';
+
+/** @throws RpcError `INPUT_INVALID` */
+function fairnessKeyOf(headers: Headers | undefined): string {
+  const key = headers?.[FAIRNESS_HEADER] ?? NO_KEY;
+  if (key.length > LIMITS.fairnessKeyCharsMax) {
+    throw RpcError.of('INPUT_INVALID', `the fairness key has more than ${LIMITS.fairnessKeyCharsMax} characters`);
+  }
+  return key;
+}

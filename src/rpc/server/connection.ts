@@ -147,7 +147,7 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
   /** Notifies the client that this node accepts no new calls. The worker's own client may still make nested ones. */
   sendGoingAway(): void {
     if (this.ownPeer === undefined) this.sendEmpty(FRAME.GOING_AWAY);
-    this.calls?.stopResumable(this.server.stopper);
+    this.calls?.stopUnawaited(this.server.stopper);
   }
 
   /** Ends the streams for which the peer has lost its permission. */

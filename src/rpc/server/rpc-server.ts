@@ -199,7 +199,7 @@ export class CompleteRpcServer {
    */
   endBackgroundWork(): void {
     this.hasBackgroundWork = false;
-    // A subscription may have resumed here in the meantime.
+    // A subscription may have begun or resumed here in the meantime.
     for (const connection of this.open) if (connection.ownPeer !== undefined) connection.sendGoingAway();
   }
 

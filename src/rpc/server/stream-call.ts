@@ -153,6 +153,12 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
 
   // StoppableCall
 
+  /** A stream of replies may be endless, so it must not outlast the background work for which it was accepted. */
+  get isStoppedByDrain(): boolean {
+    const { call } = this;
+    return this.isResumable || (call?.isOfBackgroundWork === true && hasStreamResult(call.served.definition.kind));
+  }
+
   /** Notifies the handler that the caller has stopped waiting, and ends the stream. */
   stop(error: RpcError): void {
     this.timer?.cancel();

@@ -31,6 +31,8 @@ const Tools = defineService('tools', {
   queued: unary<void, number>({ concurrency: 1 }),
   batch: batched<void, number>({ sizeMax: 4 }),
   download: serverStream<void, number>(),
+  /** Never ends. */
+  subscribe: serverStream<void, number>(),
   upload: clientStream<number, number>(),
   echo: bidiStream<number, number>(),
   /** Calls itself this many times, and then an actor. */
@@ -100,6 +102,7 @@ async function start(workerCount: number, extra: (cluster: ActorCluster) => Retu
     queued: () => cluster.sleep(100).then(() => 1),
     batch: (inputs) => inputs.map(() => 1),
     download: () => [1, 2],
+    subscribe: () => endless(cluster),
     upload: sum,
     echo: (numbers) => numbers,
     deep: (depth, { client }) => (depth > 0 ? client.service(Tools).deep(depth - 1) : Album.at(client, 'deep').add()),
@@ -268,5 +271,22 @@ describe('other work on the last worker', () => {
     await cluster.until(() => isRunning);
     await cluster.run(drain());
     expect(results).to.deep.equal([1, 1]);
+  });
+
+  it('cannot hold the drain with a stream that it has opened during the run of a schedule', async () => {
+    let isRunning = false;
+    const { cluster, workers, drain } = await start(1, (own) => [
+      schedule('report', { every: '5s' }, async () => {
+        isRunning = true;
+        await own.sleep(WORK_MS);
+      }),
+    ]);
+    const own = await cluster.run(workers[0]!.client());
+    await cluster.until(() => isRunning);
+    const drained = drain();
+    await cluster.pass(WORK_MS / 2);
+    const outcome = reasonOf(sum(own.service(Tools).subscribe()));
+    expect(await cluster.run(drained)).to.be.below(TIMEOUT_MS / 2);
+    expect(await cluster.run(outcome)).to.equal('DRAINING');
   });
 });
