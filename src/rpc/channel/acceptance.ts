@@ -1,4 +1,4 @@
-import { LIMITS, type Timer } from '../../base/index.js';
+import type { Timer } from '../../base/index.js';
 import type { AttemptMessages, ResendableSource } from '../messages/resendable-source.js';
 import { ACCEPT_FEATURE } from '../wire/hello.js';
 import type { ClientConnection } from './connection.js';
@@ -49,21 +49,17 @@ export class Acceptance {
   private presumeAfter(silenceMs: number): void {
     if (this.isReported) return;
     const { clock } = this.connection.options;
-    const startMs = this.openedMs + 2 * (this.connection.connection?.rttMs() ?? 0);
+    const roundTripMs = this.connection.connection?.rttMs() ?? 0;
     const check = (): void => {
-      if (this.isReported) return;
-      const canWait = this.source.keptBytes <= LIMITS.transferBytes && clock.nowMs() < startMs + SILENCE_IF_SMALL_MS;
       // The server reads no call before the hello.
-      if (canWait || this.connection.ack === undefined) this.timer = clock.setTimer(silenceMs, check);
-      else this.confirm();
+      if (this.connection.ack === undefined) this.timer = clock.setTimer(silenceMs, check);
+      else if (!this.isReported) this.confirm();
     };
     this.timer?.cancel();
-    this.timer = clock.setTimer(Math.max(0, startMs + silenceMs - clock.nowMs()), check);
+    this.timer = clock.setTimer(Math.max(0, this.openedMs + 2 * roundTripMs + silenceMs - clock.nowMs()), check);
   }
 }
 
-/** All uploads together keep what the client sends in this time. */
-const SILENCE_MS = 1_000;
-const SILENCE_IF_SMALL_MS = 5_000;
+const SILENCE_MS = 5_000;
 /** Shorter, because the upload waits meanwhile. Flow control usually stops a rejected upload before it reaches the limit. */
 const SILENCE_AT_LIMIT_MS = 100;

@@ -7,10 +7,9 @@ import { MessageSource } from './source.js';
  * call, so that the attempt after a rejection can send them again. Its owner calls {@link endAttempts} when the call has ended.
  */
 export class ResendableSource extends MessageSource {
-  /** The approximate memory that the kept messages need. */
-  keptBytes = 0;
   /** All messages that were read; `undefined` once they cannot be sent again. */
   private kept: unknown[] | undefined = [];
+  private keptBytes = 0;
   /** The read of the next message to keep, which can outlast its attempt. The end of the input and its error stay here. */
   private reading: Promise<IteratorResult<unknown>> | undefined;
   /** Continues the attempt that waits at the limit of kept bytes. */

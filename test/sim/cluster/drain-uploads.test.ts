@@ -3,12 +3,10 @@ import { expect } from 'chai';
 import { LIMITS, RpcError } from '../../../src/base/index.js';
 import type { Options } from '../../../src/config/index.js';
 import { bidiStream, clientStream, defineService, implement, type RpcServer } from '../../../src/rpc/index.js';
-import { ResendableSource } from '../../../src/rpc/messages/resendable-source.js';
 import { ACCEPT_FEATURE, FEATURES } from '../../../src/rpc/wire/hello.js';
 import { grantToWorkers } from '../../../src/worker/index.js';
 import { errorOf } from '../../unit/client/fake-cluster.js';
 import { ActorCluster } from '../actors/actor-cluster.js';
-import { around } from '../queue/mutants.js';
 
 const Files = defineService('files', {
   /** Returns the first byte of each chunk. */
@@ -146,31 +144,6 @@ for (const release of ['this release', 'a release that does not report acceptanc
       expect(await cluster.run(drained)).to.equal(true);
       expect(first.stats().server.refusedDraining).to.be.above(0);
       expect(starts).to.have.length(150);
-    });
-
-    it('moves from a draining worker that is paused for 2 s, if it is small', async () => {
-      const { cluster, first, files } = await twoWorkers();
-      cluster.pause(first);
-      const uploads = Promise.all([0, 1].map(() => files.store(reusing(3))));
-      await cluster.pass(2_000);
-      (first as unknown as { readonly server: RpcServer }).server.startDraining();
-      cluster.resume(first);
-      expect(await cluster.run(uploads)).to.deep.equal([numbers(3), numbers(3)]);
-      expect(first.stats().server.refusedDraining).to.be.above(0);
-    });
-
-    it('soon keeps no copy of a slow, large input', async () => {
-      const { cluster, files } = await twoWorkers();
-      const sources = new Set<ResendableSource>();
-      const restore = around(ResendableSource, 'beginAttempt', (source, proceed) => {
-        sources.add(source);
-        return proceed();
-      });
-      async function* slow(): AsyncGenerator<Uint8Array> {
-        for (const chunk of reusing(20, CHUNK_BYTES)) yield await cluster.sleep(200).then(() => chunk);
-      }
-      expect(await cluster.run(files.store(slow())).finally(restore)).to.deep.equal(numbers(20));
-      expect([...sources].map(({ keptBytes }) => keptBytes < 8 * CHUNK_BYTES)).to.deep.equal([true]);
     });
 
     it('takes one round trip if it is small', async () => {
