@@ -1,4 +1,4 @@
-import { Attempts, type NodeId, RpcError } from '../../base/index.js';
+import { type NodeId, RpcError } from '../../base/index.js';
 import {
   type CallerLifetime,
   type ClientInterceptor,
@@ -8,11 +8,8 @@ import {
   capturingChain,
 } from '../../rpc/index.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
+import { recordFailure, recordSuccess } from './call.js';
 import type { CallEnvironment } from './environment.js';
-import { recordFailure, recordSuccess } from './outcomes.js';
-import { responseWait } from './response-wait.js';
-
-type BroadcastRequest = ClientRequest<ClusterCallOptions>;
 
 /** The result of `callAllWorkers` at one worker: a value or an error. */
 export type WorkerResult<T = unknown> =
@@ -27,7 +24,7 @@ export async function broadcast(
   env: CallEnvironment,
   caller: CallerLifetime,
   candidates: readonly RemoteWorker[],
-  request: BroadcastRequest,
+  request: ClientRequest<ClusterCallOptions>,
   interceptors: readonly ClientInterceptor<ClusterCallOptions>[],
 ): Promise<WorkerResult[]> {
   const shared = interceptors.length > 0 ? request : encodedOnce(request);
@@ -37,11 +34,9 @@ export async function broadcast(
   const results = await Promise.all(
     workers.map(async (worker): Promise<WorkerResult | undefined> => {
       const id = worker.record.id;
-      const invoke = capturingChain<ClusterCallOptions>(caller, interceptors, (passed) =>
-        env.workers.isQuiet(worker) ? callAfterPing(env, worker, passed) : callOne(env, worker, passed),
-      );
+      const invoke = capturingChain<ClusterCallOptions>(caller, interceptors, (passed) => callOne(env, worker, passed));
       try {
-        if (isMissing(worker) && !(await answersPing(env, worker, request.options))) return undefined;
+        if (worker.isMissing && !(await answersPing(env, worker, request.options))) return undefined;
         return { worker: id, ok: true, value: await invoke(shared) };
       } catch (error) {
         return { worker: id, ok: false, error: RpcError.from(error) };
@@ -63,17 +58,13 @@ async function answersPing(env: CallEnvironment, worker: RemoteWorker, options: 
     const outcome = new Promise((resolve) => env.workers.probe(worker, resolve));
     const hasWaited = worker.connection === 'idle';
     await outcome;
-    if (!isMissing(worker) || !hasWaited || options.signal?.aborted === true) return !isMissing(worker);
+    if (!worker.isMissing || !hasWaited || options.signal?.aborted === true) return !worker.isMissing;
   }
   const message = `the call timed out while this client was busy with other workers than ${worker.record.id}`;
   throw RpcError.of('DEADLINE', message, { maybeExecuted: false });
 }
 
-function isMissing({ standing }: RemoteWorker): boolean {
-  return standing.presence !== 'running';
-}
-
-function encodedOnce(request: BroadcastRequest): BroadcastRequest {
+function encodedOnce(request: ClientRequest<ClusterCallOptions>): ClientRequest<ClusterCallOptions> {
   try {
     return { ...request, input: captureMessage(request.input) };
   } catch {
@@ -82,21 +73,10 @@ function encodedOnce(request: BroadcastRequest): BroadcastRequest {
   }
 }
 
-/** The ping replaces a connection that has expired. No other worker can take the call, so a silent one gets it too. */
-async function callAfterPing(env: CallEnvironment, worker: RemoteWorker, request: BroadcastRequest): Promise<unknown> {
-  const { clock, waiting } = env;
-  const { options } = request;
-  const deadlineMs = clock.nowMs() + (options.timeoutMs || Number.POSITIVE_INFINITY);
-  const error = await waiting.pause({ attempts: Attempts.single(deadlineMs), options }, responseWait(env, worker));
-  if (error !== undefined) throw error;
-  const timeoutMs = options.timeoutMs && Math.max(deadlineMs - clock.nowMs(), Number.EPSILON);
-  return await callOne(env, worker, { ...request, options: { ...options, timeoutMs } });
-}
-
 function callOne(
   env: CallEnvironment,
   worker: RemoteWorker,
-  { method, input, options }: BroadcastRequest,
+  { method, input, options }: ClientRequest<ClusterCallOptions>,
 ): Promise<unknown> {
   return new Promise((resolve, reject) => {
     worker.countStart();

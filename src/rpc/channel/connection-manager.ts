@@ -315,17 +315,21 @@ export class ConnectionManager implements ConnectionOwner {
       if (this.current !== undefined) this.schedule(() => this.dial());
       else if (!this.restoreSuspect()) this.unavailable(reason);
     } else if (connection === this.current) {
-      this.current = undefined;
-      this.bulkFailed = false;
-      // A connection that has expired during a pause of this process says nothing about the peer.
-      if (this.dialing === undefined && connection.mayHaveExpired) this.rotate();
-      if (this.dialing === undefined) this.unavailable(reason);
-      else this.setState('connecting');
+      this.onCurrentClosed(connection, reason);
     }
     this.listener.onIdle(); // The calls of the connection have failed.
   }
 
   // Private
+
+  private onCurrentClosed({ mayHaveExpired }: ClientConnection, reason: CloseReason): void {
+    this.current = undefined;
+    this.bulkFailed = false;
+    // A connection that has expired during a pause of this process says nothing about the peer.
+    if (this.dialing === undefined && mayHaveExpired) this.rotate();
+    if (this.dialing === undefined) this.unavailable(reason);
+    else this.setState('connecting');
+  }
 
   private *connections(): Generator<ClientConnection> {
     if (this.current !== undefined) yield this.current;
