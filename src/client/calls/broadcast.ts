@@ -8,8 +8,8 @@ import {
   capturingChain,
 } from '../../rpc/index.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
-import { recordFailure, recordSuccess } from './call.js';
 import type { CallEnvironment } from './environment.js';
+import { recordFailure, recordSuccess } from './outcomes.js';
 
 /** The result of `callAllWorkers` at one worker: a value or an error. */
 export type WorkerResult<T = unknown> =
@@ -36,7 +36,7 @@ export async function broadcast(
       const id = worker.record.id;
       const invoke = capturingChain<ClusterCallOptions>(caller, interceptors, (passed) => callOne(env, worker, passed));
       try {
-        if (worker.isMissing && !(await answersPing(env, worker, request.options))) return undefined;
+        if (isMissing(worker) && !(await answersPing(env, worker, request.options))) return undefined;
         return { worker: id, ok: true, value: await invoke(shared) };
       } catch (error) {
         return { worker: id, ok: false, error: RpcError.from(error) };
@@ -58,10 +58,14 @@ async function answersPing(env: CallEnvironment, worker: RemoteWorker, options: 
     const outcome = new Promise((resolve) => env.workers.probe(worker, resolve));
     const hasWaited = worker.connection === 'idle';
     await outcome;
-    if (!worker.isMissing || !hasWaited || options.signal?.aborted === true) return !worker.isMissing;
+    if (!isMissing(worker) || !hasWaited || options.signal?.aborted === true) return !isMissing(worker);
   }
   const message = `the call timed out while this client was busy with other workers than ${worker.record.id}`;
   throw RpcError.of('DEADLINE', message, { maybeExecuted: false });
+}
+
+function isMissing({ standing }: RemoteWorker): boolean {
+  return standing.presence !== 'running';
 }
 
 function encodedOnce(request: ClientRequest<ClusterCallOptions>): ClientRequest<ClusterCallOptions> {

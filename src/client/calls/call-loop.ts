@@ -17,7 +17,7 @@ import { BalancedPicker } from './pickers/balanced.js';
 import { knownOwner, OwnerPicker } from './pickers/owner.js';
 import type { CallView, Picker, Step } from './pickers/picker.js';
 import { QueuedPicker } from './pickers/queued.js';
-import { responseWait } from './response-wait.js';
+import { needsPing, responseWait } from './response-wait.js';
 import { classify, type Failure, isUnreachable, RULES, type Rule } from './retry-rules.js';
 import { closedError, type Wait, type Wake, waitTimeout } from './waiting-calls.js';
 
@@ -30,6 +30,7 @@ export class CallLoop implements CallView {
   readonly env: CallEnvironment;
   readonly method: MethodRef;
   readonly options: ClusterCallOptions | undefined;
+  readonly input: unknown;
   readonly startedAtMs: number;
   readonly deadlineMs: number;
   readonly attempts: Attempts;
@@ -53,6 +54,7 @@ export class CallLoop implements CallView {
     this.method = method;
     this.options = options;
     this.handler = handler;
+    this.input = handler.input;
     this.startedAtMs = startedAtMs;
     const timeoutMs = options?.timeoutMs ?? defaultTimeoutMs;
     const ownDeadlineMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : startedAtMs + timeoutMs;
@@ -60,10 +62,6 @@ export class CallLoop implements CallView {
     this.attempts = new Attempts(env, this.deadlineMs);
     if (method.definition.shardOf !== undefined) this.picker = new OwnerPicker(this);
     else this.picker = startsQueued(method, options) ? new QueuedPicker(this) : new BalancedPicker(this);
-  }
-
-  get hasSmallInput(): boolean {
-    return this.handler.hasSmallInput === true;
   }
 
   /** The caller's definition may be older than that of the workers. */
@@ -250,13 +248,13 @@ export class CallLoop implements CallView {
   send(worker: RemoteWorker): void {
     const { env, interruption } = this;
     const isInDoubt = interruption !== undefined && !worker.hasRespondedSince(interruption.sinceMs);
-    if (!isInDoubt && !env.workers.isQuiet(worker)) {
+    if (!isInDoubt && !needsPing(this.picker, worker)) {
       this.handler.attempt(worker);
       return;
     }
     const sinceMs = env.clock.nowMs();
     interruption?.restart();
-    this.park(responseWait(env, worker, interruption && (() => interruption.timeoutError())), (outcome) => {
+    this.park(responseWait(this.picker, worker, interruption && (() => interruption.timeoutError())), (outcome) => {
       if (outcome instanceof RemoteWorker) return this.handler.attempt(outcome);
       const silence = RpcError.of('NOT_CONNECTED', `worker ${worker.record.id} does not respond`);
       this.picker.onEnd(worker, silence);
@@ -268,6 +266,7 @@ export class CallLoop implements CallView {
   private afterSilence(worker: RemoteWorker, error: RpcError, sinceMs: number): Step {
     const { clock, backoff } = this.env;
     if (this.interruption === undefined) {
+      this.failedAt = undefined;
       return { pauseMs: Math.max(0, sinceMs + backoff.baseMs - clock.nowMs()), explain: () => waitTimeout(error) };
     }
     if (this.failedAt?.includes(worker) !== true) this.failedAt = [...(this.failedAt ?? []), worker];
@@ -309,8 +308,7 @@ export class CallLoop implements CallView {
 
 /** Carries out the decisions of a {@link CallLoop}. Each `start` and `onFailure` leads to exactly one of the two callbacks. */
 export interface AttemptHandler {
-  /** See {@link CallView.hasSmallInput}. Default false. */
-  readonly hasSmallInput?: boolean;
+  readonly input?: unknown;
   attempt(worker: RemoteWorker): void;
   giveUp(error: RpcError | FlotillaError): void;
 }

@@ -1,7 +1,6 @@
 import { eitherSignal, type FlotillaError, RpcError, rejectAtCaller, type Settle } from '../../base/index.js';
 import {
   type ClusterCallOptions,
-  isIdempotent,
   isSmallMessage,
   LANE_PAYLOAD_MAX,
   MethodCalls,
@@ -40,10 +39,6 @@ export class ClusterCall implements Settle, UnaryAttempt, AttemptHandler {
     this.input = input;
     this.options = options;
     this.startedAtMs = env.clock.nowMs();
-  }
-
-  get hasSmallInput(): boolean {
-    return isSmallMessage(this.input, SMALL_INPUT_BYTES_MAX);
   }
 
   /** Picks a worker and sends the call there. */
@@ -115,15 +110,10 @@ export class ClusterCall implements Settle, UnaryAttempt, AttemptHandler {
       return;
     }
     if (worker === undefined) this.loop().start();
-    else if (!env.workers.isQuiet(worker, this.startedAtMs) || this.servesAsPing()) this.send(worker, options);
+    else if (worker.callsAwaitingPing === 0 && !env.workers.isQuiet(worker, this.startedAtMs))
+      this.send(worker, options);
     // The channel would have given a large input the timeout of its traffic class.
     else this.loop(isSmallMessage(this.input, LANE_PAYLOAD_MAX) ? 'data' : 'bulk').start(worker);
-  }
-
-  /** A call that can be retried, rescued or hedged risks no more on a dead connection than a ping does. */
-  private servesAsPing(): boolean {
-    const { attemptsMax, budget } = this.env;
-    return isIdempotent(this.method, this.options) && attemptsMax > 1 && budget.tokens >= 1;
   }
 
   /** See "The Tail at Scale", Dean and Barroso 2013. The slower attempt is cancelled once the call has its result. */
@@ -183,6 +173,3 @@ export class ClusterCall implements Settle, UnaryAttempt, AttemptHandler {
 }
 
 function ignore(): void {}
-
-/** Limits the bytes that are sent in vain if a worker has no slot for a call without a reservation. */
-const SMALL_INPUT_BYTES_MAX = 16 * 1024;

@@ -1,8 +1,8 @@
 /** What the outcome of an attempt says about its worker. */
 import { REASONS, type RpcError } from '../../base/index.js';
 import { isShed, unreadyReasonOf } from '../../rpc/index.js';
-import { isAnswer } from '../workers/worker-probe.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
+import { isAnswer } from '../workers/worker-probe.js';
 import type { CallEnvironment } from './environment.js';
 import type { Picker } from './pickers/picker.js';
 

@@ -1,24 +1,56 @@
+/**
+ * A request that is written to a dead connection may have been executed for all the client knows, whereas a call that has only
+ * waited can go anywhere. So a quiet worker is pinged before it gets a call.
+ */
 import { RpcError } from '../../base/index.js';
+import { isIdempotent } from '../../rpc/index.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
-import type { CallEnvironment } from './environment.js';
+import { type ProbeCallback, probeTimeoutMs } from '../workers/worker-probe.js';
+import type { Picker } from './pickers/picker.js';
 import type { Wait } from './waiting-calls.js';
 
-/**
- * Pings a worker before it gets a call. A request that is written to a dead connection may have been executed for all the
- * client knows, whereas a call that has only waited can go anywhere. The wait ends with the worker if it has responded.
- */
-export function responseWait({ workers }: CallEnvironment, worker: RemoteWorker, explain?: () => RpcError): Wait {
+/** Whether a call must wait for a ping before it is sent to a worker. */
+export function needsPing(picker: Picker, worker: RemoteWorker): boolean {
+  const { env, method, options, attempts, deadlineMs } = picker.call;
+  // A grant is as good as a ping, and would expire meanwhile.
+  if (picker.slot !== undefined) return false;
+  // Calls keep their order, except hedged ones, which must not wait for a slow worker.
+  if (worker.callsAwaitingPing > 0 && options?.hedgeAfterMs === undefined) return true;
+  if (!env.workers.isQuiet(worker)) return false;
+  // A call that can be rescued or retried risks no more than a ping does.
+  const isRepeatable = method.definition.kind === 'unary' && isIdempotent(method, options);
+  if (isRepeatable && attempts.hasLeft && env.budget.tokens >= 1) return false;
+  // A ping that is missed must leave time for another worker.
+  return deadlineMs - env.clock.nowMs() > probeTimeoutMs(worker.channel);
+}
+
+/** The wait for a ping. It ends with the worker if that has responded. */
+export function responseWait({ call, mode }: Picker, worker: RemoteWorker, explain?: () => RpcError): Wait {
+  const { workers } = call.env;
+  const isBound = mode === 'owner' || call.options?.hashKey !== undefined;
   const message = `no answer from worker ${worker.record.id} in time; the call was not sent`;
   return {
     explain: explain ?? (() => RpcError.of('DEADLINE', message, { maybeExecuted: false })),
     subscribe(wake) {
-      // Otherwise a whole burst would wait for the least loaded worker.
-      worker.outstanding += 1;
-      workers.probe(worker, (hasAnswered) => {
+      let isWaiting = true;
+      const onOutcome: ProbeCallback = (hasAnswered, hasTimedOut) => {
+        const { isConnected, standing } = worker;
         // A slow worker misses pings, but its packets show that the connection works.
-        wake(hasAnswered || (worker.isConnected && !workers.isQuiet(worker)) ? worker : undefined);
-      });
-      return () => worker.countEnd();
+        if (hasAnswered || (isConnected && !workers.isQuiet(worker))) wake(worker);
+        // A stall must not separate a call from its key's worker, or reorder an actor's calls.
+        else if (isBound && isWaiting && hasTimedOut && isConnected && !standing.isDemoted)
+          workers.probe(worker, onOutcome);
+        else wake();
+      };
+      // The call counts as load, or a whole burst would wait for the least loaded worker.
+      worker.outstanding += 1;
+      worker.callsAwaitingPing += 1;
+      workers.probe(worker, onOutcome);
+      return () => {
+        isWaiting = false;
+        worker.callsAwaitingPing -= 1;
+        worker.countEnd();
+      };
     },
   };
 }

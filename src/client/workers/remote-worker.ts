@@ -58,6 +58,8 @@ export class RemoteWorker implements Candidate {
   outstanding = 0;
   /** @internal */
   slotsToRequest = 0;
+  /** The part of `outstanding` that is not sent until the worker has answered a ping. */
+  callsAwaitingPing = 0;
   othersLoad = 0;
   reportedLoad: number | undefined = undefined;
   weight = 1;

@@ -3,7 +3,7 @@ import { NodeService } from '../../node/index.js';
 import { methodRef, type NodeChannel, readUnready } from '../../rpc/index.js';
 import type { RemoteWorker } from './remote-worker.js';
 
-export type ProbeCallback = (hasResponded: boolean) => void;
+export type ProbeCallback = (hasResponded: boolean, hasTimedOut?: boolean) => void;
 
 export interface WorkerProbeDependencies {
   /** The option `rpc.silenceMs`. */
@@ -75,9 +75,8 @@ export class WorkerProbe {
   }
 
   /**
-   * Reports within 500 ms, or 3 round trips if that is longer, whether the worker has responded, and suspects it if not.
-   * Concurrent probes share one ping. It is not shared with {@link confirm}, because only a call's own deadline allows for a
-   * stall of this process.
+   * Reports within {@link probeTimeoutMs} whether the worker has responded, and suspects it if not. Concurrent probes share one
+   * ping. It is not shared with {@link confirm}, because only a call's own deadline allows for a stall of this process.
    */
   probe(done: ProbeCallback = () => undefined): void {
     if (this.waiting !== undefined) {
@@ -87,13 +86,13 @@ export class WorkerProbe {
     const waiting = [done];
     this.waiting = waiting;
     this.worker.isProbed = true;
-    this.ping(Math.max(PROBE_TIMEOUT_MS, 3 * this.channel.rttMs()), (error) => {
+    this.ping(probeTimeoutMs(this.channel), (error) => {
       this.waiting = undefined;
       this.worker.isProbed = false;
       if (error?.reason === 'DEADLINE' && this.channel.state !== 'idle') this.worker.setSuspected(true);
       // Waiting does not help against a rejected certificate, so the call itself should get that error.
       const hasResponded = error === undefined || isAnswer(error) || error.reason === 'UNAUTHENTICATED';
-      for (const report of waiting) report(hasResponded);
+      for (const report of waiting) report(hasResponded, error?.reason === 'DEADLINE');
     });
   }
 
@@ -149,7 +148,10 @@ export function isAnswer({ reason }: RpcError): boolean {
   return arrived === 'atNode' || arrived === 'atHandler';
 }
 
-export const PROBE_TIMEOUT_MS = 500;
+export function probeTimeoutMs(channel: NodeChannel): number {
+  return Math.max(500, 3 * channel.rttMs());
+}
+
 /** A worker with calls is probed after this time without an answer. */
 const PROBE_AFTER_MS = 300;
 /** A reported load is ignored when it is older than this. */

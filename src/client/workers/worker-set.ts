@@ -9,7 +9,7 @@ import type { OutlierDetector } from './outlier-detection.js';
 import { ReadinessPoller } from './readiness-poller.js';
 import { type Lapse, RemoteWorker, type WorkerHost } from './remote-worker.js';
 import { WorkerConnections } from './worker-connections.js';
-import { PROBE_TIMEOUT_MS, type ProbeCallback, WorkerProbe } from './worker-probe.js';
+import { type ProbeCallback, probeTimeoutMs, WorkerProbe } from './worker-probe.js';
 
 export interface WorkerSetDependencies
   extends Pick<ClientSizes, 'connectedMax' | 'meshMax'>,
@@ -189,11 +189,12 @@ export class WorkerSet {
 
   /**
    * Whether a worker's connection is open, but nothing recent shows that it works. The worker may have died, or have given
-   * up on this process while that was paused. A handshake is proof enough, so a worker without a connection is not quiet.
+   * up on this process while that was paused. A handshake is proof enough, and so is a busy notice.
    */
   isQuiet(worker: RemoteWorker, nowMs = this.deps.clock.nowMs()): boolean {
     this.noticePause(nowMs);
-    return worker.isConnected && !worker.hasRespondedSince(Math.max(nowMs - QUIET_MS, this.resumedMs + STALL_MS));
+    if (!worker.isConnected || worker.busyWith !== undefined) return false;
+    return !worker.hasRespondedSince(Math.max(nowMs - QUIET_MS, this.resumedMs + STALL_MS));
   }
 
   /**
@@ -354,7 +355,7 @@ export class WorkerSet {
       return;
     }
     const { heardMs } = worker.channel;
-    this.probeOf(worker)?.ping(PROBE_TIMEOUT_MS, (error) => {
+    this.probeOf(worker)?.ping(probeTimeoutMs(worker.channel), (error) => {
       if (error !== undefined && this.retired.has(worker) && worker.channel.heardMs === heardMs) this.drop(worker);
     });
   }

@@ -15,14 +15,20 @@ const Work = defineService('work', {
   chat: bidiStream<number, string>(),
   slow: unary<Uint8Array, string>(),
 });
-const Cell = defineActor('cell', { write: unary<void, string>() });
+const Cell = defineActor('cell', { write: unary<unknown, string>() });
 
 async function start(count: number, options: Options = {}, network: Partial<MemoryNetworkOptions> = {}) {
   const cluster = new ActorCluster(`quiet connections ${count}`, options, undefined, network);
-  const cells = implementActor(Cell, { state: () => 0, handlers: { write: () => 'ok' } });
+  /** The inputs in the order in which their handlers have run. */
+  const seen: unknown[] = [];
+  const note = (input: unknown): string => {
+    seen.push(input);
+    return 'ok';
+  };
+  const cells = implementActor(Cell, { state: () => 0, handlers: { write: (_, input) => note(input) } });
   const service = implement(Work, {
-    write: () => 'ok',
-    read: () => 'ok',
+    write: note,
+    read: () => note('read'),
     limited: () => 'ok',
     async *list() {
       yield 'ok';
@@ -51,7 +57,7 @@ async function start(count: number, options: Options = {}, network: Partial<Memo
     idempotent: () => work.read(),
     waitForReady: () => work.write(1, { waitForReady: true }),
     limited: () => work.limited(),
-    actor: () => Cell.at(client, 'a').write(),
+    actor: () => Cell.at(client, 'a').write(1),
     serverStream: () => last(work.list()),
     clientStream: () => work.upload([1, 2]),
     bidiStream: () => last(work.chat([1])),
@@ -66,8 +72,9 @@ async function start(count: number, options: Options = {}, network: Partial<Memo
     return errors;
   };
   expect(await failures()).to.deep.equal([]);
+  seen.length = 0;
   const pings = () => client.stats().latencyMs.control.count;
-  return { cluster, client, work, workers, kinds, failures, pings };
+  return { cluster, client, work, workers, seen, failures, pings };
 }
 
 describe('a call for a connection on which nothing has arrived recently, in virtual time', () => {
@@ -135,6 +142,46 @@ describe('a call for a connection on which nothing has arrived recently, in virt
       await cluster.pass(400);
       await cluster.run(work.write(1));
     }
+    expect(pings()).to.equal(before);
+  });
+
+  it('is not overtaken by an idempotent call', async () => {
+    const { cluster, work, seen } = await start(1, { rpc: { lanes: 1 } });
+    await cluster.pass(600);
+    await cluster.run(Promise.all([work.write('write'), work.read()]));
+    expect(seen).to.deep.equal(['write', 'read']);
+  });
+
+  it("keeps its order among an actor's calls, and the worker of its key, through a stall", async () => {
+    const { cluster, client, work, workers, seen } = await start(2, { rpc: { lanes: 1 } });
+    await cluster.pass(600);
+    for (const worker of workers) cluster.process(worker).pause();
+    const numbers = [1, 2, 3, 4, 5, 6, 7, 8];
+    const calls = numbers.map((number) => Cell.at(client, 'a').write(number));
+    const keyed = work.write('keyed', { hashKey: 'k' });
+    const before = client.stats().workers.map(({ outstanding }) => outstanding);
+    await cluster.pass(700);
+    expect(client.stats().workers.map(({ outstanding }) => outstanding)).to.deep.equal(before);
+    for (const worker of workers) cluster.process(worker).resume();
+    await cluster.run(Promise.all([...calls, keyed]));
+    expect(seen.filter((input) => input !== 'keyed')).to.deep.equal(numbers);
+  });
+
+  it('is hedged if its worker stalls, also with waitForReady', async () => {
+    const { cluster, work, workers } = await start(2);
+    await cluster.pass(600);
+    cluster.process(workers[0]!).pause();
+    const options = { waitForReady: true, hedgeAfterMs: 20, timeoutMs: 600 };
+    const startMs = cluster.clock.nowMs();
+    await cluster.run(Promise.all([work.read(undefined, options), work.read(undefined, options)]));
+    expect(cluster.clock.nowMs() - startMs).to.be.below(100);
+  });
+
+  it('needs no ping if a missed one would use up its timeout', async () => {
+    const { cluster, work, pings } = await start(1);
+    await cluster.pass(600);
+    const before = pings();
+    await cluster.run(work.write(1, { timeoutMs: 250 }));
     expect(pings()).to.equal(before);
   });
 

@@ -3,6 +3,7 @@ import type { ClusterCallOptions, MethodRef, TimedCall } from '../../../rpc/inde
 import type { WorkerRoute } from '../../balancing/route.js';
 import type { RemoteWorker } from '../../workers/remote-worker.js';
 import type { CallEnvironment } from '../environment.js';
+import type { Slot } from '../queue/subqueue.js';
 import type { Mode } from '../retry-rules.js';
 import type { Wait } from '../waiting-calls.js';
 
@@ -14,6 +15,8 @@ export abstract class Picker {
   abstract readonly mode: Mode;
   /** Whether the current attempt was sent with a slot that the call waited for. */
   isGranted = false;
+  /** That slot, until the attempt has ended. */
+  slot: Slot | undefined = undefined;
   readonly call: CallView;
 
   constructor(call: CallView) {
@@ -36,7 +39,10 @@ export abstract class Picker {
   }
 
   /** Called when the call is done with a worker that was picked for it. */
-  onEnd(_worker: RemoteWorker, _error: RpcError | undefined): void {}
+  onEnd(_worker: RemoteWorker, error: RpcError | undefined): void {
+    this.slot?.release(error !== undefined);
+    this.slot = undefined;
+  }
 
   /** Whether a hedge or rescue may go to another worker. */
   allowsExtraAttempt(): boolean {
@@ -62,8 +68,8 @@ export interface CallView extends TimedCall {
   readonly attempts: Attempts;
   /** The workers where the call has failed since its last backoff. */
   readonly failedAt: readonly RemoteWorker[] | undefined;
-  /** Whether it is a unary call whose input is cheap to send again. */
-  readonly hasSmallInput: boolean;
+  /** The encoded input of a unary call. */
+  readonly input: unknown;
   /** The workers that serve the method and match the filter. */
   route(): WorkerRoute<RemoteWorker>;
 }

@@ -18,7 +18,6 @@ export class QueuedPicker extends Picker implements QueuedCall, Wait {
   needsSlot = false;
   private wake: Wake | undefined = undefined;
   private worker: RemoteWorker | undefined = undefined;
-  private slot: Slot | undefined = undefined;
   private pauses = 0;
   /** The worker's consecutive failures when the attempt was sent. */
   private failuresBefore = 0;
@@ -45,11 +44,6 @@ export class QueuedPicker extends Picker implements QueuedCall, Wait {
     if (queue.mayGrant(worker) && (!this.isGranted || classify(error) === 'noSlot')) return this;
     const pauseMs = Math.max(error.retryAfterMs ?? 0, backoffMs(backoff, this.pauses++, random.float()));
     return { pauseMs, explain: () => waitTimeout(error) };
-  }
-
-  override onEnd(_worker: RemoteWorker, error: RpcError | undefined): void {
-    this.slot?.release(error !== undefined);
-    this.slot = undefined;
   }
 
   /** An extra attempt must not overtake calls that wait for a slot. */

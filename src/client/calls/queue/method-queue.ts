@@ -3,6 +3,7 @@ import {
   ANY_SLOT,
   fairnessKeyOf,
   hasWaited,
+  isSmallMessage,
   KEYS_PER_REQUEST_MAX,
   type KeyRequest,
   LoadShedder,
@@ -483,9 +484,13 @@ export class MethodQueue {
 /** A worker forms its batches from reservations, and a bulk call may have to wait for another connection. */
 function maySkipReservation({ call, needsSlot }: QueuedCall): boolean {
   if (!needsSlot || call.failedAt !== undefined) return false;
-  return call.hasSmallInput && call.method.definition.batch === undefined && call.options?.priority !== 'bulk';
+  const { kind, batch } = call.method.definition;
+  const isSmall = kind === 'unary' && isSmallMessage(call.input, SMALL_INPUT_BYTES_MAX);
+  return isSmall && batch === undefined && call.options?.priority !== 'bulk';
 }
 
+/** Limits the bytes that are sent in vain if a worker has no slot for a call without a reservation. */
+const SMALL_INPUT_BYTES_MAX = 16 * 1024;
 const ALL = Number.POSITIVE_INFINITY;
 /** How many keys a request names beyond the worker's slots. A client's share of a worker grows with its keys up to that. */
 const KEYS_AHEAD = 16;

@@ -18,7 +18,7 @@ export interface QueuedCall {
   readonly call: TimedCall & {
     readonly method: MethodRef;
     readonly options: ClusterCallOptions | undefined;
-    readonly hasSmallInput: boolean;
+    readonly input: unknown;
     /** A call that needs a slot uses these workers only as a last resort. */
     readonly failedAt: readonly RemoteWorker[] | undefined;
   };
