@@ -122,7 +122,7 @@ export class ExtraAttempts {
     this.workers = [...this.workers, worker];
     worker.countStart();
     worker.addCall(attempt);
-    worker.channel.begin(loop.method, call.input, loop.attemptOptions(worker), attempt);
+    worker.channel.begin(loop.method, loop.input, loop.attemptOptions(worker), attempt);
   }
 
   private onFailure(error: RpcError, worker: RemoteWorker): void {
@@ -151,7 +151,6 @@ export class ExtraAttempts {
 type ExtraKind = 'rescues' | 'hedges';
 
 interface MainAttempt {
-  readonly input: unknown;
   /** Where the main attempt is running, if it is. */
   readonly worker: RemoteWorker | undefined;
   readonly isSettled: boolean;

@@ -27,17 +27,11 @@ export interface OutlierRecord {
  * elsewhere, and the remaining workers could not carry the load.
  */
 export class OutlierDetector {
-  private readonly consecutiveFailures: number;
-  private readonly ejectionBaseMs: number;
-  private readonly ejectionMaxMs: number;
-  private readonly ejectedShareMax: number;
+  private readonly options: OutlierOptions;
   private readonly ejected = new Set<OutlierRecord>();
 
   constructor(options: OutlierOptions) {
-    this.consecutiveFailures = options.consecutiveFailures;
-    this.ejectionBaseMs = options.ejectionBaseMs;
-    this.ejectionMaxMs = options.ejectionMaxMs;
-    this.ejectedShareMax = options.ejectedShareMax;
+    this.options = { ...options };
   }
 
   get ejectedCount(): number {
@@ -46,10 +40,11 @@ export class OutlierDetector {
 
   /** Counts a failure of `worker`, one of `workerCount` workers. Returns whether this failure ejects it. */
   countFailure(worker: OutlierRecord, workerCount: number, nowMs: number): boolean {
+    const { consecutiveFailures, ejectedShareMax, ejectionBaseMs, ejectionMaxMs } = this.options;
     worker.failures += 1;
-    if (this.consecutiveFailures === 0 || worker.failures < this.consecutiveFailures) return false;
-    if (worker.ejectedUntilMs !== 0 || this.ejected.size + 1 > workerCount * this.ejectedShareMax) return false;
-    const durationMs = Math.min(this.ejectionMaxMs, this.ejectionBaseMs * 2 ** worker.ejections);
+    if (consecutiveFailures === 0 || worker.failures < consecutiveFailures) return false;
+    if (worker.ejectedUntilMs !== 0 || this.ejected.size + 1 > workerCount * ejectedShareMax) return false;
+    const durationMs = Math.min(ejectionMaxMs, ejectionBaseMs * 2 ** worker.ejections);
     worker.ejections += 1;
     worker.ejectedUntilMs = nowMs + durationMs;
     this.ejected.add(worker);
@@ -65,7 +60,7 @@ export class OutlierDetector {
       this.readmit(worker, nowMs);
       return true;
     }
-    if (worker.ejections > 0 && nowMs - worker.healthySinceMs >= this.ejectionMaxMs) {
+    if (worker.ejections > 0 && nowMs - worker.healthySinceMs >= this.options.ejectionMaxMs) {
       worker.ejections -= 1;
       worker.healthySinceMs = nowMs;
     }
