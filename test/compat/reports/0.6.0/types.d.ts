@@ -5688,8 +5688,6 @@ interface RetryOptions {
 }
 
 interface RoutedWorker extends Candidate {
-    readonly isConfirmed?: boolean;
-    readonly isDemoted?: boolean;
     readonly overloadedUntilMs?: number;
     readonly record: WorkerRecord;
 }
