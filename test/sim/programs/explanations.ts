@@ -36,12 +36,16 @@ function hasTimedOutAsPlanned({ script, error }: Call): boolean {
 }
 
 /** The only worker of its service was stopped before the call could start. */
-function lacksWorker(call: Call, { outages }: History): boolean {
-  const { script, caller, runs, episode } = call;
+function lacksWorker(call: Call, history: History): boolean {
+  return call.runs.length === 0 && meetsOutage(call, history);
+}
+
+function meetsOutage(call: Call, { outages }: History): boolean {
+  const { script, caller, episode } = call;
   const { service } = script.method;
   // A draining worker still serves the nested calls of the handlers that it is finishing.
   const isOwnService = caller instanceof ProgramWorker && caller.serviceNames.includes(service);
-  if (runs.length > 0 || (isOwnService && episode.kind !== 'death')) return false;
+  if (isOwnService && episode.kind !== 'death') return false;
   return outages.some((outage) => outage.service === service && overlaps(call, outage.fromMs, outage.untilMs));
 }
 
@@ -52,7 +56,13 @@ function lacksWorker(call: Call, { outages }: History): boolean {
 function isBlocked(call: Call, history: History): boolean {
   const rivals = history.calls.filter((other) => mayWaitFor(call, other));
   const nested = [call, ...rivals].flatMap(({ runs }) => runs).flatMap((run) => run.nested);
-  return nested.some((each) => isLong(each) && (lacksWorker(each, history) || isBlocked(each, history)));
+  return nested.some((each) => isLong(each) && (hasWaitedForWorker(each, history) || isBlocked(each, history)));
+}
+
+/** The next worker may have served the call in the end, but too late for its caller. */
+function hasWaitedForWorker(call: Call, history: History): boolean {
+  const servedMs = call.runs.at(-1)?.startedMs ?? NEVER;
+  return servedMs - call.startedMs > LONG_MS && meetsOutage(call, history);
 }
 
 function mayWaitFor(call: Call, other: Call): boolean {
