@@ -340,7 +340,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   /** A method that no worker serves now. If its worker has just lapsed, an idempotent call waits for a successor. */
   private unadvertised(method: string): MethodRef {
     const { router, workers } = this.env;
-    const last = workers.justLapsed(router.route(method, undefined));
+    const last = workers.demoted.justLapsed(router.route(method, undefined));
     return advertisedBy(last?.record, method) ?? { name: method, definition: UNADVERTISED };
   }
 

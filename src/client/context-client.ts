@@ -1,4 +1,4 @@
-import { Attempts, asOperationError, eitherSignal, operationError, type RpcError } from '../base/index.js';
+import { abortError, eitherSignal, operationError, waitAtMost } from '../base/index.js';
 import type { Metadata } from '../metadata/index.js';
 import {
   CALL_OPTIONS,
@@ -188,21 +188,14 @@ async function readyClient(node: ClientOfNode, options: ClusterCallOptions): Pro
   if (node.isReady) return await node.ready();
   const { clock } = node.client.lifetime;
   const deadlineMs = clock.nowMs() + (options.timeoutMs || Number.POSITIVE_INFINITY);
-  const timeoutError = (): RpcError =>
-    operationError('DEADLINE', 'the call timed out waiting for a director to list the workers', {
-      maybeExecuted: false,
-    });
-  const client = await new Promise<ClusterClient>((resolve, reject) => {
-    const wait = Attempts.single(deadlineMs).wait(clock, { signal: watchSignals(options), timeoutError }, (error) =>
-      reject(asOperationError(error)),
-    );
-    node
-      .ready()
-      .then(resolve, reject)
-      .finally(() => wait?.stop());
-  });
+  const signal = watchSignals(options);
+  const ready = node.ready();
+  if (!(await waitAtMost(clock, deadlineMs - clock.nowMs(), ready, signal))) {
+    const message = 'the call timed out waiting for a director to list the workers';
+    throw signal?.aborted ? abortError(signal, false) : operationError('DEADLINE', message, { maybeExecuted: false });
+  }
   if (options.timeoutMs) Object.assign(options, { timeoutMs: Math.max(deadlineMs - clock.nowMs(), Number.EPSILON) });
-  return client;
+  return await ready;
 }
 
 type ClientOperation<Result> = (client: ClusterClient, input: unknown, options: ClusterCallOptions) => Result;

@@ -103,7 +103,7 @@ export class LeastConnections implements Strategy {
     return best;
   }
 
-  /** A stream counts as load only once it is opened. If its worker were preferred, it would win a whole burst. */
+  /** A pick that adds no load, as by `selectWorker`, is not preferred, or its worker would win a whole burst. */
   private preferred(): Candidate | undefined {
     const { previous } = this;
     const isCounted = previous !== undefined && previous.outstanding > this.previousOutstanding;

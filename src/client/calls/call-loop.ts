@@ -6,6 +6,7 @@ import {
   isLimited,
   isShed,
   type MethodRef,
+  SLOT_HEADER,
 } from '../../rpc/index.js';
 import type { WorkerRoute } from '../balancing/route.js';
 import { RemoteWorker } from '../workers/remote-worker.js';
@@ -101,17 +102,13 @@ export class CallLoop implements CallView {
     } else this.take(this.apply(rule, error, worker));
   }
 
-  record(thrown: RpcError, worker: RemoteWorker): void {
-    const error = this.errorOf(thrown, worker);
+  /** @param error a result of {@link errorOf} */
+  record(error: RpcError, worker: RemoteWorker): void {
     this.attempts.failed(error, worker.record.id);
     this.failedAt = [...(this.failedAt ?? []), worker];
     if (!isUnreachable(classify(error))) return;
     this.interrupt(error);
     if (error.maybeExecuted) this.lost?.add(worker);
-  }
-
-  classify(thrown: RpcError, worker: RemoteWorker): Failure {
-    return classify(this.errorOf(thrown, worker));
   }
 
   /** The search for an owner does not appear in the client's counters. */
@@ -120,12 +117,15 @@ export class CallLoop implements CallView {
   }
 
   /** Returns the caller's options for an attempt that is made now, with the time that the call has left. */
-  attemptOptions(worker: RemoteWorker): ClusterCallOptions {
+  attemptOptions(kind: 'main' | 'extra'): ClusterCallOptions {
+    const slot = kind === 'main' ? this.picker.slot : undefined;
     const leftMs = this.deadlineMs - this.env.clock.nowMs();
     // A timeout of 0 would mean no deadline, so a call without time left gets the smallest positive number.
     const timeoutMs = leftMs === Number.POSITIVE_INFINITY ? 0 : Math.max(leftMs, Number.EPSILON);
+    const given = this.options?.headers;
+    const headers = slot === undefined ? given : Object.assign({}, given, { [SLOT_HEADER]: String(slot.id) });
     // The channel must not wait for its one worker: the loop waits, for any worker.
-    const own = { waitForReady: false, timeoutMs, headers: this.picker.headersFor(worker) };
+    const own = { waitForReady: false, timeoutMs, headers };
     return this.attempts.optionsFor(this.options === undefined ? own : Object.assign({}, this.options, own));
   }
 
@@ -161,7 +161,7 @@ export class CallLoop implements CallView {
   private withoutWorker(step: Wait | RpcError, route: WorkerRoute<RemoteWorker>): Step {
     const error = step instanceof RpcError ? step : step.explain();
     const isRunning = route.workers.some(({ standing }) => !standing.isDraining && standing.presence === 'running');
-    if (isRunning || this.env.workers.justLapsed(route) !== undefined) this.interrupt(error);
+    if (isRunning || this.env.workers.demoted.justLapsed(route) !== undefined) this.interrupt(error);
     if (this.interruption !== undefined) {
       const next = this.interruption.onNoWorker(error, route);
       this.failedAt = undefined;
@@ -299,7 +299,7 @@ export class CallLoop implements CallView {
   }
 
   /** While the client is open, `CLOSED` only means that the channel to one worker was closed. */
-  private errorOf(thrown: RpcError, { record }: RemoteWorker): RpcError {
+  errorOf(thrown: RpcError, { record }: RemoteWorker): RpcError {
     if (thrown.reason !== 'CLOSED' || this.env.closed) return thrown;
     const reason = thrown.maybeExecuted ? 'CONNECTION_LOST' : 'NOT_CONNECTED';
     return RpcError.of(reason, `the connection to worker ${record.id} was closed`, { cause: thrown });

@@ -70,7 +70,7 @@ export class ClusterCall implements Settle, UnaryAttempt, AttemptHandler {
   }
 
   attempt(worker: RemoteWorker): void {
-    this.send(worker, this.loop().attemptOptions(worker));
+    this.send(worker, this.loop().attemptOptions('main'));
   }
 
   giveUp(error: RpcError | FlotillaError): void {

@@ -4,7 +4,7 @@ import type { RemoteWorker, UnaryAttempt } from '../workers/remote-worker.js';
 import type { CallLoop } from './call-loop.js';
 import { LostWorkers } from './lost-workers.js';
 import { recordFailure, recordSuccess } from './outcomes.js';
-import { causedNoLoad } from './retry-rules.js';
+import { causedNoLoad, classify } from './retry-rules.js';
 
 /**
  * The attempts of a unary call that run alongside its main one, at other workers: a hedge when the hedging delay has passed,
@@ -45,7 +45,7 @@ export class ExtraAttempts {
 
   /** Returns whether the loop may decide what follows, because the call need not wait for an extra attempt. */
   onMainFailure(error: RpcError, worker: RemoteWorker): boolean {
-    if (this.workers.length === 0 || this.loop.classify(error, worker) === 'final') return true;
+    if (this.workers.length === 0 || classify(this.loop.errorOf(error, worker)) === 'final') return true;
     this.record(error, worker);
     this.mainFailure = { error, worker };
     return false;
@@ -122,12 +122,12 @@ export class ExtraAttempts {
     this.workers = [...this.workers, worker];
     worker.countStart();
     worker.addCall(attempt);
-    worker.channel.begin(loop.method, loop.input, loop.attemptOptions(worker), attempt);
+    worker.channel.begin(loop.method, loop.input, loop.attemptOptions('extra'), attempt);
   }
 
   private onFailure(error: RpcError, worker: RemoteWorker): void {
     const { loop, mainFailure } = this;
-    const failure = loop.classify(error, worker);
+    const failure = classify(loop.errorOf(error, worker));
     // A starting worker stays usable, so uncounted rescues would return to it until the retry budget is empty.
     if (failure === 'noSlot' || (causedNoLoad(failure) && failure !== 'starting')) loop.attempts.countExtra(-1);
     this.record(error, worker);
@@ -141,7 +141,7 @@ export class ExtraAttempts {
 
   private record(error: RpcError, worker: RemoteWorker): void {
     const { env, attempts } = this.loop;
-    this.loop.record(error, worker);
+    this.loop.record(this.loop.errorOf(error, worker), worker);
     const nowMs = env.clock.nowMs();
     const pauseMs = attempts.pauseMs(error, nowMs, env.random.float()) ?? Number.POSITIVE_INFINITY;
     this.avoidFailedUntilMs = Math.max(this.avoidFailedUntilMs, nowMs + pauseMs);

@@ -12,7 +12,7 @@ import { classify, type InterruptedRule, isUnreachable } from './retry-rules.js'
 export class Interruption {
   /** A worker has to respond after this time before it gets the call, because its connection may have been lost too. */
   sinceMs: number;
-  private readonly call: InterruptedCall;
+  private readonly call: CallView;
   private readonly lost: LostWorkers;
   /** Why the call waits, and so the error with which it ends. */
   private cause: RpcError;
@@ -27,7 +27,7 @@ export class Interruption {
   /** Whether no attempt may follow. The call then waits only to find out whether it has taken down its workers. */
   private isExhausted = false;
 
-  constructor(call: InterruptedCall, cause: RpcError, lost: LostWorkers) {
+  constructor(call: CallView, cause: RpcError, lost: LostWorkers) {
     this.call = call;
     this.cause = cause;
     this.lost = lost;
@@ -105,10 +105,8 @@ export class Interruption {
   }
 
   timeoutError(): RpcError {
-    return this.finalError(
-      this.lost.countUnregistered(),
-      this.explained('no worker could be reached before the deadline'),
-    );
+    const error = this.explained('no worker could be reached before the deadline');
+    return this.finalError(this.lost.countUnregistered(), error);
   }
 
   /**
@@ -140,8 +138,4 @@ export class Interruption {
   private explained(why: string): RpcError {
     return this.cause.copy({}, `${this.cause.message}; ${why}`);
   }
-}
-
-interface InterruptedCall extends CallView {
-  count(counter: 'retries' | 'retriesDenied'): void;
 }

@@ -21,7 +21,7 @@ export async function streamReply(env: CallEnvironment, request: StreamRequest):
     const worker = await stream.next;
     if (!(worker instanceof RemoteWorker)) throw atCaller(worker, streamReply);
     try {
-      const value = await worker.channel.clientStream(request.method, inputs, stream.loop.attemptOptions(worker));
+      const value = await worker.channel.clientStream(request.method, inputs, stream.loop.attemptOptions('main'));
       stream.succeeded(worker);
       return value;
     } catch (error) {
@@ -51,7 +51,7 @@ export async function* streamReplies(
     // A reader that has aborted the call may never ask for another reply.
     const abandon = (): void => stream.abandoned(worker);
     try {
-      const options = stream.loop.attemptOptions(worker);
+      const options = stream.loop.attemptOptions('main');
       const replies =
         inputs === undefined
           ? worker.channel.serverStream(method, input, options)

@@ -41,9 +41,9 @@ export interface WorkerSetDependencies
  */
 export class WorkerSet {
   readonly connections: WorkerConnections;
+  readonly demoted: DemotedWorkers;
   private readonly deps: WorkerSetDependencies;
   private readonly byId = new Map<NodeId, RemoteWorker>();
-  private readonly demoted: DemotedWorkers;
   private readonly readiness: ReadinessPoller;
   /** Workers that have left or were replaced. Each stays here until its last call has ended. */
   private readonly retired = new Set<RemoteWorker>();
@@ -136,11 +136,6 @@ export class WorkerSet {
   seek(route: WorkerRoute<RemoteWorker>, subset?: readonly RemoteWorker[]): void {
     this.readmitIfNoneHealthy(route.workers);
     this.demoted.seek(route, subset);
-  }
-
-  /** See {@link DemotedWorkers.justLapsed}. */
-  justLapsed(route: WorkerRoute): RemoteWorker | undefined {
-    return this.demoted.justLapsed(route);
   }
 
   /** The number of in-flight calls, including those at workers that were removed. */

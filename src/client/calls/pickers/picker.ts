@@ -53,11 +53,6 @@ export abstract class Picker {
   isFailureCounted(_worker: RemoteWorker): boolean {
     return false;
   }
-
-  /** Returns the headers for an attempt at a worker. */
-  headersFor(_worker: RemoteWorker): ClusterCallOptions['headers'] {
-    return this.call.options?.headers;
-  }
 }
 
 /** What others may know about a call that `CallLoop` owns. */
@@ -72,4 +67,5 @@ export interface CallView extends TimedCall {
   readonly input: unknown;
   /** The workers that serve the method and match the filter. */
   route(): WorkerRoute<RemoteWorker>;
+  count(counter: 'retries' | 'retriesDenied'): void;
 }

@@ -1,5 +1,5 @@
 import { backoffMs, type RpcError } from '../../../base/index.js';
-import { type ClusterCallOptions, isLimited, SLOT_HEADER } from '../../../rpc/index.js';
+import { isLimited } from '../../../rpc/index.js';
 import type { WorkerRoute } from '../../balancing/route.js';
 import type { RemoteWorker } from '../../workers/remote-worker.js';
 import type { QueuedCall, Slot } from '../queue/subqueue.js';
@@ -17,7 +17,6 @@ export class QueuedPicker extends Picker implements QueuedCall, Wait {
   sequence = 0;
   needsSlot = false;
   private wake: Wake | undefined = undefined;
-  private worker: RemoteWorker | undefined = undefined;
   private pauses = 0;
   /** The worker's consecutive failures when the attempt was sent. */
   private failuresBefore = 0;
@@ -56,14 +55,6 @@ export class QueuedPicker extends Picker implements QueuedCall, Wait {
     return this.call.method.definition.batch !== undefined && outlier.failures > this.failuresBefore;
   }
 
-  override headersFor(worker: RemoteWorker): ClusterCallOptions['headers'] {
-    const headers = this.call.options?.headers;
-    if (this.slot === undefined || worker !== this.worker) return headers;
-    const own: Record<string, string> = headers === undefined ? {} : { ...headers };
-    own[SLOT_HEADER] = String(this.slot.id);
-    return own;
-  }
-
   // Methods of Wait and QueuedCall
 
   subscribe(wake: Wake): () => void {
@@ -79,7 +70,6 @@ export class QueuedPicker extends Picker implements QueuedCall, Wait {
   }
 
   grant(worker: RemoteWorker, slot: Slot | undefined): void {
-    this.worker = worker;
     this.slot = slot;
     this.failuresBefore = worker.outlier.failures;
     this.isGranted = slot !== undefined;

@@ -55,13 +55,10 @@ export class SlotStream {
     this.outbox = outbox;
     let pauseMs = PAUSE_MS;
     const abandoned = new AbortController();
-    let endTimer: Timer | undefined;
-    // A connection that was replaced stays open until its last call has ended.
+    // A connection that was replaced stays open until its last call has ended. If it has expired, the worker ends none.
     const stopListening = worker.channel.onReplaced(() => {
       pauseMs = 0;
-      outbox.close();
-      // If that connection has expired, the worker's end of the stream never arrives.
-      endTimer ??= clock.setTimer(END_MS, () => abandoned.abort(), { unref: true });
+      abandoned.abort();
     });
     this.closeWhenIdle(outbox);
     try {
@@ -73,7 +70,6 @@ export class SlotStream {
       if (error instanceof RpcError && error.reason === 'METHOD_UNKNOWN') this.isSupported = false;
     }
     stopListening();
-    endTimer?.cancel();
     outbox.close();
     this.idleTimer?.cancel();
     this.outbox = undefined;
@@ -99,6 +95,4 @@ export class SlotStream {
 const EXCHANGE = methodRef(SlotService, 'exchange');
 const OPTIONS = { priority: 'control', waitForReady: true, timeoutMs: 0 } as const;
 const PAUSE_MS = 50;
-/** How long the stream on a replaced connection may take to end. */
-const END_MS = 500;
 const IDLE_MS = 10_000;
