@@ -21,6 +21,8 @@ export const LIMITS = {
   transferBytes: 256 * KiB,
   /** Input of a streaming call that a client keeps for a retry. Beyond this, it waits until a worker accepts the call. */
   resendBytesMax: 8 * MiB,
+  /** The same for all streaming calls of a process together. Beyond this, each keeps only `transferBytes`. */
+  allResendBytesMax: 32 * MiB,
   /** Size of a method name in UTF-8. */
   methodNameBytesMax: 255,
   /** Size of the encoded headers of a call. */

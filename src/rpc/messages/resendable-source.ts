@@ -23,7 +23,7 @@ export class ResendableSource extends MessageSource {
 
   /** Reads a message without keeping it. */
   override next(): Promise<IteratorResult<unknown>> {
-    this.kept = undefined;
+    this.dropKept();
     return super.next();
   }
 
@@ -45,7 +45,7 @@ export class ResendableSource extends MessageSource {
         kept = undefined;
         return this.next();
       }
-      if (this.reading === undefined && this.keptBytes > LIMITS.resendBytesMax) {
+      if (this.reading === undefined && this.isAtLimit) {
         const committed = new Promise<void>((resolve) => {
           this.proceed = resolve;
         });
@@ -68,7 +68,7 @@ export class ResendableSource extends MessageSource {
 
   /** Gives up the kept messages, because a handler may have used them. The current attempt still sends them all. */
   commit(): void {
-    this.kept = undefined;
+    this.dropKept();
     this.proceed?.();
     if (!this.hasAttempt && this.isOpened) void this.close();
   }
@@ -79,13 +79,28 @@ export class ResendableSource extends MessageSource {
     this.commit();
   }
 
+  /** A small upload never waits for the others. */
+  private get isAtLimit(): boolean {
+    return this.keptBytes > (allKeptBytes > LIMITS.allResendBytesMax ? LIMITS.transferBytes : LIMITS.resendBytesMax);
+  }
+
+  private countKept(bytes: number): void {
+    this.keptBytes += bytes;
+    allKeptBytes += bytes;
+  }
+
+  private dropKept(): void {
+    this.kept = undefined;
+    this.countKept(-this.keptBytes);
+  }
+
   private readInto(kept: unknown[]): Promise<IteratorResult<unknown>> {
     return super.next().then((result) => {
       if (result.done === true) return result;
       // The producer may reuse its buffer for the next message.
       const value = captureMessage(result.value);
       kept.push(value);
-      this.keptBytes += capturedBytes(value) + ENTRY_BYTES;
+      if (this.kept !== undefined) this.countKept(capturedBytes(value) + ENTRY_BYTES);
       this.reading = undefined;
       return { done: false, value };
     });
@@ -112,6 +127,8 @@ export class AttemptMessages implements AsyncIterableIterator<unknown> {
   }
 }
 
+/** All clients share the memory of their process. */
+let allKeptBytes = 0;
 /** The approximate memory that a kept message needs in addition to its bytes. */
 const ENTRY_BYTES = 64;
 const END: IteratorReturnResult<undefined> = Object.freeze({ done: true, value: undefined });
