@@ -5,6 +5,7 @@ import {
   abortError,
   isTransient,
   KeyedSemaphore,
+  REASONS,
   type RetryPolicy,
   RpcError,
   waitAtMost,
@@ -12,7 +13,6 @@ import {
 import type { RegistryWatcher } from '../registry/index.js';
 import { type CallOptions, type MethodRef, type NodeChannel, watchSignals } from '../rpc/index.js';
 import type { CallEnvironment } from './calls/environment.js';
-import { causedNoLoad, classify } from './calls/retry-rules.js';
 
 /**
  * Sends calls to the director from which the client currently receives the registry. A call that certainly did not
@@ -170,9 +170,10 @@ function noLeader(cause: RpcError, { maybeExecuted }: Attempts): RpcError {
  */
 const RETRY: RetryPolicy = {
   backoff: { baseMs: 50, maxMs: 50 },
-  only: (error) => causedNoLoad(classify(error)) || ['CONNECTION_LOST', 'PROPOSAL_UNKNOWN'].includes(error.reason),
+  only: ({ reason }) => REASONS[reason].arrived === 'no' || RETRIED_REASONS.includes(reason),
   listsAttempts: false,
 };
+const RETRIED_REASONS: readonly string[] = ['DRAINING', 'STARTING', 'CONNECTION_LOST', 'PROPOSAL_UNKNOWN'];
 const LEADER_RETRY: RetryPolicy = {
   backoff: { baseMs: 50, maxMs: 400 },
   exceptions: { DEADLINE: true },

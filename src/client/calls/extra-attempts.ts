@@ -4,7 +4,7 @@ import type { RemoteWorker, UnaryAttempt } from '../workers/remote-worker.js';
 import type { CallLoop } from './call-loop.js';
 import { LostWorkers } from './lost-workers.js';
 import { recordFailure, recordSuccess } from './outcomes.js';
-import { causedNoLoad, classify } from './retry-rules.js';
+import { classify, type Failure } from './retry-rules.js';
 
 /**
  * The attempts of a unary call that run alongside its main one, at other workers: a hedge when the hedging delay has passed,
@@ -128,8 +128,7 @@ export class ExtraAttempts {
   private onFailure(error: RpcError, worker: RemoteWorker): void {
     const { loop, mainFailure } = this;
     const failure = classify(loop.errorOf(error, worker));
-    // A starting worker stays usable, so uncounted rescues would return to it until the retry budget is empty.
-    if (failure === 'noSlot' || (causedNoLoad(failure) && failure !== 'starting')) loop.attempts.countExtra(-1);
+    if (UNCOUNTED.includes(failure)) loop.attempts.countExtra(-1);
     this.record(error, worker);
     // The error may be specific to that worker (a missing method, for example), so wait for one that is merely slow.
     if (failure === 'final' && !this.expectsAnswer()) loop.onFailure(error, worker, true, true);
@@ -147,6 +146,9 @@ export class ExtraAttempts {
     this.avoidFailedUntilMs = Math.max(this.avoidFailedUntilMs, nowMs + pauseMs);
   }
 }
+
+/** These put no load on a worker. Nor does `starting`, but rescues would return to that worker until the budget is empty. */
+const UNCOUNTED: readonly Failure[] = ['notSent', 'draining', 'unready', 'noCallId', 'noStream', 'noSlot'];
 
 type ExtraKind = 'rescues' | 'hedges';
 

@@ -126,11 +126,6 @@ export function isUnreachable(failure: Failure): boolean {
   return failure === 'notSent' || failure === 'lost' || failure === 'starting';
 }
 
-/** Whether the attempt was not sent, or a node that takes no calls has rejected it. */
-export function causedNoLoad(failure: Failure): boolean {
-  return ['notSent', 'starting', 'draining', 'unready', 'noCallId', 'noStream'].includes(failure);
-}
-
 function classifyExecuted(error: RpcError): Failure {
   if (error.reason === 'CONNECTION_LOST') return 'lost';
   if (error.reason === 'OVERLOADED') return isShed(error) ? 'nestedShed' : 'nestedLimit';
