@@ -6,20 +6,17 @@ import { RpcError } from '../../base/index.js';
 import { isIdempotent } from '../../rpc/index.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
 import { type ProbeCallback, probeTimeoutMs } from '../workers/worker-probe.js';
-import type { Picker } from './pickers/picker.js';
+import type { CallView, Picker } from './pickers/picker.js';
 import type { Wait } from './waiting-calls.js';
 
 /** Whether a call must wait for a ping before it is sent to a worker. */
 export function needsPing(picker: Picker, worker: RemoteWorker): boolean {
-  const { env, method, options, attempts, deadlineMs } = picker.call;
+  const { env, options, deadlineMs } = picker.call;
   // A grant is as good as a ping, and would expire meanwhile.
   if (picker.slot !== undefined) return false;
   // Calls keep their order, except hedged ones, which must not wait for a slow worker.
-  if (worker.callsAwaitingPing > 0 && options?.hedgeAfterMs === undefined) return true;
-  if (!env.workers.isQuiet(worker)) return false;
-  // A call that can be rescued or retried risks no more than a ping does.
-  const isRepeatable = method.definition.kind === 'unary' && isIdempotent(method, options);
-  if (isRepeatable && attempts.hasLeft && env.budget.tokens >= 1) return false;
+  const joins = worker.callsAwaitingPing > 0 && options?.hedgeAfterMs === undefined;
+  if (!joins && (!env.workers.isQuiet(worker) || isRepeatable(picker.call))) return false;
   // A ping that is missed must leave time for another worker.
   return deadlineMs - env.clock.nowMs() > probeTimeoutMs(worker.channel);
 }
@@ -27,19 +24,19 @@ export function needsPing(picker: Picker, worker: RemoteWorker): boolean {
 /** The wait for a ping. It ends with the worker if that has responded. */
 export function responseWait({ call, mode }: Picker, worker: RemoteWorker, explain?: () => RpcError): Wait {
   const { workers } = call.env;
-  const isBound = mode === 'owner' || call.options?.hashKey !== undefined;
+  const isBound = mode === 'owner' || (call.options?.hashKey !== undefined && !isRepeatable(call));
   const message = `no answer from worker ${worker.record.id} in time; the call was not sent`;
   return {
     explain: explain ?? (() => RpcError.of('DEADLINE', message, { maybeExecuted: false })),
     subscribe(wake) {
       let isWaiting = true;
       const onOutcome: ProbeCallback = (hasAnswered, hasTimedOut) => {
-        const { isConnected, standing } = worker;
+        const { isConnected, retired, standing } = worker;
+        const mayRecover = hasTimedOut && isConnected && !retired && !standing.isDemoted && !standing.isDraining;
         // A slow worker misses pings, but its packets show that the connection works.
         if (hasAnswered || (isConnected && !workers.isQuiet(worker))) wake(worker);
         // A stall must not separate a call from its key's worker, or reorder an actor's calls.
-        else if (isBound && isWaiting && hasTimedOut && isConnected && !standing.isDemoted)
-          workers.probe(worker, onOutcome);
+        else if (isBound && isWaiting && mayRecover) workers.probe(worker, onOutcome);
         else wake();
       };
       // The call counts as load, or a whole burst would wait for the least loaded worker.
@@ -53,4 +50,10 @@ export function responseWait({ call, mode }: Picker, worker: RemoteWorker, expla
       };
     },
   };
+}
+
+/** A call that can be rescued or retried risks no more on a dead connection than a ping does. */
+function isRepeatable({ env, method, options, attempts }: CallView): boolean {
+  const isUnary = method.definition.kind === 'unary';
+  return isUnary && isIdempotent(method, options) && attempts.hasLeft && env.budget.tokens >= 1;
 }

@@ -174,6 +174,8 @@ describe('idempotent calls during an interruption of the network, in virtual tim
 
   it('do not include other calls, which fail with the connection and run at most once', async () => {
     const { cluster, client, calls, workers, runs, failure } = await start(3);
+    // The connections are in use, so the call is sent without a ping.
+    await cluster.run(client.callAllWorkers('work.read', 0));
     const heal = cluster.isolate(client, workers);
     expect(await failure(calls.write(1))).to.include({ reason: 'CONNECTION_LOST', maybeExecuted: true });
     heal();

@@ -167,6 +167,15 @@ describe('a call for a connection on which nothing has arrived recently, in virt
     expect(seen.filter((input) => input !== 'keyed')).to.deep.equal(numbers);
   });
 
+  it('leaves the dead worker of its key if it is idempotent, also behind a call that stays', async () => {
+    const { cluster, client, work, workers } = await start(2);
+    await cluster.pass(600);
+    const staying = work.write(1, { hashKey: 'k' });
+    cluster.crash(workers[client.stats().workers.findIndex(({ outstanding }) => outstanding > 0)]!);
+    expect(await cluster.run(work.read(undefined, { hashKey: 'k', timeoutMs: 2_000 }))).to.equal('ok');
+    expect(await cluster.run(staying)).to.equal('ok');
+  });
+
   it('is hedged if its worker stalls, also with waitForReady', async () => {
     const { cluster, work, workers } = await start(2);
     await cluster.pass(600);
