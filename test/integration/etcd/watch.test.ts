@@ -100,10 +100,10 @@ describe('etcd: watches', () => {
     expect(textOf(await next(2))).to.deep.equal(['0 PUT past=1', '0 PUT past=2']);
     stream.write({ progress_request: {} });
     const [progress] = await next();
-    expect([progress?.watch_id, progress?.header.revision]).to.deep.equal([
-      -1,
-      director.metadata && header.revision + 1,
-    ]);
+    // The director makes a write of its own shortly after its start.
+    const latest = await client.call<{ header: Header }>('KV.Range', { key: key('past') });
+    expect(progress?.watch_id).to.equal(-1);
+    expect(progress?.header.revision).to.be.within(header.revision + 1, latest.header.revision);
     stream.write({ cancel_request: { watch_id: 0 } });
     expect((await next())[0]).to.include({ watch_id: 0, canceled: true });
     await put('past', '3');
