@@ -194,7 +194,7 @@ export class WorkerSet {
 
   /**
    * Packets that have waited in the socket during a pause seem new just after it. Only the wall clock shows every pause,
-   * because the other one stands still while the machine is suspended.
+   * because the monotonic one stops while the machine is suspended.
    */
   private noticePause(nowMs: number): void {
     const wallMs = this.deps.clock.wallMs();
