@@ -139,8 +139,8 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'keeps a dead connection on which it watches access rules or the registry',
-    // A worker registers over the same connection.
-    breaks: /is well and connected with a majority, but not registered/,
+    // A client misses changes of the registry, and a worker registers over the same connection.
+    breaks: /ms: all clients know all workers;|is well and connected with a majority, but not registered/,
     install: () => replaceGetter(CallCarrier.prototype, 'heardMs', () => Number.POSITIVE_INFINITY),
   },
   {
