@@ -1,19 +1,18 @@
 import { existsSync } from 'node:fs';
-import { resolve } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { messageOf } from '../../src/base/index.js';
 import { type BenchOptions, UsageError } from '../harness/arguments.js';
 import { CertificateFiles } from '../harness/certificates.js';
-import { natsServer, packageEntry } from '../harness/programs.js';
+import { natsServer } from '../harness/programs.js';
 import type { Progress } from '../harness/progress.js';
 import type { Row } from '../harness/row.js';
 import { needsRound } from '../harness/spread.js';
 import { type ChartedFigure, type Suite, selected } from '../harness/suite.js';
-import { Deployment, type Entries } from '../systems/application/deployment.js';
+import { Deployment } from '../systems/application/deployment.js';
 import type { Load } from '../systems/application/node-process.js';
 import { ORDER_ITEMS } from '../systems/application/order.js';
 import { Rounds } from '../systems/application/rounds.js';
 import { runnableSystems } from '../systems/flotilla/engines.js';
+import { baselineEntries, ownEntries } from '../systems/flotilla/entries.js';
 import { TRANSPORTS, useTransport } from '../systems/flotilla/transport.js';
 
 /** A case with its main metric. */
@@ -126,27 +125,6 @@ async function planDeployments(options: BenchOptions, progress: Progress): Promi
     }
   }
   return deployments;
-}
-
-/** Users import the bundled package. A smoke run saves its build. */
-async function ownEntries({ smoke }: BenchOptions, progress: Progress): Promise<Entries> {
-  if (smoke) {
-    return {
-      index: import.meta.resolve('../../src/index.js'),
-      client: import.meta.resolve('../../src/entries/client.js'),
-    };
-  }
-  progress.show('updating the package in lib');
-  return { index: await packageEntry('index'), client: await packageEntry('client') };
-}
-
-function baselineEntries(dir: string): Entries {
-  const entry = (name: string): string => {
-    const file = resolve(dir, 'lib', `${name}.js`);
-    if (existsSync(file)) return pathToFileURL(file).href;
-    throw new UsageError(`--baseline ${JSON.stringify(dir)} has no lib/${name}.js; run "npm ci" there`);
-  };
-  return { index: entry('index'), client: entry('client') };
 }
 
 /**

@@ -2,18 +2,13 @@ import type { Burst } from '../../harness/burst.js';
 import type { CertificateFiles } from '../../harness/certificates.js';
 import { Child } from '../../harness/child.js';
 import type { Figure } from '../../harness/row.js';
+import type { Entries } from '../flotilla/entries.js';
 import { TRANSPORTS } from '../flotilla/transport.js';
 import { threadsCpuUs } from '../raft/process-cpu.js';
 import { measureOneCall } from '../rpc/one-call.js';
 import type { TlsMaterial } from '../types.js';
 import type { Load } from './node-process.js';
 import { HOST, type Hub, type Member } from './stack.js';
-
-/** The URLs of `flotilla-rpc` and `flotilla-rpc/client` in one build. */
-export interface Entries {
-  readonly index: string;
-  readonly client: string;
-}
 
 export interface MeasuredBurst extends Burst {
   /** Of all processes. */
