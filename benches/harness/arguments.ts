@@ -162,7 +162,8 @@ options
   --starts N     run the raft suite N times with new processes, and show each run next to the median (default 1)
   --case NAME    run only this case (repeat it or separate names by commas)
   --system NAME  run only this system (repeat it or separate names by commas)
-  --baseline DIR also run the package in DIR/lib in the application suite, and show the ratios to it
+  --baseline DIR also run the package in DIR/lib in the application suite and in the fleet suite's recovery-100 and idle,
+                 and show the ratios to it
   --load N       offer only this multiple of the capacity in the overload suite, after 0.5: 1.5, 3 or 10
   --rate N       start N calls per second, and measure latency from the scheduled start (open loop)
   --busy N       run N CPU-bound processes during the measurements of the snapshot suite (default 0)

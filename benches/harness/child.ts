@@ -48,6 +48,10 @@ export class Child {
     return this.process.pid;
   }
 
+  get hasEnded(): boolean {
+    return this.ended !== undefined;
+  }
+
   /**
    * Runs the handler `method` in the child. `onEvent` is called for each event that the handler emits before it ends.
    */

@@ -5,11 +5,14 @@ import type { Goal } from '../harness/goal.js';
 import type { Progress } from '../harness/progress.js';
 import { type Figure, medianRows, type Row } from '../harness/row.js';
 import { type Suite, selected } from '../harness/suite.js';
+import { type IdlePeriods, measureIdleCluster, measureIdlePeer } from '../systems/default-cluster/idle.js';
+import { measureRecovery } from '../systems/default-cluster/recovery.js';
 import type { BalanceSetup } from '../systems/fleet/balance.js';
 import type { DeploySetup } from '../systems/fleet/deploy.js';
 import type { PickSetup } from '../systems/fleet/pick.js';
 import { deployProcesses } from '../systems/fleet/process-deploy.js';
 import type { SimulatedDeploySetup } from '../systems/fleet/simulated-deploy.js';
+import { baselineEntries, ownEntries } from '../systems/flotilla/entries.js';
 
 /** One round of one system. */
 interface Run {
@@ -44,6 +47,8 @@ const BALANCE_CASES: Readonly<Record<string, Case>> = {
 
 const CASES: Readonly<Record<string, Case>> = {
   ...DEPLOY_CASES,
+  'recovery-100': recoveryCase(100),
+  idle: idleCase(20),
   ...BALANCE_CASES,
   'pick-100': pickCase(100),
   'pick-1000': pickCase(1_000),
@@ -56,11 +61,14 @@ const GROWTH_MARGIN = 1.1;
 /** Measures clusters of up to 5,000 workers, most of them in a simulation. */
 export const fleetSuite: Suite = {
   cases: Object.keys(CASES),
-  systems: ['flotilla', 'full-mesh', 'simulation'],
+  systems: ['flotilla', 'full-mesh', 'simulation', 'flotilla-baseline', 'http2'],
+  acceptsBaseline: true,
   plotted: ['clientConnectionsPeak', 'registryBytes.deploy', 'busiestWorker', 'p99Ms', 'pickNs.leastConnections'],
   defaults: { seconds: 30, warmupSeconds: 5, rounds: 1 },
   goals: [
     ...Object.keys(DEPLOY_CASES).flatMap(deployGoals),
+    ...recoveryGoals('recovery-100'),
+    ...idleGoals('idle'),
     ...growthGoals(100, 1_000),
     ...growthGoals(1_000, 5_000),
     ...Object.keys(BALANCE_CASES).flatMap(balanceGoals),
@@ -69,18 +77,22 @@ export const fleetSuite: Suite = {
     'workers, clients: a simulated rolling deploy and loss of the leader, without gossip between workers; ' +
     'processes: the same with real processes and in a simulation; ' +
     'sockets: the same with all workers in one process; ' +
+    'recovery: real processes that start concurrently, lose the leader, and then all directors; ' +
+    'idle: the CPU time and wake-ups of a small cluster; ' +
     `balance: ${seconds} simulated seconds at 80 % load; pick: the CPU time and memory of one client`,
   datagrams: () => 'the default size between real processes',
   run: runFleet,
 };
 
 async function runFleet(options: BenchOptions, progress: Progress): Promise<Row[]> {
+  // An unusable baseline is reported before the first measurement.
+  if (options.baselineDir !== undefined) baselineEntries(options.baselineDir);
   const rows: Row[] = [];
   for (const name of selected(fleetSuite.cases, options.cases)) {
     const systems = selected(fleetSuite.systems, options.systems);
     const measure = (system: string): Promise<Row[]> => measureSystem(name, system, options, progress);
-    if (name in BALANCE_CASES) {
-      // These figures do not depend on real time, so the systems can run concurrently.
+    if (name in BALANCE_CASES || name === 'idle') {
+      // Simulated figures do not depend on real time, and idle systems hardly compete, so these run concurrently.
       rows.push(...(await Promise.all(systems.map(measure))).flat());
     } else {
       for (const system of systems) rows.push(...(await measure(system)));
@@ -112,9 +124,9 @@ function deployCase(size: Size): Case {
 function processesCase(usual: Size, sharesProcess: boolean): Case {
   const setupOf = (options: BenchOptions): DeploySetup => {
     const size = sizeOf(usual, options);
-    const startMs = size.workers * (sharesProcess ? SOCKET_START_MS : PROCESS_START_MS);
-    const cluster = sharesProcess ? {} : LONG_LEASE;
-    return { ...size, ...(options.smoke ? phasesOf(options) : REAL_PHASES), cluster, startMs, deployMs: startMs };
+    const deployMs = size.workers * (sharesProcess ? SOCKET_START_MS : PROCESS_START_MS);
+    const startMs = sharesProcess ? deployMs : 0;
+    return { ...size, ...(options.smoke ? phasesOf(options) : REAL_PHASES), startMs, deployMs };
   };
   return {
     flotilla: ({ options, show }) => deployProcesses({ ...setupOf(options), sharesProcess }, show),
@@ -129,6 +141,41 @@ function processesCase(usual: Size, sharesProcess: boolean): Case {
 function phasesOf({ smoke }: BenchOptions): Omit<DeploySetup, keyof Size> {
   if (smoke) return { startMs: 1_000, steadyMs: 1_000, deployMs: 1_000, failoverMs: 5_000 };
   return { startMs: 2_000, steadyMs: 3_000, deployMs: 10_000, failoverMs: 8_000 };
+}
+
+function recoveryCase(usualWorkers: number): Case {
+  return packageCase((entry, { options, show }) => {
+    const { workers } = sizeOf({ workers: usualWorkers, clients: 1 }, options);
+    const stableMs = options.smoke ? 500 : STABLE_MS;
+    return measureRecovery({ entry, workers, stableMs, idleMs: options.seconds * 1_000 }, show);
+  });
+}
+
+function idleCase(usualAddedWorkers: number): Case {
+  return {
+    ...packageCase((entry, { options, show }) => {
+      const addedWorkers = options.workers ?? (options.smoke ? 1 : usualAddedWorkers);
+      return measureIdleCluster({ ...idlePeriodsOf(options), entry, addedWorkers }, show);
+    }),
+    http2: ({ options }) => measureIdlePeer(idlePeriodsOf(options)),
+  };
+}
+
+function idlePeriodsOf({ smoke, seconds }: BenchOptions): IdlePeriods {
+  const measureMs = seconds * 1_000;
+  if (smoke) return { firstMinuteMs: measureMs, warmupMs: 0, measureMs, settleMs: 0 };
+  return { firstMinuteMs: 60_000, warmupMs: 120_000, measureMs, settleMs: 15_000 };
+}
+
+/** A case that measures this checkout's package and that of `--baseline`, each given by its URL. */
+function packageCase(measure: (entry: string, run: Run) => Promise<Figure[]>): Case {
+  return {
+    flotilla: async (run) => measure((await ownEntries(run.options, run)).index, run),
+    'flotilla-baseline': async (run) => {
+      const { baselineDir } = run.options;
+      return baselineDir === undefined ? [] : await measure(baselineEntries(baselineDir).index, run);
+    },
+  };
 }
 
 function pickCase(workers: number): Case {
@@ -162,6 +209,29 @@ function deployGoals(name: string): Goal[] {
     { ...subject, metric: 'clientConnectionsPeak', atMost: 32 },
     // The simulated network does not enforce this limit.
     { ...subject, metric: 'directorConnectionsPeak', atMost: parseOptions().transport.connectionsMax },
+  ];
+}
+
+function recoveryGoals(name: string): Goal[] {
+  const subject = { case: name, system: 'flotilla' };
+  return [
+    { ...subject, metric: 'collapsed', atMost: 0 },
+    { ...subject, metric: 'failedStarts', atMost: 0 },
+    { ...subject, metric: 'lostLeases.idle', atMost: 0 },
+    { ...subject, metric: 'lostLeases.failover', atMost: 0 },
+    { ...subject, metric: 'healthyMs.failover', atMost: 20_000 },
+    { ...subject, metric: 'healthyMs.restart', atMost: 20_000 },
+  ];
+}
+
+function idleGoals(name: string): Goal[] {
+  const subject = { case: name, system: 'flotilla' };
+  return [
+    { ...subject, metric: 'lostLeases', atMost: 0 },
+    { ...subject, metric: 'cpuPerDirector.warm', atMost: 0.7 },
+    { ...subject, metric: 'cpuPerWorker.warm', atMost: 0.3 },
+    // At this cost, 1,000 workers need one core.
+    { ...subject, metric: 'cpuOfBusiestDirector.perAddedWorker', atMost: 0.1 },
   ];
 }
 
@@ -206,13 +276,13 @@ async function simulate(request: string, setup: object, show: Run['show']): Prom
   }
 }
 
-/** The intervals between the starts of real workers, which all share this machine. */
+/** The intervals between the starts of real workers in a rolling deploy. */
 const PROCESS_START_MS = 900;
 const SOCKET_START_MS = 150;
-/** With the default lease, the renewals of 100 processes saturate two slow cores. */
-const LONG_LEASE = { lease: { ttlMs: 15_000 } };
-/** Long enough to measure CPU time, and for that lease to expire. */
+/** Long enough to measure CPU time, and for a lease to expire. */
 const REAL_PHASES = { steadyMs: 15_000, failoverMs: 25_000 };
+/** Five default leases. A new leader lists all workers at first, even those that cannot reach it. */
+const STABLE_MS = 15_000;
 const SMOKE_SIZE: Size = { workers: 5, clients: 2 };
 /** One heap holds all nodes. A large young generation lets most of their garbage die before it is copied. */
 const NODE_FLAGS = ['--expose-gc', '--max-old-space-size=8192', '--max-semi-space-size=128'];

@@ -7,13 +7,7 @@ import type { ClientCounts } from './sequential-calls.js';
 import { staggered } from './staggered.js';
 import { maxOf, meanOf, sumOf } from './totals.js';
 
-/** The options of directors and workers that differ from the defaults. */
-export interface ClusterTuning {
-  readonly lease?: { readonly ttlMs: number };
-}
-
 export interface DeploySetup {
-  readonly cluster?: ClusterTuning;
   readonly workers: number;
   readonly clients: number;
   /** The time over which the first workers start. */

@@ -1,13 +1,12 @@
 /** Entry point of a real director, worker or client of the fleet suite. Its role depends on the first request. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { deferred } from '../../../src/base/index.js';
-import { Director, type TlsOptions, type Worker, type WorkerOptions } from '../../../src/index.js';
+import { Director, type TlsOptions, Worker, type WorkerOptions } from '../../../src/index.js';
 import type { NodeRuntime } from '../../../src/node/index.js';
 import { systemClock } from '../../../src/system/index.js';
 import { openClientRuntime, openWorkerRuntime, startWorkerOn } from '../../../test/sim/cluster/assemble-nodes.js';
 import { cpuUs, serveRequests } from '../../harness/child.js';
 import { type Pod, servicesOf } from './application.js';
-import type { ClusterTuning } from './deploy.js';
 import { countDirector, type DirectorCounts } from './director-counts.js';
 import { MeteredClient } from './metered-client.js';
 import { SequentialCalls } from './sequential-calls.js';
@@ -17,7 +16,7 @@ interface ClusterAccess {
   readonly tls: TlsOptions;
 }
 
-interface WorkerRequest extends ClusterAccess, ClusterTuning {
+interface WorkerRequest extends ClusterAccess {
   readonly pod: Pod;
 }
 
@@ -31,7 +30,7 @@ let calls: SequentialCalls;
 
 serveRequests({
   /** Resolves to the address of a director, which then waits for `bootstrap`. */
-  listen: (options: ClusterTuning & { readonly id: string; readonly tls: TlsOptions }) => {
+  listen: (options: { readonly id: string; readonly tls: TlsOptions }) => {
     const address = deferred<string>();
     const peers = (own: string): Promise<Record<string, string>> => {
       address.resolve(own);
@@ -47,11 +46,17 @@ serveRequests({
   },
   directorCounts: () => directorCounts(),
 
+  /** Answers once the process has loaded its modules. */
+  loaded: () => undefined,
+  startWorker: async (request: WorkerRequest) => {
+    workers.set(request.pod.id, await Worker.start(workerOptions(request)));
+  },
   /** Opens the sockets of a worker in advance. Loading hundreds of workers on one machine would starve the running ones. */
   prepareWorker: async (request: WorkerRequest) => {
     prepared.set(request.pod.id, await openWorkerRuntime(workerOptions(request)));
   },
-  startWorker: async (request: WorkerRequest) => {
+  /** Starts a worker that shares this process. It does not gossip. */
+  startPreparedWorker: async (request: WorkerRequest) => {
     const runtime = prepared.get(request.pod.id) as NodeRuntime;
     prepared.delete(request.pod.id);
     workers.set(request.pod.id, await startWorkerOn(runtime, workerOptions(request)));

@@ -2,6 +2,7 @@ import { systemClock } from '../../../src/system/index.js';
 import { bundled } from '../../harness/bundle.js';
 import { BenchCertificates } from '../../harness/certificates.js';
 import { Child } from '../../harness/child.js';
+import { within } from '../../harness/deadline.js';
 import type { Figure } from '../../harness/row.js';
 import { CLIENT_CERTIFICATE, type Pod, WORKER_CERTIFICATE } from './application.js';
 import { type DeploySetup, measureDeploy, podAt } from './deploy.js';
@@ -17,10 +18,10 @@ export async function deployProcesses(setup: ProcessDeploySetup, show: (step: st
   const entry = await bundled(new URL('./node-process.js', import.meta.url));
   const children: Child[] = [];
   let hasEnded = false;
-  const spawn = (name: string, launcher: readonly string[] = []): Child => {
+  const spawn = (name: string): Child => {
     // After a failure, the starts of further clients may still be scheduled.
     if (hasEnded) throw new Error('the scenario has ended');
-    const child = new Child(name, entry, import.meta.url, [], launcher);
+    const child = new Child(name, entry, import.meta.url);
     children.push(child);
     return child;
   };
@@ -34,8 +35,8 @@ export async function deployProcesses(setup: ProcessDeploySetup, show: (step: st
 }
 
 async function startFleet(
-  spawn: (name: string, launcher?: readonly string[]) => Child,
-  { workers, sharesProcess, cluster }: ProcessDeploySetup,
+  spawn: (name: string) => Child,
+  { workers, sharesProcess }: ProcessDeploySetup,
 ): Promise<Fleet> {
   const certificates = new BenchCertificates();
   const workerTls = await certificates.issue('worker', WORKER_CERTIFICATE);
@@ -44,7 +45,7 @@ async function startFleet(
     ['d1', 'd2', 'd3'].map(async (id) => {
       const child = spawn(id);
       const tls = await certificates.issue('director', id);
-      return { id, child, address: await child.request<string>('listen', { ...cluster, id, tls }) };
+      return { id, child, address: await child.request<string>('listen', { id, tls }) };
     }),
   );
   const peers = Object.fromEntries(members.map(({ id, address }) => [id, address]));
@@ -53,9 +54,9 @@ async function startFleet(
   const shared = sharesProcess ? spawn('workers') : undefined;
   const hosts = new Map<string, Child>();
   const prepare = async (pod: Pod): Promise<void> => {
-    const child = shared ?? spawn(pod.id, LOW_PRIORITY);
+    const child = shared ?? spawn(pod.id);
     hosts.set(pod.id, child);
-    await child.request('prepareWorker', { ...cluster, pod, directors, tls: workerTls });
+    await child.request(sharesProcess ? 'prepareWorker' : 'loaded', { pod, directors, tls: workerTls });
   };
   for (let index = 0; index < workers; index += 1) await Promise.all([podAt(index, 1), podAt(index, 2)].map(prepare));
   return {
@@ -66,7 +67,8 @@ async function startFleet(
     })),
     startWorker: async (pod) => {
       const child = hosts.get(pod.id) as Child;
-      await child.request('startWorker', { ...cluster, pod, directors, tls: workerTls });
+      const method = sharesProcess ? 'startPreparedWorker' : 'startWorker';
+      await within(START_LIMIT_MS, `the start of ${pod.id}`, child.request(method, { pod, directors, tls: workerTls }));
       return {
         registrations: () => child.request('registrations', pod.id),
         drain: async () => {
@@ -83,5 +85,5 @@ async function startFleet(
   };
 }
 
-/** Directors normally have their own cores. Here they would get no more than each of 100 workers. */
-const LOW_PRIORITY = ['nice', '-n', '15'];
+/** By default, a worker waits for its registration forever. */
+const START_LIMIT_MS = 120_000;

@@ -11,7 +11,7 @@ export interface SimulatedDeploySetup extends DeploySetup {
 
 /** Runs the deploy scenario in simulated time. */
 export async function simulateDeploy(setup: SimulatedDeploySetup, show: (step: string) => void): Promise<Figure[]> {
-  const cluster = new SimulatedFleet(setup.seed, setup.cluster);
+  const cluster = new SimulatedFleet(setup.seed);
   const { clock } = cluster;
   const directors = await cluster.directors(3);
   const fleet: Fleet = {

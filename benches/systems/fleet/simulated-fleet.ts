@@ -3,7 +3,6 @@ import type { ClusterClientOptions, Worker } from '../../../src/index.js';
 import { startWorkerOn } from '../../../test/sim/cluster/assemble-nodes.js';
 import { directorAddress, NO_TLS, SimulatedCluster } from '../../../test/sim/cluster/simulated-cluster.js';
 import { CLIENT_CERTIFICATE, type Pod, servicesOf, WORKER_CERTIFICATE, type Work } from './application.js';
-import type { ClusterTuning } from './deploy.js';
 import { MeteredClient } from './metered-client.js';
 import { MeteredClock, MeteredProcess } from './metered-clock.js';
 import { staggered } from './staggered.js';
@@ -16,13 +15,11 @@ export type ClientTuning = Pick<ClusterClientOptions, 'balancing'>;
  */
 export class SimulatedFleet extends SimulatedCluster {
   declare readonly clock: MeteredClock;
-  private readonly cluster: ClusterTuning;
   private addresses = 0;
 
   /** Workers do not gossip, because the member lists of thousands of them do not fit into one process. */
-  constructor(seed: string, cluster: ClusterTuning = {}) {
-    super(seed, cluster, undefined, { clock: new MeteredClock(), latencyMs: LATENCY_MS, refusesUnusedPorts: false });
-    this.cluster = cluster;
+  constructor(seed: string) {
+    super(seed, {}, undefined, { clock: new MeteredClock(), latencyMs: LATENCY_MS, refusesUnusedPorts: false });
   }
 
   /** Resolves when the worker is registered. */
@@ -31,7 +28,7 @@ export class SimulatedFleet extends SimulatedCluster {
     const runtime = this.runtime('worker', WORKER_CERTIFICATE, this.nextAddress());
     const options = { id, tags, tls: NO_TLS, join: DIRECTORS, services: servicesOf(pod, work) };
     const identity = { ...runtime.identity, id: nodeId(id) };
-    return await startWorkerOn({ ...runtime, identity }, { ...this.cluster, ...options });
+    return await startWorkerOn({ ...runtime, identity }, options);
   }
 
   async startClient(tuning: ClientTuning = {}): Promise<MeteredClient> {

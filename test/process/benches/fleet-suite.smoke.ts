@@ -18,6 +18,30 @@ describe('npm run bench -- fleet', () => {
     expect(findValue(rows, 'processes-100', 'simulation', 'lostLeases')).to.equal(0);
   });
 
+  it('takes a cluster with default options through its start, a failover and a restart', async () => {
+    const { rows } = await smokeRows('fleet', '--case', 'recovery-100');
+    const measured = (metric: string) => findValue(rows, 'recovery-100', 'flotilla', metric);
+    for (const { metric } of fleetSuite.goals.filter((goal) => goal.case === 'recovery-100')) {
+      expect(measured(metric), metric).to.be.a('number');
+    }
+    expect(measured('collapsed')).to.equal(0);
+    expect(measured('failedStarts')).to.equal(0);
+    expect(measured('healthyMs.start')).to.be.above(measured('loadedMs')!);
+    // Each of the five workers and the client connects to a director.
+    expect(measured('handshakes.start')).to.be.at.least(6);
+    expect(measured('handshakes.restart')).to.be.above(0);
+    expect(measured('cpuPerWorker.idle')).to.be.above(0);
+  });
+
+  it('measures idle nodes and a plain Node.js peer', async () => {
+    const { rows } = await smokeRows('fleet', '--case', 'idle');
+    for (const { metric } of fleetSuite.goals.filter((goal) => goal.case === 'idle')) {
+      expect(findValue(rows, 'idle', 'flotilla', metric), metric).to.be.a('number');
+    }
+    expect(findValue(rows, 'idle', 'flotilla', 'wakeUpsPerDirector.firstMinute')).to.be.above(0);
+    expect(findValue(rows, 'idle', 'http2', 'cpuPerWorker.warm')).to.be.a('number');
+  });
+
   it('measures every figure that has a goal, at the requested size', async () => {
     const cases = ['workers-5000', 'balance-few-queued', 'pick-100'];
     const { rows } = await smokeRows('fleet', '--case', cases.join(','), '--workers', '6', '--clients', '3');

@@ -1,0 +1,97 @@
+import { machineMs } from '../../harness/child.js';
+import type { Figure } from '../../harness/row.js';
+import { maxOf, meanOf } from '../fleet/totals.js';
+import { DefaultCluster } from './default-cluster.js';
+import type { NodeCounts } from './messages.js';
+import { untilHealthy } from './until-healthy.js';
+
+export interface RecoverySetup {
+  /** The URL of the package. */
+  readonly entry: string;
+  readonly workers: number;
+  /** How long the cluster must stay healthy to end a phase. */
+  readonly stableMs: number;
+  readonly idleMs: number;
+}
+
+/**
+ * Starts all processes of a cluster concurrently, leaves it idle, kills its leader and restarts all directors. The
+ * scenario ends early if the cluster does not become healthy in a phase.
+ */
+export async function measureRecovery(setup: RecoverySetup, show: (step: string) => void): Promise<Figure[]> {
+  const cluster = await DefaultCluster.prepare(setup.entry);
+  try {
+    return await new Recovery(cluster, setup, show).run();
+  } finally {
+    await cluster.stop();
+  }
+}
+
+/** The methods for phases resolve to whether the cluster has become healthy. */
+class Recovery {
+  private readonly cluster: DefaultCluster;
+  private readonly setup: RecoverySetup;
+  private readonly show: (step: string) => void;
+  private readonly figures: Figure[] = [];
+  private counts: NodeCounts = { handshakes: 0, failedHandshakes: 0, lostLeases: 0 };
+
+  constructor(cluster: DefaultCluster, setup: RecoverySetup, show: (step: string) => void) {
+    this.cluster = cluster;
+    this.setup = setup;
+    this.show = show;
+  }
+
+  async run(): Promise<Figure[]> {
+    const { cluster, setup } = this;
+    const startMs = machineMs();
+    const hasRecovered =
+      (await this.triggeredPhase('start', () => cluster.start(setup.workers))) &&
+      (await this.idlePhase()) &&
+      (await this.triggeredPhase('failover', () => cluster.killLeader())) &&
+      (await this.triggeredPhase('restart', () => cluster.restartDirectors()));
+    const failedStarts = cluster.workers.filter(({ hasFailedToStart }) => hasFailedToStart).length;
+    const loadedMs = maxOf(cluster.workers, ({ loadedAtMs }) => loadedAtMs ?? Number.POSITIVE_INFINITY) - startMs;
+    return [
+      { metric: 'workers', value: setup.workers, unit: '' },
+      { metric: 'collapsed', value: Number(!hasRecovered), unit: '' },
+      { metric: 'failedStarts', value: failedStarts, unit: '' },
+      ...(Number.isFinite(loadedMs) ? [{ metric: 'loadedMs', value: loadedMs, unit: 'ms' }] : []),
+      ...this.figures,
+    ];
+  }
+
+  private async triggeredPhase(phase: string, trigger: () => unknown): Promise<boolean> {
+    const show = (step: string): void => this.show(`${phase}: ${step}`);
+    this.show(phase);
+    const triggerAtMs = machineMs();
+    await trigger();
+    const healthyAtMs = await untilHealthy(this.cluster, this.setup.stableMs, show);
+    if (healthyAtMs !== undefined) {
+      const healthyMs = healthyAtMs - triggerAtMs;
+      show(`healthy after ${(healthyMs / 1_000).toFixed(1)} s`);
+      this.figures.push({ metric: `healthyMs.${phase}`, value: healthyMs, unit: 'ms' });
+    }
+    await this.addCounts(phase);
+    return healthyAtMs !== undefined;
+  }
+
+  private async idlePhase(): Promise<boolean> {
+    this.show(`idle for ${this.setup.idleMs / 1_000} s`);
+    const { directors, workers } = await this.cluster.measureIdle(this.setup.idleMs);
+    this.figures.push(
+      { metric: 'cpuPerDirector.idle', value: meanOf(directors, ({ cpuPercent }) => cpuPercent), unit: '%' },
+      { metric: 'cpuOfBusiestDirector.idle', value: maxOf(directors, ({ cpuPercent }) => cpuPercent), unit: '%' },
+      { metric: 'cpuPerWorker.idle', value: meanOf(workers, ({ cpuPercent }) => cpuPercent), unit: '%' },
+    );
+    await this.addCounts('idle');
+    return (await untilHealthy(this.cluster, 0, (step) => this.show(`after idle: ${step}`))) !== undefined;
+  }
+
+  private async addCounts(phase: string): Promise<void> {
+    const before = this.counts;
+    this.counts = await this.cluster.counts();
+    for (const name of ['handshakes', 'failedHandshakes', 'lostLeases'] as const) {
+      this.figures.push({ metric: `${name}.${phase}`, value: this.counts[name] - before[name], unit: '' });
+    }
+  }
+}
