@@ -45,6 +45,8 @@ export class GossipContext {
   /** Total time for which this process was stalled: `nowMs` minus `activeMs`. */
   stalledMs = 0;
   isLeaving = false;
+  /** Whether the last completed probe found a member that knows the same live members as this node. */
+  isInSync = false;
   /** When the next round of gossip is due. It has no meaning while no update is queued. */
   gossipDueMs = 0;
   private seq: number;

@@ -109,7 +109,8 @@ export class Dissemination {
     const { context } = this;
     const { table, options } = context;
     this.pushPullDueMs = context.activeMs + options.pushPullIntervalMs * pushPullScale(table.liveCount);
-    this.exchangeWithOne('periodic', (slot) => table.stateOf(slot) === STATE.alive);
+    // The last probe also went to a random member. An exchange with it would cost a handshake, and transfer nothing.
+    if (!context.isInSync) this.exchangeWithOne('periodic', (slot) => table.stateOf(slot) === STATE.alive);
     this.membership.forgetOld();
   }
 

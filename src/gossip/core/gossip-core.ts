@@ -7,7 +7,8 @@
  * - An ack carries the accusation that its sender holds against the receiver, if there is one. A member that was
  *   partitioned therefore refutes after its first successful probe.
  * - A node that receives an accusation which it has already refuted sends the refutation to that sender only.
- * - A push-pull exchange compares digests first and transfers only the buckets of members that differ.
+ * - A push-pull exchange compares digests first and transfers only the buckets of members that differ. Pings carry
+ *   a checksum of the digest, so members that agree skip the periodic exchange.
  * - A tick that comes too late means that the process was stopped or blocked. All deadlines then move by the delay,
  *   because answers may be waiting unread in the socket's buffer.
  * - A member that datagrams do not reach is probed over a control lane before it is suspected, like memberlist's TCP
@@ -349,7 +350,7 @@ export class GossipCore {
         this.onPing(message, sender, from);
         return;
       case 'ack':
-        if (!this.prober.onAck(message.seq, sender)) this.relays.onAck(message.seq);
+        if (!this.prober.onAck(message, sender)) this.relays.onAck(message.seq);
         return;
       case 'nack':
         this.prober.onNack(message.seq, sender);
@@ -370,7 +371,9 @@ export class GossipCore {
       this.send(from, sender, [context.self]);
       return;
     }
-    const head: GossipMessage[] = [{ type: 'ack', seq: ping.seq }];
+    const { seq, checksum } = ping;
+    const isInSync = checksum === context.table.checksum;
+    const head: GossipMessage[] = [isInSync ? { type: 'ack', seq, isInSync } : { type: 'ack', seq }];
     this.addAccusation(head, sender, from);
     this.send(from, sender, head);
   }

@@ -28,6 +28,8 @@ export class MemberTable {
    * in the bucket corrects it. Members that failed or left are excluded, because nodes forget them at different times.
    */
   readonly digest = new Uint32Array(DIGEST_BUCKETS);
+  /** The XOR of all buckets of the digest. It is small enough for every ping. */
+  checksum = 0;
   /**
    * Members whose incarnation is known from an accusation, while the `alive` of that incarnation has not arrived. Their
    * address and tags here may be outdated.
@@ -187,7 +189,9 @@ export class MemberTable {
     const hash = this.ids.hashOf(slot);
     const bucket = hash % DIGEST_BUCKETS;
     const version = Math.imul(lastAlive.incarnation, 2) + (this.staleAlive.has(slot) ? 1 : 0);
-    this.digest[bucket] = ((this.digest[bucket] ?? 0) ^ mixBits(hash + Math.imul(version, 0x9e3779b9))) >>> 0;
+    const word = mixBits(hash + Math.imul(version, 0x9e3779b9));
+    this.digest[bucket] = ((this.digest[bucket] ?? 0) ^ word) >>> 0;
+    this.checksum = (this.checksum ^ word) >>> 0;
   }
 
   private grow(size: number): void {

@@ -15,12 +15,16 @@ export interface Ping {
   readonly type: 'ping';
   readonly seq: number;
   readonly target: NodeId;
+  /** The sender's `MemberTable.checksum`. Missing in relayed pings, and from releases without it. */
+  readonly checksum?: number;
 }
 
 /** Answers a ping. A node that pinged on behalf of another forwards the ack to it. */
 export interface Ack {
   readonly type: 'ack';
   readonly seq: number;
+  /** Present if the ping had a `checksum` that equals the receiver's. */
+  readonly isInSync?: true;
 }
 
 /** Asks the receiver to ping `target` and to forward the ack (`ping-req` of SWIM). */

@@ -71,8 +71,9 @@ export function messageSize(message: GossipMessage): number {
 function fieldsSize(message: GossipMessage): number {
   switch (message.type) {
     case 'ping':
-      return uintBytes(message.seq) + idSize(message.target);
+      return uintBytes(message.seq) + idSize(message.target) + (message.checksum === undefined ? 0 : 4);
     case 'ack':
+      return uintBytes(message.seq) + (message.isInSync ? 1 : 0);
     case 'nack':
       return uintBytes(message.seq);
     case 'pingRequest':
@@ -94,8 +95,12 @@ function writeFields(to: ByteWriter, message: GossipMessage): void {
     case 'ping':
       to.uint(message.seq);
       writeText(to, message.target);
+      if (message.checksum !== undefined) to.uint32BE(message.checksum);
       return;
     case 'ack':
+      to.uint(message.seq);
+      if (message.isInSync) to.byte(1);
+      return;
     case 'nack':
       to.uint(message.seq);
       return;
@@ -127,9 +132,9 @@ function writeFields(to: ByteWriter, message: GossipMessage): void {
 function readFields(type: number, from: ByteReader): GossipMessage | undefined {
   switch (type) {
     case TYPES.ping:
-      return { type: 'ping', seq: readUint32(from), target: readId(from) };
+      return readPing(from);
     case TYPES.ack:
-      return { type: 'ack', seq: readUint32(from) };
+      return readAck(from);
     case TYPES.nack:
       return { type: 'nack', seq: readUint32(from) };
     case TYPES.pingRequest:
@@ -145,6 +150,17 @@ function readFields(type: number, from: ByteReader): GossipMessage | undefined {
     default:
       return undefined;
   }
+}
+
+function readPing(from: ByteReader): GossipMessage {
+  const seq = readUint32(from);
+  const target = readId(from);
+  return from.isAtEnd ? { type: 'ping', seq, target } : { type: 'ping', seq, target, checksum: from.uint32BE() };
+}
+
+function readAck(from: ByteReader): GossipMessage {
+  const seq = readUint32(from);
+  return !from.isAtEnd && from.byte() === 1 ? { type: 'ack', seq, isInSync: true } : { type: 'ack', seq };
 }
 
 function readPingRequest(from: ByteReader): GossipMessage {

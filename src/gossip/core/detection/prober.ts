@@ -2,7 +2,7 @@ import { type NodeId, type SocketAddress, sameAddress } from '../../../base/inde
 import type { GossipContext } from '../context.js';
 import type { FallbackProbe } from '../effects.js';
 import type { GossipMembership } from '../membership.js';
-import type { GossipMessage } from '../messages.js';
+import type { Ack, GossipMessage } from '../messages.js';
 import { suspicionMinMs } from './suspicions.js';
 
 /**
@@ -45,11 +45,12 @@ export class Prober {
   }
 
   /** Returns false when the ack does not belong to the in-flight probe. */
-  onAck(seq: number, sender: NodeId): boolean {
+  onAck({ seq, isInSync }: Ack, sender: NodeId): boolean {
     const { probe, context } = this;
     if (probe?.seq !== seq) return false;
     this.probe = undefined;
     context.awareness.change(-1);
+    context.isInSync = isInSync === true;
     if (sender === probe.id) context.phi.observe(probe.slot, context.activeMs - probe.startMs);
     else context.phi.observeIndirect(probe.slot);
     return true;
@@ -64,6 +65,7 @@ export class Prober {
     if (probe?.seq !== seq) return;
     this.probe = undefined;
     context.awareness.change(-1);
+    context.isInSync = false;
     context.phi.observeIndirect(probe.slot);
   }
 
@@ -135,7 +137,7 @@ export class Prober {
       nackedBy: [],
     };
     context.counters.probes += 1;
-    const head: GossipMessage[] = [{ type: 'ping', seq, target: id }];
+    const head: GossipMessage[] = [{ type: 'ping', seq, target: id, checksum: table.checksum }];
     // The ping notifies a suspected member of the suspicion, so that it can refute immediately (Lifeguard, section
     // IV-C).
     const accusation = this.membership.accusationOf(slot);
@@ -193,6 +195,7 @@ export class Prober {
     const { helpers, nackedBy, id, incarnation } = probe;
     const expectsNacks = context.options.nacks && helpers.length > 0;
     context.awareness.change(expectsNacks ? helpers.length - nackedBy.length : 1);
+    context.isInSync = false;
     context.counters.probesFailed += 1;
     if (context.table.find(id) === probe.slot) context.phi.miss(probe.slot, context.activeMs - probe.startMs);
     this.membership.applyUpdate({ type: 'suspect', id, incarnation, by: context.selfId });

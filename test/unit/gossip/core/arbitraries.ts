@@ -24,6 +24,8 @@ export const alive: fc.Arbitrary<Alive> = fc.record({
 
 export const message: fc.Arbitrary<GossipMessage> = fc.oneof(
   fc.record({ type: fc.constant('ping' as const), seq: number, target: id }),
+  fc.record({ type: fc.constant('ping' as const), seq: number, target: id, checksum: number }),
+  fc.record({ type: fc.constant('ack' as const), seq: number, isInSync: fc.constant(true as const) }),
   fc.record({ type: fc.constantFrom('ack' as const, 'nack' as const), seq: number }),
   fc.record({ type: fc.constant('pingRequest' as const), seq: number, target: id, address, wantsNack: fc.boolean() }),
   alive,

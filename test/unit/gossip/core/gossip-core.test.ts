@@ -83,6 +83,33 @@ describe('a gossip core', () => {
     expect(messagesTo(core.drain(), 1).map((each) => each.type)).to.deep.equal(['alive']);
   });
 
+  it('runs periodic exchanges only while its probes find a different member list', () => {
+    const core = coreOf(1);
+    const options = testGossipOptions();
+    const peer = new GossipCore({
+      id: w(1),
+      address: at(1),
+      options,
+      seed: 2,
+      nowMs: 0,
+      wallMs: WALL_MS,
+      known: [factOf(0)],
+    });
+    const exchangesIn = (probes: number): number => {
+      const before = core.counters.exchanges;
+      for (let probe = 0; probe < probes; probe += 1) {
+        const { out, atMs } = nextPing(core);
+        peer.step({ sender: w(0), messages: out.messages }, at(0), atMs);
+        const acks = messagesTo(peer.drain(), 0).filter(({ type }) => type === 'ack');
+        core.step({ sender: w(1), messages: acks }, at(1), atMs);
+      }
+      return core.counters.exchanges - before;
+    };
+    expect(exchangesIn(90)).to.equal(0);
+    peer.setTags({ zone: 'b' }, 90_000);
+    expect(exchangesIn(90)).to.equal(3);
+  });
+
   it('asks others to probe a member that does not answer, then suspects it (SWIM, section 3.1)', () => {
     const core = coreOf(5);
     const { out, atMs } = nextPing(core);
