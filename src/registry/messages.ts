@@ -62,6 +62,8 @@ const renewalEntries = {
   ticketKeyId: v.optional(ticketKeyIdSchema),
   /** The worker's recent timer lag, in milliseconds. Its lease is extended accordingly. */
   lateMs: v.optional(durationSchema),
+  /** The fraction of its lease after which the worker renews. It asks for `renewInMs`. */
+  renewRatio: v.optional(v.pipe(v.number(), v.minValue(0.01), v.maxValue(1))),
 };
 
 /** A worker describes itself. */
@@ -126,6 +128,8 @@ const directorsSchema = v.pipe(v.array(v.pipe(v.string(), v.maxLength(300))), v.
 const leaseReplySchema = v.object({
   /** How long the lease lasts without a renewal, in milliseconds. */
   leaseMs: v.pipe(v.number(), v.finite(), v.minValue(1)),
+  /** The time until the worker's next round of renewals. Missing if the worker or the director does not support rounds. */
+  renewInMs: v.optional(durationSchema),
   /** The 48-byte key that encrypts session tickets. Missing when the worker already has the current key. */
   ticketKey: v.optional(v.object({ id: ticketKeyIdSchema, key: ticketKeySchema })),
   /** Missing while the director does not know them. */

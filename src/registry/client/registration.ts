@@ -1,11 +1,12 @@
 import {
+  eitherSignal,
   formatAddress,
   isPermanentRejection,
   type Logger,
-  linkSignals,
   pause,
   RpcError,
   type SocketAddress,
+  type Timer,
   waitAtMost,
 } from '../../base/index.js';
 import { type BackoffOptions, backoffMs, type MethodRef, methodRef } from '../../rpc/index.js';
@@ -64,6 +65,8 @@ export class Registration {
   private hasLease = false;
   /** The lease duration that a director last granted; `undefined` before the first registration. */
   private leaseMs: number | undefined;
+  /** When the next renewal is due. */
+  private renewAtMs = 0;
   /** Whether the description has changed since a director last accepted it. */
   private isChanged = false;
   /** The last `register` call, which may have created a record even if it has not succeeded. */
@@ -167,9 +170,9 @@ export class Registration {
       let found: SocketAddress | undefined;
       try {
         if (failures > 0 || this.leaseMs === undefined) found = await this.directors.find(failures, this.ended.signal);
-        const { sentMs } = await this.refresh(found, failures > 0);
+        await this.refresh(found, failures > 0);
         failures = 0;
-        await this.awaitRenewal(sentMs);
+        await this.awaitRenewal();
       } catch (thrown) {
         if (!this.isActive) break;
         await this.onFailure(RpcError.from(thrown), failures, found);
@@ -190,8 +193,8 @@ export class Registration {
   }
 
   /** Extends the lease, or gets one. */
-  private async refresh(found: SocketAddress | undefined, isRetry: boolean): Promise<DirectorAnswer> {
-    this.wakeUp = new AbortController();
+  private async refresh(found: SocketAddress | undefined, isRetry: boolean): Promise<void> {
+    if (this.wakeUp.signal.aborted) this.wakeUp = new AbortController();
     if (!this.hasLease) return await this.register(found);
     if (this.isChanged && !isRetry) {
       try {
@@ -211,7 +214,7 @@ export class Registration {
     }
   }
 
-  private async register(found: SocketAddress | undefined): Promise<DirectorAnswer> {
+  private async register(found: SocketAddress | undefined): Promise<void> {
     await this.deps.prepare?.(Math.min(PREPARE_MS, (this.leaseMs ?? Number.POSITIVE_INFINITY) / 3));
     if (!this.isActive) throw RpcError.of('CLOSED', 'the worker was closed');
     this.isChanged = false;
@@ -223,15 +226,27 @@ export class Registration {
     });
     this.accept(answer, 'registrations');
     this.departure.onRegistered();
-    return answer;
   }
 
-  private async renew(found: SocketAddress | undefined): Promise<DirectorAnswer> {
+  private async renew(found: SocketAddress | undefined): Promise<void> {
     const { id, instance } = this.deps.self();
-    const answer = await this.ask(RENEW, { id, instance, leaseMs: this.leaseMs }, found);
-    this.accept(answer, 'renewals');
+    const lagTimer = this.measureLagAfter((this.leaseMs ?? 0) * this.deps.renewRatio);
+    try {
+      this.accept(await this.ask(RENEW, { id, instance, leaseMs: this.leaseMs }, found), 'renewals');
+    } finally {
+      lagTimer.cancel();
+    }
     this.departure.onRenewed();
-    return answer;
+  }
+
+  /** Detects a pause of this process that begins while a renewal is in flight, and would look like a late answer. */
+  private measureLagAfter(delayMs: number): Timer {
+    const { clock } = this.deps;
+    const dueMs = clock.nowMs() + delayMs;
+    const measure = (): void => {
+      this.timerLagMs = Math.max(this.timerLagMs, clock.nowMs() - dueMs);
+    };
+    return clock.setTimer(delayMs, measure, { unref: true });
   }
 
   private ask(method: MethodRef, fields: object, found: SocketAddress | undefined): Promise<DirectorAnswer> {
@@ -241,7 +256,7 @@ export class Registration {
     const fail = (error: RpcError): void => this.status.onFailure(error, String(this.directors));
     const request = {
       method,
-      input: { ...fields, ticketKeyId, lateMs: timerLagMs },
+      input: { ticketKeyId, lateMs: timerLagMs, renewRatio: this.deps.renewRatio, ...fields },
       signal: this.ended.signal,
       onSearchFailed: fail,
       onWaiting: (waitedMs: number, lagMs: number) => {
@@ -255,8 +270,8 @@ export class Registration {
   }
 
   /** Applies a director's answer to a registration or renewal. */
-  private accept({ reply, director, carrier }: DirectorAnswer, counter: 'registrations' | 'renewals'): void {
-    const { leaseMs, ticketKey, directors, gossipKeysVersion } = decodeLeaseReply(reply);
+  private accept({ reply, director, carrier, sentMs }: DirectorAnswer, counter: 'registrations' | 'renewals'): void {
+    const { leaseMs, renewInMs, ticketKey, directors, gossipKeysVersion } = decodeLeaseReply(reply);
     if (gossipKeysVersion !== undefined) this.deps.onGossipKeys?.(gossipKeysVersion);
     if (directors !== undefined) {
       this.directors.learn(directors);
@@ -267,23 +282,31 @@ export class Registration {
       this.deps.onTicketKey(ticketKey.key);
     }
     this.leaseMs = leaseMs;
+    this.renewAtMs = this.nextRenewalMs(sentMs, leaseMs, renewInMs);
     this.hasLease = true;
     this.status.onConfirmed(counter, formatAddress(director));
     if (this.address.hasMoved(carrier)) this.publish();
   }
 
-  /** Sleeps until the next renewal is due, and measures how late this process resumes. */
-  private async awaitRenewal(sentMs: number): Promise<void> {
+  /**
+   * The interval counts from `sentMs`, because the lease may have been renewed as soon as the request was sent, however late
+   * the answer was. A director's round can only shorten it.
+   */
+  private nextRenewalMs(sentMs: number, leaseMs: number, roundInMs: number | undefined): number {
     const { clock, random, renewRatio } = this.deps;
-    // Jitter keeps workers that started together from renewing together.
-    const intervalMs = (this.leaseMs ?? 0) * renewRatio * (0.9 + 0.1 * random.float());
-    // The lease may have been renewed as soon as the request was sent, however late the answer was.
-    const leftMs = Math.max(0, sentMs + intervalMs - clock.nowMs());
+    const intervalMs = leaseMs * renewRatio;
+    if (roundInMs !== undefined) return Math.min(sentMs + intervalMs, clock.nowMs() + roundInMs);
+    // Without rounds, jitter keeps thousands of workers that started together from renewing together.
+    return sentMs + intervalMs * (0.9 + 0.1 * random.float());
+  }
+
+  /** Sleeps until the next renewal is due, and measures how late this process resumes. */
+  private async awaitRenewal(): Promise<void> {
+    const { clock } = this.deps;
+    const leftMs = Math.max(0, this.renewAtMs - clock.nowMs());
     const sleepMs = this.isChanged ? Math.min(leftMs, RETRY_MS) : leftMs;
     const dueMs = clock.nowMs() + sleepMs;
-    const { signal, unlink } = linkSignals(this.ended.signal, this.wakeUp.signal);
-    await pause(clock, sleepMs, signal);
-    unlink();
+    await pause(clock, sleepMs, eitherSignal(this.ended.signal, this.wakeUp.signal));
     this.timerLagMs = Math.max(0, clock.nowMs() - dueMs, this.timerLagMs * LAG_DECAY);
   }
 

@@ -23,6 +23,7 @@ import type { WorkerKey, WorkerRegistration } from '../worker-record.js';
 import type { ClientReports } from './client-reports.js';
 import type { WorkerCertificates } from './lost-workers.js';
 import type { RegistryStore } from './registry-store.js';
+import { untilRoundMs } from './renewal-rounds.js';
 import { type WatchRounds, watchLagMs } from './watch-rounds.js';
 import {
   checkContact,
@@ -165,14 +166,17 @@ function registrationOf(request: RegisterRequest, context: CallContext): WorkerR
 function leaseReply(
   deps: RegistryHandlersDependencies,
   leaseMs: number,
-  { id, ticketKeyId }: RegisterRequest | RenewRequest,
+  { id, ticketKeyId, renewRatio }: RegisterRequest | RenewRequest,
   { peer }: CallContext,
 ): LeaseReply {
-  const { ticketKeys } = deps;
+  const { ticketKeys, store, clock } = deps;
   const ticketKey = ticketKeys.currentId === ticketKeyId ? undefined : ticketKeys.forWorker(id, peer.id);
   const gossipKeysVersion = deps.gossipKeys.current?.version;
+  const renewInMs =
+    renewRatio === undefined ? undefined : untilRoundMs(id, store.workerCount, leaseMs * renewRatio, clock.wallMs());
   return {
     leaseMs,
+    ...(renewInMs === undefined ? {} : { renewInMs }),
     ...(ticketKey === undefined ? {} : { ticketKey }),
     ...directorsField(deps.directors),
     ...(gossipKeysVersion === undefined ? {} : { gossipKeysVersion }),

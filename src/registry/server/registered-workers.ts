@@ -54,6 +54,10 @@ export class RegisteredWorkers {
     return this.listed;
   }
 
+  get size(): number {
+    return this.workersById.size;
+  }
+
   /** The workers that claim to be at an address. */
   at(address: SocketAddress): readonly LeasedWorker[] {
     return this.byAddress.get(formatAddress(address));

@@ -66,6 +66,10 @@ export class RegistryStore {
     return this.workers.revision;
   }
 
+  get workerCount(): number {
+    return this.workers.size;
+  }
+
   /** The latest changes of workers. */
   get log(): Pick<ChangeLog<LoggedChange>, 'after' | 'revision' | 'oldestRevision'> {
     return this.workers.log;

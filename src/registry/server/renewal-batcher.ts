@@ -3,7 +3,7 @@ import type { MetadataStore } from '../../metadata/index.js';
 
 /**
  * Collects renewals of leases for {@link BATCH_MS} before it proposes them, because commands that are proposed
- * together share a log entry. So a thousand workers cost about fifty entries a second instead of a thousand.
+ * together share a log entry. `renewal-rounds.ts` makes them arrive together.
  *
  * When a new leader is known, renewals that are still unanswered are proposed again, because they may have been lost
  * with the old one. Renewing twice does no harm. Otherwise the worker would have to ask another director.
