@@ -17,7 +17,7 @@ import type { AccessRecords } from './records.js';
 export interface AccessHandlersDependencies {
   readonly records: AccessRecords;
   readonly ticketKeys: Pick<TicketKeys, 'rotate'>;
-  readonly contact: Pick<LeaderContact, 'lost'>;
+  readonly contact: Pick<LeaderContact, 'lost' | 'onLost'>;
   readonly clock: Clock;
   /** Aborted when the director stops serving. */
   readonly ending: AbortSignal;
@@ -28,6 +28,7 @@ export function implementAccess(deps: AccessHandlersDependencies): Implementatio
   const { records } = deps;
   const rounds = new WatchRounds(deps.clock);
   records.control.onChange(rounds.notify);
+  deps.contact.onLost(rounds.notify);
   return implement(AccessService, {
     watch: (_request, context) => watchAccess(deps, rounds, context),
     rules: (_request, { peer }) => {
@@ -89,7 +90,8 @@ async function* watchAccess(
   context: CallContext,
 ): AsyncGenerator<Partial<AccessState>, void, undefined> {
   const { signal, unlink } = linkSignals(context.signal, ending);
-  const sendsHeartbeats = !context.heartbeat(ACCESS_HEARTBEAT_MS);
+  const sendsHeartbeats = !context.heartbeat(CONNECTION_HEARTBEAT_MS);
+  const timeoutMs = sendsHeartbeats ? ACCESS_HEARTBEAT_MS : undefined;
   let sent = -1;
   try {
     while (!signal.aborted) {
@@ -99,7 +101,7 @@ async function* watchAccess(
       if (version !== sent) yield stateFor(control, context);
       else if (sendsHeartbeats) yield {};
       sent = version;
-      if (control.version === version) await changeOf(rounds, clock, ACCESS_HEARTBEAT_MS, signal);
+      if (control.version === version && !contact.lost) await changeOf(rounds, clock, timeoutMs, signal);
     }
   } finally {
     unlink();
@@ -113,18 +115,25 @@ function stateFor({ state }: AccessControl, { peer }: CallContext): Partial<Acce
 }
 
 /** Resolves after the next change, after `timeoutMs`, or when `signal` is aborted. */
-function changeOf(rounds: WatchRounds, clock: Clock, timeoutMs: number, signal: AbortSignal): Promise<void> {
+function changeOf(
+  rounds: WatchRounds,
+  clock: Clock,
+  timeoutMs: number | undefined,
+  signal: AbortSignal,
+): Promise<void> {
   if (signal.aborted) return Promise.resolve();
-  // This runs every second for every node, and an `AbortController` would be most of its cost.
   return new Promise((resolve) => {
     const finish = (): void => {
-      timer.cancel();
+      timer?.cancel();
       rounds.delete(finish);
       offAbort(signal, finish);
       resolve();
     };
-    const timer = clock.setTimer(timeoutMs, finish, { unref: true });
+    const timer = timeoutMs === undefined ? undefined : clock.setTimer(timeoutMs, finish, { unref: true });
     rounds.add(finish);
     onAbort(signal, finish);
   });
 }
+
+/** Longer than the default interval of lease renewals, so that their replies make a worker's heartbeats unnecessary. */
+const CONNECTION_HEARTBEAT_MS = 2 * ACCESS_HEARTBEAT_MS;

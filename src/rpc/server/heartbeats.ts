@@ -1,27 +1,33 @@
-import type { Clock, Timer } from '../../base/index.js';
+import { type Clock, DeadlineTimer } from '../../base/index.js';
 
 /**
  * Shows a client that this node is alive while there is nothing else to send. All calls of a connection share the
  * heartbeats, and any other frame sent to the client counts as one.
  */
 export class Heartbeats {
-  /** Something was sent to the client since the last check. */
-  hasSent = false;
   private readonly clock: Clock;
   private readonly send: () => void;
   /** The calls that need heartbeats, with the maximum interval of each. */
   private readonly intervalsMs = new Map<number, number>();
-  private timer: Timer | undefined;
+  private readonly timer: DeadlineTimer;
+  private sentMs = 0;
 
   constructor(clock: Clock, send: () => void) {
     this.clock = clock;
     this.send = send;
+    this.timer = new DeadlineTimer(clock, (nowMs) => this.check(nowMs));
   }
 
   /** Sends something at least every `intervalMs` from now on, until `stopFor` is called. */
   startFor(callId: number, intervalMs: number): void {
+    if (this.intervalsMs.size === 0) this.sentMs = this.clock.nowMs();
     this.intervalsMs.set(callId, intervalMs);
-    this.timer ??= this.arm();
+    this.timer.fireBy(this.sentMs + intervalMs);
+  }
+
+  /** Something was sent to the client. */
+  onSent(): void {
+    if (this.intervalsMs.size > 0) this.sentMs = this.clock.nowMs();
   }
 
   stopFor(callId: number): void {
@@ -30,21 +36,14 @@ export class Heartbeats {
   }
 
   stop(): void {
-    this.timer?.cancel();
-    this.timer = undefined;
+    this.timer.stop();
   }
 
-  /** Checks twice per interval, so the client never waits longer than an interval, however other frames are timed. */
-  private arm(): Timer {
+  private check(nowMs: number): void {
     const intervalMs = Math.min(...this.intervalsMs.values());
-    return this.clock.setTimer(intervalMs / 2, () => this.check(), { unref: true });
-  }
-
-  private check(): void {
-    const isDue = !this.hasSent;
+    const isDue = nowMs >= this.sentMs + intervalMs;
+    if (isDue) this.sentMs = nowMs;
+    this.timer.fireBy(this.sentMs + intervalMs, nowMs);
     if (isDue) this.send();
-    // A heartbeat counts too, so an idle connection gets one at every second check.
-    this.hasSent = isDue;
-    this.timer = this.arm();
   }
 }

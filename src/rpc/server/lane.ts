@@ -135,7 +135,7 @@ export class ServerLane implements StreamHandler {
   }
 
   flush(now: boolean): void {
-    this.owner.heartbeats.hasSent = true;
+    this.owner.heartbeats.onSent();
     if (!this.isPaused && this.out.length > LIMITS.streamBufferHighWaterBytes) {
       this.isPaused = true;
       this.owner.countPausedLane(1);
@@ -150,7 +150,7 @@ export class ServerLane implements StreamHandler {
 /** The part of a connection that its lanes use. */
 export interface ServerLaneOwner {
   readonly connection: Pick<Connection, 'openStream'>;
-  readonly heartbeats: { hasSent: boolean };
+  readonly heartbeats: { onSent(): void };
   readonly probes: Pick<DelayProbes, 'govern'>;
   /** Like `FrameSink.onFrame`, with the lane on which the frame has arrived. */
   onLaneFrame(lane: ServerLane, ...frame: Parameters<FrameSink['onFrame']>): boolean;

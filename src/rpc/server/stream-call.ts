@@ -458,7 +458,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     try {
       this.writeReplyHeaders(call);
       this.writer?.write(message);
-      this.heartbeats.hasSent = true;
+      this.heartbeats.onSent();
     } catch (error) {
       throw outputError(error);
     }

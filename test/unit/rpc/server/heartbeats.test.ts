@@ -16,8 +16,8 @@ describe('the heartbeats of a connection', () => {
     await clock.advance(10_000);
     expect(sentAt, 'without such a call').to.deep.equal([]);
     for (let call = 1; call <= 50; call += 1) heartbeats.startFor(call, 1_000);
-    await clock.advance(3_600);
-    expect(sentAt).to.deep.equal([10_500, 11_500, 12_500, 13_500]);
+    await clock.advance(4_100);
+    expect(sentAt).to.deep.equal([11_000, 12_000, 13_000, 14_000]);
     for (let call = 1; call < 50; call += 1) heartbeats.stopFor(call);
     await clock.advance(1_000);
     expect(sentAt.length).to.equal(5);
@@ -31,19 +31,19 @@ describe('the heartbeats of a connection', () => {
     const heardAt: number[] = [];
     for (const pauseMs of [100, 300, 450, 700, 900, 999, 400, 1_700]) {
       await clock.advance(pauseMs);
-      heartbeats.hasSent = true;
+      heartbeats.onSent();
       heardAt.push(clock.nowMs());
     }
     const all = [...heardAt, ...sentAt].sort((a, b) => a - b);
     const pauses = all.map((at, index) => at - (all[index - 1] ?? 0));
     expect(Math.max(...pauses)).to.be.at.most(1_000);
-    expect(sentAt.length, 'one for each longer pause').to.be.at.most(5);
+    expect(sentAt.length, 'one for each longer pause').to.equal(1);
   });
 
   it('follow the shortest interval that a call needs', async () => {
     heartbeats.startFor(1, 1_000);
     heartbeats.startFor(2, 200);
     await clock.advance(2_000);
-    expect(sentAt.length).to.be.within(7, 9);
+    expect(sentAt.length).to.equal(10);
   });
 });
