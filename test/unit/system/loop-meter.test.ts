@@ -6,8 +6,13 @@ class Loop {
   wakeUps = 0;
   private timeMs = 0;
   private busyMs = 0;
+  private cpuMs = 0;
   private timer = { dueMs: 0, fire: (): void => undefined };
-  private readonly meter = new TimerLoopMeter(this, () => this.busyMs);
+  private readonly meter = new TimerLoopMeter(
+    this,
+    () => this.busyMs,
+    () => this.cpuMs,
+  );
 
   constructor() {
     this.delay();
@@ -26,7 +31,8 @@ class Loop {
     return this.meter.delayMs(this.timeMs);
   }
 
-  block(ms: number): void {
+  block(ms: number, cpuMs = ms): void {
+    this.cpuMs += cpuMs;
     this.timeMs += ms;
     this.busyMs += ms;
   }
@@ -79,5 +85,15 @@ describe('TimerLoopMeter', () => {
     loop.idle(10_000);
     expect(loop.delay()?.maxMs).to.be.above(300);
     expect(loop.delay()?.maxMs).to.be.below(1);
+  });
+
+  it('reports the delays of a process that waits for a core, without waking it more often', () => {
+    const loop = new Loop();
+    for (let period = 0; period < 90; period += 1) {
+      loop.block(99, 2);
+      loop.idle(1);
+    }
+    expect(loop.wakeUps).to.be.at.most(36);
+    expect(loop.delay()?.p50Ms).to.be.within(40, 100);
   });
 });
