@@ -15,7 +15,8 @@ export const systemClock: Clock = {
       if (options?.unref === true) handle.unref();
     };
     // Newer versions of Node.js print a warning for a negative delay.
-    arm(Math.max(0, delayMs));
+    // All versions drop the fraction, so the timer would fire before its deadline, and its owner would need a second one.
+    arm(Math.max(0, Math.ceil(delayMs)));
     return { cancel: () => clearTimeout(handle) };
   },
 };
