@@ -15,6 +15,8 @@ export interface BusyReporterDependencies {
 /**
  * Gives the watchdog thread what it needs to send busy notices while a handler blocks the worker's event loop: the
  * running handlers, the directors and the ticket key. Afterwards it logs a warning, once per method.
+ *
+ * Only a handler can make a worker busy, so an idle worker stops all checks until the next one starts.
  */
 export class BusyReporter {
   private readonly deps: BusyReporterDependencies;
@@ -22,6 +24,8 @@ export class BusyReporter {
   private readonly warned = new Set<string>();
   private worker: WatchedWorker;
   private starts = 0;
+  private startsAtRefresh = 0;
+  private idleRefreshes = IDLE_REFRESHES;
   private timer: Timer | undefined;
   private isClosed = false;
 
@@ -32,7 +36,17 @@ export class BusyReporter {
     const cells = () => new Float64Array(new SharedArrayBuffer(methods.length * Float64Array.BYTES_PER_ELEMENT));
     const { id, instance } = self;
     const [running, started] = [cells(), cells()];
-    this.worker = { id, instance, methods, running, started, busyMsMax, ticketKey: undefined, directors: [] };
+    this.worker = {
+      id,
+      instance,
+      methods,
+      running,
+      started,
+      isIdle: true,
+      busyMsMax,
+      ticketKey: undefined,
+      directors: [],
+    };
   }
 
   /** Starts the thread, which takes a moment, or sends it the current state. Until then there is nothing to close. */
@@ -56,6 +70,7 @@ export class BusyReporter {
         running[index] = (running[index] as number) + by;
         if (by === -1) return;
         started[index] = ++this.starts;
+        if (this.worker.isIdle) this.refresh();
         leaveTransport();
       },
     };
@@ -63,7 +78,6 @@ export class BusyReporter {
 
   /** Called when a director sends a new ticket key. */
   useKey(ticketKey: Uint8Array): void {
-    if (this.deps.watch === undefined || this.isClosed) return;
     // The key may be a view of a large buffer, all of which would be copied to the thread.
     this.refresh(Uint8Array.from(ticketKey));
   }
@@ -74,14 +88,21 @@ export class BusyReporter {
     this.watch?.close();
   }
 
-  private refresh(ticketKey: Uint8Array): void {
-    const directors = [...this.deps.directors()];
-    if (ticketKey !== this.worker.ticketKey || JSON.stringify(directors) !== JSON.stringify(this.worker.directors)) {
-      this.worker = { ...this.worker, ticketKey, directors };
+  private refresh(ticketKey = this.worker.ticketKey): void {
+    const { deps, worker } = this;
+    if (deps.watch === undefined || this.isClosed) return;
+    const hasWorked = this.starts > this.startsAtRefresh || worker.running.some((count) => count > 0);
+    this.startsAtRefresh = this.starts;
+    this.idleRefreshes = hasWorked ? 0 : this.idleRefreshes + 1;
+    const isIdle = this.idleRefreshes >= IDLE_REFRESHES;
+    const directors = [...deps.directors()];
+    const hasMoved = JSON.stringify(directors) !== JSON.stringify(worker.directors);
+    if (isIdle !== worker.isIdle || ticketKey !== worker.ticketKey || hasMoved) {
+      this.worker = { ...worker, isIdle, ticketKey, directors };
       this.start();
     }
     this.timer?.cancel();
-    this.timer = this.deps.runtime.clock.setTimer(REFRESH_MS, () => this.refresh(ticketKey), { unref: true });
+    if (!isIdle) this.timer = deps.runtime.clock.setTimer(REFRESH_MS, () => this.refresh(), { unref: true });
   }
 
   private warn({ methods, blockedMs }: BlockedPeriod): void {
@@ -98,3 +119,5 @@ export class BusyReporter {
 
 /** How often the list of directors is compared with the thread's. */
 const REFRESH_MS = 1_000;
+/** A worker is idle after this many refreshes without a handler. Waking the thread costs about as much as a call. */
+const IDLE_REFRESHES = 3;

@@ -11,6 +11,8 @@ export interface WatchedWorker {
   readonly running: Float64Array;
   /** Shared memory: for each method, the sequence number of its most recently started handler. */
   readonly started: Float64Array;
+  /** No handler is running, and the thread is notified before one starts. So the worker needs no checks. */
+  readonly isIdle: boolean;
   /** The option `lease.busyMsMax`. */
   readonly busyMsMax: number;
   /** `undefined` until a director has sent it. */

@@ -32,7 +32,7 @@ parentPort?.on('message', ({ subjects, intervalMs }: WatchList) => {
     }
   }
   clearInterval(timer);
-  if (subjects.size > 0) timer = setInterval(check, intervalMs);
+  if (Number.isFinite(intervalMs)) timer = setInterval(check, intervalMs);
 });
 
 function check(): void {

@@ -57,6 +57,7 @@ type Subject = WatchedWorker | { readonly stallMs: number };
 /** A message to the thread: everything to watch, keyed by watch number. */
 export interface WatchList {
   readonly subjects: ReadonlyMap<number, Subject>;
+  /** `Infinity` if nothing needs checks. */
   readonly intervalMs: number;
 }
 
@@ -67,8 +68,8 @@ export interface WatchdogReport {
 }
 
 /**
- * The single thread that serves all watches of the process. It starts with the first watch, and sleeps while there is
- * none.
+ * The single thread that serves all watches of the process. It starts with the first watch, and sleeps while none needs
+ * checks.
  */
 class WatchdogThread {
   private readonly heartbeat = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
@@ -98,13 +99,10 @@ class WatchdogThread {
 
   private sendWatchList(): void {
     const { subjects } = this;
-    const intervalsMs = [...subjects.values()].map((each) =>
-      'stallMs' in each ? each.stallMs / CHECKS_PER_STALL : BUSY_CHECK_MS,
-    );
-    const intervalMs = Math.min(1_000, ...intervalsMs);
+    const intervalMs = Math.min(...[...subjects.values()].map(checkIntervalMs));
     clearInterval(this.timer);
     Atomics.add(this.heartbeat, 0, 1);
-    if (subjects.size > 0) this.timer = setInterval(() => this.beat(), intervalMs).unref();
+    if (Number.isFinite(intervalMs)) this.timer = setInterval(() => this.beat(), intervalMs).unref();
     try {
       this.worker ??= this.start();
       this.worker.postMessage({ subjects, intervalMs } satisfies WatchList);
@@ -148,6 +146,11 @@ class WatchdogThread {
     this.subjects.clear();
     for (const { onFailure } of listeners) onFailure(error);
   }
+}
+
+function checkIntervalMs(subject: Subject): number {
+  if ('stallMs' in subject) return Math.min(1_000, subject.stallMs / CHECKS_PER_STALL);
+  return subject.isIdle ? Number.POSITIVE_INFINITY : BUSY_CHECK_MS;
 }
 
 const thread = new WatchdogThread();

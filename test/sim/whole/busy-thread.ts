@@ -50,7 +50,7 @@ export class BusyThread {
     const look = (): void => {
       const isOver = clock.nowMs() >= endMs;
       if (isOver) this.beat += 1;
-      this.detector?.check(this.beat, false, machine.process.wallMs());
+      if (this.detector?.worker.isIdle === false) this.detector.check(this.beat, false, machine.process.wallMs());
       if (isOver) machine.resume();
       else this.timer = clock.setTimer(BUSY_CHECK_MS, look);
     };
