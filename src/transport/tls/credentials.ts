@@ -9,6 +9,7 @@ import {
   type PeerIdentity,
   type Random,
 } from '../../base/index.js';
+import { FileChanges } from './file-changes.js';
 import { loadDenyList, loadTlsMaterial, sameCredentials, type TlsMaterial, type TlsOptions } from './key-material.js';
 import type { PeerTrust } from './peer-certificate.js';
 
@@ -22,6 +23,7 @@ export abstract class EndpointCredentials {
   protected readonly logger: Logger;
   protected material: TlsMaterial;
   private readonly source: TlsOptions;
+  private readonly changes: FileChanges;
   private readonly clock: Clock;
   /** The certificates that the cluster denies. */
   private deniedByCluster: readonly string[] = [];
@@ -37,6 +39,8 @@ export abstract class EndpointCredentials {
     ticketKey: Uint8Array,
   ) {
     this.source = source;
+    const files = 'caFile' in source ? [source.caFile, source.certFile, source.keyFile, source.denyFile] : [];
+    this.changes = new FileChanges(files.filter((file) => file !== undefined));
     this.reloadIntervalMs =
       'caFile' in source ? OPTIONS.argument('reloadIntervalMs', source.reloadIntervalMs ?? RELOAD_INTERVAL_MS) : 0;
     this.clock = clock;
@@ -72,6 +76,11 @@ export abstract class EndpointCredentials {
     if (key.length !== TICKET_KEY_BYTES) throw new RangeError(`a ticket key has 48 bytes, not ${key.length}`);
     this.ticketKey = Uint8Array.from(key);
     this.sealTicketsWith(this.effectiveTicketKey(this.material));
+  }
+
+  /** Whether {@link reload} may have an effect. Unusable files may become usable unchanged, as time passes. @internal */
+  async needsReload(): Promise<boolean> {
+    return (await this.changes.check()) || this.lastFailure !== undefined;
   }
 
   /**

@@ -48,7 +48,7 @@ export abstract class TlsEndpoint<Tls extends EndpointCredentials, Live extends 
     this.buffers = given.buffers;
     this.timers = new EndpointTimers(this.clock);
     this.timers.every(certificateCheckMs, () => this.checkCertificates());
-    if (tls.reloadIntervalMs > 0) this.timers.every(tls.reloadIntervalMs, () => void this.reloadTls());
+    if (tls.reloadIntervalMs > 0) this.timers.every(tls.reloadIntervalMs, () => void this.reloadChangedTls());
   }
 
   /** The identity in this node's certificate. */
@@ -104,6 +104,10 @@ export abstract class TlsEndpoint<Tls extends EndpointCredentials, Live extends 
     this.counters.connectionsRefused += 1;
     this.limitLog.warn('a connection was refused', peer, message);
     return closedLocally('local', CLOSE_CODES.EXCESSIVE_LOAD, message, false);
+  }
+
+  private async reloadChangedTls(): Promise<void> {
+    if (await this.tls.needsReload()) await this.reloadTls();
   }
 
   protected checkCertificates(): void {
