@@ -12,6 +12,7 @@ import type {
 import type { EndpointCounters } from '../endpoint-counters.js';
 import { type Frame, sizeOf } from './frame.js';
 import type { MemoryPath } from './path.js';
+import type { ProtocolStack } from './stack.js';
 import { type MemoryStreamCarrier, type MemoryStreamContext, MemoryStreamSet } from './stream-set.js';
 
 /** One side of the handshake of a connection; see `handshake.ts`. */
@@ -29,6 +30,8 @@ export interface MemoryHandshake {
  */
 export class MemoryConnection implements Connection, MemoryStreamCarrier {
   readonly initiator: boolean;
+  /** @internal */
+  readonly protocol?: 'quic' | 'tcp';
   readonly endpoint: MemoryConnectionHost;
   readonly remote: SocketAddress;
   private readonly streams: MemoryStreamSet;
@@ -60,6 +63,7 @@ export class MemoryConnection implements Connection, MemoryStreamCarrier {
     this.endpoint = endpoint;
     this.remote = remote;
     this.initiator = initiator;
+    if (endpoint.stack.protocol !== undefined) this.protocol = endpoint.stack.protocol;
     this.heardMs = endpoint.clock.nowMs();
     this.handler = handler;
     this.streams = new MemoryStreamSet(this, endpoint);
@@ -93,7 +97,9 @@ export class MemoryConnection implements Connection, MemoryStreamCarrier {
     options?: { readonly unidirectional?: boolean },
   ): Stream | undefined {
     const kind = options?.unidirectional === true ? 'unidirectional' : 'bidirectional';
-    return this.usable ? this.streams.open(kind, trafficClass, handler) : undefined;
+    if (!this.usable) return undefined;
+    this.endpoint.stack.onStreamOpened(this, trafficClass);
+    return this.streams.open(kind, trafficClass, handler);
   }
 
   onStream(stream: Stream): StreamHandler {
@@ -128,6 +134,7 @@ export class MemoryConnection implements Connection, MemoryStreamCarrier {
     counters.datagramsSent += 1;
     const bytes = sizeOf(frames);
     counters.bytesSent += bytes;
+    this.endpoint.stack.onSent();
     this.path.send(() => {
       // A closed connection does not retransmit after a partition.
       const isLost = this.isLost || (this.state === 'closed' && this.endpoint.network.isCut(this.local, this.remote));
@@ -151,7 +158,7 @@ export class MemoryConnection implements Connection, MemoryStreamCarrier {
   }
 
   receive(frames: readonly Frame[]): void {
-    if (this.state !== 'closed') this.endpoint.whenRead(() => this.read(frames));
+    if (this.state !== 'closed') this.endpoint.stack.receivePacket(this, frames, () => this.read(frames));
   }
 
   private read(frames: readonly Frame[]): void {
@@ -282,8 +289,8 @@ export interface MemoryConnectionHost extends MemoryStreamContext {
   readonly counters: EndpointCounters;
   readonly denied: ReadonlySet<string>;
   readonly network: PacketNetwork;
-  /** Calls `run` when the process next reads from its sockets. */
-  whenRead(run: () => void): void;
+  /** @internal */
+  readonly stack: ProtocolStack;
   ended(connection: MemoryConnection): void;
 }
 

@@ -15,6 +15,7 @@ import { MemoryConnection, type MemoryConnectionHost, type PacketNetwork } from 
 import { ClientHandshake, type ClientHello, reasonToReject, ServerHandshake } from './handshake.js';
 import type { MemoryNetworkOptions } from './options.js';
 import { addressKey } from './path.js';
+import { instantStack, type ProtocolStack } from './stack.js';
 
 export interface MemoryEndpointOptions {
   /** The address of the endpoint. Port 0 picks a free one. Default: 127.0.0.1 and a free port. */
@@ -27,6 +28,8 @@ export interface MemoryEndpointOptions {
   readonly ticketKey?: Uint8Array;
   /** The process that owns the endpoint. Default: one that is never paused and uses the network's clock. */
   readonly process?: EndpointProcess | undefined;
+  /** Default: one whose work takes no time. @internal */
+  readonly stack?: ProtocolStack | undefined;
 }
 
 /** What an endpoint needs from a simulated process. */
@@ -44,6 +47,8 @@ export class MemoryEndpoint implements NodeEndpoint, MemoryConnectionHost {
   readonly counters = new EndpointCounters();
   /** @deprecated Internal. @hidden */
   readonly network: EndpointNetwork;
+  /** @internal */
+  readonly stack: ProtocolStack;
   private readonly sessions: SessionStore;
   private readonly process: EndpointProcess | undefined;
   private ticketKey: string;
@@ -63,6 +68,7 @@ export class MemoryEndpoint implements NodeEndpoint, MemoryConnectionHost {
     this.sessions = options.sessions ?? new Map();
     this.ticketKey = hex(ticketKey);
     this.process = options.process;
+    this.stack = options.stack ?? instantStack(this);
   }
 
   get clock(): Clock {
@@ -87,7 +93,7 @@ export class MemoryEndpoint implements NodeEndpoint, MemoryConnectionHost {
     connection.handshake = handshake;
     this.live.add(connection);
     const hello = (flight: ClientHello): void => this.network.hello(connection, flight);
-    this.defer(() => handshake.start(hello, this.identity));
+    this.stack.dial(connection, () => handshake.start(hello, this.identity));
     return connection;
   }
 
@@ -140,7 +146,7 @@ export class MemoryEndpoint implements NodeEndpoint, MemoryConnectionHost {
 
   /** A datagram of another protocol has arrived. @deprecated Internal. @hidden */
   receiveForeign(bytes: Uint8Array, from: SocketAddress): void {
-    this.whenRead(() => this.readForeign(bytes, from));
+    this.stack.receiveDatagram(() => this.readForeign(bytes, from));
   }
 
   private readForeign(bytes: Uint8Array, from: SocketAddress): void {
@@ -155,7 +161,7 @@ export class MemoryEndpoint implements NodeEndpoint, MemoryConnectionHost {
 
   /** A client's hello has arrived. @deprecated Internal. @hidden */
   receiveHello(client: MemoryConnection, hello: ClientHello): void {
-    this.whenRead(() => this.readHello(client, hello));
+    this.stack.receiveHello(client, () => this.readHello(client, hello));
   }
 
   private readHello(client: MemoryConnection, hello: ClientHello): void {
@@ -229,6 +235,7 @@ export class MemoryEndpoint implements NodeEndpoint, MemoryConnectionHost {
     }
     this.counters.foreignSent += 1;
     this.counters.datagramsSent += 1;
+    this.stack.onSent();
     this.network.datagram(this.address, to, bytes);
   }
 

@@ -25,7 +25,7 @@ export type Frame =
   | { readonly type: 'close'; readonly code: number; readonly message: string }
   /** The server's first flight. `resumed` is true if it accepted the ticket. */
   | { readonly type: 'serverHello'; readonly resumed: boolean; readonly ticket: Uint8Array }
-  /** The client's last flight. */
+  /** The client's last flight. Over TCP, also the greeting with which the server answers it. */
   | { readonly type: 'finished' }
   /** The server does not accept the connection. */
   | { readonly type: 'refused'; readonly message: string; readonly reason: Reason };

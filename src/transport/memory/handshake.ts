@@ -25,6 +25,8 @@ export class ClientHandshake implements MemoryHandshake {
   private readonly sessionKey: string;
   private readonly sessions: SessionStore;
   private readonly timer: Timer;
+  /** Set once its certificate has been verified. */
+  private server: PeerIdentity | undefined;
 
   constructor(connection: MemoryConnection, target: ConnectTarget, sessions: SessionStore) {
     this.connection = connection;
@@ -55,9 +57,9 @@ export class ClientHandshake implements MemoryHandshake {
   }
 
   onFrame(frame: Frame): void {
+    if (frame.type === 'finished') this.open();
     if (frame.type !== 'serverHello') return;
     const { connection } = this;
-    this.timer.cancel();
     const ticket = decodeTicket(frame.ticket);
     const why = ticket === undefined ? 'the session ticket cannot be read' : this.reasonToRejectServer(ticket.server);
     if (ticket === undefined || why !== undefined) {
@@ -66,14 +68,22 @@ export class ClientHandshake implements MemoryHandshake {
     }
     connection.resumed = frame.resumed;
     this.sessions.set(this.sessionKey, frame.ticket);
-    connection.endpoint.counters.connectionsOpened += 1;
-    countHandshake(connection);
+    this.server = ticket.server;
     connection.transmit([{ type: 'finished' }]);
-    connection.open(ticket.server);
+    if (connection.protocol !== 'tcp') this.open();
   }
 
   cancel(): void {
     this.timer.cancel();
+  }
+
+  private open(): void {
+    const { connection, server } = this;
+    if (server === undefined) return;
+    this.timer.cancel();
+    connection.endpoint.counters.connectionsOpened += 1;
+    countHandshake(connection);
+    connection.open(server);
   }
 
   private reasonToRejectServer(server: PeerIdentity): string | undefined {
@@ -135,6 +145,7 @@ export class ServerHandshake implements MemoryHandshake {
     if (frame.type !== 'finished' || this.confirmed) return;
     const { connection } = this;
     this.confirmed = true;
+    if (connection.protocol === 'tcp') connection.transmit([{ type: 'finished' }]);
     if (connection.state === 'connecting') this.open();
   }
 
