@@ -1,10 +1,11 @@
 /**
- * `npm run sim -- [groups|clusters|actors|programs|outages] [--seeds N] [--first SEED]` simulates Raft groups, whole
+ * `npm run sim -- [groups|clusters|actors|programs|outages|recovery] [--seeds N] [--first SEED]` simulates Raft groups, whole
  * clusters, actors or generated programs, one per seed, and stops at the first that violates a guarantee. Without a kind it
  * simulates all four. The same seed always gives the same run. `clusters` and `programs` have more options: `--log` prints
  * what the nodes log, and `--all` continues after failures, which it prints. `clusters --faults 0,3` injects only these
  * faults of a seed, and `programs --episodes drain,pause` plays only these episodes. `outages` injects each kind of fault in
- * isolation, `--seeds` times, and prints what users notice.
+ * isolation, `--seeds` times, and prints what users notice. `recovery` overloads clusters that have a CPU quota, and prints how
+ * each recovers. It accepts `--log` and `--all`, and `--with trigger=pause,workers=12` overrides what the seeds choose.
  *
  * Exit code 0: all guarantees held, 1: one was violated, 2: usage.
  */
@@ -14,10 +15,12 @@ import { simulatePrograms } from './programs/command.js';
 import { Progress } from './progress.js';
 import { addCounts, NO_COUNTS, type SimCounts } from './raft/sim-counts.js';
 import { simulate } from './raft/simulate.js';
+import { simulateRecoveries } from './recovery/command.js';
 import { printOutages, simulateClusters } from './whole/command.js';
 
-const KINDS = ['both', 'groups', 'clusters', 'actors', 'programs', 'outages'];
+const KINDS = ['both', 'groups', 'clusters', 'actors', 'programs', 'outages', 'recovery'];
 const OUTAGES_DEFAULT = '20';
+const RECOVERIES_DEFAULT = '20';
 const GROUPS_DEFAULT = '1000';
 const CLUSTERS_DEFAULT = '100';
 
@@ -29,6 +32,7 @@ async function main(): Promise<number> {
       first: { type: 'string', default: '1' },
       faults: { type: 'string' },
       episodes: { type: 'string' },
+      with: { type: 'string' },
       log: { type: 'boolean', default: false },
       all: { type: 'boolean', default: false },
     },
@@ -36,7 +40,7 @@ async function main(): Promise<number> {
   const [kind = 'both'] = positionals;
   if (!KINDS.includes(kind))
     throw new Error(
-      `${JSON.stringify(kind)} cannot be simulated; choose groups, clusters, actors, programs or outages`,
+      `${JSON.stringify(kind)} cannot be simulated; choose groups, clusters, actors, programs, outages or recovery`,
     );
   const first = wholeNumber('--first', values.first);
   const faults = values.faults
@@ -46,8 +50,13 @@ async function main(): Promise<number> {
   const { log, all } = values;
   if (kind !== 'clusters' && faults !== undefined) throw new Error('--faults is for clusters');
   if (kind !== 'programs' && values.episodes !== undefined) throw new Error('--episodes is for programs');
+  if (kind === 'recovery') {
+    const seeds = wholeNumber('--seeds', values.seeds ?? RECOVERIES_DEFAULT);
+    return await simulateRecoveries({ seeds, first, log, all, overrides: values.with });
+  }
+  if (values.with !== undefined) throw new Error('--with is for recovery');
   if (kind !== 'clusters' && kind !== 'programs' && (log || all))
-    throw new Error('--log and --all are for clusters and programs');
+    throw new Error('--log and --all are for clusters, programs and recovery');
   if (kind === 'outages') return await printOutages(wholeNumber('--seeds', values.seeds ?? OUTAGES_DEFAULT));
   if (kind === 'programs' || kind === 'both') {
     const seeds = wholeNumber('--seeds', values.seeds ?? CLUSTERS_DEFAULT);
