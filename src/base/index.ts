@@ -54,7 +54,7 @@ export {
 } from './errors/errors.js';
 export { RPC_CODES, type RpcCode } from './errors/reason-row.js';
 export { SETUP_REASONS } from './errors/setup-reasons.js';
-export { showsSlowPeer } from './errors/slow-peer.js';
+export { SLOW_TCP_PEER, showsSlowPeer } from './errors/slow-peer.js';
 export { escapeLines, escapeText } from './escape-text.js';
 export { FairQueue } from './fair-queue.js';
 export { displacedBy, FairTable, roundRobin } from './fair-table.js';

@@ -1,6 +1,6 @@
 import { FlotillaError, formatAddress, loopBudget, messageOf } from '../base/index.js';
 import { openFilesMax } from '../system/index.js';
-import { FallbackEndpoint } from '../transport/fallback/index.js';
+import { FallbackEndpoint, probeTcp } from '../transport/fallback/index.js';
 import { EndpointCounters, isQuicByte } from '../transport/index.js';
 import {
   createQuicEndpoint,
@@ -41,16 +41,17 @@ export async function openEndpoint(options: OpenEndpointOptions): Promise<Opened
 /** @returns `undefined` if the TCP port is taken and `mayRetry` is set */
 async function openOnce(options: OpenEndpointOptions, mayRetry: boolean): Promise<OpenedEndpoint | undefined> {
   const { clock, logger, transport, accepts } = options;
+  const common = { clock, logger, probe: probeTcp };
   const quic = await openQuic(options);
   const udp = typeof quic === 'string' ? await openPlainSocket(options) : quic;
   const tcpWith = (isListening: boolean) => openTcp({ ...options, listen: udp.address, accepts: isListening });
   try {
     if (typeof quic !== 'string') {
-      if (transport.protocol === 'quic') return { quic, endpoint: new FallbackEndpoint({ quic, clock, logger }) };
+      if (transport.protocol === 'quic') return { quic, endpoint: new FallbackEndpoint({ quic, ...common }) };
       const tcp = accepts ? await tcpWith(true) : () => tcpWith(false);
-      return { quic, endpoint: new FallbackEndpoint({ quic, tcp, clock, logger }) };
+      return { quic, endpoint: new FallbackEndpoint({ quic, tcp, ...common }) };
     }
-    const endpoint = new FallbackEndpoint({ whyNoQuic: quic, udp, tcp: await tcpWith(accepts), clock, logger });
+    const endpoint = new FallbackEndpoint({ whyNoQuic: quic, udp, tcp: await tcpWith(accepts), ...common });
     if (transport.protocol === 'auto') logger.warn({}, `calls use TLS over TCP, because ${quic}`);
     return { quic: undefined, endpoint };
   } catch (error) {
@@ -58,13 +59,13 @@ async function openOnce(options: OpenEndpointOptions, mayRetry: boolean): Promis
     if (isPortProblem && !mayRetry && typeof quic !== 'string') {
       const whyNoTcp = messageOf(error);
       logger.warn({ error: whyNoTcp }, NO_TCP_PORT);
-      return { quic, endpoint: new FallbackEndpoint({ quic, tcp: () => tcpWith(false), whyNoTcp, clock, logger }) };
+      return { quic, endpoint: new FallbackEndpoint({ quic, tcp: () => tcpWith(false), whyNoTcp, ...common }) };
     }
     if (!isPortProblem && typeof quic !== 'string') {
       // OpenSSL may reject what the QUIC engine accepts, for example under the TLS settings of this process.
       const whyNoTcp = messageOf(error);
       logger.warn({ error: whyNoTcp }, 'this node cannot use TLS over TCP, so it has only QUIC');
-      return { quic, endpoint: new FallbackEndpoint({ quic, whyNoTcp, clock, logger }) };
+      return { quic, endpoint: new FallbackEndpoint({ quic, whyNoTcp, ...common }) };
     }
     await udp.close();
     if (isPortProblem && mayRetry) return undefined;

@@ -35,6 +35,13 @@ export interface Connection {
    * that sends packets is alive, however slow its replies are. If absent, only stream data proves liveness.
    */
   readonly heardMs?: number;
+  /**
+   * During a client's handshake: whether the peer or its kernel has responded. The peer is then slow at worst, and a new
+   * handshake would only wait behind this one.
+   *
+   * @internal
+   */
+  readonly isAnswered?: boolean;
   /** Suspends the idle timeout until `untilMs` on the node's clock, for a peer that is alive but cannot send. */
   keepOpen?(untilMs: number): void;
   /**

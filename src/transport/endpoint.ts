@@ -118,4 +118,6 @@ export interface ConnectTarget {
   readonly mainPort?: number | undefined;
   /** The RTT, if another connection has measured it. It guides congestion control. @internal */
   readonly rttMs?: number | undefined;
+  /** How long a peer that is known to be slow may stay silent before the fallback probes it over TCP. @internal */
+  readonly patienceMs?: number | undefined;
 }

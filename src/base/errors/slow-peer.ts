@@ -5,3 +5,5 @@
 export function showsSlowPeer(cause: string): boolean {
   return /the peer answers, but|accepts connections, but/.test(cause);
 }
+
+export const SLOW_TCP_PEER = 'the TCP port accepts connections, but the peer is paused or overloaded';

@@ -37,6 +37,8 @@ const SLICES_MS = {
   peerDatagrams: 1,
   /** Datagrams of all peers that had to wait. */
   datagramBacklog: 3,
+  /** The first flights of inbound handshakes. */
+  handshakes: 3,
   /** Reading the streams of one connection, handlers included. */
   streamReads: 1,
   /** Handlers of the calls in a server's backlog. */

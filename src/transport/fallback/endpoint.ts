@@ -11,12 +11,14 @@ import type { ConnectTarget, Endpoint, NodeEndpoint, TransportStatus } from '../
 import { EndpointCounters } from '../endpoint-counters.js';
 import { ProtocolRace, type RaceContext } from './protocol-race.js';
 import { TcpPeers } from './tcp-peers.js';
+import type { StartTcpProbe } from './tcp-probe.js';
 
 export type FallbackEndpointParts = {
   readonly clock: Clock;
   readonly logger: Logger;
   /** Why this endpoint accepts no TCP connections although it is listening. */
   readonly whyNoTcp?: string | undefined;
+  readonly probe: StartTcpProbe;
 } & (
   | {
       readonly quic: ProtocolEndpoint;
@@ -57,7 +59,7 @@ export class FallbackEndpoint implements NodeEndpoint {
   private closing: Promise<void> | undefined;
 
   constructor(given: FallbackEndpointParts) {
-    const { quic, tcp, clock, logger } = given;
+    const { quic, tcp, probe, clock, logger } = given;
     const udp = given.quic === undefined ? given.udp : given.quic;
     this.given = given;
     this.preferred = given.quic === undefined ? given.tcp : given.quic;
@@ -70,7 +72,7 @@ export class FallbackEndpoint implements NodeEndpoint {
       this.openingTcp ??= typeof tcp === 'function' ? this.openTcp(tcp) : Promise.resolve(tcp);
       return this.openingTcp;
     };
-    this.race = { quic, tcp: open, clock, peers: new TcpPeers(quic, clock, logger) };
+    this.race = { quic, tcp: open, probe, clock, peers: new TcpPeers(quic, clock, logger) };
   }
 
   get address(): SocketAddress {

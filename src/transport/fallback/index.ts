@@ -1,1 +1,2 @@
 export { FallbackEndpoint } from './endpoint.js';
+export { probeTcp } from './tcp-probe.js';

@@ -3,8 +3,10 @@ import {
   type Clock,
   messageOf,
   type PeerIdentity,
+  SLOW_TCP_PEER,
   type SocketAddress,
   showsSlowPeer,
+  stallTolerantTimer,
   type Timer,
 } from '../../base/index.js';
 import type {
@@ -18,11 +20,13 @@ import type {
 } from '../connection.js';
 import type { ConnectTarget, StreamEndpoint } from '../endpoint.js';
 import type { TcpPeers } from './tcp-peers.js';
+import type { StartTcpProbe, TcpProbe } from './tcp-probe.js';
 
 export interface RaceContext {
   readonly quic: Pick<StreamEndpoint, 'connect'>;
   /** Opens the TCP endpoint when it is first needed. */
   readonly tcp: () => Promise<Pick<StreamEndpoint, 'connect'>>;
+  readonly probe: StartTcpProbe;
   readonly peers: TcpPeers;
   readonly clock: Clock;
 }
@@ -31,13 +35,13 @@ export interface RaceContext {
  * Connects over QUIC, or over TCP if the peer responds only there. The handler receives the underlying connection, so
  * no message passes through this class; its members delegate to that connection.
  *
- * A missing response proves nothing: the peer may be starting or busy, or a packet may be lost. So TCP wins only after
- * these steps, which any QUIC packet from the peer cancels:
+ * A missing response proves nothing: the peer may be starting or slow, or a packet may be lost. A slow peer must not get
+ * further handshakes, so each step waits for the peer's answer to the previous one, and any QUIC packet cancels them all:
  *
- * 1. QUIC gets no response for `TCP_DELAY_MS`.
- * 2. A TCP handshake completes, so the peer is running.
- * 3. `QUIC_RETRIES` new QUIC handshakes start, so that a single loss does not decide.
- * 4. A second TCP handshake completes, so both event loops have run since those packets were sent.
+ * 1. QUIC gets no response for `TCP_DELAY_MS`, or for longer if the peer was slow recently.
+ * 2. The peer answers a {@link TcpProbe}. It answers in order of arrival, so the QUIC handshake has not reached it.
+ * 3. A new QUIC handshake starts. Steps 2 and 3 run `QUIC_RETRIES` times, so that a single loss does not decide.
+ * 4. A TLS handshake over TCP completes.
  *
  * For a peer that is known to need the fallback, both protocols start together and the first to open wins.
  */
@@ -51,12 +55,13 @@ export class ProtocolRace implements Connection {
   private readonly first: Connection;
   /** The pending QUIC handshakes, each with its initial `heardMs`. */
   private readonly quicAttempts = new Map<Connection, number>();
+  private probe: TcpProbe | undefined;
   private tcpAttempt: Connection | undefined;
   /** The connection passed to the handler. With 0-RTT data, that happens before the race is decided. */
   private chosen: Connection | undefined;
   private tcpAnsweredMs = 0;
-  /** Whether steps 3 and 4 are running. They decide the race even if all QUIC handshakes time out. */
-  private isTcpLeading = false;
+  /** The probes that the peer has answered since TCP last failed. */
+  private answeredProbes = 0;
   private tcpFailure: string | undefined;
   private tcpDelayMs = TCP_DELAY_MS;
   private timer: Timer | undefined;
@@ -70,7 +75,10 @@ export class ProtocolRace implements Connection {
     this.isKnown = context.peers.has(target.address);
     this.first = this.tryQuic(!this.isKnown && target.earlyData !== false);
     if (this.isKnown) this.tryTcp();
-    else this.after(context.peers.isEmpty ? TCP_DELAY_MS : TCP_DELAY_MS_SHORT, () => this.tryTcp());
+    else {
+      const delayMs = context.peers.isEmpty ? TCP_DELAY_MS : TCP_DELAY_MS_SHORT;
+      this.after(Math.max(delayMs, target.patienceMs ?? 0), () => this.startProbe());
+    }
   }
 
   get protocol(): 'quic' | 'tcp' {
@@ -113,6 +121,12 @@ export class ProtocolRace implements Connection {
     return Math.max((this.chosen ?? this.first).heardMs ?? 0, this.tcpAnsweredMs);
   }
 
+  get isAnswered(): boolean {
+    if (this.isOver) return this.chosen?.isAnswered === true;
+    const isAccepted = this.probe?.isAccepted === true || this.tcpAttempt?.isAnswered === true;
+    return isAccepted || this.isTcpLeading || this.hasQuicAnswer;
+  }
+
   get mayHaveExpired(): boolean {
     return this.chosen?.mayHaveExpired === true;
   }
@@ -142,6 +156,14 @@ export class ProtocolRace implements Connection {
     else this.fail({ by: 'local', code, message, reason: 'CLOSED', wasOpen: false });
   }
 
+  private get isTcpLeading(): boolean {
+    return this.answeredProbes > 0;
+  }
+
+  private get hasQuicAnswer(): boolean {
+    return [...this.quicAttempts].some(([{ heardMs = 0 }, startMs]) => heardMs > startMs);
+  }
+
   private tryQuic(earlyData: boolean): Connection {
     const attempt = this.context.quic.connect(
       { ...this.target, earlyData },
@@ -163,12 +185,17 @@ export class ProtocolRace implements Connection {
   };
 
   private readonly onQuicClosed = (connection: Connection, reason: CloseReason): void => {
-    this.quicAttempts.delete(connection);
+    const wasPending = this.quicAttempts.delete(connection);
     if (connection === this.chosen) {
       this.end();
       this.handler.onClosed(connection, reason);
-    } else if (reason.by !== 'timeout') this.fail(reason);
-    else if (this.quicAttempts.size === 0 && !this.isTcpLeading) {
+      return;
+    }
+    if (!wasPending) return;
+    // A probe has no timeout of its own, but the other steps towards TCP continue without a QUIC handshake.
+    const isTcpAdvancing = this.isTcpLeading && this.probe === undefined;
+    if (reason.by !== 'timeout') this.fail(reason);
+    else if (this.quicAttempts.size === 0 && !isTcpAdvancing) {
       this.fail({ ...reason, message: this.withTcpCause(reason.message) });
     }
   };
@@ -184,9 +211,7 @@ export class ProtocolRace implements Connection {
   }
 
   private readonly onTcpOpen = (connection: Connection): void => {
-    if (this.isOver || this.yieldsToQuic()) return;
-    if (this.isKnown || this.isTcpLeading) this.fallBack(connection);
-    else this.confirmTcp();
+    if (!this.isOver && !this.yieldsToQuic()) this.fallBack(connection);
   };
 
   private readonly onTcpClosed = (connection: Connection, reason: CloseReason): void => {
@@ -198,31 +223,41 @@ export class ProtocolRace implements Connection {
     // A rejection needs the same confirmation as a success, because another program may own the TCP port.
     if (reason.reason !== 'UNAUTHENTICATED') this.onTcpFailure(reason.message);
     else if (this.isTcpLeading) this.fail(reason);
-    else this.confirmTcp();
+    else this.startProbe();
   };
 
   private onTcpFailure(message: string): void {
     if (this.isOver) return;
     this.tcpFailure = message;
-    this.isTcpLeading = false;
-    if (this.quicAttempts.size === 0) this.fail(connectFailed(this.withTcpCause('no answer over UDP')));
+    this.answeredProbes = 0;
+    if (this.first.state === 'closed') this.fail(connectFailed(this.withTcpCause('no answer over UDP')));
     // The peer may be starting.
-    else this.after(this.tcpDelayMs, () => this.tryTcp());
+    else this.after(this.tcpDelayMs, () => (this.isKnown ? this.tryTcp() : this.startProbe()));
     this.tcpDelayMs *= 2;
   }
 
-  /** Starts steps 3 and 4, after the peer's first response over TCP. */
-  private confirmTcp(): void {
-    this.tcpAnsweredMs = this.context.clock.nowMs();
-    this.tcpFailure = undefined;
-    this.isTcpLeading = true;
-    this.dropTcp();
-    this.retryQuic(QUIC_RETRIES);
+  private startProbe(): void {
+    const { probe, clock } = this.context;
+    this.probe = probe(this.local, this.target.address, (failure) => {
+      this.probe = undefined;
+      if (this.yieldsToQuic()) return;
+      if (failure !== undefined) return this.onTcpFailure(failure);
+      this.tcpAnsweredMs = clock.nowMs();
+      this.tcpFailure = undefined;
+      this.answeredProbes += 1;
+      this.after(QUIC_GRACE_MS, () => this.retryQuic());
+    });
   }
 
-  private retryQuic(retriesLeft: number): void {
+  /** Replaces the previous retry. The first handshake stays, because a proxy may have answered for a slow peer. */
+  private retryQuic(): void {
+    for (const attempt of this.quicAttempts.keys()) {
+      if (attempt === this.first) continue;
+      this.quicAttempts.delete(attempt);
+      attempt.close(CLOSE_CODES.NONE, NOT_NEEDED);
+    }
     this.tryQuic(false);
-    this.after(QUIC_RETRY_MS, () => (retriesLeft > 1 ? this.retryQuic(retriesLeft - 1) : this.tryTcp()));
+    this.after(QUIC_GRACE_MS, () => (this.answeredProbes < QUIC_RETRIES ? this.startProbe() : this.tryTcp()));
   }
 
   private fallBack(connection: Connection): void {
@@ -242,21 +277,23 @@ export class ProtocolRace implements Connection {
 
   private dropTcp(): void {
     const attempt = this.tcpAttempt;
+    this.probe?.cancel();
+    this.probe = undefined;
     this.tcpAttempt = undefined;
     attempt?.close(CLOSE_CODES.NONE, NOT_NEEDED);
   }
 
   /** Abandons TCP if a QUIC packet has arrived from the peer, and returns whether one has. */
   private yieldsToQuic(): boolean {
-    if (![...this.quicAttempts].some(([{ heardMs = 0 }, startMs]) => heardMs > startMs)) return false;
-    this.isTcpLeading = false;
+    if (!this.hasQuicAnswer) return false;
+    this.answeredProbes = 0;
     this.dropTcp();
     return true;
   }
 
   /** Schedules the next step towards TCP, which is skipped if QUIC has responded by then. */
   private after(delayMs: number, step: () => void): void {
-    this.timer = this.context.clock.setTimer(delayMs, () => {
+    this.timer = stallTolerantTimer(this.context.clock, delayMs, () => {
       if (!this.yieldsToQuic()) step();
     });
   }
@@ -276,6 +313,7 @@ export class ProtocolRace implements Connection {
     const pending = this.tcpAttempt?.state === 'connecting' ? this.tcpAttempt.whyNotOpen?.(waitedMs) : undefined;
     const slow = [pending, this.tcpFailure].find((cause) => cause !== undefined && showsSlowPeer(cause));
     if (slow !== undefined) return slow;
+    if (this.probe?.isAccepted === true) return `no connection within ${waitedMs} ms: ${SLOW_TCP_PEER}`;
     if (this.isTcpLeading) return `no connection within ${waitedMs} ms: the peer answers, but so far only over TCP`;
     return this.tcpFailure === undefined ? quicCause : `${quicCause} (over TCP: ${this.tcpFailure})`;
   }
@@ -292,7 +330,7 @@ export class ProtocolRace implements Connection {
   private end(): void {
     this.isOver = true;
     this.timer?.cancel();
-    if (this.tcpAttempt !== this.chosen) this.dropTcp();
+    if (this.chosen === undefined || this.tcpAttempt !== this.chosen) this.dropTcp();
     for (const attempt of this.quicAttempts.keys()) {
       if (attempt !== this.chosen) attempt.close(CLOSE_CODES.NONE, NOT_NEEDED);
     }
@@ -309,5 +347,6 @@ const TCP_DELAY_MS = 250;
 /** Once one peer has fallen back, others probably will, and the first gossip probe of each must succeed in time. */
 const TCP_DELAY_MS_SHORT = 25;
 const QUIC_RETRIES = 3;
-const QUIC_RETRY_MS = 50;
+/** The pause before each step. The network may reorder the two protocols, and a quick answer saves the step. */
+const QUIC_GRACE_MS = 25;
 const NOT_NEEDED = 'the connection is not needed';

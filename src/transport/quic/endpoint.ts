@@ -20,6 +20,7 @@ import {
   isQuicByte,
   type NodeEndpoint,
 } from '../endpoint.js';
+import { handshakeQueue } from '../handshake-queue.js';
 import { Housekeeping, housekeepingIntervalMs } from '../housekeeping.js';
 import type { SendSchedulerFactory } from '../send-scheduler.js';
 import { firstTicketKey } from '../tls/credentials.js';
@@ -40,6 +41,7 @@ import { type AcceptDecision, Acceptor, type DatagramSource } from './socket/acc
 import { AddressSockets } from './socket/address-sockets.js';
 import { newConnectionId, supportsFragments } from './socket/connection-id.js';
 import { type BatchedSocket, DatagramBatch, DatagramSocket, type SocketBuffers } from './socket/datagram-socket.js';
+import { FirstFlights, type SocketRead } from './socket/first-flights.js';
 import { ForeignDatagrams } from './socket/foreign-datagrams.js';
 import { FRAGMENT, PACKET_BYTES_MAX } from './socket/fragments.js';
 import { DatagramInbox } from './socket/inbox.js';
@@ -122,6 +124,7 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
   private readonly addressSockets: AddressSockets;
   private readonly promotions = new Promotions(this.live);
   private readonly acceptor: Acceptor;
+  private readonly firstFlights: FirstFlights<QuicConnection>;
   private readonly resets: StatelessResets;
   private readonly foreign: ForeignDatagrams;
   private readonly runQueue: RunQueue<QuicConnection>;
@@ -155,6 +158,7 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
     this.resets = new StatelessResets(this.tls.privateKey, this.address, this.counters, this.clock);
     const { options, counters, random, clock } = this;
     this.acceptor = new Acceptor({ engine, options, counters, random, clock }, this.newId);
+    this.firstFlights = new FirstFlights(handshakeQueue(clock), options.handshakeTimeoutMs, this.startHandshake);
     this.foreign = new ForeignDatagrams(this.socket, this.counters, this.logger, this.clock);
     this.receiveAt(this);
     const intervalMs = housekeepingIntervalMs(options);
@@ -224,6 +228,7 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
   /** @deprecated Internal. @hidden */
   ended(connection: QuicConnection): void {
     this.live.delete(connection);
+    this.firstFlights.delete(connection);
     this.acceptor.onHandshakeEnd(connection);
   }
 
@@ -284,7 +289,10 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
         this.deliverFrom(connection, datagram, { host, port });
         return false;
       }
-      if (this.inbox.add(connection, datagrams, isLast, segmentBytes)) return true;
+      const isKept = this.firstFlights.has(connection)
+        ? this.firstFlights.keep(connection, { datagrams, segmentBytes })
+        : this.inbox.add(connection, datagrams, isLast, segmentBytes);
+      if (isKept) return true;
       counters.droppedOverBudget += count;
     } catch (error) {
       this.closeAfterError(undefined, error);
@@ -321,6 +329,13 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
     }
   };
 
+  private readonly startHandshake = (connection: QuicConnection, reads: readonly SocketRead[]): void => {
+    this.acceptor.onHandshakeStart(connection);
+    for (const { datagrams, segmentBytes } of reads) this.deliver(connection, datagrams, true, segmentBytes);
+    // The next iteration may be far away, and the answer to a TCP probe must not overtake this one.
+    this.poll(connection);
+  };
+
   /** Finds a datagram's connection. A client's first packet may create it. */
   private find({ socket }: BatchedSocket, datagram: Buffer, host: string, port: number): QuicConnection | undefined {
     const { counters } = this;
@@ -333,7 +348,7 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
     if (connection !== undefined) return connection;
     counters.droppedUnknownConnection += 1;
     // An answer that overtakes queued handshakes would tell their clients that only small datagrams arrive.
-    if (isProbeSized(datagram) && this.inbox.unauthenticated.datagrams.length > 0) return undefined;
+    if (isProbeSized(datagram) && !this.firstFlights.isEmpty) return undefined;
     this.resets.receive(datagram, host, port, this.live, this.isServing ? socket : undefined);
     return undefined;
   }
@@ -371,7 +386,8 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
     this.routes.add(connection, ownId, header.dcid);
     this.live.add(connection);
     this.housekeeping.schedule();
-    this.acceptor.onHandshakeStart(connection, admission);
+    this.acceptor.onAccepted(connection, admission);
+    this.firstFlights.add(connection);
     return connection;
   }
 

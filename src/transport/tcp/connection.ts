@@ -92,6 +92,11 @@ export class TcpConnection implements Connection, TcpLinkOwner, TcpStreamCarrier
   }
 
   /** @internal */
+  get isAnswered(): boolean {
+    return this.links.length > 0 || this.dials.get('control')?.isAnswered === true;
+  }
+
+  /** @internal */
   get mayHaveExpired(): boolean {
     return this.expiry.hasPassed;
   }
@@ -199,7 +204,7 @@ export class TcpConnection implements Connection, TcpLinkOwner, TcpStreamCarrier
   housekeep(nowMs: number): void {
     const { handshakeTimeoutMs, connectionAgeMsMax } = this.host.options;
     for (const dial of this.dials.values()) {
-      if (nowMs - dial.startedMs <= handshakeTimeoutMs) continue;
+      if (nowMs - dial.stepStartedMs <= handshakeTimeoutMs) continue;
       dial.link.close(closedLocally('timeout', 0, dial.whyNotOpen(handshakeTimeoutMs), false));
     }
     for (const link of this.links) {

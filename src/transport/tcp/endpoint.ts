@@ -1,4 +1,5 @@
 import type { ServerHttp2Stream } from 'node:http2';
+import { createServer, type Server } from 'node:net';
 import {
   CLOSE_CODES,
   connectionLimitMessage,
@@ -38,7 +39,8 @@ export async function createTcpEndpoint(options: TcpEndpointOptions): Promise<Tc
   const { clock, logger, listen, sessions = createMemorySessionStore() } = options;
   const ticketKey = firstTicketKey(options.ticketKey, options.random);
   const tls = await TcpTls.load(options.tls, { clock, logger, sessions, ticketKey });
-  return new TcpEndpoint(options, tls, options.accepts === false ? listen : await bind(tls.server, listen));
+  const port = createServer({ noDelay: true });
+  return new TcpEndpoint(options, tls, port, options.accepts === false ? listen : await bind(port, listen));
 }
 
 /**
@@ -51,6 +53,7 @@ export class TcpEndpoint
 {
   readonly address: SocketAddress;
   readonly options: TcpOptions;
+  private readonly port: Server;
   private readonly listener: TcpListener;
   private readonly housekeeping: Housekeeping<TcpConnection | TcpListener>;
   /** What needs housekeeping: the connections, and the listener while it has pending handshakes. */
@@ -62,13 +65,14 @@ export class TcpEndpoint
   /** The file descriptors of accepted links, by certificate. */
   private readonly descriptors: Quota;
 
-  constructor(given: TcpEndpointOptions, tls: TcpTls, address: SocketAddress) {
+  constructor(given: TcpEndpointOptions, tls: TcpTls, port: Server, address: SocketAddress) {
     super(given, tls, given.transport.certificateCheckMs);
     this.address = address;
     this.options = given.transport;
     this.openFilesMax = given.openFilesMax ?? Number.POSITIVE_INFINITY;
     this.descriptors = new Quota(this.openFilesMax * DESCRIPTORS_SHARE);
-    this.listener = new TcpListener(this, this);
+    this.port = port;
+    this.listener = new TcpListener(this, this, port);
     const intervalMs = housekeepingIntervalMs(this.options);
     this.housekeeping = new Housekeeping(this.clock, this.timers, intervalMs, this.maintained, this.housekeep);
   }
@@ -165,7 +169,7 @@ export class TcpEndpoint
   protected async shutDown(reason: string): Promise<void> {
     this.timers.cancel();
     // The port is free when this returns. The callback would wait for the accepted sockets.
-    if (this.tls.server.listening) this.tls.server.close();
+    if (this.port.listening) this.port.close();
     const { listener, lingering } = this;
     for (const connection of [...this.live]) connection.close(CLOSE_CODES.GOING_AWAY, reason);
     const rttMs = [...lingering].reduce((longestMs, link) => Math.max(longestMs, link.rttMs), 0);

@@ -10,6 +10,7 @@ import {
   type SocketAddress,
 } from '../../base/index.js';
 import { certificateRejected, closedLocally } from '../close-reasons.js';
+import { handshakeQueue } from '../handshake-queue.js';
 import type { TcpContext } from './context.js';
 import { ignoreError, TcpLink } from './link.js';
 import { whyUnauthorized } from './tls-context.js';
@@ -17,7 +18,7 @@ import { ALPN, GREETING_PATH, type Greeting, readGreeting, sessionOptions } from
 
 /**
  * Takes accepted sockets through the TLS handshake, client verification and the greeting. At most `halfOpenMax` sockets
- * are in that phase, each for at most `handshakeTimeoutMs`.
+ * are in that phase, and each may take `handshakeTimeoutMs` until its certificate is verified, and again after that.
  */
 export class TcpListener {
   private readonly context: TcpContext;
@@ -25,14 +26,15 @@ export class TcpListener {
   /** Keyed by {@link keyOf}, oldest first. */
   private readonly halfOpen = new Map<string, HalfOpen>();
 
-  constructor(context: TcpContext, host: ListenerHost) {
+  constructor(context: TcpContext, host: ListenerHost, port: Server) {
     this.context = context;
     this.host = host;
-    context.tls.server
-      .on('connection', (socket: Socket) => this.onSocket(socket))
-      .on('secureConnection', (socket) => this.onSecure(socket))
-      .on('tlsClientError', (_error, socket) => socket.destroy())
+    port
+      .on('connection', (socket) => this.onSocket(socket))
       .on('error', ({ message }) => context.logger.warn({ error: message }, 'TCP socket error'));
+    context.tls.server
+      .on('secureConnection', (socket) => this.onSecure(socket))
+      .on('tlsClientError', (_error, socket) => socket.destroy());
   }
 
   get hasHandshakes(): boolean {
@@ -46,7 +48,7 @@ export class TcpListener {
   }
 
   private onSocket(socket: Socket): void {
-    const { counters, clock } = this.context;
+    const { counters, clock, options } = this.context;
     const { remoteAddress: host } = socket;
     if (host === undefined || !this.host.isServing || !this.ensureSlot(host)) {
       counters.connectionsRefused += 1;
@@ -55,15 +57,32 @@ export class TcpListener {
       return;
     }
     const key = keyOf(socket);
-    const entry = { socket, host, startedMs: clock.nowMs() };
+    const entry: HalfOpen = { socket, host, startedMs: clock.nowMs(), start: () => this.start(key, entry) };
     this.halfOpen.set(key, entry);
-    socket.once('close', () => this.drop(key, entry));
+    socket.on('error', ignoreError).once('close', () => this.drop(key, entry));
+    // Node.js would otherwise answer the FIN of a probe before its turn.
+    socket.allowHalfOpen = true;
+    socket.once('readable', () => handshakeQueue(clock).add(entry.start, options.handshakeTimeoutMs));
     this.host.onHandshake();
+  }
+
+  /** A client that has sent only FIN is a probe: the fallback's, or a health check. It needs no TLS. */
+  private start(key: string, entry: HalfOpen): void {
+    const { socket } = entry;
+    if (socket.destroyed) return;
+    if (socket.readableLength === 0) {
+      this.halfOpen.delete(key);
+      socket.destroy();
+      return;
+    }
+    socket.allowHalfOpen = false;
+    this.context.tls.server.emit('connection', socket);
   }
 
   private drop(key: string, entry: HalfOpen): void {
     if (this.halfOpen.get(key) !== entry) return;
     this.halfOpen.delete(key);
+    handshakeQueue(this.context.clock).delete(entry.start);
     this.context.counters.handshakesFailed += 1;
     entry.socket.destroy();
   }
@@ -89,11 +108,13 @@ export class TcpListener {
     const key = keyOf(socket);
     const link = new TcpLink(this.context, socket, false, () => {});
     const leaf: Buffer | undefined = socket.getPeerCertificate()?.raw;
-    if (!this.halfOpen.has(key) || socket.alpnProtocol !== ALPN) socket.destroy();
+    const entry = this.halfOpen.get(key);
+    if (entry === undefined || socket.alpnProtocol !== ALPN) socket.destroy();
     else if (leaf === undefined) link.close(certificateRejected('a certificate is required', false));
     else if (!socket.authorized) {
       link.close(certificateRejected(`the peer refused: ${whyUnauthorized(socket.authorizationError)}`, false));
     } else {
+      entry.startedMs = this.context.clock.nowMs();
       const session = link.start((pipe) => http2.performServerHandshake(pipe, sessionOptions(this.context.options)));
       session.on('stream', (wire, headers) => {
         wire.on('error', ignoreError);
@@ -132,7 +153,9 @@ export interface ListenerHost {
 interface HalfOpen {
   readonly socket: Socket;
   readonly host: string;
-  readonly startedMs: number;
+  /** When the socket was accepted, or else when its certificate was verified. */
+  startedMs: number;
+  readonly start: () => void;
 }
 
 /** Returns the bound address. @throws FlotillaError `ADDRESS_IN_USE` or `ADDRESS_UNREACHABLE` */

@@ -1,9 +1,10 @@
 import http2, { type Http2Stream } from 'node:http2';
 import tls from 'node:tls';
-import { CLOSE_CODES, isIp, isWildcard, type PeerIdentity, type SocketAddress, unmapIpv4 } from '../../base/index.js';
+import { CLOSE_CODES, type PeerIdentity, SLOW_TCP_PEER, type SocketAddress } from '../../base/index.js';
 import { certificateRejected, closedLocally } from '../close-reasons.js';
 import type { CloseReason } from '../connection.js';
 import type { ConnectTarget } from '../endpoint.js';
+import { tcpRoute } from '../tcp-route.js';
 import type { TcpContext } from './context.js';
 import { ignoreError, TcpLink } from './link.js';
 import { whyUnauthorized } from './tls-context.js';
@@ -12,11 +13,13 @@ import { ALPN, GREETING_PATH, type Greeting, greetingHeaders, readGreeting, sess
 /** The handshake of an outbound link: TCP, TLS, verification of the server, and the greetings. */
 export class OutboundHandshake {
   readonly link: TcpLink;
-  readonly startedMs: number;
+  /** When the current step began. Each of the three has the whole handshake timeout. */
+  stepStartedMs: number;
+  /** Whether the peer's kernel has accepted the connection. */
+  isAnswered = false;
   private readonly context: TcpContext;
   private readonly target: ConnectTarget;
   private readonly handler: HandshakeHandler;
-  private isAnswered = false;
 
   /**
    * @param to the address of `target`, or the IP address at which an earlier link reached it
@@ -33,14 +36,16 @@ export class OutboundHandshake {
     this.context = context;
     this.target = target;
     this.handler = handler;
-    this.startedMs = context.clock.nowMs();
+    this.stepStartedMs = context.clock.nowMs();
     const { socket, storedChain } = connect(context, target, to);
     this.link = new TcpLink(context, socket, true, (reason) => this.onFailed(reason));
     socket.once('connect', () => {
       this.isAnswered = true;
+      this.stepStartedMs = context.clock.nowMs();
     });
     socket.once('secureConnect', () => {
       if (this.link.isEnded) return;
+      this.stepStartedMs = context.clock.nowMs();
       try {
         this.greet(socket.isSessionReused() ? storedChain : chainOf(socket), purpose);
       } catch (error) {
@@ -52,7 +57,7 @@ export class OutboundHandshake {
   /** Describes the likely reason why the handshake has not completed after `waitedMs`. */
   whyNotOpen(waitedMs: number): string {
     const late = `no connection within ${waitedMs} ms`;
-    if (this.isAnswered) return `${late}: the TCP port accepts connections, but the peer is paused or overloaded`;
+    if (this.isAnswered) return `${late}: ${SLOW_TCP_PEER}`;
     return `no answer: ${late}; check the address, that the node is running, and that TCP is not blocked`;
   }
 
@@ -103,13 +108,9 @@ export interface HandshakeHandler {
   onFailed(reason: CloseReason): void;
 }
 
-/** Connects from the endpoint's address, as QUIC does, because peers compare it with the advertised address. */
 function connect(context: TcpContext, target: ConnectTarget, to: SocketAddress) {
-  const [from, host] = [unmapIpv4(context.address.host), unmapIpv4(to.host)];
-  const isBound = isIp(from) && !isWildcard(from);
-  const source = isBound ? { localAddress: from, family: from.includes(':') ? 6 : 4 } : {};
   const { options, chain } = context.tls.optionsFor(target);
-  const all = { ...options, ...source, host, port: to.port };
+  const all = { ...options, ...tcpRoute(context.address, to) };
   try {
     return { socket: tls.connect(all), storedChain: chain };
   } catch (error) {

@@ -41,7 +41,6 @@ export class TcpTls extends EndpointCredentials {
       requestCert: true,
       rejectUnauthorized: false,
       ALPNProtocols: [ALPN],
-      noDelay: true,
     });
   }
 

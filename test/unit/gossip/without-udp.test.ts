@@ -2,6 +2,7 @@ import { expect } from 'chai';
 import { Prng, silentLogger } from '../../../src/base/index.js';
 import { createMemoryNetwork, SimulatedClock, testIdentity } from '../../../src/testing/index.js';
 import { FallbackEndpoint } from '../../../src/transport/fallback/index.js';
+import type { StartTcpProbe } from '../../../src/transport/fallback/tcp-probe.js';
 import { GossipHost } from '../../integration/gossip/gossip-host.js';
 
 const NODES = 8;
@@ -12,6 +13,10 @@ async function startCluster(isBlocked: (a: number, b: number) => boolean) {
   const udp = createMemoryNetwork({ clock, latencyMs: 1, refusesUnusedPorts: false });
   const tcpNetwork = createMemoryNetwork({ clock, latencyMs: 1, earlyData: false });
   const addresses = Array.from({ length: NODES }, (_, at) => ({ host: `10.0.0.${at + 1}`, port: 7_401 }));
+  const probe: StartTcpProbe = (_from, _to, done) => {
+    const timer = clock.setTimer(4, done);
+    return { isAccepted: true, cancel: () => timer.cancel() };
+  };
   const hosts = addresses.map((address, at) => {
     for (const [other, to] of addresses.entries()) if (other < at && isBlocked(other, at)) udp.cut(address, to);
     const role = at === 0 ? 'director' : 'worker';
@@ -19,7 +24,7 @@ async function startCluster(isBlocked: (a: number, b: number) => boolean) {
     const tcp = tcpNetwork.createEndpoint(own);
     const connect = tcp.connect.bind(tcp);
     tcp.connect = (target, handler) => Object.assign(connect(target, handler), { protocol: 'tcp' as const });
-    const endpoint = new FallbackEndpoint({ quic: udp.createEndpoint(own), tcp, clock, logger: silentLogger });
+    const endpoint = new FallbackEndpoint({ quic: udp.createEndpoint(own), tcp, probe, clock, logger: silentLogger });
     return new GossipHost(role, `n${at}`, { endpoint, clock, random: new Prng(`without UDP ${at}`) });
   });
   const failed: string[] = [];

@@ -188,6 +188,11 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
   }
 
   /** @internal */
+  get isAnswered(): boolean {
+    return this.maintenance.receivedBytes > 0;
+  }
+
+  /** @internal */
   get mayHaveExpired(): boolean {
     return this.maintenance.expiry.hasPassed;
   }

@@ -106,6 +106,7 @@ class LazyTimer {
 /** The periodic work of a connection: keep-alives, timeouts, loss counters, and the scan for stopped streams. */
 export class ConnectionMaintenance {
   private readonly startedMs: number;
+  private firstReceivedMs: number | undefined;
   lastReceivedMs: number;
   /** When the connection's housekeeping last ran. */
   lastHousekeepingMs: number;
@@ -148,6 +149,7 @@ export class ConnectionMaintenance {
 
   onReceived(nowMs: number, bytes: number): void {
     this.receivedBytes += bytes;
+    this.firstReceivedMs ??= nowMs;
     this.lastReceivedMs = nowMs;
     this.received += 1;
   }
@@ -167,8 +169,9 @@ export class ConnectionMaintenance {
     this.expiry.renew(this.lastReceivedMs, this.options.idleTimeoutMs, this.keptOpenUntilMs);
   }
 
+  /** The peer's first flight restarts the timeout. Later packets do not, or a peer could hold a slot forever. */
   isHandshakeOverdue(nowMs: number): boolean {
-    return nowMs - this.startedMs > this.options.handshakeTimeoutMs;
+    return nowMs - (this.firstReceivedMs ?? this.startedMs) > this.options.handshakeTimeoutMs;
   }
 
   /** Whether the client should have replaced the connection by now. */

@@ -105,8 +105,13 @@ export class Acceptor {
     return undefined;
   }
 
-  onHandshakeStart(connection: HalfOpenConnection, { originalId }: AcceptDecision): void {
-    this.halfOpen.add(connection, originalId !== undefined, this.context.clock.nowMs());
+  onAccepted(connection: HalfOpenConnection, { originalId }: AcceptDecision): void {
+    this.halfOpen.add(connection, originalId !== undefined);
+  }
+
+  /** From now on, the handshake waits for its client instead of this node, and so may be evicted. */
+  onHandshakeStart(connection: HalfOpenConnection): void {
+    this.halfOpen.start(connection, this.context.clock.nowMs());
   }
 
   /** The handshake is complete, or the connection has ended. May be called more than once. */
@@ -189,8 +194,13 @@ class HalfOpenConnections {
     return [...this.entries.keys()].filter(({ isListed }) => !isListed).length;
   }
 
-  add(connection: HalfOpenConnection, isValidated: boolean, nowMs: number): void {
-    this.entries.set(connection, { host: connection.remote.host, isValidated, startedMs: nowMs });
+  add(connection: HalfOpenConnection, isValidated: boolean): void {
+    this.entries.set(connection, { host: connection.remote.host, isValidated, startedMs: Number.POSITIVE_INFINITY });
+  }
+
+  start(connection: HalfOpenConnection, nowMs: number): void {
+    const entry = this.entries.get(connection);
+    if (entry !== undefined) entry.startedMs = nowMs;
   }
 
   /** The handshake is complete, or the connection has ended. May be called more than once. */
@@ -220,7 +230,7 @@ class HalfOpenConnections {
   private oldest(host: string | undefined, nowMs: number): HalfOpenConnection | undefined {
     let oldest: HalfOpenConnection | undefined;
     for (const [connection, entry] of this.entries) {
-      if (nowMs - entry.startedMs < LIMITS.handshakeGraceMs) break;
+      if (nowMs - entry.startedMs < LIMITS.handshakeGraceMs) continue;
       if (host !== undefined && (entry.host !== host || !entry.isValidated)) continue;
       if (connection.isSilent) return connection;
       oldest ??= connection;
@@ -232,7 +242,8 @@ class HalfOpenConnections {
 interface HalfOpenEntry {
   readonly host: string;
   readonly isValidated: boolean;
-  readonly startedMs: number;
+  /** `Infinity` while the handshake is queued. */
+  startedMs: number;
 }
 
 /**

@@ -173,7 +173,7 @@ const SHORT_ITERATIONS_MAX = 7;
 /** Node.js reads at most this many datagrams from a socket per event-loop iteration. */
 const SOCKET_BATCH = 32;
 /** More than a connection has in flight. Beyond it, the peer has to retransmit, as with a full socket buffer. */
-const PEER_BYTES_MAX = 16 * 1024 * 1024;
+export const PEER_BYTES_MAX = 16 * 1024 * 1024;
 /** The approximate memory overhead of a datagram in Node.js. */
-const OVERHEAD_BYTES = 512;
+export const OVERHEAD_BYTES = 512;
 const QUEUES_MAX = 65_536;

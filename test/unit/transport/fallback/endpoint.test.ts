@@ -1,9 +1,10 @@
 import { expect } from 'chai';
-import { type Logger, Prng, RpcError, silentLogger } from '../../../../src/base/index.js';
+import { formatAddress, type Logger, Prng, RpcError, silentLogger } from '../../../../src/base/index.js';
 import { RpcChannel, RpcServer } from '../../../../src/node/standalone.js';
 import { defineService, implement, methodRef, unary } from '../../../../src/rpc/index.js';
 import { createMemoryNetwork, SimulatedClock, testIdentity } from '../../../../src/testing/index.js';
 import { FallbackEndpoint } from '../../../../src/transport/fallback/index.js';
+import type { StartTcpProbe } from '../../../../src/transport/fallback/tcp-probe.js';
 
 const Echo = defineService('echo', {
   echo: unary<string, string>({ idempotent: true }),
@@ -19,6 +20,9 @@ class Pair {
   /** The QUIC packets of the client that are lost next. */
   lossesLeft = 0;
   tcpLoads = 0;
+  probes = 0;
+  /** Runs a function in the event loop of the server, if that listens on TCP. */
+  private inServer: ((run: () => void) => void) | undefined;
   readonly udp = createMemoryNetwork({
     clock: this.clock,
     latencyMs: 1,
@@ -36,8 +40,29 @@ class Pair {
       this.tcpLoads += 1;
       return this.tcp.createEndpoint(CLIENT);
     };
-    this.client = new FallbackEndpoint({ quic: this.udp.createEndpoint(CLIENT), tcp, clock: this.clock, logger });
+    this.client = new FallbackEndpoint({
+      quic: this.udp.createEndpoint(CLIENT),
+      tcp,
+      probe: this.probe,
+      clock: this.clock,
+      logger,
+    });
   }
+
+  private readonly probe: StartTcpProbe = (_from, to, done) => {
+    let report = done;
+    const cancel = (): void => {
+      report = () => {};
+    };
+    const probe = { isAccepted: false, cancel };
+    this.probes += 1;
+    this.clock.setTimer(2, () => {
+      probe.isAccepted = this.inServer !== undefined;
+      if (this.inServer === undefined) report(`nothing is listening at ${formatAddress(to)}`);
+      else this.inServer(() => this.clock.setTimer(2, () => report()));
+    });
+    return probe;
+  };
 
   /** @param pausedUntilMs until when the server's event loop is blocked */
   serve({ hasTcp = true, pausedUntilMs = (): number => 0 } = {}): FallbackEndpoint {
@@ -53,7 +78,8 @@ class Pair {
     const [quic, tcp] = [this.udp, hasTcp ? this.tcp : undefined].map((each) =>
       each?.createEndpoint({ ...SERVER, process }),
     );
-    const endpoint = new FallbackEndpoint({ quic: quic!, tcp, clock, logger: silentLogger });
+    this.inServer = hasTcp ? later : undefined;
+    const endpoint = new FallbackEndpoint({ quic: quic!, tcp, probe: this.probe, clock, logger: silentLogger });
     const slow = (ms: number) => new Promise<string>((resolve) => clock.setTimer(ms, () => resolve('done')));
     const services = [implement(Echo, { echo: (text) => text, slow })];
     const server = new RpcServer({ ...this.common, identity: SERVER.identity, services });
@@ -153,7 +179,7 @@ describe('the endpoint that falls back to TCP', () => {
       pair.serve();
       pair.lossesLeft = losses;
       await pair.expectQuic();
-      expect(pair.tcpLoads).to.equal(1);
+      expect([pair.probes, pair.tcpLoads]).to.deep.equal([losses, 0]);
     });
   }
 
@@ -164,13 +190,18 @@ describe('the endpoint that falls back to TCP', () => {
     });
   }
 
-  it('stays with QUIC when the event loop of the peer is blocked from the start', async () => {
-    const untilMs = pair.clock.nowMs() + 3_000;
-    pair.serve({ pausedUntilMs: () => untilMs });
-    await pair.expectQuic();
+  it('gives a paused peer one handshake, however often its silence is reported', async () => {
+    const startMs = pair.clock.nowMs();
+    const server = pair.serve({ pausedUntilMs: () => startMs + 4_000 });
+    const channel = pair.channel();
+    for (const ms of [1_100, 2_200, 3_300]) pair.clock.setTimer(ms, () => channel.onSilence(pair.clock.nowMs()));
+    expect((await pair.call(channel)).outcome).to.equal('hello');
+    await pair.clock.advance(10_000);
+    expect([pair.probes, pair.tcpLoads, pair.client.counters.handshakesFailed]).to.deep.equal([1, 0, 0]);
+    expect(server.counters).to.include({ connectionsAccepted: 1, handshakesFailed: 0 });
   });
 
-  it('stays with QUIC when a packet is lost and the peer blocks right after its first TCP handshake', async () => {
+  it('stays with QUIC when a packet is lost and the peer blocks right after it has answered a probe', async () => {
     const startMs = pair.clock.nowMs();
     pair.lossesLeft = 1;
     pair.serve({ pausedUntilMs: () => (pair.clock.nowMs() > startMs + 252 ? startMs + 3_000 : 0) });

@@ -1,0 +1,77 @@
+import { type Clock, loopBudget } from '../base/index.js';
+
+/** Returns the queue of the event loop that uses this clock. All its sockets and both protocols share it. */
+export function handshakeQueue(clock: Clock): HandshakeQueue {
+  let queue = queues.get(clock);
+  if (queue === undefined) {
+    queue = new HandshakeQueue(clock);
+    queues.set(clock, queue);
+  }
+  return queue;
+}
+
+/**
+ * The inbound handshakes that have not started yet. They start at the end of an event-loop iteration and within a time
+ * slice, so a server that is behind first serves its connections and continues the handshakes that it has.
+ *
+ * They start in order of arrival, which the fallback relies on: TCP cannot overtake QUIC at a slow server. The exception
+ * is a handshake that has waited for half of its timeout. It yields to newer ones, or a long queue would only ever serve
+ * clients that are about to give up.
+ */
+export class HandshakeQueue {
+  private readonly clock: Clock;
+  private readonly fresh = new Map<StartHandshake, { readonly staleMs: number }>();
+  private readonly stale = new Set<StartHandshake>();
+  private isScheduled = false;
+
+  constructor(clock: Clock) {
+    this.clock = clock;
+  }
+
+  /** The caller limits how many handshakes it adds. */
+  add(start: StartHandshake, timeoutMs: number): void {
+    this.fresh.set(start, { staleMs: this.clock.nowMs() + timeoutMs / 2 });
+    this.schedule();
+  }
+
+  delete(start: StartHandshake): void {
+    this.fresh.delete(start);
+    this.stale.delete(start);
+  }
+
+  private schedule(): void {
+    if (this.isScheduled) return;
+    this.isScheduled = true;
+    if (this.clock.defer === undefined) this.clock.setTimer(0, this.runSlice, { unref: true });
+    else this.clock.defer(this.runSlice);
+  }
+
+  private readonly runSlice = (): void => {
+    const { clock } = this;
+    const budget = loopBudget(clock, 'data');
+    const startMs = clock.nowMs();
+    this.isScheduled = false;
+    for (let start = this.next(); start !== undefined; start = this.next()) {
+      this.delete(start);
+      start();
+      if (clock.nowMs() - startMs >= budget.sliceMs('handshakes')) break;
+    }
+    budget.spend('handshakes', clock.nowMs() - startMs);
+    if (this.fresh.size + this.stale.size > 0) this.schedule();
+  };
+
+  private next(): StartHandshake | undefined {
+    for (const [start, { staleMs }] of this.fresh) {
+      if (this.clock.nowMs() < staleMs) return start;
+      this.fresh.delete(start);
+      this.stale.add(start);
+    }
+    const [oldest] = this.stale;
+    return oldest;
+  }
+}
+
+/** Must not throw. */
+type StartHandshake = () => void;
+
+const queues = new WeakMap<Clock, HandshakeQueue>();
