@@ -23,6 +23,7 @@ import {
   BackgroundCompressor,
   ChannelPool,
   type ChannelTarget,
+  Dialer,
   RetryBudget,
   RpcChannel,
   type ServerOptions,
@@ -195,6 +196,8 @@ export function channelOpener(
   settings: Pick<Settings, 'transport' | 'network' | 'rpc' | 'retry' | 'reconnect' | 'compression'>,
 ): (target: ChannelTarget) => RpcChannel {
   const { endpoint, bulkEndpoint, identity, clock, random, logger } = runtime;
+  const dialer = dialers.get(endpoint) ?? new Dialer({ clock, random, backoffMsMax: settings.reconnect.maxMs });
+  dialers.set(endpoint, dialer);
   const allCalls = { count: 0 };
   const common = { endpoint, bulkEndpoint, identity, clock, random, logger, allCalls, ...channelSettings(settings) };
   const { attemptsMax, backoff, budget } = settings.retry;
@@ -210,9 +213,12 @@ export function channelOpener(
         return ips;
       });
     const retry = { attemptsMax, backoff, budget: new RetryBudget(budget) };
-    return new RpcChannel({ target, resolve, retry, ...common });
+    return new RpcChannel({ target, resolve, retry, dialer, ...common });
   };
 }
+
+/** A node has one dialer, however many pools and clients use its sockets. */
+const dialers = new WeakMap<NodeEndpoint, Dialer>();
 
 /** Creates the channel pool that all components of this node share. */
 export function channelPool(runtime: NodeRuntime, settings: Parameters<typeof channelOpener>[1]): ChannelPool {

@@ -174,6 +174,8 @@ export interface NodeChannel extends Caller {
   /** Connects, unless the channel is connecting or connected. Skips any reconnect backoff. */
   connect(): void;
   /** See `RpcChannel`. @internal */
+  readonly isAffordable?: boolean;
+  /** See `RpcChannel`. @internal */
   withdraw?(settle: Settle): boolean;
   /** See `RpcChannel`. @internal */
   setConnectGate?(gate: () => string | undefined): void;

@@ -29,6 +29,7 @@ export { CALL_OPTIONS } from './channel/call-options.js';
 export { captureInput, capturingChain, copyInput } from './channel/capture.js';
 export { type ChannelLease, ChannelPool } from './channel/channel-pool.js';
 export type { ChannelCounters, ChannelState } from './channel/connection-manager.js';
+export { Dialer, HANDSHAKES_MAX } from './channel/dialer.js';
 export type { ChannelOptions, RetryOptions } from './channel/options.js';
 export { failedStream, ownStream } from './channel/owned-stream.js';
 export type { CallerLifetime } from './channel/retry-wait.js';

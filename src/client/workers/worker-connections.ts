@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/index.js';
+import { HANDSHAKES_MAX } from '../../rpc/index.js';
 import { ownLoadOf } from '../balancing/route.js';
 import type { RemoteWorker } from './remote-worker.js';
 
@@ -13,7 +14,7 @@ export interface WorkerConnectionsDependencies {
 /**
  * Decides when a client connects to a worker that a call needs, and when it disconnects. At the limit, the least recently
  * used connection makes room, and if all have calls, the new one waits. A broadcast to thousands of workers also waits
- * here, because that many concurrent handshakes would all time out.
+ * here, because in the dialer's queue, ordinary calls and directors would wait behind it.
  */
 export class WorkerConnections {
   private readonly deps: WorkerConnectionsDependencies;
@@ -154,6 +155,5 @@ function lastUseMs({ usedMs, answeredMs }: RemoteWorker): number {
 const IDLE_MS = 60_000;
 /** A subset in use marks its workers as used more often than this. */
 const URGENT_MS = 1_000;
-const HANDSHAKES_MAX = 64;
 /** A handshake may take as long as a connected worker may be silent before it is suspected. */
 const DIAL_CHECKS_MAX = 8;

@@ -65,6 +65,18 @@ export class ChannelPool {
     return this.channels.get(keyOf(target))?.channel.state === 'ready';
   }
 
+  /** Whether another user holds the channel to a node, connected or not. @internal */
+  isInUse(target: ChannelTarget): boolean {
+    return (this.channels.get(keyOf(target))?.users ?? 0) > 0;
+  }
+
+  /** Whether to make a call that the node could do without. While peers answer slowly, it is not worth a handshake. @internal */
+  isAffordable(target: ChannelTarget): boolean {
+    const { channel, release } = this.acquire(target);
+    release();
+    return channel.isAffordable !== false;
+  }
+
   /** Acquires a channel until `work` has ended. */
   async use<Result>(target: ChannelTarget, work: (channel: NodeChannel) => Promise<Result>): Promise<Result> {
     const { channel, release } = this.acquire(target);

@@ -1,18 +1,12 @@
-import {
-  CLOSE_CODES,
-  type Clock,
-  IdleTimer,
-  showsConnectionLimit,
-  showsSlowPeer,
-  type Timer,
-  unmapIpv4,
-} from '../../base/index.js';
+import { CLOSE_CODES, showsConnectionLimit, showsSlowPeer, type Timer, unmapIpv4 } from '../../base/index.js';
 import type { CloseReason, ConnectTarget, StreamEndpoint } from '../../transport/index.js';
 import { backoffMs } from '../retry.js';
 import type { HelloAck } from '../wire/hello.js';
+import { connectToHost } from './address-race.js';
 import { ClientConnection, type ConnectionOwner } from './connection.js';
-import { dial } from './dial.js';
+import { Dialer } from './dialer.js';
 import type { ChannelOptions } from './options.js';
+import { SuspectConnection } from './suspect-connection.js';
 
 /**
  * - `idle`: there is no connection, and the channel does not connect until a call is made.
@@ -57,7 +51,8 @@ export interface ConnectionListener {
 
 /**
  * Maintains a connection to one node. When it breaks, the manager reconnects with exponential backoff and jitter. When
- * it reaches its maximum age, a new one replaces it, and the old one is closed after its last call.
+ * it reaches its maximum age, a new one replaces it, and the old one is closed after its last call. The {@link Dialer}
+ * decides when each handshake starts.
  */
 export class ConnectionManager implements ConnectionOwner {
   readonly counters: ChannelCounters = {
@@ -70,6 +65,7 @@ export class ConnectionManager implements ConnectionOwner {
   };
   readonly onAnswer: ConnectionOwner['onAnswer'];
   readonly onLoad: ConnectionOwner['onLoad'];
+  readonly dialer: Dialer;
   /** The connection for new calls; `undefined` while there is none. */
   current: ClientConnection | undefined;
   peerDraining = false;
@@ -83,7 +79,7 @@ export class ConnectionManager implements ConnectionOwner {
   private readonly listener: ConnectionListener;
   /** Replaced connections that still carry calls. */
   private readonly retiring = new Set<ClientConnection>();
-  /** The connection that is performing its handshake. */
+  /** The connection that is waiting for the dialer or performing its handshake. */
   private dialing: ClientConnection | undefined;
   private bulk: ClientConnection | undefined;
   /** The bulk port could not be reached, so bulk streams use the main connection. */
@@ -99,12 +95,15 @@ export class ConnectionManager implements ConnectionOwner {
   /** Whether a connection limit has been logged since the peer last accepted a hello. */
   private hasWarnedOfLimit = false;
   private timer: Timer | undefined;
+  /** When the latest connection is due for replacement. */
+  private rotateAtMs = 0;
   /** The connection that was `current` until the peer fell silent. */
   private suspect: SuspectConnection | undefined;
 
   constructor(options: ChannelOptions, listener: ConnectionListener) {
     this.options = options;
     this.listener = listener;
+    this.dialer = options.dialer ?? new Dialer({ clock: options.clock, random: options.random, backoffMsMax: 0 });
     this.onAnswer = listener.onAnswer;
     this.onLoad = listener.onLoad;
   }
@@ -144,9 +143,11 @@ export class ConnectionManager implements ConnectionOwner {
   }
 
   /**
-   * Nothing has arrived from the peer since `sinceMs`, although a reply is outstanding. Opens a new connection for
-   * further calls. In-flight calls continue if packets arrive on the old one again. Otherwise they fail when the new
-   * connection shows that the peer was restarted, or after `silenceMs`.
+   * Nothing has arrived from the peer since `sinceMs`, although a reply is outstanding. Further calls wait until
+   * the peer answers a ping or a new handshake. A peer that was slow recently gets time for the ping before it is dialed.
+   *
+   * In-flight calls continue if packets arrive on the old connection again. Otherwise they fail when the new one shows
+   * that the peer was restarted, or after `silenceMs`.
    */
   onSilence(sinceMs: number): void {
     const { current, dialing, options } = this;
@@ -163,8 +164,11 @@ export class ConnectionManager implements ConnectionOwner {
     this.current = undefined;
     this.suspect = new SuspectConnection(current, sinceMs, clock, silenceMs, (suspect) => this.closeSuspect(suspect));
     this.timer?.cancel();
+    current.probes.ping(() => this.onSilenceEnded(current, sinceMs));
+    const delayMs = sinceMs + this.dialer.patienceMs(options.target.address) - clock.nowMs();
+    if (dialing === undefined && delayMs > 0) this.schedule(() => this.dial(), delayMs);
+    else if (dialing === undefined) this.dial();
     this.setState('connecting');
-    if (dialing === undefined) this.dial();
   }
 
   /** Suspends the idle timeout of all connections until this clock time. */
@@ -174,6 +178,7 @@ export class ConnectionManager implements ConnectionOwner {
 
   /** Closes all connections, because the process at their other end is gone. The next call makes a new one. */
   dropAll(): void {
+    this.dialer.forget(this.options.target.address);
     for (const connection of [...this.connections()]) this.drop(connection);
   }
 
@@ -298,6 +303,7 @@ export class ConnectionManager implements ConnectionOwner {
     if (connection === this.suspect?.connection) {
       this.suspect.stop();
       this.suspect = undefined;
+      if (this.state === 'connecting' && this.dialing === undefined) this.dial();
     } else if (connection === this.bulk) {
       this.bulk = undefined;
       // Without a hello, the bulk port is unreachable or has rejected this node. Bulk traffic then uses the main
@@ -313,7 +319,8 @@ export class ConnectionManager implements ConnectionOwner {
       this.counters.connectFailures++;
       this.retireIfExpired();
       if (this.current !== undefined) this.schedule(() => this.dial());
-      else if (!this.restoreSuspect()) this.unavailable(reason);
+      else if (this.suspect?.hasReceived === true) this.restore(this.suspect);
+      else this.unavailable(reason);
     } else if (connection === this.current) {
       this.onCurrentClosed(connection, reason);
     }
@@ -340,6 +347,7 @@ export class ConnectionManager implements ConnectionOwner {
   }
 
   private dial(): void {
+    this.timer?.cancel();
     this.timer = undefined;
     this.dialing = this.open(this.options.endpoint, this.options.target);
   }
@@ -351,7 +359,9 @@ export class ConnectionManager implements ConnectionOwner {
       target,
       endpoint === this.options.endpoint ? 'main' : 'bulk',
     );
-    connection.connection = dial(this.options, endpoint, target, connection, this.lastPeer?.host);
+    connection.connect(target.address, (patienceMs) =>
+      connectToHost(this.options, endpoint, { patienceMs, ...target }, connection, this.lastPeer?.host),
+    );
     return connection;
   }
 
@@ -359,10 +369,10 @@ export class ConnectionManager implements ConnectionOwner {
    * Lets calls use the main connection unless a packet arrives on `bulk` within `waitMs`. The wait has several steps, so that a
    * process that was paused reads its socket before it decides.
    */
-  private awaitBulk(bulk: ClientConnection, waitMs: number, stepsLeft = BULK_WAIT_STEPS, sinceMs = bulk.heardMs): void {
-    if (bulk !== this.bulk || bulk.state === 'open' || bulk.heardMs > sinceMs) return;
+  private awaitBulk(bulk: ClientConnection, waitMs: number, stepsLeft = BULK_WAIT_STEPS): void {
+    if (bulk !== this.bulk || bulk.state === 'open' || bulk.dial?.isAnswered === true) return;
     if (stepsLeft > 0) {
-      this.options.clock.setTimer(waitMs / BULK_WAIT_STEPS, () => this.awaitBulk(bulk, waitMs, stepsLeft - 1, sinceMs));
+      this.options.clock.setTimer(waitMs / BULK_WAIT_STEPS, () => this.awaitBulk(bulk, waitMs, stepsLeft - 1));
       return;
     }
     this.overdueBulk = bulk;
@@ -403,15 +413,28 @@ export class ConnectionManager implements ConnectionOwner {
     else this.drop(suspect.connection);
   }
 
-  /** Falls back to a suspect connection that has received packets again, because no new one could be opened. */
-  private restoreSuspect(): boolean {
-    const { suspect } = this;
-    if (suspect?.hasReceived !== true) return false;
+  /** The peer has answered the ping on a silent connection, so it was only slow, and needs no handshake. */
+  private onSilenceEnded(connection: ClientConnection, sinceMs: number): void {
+    const { suspect, options } = this;
+    this.dialer.onAnswer(options.target.address, options.clock.nowMs() - sinceMs);
+    if (suspect?.connection === connection && this.current === undefined) this.restore(suspect);
+  }
+
+  /** Uses a suspect connection for new calls again. */
+  private restore(suspect: SuspectConnection): void {
+    const leftMs = this.rotateAtMs - this.options.clock.nowMs();
     suspect.stop();
     this.suspect = undefined;
     this.current = suspect.connection;
-    this.use(suspect.connection);
-    return true;
+    this.lastFailure = undefined;
+    if (leftMs > 0) {
+      this.dialing?.close(CLOSE_CODES.NONE, 'the connection is not needed');
+      this.dialing = undefined;
+      this.attempt = 0;
+      this.schedule(() => this.rotate(), leftMs);
+    } else if (this.dialing === undefined) this.schedule(() => this.dial());
+    this.setState('ready');
+    this.listener.onUsable(false);
   }
 
   /** Without a replacement, calls must fail or wait as they do without any connection. */
@@ -437,7 +460,9 @@ export class ConnectionManager implements ConnectionOwner {
     if (this.suspect !== undefined) this.suspect.decideSoon();
     else if (old !== undefined) this.retire(old);
     // Jitter keeps connections that were opened together from being replaced together.
-    this.schedule(() => this.rotate(), this.options.connectionAgeMsMax * (1 - 0.1 * this.options.random.float()));
+    const ageMsMax = this.options.connectionAgeMsMax * (1 - 0.1 * this.options.random.float());
+    this.rotateAtMs = this.options.clock.nowMs() + ageMsMax;
+    this.schedule(() => this.rotate(), ageMsMax);
     if (old !== undefined) this.listener.onReplaced();
   }
 
@@ -465,17 +490,21 @@ export class ConnectionManager implements ConnectionOwner {
   }
 
   /**
-   * Whether a handshake is taking so long that a new one may help. The limit doubles with each abandoned handshake.
-   * Otherwise a peer that is too busy for quick handshakes would get more and more of them, and finish none.
+   * Whether a handshake is taking so long that a new one may help, which it does only if packets were lost. Without an
+   * answer, a slow peer looks the same, so the limit doubles with each abandoned handshake.
    */
-  private isOverdue(handshake: ClientConnection): boolean {
-    const { clock, reconnect } = this.options;
+  private isOverdue({ dial, state, heardMs }: ClientConnection): boolean {
+    const { clock, reconnect, silenceMs } = this.options;
+    const nowMs = clock.nowMs();
+    // Only the hello is missing, which the transport's handshake timeout does not cover.
+    if (state === 'open') return nowMs - heardMs >= silenceMs;
+    if (dial === undefined || dial.isAnswered || nowMs < dial.overdueMs) return false;
     const longestMs = Math.max(HANDSHAKE_MS, reconnect.maxMs);
-    return clock.nowMs() - handshake.heardMs >= Math.min(HANDSHAKE_MS * 2 ** this.attempt, longestMs);
+    return nowMs - heardMs >= Math.min(HANDSHAKE_MS * 2 ** this.attempt, longestMs);
   }
 
   private rotate(): void {
-    this.timer?.cancel();
+    this.rotateAtMs = this.options.clock.nowMs();
     this.counters.rotations++;
     this.dial();
   }
@@ -510,7 +539,7 @@ export class ConnectionManager implements ConnectionOwner {
   }
 }
 
-/** A handshake that takes longer may be abandoned. With an idle peer it takes a few round trips. */
+/** A handshake without an answer for this long may be abandoned. */
 const HANDSHAKE_MS = 1_000;
 /**
  * Calls wait two round trips for the bulk port's first response, and at least this long, because the peer has to sign
@@ -530,61 +559,3 @@ const SLOW_PEER_WARNING =
 const CALLS_AFTER_LARGE_REPLY = 16;
 /** With this many calls on the bulk connection, no further one is diverted. It is well below the stream limits of all presets. */
 const DIVERTED_CALLS_MAX = 64;
-
-/**
- * A connection on which a reply is overdue and no packets arrive. The peer may be starved of CPU, or another process
- * may have replaced it. In-flight calls keep waiting, while a new connection is opened for other calls.
- */
-class SuspectConnection {
-  readonly connection: ClientConnection;
-  private readonly sinceMs: number;
-  private readonly clock: Clock;
-  private readonly decide: (suspect: SuspectConnection) => void;
-  private silenceTimer: IdleTimer;
-  private soon: Timer | undefined;
-
-  /**
-   * @param sinceMs the clock time since which nothing has arrived
-   * @param silenceMs maximum duration of the silence
-   * @param decide called when the silence has lasted too long, or shortly after {@link decideSoon}
-   */
-  constructor(
-    connection: ClientConnection,
-    sinceMs: number,
-    clock: Clock,
-    silenceMs: number,
-    decide: (suspect: SuspectConnection) => void,
-  ) {
-    this.connection = connection;
-    this.sinceMs = sinceMs;
-    this.clock = clock;
-    this.decide = decide;
-    const watch = (): IdleTimer =>
-      new IdleTimer(clock, Math.max(0, connection.heardMs + silenceMs - clock.nowMs()), () => {
-        if (connection.heardMs + silenceMs > clock.nowMs()) this.silenceTimer = watch();
-        else decide(this);
-      });
-    this.silenceTimer = watch();
-  }
-
-  /** Whether a packet has arrived again. */
-  get hasReceived(): boolean {
-    return this.connection.heardMs > this.sinceMs;
-  }
-
-  /**
-   * The peer has responded on a new connection. If it is the same process, it has also read what was sent on this one,
-   * and will respond here shortly.
-   */
-  decideSoon(): void {
-    this.soon ??= this.clock.setTimer(DECIDE_DELAY_MS, () => this.decide(this), { unref: true });
-  }
-
-  stop(): void {
-    this.silenceTimer.stop();
-    this.soon?.cancel();
-  }
-}
-
-/** Longer than a typical round trip. Calls to a restarted process fail this much later. */
-const DECIDE_DELAY_MS = 100;

@@ -53,6 +53,7 @@ import {
 import { DIALECT, type Dialect } from '../wire/marks.js';
 import { decodeMessage, type EncodedMessage, encodedBytes, encodeMessage } from '../wire/message.js';
 import { CallTable, ClientCall, type InFlightCall, watchSignals } from './call.js';
+import { Dial, type Dialer } from './dialer.js';
 import { type ClientLane, type ClientLaneOwner, ClientLanes, ReplyStream } from './lane.js';
 import type { ChannelOptions } from './options.js';
 import { TimestampClock } from './timestamp-clock.js';
@@ -69,7 +70,9 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
   /** The streams whose replies are currently not being read. */
   readonly unread: UnreadStreams;
   readonly probes: DelayProbes;
-  /** Set by the owner right after `endpoint.connect`. */
+  /** Set by {@link connect}. */
+  dial: Dial | undefined;
+  /** Set when the handshake starts. */
   connection: Connection | undefined;
   /** Set when calls can be sent. */
   lanes: ClientLanes | undefined;
@@ -141,6 +144,15 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
   /** Until the server has advertised its limit, oversized messages are left for it to reject. */
   get messageBytesMax(): number {
     return this.ack?.messageBytesMax ?? LIMITS.messageBytesMax;
+  }
+
+  /** Calls `startHandshake` when the dialer allows it. */
+  connect(address: SocketAddress, startHandshake: (patienceMs: number) => Connection): void {
+    this.dial = new Dial(address, (patienceMs) => {
+      this.connection = startHandshake(patienceMs);
+      return this.connection;
+    });
+    this.owner.dialer.add(this.dial);
   }
 
   /**
@@ -234,7 +246,12 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
   }
 
   close(code: number, reason: string): void {
-    this.connection?.close(code, reason);
+    if (this.connection !== undefined) this.connection.close(code, reason);
+    else if (this.dial?.isEnded === false) {
+      const closed: CloseReason = { by: 'local', code, message: reason, reason: 'CLOSED', wasOpen: false };
+      this.endDial(closed);
+      queueMicrotask(() => this.onClosed(undefined, closed));
+    }
   }
 
   /** Closes after a short delay. The last call may just have been cancelled, and the peer should be notified first. */
@@ -248,6 +265,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     this.connection = connection;
     const early = connection.state === 'early';
     this.state = early ? 'early' : 'open';
+    if (!early) this.endDial();
     if (this.lanes === undefined) {
       const lanes = ClientLanes.open(connection, this, this.options.lanes, this.options.compression, this.timestamps);
       if (lanes === undefined) {
@@ -269,8 +287,9 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     this.owner.onWornOut(this);
   }
 
-  onClosed(_connection: Connection, reason: CloseReason): void {
+  onClosed(_connection: Connection | undefined, reason: CloseReason): void {
     this.state = 'closed';
+    this.endDial(reason);
     this.deadlines.stop();
     this.probes.close();
     const hasHelloAck = this.ack !== undefined;
@@ -315,6 +334,10 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
   }
 
   // Private
+
+  private endDial(reason?: CloseReason): void {
+    if (this.dial !== undefined) this.owner.dialer.end(this.dial, reason);
+  }
 
   private onReply(flags: number, callId: number, bytes: Buffer, start: number, end: number): boolean {
     if (end - start < 2) return this.violation('a truncated reply');
@@ -459,6 +482,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
 
 /** What a connection reports to its owner. */
 export interface ConnectionOwner {
+  readonly dialer: Dialer;
   /** Calls can be sent. Called again with `early` false when 0-RTT data was possible before. */
   onReady(connection: ClientConnection, early: boolean): void;
   onHello(connection: ClientConnection, ack: HelloAck): void;

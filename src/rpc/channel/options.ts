@@ -4,6 +4,7 @@ import type { ClientInterceptor } from '../interceptor.js';
 import type { CompressionPolicy } from '../messages/payload.js';
 import type { BackoffOptions, RetryBudget } from '../retry.js';
 import type { CallCount } from './call.js';
+import type { Dialer } from './dialer.js';
 
 /**
  * How failed calls are retried. A call is retried only if its method is idempotent or it was certainly not executed.
@@ -45,6 +46,8 @@ export interface ChannelOptions {
   /** The number of data lanes. With more lanes, a lost packet delays fewer calls. Fewer lanes save a little memory. */
   readonly lanes: number;
   readonly reconnect: BackoffOptions;
+  /** The dialer that all channels of a node share. Default: the channel dials independently. @internal */
+  readonly dialer?: Dialer | undefined;
   /**
    * Time without packets, in milliseconds, after which the outstanding calls to a peer fail. A larger value lets calls
    * survive longer pauses of the peer's process, and a smaller one fails them sooner when it is dead.

@@ -85,6 +85,11 @@ export class CompleteRpcChannel implements Caller {
     return this.connections.current?.lanes?.hasPendingFrame === true;
   }
 
+  /** Whether a call would start no handshake, or the node has spare time for one. @internal */
+  get isAffordable(): boolean {
+    return this.state === 'ready' || this.state === 'connecting' || this.connections.dialer.hasSpareTime;
+  }
+
   /** Whether the peer accepts no new calls. */
   get peerDraining(): boolean {
     return this.connections.peerDraining;

@@ -11,6 +11,8 @@ export class DelayProbes {
   private readonly clock: Clock;
   private readonly originMs: number;
   private lane: ProbeLane | undefined;
+  /** The receivers of the outstanding pongs, which arrive in order. */
+  private readonly awaiting: ((peerMs: number, receivedBytes: number) => void)[] = [];
 
   constructor(clock: Clock) {
     this.clock = clock;
@@ -34,11 +36,18 @@ export class DelayProbes {
       return;
     }
     this.lane = lane;
-    this.gate.enable(() => {
-      const mark = lane.out.length;
-      writeEmptyFrame(lane.out, FRAME.PING, 0, 0);
-      lane.written(mark, true);
-    });
+    const onPong = this.gate.onAnswer.bind(this.gate);
+    this.gate.enable(() => this.ping(onPong));
+  }
+
+  /** Calls `onPong` after a round trip. Does nothing before the hello, or if the peer does not support probes. */
+  ping(onPong: (peerMs: number, receivedBytes: number) => void): void {
+    const { lane } = this;
+    if (lane === undefined) return;
+    const mark = lane.out.length;
+    this.awaiting.push(onPong);
+    writeEmptyFrame(lane.out, FRAME.PING, 0, 0);
+    lane.written(mark, true);
   }
 
   onPing(): void {
@@ -57,10 +66,8 @@ export class DelayProbes {
   /** Returns false if the body is truncated. */
   onPong(bytes: Buffer, start: number, end: number): boolean {
     if (end - start < 2 * FIELD_BYTES) return false;
-    this.gate.onAnswer(
-      bytes.readUIntBE(start, FIELD_BYTES) / 1_000,
-      bytes.readUIntBE(start + FIELD_BYTES, FIELD_BYTES),
-    );
+    const onPong = this.awaiting.shift();
+    onPong?.(bytes.readUIntBE(start, FIELD_BYTES) / 1_000, bytes.readUIntBE(start + FIELD_BYTES, FIELD_BYTES));
     return true;
   }
 

@@ -16,7 +16,7 @@ import type {
   StreamEndpoint,
 } from '../../transport/index.js';
 
-export interface DialOptions {
+export interface ResolverOptions {
   readonly clock: Clock;
   /** Returns all IP addresses of a name. Without it, the endpoint gets the host as it is. */
   readonly resolve?: ((name: string) => Promise<readonly string[]>) | undefined;
@@ -28,8 +28,8 @@ export interface DialOptions {
  *
  * @param preferred the address to try first if the name still has it
  */
-export function dial(
-  { clock, resolve }: DialOptions,
+export function connectToHost(
+  { clock, resolve }: ResolverOptions,
   endpoint: StreamEndpoint,
   target: ConnectTarget,
   handler: ConnectionHandler,
@@ -84,6 +84,10 @@ class AddressRace implements Connection {
 
   get heardMs(): number {
     return Math.max(this.startedMs, ...[...this.running.values()].map(({ heardMs }) => heardMs ?? this.startedMs));
+  }
+
+  get isAnswered(): boolean {
+    return [this.winner, ...this.running.values()].some((attempt) => attempt?.isAnswered === true);
   }
 
   /** Returns the cause for each address. */

@@ -1,0 +1,159 @@
+import { DeadlineTimer, formatAddress, type SocketAddress, showsSlowPeer } from '../../base/index.js';
+import type { CloseReason, Connection } from '../../transport/index.js';
+import { PACE_RETENTION_MS, type PaceOptions, PeerPace } from './peer-pace.js';
+
+/**
+ * Decides when the outbound handshakes of a node start. A handshake costs both sides as much as many calls, so callers
+ * that each reacted to a slow peer with their own would keep it slow. A dial waits, in order of arrival, while
+ *
+ * - another handshake with its peer is in progress,
+ * - the peer's backoff runs, or
+ * - the node has {@link HANDSHAKES_MAX} handshakes in progress.
+ *
+ * Dead and paused peers must not block the others, so an overdue handshake does not count against that limit. If nothing
+ * has answered it, it does not block its peer either: its packets may have been lost while that was down.
+ */
+export class Dialer {
+  private readonly options: PaceOptions;
+  private readonly timer: DeadlineTimer;
+  /** By address, the least recently used first. */
+  private readonly peers = new Map<string, DialedPeer>();
+  private readonly waiting = new Set<Dial>();
+  /** The handshakes that count against the limit. */
+  private readonly counted = new Set<Dial>();
+  private spareAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: PaceOptions) {
+    this.options = options;
+    this.timer = new DeadlineTimer(options.clock, () => this.admit());
+  }
+
+  /** Whether recent answers were quick enough to allow a handshake that the node could do without. */
+  get hasSpareTime(): boolean {
+    return this.options.clock.nowMs() >= this.spareAtMs;
+  }
+
+  /** See {@link PeerPace.patienceMs}. */
+  patienceMs(address: SocketAddress): number {
+    return this.peerAt(address).pace.patienceMs;
+  }
+
+  /** The peer has completed a handshake or ended a silence after `delayMs`. */
+  onAnswer(address: SocketAddress, delayMs: number): void {
+    const pauseMs = Math.min(delayMs / OPTIONAL_SHARE, OPTIONAL_PAUSE_MS_MAX);
+    this.spareAtMs = Math.max(this.spareAtMs, this.options.clock.nowMs() + pauseMs);
+    this.peerAt(address).pace.onAnswer(delayMs);
+  }
+
+  /** The process at an address is gone, and its failures and delays say nothing about its successor. */
+  forget(address: SocketAddress): void {
+    this.peerAt(address).pace = new PeerPace(this.options);
+  }
+
+  /** Starts a dial now or later. Its owner must call {@link end}. */
+  add(dial: Dial): void {
+    this.waiting.add(dial);
+    this.admit();
+  }
+
+  /** The connection of a dial has opened, or has closed with `reason`. Only the first call counts. */
+  end(dial: Dial, reason?: CloseReason): void {
+    if (dial.isEnded) return;
+    dial.isEnded = true;
+    if (this.waiting.delete(dial)) return;
+    const peer = this.peerAt(dial.address);
+    if (peer.latest === dial) peer.latest = undefined;
+    this.counted.delete(dial);
+    if (reason === undefined) this.onAnswer(dial.address, this.options.clock.nowMs() - dial.startedMs);
+    else if (reason.reason === 'CONNECT_FAILED') {
+      peer.pace.onFailure(reason.by === 'timeout' && showsSlowPeer(reason.message) ? 'slow' : 'absent');
+    }
+    this.admit();
+  }
+
+  private admit(): void {
+    const nowMs = this.options.clock.nowMs();
+    for (const dial of this.counted) if (dial.overdueMs <= nowMs) this.counted.delete(dial);
+    for (const dial of this.waiting) {
+      if (this.counted.size >= HANDSHAKES_MAX) {
+        this.timer.fireBy(Math.min(...[...this.counted].map(({ overdueMs }) => overdueMs)), nowMs);
+        return;
+      }
+      const peer = this.peerAt(dial.address);
+      const dueMs = Math.max(peer.pace.retryAtMs, blocksUntilMs(peer.latest, nowMs));
+      if (dueMs > nowMs) this.timer.fireBy(dueMs, nowMs);
+      else this.start(dial, peer, nowMs);
+    }
+  }
+
+  private start(dial: Dial, peer: DialedPeer, nowMs: number): void {
+    this.waiting.delete(dial);
+    this.counted.add(dial);
+    peer.latest = dial;
+    dial.start(nowMs, peer.pace.patienceMs);
+  }
+
+  private peerAt(address: SocketAddress): DialedPeer {
+    const key = formatAddress(address);
+    const { peers } = this;
+    const nowMs = this.options.clock.nowMs();
+    const peer = peers.get(key) ?? { pace: new PeerPace(this.options), latest: undefined, usedMs: nowMs };
+    peer.usedMs = nowMs;
+    peers.delete(key);
+    peers.set(key, peer);
+    for (const [oldest, { usedMs }] of peers) {
+      if (nowMs - usedMs < PACE_RETENTION_MS) break;
+      peers.delete(oldest);
+    }
+    return peer;
+  }
+}
+
+/** One attempt to connect, from its wait in the {@link Dialer} to the end of its handshake. */
+export class Dial {
+  readonly address: SocketAddress;
+  /** Both are `Infinity` while the dial waits. */
+  startedMs = Number.POSITIVE_INFINITY;
+  overdueMs = Number.POSITIVE_INFINITY;
+  isEnded = false;
+  private readonly connect: (patienceMs: number) => Connection;
+  private handshake: Connection | undefined;
+
+  /** @param connect starts the handshake; see `ConnectTarget.patienceMs` */
+  constructor(address: SocketAddress, connect: Dial['connect']) {
+    this.address = address;
+    this.connect = connect;
+  }
+
+  /** See `Connection.isAnswered`. */
+  get isAnswered(): boolean {
+    return this.handshake?.isAnswered === true;
+  }
+
+  start(nowMs: number, patienceMs: number): void {
+    this.startedMs = nowMs;
+    this.overdueMs = nowMs + Math.max(OVERDUE_MS, patienceMs);
+    this.handshake = this.connect(patienceMs);
+  }
+}
+
+interface DialedPeer {
+  pace: PeerPace;
+  /** The handshake that started last, until it ends. */
+  latest: Dial | undefined;
+  usedMs: number;
+}
+
+/** An answered handshake blocks until it ends. It is checked again, because its peer may die. */
+function blocksUntilMs(running: Dial | undefined, nowMs: number): number {
+  if (running === undefined) return nowMs;
+  return running.isAnswered ? nowMs + OVERDUE_MS : running.overdueMs;
+}
+
+/** More concurrent handshakes would only delay each other, and the node's calls. */
+export const HANDSHAKES_MAX = 64;
+/** Longer than a round trip on any terrestrial path. */
+const OVERDUE_MS = 500;
+/** The share of its time that a node may spend waiting for optional handshakes. */
+const OPTIONAL_SHARE = 0.1;
+const OPTIONAL_PAUSE_MS_MAX = 5_000;
