@@ -57,7 +57,10 @@ export class MemberCalls {
   }
 
   /** @param role the peer's role, if it is not a member yet */
-  exchange({ to, peer }: PushPullExchange, role?: NodeRole): void {
+  exchange({ to, peer, cause }: PushPullExchange, role?: NodeRole): void {
+    // When many nodes join together, most pings come from unknown ones, which gossip is about to introduce anyway.
+    if (cause === 'unknownNode' && !this.options.channels.isAffordable({ address: to, role: 'worker', id: peer }))
+      return;
     if (!this.admit()) return;
     this.counters.exchanges += 1;
     void this.run(to, peer, (channel) => this.pushPull(channel), role).then((error) => {
@@ -68,11 +71,11 @@ export class MemberCalls {
   }
 
   /**
-   * Probes a member whose ack is overdue. Over TCP it does not if the previous overdue ack was only late: CPU starvation
-   * is then likelier than loss, and a TLS handshake for each probe would keep the members starved.
+   * Probes a member whose ack is overdue. It does not if the previous overdue ack was only late: CPU starvation
+   * is then likelier than loss, and a handshake for each probe would keep the members starved.
    */
   fallBack(fallback: FallbackProbe): void {
-    if (this.overTcp.size > 0 && fallback.messages[0]?.type === 'ping') {
+    if (fallback.messages[0]?.type === 'ping') {
       const { overdue } = this;
       const { clock, exchangeTimeoutMs } = this.options;
       this.overdue = { peer: fallback.peer, ackedMs: Number.NEGATIVE_INFINITY };
@@ -164,8 +167,9 @@ export class MemberCalls {
     const { channels } = this.options;
     // A worker registers with whichever director is at an address. That channel will do, as answers name their sender.
     const anyId = { ...target, id: undefined };
+    const isShared = target.role === 'director' && (channels.isConnected(anyId) || channels.isInUse(anyId));
     try {
-      await channels.use(target.role === 'director' && channels.isConnected(anyId) ? anyId : target, action);
+      await channels.use(isShared ? anyId : target, action);
       return undefined;
     } catch (error) {
       return isError(error) ? error : new Error(String(error));
@@ -278,13 +282,13 @@ export async function fetchGossipSecrets(options: FetchSecretsOptions): Promise<
 }
 
 function checkSecrets(answer: unknown): GossipSecrets {
-  const { clusterId, keys, observed, isLarge } = (answer ?? {}) as Readonly<Record<string, unknown>>;
+  const { clusterId, keys, observed } = (answer ?? {}) as Readonly<Record<string, unknown>>;
   const isWellFormed = typeof clusterId === 'string' && Array.isArray(keys) && keys.length > 0;
   if (!isWellFormed || !keys.every((key) => key instanceof Uint8Array && key.length === KEY_BYTES)) {
     throw RpcError.of('PEER_VIOLATION', 'the reply lacks the cluster id or the gossip keys');
   }
   const copies = keys.map((key: Uint8Array) => key.slice());
-  return { clusterId, keys: copies, isLarge: isLarge === true, ...(typeof observed === 'string' ? { observed } : {}) };
+  return { clusterId, keys: copies, ...(typeof observed === 'string' ? { observed } : {}) };
 }
 
 const SECRETS = methodRef(GossipService, 'secrets');

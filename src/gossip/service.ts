@@ -10,7 +10,7 @@ export interface GossipSecrets {
    * it.
    */
   readonly observed?: string | undefined;
-  /** The member list is large, so a joining node should fetch it from one member only. Missing otherwise. */
+  /** The member list is large. Without this, a worker of release 0.5.0 fetches it from every seed. */
   readonly isLarge?: boolean | undefined;
 }
 

@@ -168,8 +168,8 @@ export class WorkerGossip {
     });
     this.gossip = gossip;
     this.startedOrClosed.resolve();
-    // Each seed would send the whole member list, so the others are only asked if the first attempt fails.
-    if (secrets.isLarge) await gossip.join([secrets.source], { timeoutMs: ASK_TIMEOUT_MS }).catch(() => undefined);
+    // Each seed would cost a handshake and send the whole member list, so the others are only asked if the first attempt fails.
+    await gossip.join([secrets.source], { timeoutMs: ASK_TIMEOUT_MS }).catch(() => undefined);
     await gossip.join(this.deps.seeds(), { timeoutMs: 0 });
   }
 

@@ -47,6 +47,8 @@ export class DirectorLocator {
   private readonly returned = new Map<string, number>();
   private last: SocketAddress | undefined;
   private calls = 0;
+  /** The addresses of the nodes that have answered {@link askOthers}, and until when they are asked again. */
+  private informants = { addresses: new Set<string>(), untilMs: 0 };
 
   /** @param first index of the seed director that is tried first */
   constructor(deps: LocatorDependencies, first = 0) {
@@ -166,19 +168,42 @@ export class DirectorLocator {
    * authenticates a director.
    */
   async askOthers(leaderless: readonly SocketAddress[]): Promise<number> {
-    const { channels, random, workers, gossipedDirectors, directors } = this.deps;
+    const { workers, gossipedDirectors, directors } = this.deps;
     for (const address of directors) void this.resolve(address);
     const nodes = [
       ...leaderless.map(anyDirectorAt),
       ...(workers?.() ?? []).map(({ id, address }): ChannelTarget => ({ address, role: 'worker', id })),
     ];
-    const ask = (node: ChannelTarget) => channels.ask(node, DIRECTORS, {}, OTHERS_CALL).then(directorsIn, () => []);
-    const reported = await Promise.all(sample(nodes, ASKED_MAX, random).map(ask));
+    const reported = await Promise.all(this.chooseInformants(nodes).map((node) => this.askInformant(node)));
     return this.suggest([...new Set([gossipedDirectors?.() ?? [], ...reported, ...this.resolved.values()].flat())]);
   }
 
   toString(): string {
     return this.addresses.map(formatAddress).join(', ');
+  }
+
+  /** A new node costs a handshake, and all nodes search together, so those that answer are kept for a while. */
+  private chooseInformants(nodes: readonly ChannelTarget[]): ChannelTarget[] {
+    const { channels, clock, random } = this.deps;
+    const nowMs = clock.nowMs();
+    if (nowMs >= this.informants.untilMs) this.informants = { addresses: new Set(), untilMs: nowMs + INFORMANTS_MS };
+    const kept = nodes
+      .filter(({ address }) => this.informants.addresses.has(formatAddress(address)))
+      .slice(0, ASKED_MAX);
+    const others = nodes.filter((node) => !kept.includes(node));
+    return [...kept, ...sample(others, ASKED_MAX - kept.length, random).filter((node) => channels.isAffordable(node))];
+  }
+
+  private async askInformant(node: ChannelTarget): Promise<readonly string[]> {
+    const { addresses } = this.informants;
+    try {
+      const answer = await this.deps.channels.ask(node, DIRECTORS, {}, OTHERS_CALL);
+      addresses.add(formatAddress(node.address));
+      return directorsIn(answer);
+    } catch {
+      addresses.delete(formatAddress(node.address));
+      return [];
+    }
   }
 
   /**
@@ -348,6 +373,8 @@ const ASK_OTHERS_MS = 500;
 const OTHERS_CALL = { priority: 'control', timeoutMs: 500 } as const;
 /** With two, one that has failed or knows nothing costs no second attempt. More would cost a large cluster many calls. */
 const ASKED_MAX = 2;
+/** After this time other nodes are chosen, because these may be cut off too. */
+const INFORMANTS_MS = 5_000;
 /** All addresses are tried, so a hostile worker must not be able to supply thousands. */
 const REPORTED_MAX = 16;
 /** As many directors as the largest cluster has, including learners and members that are joining or leaving. */
