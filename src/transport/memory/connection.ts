@@ -43,6 +43,8 @@ export class MemoryConnection implements Connection, MemoryStreamCarrier {
   heardMs: number;
   /** @internal */
   mayHaveExpired = false;
+  /** @internal */
+  isAnswered = false;
   /** 0-RTT data that has arrived at a paused server. */
   private readonly unread: (readonly Frame[])[] = [];
   /** The other side, set once the server has received the client's hello. */
@@ -165,6 +167,7 @@ export class MemoryConnection implements Connection, MemoryStreamCarrier {
     if (this.state === 'closed') return;
     const { counters, clock } = this.endpoint;
     this.heardMs = clock.nowMs();
+    this.isAnswered = true;
     counters.datagramsReceived += 1;
     counters.bytesReceived += sizeOf(frames);
     if (!this.handshake.defers(frames)) this.handle(frames);

@@ -161,6 +161,8 @@ export class MemoryEndpoint implements NodeEndpoint, MemoryConnectionHost {
 
   /** A client's hello has arrived. @deprecated Internal. @hidden */
   receiveHello(client: MemoryConnection, hello: ClientHello): void {
+    // The kernel accepts a TCP connection, even if the process is paused.
+    if (client.protocol === 'tcp') client.isAnswered = true;
     this.stack.receiveHello(client, () => this.readHello(client, hello));
   }
 

@@ -1,4 +1,4 @@
-import { certifies, nodeId, nodeRole, type PeerIdentity, type Timer } from '../../base/index.js';
+import { certifies, nodeId, nodeRole, type PeerIdentity, SLOW_TCP_PEER, type Timer } from '../../base/index.js';
 import type { Connection, ConnectionHandler } from '../connection.js';
 import type { ConnectTarget } from '../endpoint.js';
 import type { SessionStore } from '../session-store.js';
@@ -24,7 +24,7 @@ export class ClientHandshake implements MemoryHandshake {
   private readonly target: ConnectTarget;
   private readonly sessionKey: string;
   private readonly sessions: SessionStore;
-  private readonly timer: Timer;
+  private timer: Timer;
   /** Set once its certificate has been verified. */
   private server: PeerIdentity | undefined;
 
@@ -33,9 +33,7 @@ export class ClientHandshake implements MemoryHandshake {
     this.target = target;
     this.sessions = sessions;
     this.sessionKey = sessionKey(target);
-    const { clock, options } = connection.endpoint;
-    const message = `no connection within ${options.handshakeTimeoutMs} ms`;
-    this.timer = clock.setTimer(options.handshakeTimeoutMs, () => connection.fail('timeout', message), { unref: true });
+    this.timer = this.startTimeout();
   }
 
   /** Sends the first flight. With a session for the target, the connection is usable immediately (state `early`). */
@@ -70,11 +68,22 @@ export class ClientHandshake implements MemoryHandshake {
     this.sessions.set(this.sessionKey, frame.ticket);
     this.server = ticket.server;
     connection.transmit([{ type: 'finished' }]);
-    if (connection.protocol !== 'tcp') this.open();
+    this.timer.cancel();
+    if (connection.protocol === 'tcp') this.timer = this.startTimeout();
+    else this.open();
   }
 
   cancel(): void {
     this.timer.cancel();
+  }
+
+  /** Each step has the whole timeout. */
+  private startTimeout(): Timer {
+    const { connection } = this;
+    const { clock, options } = connection.endpoint;
+    const late = `no connection within ${options.handshakeTimeoutMs} ms`;
+    const fail = (): void => connection.fail('timeout', connection.isAnswered ? `${late}: ${SLOW_TCP_PEER}` : late);
+    return clock.setTimer(options.handshakeTimeoutMs, fail, { unref: true });
   }
 
   private open(): void {

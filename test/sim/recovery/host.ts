@@ -2,11 +2,13 @@ import type { Logger, NodeRole, Prng, SocketAddress } from '../../../src/base/in
 import type { NodeRuntime } from '../../../src/node/index.js';
 import { type SimulatedClock, testIdentity } from '../../../src/testing/index.js';
 import { FallbackEndpoint } from '../../../src/transport/fallback/index.js';
+import type { StartTcpProbe, TcpProbe } from '../../../src/transport/fallback/tcp-probe.js';
 import type { Connection } from '../../../src/transport/index.js';
 import type { MemoryConnection } from '../../../src/transport/memory/connection.js';
 import type { MemoryEndpoint } from '../../../src/transport/memory/endpoint.js';
 import type { MemoryNetwork } from '../../../src/transport/memory/index.js';
 import type { CpuQuota } from './cpu-quota.js';
+import { MeteredProbe } from './metered-probe.js';
 import { MeteredProcess } from './metered-process.js';
 import { MeteredStack } from './metered-stack.js';
 import type { Protocol } from './prices.js';
@@ -19,7 +21,9 @@ export interface HostContext {
   readonly random: Prng;
   readonly networks: Readonly<Record<Protocol, MemoryNetwork>>;
   loggerOf(id: string): Logger;
-  onDial(from: Host, connection: Connection): void;
+  hostAt(address: SocketAddress): Host;
+  /** `way` is a protocol, or `probe`. */
+  onDial(from: Host, to: Host, way: string, hasCompleted: () => boolean): void;
 }
 
 /** The place where one node runs: its address and quota, and its current process with the sockets of a real node. */
@@ -32,6 +36,8 @@ export class Host {
   process: MeteredProcess;
   protected readonly context: HostContext;
   private endpoints: MemoryEndpoint[] = [];
+  /** The probes that the current process has received. */
+  private readonly probes: MeteredProbe[] = [];
   private earlierCpuMs = 0;
 
   constructor(context: HostContext, role: NodeRole, number: number, quota: CpuQuota) {
@@ -64,6 +70,7 @@ export class Host {
   /** Like SIGKILL. The kernel resets the TCP connections, while QUIC peers receive nothing. */
   kill(): void {
     this.process.kill();
+    for (const probe of this.probes.splice(0)) probe.answer();
     for (const endpoint of this.endpoints.splice(0)) {
       for (const { protocol, other } of endpoint.connections() as Iterable<MemoryConnection>) {
         if (protocol === 'tcp') other?.receive([{ type: 'refused', message: 'ECONNRESET', reason: 'CONNECTION_LOST' }]);
@@ -84,9 +91,10 @@ export class Host {
       protocol === 'tcp'
         ? { whyNoQuic: 'transport.protocol is "tcp"', udp, tcp: this.openEndpoint('tcp', PORT) }
         : { quic: udp, tcp: protocol === 'auto' ? this.openEndpoint('tcp', PORT) : undefined };
+    const probe: StartTcpProbe = (_from, to, done) => this.probe(context.hostAt(to), done);
     return {
       identity: udp.identity,
-      endpoint: new FallbackEndpoint({ ...parts, clock, logger }),
+      endpoint: new FallbackEndpoint({ ...parts, probe, clock, logger }),
       bulkEndpoint: protocol === 'tcp' ? undefined : this.openEndpoint('quic', BULK_PORT),
       clock,
       random: context.random.fork(`${this.id} at ${clock.nowMs()}`),
@@ -94,13 +102,29 @@ export class Host {
     };
   }
 
+  private probe(server: Host, done: (failure?: string) => void): TcpProbe {
+    const network = this.context.networks.tcp.options;
+    const probe = new MeteredProbe(network, this.process, done);
+    this.context.onDial(this, server, 'probe', () => probe.isAnswered);
+    network.clock.setTimer(2 * network.latencyMs, () => {
+      if (server.endpoints.length === 0) probe.refuse();
+      else {
+        server.probes.push(probe);
+        probe.accept(server.process);
+      }
+    });
+    return probe;
+  }
+
   private openEndpoint(protocol: Protocol, port: number): MemoryEndpoint {
     const { context, process } = this;
+    const onDial = (connection: Connection): void =>
+      context.onDial(this, context.hostAt(connection.remote), protocol, () => connection.peer !== undefined);
     const endpoint = context.networks[protocol].createEndpoint({
       identity: testIdentity(this.role, this.id),
       address: { host: this.address.host, port },
       process,
-      stack: new MeteredStack(protocol, process, (connection) => context.onDial(this, connection)),
+      stack: new MeteredStack(protocol, process, onDial),
     });
     this.endpoints.push(endpoint);
     return endpoint;

@@ -11,7 +11,7 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { testTls } from '../../support/certs.js';
-import type { ProbeOptions, ProbeReply, ProbeRequest } from './price-probe.js';
+import type { PeerOptions, PeerReply, PeerRequest } from './measured-peer.js';
 import type { Sides } from './prices.js';
 
 const ROUNDS = 3;
@@ -21,7 +21,7 @@ const FREQUENT = { warmUps: 500, count: 500, gapMs: 10 };
 const SETTLE_MS = 1_000;
 
 interface Operation {
-  readonly action: ProbeRequest['action'];
+  readonly action: PeerRequest['action'];
   readonly pace?: typeof RARE;
   readonly isAbandoned?: boolean;
 }
@@ -34,14 +34,15 @@ const MEASURED: Readonly<Record<string, Operation>> = {
   'full handshake': { action: 'full' },
   'resumed handshake': { action: 'resumed' },
   'abandoned handshake': { action: 'full', isAbandoned: true },
+  probe: { action: 'probe' },
 };
 
-async function measure(protocol: ProbeOptions['protocol'], { action, pace = RARE, isAbandoned = false }: Operation) {
+async function measure(protocol: PeerOptions['protocol'], { action, pace = RARE, isAbandoned = false }: Operation) {
   const { warmUps, count, gapMs } = pace;
-  const client = await startProbe(protocol, 'w1');
-  const server = await startProbe(protocol, 'w2');
+  const client = await startPeer(protocol, 'w1');
+  const server = await startPeer(protocol, 'w2');
   try {
-    const readServer = async (): Promise<ProbeReply> => {
+    const readServer = async (): Promise<PeerReply> => {
       await sleep(SETTLE_MS);
       return await ask(server, { action, count: 0, gapMs, port: 0 });
     };
@@ -62,18 +63,18 @@ async function measure(protocol: ProbeOptions['protocol'], { action, pace = RARE
   }
 }
 
-async function startProbe(protocol: ProbeOptions['protocol'], id: string): Promise<ChildProcess> {
-  const options: ProbeOptions = { protocol, tls: (await testTls({ role: 'worker', id })).files };
+async function startPeer(protocol: PeerOptions['protocol'], id: string): Promise<ChildProcess> {
+  const options: PeerOptions = { protocol, tls: (await testTls({ role: 'worker', id })).files };
   // V8 would otherwise collect the garbage of the start about 8 s later, during the measurement.
   const execArgv = ['--no-memory-reducer'];
-  const probe = fork(new URL('./price-probe.js', import.meta.url), [JSON.stringify(options)], { execArgv });
-  await once(probe, 'message');
-  return probe;
+  const peer = fork(new URL('./measured-peer.js', import.meta.url), [JSON.stringify(options)], { execArgv });
+  await once(peer, 'message');
+  return peer;
 }
 
-async function ask(probe: ChildProcess, request: ProbeRequest): Promise<ProbeReply> {
-  probe.send(request);
-  const [reply] = await once(probe, 'message');
+async function ask(peer: ChildProcess, request: PeerRequest): Promise<PeerReply> {
+  peer.send(request);
+  const [reply] = await once(peer, 'message');
   return reply;
 }
 
@@ -83,6 +84,7 @@ function median(values: number[]): string | undefined {
 
 for (const protocol of ['quic', 'tcp'] as const) {
   for (const [name, operation] of Object.entries(MEASURED)) {
+    if (operation.action === 'probe' && protocol === 'quic') continue;
     const rounds: Sides[] = [];
     for (let round = 0; round < ROUNDS; round += 1) rounds.push(await measure(protocol, operation));
     const client = median(rounds.map(({ clientMs }) => clientMs));

@@ -1,6 +1,5 @@
-import { type Logger, Prng, silentLogger } from '../../../src/base/index.js';
+import { type Logger, Prng, type SocketAddress, silentLogger } from '../../../src/base/index.js';
 import { createMemoryNetwork, SimulatedClock } from '../../../src/testing/index.js';
-import type { Connection } from '../../../src/transport/index.js';
 import { CpuQuota } from './cpu-quota.js';
 import type { Host, HostContext } from './host.js';
 import { ClientHost, DirectorHost, WorkerHost } from './nodes.js';
@@ -9,7 +8,7 @@ import type { Scenario } from './scenario.js';
 export interface Dial {
   /** Who dials whom and how, such as `worker>director quic`. */
   readonly kind: string;
-  readonly connection: Connection;
+  readonly hasCompleted: () => boolean;
 }
 
 /** The cores that each node uses in an idle cluster. */
@@ -24,7 +23,7 @@ export class MeteredCluster implements HostContext {
   readonly directors: readonly DirectorHost[];
   readonly workers: readonly WorkerHost[];
   readonly client: ClientHost;
-  /** All handshakes that were started. */
+  /** All handshakes and TCP probes that were started. */
   readonly dials: Dial[] = [];
   private readonly log: ((line: string) => void) | undefined;
   private readonly limits = new Map<CpuQuota, number>();
@@ -87,11 +86,13 @@ export class MeteredCluster implements HostContext {
     if (this.crash !== undefined) throw this.crash;
   }
 
-  onDial(from: Host, connection: Connection): void {
-    const isToDirector = this.directors.some(({ address }) => address.host === connection.remote.host);
-    const kind = `${from.role}>${isToDirector ? 'director' : 'worker'} ${connection.protocol}`;
-    this.dials.push({ kind, connection });
-    this.loggerOf(from.id).debug({ ...connection.remote }, `dial ${kind}`);
+  hostAt({ host }: SocketAddress): Host {
+    return [...this.directors, ...this.workers].find(({ address }) => address.host === host) ?? this.client;
+  }
+
+  onDial(from: Host, to: Host, way: string, hasCompleted: () => boolean): void {
+    this.dials.push({ kind: `${from.role}>${to.role} ${way}`, hasCompleted });
+    this.loggerOf(from.id).debug({ to: to.id, way }, 'dial');
   }
 
   loggerOf(id: string): Logger {

@@ -1,4 +1,4 @@
-import type { Timer } from '../../../src/base/index.js';
+import type { Clock, Timer } from '../../../src/base/index.js';
 import type { SimulatedClock } from '../../../src/testing/index.js';
 import type { EndpointProcess } from '../../../src/transport/memory/endpoint.js';
 import type { CpuQuota } from './cpu-quota.js';
@@ -17,6 +17,7 @@ export class MeteredProcess implements EndpointProcess {
   private readonly timers: Task[] = [];
   private readonly input: Task[] = [];
   private readonly deferred: Task[] = [];
+  private readonly continuations: Task[] = [];
   private tasks: Iterator<Task, undefined> | undefined;
   /** CPU time that is paid before the next callback. */
   private owedMs = 0;
@@ -60,6 +61,19 @@ export class MeteredProcess implements EndpointProcess {
     this.owedMs += cpuMs;
   }
 
+  /** Continues the current callback with `run` after `cpuMs` of work. Nothing else runs in between. */
+  compute(cpuMs: number, run: () => void): void {
+    this.continuations.push({ cpuMs, run });
+  }
+
+  /** For code that measures its own time slice: this clock includes the work that was passed to {@link compute}. */
+  readonly sliceClock: Clock = {
+    nowMs: () => this.continuations.reduce((atMs, { cpuMs }) => atMs + cpuMs, this.nowMs()),
+    wallMs: () => this.wallMs(),
+    setTimer: (delayMs, fire) => this.setTimer(delayMs, fire),
+    defer: (run) => this.defer(run),
+  };
+
   /** Like SIGSTOP. Input waits in the socket buffers. */
   pause(): void {
     if (this.state === 'running') this.state = 'paused';
@@ -100,7 +114,7 @@ export class MeteredProcess implements EndpointProcess {
   }
 
   private readonly next = (): void => {
-    const task = this.tasks?.next().value;
+    const task = this.continuations.shift() ?? this.tasks?.next().value;
     if (task === undefined) this.tasks = undefined;
     else this.start(task);
   };

@@ -1,3 +1,5 @@
+import { CLOSE_CODES } from '../../../src/base/index.js';
+import { handshakeQueue } from '../../../src/transport/handshake-queue.js';
 import type { Connection, TrafficClass } from '../../../src/transport/index.js';
 import type { MemoryConnection } from '../../../src/transport/memory/connection.js';
 import type { Frame } from '../../../src/transport/memory/frame.js';
@@ -8,8 +10,8 @@ import { COLD_AFTER_MS, PRICES, type Prices, type Protocol } from './prices.js';
 /**
  * Charges a process for the handshakes and packets of one protocol.
  *
- * The steps of handshakes share one queue, which advances once per event-loop iteration, so open connections are served
- * in between. `DatagramInbox` has that effect for QUIC, and Node.js accepts one TCP connection per iteration.
+ * Inbound handshakes start through the real `HandshakeQueue`. The later steps of all handshakes share another queue,
+ * which advances once per event-loop iteration, like that of unauthenticated peers in `DatagramInbox`.
  */
 export class MeteredStack implements ProtocolStack {
   readonly protocol: Protocol;
@@ -36,14 +38,14 @@ export class MeteredStack implements ProtocolStack {
   }
 
   /** A server cannot tell that a client has abandoned its handshake, so it pays for the answer in any case. */
-  receiveHello(client: Connection, read: () => void): void {
+  receiveHello(client: MemoryConnection, read: () => void): void {
     if (this.knownClients.has(client)) {
       // The kernel acknowledges TCP segments, so only QUIC retransmits to a slow process.
       if (this.protocol === 'quic') this.receiveDatagram(() => undefined);
       return;
     }
     this.knownClients.add(client);
-    this.process.receive(() => this.queue({ cpuMs: this.prices.answerMs, run: read }));
+    this.process.receive(() => this.accept(client, read), this.prices.packetMs);
   }
 
   receivePacket(connection: Connection, frames: readonly Frame[], read: () => void): void {
@@ -75,6 +77,25 @@ export class MeteredStack implements ProtocolStack {
     this.process.charge(dialMs + resumed.clientMs);
     const server = connection.other?.endpoint.stack;
     if (server instanceof MeteredStack) server.queue({ cpuMs: answerMs + resumed.serverMs, run() {} });
+  }
+
+  /** Queues an inbound handshake, and drops it if it is still queued or half open at its timeout. */
+  private accept(client: MemoryConnection, read: () => void): void {
+    const { process, prices } = this;
+    const { handshakeTimeoutMs } = client.endpoint.options;
+    const queue = handshakeQueue(process.sliceClock);
+    const drop = (): void => {
+      queue.delete(start);
+      if (client.other?.state === 'connecting') client.other.close(CLOSE_CODES.NONE, 'the handshake has timed out');
+    };
+    let timeout = process.setTimer(handshakeTimeoutMs, drop);
+    const start = (): void => {
+      process.compute(prices.answerMs - prices.packetMs, read);
+      if (this.protocol === 'tcp') return;
+      timeout.cancel();
+      timeout = process.setTimer(handshakeTimeoutMs, drop);
+    };
+    queue.add(start, handshakeTimeoutMs);
   }
 
   private priceOfPacket(): number {

@@ -37,6 +37,7 @@ const MEASURED = {
     full: { clientMs: 18.07, serverMs: 15.86 },
     resumed: { clientMs: 14.92, serverMs: 12.43 },
     abandoned: { clientMs: 5.57, serverMs: 6.04 },
+    probe: { clientMs: 1.71, serverMs: 1.5 },
   },
 };
 
@@ -46,6 +47,12 @@ export const WAKE_UP_MS = 0.17;
 export const COLD_AFTER_MS = 200;
 
 export const PRICES: Readonly<Record<Protocol, Prices>> = { quic: pricesOf('quic'), tcp: pricesOf('tcp') };
+
+/** The fallback's TCP probe, without the wake-ups. */
+export const PROBE_PRICES: Sides = {
+  clientMs: MEASURED.tcp.probe.clientMs - MEASURED.tcp.wakeUp.clientMs - WAKE_UP_MS,
+  serverMs: MEASURED.tcp.probe.serverMs - MEASURED.tcp.wakeUp.serverMs - WAKE_UP_MS,
+};
 
 /** Divides the measured operations into the steps of the simulation, so that nothing is charged twice. */
 function pricesOf(protocol: Protocol): Prices {

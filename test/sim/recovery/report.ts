@@ -7,7 +7,7 @@ export function describeDials(dials: readonly Dial[]): string {
   const kinds = [...new Set(dials.map(({ kind }) => kind))].sort();
   const counts = kinds.map((kind) => {
     const started = dials.filter((dial) => dial.kind === kind);
-    const completed = started.filter(({ connection }) => connection.peer !== undefined);
+    const completed = started.filter(({ hasCompleted }) => hasCompleted());
     return `${kind} ${completed.length}/${started.length}`;
   });
   return counts.join(', ') || 'none';

@@ -6,14 +6,15 @@ import { createEndpoint, RpcChannel, RpcServer } from '../../../src/node/standal
 import { defineService, implement, serviceClient, unary } from '../../../src/rpc/index.js';
 import { systemClock, systemRandom } from '../../../src/system/index.js';
 import { SILENT_CONNECTION_HANDLER } from '../../../src/transport/connection.js';
+import { probeTcp } from '../../../src/transport/fallback/tcp-probe.js';
 import { type TlsOptions, TrafficClassScheduler } from '../../../src/transport/index.js';
 
-export interface ProbeOptions {
+export interface PeerOptions {
   readonly protocol: 'quic' | 'tcp';
   readonly tls: TlsOptions;
 }
 
-export interface ProbeRequest extends Settings {
+export interface PeerRequest extends Settings {
   readonly action: keyof typeof ACTIONS;
   readonly count: number;
 }
@@ -21,11 +22,11 @@ export interface ProbeRequest extends Settings {
 interface Settings {
   /** The time between operations. */
   readonly gapMs: number;
-  /** The port of the other probe. */
+  /** The port of the other process. */
   readonly port: number;
 }
 
-export interface ProbeReply {
+export interface PeerReply {
   readonly port: number;
   /** Of all threads, since the process started. */
   readonly cpuMs: number;
@@ -34,7 +35,7 @@ export interface ProbeReply {
 const HOST = '127.0.0.1';
 const Echo = defineService('echo', { echo: unary<string, string>() });
 
-const { protocol, tls }: ProbeOptions = JSON.parse(process.argv[2] ?? '');
+const { protocol, tls }: PeerOptions = JSON.parse(process.argv[2] ?? '');
 const system = { clock: systemClock, random: systemRandom, logger: silentLogger };
 const sessions = new Map<string, Uint8Array>();
 const scheduling = schedulerSettings(parseOptions());
@@ -64,6 +65,10 @@ const ACTIONS = {
     await sleep(gapMs);
     connection.close(CLOSE_CODES.NONE, 'measured');
   },
+  async probe({ port, gapMs }: Settings): Promise<void> {
+    probeTcp(endpoint.address, { host: HOST, port }, () => undefined);
+    await sleep(gapMs);
+  },
   async call({ port, gapMs }: Settings): Promise<void> {
     channel ??= new RpcChannel({
       ...system,
@@ -78,10 +83,10 @@ const ACTIONS = {
 
 function reply(): void {
   const { user, system: kernel } = process.cpuUsage();
-  process.send?.({ port: endpoint.address.port, cpuMs: (user + kernel) / 1_000 } satisfies ProbeReply);
+  process.send?.({ port: endpoint.address.port, cpuMs: (user + kernel) / 1_000 } satisfies PeerReply);
 }
 
-process.on('message', async ({ action, count, ...settings }: ProbeRequest) => {
+process.on('message', async ({ action, count, ...settings }: PeerRequest) => {
   for (let done = 0; done < count; done += 1) await ACTIONS[action](settings);
   reply();
 });
