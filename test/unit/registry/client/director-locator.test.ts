@@ -33,7 +33,7 @@ async function reach(answers: Record<string, Answer>, latencyMs = 5, known = ans
       }),
   };
   const directors = locatorOf(Object.keys(known), {
-    channels: channels as unknown as ChannelPool,
+    channels: { ...channels, isAffordable: () => true } as unknown as ChannelPool,
     clock,
     workers: () => workersAt('w:1'),
   });
@@ -151,7 +151,10 @@ describe('the query for director addresses', () => {
       return { directors };
     };
     const workers = () => workersAt(...answers.map((_, at) => `w:${at + 1}`));
-    const locator = locatorOf(['seed:1'], { channels: { ask } as unknown as ChannelPool, workers });
+    const locator = locatorOf(['seed:1'], {
+      channels: { ask, isAffordable: () => true } as unknown as ChannelPool,
+      workers,
+    });
     await locator.askOthers([]);
     return locator.list().slice(1).map(formatAddress);
   }
@@ -175,7 +178,11 @@ describe('the query for director addresses', () => {
       return {};
     };
     const resolve = async () => ['10.0.0.1', '10.0.0.2'];
-    const locator = locatorOf(['directors:1'], { channels: { ask } as unknown as ChannelPool, clock, resolve });
+    const locator = locatorOf(['directors:1'], {
+      channels: { ask, isAffordable: () => true } as unknown as ChannelPool,
+      clock,
+      resolve,
+    });
     const found: string[] = [];
     void (async () => {
       const { signal } = new AbortController();
@@ -189,7 +196,9 @@ describe('the query for director addresses', () => {
     const ask = async ({ address }: ChannelTarget) => {
       throw address.host === 'a' ? RpcError.of('DEADLINE', 'no answer') : RpcError.of('UNAUTHENTICATED', 'unknown_ca');
     };
-    const locator = locatorOf(['a:1', 'b:1'], { channels: { ask } as unknown as ChannelPool });
+    const locator = locatorOf(['a:1', 'b:1'], {
+      channels: { ask, isAffordable: () => true } as unknown as ChannelPool,
+    });
     const { signal } = new AbortController();
     await locator.find(0, signal);
     const error = await locator.find(1, signal).catch((thrown: unknown) => thrown);
