@@ -2,6 +2,7 @@ export { crc32 as systemCrc32 } from 'node:zlib';
 export { archivedSource } from './archived-source.js';
 export type { BlockedPeriod, WatchedWorker } from './busy-detector.js';
 export { BUSY_NOTICE_BYTE, isAuthenticNotice, readBusyNotice } from './busy-notice.js';
+export { cgroupCores, type ReadFile } from './cgroup.js';
 export { ChunkScheduler } from './chunk-scheduler.js';
 export { systemClock } from './clock.js';
 export { listenOn } from './listen.js';

@@ -1,11 +1,13 @@
 import { totalmem } from 'node:os';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { cgroupMemoryBytes } from './cgroup.js';
 
-/** The memory available to the process, in bytes: the machine's, or the container's limit if that is lower. */
+/** The memory available to the process, in bytes: the machine's, or a lower limit of its container, service or slice. */
 export function systemMemoryBytes(): number {
-  // Without a limit this returns 0 or a huge number. Node.js 20 has the function, although its type is optional.
-  const constrained = process.constrainedMemory?.() ?? 0;
-  return constrained > 0 ? Math.min(constrained, totalmem()) : totalmem();
+  // Node.js reads only the process's own cgroup, but it also knows the soft limit of cgroup v1. Without a limit it
+  // returns 0 or a huge number. Node.js 20 has the function, although its type is optional.
+  const constrained = process.constrainedMemory?.() || Number.POSITIVE_INFINITY;
+  return Math.min(totalmem(), constrained, cgroupMemoryBytes());
 }
 
 /** The JavaScript heap limit, at which the process runs out of memory. */
@@ -21,10 +23,12 @@ export function heapBytesMax(): number {
  * derived from the heap size, which is small in such a process. Without this setting, a few megabytes of received
  * datagrams make a director at 60,000 writes/s collect its 22 MB heap 4 times a second, which takes about 33 % of its
  * CPU time. The cost is memory: the heap may contain 3 bytes of garbage for each live byte. It therefore does nothing
- * under a small heap limit, which Node.js also derives from a container's memory limit.
+ * under a heap limit below 1 GiB or a cgroup memory limit below 2 GiB.
  */
 export function letHeapGrow(): void {
-  if (heapBytesMax() >= LARGE_HEAP_BYTES) setFlagsFromString(`--heap-growing-percent=${GROWTH_PERCENT}`);
+  // Node.js limits the heap to 50 % of a container's memory, but misses the limit of a parent cgroup.
+  const heapBytes = Math.min(heapBytesMax(), cgroupMemoryBytes() / 2);
+  if (heapBytes >= LARGE_HEAP_BYTES) setFlagsFromString(`--heap-growing-percent=${GROWTH_PERCENT}`);
 }
 
 const GROWTH_PERCENT = 300;
