@@ -1,5 +1,4 @@
 # Three directors, each with its own volume. Their certificates are in certificates.yaml.
-# A memory limit below 8 GiB lowers the default of rpc.connectionsPerPeerMax to 2 connections per MiB.
 apiVersion: v1
 kind: Service
 metadata:
@@ -50,6 +49,11 @@ spec:
           securityContext:
             allowPrivilegeEscalation: false
             capabilities: { drop: [ALL] }
+          # The default quotas and connection limits follow the memory limit. For 5,000 workers, use 4Gi, or 8Gi if
+          # they run jobs or use `context.client`.
+          resources:
+            requests: { memory: 2Gi }
+            limits: { memory: 2Gi }
           env:
             - name: POD
               valueFrom: { fieldRef: { fieldPath: metadata.name } }

@@ -25,6 +25,10 @@ spec:
           securityContext:
             allowPrivilegeEscalation: false
             capabilities: { drop: [ALL] }
+          # The default buffer and connection limits follow the memory limit. Add what your handlers need.
+          resources:
+            requests: { memory: 1Gi }
+            limits: { memory: 1Gi }
           env:
             - name: POD
               valueFrom: { fieldRef: { fieldPath: metadata.name } }

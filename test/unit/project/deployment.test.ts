@@ -49,6 +49,10 @@ describe('the examples of deployments', () => {
       );
       expect(text).to.not.match(/privileged|host(?:Network|PID|IPC|Port)|runAsUser: 0/);
     });
+
+    it(`request as much memory as their limit allows in ${path}`, () => {
+      expect(readProjectFile(path)).to.match(/requests: \{ memory: (\d+Gi) \}\n +limits: \{ memory: \1 \}/);
+    });
   }
 
   it('let systemd signal only the node, and wait 10 s longer than its drain', () => {
