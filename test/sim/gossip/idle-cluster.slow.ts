@@ -13,7 +13,9 @@ describe(`an idle cluster in virtual time, seed ${SEED}`, () => {
       expect(found.longSuspicionShare, 'nearly all are refuted at once').to.be.below(0.01);
       const { options } = found.sim;
       const longestMs = suspicionMinMs(options, nodes) * options.suspicionMaxTimeoutMult;
-      expect(found.longestSuspicionMs, 'the rest by the next probe').to.be.below(longestMs / 2);
+      // The order of probes is shuffled, so those of one member can be almost two passes apart.
+      const nextProbeMs = 2 * (nodes - 1) * options.probeIntervalMs;
+      expect(found.longestSuspicionMs, 'the rest by the next probe').to.be.below(Math.max(longestMs / 2, nextProbeMs));
       expect(found.isAgreed).to.equal(true);
     });
   }
