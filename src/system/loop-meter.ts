@@ -72,9 +72,10 @@ export class TimerLoopMeter implements LoopMeter {
 
   private checkLoad(nowMs: number, busyMs: number): void {
     const before = this.loadCheck;
-    // The busy time includes waiting for a core. The CPU time does not, but reading it takes a system call.
-    const cpuMs = busyMs - before.busyMs >= LOAD_MS ? this.cpuMs() : before.cpuMs;
-    if (cpuMs - before.cpuMs >= LOAD_MS) this.idleFromMs = nowMs + IDLE_AFTER_MS;
+    const cpuMs = this.cpuMs();
+    // The busy time includes waiting for a core, and the CPU time includes other threads.
+    const workMs = Math.min(busyMs - before.busyMs, cpuMs - before.cpuMs);
+    if (workMs >= LOAD_MS) this.idleFromMs = nowMs + IDLE_AFTER_MS;
     this.loadCheck = { atMs: nowMs, busyMs, cpuMs };
   }
 
