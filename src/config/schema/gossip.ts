@@ -189,7 +189,7 @@ export const gossipSchema = v.strictObject({
     duration(
       { min: 100, max: 24 * HOUR_MS, zero: 'never' },
       {
-        what: 'Interval between full member list exchanges (push-pull) with another node. Above 32 nodes it grows with `log2(N)`.',
+        what: 'Interval between full member list exchanges (push-pull) with another node, unless probes show that the lists agree. Above 32 nodes it grows with `log2(N)`.',
         defaultText: profileText('pushPullIntervalMs'),
       },
     ),
