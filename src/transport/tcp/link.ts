@@ -144,6 +144,8 @@ export class TcpLink {
   /** The kernel acknowledges data even while this process is paused, so the sender needs another liveness signal. */
   onStreamData(): void {
     this.usedMs = Math.max(this.usedMs, this.heardMs);
+    // A server waits for no answers. It only has an idle timeout, for which keep-alives are enough.
+    if (this.isClient && this.context.options.keepAliveMs > 0) return;
     this.writeCountAtData = this.pipe?.writeCount;
     this.aliveTimer ??= this.context.clock.setTimer(ALIVE_DELAY_MS, this.sendAliveNotice, { unref: true });
   }

@@ -209,6 +209,26 @@ describe('a connection over TCP', () => {
     expect(connection.rttMs()).to.be.above(0);
   });
 
+  it('stays open without liveness notices from a client that only receives', async () => {
+    const clock = skippingClock();
+    const transport = { idleTimeoutMs: 400_000, keepAliveMs: 100_000 };
+    const server = await tcpEndpoint('worker', 'w1', { clock, transport });
+    const accepted = listen(server);
+    const client = await tcpEndpoint('client', 'c1', { clock, transport });
+    const dialled = connect(client, server);
+    const stream = openStream(await dialled.open(), 'control');
+    write(stream, 'watch');
+    await until('the stream', () => accepted[0]?.streams.length === 1);
+    for (let round = 1; round <= 3; round += 1) {
+      write(accepted[0]!.streams[0]!, 'x');
+      await until('the data', () => stream.size === round);
+      const { bytesReceived } = server.counters;
+      clock.skippedMs += 150_000;
+      await until('a keep-alive', () => server.counters.bytesReceived > bytesReceived);
+    }
+    expect([dialled.closed, accepted[0]?.closed]).to.deep.equal([undefined, undefined]);
+  });
+
   it('is kept alive while the peer answers, and ends at the shorter idle timeout when it does not', async () => {
     const clock = skippingClock();
     const server = await tcpEndpoint('worker', 'w1', { transport: { idleTimeoutMs: 200_000 } });
