@@ -132,7 +132,7 @@ export class Dial {
 
   start(nowMs: number, patienceMs: number): void {
     this.startedMs = nowMs;
-    this.overdueMs = nowMs + Math.max(OVERDUE_MS, patienceMs);
+    this.overdueMs = nowMs + patienceMs + OVERDUE_MS;
     this.handshake = this.connect(patienceMs);
   }
 }
