@@ -9,12 +9,11 @@ import {
   RpcError,
   type SocketAddress,
   sameAddress,
-  sample,
   validAddresses,
 } from '../../base/index.js';
-import { NodeService } from '../../node/index.js';
 import { type ChannelPool, type ChannelTarget, methodRef } from '../../rpc/index.js';
 import { RegistryService } from '../service.js';
+import { Informants } from './informants.js';
 
 export interface LocatorDependencies {
   /** The seed directors, at least one. Any of them will do, because it lists the others. */
@@ -47,13 +46,13 @@ export class DirectorLocator {
   private readonly returned = new Map<string, number>();
   private last: SocketAddress | undefined;
   private calls = 0;
-  /** The addresses of the nodes that have answered {@link askOthers}, and until when they are asked again. */
-  private informants = { addresses: new Set<string>(), untilMs: 0 };
+  private readonly informants: Informants;
 
   /** @param first index of the seed director that is tried first */
   constructor(deps: LocatorDependencies, first = 0) {
     this.deps = deps;
     this.first = first;
+    this.informants = new Informants(deps);
     this.update();
   }
 
@@ -102,7 +101,7 @@ export class DirectorLocator {
     signal.addEventListener('abort', stop, { once: true });
     try {
       const found = await search.found.promise;
-      if (!signal.aborted) this.last = found;
+      if (!signal.aborted) this.use(found);
       return found;
     } finally {
       signal.removeEventListener('abort', stop);
@@ -110,8 +109,9 @@ export class DirectorLocator {
     }
   }
 
-  /** Makes a director the current one, because it has answered without a search. */
+  /** Makes a director the current one, because it has answered. */
   use(address: SocketAddress): void {
+    this.informants.reset();
     this.last = address;
   }
 
@@ -174,36 +174,12 @@ export class DirectorLocator {
       ...leaderless.map(anyDirectorAt),
       ...(workers?.() ?? []).map(({ id, address }): ChannelTarget => ({ address, role: 'worker', id })),
     ];
-    const reported = await Promise.all(this.chooseInformants(nodes).map((node) => this.askInformant(node)));
-    return this.suggest([...new Set([gossipedDirectors?.() ?? [], ...reported, ...this.resolved.values()].flat())]);
+    const reported = await this.informants.ask(nodes);
+    return this.suggest([...new Set([gossipedDirectors?.() ?? [], reported, ...this.resolved.values()].flat())]);
   }
 
   toString(): string {
     return this.addresses.map(formatAddress).join(', ');
-  }
-
-  /** A new node costs a handshake, and all nodes search together, so those that answer are kept for a while. */
-  private chooseInformants(nodes: readonly ChannelTarget[]): ChannelTarget[] {
-    const { channels, clock, random } = this.deps;
-    const nowMs = clock.nowMs();
-    if (nowMs >= this.informants.untilMs) this.informants = { addresses: new Set(), untilMs: nowMs + INFORMANTS_MS };
-    const kept = nodes
-      .filter(({ address }) => this.informants.addresses.has(formatAddress(address)))
-      .slice(0, ASKED_MAX);
-    const others = nodes.filter((node) => !kept.includes(node));
-    return [...kept, ...sample(others, ASKED_MAX - kept.length, random).filter((node) => channels.isAffordable(node))];
-  }
-
-  private async askInformant(node: ChannelTarget): Promise<readonly string[]> {
-    const { addresses } = this.informants;
-    try {
-      const answer = await this.deps.channels.ask(node, DIRECTORS, {}, OTHERS_CALL);
-      addresses.add(formatAddress(node.address));
-      return directorsIn(answer);
-    } catch {
-      addresses.delete(formatAddress(node.address));
-      return [];
-    }
   }
 
   /**
@@ -227,11 +203,6 @@ export class DirectorLocator {
 /** The target of a channel to whichever director is at an address. */
 export function anyDirectorAt(address: SocketAddress): ChannelTarget {
   return { address, role: 'director', id: undefined };
-}
-
-function directorsIn(answer: unknown): readonly string[] {
-  const { directors } = (answer ?? {}) as { readonly directors?: unknown };
-  return Array.isArray(directors) ? directors.slice(0, REPORTED_MAX).filter((each) => typeof each === 'string') : [];
 }
 
 interface SearchOptions extends Pick<LocatorDependencies, 'channels' | 'clock'> {
@@ -354,7 +325,6 @@ class DirectorProbeRace {
   }
 }
 
-const DIRECTORS = methodRef(NodeService, 'directors');
 const READY = methodRef(RegistryService, 'ready');
 /**
  * The delay between attempts that RFC 8305 recommends (section 5), and the minimum. A worker that has lost its director
@@ -367,15 +337,7 @@ const PROBE_TIMEOUT_MS = 1_000;
 const PROBE_TIMEOUT_MS_MAX = 5_000;
 /** The delay before a probe is retried. It doubles each time. */
 const RETRY_MS = 500;
-/** Other nodes are asked again at this interval, because their information changes while directors move. */
+/** A search looks for further addresses at this interval, because they change while directors move. */
 const ASK_OTHERS_MS = 500;
-/** A search ends this much later when none of the others answers. */
-const OTHERS_CALL = { priority: 'control', timeoutMs: 500 } as const;
-/** With two, one that has failed or knows nothing costs no second attempt. More would cost a large cluster many calls. */
-const ASKED_MAX = 2;
-/** After this time other nodes are chosen, because these may be cut off too. */
-const INFORMANTS_MS = 5_000;
-/** All addresses are tried, so a hostile worker must not be able to supply thousands. */
-const REPORTED_MAX = 16;
 /** As many directors as the largest cluster has, including learners and members that are joining or leaving. */
 const NAMED_MAX = 32;
