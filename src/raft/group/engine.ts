@@ -507,7 +507,8 @@ class PauseGrace {
   /** Returns whether a grace period starts now. */
   startsGrace(nowMs: number, deadlineMs: number, isLeader: boolean): boolean {
     const overdueMs = nowMs - deadlineMs;
-    const isLate = isLeader ? overdueMs > STALL_MS : overdueMs >= 0;
+    // A deadline gets one grace period, or a member whose timers are always late would never campaign.
+    const isLate = isLeader ? overdueMs > STALL_MS : overdueMs >= 0 && deadlineMs > this.atMs;
     if (!isLate || nowMs <= this.atMs + STALL_MS) return false;
     this.atMs = nowMs;
     this.overdueMs = overdueMs;
