@@ -12,6 +12,7 @@ import { HASHES, hashId, type NodeId } from '../../base/index.js';
  */
 export function untilRoundMs(worker: NodeId, workerCount: number, intervalMs: number, wallMs: number): number {
   let rounds = 1;
+  while (rounds < SMALL_ROUNDS_MAX && rounds * SMALL_ROUND_WORKERS_MAX < workerCount) rounds *= 2;
   while (rounds * ROUND_WORKERS_MAX < workerCount) rounds *= 2;
   const round = Math.floor((hashId(worker) / HASHES) * rounds);
   return intervalMs - ((wallMs + (round / rounds) * intervalMs) % intervalMs);
@@ -19,3 +20,9 @@ export function untilRoundMs(worker: NodeId, workerCount: number, intervalMs: nu
 
 /** On average. A larger round would delay other calls while the directors handle it. */
 const ROUND_WORKERS_MAX = 64;
+/**
+ * Under a CPU quota that fits the average load, a single round takes most of the interval, and its workers start to search
+ * for other directors. So the first rounds are smaller.
+ */
+const SMALL_ROUND_WORKERS_MAX = 16;
+const SMALL_ROUNDS_MAX = 4;

@@ -6,8 +6,10 @@ const WALL_MS = Date.UTC(2026, 0, 1);
 
 describe('rounds of renewals', () => {
   for (const [workerCount, rounds] of [
-    [64, 1],
-    [100, 2],
+    [16, 1],
+    [25, 2],
+    [50, 4],
+    [200, 4],
     [5_000, 128],
   ] as const) {
     it(`divide ${workerCount} workers evenly into ${rounds}, whenever each of them asks`, () => {
