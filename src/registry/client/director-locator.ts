@@ -46,6 +46,8 @@ export class DirectorLocator {
   private readonly returned = new Map<string, number>();
   private last: SocketAddress | undefined;
   private calls = 0;
+  /** The directors whose latest probe has failed with `NO_LEADER`, by address. */
+  private readonly withoutLeader = new Set<string>();
   private readonly informants: Informants;
 
   /** @param first index of the seed director that is tried first */
@@ -90,13 +92,14 @@ export class DirectorLocator {
    * @throws RpcError that of the director that was probed first, when a later search fails
    */
   async find(failures: number, signal: AbortSignal): Promise<SocketAddress> {
+    const { withoutLeader } = this;
     const { gossipedDirectors } = this.deps;
     if (gossipedDirectors !== undefined) this.suggest(gossipedDirectors());
     const isLost = this.last !== undefined;
     const first = this.next();
     // A single director needs no probe, unless it was lost: then it may have moved.
     if (this.size === 1 && !isLost) return first;
-    const search = new DirectorProbeRace({ ...this.deps, directors: this, failures }, first, isLost);
+    const search = new DirectorProbeRace({ ...this.deps, directors: this, withoutLeader, failures }, first, isLost);
     const stop = (): void => search.found.resolve(first);
     signal.addEventListener('abort', stop, { once: true });
     try {
@@ -112,6 +115,7 @@ export class DirectorLocator {
   /** Makes a director the current one, because it has answered. */
   use(address: SocketAddress): void {
     this.informants.reset();
+    this.withoutLeader.clear();
     this.last = address;
   }
 
@@ -197,6 +201,7 @@ export class DirectorLocator {
     const known = new Map(all.map((address) => [formatAddress(address), address]));
     this.addresses = [...known.values()];
     for (const name of this.returned.keys()) if (!known.has(name)) this.returned.delete(name);
+    for (const name of this.withoutLeader) if (!known.has(name)) this.withoutLeader.delete(name);
   }
 }
 
@@ -208,9 +213,16 @@ export function anyDirectorAt(address: SocketAddress): ChannelTarget {
 interface SearchOptions extends Pick<LocatorDependencies, 'channels' | 'clock'> {
   readonly directors: DirectorLocator;
   readonly failures: number;
+  /** The search updates it. */
+  readonly withoutLeader: Set<string>;
 }
 
-/** One search for a director that answers. */
+/**
+ * One search for a director that answers.
+ *
+ * While no director has a leader, all nodes search again and again, and their probes would delay the election. So a search
+ * then ends when half of the directors, rounded down, have confirmed it. Two searches still reach any majority.
+ */
 class DirectorProbeRace {
   readonly found = deferred<SocketAddress>();
   private readonly options: SearchOptions;
@@ -222,6 +234,8 @@ class DirectorProbeRace {
   private waiting = 0;
   /** Whether the node has lost its director. */
   private readonly isLost: boolean;
+  /** Whether no director had a leader before this search. */
+  private readonly awaitsElection: boolean;
   private isAskingOthers = false;
   private readonly leaderless: SocketAddress[] = [];
   /** Why the first probe failed. */
@@ -234,6 +248,7 @@ class DirectorProbeRace {
     this.first = first;
     this.isLost = isLost;
     this.left = options.directors.size;
+    this.awaitsElection = options.directors.list().every((each) => options.withoutLeader.has(formatAddress(each)));
     this.ask(first);
   }
 
@@ -250,12 +265,13 @@ class DirectorProbeRace {
       if (isNextDue) this.askNext();
       isNextDue = false;
     };
-    const timer = clock.setTimer(this.isLost ? ATTEMPT_DELAY_MS_WHEN_LOST : ATTEMPT_DELAY_MS, askNext, { unref: true });
+    const timer = clock.setTimer(this.attemptDelayMs, askNext, { unref: true });
     const failed = (error: RpcError): void => {
       timer.cancel();
       if (address === this.first) this.error = error;
       else if (error.reason === 'UNAUTHENTICATED') this.rejection ??= error;
-      if (error.reason === 'NO_LEADER') this.leaderless.push(address);
+      if (error.reason === 'NO_LEADER') this.onLeaderless(address);
+      else this.options.withoutLeader.delete(formatAddress(address));
       askNext();
       this.onProbeEnded();
     };
@@ -263,6 +279,20 @@ class DirectorProbeRace {
       failed(error);
       this.retryProbe(address, RETRY_MS);
     });
+  }
+
+  private get attemptDelayMs(): number {
+    if (this.awaitsElection) return ATTEMPT_DELAY_MS_IN_ELECTION;
+    return this.isLost ? ATTEMPT_DELAY_MS_WHEN_LOST : ATTEMPT_DELAY_MS;
+  }
+
+  private onLeaderless(address: SocketAddress): void {
+    const { directors, withoutLeader } = this.options;
+    this.leaderless.push(address);
+    withoutLeader.add(formatAddress(address));
+    const isConfirmed = this.awaitsElection && this.leaderless.length === Math.floor(directors.size / 2);
+    // A pending probe delays the next search, so this one must then ask the others.
+    if (isConfirmed && this.waiting === 1) this.left = 0;
   }
 
   /** Ends the search when the director replies successfully. Rejects with an `RpcError` otherwise. */
@@ -332,6 +362,8 @@ const READY = methodRef(RegistryService, 'ready');
  */
 const ATTEMPT_DELAY_MS = 250;
 const ATTEMPT_DELAY_MS_WHEN_LOST = 100;
+/** The directors have just answered, so one that is late is more likely slow than gone. */
+const ATTEMPT_DELAY_MS_IN_ELECTION = 1_000;
 /** A director that needs longer is not worth waiting for as long as there are others. */
 const PROBE_TIMEOUT_MS = 1_000;
 const PROBE_TIMEOUT_MS_MAX = 5_000;

@@ -315,7 +315,9 @@ export class Registration {
     // A worker that has a lease retries as often as it would renew it. After a longer pause, directors that can accept
     // renewals again would expire the lease before the worker reaches them.
     const maxMs = Math.min(reconnect.maxMs, (this.leaseMs ?? Number.POSITIVE_INFINITY) * renewRatio);
-    const pauseMs = backoffMs({ ...reconnect, maxMs }, Math.floor(attempt / this.directors.size), random.float());
+    // Without that limit, the pause grows more slowly, so that a worker that starts before its directors soon finds them.
+    const step = this.leaseMs === undefined ? Math.floor(attempt / this.directors.size) : attempt;
+    const pauseMs = backoffMs({ ...reconnect, maxMs }, step, random.float());
     // The other worker may be this worker's predecessor, which is about to leave.
     const isWaiting = this.error?.reason === 'WORKER_ID_IN_USE';
     return isWaiting ? Math.min(pauseMs, RETRY_MS) : pauseMs;

@@ -211,3 +211,49 @@ describe('the query for director addresses', () => {
     expect(await locator.askOthers([])).to.equal(1);
   });
 });
+
+describe('repeated searches while no director has a leader', () => {
+  function leaderless(seeds: readonly string[]) {
+    const clock = new SimulatedClock();
+    const answers = new Map<string, Answer>();
+    const probed: string[] = [];
+    const ask = async ({ address }: ChannelTarget): Promise<void> => {
+      probed.push(address.host);
+      if (answers.get(address.host) === 'silent') await new Promise(() => undefined);
+      if (answers.get(address.host) !== 'ready') throw RpcError.of('NO_LEADER', 'no leader');
+    };
+    const channels = { ask, isAffordable: () => false } as unknown as ChannelPool;
+    const directors = locatorOf(seeds, { channels, clock });
+    directors.use(parseAddress('a:1'));
+    /** Returns the hosts that one search has probed. */
+    const search = async (): Promise<string> => {
+      directors.find(1, new AbortController().signal).catch(() => undefined);
+      await clock.advance(1_000);
+      return probed.splice(0).join('');
+    };
+    return { answers, search };
+  }
+
+  it('probe one of three directors, or two of five, round-robin', async () => {
+    const three = leaderless(['a:1', 'b:1', 'c:1']);
+    expect([await three.search(), await three.search(), await three.search()]).to.eql(['abc', 'a', 'b']);
+    const five = leaderless(['a:1', 'b:1', 'c:1', 'd:1', 'e:1']);
+    expect([await five.search(), await five.search(), await five.search()]).to.eql(['abcde', 'ab', 'cd']);
+  });
+
+  it('move on from a director that has become silent', async () => {
+    const { answers, search } = leaderless(['a:1', 'b:1', 'c:1']);
+    await search();
+    answers.set('a', 'silent').set('c', 'ready');
+    expect(await search()).to.equal('abc');
+  });
+
+  it('probe all directors again once one has had a leader', async () => {
+    const { answers, search } = leaderless(['a:1', 'b:1', 'c:1']);
+    await search();
+    answers.set('a', 'ready');
+    await search();
+    answers.clear();
+    expect(await search()).to.equal('bca');
+  });
+});
