@@ -21,7 +21,7 @@ export interface Sides {
 }
 
 /** The output of `measure-prices.ts` on a busy 2.0 GHz Xeon with 2 cores, Node.js 20.20 and `@matrixai/quic`. */
-const MEASURED = {
+export const MEASURED = {
   quic: {
     wakeUp: { clientMs: 0.43, serverMs: 0.21 },
     call: { clientMs: 2.97, serverMs: 2.75 },
