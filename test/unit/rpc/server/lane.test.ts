@@ -23,7 +23,7 @@ function flushes({ requests, replyBytes }: { requests: number; replyBytes: numbe
     lane.reply(callId, 0, Buffer.alloc(replyBytes), false, undefined, true);
     return true;
   };
-  const owner = { heartbeats: {}, onLaneFrame } as unknown as ServerLaneOwner;
+  const owner = { heartbeats: { onSent: () => undefined }, onLaneFrame } as unknown as ServerLaneOwner;
   const frames = new SendBuffer();
   for (let id = 1; id <= requests; id++) endFrame(frames, beginFrame(frames, FRAME.REQUEST, 0, id));
   new ServerLane(stream as unknown as Stream, owner).onData(frames.bytes.subarray(frames.start, frames.end), false);
