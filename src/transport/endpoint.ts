@@ -120,4 +120,6 @@ export interface ConnectTarget {
   readonly rttMs?: number | undefined;
   /** How long a peer that is known to be slow may stay silent before the fallback probes it over TCP. @internal */
   readonly patienceMs?: number | undefined;
+  /** Asked periodically after the handshake timeout. The handshake continues while it returns true. @internal */
+  readonly isWorthWaiting?: (() => boolean) | undefined;
 }

@@ -1,4 +1,4 @@
-import { type Clock, loopBudget } from '../base/index.js';
+import { type Clock, LIMITS, loopBudget } from '../base/index.js';
 
 /** Returns the queue of the event loop that uses this clock. All its sockets and both protocols share it. */
 export function handshakeQueue(clock: Clock): HandshakeQueue {
@@ -20,17 +20,49 @@ export function handshakeQueue(clock: Clock): HandshakeQueue {
  */
 export class HandshakeQueue {
   private readonly clock: Clock;
-  private readonly fresh = new Map<StartHandshake, { readonly staleMs: number }>();
+  private readonly fresh = new Map<StartHandshake, { readonly addedMs: number; readonly staleMs: number }>();
   private readonly stale = new Set<StartHandshake>();
+  private readonly backlogs = new Set<object>();
   private isScheduled = false;
 
   constructor(clock: Clock) {
     this.clock = clock;
   }
 
+  /**
+   * Whether handshakes wait for this process rather than for their clients. They then get more time, because ending
+   * one would waste the work done for it.
+   */
+  private get isBehind(): boolean {
+    const [oldest] = this.fresh.values();
+    const waitedMs = oldest === undefined ? 0 : this.clock.nowMs() - oldest.addedMs;
+    return this.stale.size > 0 || waitedMs > LIMITS.handshakeGraceMs || this.hasDatagramBacklog;
+  }
+
+  /** The timeout of inbound handshakes that currently applies, given the configured one. */
+  timeoutMs(usualMs: number): number {
+    return this.isBehind ? TIMEOUT_FACTOR * usualMs : usualMs;
+  }
+
+  /** The age at which an inbound handshake may currently be evicted by a new one. */
+  graceMs(usualTimeoutMs: number): number {
+    return this.isBehind ? usualTimeoutMs : LIMITS.handshakeGraceMs;
+  }
+
+  /** Whether a UDP socket has a standing queue. QUIC is then slower than TCP without being blocked. */
+  get hasDatagramBacklog(): boolean {
+    return this.backlogs.size > 0;
+  }
+
+  setBacklog(socket: object, isStanding: boolean): void {
+    if (isStanding) this.backlogs.add(socket);
+    else this.backlogs.delete(socket);
+  }
+
   /** The caller limits how many handshakes it adds. */
   add(start: StartHandshake, timeoutMs: number): void {
-    this.fresh.set(start, { staleMs: this.clock.nowMs() + timeoutMs / 2 });
+    const addedMs = this.clock.nowMs();
+    this.fresh.set(start, { addedMs, staleMs: addedMs + timeoutMs / 2 });
     this.schedule();
   }
 
@@ -73,5 +105,7 @@ export class HandshakeQueue {
 
 /** Must not throw. */
 type StartHandshake = () => void;
+
+const TIMEOUT_FACTOR = 3;
 
 const queues = new WeakMap<Clock, HandshakeQueue>();

@@ -19,6 +19,7 @@ import type {
   StreamsLeft,
 } from '../connection.js';
 import type { ConnectTarget, StreamEndpoint } from '../endpoint.js';
+import { handshakeQueue } from '../handshake-queue.js';
 import type { TcpPeers } from './tcp-peers.js';
 import type { StartTcpProbe, TcpProbe } from './tcp-probe.js';
 
@@ -238,6 +239,7 @@ export class ProtocolRace implements Connection {
 
   private startProbe(): void {
     const { probe, clock } = this.context;
+    const sentMs = clock.nowMs();
     this.probe = probe(this.local, this.target.address, (failure) => {
       this.probe = undefined;
       if (this.yieldsToQuic()) return;
@@ -245,19 +247,23 @@ export class ProtocolRace implements Connection {
       this.tcpAnsweredMs = clock.nowMs();
       this.tcpFailure = undefined;
       this.answeredProbes += 1;
-      this.after(QUIC_GRACE_MS, () => this.retryQuic());
+      const delayMs = Math.max(this.tcpAnsweredMs - sentMs, (this.target.patienceMs ?? 0) / 2);
+      // The QUIC answer may also be waiting in this process's socket.
+      const { hasDatagramBacklog } = handshakeQueue(clock);
+      const graceMs = hasDatagramBacklog ? QUIC_GRACE_MS_MAX : quicGraceMs(delayMs);
+      this.after(graceMs, () => this.retryQuic(graceMs));
     });
   }
 
   /** Replaces the previous retry. The first handshake stays, because a proxy may have answered for a slow peer. */
-  private retryQuic(): void {
+  private retryQuic(graceMs: number): void {
     for (const attempt of this.quicAttempts.keys()) {
       if (attempt === this.first) continue;
       this.quicAttempts.delete(attempt);
       attempt.close(CLOSE_CODES.NONE, NOT_NEEDED);
     }
     this.tryQuic(false);
-    this.after(QUIC_GRACE_MS, () => (this.answeredProbes < QUIC_RETRIES ? this.startProbe() : this.tryTcp()));
+    this.after(graceMs, () => (this.answeredProbes < QUIC_RETRIES ? this.startProbe() : this.tryTcp()));
   }
 
   private fallBack(connection: Connection): void {
@@ -338,6 +344,14 @@ export class ProtocolRace implements Connection {
   }
 }
 
+/**
+ * The pause before each step, in which QUIC may still answer. The network may reorder the two protocols, and a peer that
+ * has answered after `delayMs` may have a backlog of datagrams too.
+ */
+function quicGraceMs(delayMs: number): number {
+  return Math.min(Math.max(QUIC_GRACE_MS_MIN, 2 * (delayMs - TCP_DELAY_MS)), QUIC_GRACE_MS_MAX);
+}
+
 function connectFailed(message: string): CloseReason {
   return { by: 'timeout', code: 0, message, reason: 'CONNECT_FAILED', wasOpen: false };
 }
@@ -347,6 +361,6 @@ const TCP_DELAY_MS = 250;
 /** Once one peer has fallen back, others probably will, and the first gossip probe of each must succeed in time. */
 const TCP_DELAY_MS_SHORT = 25;
 const QUIC_RETRIES = 3;
-/** The pause before each step. The network may reorder the two protocols, and a quick answer saves the step. */
-const QUIC_GRACE_MS = 25;
+const QUIC_GRACE_MS_MIN = 25;
+const QUIC_GRACE_MS_MAX = 2_000;
 const NOT_NEEDED = 'the connection is not needed';

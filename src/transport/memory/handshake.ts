@@ -82,8 +82,12 @@ export class ClientHandshake implements MemoryHandshake {
     const { connection } = this;
     const { clock, options } = connection.endpoint;
     const late = `no connection within ${options.handshakeTimeoutMs} ms`;
-    const fail = (): void => connection.fail('timeout', connection.isAnswered ? `${late}: ${SLOW_TCP_PEER}` : late);
-    return clock.setTimer(options.handshakeTimeoutMs, fail, { unref: true });
+    const check = (): void => {
+      if (this.target.isWorthWaiting?.() === true) {
+        this.timer = clock.setTimer(options.handshakeTimeoutMs / 4, check, { unref: true });
+      } else connection.fail('timeout', connection.isAnswered ? `${late}: ${SLOW_TCP_PEER}` : late);
+    };
+    return clock.setTimer(options.handshakeTimeoutMs, check, { unref: true });
   }
 
   private open(): void {

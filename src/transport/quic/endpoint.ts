@@ -278,8 +278,10 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
     counters.datagramsReceived += count;
     counters.bytesReceived += datagrams.length;
     counters.datagramsJoined += isLast ? count - 1 : count;
+    if (isLast) this.inbox.onRead();
     if (datagram.length > 0 && !isQuicByte(datagram[0] as number)) {
-      this.foreign.receive(datagram, { host, port, socket: via.socket });
+      if (this.inbox.backlog.admitsConnectionless()) this.foreign.receive(datagram, { host, port, socket: via.socket });
+      else counters.foreignDropped += 1;
       return true;
     }
     try {
@@ -365,6 +367,10 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
     if (!this.isServing) {
       if (header.type === 'initial') this.counters.connectionsRefused += 1;
       else this.counters.droppedUnknownConnection += 1;
+      return undefined;
+    }
+    if (!this.inbox.backlog.admitsConnectionless()) {
+      this.counters.droppedOverBudget += 1;
       return undefined;
     }
     const admission = this.acceptor.admit(datagram, header, from);

@@ -204,7 +204,7 @@ export class TcpConnection implements Connection, TcpLinkOwner, TcpStreamCarrier
   housekeep(nowMs: number): void {
     const { handshakeTimeoutMs, connectionAgeMsMax } = this.host.options;
     for (const dial of this.dials.values()) {
-      if (nowMs - dial.stepStartedMs <= handshakeTimeoutMs) continue;
+      if (nowMs - dial.stepStartedMs <= handshakeTimeoutMs || this.target?.isWorthWaiting?.() === true) continue;
       dial.link.close(closedLocally('timeout', 0, dial.whyNotOpen(handshakeTimeoutMs), false));
     }
     for (const link of this.links) {

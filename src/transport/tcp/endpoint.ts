@@ -11,6 +11,7 @@ import {
 import { closedLocally } from '../close-reasons.js';
 import type { Connection, ConnectionHandler } from '../connection.js';
 import type { ConnectTarget, DatagramChannel, NodeEndpoint } from '../endpoint.js';
+import { handshakeQueue } from '../handshake-queue.js';
 import { Housekeeping, housekeepingIntervalMs } from '../housekeeping.js';
 import { firstTicketKey } from '../tls/credentials.js';
 import { createMemorySessionStore } from '../tls/memory-session-store.js';
@@ -162,8 +163,10 @@ export class TcpEndpoint
 
   private readonly housekeep = (maintained: TcpConnection | TcpListener, nowMs: number): void => {
     if (maintained instanceof TcpConnection) maintained.housekeep(nowMs);
-    else if (maintained.endHandshakes(nowMs - this.options.handshakeTimeoutMs) === 0)
-      this.maintained.delete(maintained);
+    else {
+      const timeoutMs = handshakeQueue(this.clock).timeoutMs(this.options.handshakeTimeoutMs);
+      if (maintained.endHandshakes(nowMs - timeoutMs) === 0) this.maintained.delete(maintained);
+    }
   };
 
   protected async shutDown(reason: string): Promise<void> {

@@ -71,12 +71,22 @@ export class TcpListener {
     const { socket } = entry;
     if (socket.destroyed) return;
     if (socket.readableLength === 0) {
-      this.halfOpen.delete(key);
-      socket.destroy();
+      this.answerProbe(key, entry);
       return;
     }
     socket.allowHalfOpen = false;
     this.context.tls.server.emit('connection', socket);
+  }
+
+  /** The answer must not overtake unread datagrams. If their backlog lasts, the handshake timeout ends the probe. */
+  private answerProbe(key: string, entry: HalfOpen): void {
+    const { clock } = this.context;
+    if (handshakeQueue(clock).hasDatagramBacklog) {
+      clock.setTimer(LIMITS.handshakeGraceMs, entry.start, { unref: true });
+      return;
+    }
+    this.halfOpen.delete(key);
+    entry.socket.destroy();
   }
 
   private drop(key: string, entry: HalfOpen): void {
@@ -96,7 +106,7 @@ export class TcpListener {
     const most = [...counts.values()].reduce((a, b) => Math.max(a, b), 0);
     for (const [key, entry] of this.halfOpen) {
       if (counts.get(entry.host) !== most) continue;
-      const isOld = clock.nowMs() - entry.startedMs >= LIMITS.handshakeGraceMs;
+      const isOld = clock.nowMs() - entry.startedMs >= handshakeQueue(clock).graceMs(options.handshakeTimeoutMs);
       if (!isOld && most <= (counts.get(newHost) ?? 0) + 1) return false;
       this.drop(key, entry);
       return true;

@@ -458,7 +458,7 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
     if (this.state === 'closed') return;
     const { handshakeTimeoutMs, streamsMax } = this.endpoint.options;
     // `wasOpen` would be wrong here: 0-RTT data opens a server's side before the client has proved that it exists.
-    if (!this.confirmed && maintenance.isHandshakeOverdue(nowMs)) {
+    if (!this.confirmed && this.handshake.isOverdue(nowMs - maintenance.handshakeStepMs)) {
       this.closeWith(closedLocally('timeout', 0, this.path.whyNoHandshake(handshakeTimeoutMs), false));
     } else if (!this.initiator && this.usable && (maintenance.isTooOld(nowMs) || streams.isWornOut(streamsMax))) {
       const message = 'the connection has reached its maximum age or number of streams';

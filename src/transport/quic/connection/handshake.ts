@@ -3,6 +3,7 @@ import { certificateRejected } from '../../close-reasons.js';
 import type { CloseReason } from '../../connection.js';
 import type { ConnectTarget } from '../../endpoint.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
+import { handshakeQueue } from '../../handshake-queue.js';
 import type { PeerCertificates, PeerTrust } from '../../tls/peer-certificate.js';
 import { type SessionCache, sessionKey } from '../../tls/session-cache.js';
 import type { NativeConnection } from '../native.js';
@@ -28,6 +29,13 @@ export class QuicHandshake {
     this.context = context;
     this.target = target;
     this.sessionKey = target === undefined ? undefined : sessionKey(target.role, target.address, target.mainPort);
+  }
+
+  /** @param waitedMs the time since the handshake's last step */
+  isOverdue(waitedMs: number): boolean {
+    const { clock, options } = this.context;
+    if (this.target === undefined) return waitedMs > handshakeQueue(clock).timeoutMs(options.handshakeTimeoutMs);
+    return waitedMs > options.handshakeTimeoutMs && this.target.isWorthWaiting?.() !== true;
   }
 
   /** Offers the stored session, if there is one. Must be called before the first datagram is sent. */

@@ -169,9 +169,9 @@ export class ConnectionMaintenance {
     this.expiry.renew(this.lastReceivedMs, this.options.idleTimeoutMs, this.keptOpenUntilMs);
   }
 
-  /** The peer's first flight restarts the timeout. Later packets do not, or a peer could hold a slot forever. */
-  isHandshakeOverdue(nowMs: number): boolean {
-    return nowMs - (this.firstReceivedMs ?? this.startedMs) > this.options.handshakeTimeoutMs;
+  /** The peer's first flight restarts the handshake timeout. If later packets did, a peer could hold a slot forever. */
+  get handshakeStepMs(): number {
+    return this.firstReceivedMs ?? this.startedMs;
   }
 
   /** Whether the client should have replaced the connection by now. */

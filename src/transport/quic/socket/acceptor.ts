@@ -3,6 +3,7 @@ import { CLOSE_CODES, type Clock, LIMITS, type Random, type SocketAddress, Token
 import { closedLocally } from '../../close-reasons.js';
 import type { CloseReason } from '../../connection.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
+import { handshakeQueue } from '../../handshake-queue.js';
 import type { Engine } from '../native.js';
 import type { TransportOptions } from '../options.js';
 import type { DatagramSocket } from './datagram-socket.js';
@@ -95,7 +96,8 @@ export class Acceptor {
       header.token.length === 0 ? undefined : this.tokens.open(header.token, host, port, header.dcid, clock.wallMs());
     if (proof !== undefined) {
       this.budget.refund(host);
-      if (!this.halfOpen.ensureSlot(host, nowMs)) return this.refuse();
+      const graceMs = handshakeQueue(clock).graceMs(options.handshakeTimeoutMs);
+      if (!this.halfOpen.ensureSlot(host, nowMs - graceMs)) return this.refuse();
       return { originalId: Buffer.from(proof), assignedId: Buffer.from(header.dcid) };
     }
     const { retryAboveHalfOpen } = options;
@@ -213,13 +215,16 @@ class HalfOpenConnections {
     return this.entries.size < this.max;
   }
 
-  /** Returns whether there is a slot for a client with a validated address, evicting an old handshake if necessary. */
-  ensureSlot(host: string, nowMs: number): boolean {
+  /**
+   * Returns whether there is a slot for a client with a validated address. If necessary, it evicts a handshake that has
+   * started by `startedByMs`.
+   */
+  ensureSlot(host: string, startedByMs: number): boolean {
     let ofHost = 0;
     for (const entry of this.entries.values()) if (entry.isValidated && entry.host === host) ofHost += 1;
     const isShareUsed = ofHost >= Math.max(1, Math.floor(this.max / 8));
     if (!isShareUsed && this.hasFreeSlot) return true;
-    const replaced = this.oldest(isShareUsed ? host : undefined, nowMs);
+    const replaced = this.oldest(isShareUsed ? host : undefined, startedByMs);
     replaced?.closeWith(
       closedLocally('local', CLOSE_CODES.EXCESSIVE_LOAD, 'the handshake was dropped to admit another', false),
     );
@@ -227,10 +232,10 @@ class HalfOpenConnections {
   }
 
   /** The oldest handshake, of `host` if given. Clients that have stopped sending are preferred. */
-  private oldest(host: string | undefined, nowMs: number): HalfOpenConnection | undefined {
+  private oldest(host: string | undefined, startedByMs: number): HalfOpenConnection | undefined {
     let oldest: HalfOpenConnection | undefined;
     for (const [connection, entry] of this.entries) {
-      if (nowMs - entry.startedMs < LIMITS.handshakeGraceMs) continue;
+      if (entry.startedMs > startedByMs) continue;
       if (host !== undefined && (entry.host !== host || !entry.isValidated)) continue;
       if (connection.isSilent) return connection;
       oldest ??= connection;

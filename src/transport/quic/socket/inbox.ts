@@ -1,4 +1,5 @@
 import { type Clock, FixedQueue, type LoopBudget } from '../../../base/index.js';
+import { DatagramBacklog, SOCKET_BATCH } from './backlog.js';
 import { freeMemory } from './datagram-socket.js';
 
 /**
@@ -20,6 +21,8 @@ import { freeMemory } from './datagram-socket.js';
 export class DatagramInbox<Connection extends { readonly peerQueue: PeerQueue }> {
   /** The queue shared by all connections whose peer is not authenticated yet. */
   readonly unauthenticated = new PeerQueue();
+  /** @internal */
+  readonly backlog: DatagramBacklog;
   private readonly clock: Clock;
   private readonly budget: LoopBudget;
   private readonly handle: DatagramHandler<Connection>;
@@ -43,6 +46,13 @@ export class DatagramInbox<Connection extends { readonly peerQueue: PeerQueue }>
     this.clock = clock;
     this.budget = budget;
     this.handle = handle;
+    this.backlog = new DatagramBacklog(clock);
+  }
+
+  /** Call it for every read from the socket, even if its datagrams are not added. @internal */
+  onRead(): void {
+    this.backlog.onRead();
+    if (!this.isScheduled) this.schedule();
   }
 
   /** The queue of a certificate, shared by all its connections. */
@@ -103,13 +113,14 @@ export class DatagramInbox<Connection extends { readonly peerQueue: PeerQueue }>
   /** Handles queued datagrams for a short time, so that the event loop soon returns to newly arriving ones. */
   private readonly endIteration = (): void => {
     const { waiting, clock } = this;
-    const hasMore = this.arrivedInIteration >= SOCKET_BATCH;
+    const hasUnread = this.backlog.onIterationEnd();
+    const hasMore = hasUnread || this.arrivedInIteration >= SOCKET_BATCH;
     this.isShortIteration = hasMore && this.shortIterations < SHORT_ITERATIONS_MAX;
     this.shortIterations = this.isShortIteration ? this.shortIterations + 1 : 0;
     this.isScheduled = false;
     this.arrivedInIteration = 0;
     this.iteration += 1;
-    if (this.isShortIteration) this.schedule();
+    if (this.isShortIteration || hasUnread) this.schedule();
     if (waiting.length === 0 || this.isShortIteration) return;
     const endMs = clock.nowMs() + this.budget.sliceMs('datagramBacklog');
     do {
@@ -118,7 +129,7 @@ export class DatagramInbox<Connection extends { readonly peerQueue: PeerQueue }>
       while (queue.datagrams.length > 0 && queue.spentMs < WAITING_PEER_MS) this.runNext(queue);
       if (queue.datagrams.length > 0) waiting.push(queue);
     } while (waiting.length > 0 && clock.nowMs() < endMs);
-    if (waiting.length > 0) this.schedule();
+    if (waiting.length > 0 && !this.isScheduled) this.schedule();
   };
 
   private runNext(queue: PeerQueue): void {
@@ -170,8 +181,6 @@ type DatagramHandler<Connection> = (
 /** How long one peer's queued datagrams are handled before moving on to the next peer. */
 const WAITING_PEER_MS = 0.5;
 const SHORT_ITERATIONS_MAX = 7;
-/** Node.js reads at most this many datagrams from a socket per event-loop iteration. */
-const SOCKET_BATCH = 32;
 /** More than a connection has in flight. Beyond it, the peer has to retransmit, as with a full socket buffer. */
 export const PEER_BYTES_MAX = 16 * 1024 * 1024;
 /** The approximate memory overhead of a datagram in Node.js. */
