@@ -49,6 +49,8 @@ export class MemberCalls {
   private hasUdpWorked = false;
   /** The member that the latest fallback probe was for, and when its ack arrived as a datagram after all. */
   private overdue: { readonly peer: NodeId; ackedMs: number } | undefined;
+  /** The addresses with which an exchange is running. A second one would transfer the same members. */
+  private readonly exchanging = new Set<string>();
   private running = 0;
   private isClosed = false;
 
@@ -61,12 +63,15 @@ export class MemberCalls {
     // When many nodes join together, most pings come from unknown ones, which gossip is about to introduce anyway.
     if (cause === 'unknownNode' && !this.options.channels.isAffordable({ address: to, role: 'worker', id: peer }))
       return;
-    if (!this.admit()) return;
+    const address = formatAddress(to);
+    if (this.exchanging.has(address) || !this.admit()) return;
+    this.exchanging.add(address);
     this.counters.exchanges += 1;
     void this.run(to, peer, (channel) => this.pushPull(channel), role).then((error) => {
+      this.exchanging.delete(address);
       if (error === undefined) return;
       this.counters.exchangesFailed += 1;
-      this.lastFailure = `${formatAddress(to)}: ${error.message}`;
+      this.lastFailure = `${address}: ${error.message}`;
     });
   }
 

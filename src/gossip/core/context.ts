@@ -9,6 +9,7 @@ import { MemberTable, stateName } from './member-table.js';
 import type { Alive, GossipMessage, MemberUpdate } from './messages.js';
 import type { GossipOptions } from './options.js';
 import { GossipOutbox } from './outbox.js';
+import { RoundPace } from './round-pace.js';
 
 /** State that the parts of one {@link GossipCore} share. */
 export class GossipContext {
@@ -22,6 +23,7 @@ export class GossipContext {
   readonly phi = new PhiAccrual();
   readonly outbox: GossipOutbox;
   readonly selfId: NodeId;
+  readonly roundPace: RoundPace;
   readonly selfSlot: number;
   readonly counters = {
     probes: 0,
@@ -67,6 +69,7 @@ export class GossipContext {
     this.table = new MemberTable(ids);
     this.awareness = new Awareness(options.awarenessMax);
     this.outbox = new GossipOutbox(options, this.broadcasts, self.id);
+    this.roundPace = new RoundPace(options);
     this.selfId = self.id;
     this.selfSlot = this.table.add(self);
     this.activeMs = nowMs;
@@ -86,6 +89,7 @@ export class GossipContext {
   advanceTime(nowMs: number, dueMs: number): void {
     const lateMs = nowMs - (dueMs + this.stalledMs);
     const isStall = lateMs > this.options.stallToleranceMs;
+    if (lateMs >= 0) this.roundPace.onDeadline(lateMs);
     if (isStall) {
       this.stalledMs = nowMs - this.activeMs;
       this.counters.stalls += 1;

@@ -74,7 +74,10 @@ export class Dissemination {
   private gossip(): void {
     const { context, picked } = this;
     const { options } = context;
-    context.gossipDueMs = context.activeMs + options.gossipIntervalMs;
+    const intervalMs = context.isLeaving
+      ? options.gossipIntervalMs
+      : context.roundPace.nextIntervalMs(context.activeMs);
+    context.gossipDueMs = context.activeMs + intervalMs;
     context.probeOrder.pick(options.gossipNodes, context.random, (slot) => this.shouldGetUpdates(slot), picked);
     for (const slot of picked) {
       const accusation = context.table.stateOf(slot) === STATE.dead ? this.membership.accusationOf(slot) : undefined;

@@ -267,7 +267,10 @@ export class GossipMembership {
     context.table.setAlive(slot, update);
     context.announce(update, state !== STATE.alive);
     this.reportPartition(this.partition.memberRecovered(update.id, context.table.liveCount));
-    if (state === STATE.suspect || state === STATE.dead) this.emit('recovered', slot);
+    if (state === STATE.suspect || state === STATE.dead) {
+      context.roundPace.onRefutation(context.activeMs);
+      this.emit('recovered', slot);
+    }
     if (state === STATE.left) this.emit('joined', slot);
     else if (!sameTags(known.tags, update.tags)) this.emit('tagsUpdated', slot);
   }

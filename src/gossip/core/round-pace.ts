@@ -1,0 +1,53 @@
+import { TokenBucket } from '../../base/index.js';
+import type { GossipOptions } from './options.js';
+
+/**
+ * Decides the time between rounds of gossip. Continuous gossip costs several times as much as an idle member. Where CPU time
+ * is short, that delays acks, which causes suspicions and refutations, and so more gossip.
+ *
+ * The rounds that a single failure needs run at full speed. Further ones are stretched, by at most `awarenessMax`, while the
+ * timers of this process are late or suspicions keep turning out false.
+ */
+export class RoundPace {
+  private readonly options: GossipOptions;
+  private readonly quickRounds = new TokenBucket(QUICK_ROUNDS_PER_S, QUICK_ROUNDS);
+  /** A moving average. */
+  private lagMs = 0;
+  private refutations = { count: 0, atMs: 0 };
+
+  constructor(options: GossipOptions) {
+    this.options = options;
+  }
+
+  /** This process has met a deadline this late. */
+  onDeadline(lateMs: number): void {
+    this.lagMs += LAG_WEIGHT * (Math.min(lateMs, this.options.stallToleranceMs) - this.lagMs);
+  }
+
+  /** Another member was suspected or declared dead, but is alive. */
+  onRefutation(nowMs: number): void {
+    const count = Math.min(this.recentRefutations(nowMs) + 1, this.options.awarenessMax);
+    this.refutations = { count, atMs: nowMs };
+  }
+
+  /** Call it once per round. */
+  nextIntervalMs(nowMs: number): number {
+    const { gossipIntervalMs, awarenessMax } = this.options;
+    if (this.quickRounds.take(nowMs)) return gossipIntervalMs;
+    const factor = Math.max(1, this.lagMs / USUAL_LAG_MS, this.recentRefutations(nowMs));
+    return gossipIntervalMs * Math.min(factor, awarenessMax);
+  }
+
+  private recentRefutations(nowMs: number): number {
+    const { count, atMs } = this.refutations;
+    return count / 2 ** (Math.max(0, nowMs - atMs) / REFUTATION_HALF_LIFE_MS);
+  }
+}
+
+const QUICK_ROUNDS = 4;
+const QUICK_ROUNDS_PER_S = 0.1;
+/** Timers on an idle machine are 1 to 2 ms late. */
+const USUAL_LAG_MS = 4;
+/** The weight of a new sample, as in TCP's estimate of the round-trip time. */
+const LAG_WEIGHT = 1 / 8;
+const REFUTATION_HALF_LIFE_MS = 15_000;
