@@ -55,6 +55,8 @@ export interface CallOptions {
    * @internal
    */
   readonly onCarrier?: ((carrier: Carrier) => void) | undefined;
+  /** An error with this reason answers the caller's question, so the channel does not retry it. @internal */
+  readonly expectedReason?: string | undefined;
   /**
    * For a stream whose reader may stall: pauses the handler instead of leaving its replies unread. Those would fill the QUIC
    * connection's window and block its other streams. Each pause costs a round trip.

@@ -303,7 +303,7 @@ class DirectorProbeRace {
     // lease.
     const call = { priority: 'control', timeoutMs, signal: this.ended.signal, waitForReady: false } as const;
     try {
-      await channels.ask(anyDirectorAt(address), READY, {}, call);
+      await channels.ask(anyDirectorAt(address), READY, {}, { expectedReason: 'NO_LEADER', ...call });
     } catch (thrown) {
       const error = RpcError.from(thrown);
       // A director of an earlier version does not know the method. The error still shows that it is up.

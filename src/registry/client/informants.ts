@@ -4,6 +4,8 @@ import { type ChannelPool, type ChannelTarget, methodRef } from '../../rpc/index
 
 export interface InformantsDependencies {
   readonly channels: ChannelPool;
+  /** Present if the node takes part in gossip. */
+  readonly gossipedDirectors?: unknown;
   readonly clock: Clock;
   readonly random: Random;
 }
@@ -43,11 +45,13 @@ export class Informants {
   }
 
   private choose(nodes: readonly ChannelTarget[]): ChannelTarget[] {
-    const { channels, random } = this.deps;
+    const { channels, random, gossipedDirectors } = this.deps;
+    // Gossip soon tells its members what the others know, so a few of them are enough, whatever the size of the cluster.
+    if (gossipedDirectors !== undefined && random.float() * nodes.length >= ASKING_MEMBERS) return [];
     const hasAnswered = ({ address }: ChannelTarget): boolean => this.answers.has(formatAddress(address));
     const kept = this.queries % QUERIES_PER_CHOICE === 0 ? [] : nodes.filter(hasAnswered).slice(0, ASKED_MAX);
     const others = nodes.filter((node) => !kept.includes(node));
-    return [...kept, ...sample(others, ASKED_MAX - kept.length, random).filter((node) => channels.isAffordable(node))];
+    return [...kept, ...sample(others, ASKED_MAX - kept.length, random)].filter((node) => channels.isAffordable(node));
   }
 
   private async query(node: ChannelTarget): Promise<void> {
@@ -69,5 +73,6 @@ const BACKOFF = { baseMs: 500, maxMs: 4_000 };
 const QUERIES_PER_CHOICE = 6;
 /** With two, one that has failed or knows nothing costs no second attempt. More would cost a large cluster many calls. */
 const ASKED_MAX = 2;
+const ASKING_MEMBERS = 4;
 /** All addresses are tried, so a hostile worker must not be able to supply thousands. */
 const REPORTED_MAX = 16;

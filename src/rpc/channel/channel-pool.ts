@@ -70,7 +70,7 @@ export class ChannelPool {
     return (this.channels.get(keyOf(target))?.users ?? 0) > 0;
   }
 
-  /** Whether to make a call that the node could do without. While peers answer slowly, it is not worth a handshake. @internal */
+  /** Whether to make a call that the node could do without. While peers answer slowly, it would add to their load. @internal */
   isAffordable(target: ChannelTarget): boolean {
     const { channel, release } = this.acquire(target);
     release();

@@ -159,13 +159,15 @@ export class ConnectionManager implements ConnectionOwner {
       if (this.suspect !== undefined && this.state === 'idle') this.startNow(); // Its calls wait for a new connection.
       return;
     }
-    const { clock, silenceMs } = options;
+    const { clock } = options;
+    const patienceMs = this.dialer.patienceMs(options.target.address);
+    const silenceMs = Math.max(options.silenceMs, patienceMs);
     this.closeSuspect(this.suspect);
     this.current = undefined;
     this.suspect = new SuspectConnection(current, sinceMs, clock, silenceMs, (suspect) => this.closeSuspect(suspect));
     this.timer?.cancel();
     current.probes.ping(() => this.onSilenceEnded(current, sinceMs));
-    const delayMs = sinceMs + this.dialer.patienceMs(options.target.address) - clock.nowMs();
+    const delayMs = sinceMs + patienceMs - clock.nowMs();
     if (dialing === undefined && delayMs > 0) this.schedule(() => this.dial(), delayMs);
     else if (dialing === undefined) this.dial();
     this.setState('connecting');
@@ -359,8 +361,8 @@ export class ConnectionManager implements ConnectionOwner {
       target,
       endpoint === this.options.endpoint ? 'main' : 'bulk',
     );
-    connection.connect(target.address, (patienceMs) =>
-      connectToHost(this.options, endpoint, { patienceMs, ...target }, connection, this.lastPeer?.host),
+    connection.connect(target.address, (pace) =>
+      connectToHost(this.options, endpoint, { ...pace, ...target }, connection, this.lastPeer?.host),
     );
     return connection;
   }
@@ -494,10 +496,10 @@ export class ConnectionManager implements ConnectionOwner {
    * answer, a slow peer looks the same, so the limit doubles with each abandoned handshake.
    */
   private isOverdue({ dial, state, heardMs }: ClientConnection): boolean {
-    const { clock, reconnect, silenceMs } = this.options;
+    const { clock, reconnect, silenceMs, target } = this.options;
     const nowMs = clock.nowMs();
     // Only the hello is missing, which the transport's handshake timeout does not cover.
-    if (state === 'open') return nowMs - heardMs >= silenceMs;
+    if (state === 'open') return nowMs - heardMs >= silenceMs + this.dialer.patienceMs(target.address);
     if (dial === undefined || dial.isAnswered || nowMs < dial.overdueMs) return false;
     const longestMs = Math.max(HANDSHAKE_MS, reconnect.maxMs);
     return nowMs - heardMs >= Math.min(HANDSHAKE_MS * 2 ** this.attempt, longestMs);

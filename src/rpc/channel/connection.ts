@@ -53,7 +53,8 @@ import {
 import { DIALECT, type Dialect } from '../wire/marks.js';
 import { decodeMessage, type EncodedMessage, encodedBytes, encodeMessage } from '../wire/message.js';
 import { CallTable, ClientCall, type InFlightCall, watchSignals } from './call.js';
-import { Dial, type Dialer } from './dialer.js';
+import { Dial, type StartHandshake } from './dial.js';
+import type { Dialer } from './dialer.js';
 import { type ClientLane, type ClientLaneOwner, ClientLanes, ReplyStream } from './lane.js';
 import type { ChannelOptions } from './options.js';
 import { TimestampClock } from './timestamp-clock.js';
@@ -147,9 +148,9 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
   }
 
   /** Calls `startHandshake` when the dialer allows it. */
-  connect(address: SocketAddress, startHandshake: (patienceMs: number) => Connection): void {
-    this.dial = new Dial(address, (patienceMs) => {
-      this.connection = startHandshake(patienceMs);
+  connect(address: SocketAddress, startHandshake: StartHandshake): void {
+    this.dial = new Dial(address, (pace) => {
+      this.connection = startHandshake(pace);
       return this.connection;
     });
     this.owner.dialer.add(this.dial);

@@ -1,6 +1,8 @@
 import { DeadlineTimer, formatAddress, type SocketAddress, showsSlowPeer } from '../../base/index.js';
-import type { CloseReason, Connection } from '../../transport/index.js';
-import { PACE_RETENTION_MS, type PaceOptions, PeerPace } from './peer-pace.js';
+import type { CloseReason } from '../../transport/index.js';
+import type { Dial } from './dial.js';
+import { type PaceOptions, PeerPace } from './peer-pace.js';
+import { DELAY_RETENTION_MS, RecentDelay } from './recent-delay.js';
 
 /**
  * Decides when the outbound handshakes of a node start. A handshake costs both sides as much as many calls, so callers
@@ -21,14 +23,19 @@ export class Dialer {
   private readonly waiting = new Set<Dial>();
   /** The handshakes that count against the limit. */
   private readonly counted = new Set<Dial>();
+  private latestAnswer: { readonly peer?: DialedPeer; readonly delay: RecentDelay };
+  /** That of the latest answer from another peer. */
+  private previousDelay: RecentDelay;
   private spareAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: PaceOptions) {
     this.options = options;
+    this.previousDelay = new RecentDelay(options.clock);
+    this.latestAnswer = { delay: this.previousDelay };
     this.timer = new DeadlineTimer(options.clock, () => this.admit());
   }
 
-  /** Whether recent answers were quick enough to allow a handshake that the node could do without. */
+  /** Whether recent answers were quick enough to allow calls that the node could do without. */
   get hasSpareTime(): boolean {
     return this.options.clock.nowMs() >= this.spareAtMs;
   }
@@ -40,14 +47,19 @@ export class Dialer {
 
   /** The peer has completed a handshake or ended a silence after `delayMs`. */
   onAnswer(address: SocketAddress, delayMs: number): void {
-    const pauseMs = Math.min(delayMs / OPTIONAL_SHARE, OPTIONAL_PAUSE_MS_MAX);
-    this.spareAtMs = Math.max(this.spareAtMs, this.options.clock.nowMs() + pauseMs);
-    this.peerAt(address).pace.onAnswer(delayMs);
+    const { clock } = this.options;
+    const peer = this.peerAt(address);
+    if (peer !== this.latestAnswer.peer) this.previousDelay = this.latestAnswer.delay;
+    this.latestAnswer = { peer, delay: new RecentDelay(clock) };
+    this.latestAnswer.delay.add(delayMs);
+    const pauseMs = Math.min(this.nodeDelayMs() / OPTIONAL_SHARE, OPTIONAL_PAUSE_MS_MAX);
+    this.spareAtMs = Math.max(this.spareAtMs, clock.nowMs() + pauseMs);
+    peer.pace.onAnswer(delayMs);
   }
 
   /** The process at an address is gone, and its failures and delays say nothing about its successor. */
   forget(address: SocketAddress): void {
-    this.peerAt(address).pace = new PeerPace(this.options);
+    this.peerAt(address).pace = new PeerPace(this.options, this.nodeDelayMs);
   }
 
   /** Starts a dial now or later. Its owner must call {@link end}. */
@@ -71,6 +83,12 @@ export class Dialer {
     this.admit();
   }
 
+  /**
+   * The delay that the last two peers to answer have in common. One late answer may be due to a lost packet or a slow peer,
+   * but two suggest that this node or the whole cluster is slow.
+   */
+  private readonly nodeDelayMs = (): number => Math.min(this.latestAnswer.delay.ms, this.previousDelay.ms);
+
   private admit(): void {
     const nowMs = this.options.clock.nowMs();
     for (const dial of this.counted) if (dial.overdueMs <= nowMs) this.counted.delete(dial);
@@ -80,60 +98,36 @@ export class Dialer {
         return;
       }
       const peer = this.peerAt(dial.address);
-      const dueMs = Math.max(peer.pace.retryAtMs, blocksUntilMs(peer.latest, nowMs));
+      const dueMs = Math.max(peer.pace.retryAtMs, peer.latest?.blocksPeerUntilMs(nowMs) ?? nowMs);
       if (dueMs > nowMs) this.timer.fireBy(dueMs, nowMs);
-      else this.start(dial, peer, nowMs);
+      else this.start(dial, peer);
     }
   }
 
-  private start(dial: Dial, peer: DialedPeer, nowMs: number): void {
+  private start(dial: Dial, peer: DialedPeer): void {
     this.waiting.delete(dial);
     this.counted.add(dial);
     peer.latest = dial;
-    dial.start(nowMs, peer.pace.patienceMs);
+    dial.start(this.options.clock, peer.pace);
   }
 
   private peerAt(address: SocketAddress): DialedPeer {
     const key = formatAddress(address);
     const { peers } = this;
     const nowMs = this.options.clock.nowMs();
-    const peer = peers.get(key) ?? { pace: new PeerPace(this.options), latest: undefined, usedMs: nowMs };
+    const peer = peers.get(key) ?? {
+      pace: new PeerPace(this.options, this.nodeDelayMs),
+      latest: undefined,
+      usedMs: nowMs,
+    };
     peer.usedMs = nowMs;
     peers.delete(key);
     peers.set(key, peer);
     for (const [oldest, { usedMs }] of peers) {
-      if (nowMs - usedMs < PACE_RETENTION_MS) break;
+      if (nowMs - usedMs < DELAY_RETENTION_MS) break;
       peers.delete(oldest);
     }
     return peer;
-  }
-}
-
-/** One attempt to connect, from its wait in the {@link Dialer} to the end of its handshake. */
-export class Dial {
-  readonly address: SocketAddress;
-  /** Both are `Infinity` while the dial waits. */
-  startedMs = Number.POSITIVE_INFINITY;
-  overdueMs = Number.POSITIVE_INFINITY;
-  isEnded = false;
-  private readonly connect: (patienceMs: number) => Connection;
-  private handshake: Connection | undefined;
-
-  /** @param connect starts the handshake; see `ConnectTarget.patienceMs` */
-  constructor(address: SocketAddress, connect: Dial['connect']) {
-    this.address = address;
-    this.connect = connect;
-  }
-
-  /** See `Connection.isAnswered`. */
-  get isAnswered(): boolean {
-    return this.handshake?.isAnswered === true;
-  }
-
-  start(nowMs: number, patienceMs: number): void {
-    this.startedMs = nowMs;
-    this.overdueMs = nowMs + patienceMs + OVERDUE_MS;
-    this.handshake = this.connect(patienceMs);
   }
 }
 
@@ -144,16 +138,8 @@ interface DialedPeer {
   usedMs: number;
 }
 
-/** An answered handshake blocks until it ends. It is checked again, because its peer may die. */
-function blocksUntilMs(running: Dial | undefined, nowMs: number): number {
-  if (running === undefined) return nowMs;
-  return running.isAnswered ? nowMs + OVERDUE_MS : running.overdueMs;
-}
-
 /** More concurrent handshakes would only delay each other, and the node's calls. */
 export const HANDSHAKES_MAX = 64;
-/** Longer than a round trip on any terrestrial path. */
-const OVERDUE_MS = 500;
 /** The share of its time that a node may spend waiting for optional handshakes. */
-const OPTIONAL_SHARE = 0.1;
-const OPTIONAL_PAUSE_MS_MAX = 5_000;
+const OPTIONAL_SHARE = 0.05;
+const OPTIONAL_PAUSE_MS_MAX = 30_000;

@@ -69,7 +69,7 @@ export class RetriedCall implements Settle {
     const idempotent = isIdempotent(method, options);
     // Without `waitForReady`, the call fails fast during an outage.
     const pauseMs =
-      error.reason === 'NOT_CONNECTED'
+      error.reason === 'NOT_CONNECTED' || error.reason === options?.expectedReason
         ? undefined
         : this.attempts.retryDelayMs(error, idempotent, clock.nowMs(), random);
     if (pauseMs === undefined) {

@@ -85,9 +85,9 @@ export class CompleteRpcChannel implements Caller {
     return this.connections.current?.lanes?.hasPendingFrame === true;
   }
 
-  /** Whether a call would start no handshake, or the node has spare time for one. @internal */
+  /** Whether the node has spare time for a call that it could do without. @internal */
   get isAffordable(): boolean {
-    return this.state === 'ready' || this.state === 'connecting' || this.connections.dialer.hasSpareTime;
+    return this.connections.dialer.hasSpareTime;
   }
 
   /** Whether the peer accepts no new calls. */

@@ -1,4 +1,4 @@
-import { Dial } from '../../../src/rpc/channel/dialer.js';
+import { Dial } from '../../../src/rpc/channel/dial.js';
 import { PeerPace } from '../../../src/rpc/channel/peer-pace.js';
 import { ProtocolRace } from '../../../src/transport/fallback/protocol-race.js';
 import { type Mutant, replace, replaceGetter } from '../mutation.js';

@@ -1,0 +1,49 @@
+import type { Clock, SocketAddress } from '../../base/index.js';
+import type { Connection, ConnectTarget } from '../../transport/index.js';
+import type { PeerPace } from './peer-pace.js';
+
+/** One attempt to connect, from its wait in the `Dialer` to the end of its handshake. */
+export class Dial {
+  readonly address: SocketAddress;
+  /** Both are `Infinity` while the dial waits. */
+  startedMs = Number.POSITIVE_INFINITY;
+  overdueMs = Number.POSITIVE_INFINITY;
+  isEnded = false;
+  private readonly startHandshake: StartHandshake;
+  private handshake: Connection | undefined;
+
+  constructor(address: SocketAddress, startHandshake: StartHandshake) {
+    this.address = address;
+    this.startHandshake = startHandshake;
+  }
+
+  /** See `Connection.isAnswered`. */
+  get isAnswered(): boolean {
+    return this.handshake?.isAnswered === true;
+  }
+
+  /**
+   * The first handshake with a slow peer fails at its timeout, so that callers get an error. The next one keeps its place in
+   * the peer's queue for longer. Unlike a longer backoff, that does not delay the connection when the peer recovers.
+   */
+  start(clock: Clock, { patienceMs, isBehind }: PeerPace): void {
+    this.startedMs = clock.nowMs();
+    this.overdueMs = this.startedMs + patienceMs + OVERDUE_MS;
+    const isWorthWaiting = (): boolean => isBehind && this.isAnswered && clock.nowMs() - this.startedMs < WAIT_MS_MAX;
+    this.handshake = this.startHandshake({ patienceMs: Math.min(patienceMs, FALLBACK_DELAY_MS_MAX), isWorthWaiting });
+  }
+
+  /** Until when other dials to the peer wait. An answered handshake is checked again then, because the peer may die. */
+  blocksPeerUntilMs(nowMs: number): number {
+    return this.isAnswered ? nowMs + OVERDUE_MS : this.overdueMs;
+  }
+}
+
+export type StartHandshake = (pace: Pick<ConnectTarget, 'patienceMs' | 'isWorthWaiting'>) => Connection;
+
+/** Longer than a round trip on any terrestrial path. */
+const OVERDUE_MS = 500;
+/** The fallback must get its turn before the handshake times out. */
+const FALLBACK_DELAY_MS_MAX = 2_500;
+/** After this time, QUIC retransmits too rarely for a handshake to recover from a loss. */
+const WAIT_MS_MAX = 16_000;
