@@ -28,6 +28,7 @@ export const CALL_OPTIONS = new OptionReader('INPUT_INVALID', {
   context: { expected: 'the context of a handler', parse: (value) => (isObject(value) ? value : undefined) },
   onHeaders: { expected: OPTION.callback.expected, parse: parseHeadersCallback },
   onCarrier: OPTION.callback,
+  expectedReason: { expected: 'a reason', parse: (value) => (typeof value === 'string' ? value : undefined) },
   pausesHandler: OPTION.flag,
   isTimeoutUntrusted: OPTION.flag,
   ownerSignal: { expected: OPTION.signal.expected, parse: (value) => value },
