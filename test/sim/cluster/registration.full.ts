@@ -89,7 +89,8 @@ describe('a worker’s registration, in virtual time', () => {
     await cluster.director();
     const first = cluster.worker('w1');
     await cluster.until(() => first.registered);
-    await cluster.clock.advance(10_000);
+    // Between two rounds of renewals. One that is in flight at the kill counts as a sign of life.
+    await cluster.clock.advance(10_500);
     cluster.kill(first);
     const second = cluster.worker('w1');
     await cluster.until(() => second.registered, 1_600);

@@ -129,6 +129,31 @@ describe('a pool of channels', () => {
     expect(world.opened[0]?.counters.connects).to.equal(2);
   });
 
+  it('returns to a silent connection that answers its ping, and then waits longer before it dials', async () => {
+    const world = new World();
+    const { endpoint, target } = world.node('d1');
+    const { channel } = world.pool.acquire(target);
+    await world.run(channel.unary(SAY, 'a'));
+    const connect = world.endpoint.connect.bind(world.endpoint);
+    let dials = 0;
+    world.endpoint.connect = (to, handler) => {
+      dials += 1;
+      return connect({ ...to, earlyData: false }, handler);
+    };
+    for (const expectedDials of [1, 1]) {
+      const sinceMs = world.clock.nowMs();
+      world.network.cut(world.endpoint.address, endpoint.address);
+      await world.clock.advance(1_000);
+      channel.onSilence(sinceMs);
+      const waiting = channel.unary(SAY, 'b');
+      await world.clock.advance(100);
+      world.network.heal(world.endpoint.address, endpoint.address);
+      expect(await world.run(waiting)).to.equal('b');
+      await world.clock.advance(500);
+      expect([dials, world.opened[0]?.counters.connects]).to.deep.equal([expectedDials, 1]);
+    }
+  });
+
   it('keeps a connection over which another user receives from the node', async () => {
     const world = new World();
     const { target } = world.node('d1');

@@ -1,0 +1,96 @@
+import { expect } from 'chai';
+import { Prng, SLOW_TCP_PEER } from '../../../../src/base/index.js';
+import { Dial, type StartHandshake } from '../../../../src/rpc/channel/dial.js';
+import { Dialer, HANDSHAKES_MAX } from '../../../../src/rpc/index.js';
+import { SimulatedClock } from '../../../../src/testing/index.js';
+import { closedLocally } from '../../../../src/transport/close-reasons.js';
+import type { Connection } from '../../../../src/transport/index.js';
+
+const REFUSED = closedLocally('transport', 0, 'refused', false);
+const TOO_SLOW = closedLocally('timeout', 0, SLOW_TCP_PEER, false);
+const at = (port: number) => ({ host: '10.0.0.1', port });
+
+describe('the dialer of a node', () => {
+  let clock: SimulatedClock;
+  let dialer: Dialer;
+  let started: Map<Dial, Parameters<StartHandshake>[0]>;
+  beforeEach(() => {
+    clock = new SimulatedClock();
+    dialer = new Dialer({ clock, random: new Prng('dialer'), backoffMsMax: 5_000 });
+    started = new Map();
+  });
+
+  function dial(port: number, handshake = { isAnswered: false }): Dial {
+    const added: Dial = new Dial(at(port), (pace) => {
+      started.set(added, pace);
+      return handshake as Connection;
+    });
+    dialer.add(added);
+    return added;
+  }
+
+  it('runs one handshake with a slow peer at a time, without delaying other peers', async () => {
+    const [first, second, , other] = [dial(1, { isAnswered: true }), dial(1), dial(1), dial(2)];
+    await clock.advance(4_000);
+    expect([...started.keys()]).to.have.ordered.members([first, other]);
+    dialer.end(first);
+    expect([...started.keys()]).to.have.ordered.members([first, other, second]);
+  });
+
+  it('does not wait long behind a handshake that may be lost', async () => {
+    const [first, second] = [dial(1), dial(1)];
+    await clock.advance(1_000);
+    expect(second.startedMs - first.startedMs).to.equal(500);
+  });
+
+  it('never starts a dial that has ended while it waited', async () => {
+    const [first, second] = [dial(1), dial(1)];
+    dialer.end(second, REFUSED);
+    dialer.end(first);
+    await clock.advance(1_000);
+    expect(started.has(second)).to.equal(false);
+  });
+
+  it('limits concurrent handshakes, but not for as long as peers are paused', async () => {
+    for (let port = 1; port <= HANDSHAKES_MAX + 10; port += 1) dial(port, { isAnswered: true });
+    expect(started.size).to.equal(HANDSHAKES_MAX);
+    await clock.advance(501);
+    expect(started.size).to.equal(HANDSHAKES_MAX + 10);
+  });
+
+  it('makes all callers of an absent peer share one backoff', async () => {
+    for (let step = 0; step < 200; step += 1) {
+      dial(1);
+      for (const each of [...started.keys()]) dialer.end(each, REFUSED);
+      await clock.advance(10);
+    }
+    expect(started.size).to.be.within(10, 21);
+  });
+
+  it('extends only a repeated handshake with a slow peer, while that is there, and not forever', async () => {
+    const handshake = { isAnswered: true };
+    const first = dial(1, handshake);
+    expect(started.get(first)?.isWorthWaiting?.()).to.equal(false);
+    dialer.end(first, TOO_SLOW);
+    const second = dial(1, handshake);
+    await clock.advance(6_000);
+    const isWorthWaiting = started.get(second)!.isWorthWaiting!;
+    expect(isWorthWaiting()).to.equal(true);
+    handshake.isAnswered = false;
+    expect(isWorthWaiting()).to.equal(false);
+    handshake.isAnswered = true;
+    await clock.advance(12_000);
+    expect(isWorthWaiting()).to.equal(false);
+  });
+
+  it('attributes late answers of one peer to that peer, and those of two to all, for a while', async () => {
+    const state = () => [dialer.patienceMs(at(1)), dialer.patienceMs(at(3)), dialer.hasSpareTime];
+    dialer.onAnswer(at(1), 2_000);
+    dialer.onAnswer(at(1), 2_000);
+    expect(state()).to.deep.equal([4_000, 0, true]);
+    dialer.onAnswer(at(2), 1_000);
+    expect(state()).to.deep.equal([4_000, 2_000, false]);
+    await clock.advance(90_000);
+    expect(state()).to.deep.equal([62.5, 31.25, true]);
+  });
+});
