@@ -36,6 +36,7 @@ export async function untilHealthy(
   }
 }
 
-const LIMIT_MS = 120_000;
+/** On two slow cores, 100 processes need a minute or two just to load their modules. */
+const LIMIT_MS = 300_000;
 const CHECK_INTERVAL_MS = 100;
 const STATUS_INTERVAL_MS = 5_000;
