@@ -68,7 +68,7 @@ export const LIMITS = {
   initialDatagramBytesMin: 1_200,
   /** Bytes sent to an unvalidated address per byte received (RFC 9000, section 8.1). */
   amplificationFactor: 3,
-  /** Time before an unfinished handshake can be evicted by a new one. */
+  /** Time before an unfinished handshake can be evicted by a new one, unless the node is overloaded. */
   handshakeGraceMs: 250,
   /** Default UDP payload size. It fits an Ethernet frame with tunnel headers. */
   datagramBytesWan: 1_350,

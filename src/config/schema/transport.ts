@@ -46,7 +46,15 @@ export const transportSchema = v.strictObject({
       },
     ),
   ),
-  handshakeTimeoutMs: v.optional(duration({ min: 100, max: 60_000 }, { what: 'Handshake timeout.' }), 5_000),
+  handshakeTimeoutMs: v.optional(
+    duration(
+      { min: 100, max: 60_000 },
+      {
+        what: 'Time without progress after which a handshake fails. An overloaded node, and a repeated attempt to reach one, get more time.',
+      },
+    ),
+    5_000,
+  ),
   datagramBytesMax: v.optional(
     sizeOr(
       ['auto'],
