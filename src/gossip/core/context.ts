@@ -118,12 +118,18 @@ export class GossipContext {
     return this.seq;
   }
 
-  /** Queues an update for other members. The next round of gossip is at most one `gossipIntervalMs` away. */
+  /** Queues an update for other members, and schedules a round of gossip unless one is pending. */
   announce(update: MemberUpdate, isCritical: boolean): void {
     this.broadcasts.put(update, isCritical);
     if (this.gossipDueMs <= this.activeMs) {
       this.gossipDueMs = this.activeMs + this.random.float() * this.options.gossipIntervalMs;
     }
+  }
+
+  /** A refutation races with the timeout of its suspicion, so it does not wait for a stretched round. */
+  onRefutation(member: NodeId): void {
+    this.roundPace.onRefutation(member, this.activeMs);
+    this.gossipDueMs = Math.min(this.gossipDueMs, this.activeMs + this.options.gossipIntervalMs);
   }
 
   /** Sends a datagram to a member at its known address. */

@@ -268,7 +268,7 @@ export class GossipMembership {
     context.announce(update, state !== STATE.alive);
     this.reportPartition(this.partition.memberRecovered(update.id, context.table.liveCount));
     if (state === STATE.suspect || state === STATE.dead) {
-      context.roundPace.onRefutation(context.activeMs);
+      context.onRefutation(update.id);
       this.emit('recovered', slot);
     }
     if (state === STATE.left) this.emit('joined', slot);

@@ -1,4 +1,4 @@
-import { TokenBucket } from '../../base/index.js';
+import { type NodeId, TokenBucket } from '../../base/index.js';
 import type { GossipOptions } from './options.js';
 
 /**
@@ -6,13 +6,15 @@ import type { GossipOptions } from './options.js';
  * is short, that delays acks, which causes suspicions and refutations, and so more gossip.
  *
  * The rounds that a single failure needs run at full speed. Further ones are stretched, by at most `awarenessMax`, while the
- * timers of this process are late or suspicions keep turning out false.
+ * timers of this process are late or the same members refute suspicions again and again.
  */
 export class RoundPace {
   private readonly options: GossipOptions;
   private readonly quickRounds = new TokenBucket(QUICK_ROUNDS_PER_S, QUICK_ROUNDS);
   /** A moving average. */
   private lagMs = 0;
+  /** The members that have refuted last. Packet loss hits members at random, but slowness hits the same ones. */
+  private refuters: readonly NodeId[] = [];
   private refutations = { count: 0, atMs: 0 };
 
   constructor(options: GossipOptions) {
@@ -21,11 +23,17 @@ export class RoundPace {
 
   /** This process has met a deadline this late. */
   onDeadline(lateMs: number): void {
-    this.lagMs += LAG_WEIGHT * (Math.min(lateMs, this.options.stallToleranceMs) - this.lagMs);
+    this.lagMs += LAG_WEIGHT * (Math.min(lateMs, LAG_MS_MAX) - this.lagMs);
   }
 
   /** Another member was suspected or declared dead, but is alive. */
-  onRefutation(nowMs: number): void {
+  onRefutation(member: NodeId, nowMs: number): void {
+    const isRepeated = this.refuters.includes(member);
+    this.refuters = [member, ...this.refuters.filter((other) => other !== member)].slice(0, REFUTERS_MAX);
+    if (!isRepeated) {
+      this.refutations = { count: this.recentRefutations(nowMs) / 2, atMs: nowMs };
+      return;
+    }
     const count = Math.min(this.recentRefutations(nowMs) + 1, this.options.awarenessMax);
     this.refutations = { count, atMs: nowMs };
   }
@@ -50,4 +58,8 @@ const QUICK_ROUNDS_PER_S = 0.1;
 const USUAL_LAG_MS = 4;
 /** The weight of a new sample, as in TCP's estimate of the round-trip time. */
 const LAG_WEIGHT = 1 / 8;
+/** A single pause must not look like starvation. */
+const LAG_MS_MAX = 50;
+/** All directors of a large cluster. */
+const REFUTERS_MAX = 5;
 const REFUTATION_HALF_LIFE_MS = 15_000;
