@@ -69,7 +69,7 @@ export class ClientHandshake implements MemoryHandshake {
     this.server = ticket.server;
     connection.transmit([{ type: 'finished' }]);
     this.timer.cancel();
-    if (connection.protocol === 'tcp') this.timer = this.startTimeout();
+    if (connection.endpoint.stack.protocol === 'tcp') this.timer = this.startTimeout();
     else this.open();
   }
 
@@ -158,7 +158,7 @@ export class ServerHandshake implements MemoryHandshake {
     if (frame.type !== 'finished' || this.confirmed) return;
     const { connection } = this;
     this.confirmed = true;
-    if (connection.protocol === 'tcp') connection.transmit([{ type: 'finished' }]);
+    if (connection.endpoint.stack.protocol === 'tcp') connection.transmit([{ type: 'finished' }]);
     if (connection.state === 'connecting') this.open();
   }
 

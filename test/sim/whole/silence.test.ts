@@ -58,8 +58,10 @@ describe('nodes detect and log, in virtual time', () => {
     const { world, says } = await started();
     const leader = world.leader as DirectorMachine;
     const followers = world.directors.filter((director) => director !== leader);
-    for (const follower of followers) follower.pause();
     leader.kill();
+    // A message that arrived during the pause would restart the election timeout.
+    await world.run(50);
+    for (const follower of followers) follower.pause();
     // The log counts the pause from the end of the election timeout, which is random.
     await world.run(3_000);
     for (const follower of followers) follower.resume();

@@ -135,12 +135,15 @@ describe('a pool of channels', () => {
     const { channel } = world.pool.acquire(target);
     await world.run(channel.unary(SAY, 'a'));
     const connect = world.endpoint.connect.bind(world.endpoint);
+    // New handshakes get no answer, as in the queue of a slow peer.
+    const unreachable = world.node('d2').endpoint;
+    world.network.cut(world.endpoint.address, unreachable.address);
     let dials = 0;
     world.endpoint.connect = (to, handler) => {
       dials += 1;
-      return connect({ ...to, earlyData: false }, handler);
+      return connect({ ...to, address: unreachable.address }, handler);
     };
-    for (const expectedDials of [1, 1]) {
+    for (let silence = 0; silence < 2; silence += 1) {
       const sinceMs = world.clock.nowMs();
       world.network.cut(world.endpoint.address, endpoint.address);
       await world.clock.advance(1_000);
@@ -150,7 +153,7 @@ describe('a pool of channels', () => {
       world.network.heal(world.endpoint.address, endpoint.address);
       expect(await world.run(waiting)).to.equal('b');
       await world.clock.advance(500);
-      expect([dials, world.opened[0]?.counters.connects]).to.deep.equal([expectedDials, 1]);
+      expect([dials, world.opened[0]?.counters.connects]).to.deep.equal([1, 1]);
     }
   });
 
