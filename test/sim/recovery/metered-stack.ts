@@ -84,17 +84,23 @@ export class MeteredStack implements ProtocolStack {
     const { process, prices } = this;
     const { handshakeTimeoutMs } = client.endpoint.options;
     const queue = handshakeQueue(process.sliceClock);
-    const drop = (): void => {
-      queue.delete(start);
-      if (client.other?.state === 'connecting') client.other.close(CLOSE_CODES.NONE, 'the handshake has timed out');
-    };
-    let timeout = process.setTimer(handshakeTimeoutMs, drop);
+    let sinceMs = process.nowMs();
+    let isQueued = true;
     const start = (): void => {
+      isQueued = false;
+      if (this.protocol === 'quic') sinceMs = process.nowMs();
       process.compute(prices.answerMs - prices.packetMs, read);
-      if (this.protocol === 'tcp') return;
-      timeout.cancel();
-      timeout = process.setTimer(handshakeTimeoutMs, drop);
     };
+    const checkTimeout = (): void => {
+      if (!isQueued && client.other?.state !== 'connecting') return;
+      if (process.nowMs() - sinceMs <= queue.timeoutMs(handshakeTimeoutMs)) {
+        process.setTimer(HOUSEKEEPING_MS, checkTimeout);
+        return;
+      }
+      queue.delete(start);
+      client.other?.close(CLOSE_CODES.NONE, 'the handshake has timed out');
+    };
+    process.setTimer(handshakeTimeoutMs, checkTimeout);
     queue.add(start, handshakeTimeoutMs);
   }
 
@@ -145,3 +151,6 @@ interface HandshakeStep {
   readonly cpuMs: number;
   run(): void;
 }
+
+/** The interval at which the real transports check their timeouts. */
+const HOUSEKEEPING_MS = 1_000;
