@@ -173,7 +173,7 @@ export interface NodeChannel extends Caller {
   onState(listener: (state: NodeChannelState) => void): () => void;
   /** Calls `listener` when a new connection has replaced one that still works. Returns a function that removes it. */
   onReplaced(listener: () => void): () => void;
-  /** Connects, unless the channel is connecting or connected. Skips any reconnect backoff. */
+  /** Connects, unless the channel is connecting or connected. Skips the channel's backoff, but not the node's short one. */
   connect(): void;
   /** See `RpcChannel`. @internal */
   readonly isAffordable?: boolean;

@@ -42,6 +42,8 @@ export interface Connection {
    * @internal
    */
   readonly isAnswered?: boolean;
+  /** When the connection was created. @internal */
+  readonly startedMs?: number;
   /** Suspends the idle timeout until `untilMs` on the node's clock, for a peer that is alive but cannot send. */
   keepOpen?(untilMs: number): void;
   /**

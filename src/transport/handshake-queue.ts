@@ -23,6 +23,7 @@ export class HandshakeQueue {
   private readonly fresh = new Map<StartHandshake, { readonly addedMs: number; readonly staleMs: number }>();
   private readonly stale = new Set<StartHandshake>();
   private readonly backlogs = new Set<object>();
+  private behindMs = Number.NEGATIVE_INFINITY;
   private isScheduled = false;
 
   constructor(clock: Clock) {
@@ -37,6 +38,11 @@ export class HandshakeQueue {
     const [oldest] = this.fresh.values();
     const waitedMs = oldest === undefined ? 0 : this.clock.nowMs() - oldest.addedMs;
     return this.stale.size > 0 || waitedMs > LIMITS.handshakeGraceMs || this.hasDatagramBacklog;
+  }
+
+  /** Whether a QUIC handshake may have been delayed or dropped within the last `periodMs`. */
+  wasBehind(periodMs: number): boolean {
+    return this.isBehind || this.clock.nowMs() - this.behindMs < periodMs;
   }
 
   /** The timeout of inbound handshakes that currently applies, given the configured one. */
@@ -55,6 +61,7 @@ export class HandshakeQueue {
   }
 
   setBacklog(socket: object, isStanding: boolean): void {
+    if (this.hasDatagramBacklog) this.behindMs = this.clock.nowMs();
     if (isStanding) this.backlogs.add(socket);
     else this.backlogs.delete(socket);
   }

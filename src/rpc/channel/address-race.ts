@@ -52,13 +52,13 @@ class AddressRace implements Connection {
   readonly initiator = true;
   readonly local: SocketAddress;
   readonly remote: SocketAddress;
+  readonly startedMs: number;
   readonly resumed = false;
   readonly earlyData = false;
   readonly peer = undefined;
   readonly unsentBytes = 0;
   state: ConnectionState = 'connecting';
   private readonly clock: Clock;
-  private readonly startedMs: number;
   private readonly endpoint: StreamEndpoint;
   private readonly target: ConnectTarget;
   private readonly handler: ConnectionHandler;

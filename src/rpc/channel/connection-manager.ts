@@ -133,7 +133,7 @@ export class ConnectionManager implements ConnectionOwner {
     if (this.delayedBy === undefined) this.startNow();
   }
 
-  /** Connects, skipping any backoff. Calls wait for the outcome, even if an attempt was already running. */
+  /** Connects, skipping the channel's backoff. Calls wait for the outcome, even if an attempt was already running. */
   startNow(): void {
     if (this.state !== 'idle' && this.state !== 'unavailable') return;
     this.delayedBy = undefined;
@@ -161,7 +161,8 @@ export class ConnectionManager implements ConnectionOwner {
     }
     const { clock } = options;
     const patienceMs = this.dialer.patienceMs(options.target.address);
-    const silenceMs = Math.max(options.silenceMs, patienceMs);
+    // The owner of a standalone channel relies on its exact limit.
+    const silenceMs = options.dialer === undefined ? options.silenceMs : Math.max(options.silenceMs, patienceMs);
     this.closeSuspect(this.suspect);
     this.current = undefined;
     this.suspect = new SuspectConnection(current, sinceMs, clock, silenceMs, (suspect) => this.closeSuspect(suspect));
@@ -180,8 +181,8 @@ export class ConnectionManager implements ConnectionOwner {
 
   /** Closes all connections, because the process at their other end is gone. The next call makes a new one. */
   dropAll(): void {
-    this.dialer.forget(this.options.target.address);
     for (const connection of [...this.connections()]) this.drop(connection);
+    this.dialer.forget(this.options.target.address);
   }
 
   /**
@@ -284,10 +285,11 @@ export class ConnectionManager implements ConnectionOwner {
   }
 
   onGoingAway(connection: ClientConnection): void {
-    if (connection === this.current) this.setDraining(true);
+    if (connection === this.newest) this.setDraining(true);
   }
 
   onWornOut(connection: ClientConnection): void {
+    if (connection === this.newest) this.rotateAtMs = this.options.clock.nowMs();
     if (connection === this.current && this.dialing === undefined) this.rotate();
     if (connection !== this.bulk) return;
     this.bulk = undefined;
@@ -330,6 +332,11 @@ export class ConnectionManager implements ConnectionOwner {
   }
 
   // Private
+
+  /** The connection for new calls, or else the suspect one that may become it again. */
+  private get newest(): ClientConnection | undefined {
+    return this.current ?? this.suspect?.connection;
+  }
 
   private onCurrentClosed({ mayHaveExpired }: ClientConnection, reason: CloseReason): void {
     this.current = undefined;
@@ -454,7 +461,7 @@ export class ConnectionManager implements ConnectionOwner {
 
   /** Uses a connection for new calls. The one that it replaces is closed after its last call. */
   private promote(connection: ClientConnection): void {
-    const old = this.current ?? this.suspect?.connection;
+    const old = this.newest;
     this.dialing = undefined;
     this.current = connection;
     this.counters.connects++;

@@ -250,7 +250,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     if (this.connection !== undefined) this.connection.close(code, reason);
     else if (this.dial?.isEnded === false) {
       const closed: CloseReason = { by: 'local', code, message: reason, reason: 'CLOSED', wasOpen: false };
-      this.endDial(closed);
+      this.owner.dialer.onClosed(this.dial, closed);
       queueMicrotask(() => this.onClosed(undefined, closed));
     }
   }
@@ -266,7 +266,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     this.connection = connection;
     const early = connection.state === 'early';
     this.state = early ? 'early' : 'open';
-    if (!early) this.endDial();
+    if (!early && this.dial !== undefined) this.owner.dialer.onOpen(this.dial, connection.startedMs);
     if (this.lanes === undefined) {
       const lanes = ClientLanes.open(connection, this, this.options.lanes, this.options.compression, this.timestamps);
       if (lanes === undefined) {
@@ -290,7 +290,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
 
   onClosed(_connection: Connection | undefined, reason: CloseReason): void {
     this.state = 'closed';
-    this.endDial(reason);
+    if (this.dial !== undefined) this.owner.dialer.onClosed(this.dial, reason);
     this.deadlines.stop();
     this.probes.close();
     const hasHelloAck = this.ack !== undefined;
@@ -335,10 +335,6 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
   }
 
   // Private
-
-  private endDial(reason?: CloseReason): void {
-    if (this.dial !== undefined) this.owner.dialer.end(this.dial, reason);
-  }
 
   private onReply(flags: number, callId: number, bytes: Buffer, start: number, end: number): boolean {
     if (end - start < 2) return this.violation('a truncated reply');

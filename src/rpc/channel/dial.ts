@@ -30,7 +30,7 @@ export class Dial {
     this.startedMs = clock.nowMs();
     this.overdueMs = this.startedMs + patienceMs + OVERDUE_MS;
     const isWorthWaiting = (): boolean => isBehind && this.isAnswered && clock.nowMs() - this.startedMs < WAIT_MS_MAX;
-    this.handshake = this.startHandshake({ patienceMs: Math.min(patienceMs, FALLBACK_DELAY_MS_MAX), isWorthWaiting });
+    this.handshake = this.startHandshake({ patienceMs, isWorthWaiting });
   }
 
   /** Until when other dials to the peer wait. An answered handshake is checked again then, because the peer may die. */
@@ -43,7 +43,5 @@ export type StartHandshake = (pace: Pick<ConnectTarget, 'patienceMs' | 'isWorthW
 
 /** Longer than a round trip on any terrestrial path. */
 const OVERDUE_MS = 500;
-/** The fallback must get its turn before the handshake times out. */
-const FALLBACK_DELAY_MS_MAX = 2_500;
 /** After this time, QUIC retransmits too rarely for a handshake to recover from a loss. */
 const WAIT_MS_MAX = 16_000;

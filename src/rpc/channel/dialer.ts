@@ -57,30 +57,46 @@ export class Dialer {
     peer.pace.onAnswer(delayMs);
   }
 
-  /** The process at an address is gone, and its failures and delays say nothing about its successor. */
+  /** The process at an address is gone, and its handshakes, failures and delays say nothing about its successor. */
   forget(address: SocketAddress): void {
-    this.peerAt(address).pace = new PeerPace(this.options, this.nodeDelayMs);
+    this.peers.delete(formatAddress(address));
+    this.admit();
   }
 
-  /** Starts a dial now or later. Its owner must call {@link end}. */
+  /** Starts a dial now or later. Its owner must call {@link onOpen} or {@link onClosed}. */
   add(dial: Dial): void {
     this.waiting.add(dial);
     this.admit();
   }
 
-  /** The connection of a dial has opened, or has closed with `reason`. Only the first call counts. */
-  end(dial: Dial, reason?: CloseReason): void {
-    if (dial.isEnded) return;
+  /**
+   * The connection of a dial has opened.
+   *
+   * @param startedMs when its own handshake began. Waiting for DNS, other addresses or the fallback is not the peer's delay.
+   */
+  onOpen(dial: Dial, startedMs: number = dial.startedMs): void {
+    if (!this.end(dial)) return;
+    this.onAnswer(dial.address, this.options.clock.nowMs() - startedMs);
+    this.admit();
+  }
+
+  /** The connection of a dial has closed, or is not needed anymore. */
+  onClosed(dial: Dial, { reason, by, message }: CloseReason): void {
+    if (!this.end(dial)) return;
+    const peer = by === 'timeout' && showsSlowPeer(message) ? 'slow' : 'absent';
+    if (reason === 'CONNECT_FAILED') this.peerAt(dial.address).pace.onFailure(peer);
+    this.admit();
+  }
+
+  /** Returns whether the dial's handshake was running. */
+  private end(dial: Dial): boolean {
+    if (dial.isEnded) return false;
     dial.isEnded = true;
-    if (this.waiting.delete(dial)) return;
+    if (this.waiting.delete(dial)) return false;
     const peer = this.peerAt(dial.address);
     if (peer.latest === dial) peer.latest = undefined;
     this.counted.delete(dial);
-    if (reason === undefined) this.onAnswer(dial.address, this.options.clock.nowMs() - dial.startedMs);
-    else if (reason.reason === 'CONNECT_FAILED') {
-      peer.pace.onFailure(reason.by === 'timeout' && showsSlowPeer(reason.message) ? 'slow' : 'absent');
-    }
-    this.admit();
+    return true;
   }
 
   /**

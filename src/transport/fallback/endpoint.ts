@@ -21,7 +21,7 @@ export type FallbackEndpointParts = {
   readonly probe: StartTcpProbe;
 } & (
   | {
-      readonly quic: ProtocolEndpoint;
+      readonly quic: ProtocolEndpoint & { readonly options: { readonly handshakeTimeoutMs: number } };
       /** A function opens the endpoint lazily. `undefined` disables the fallback. */
       readonly tcp?: ProtocolEndpoint | (() => Promise<ProtocolEndpoint>) | undefined;
     }
@@ -72,7 +72,8 @@ export class FallbackEndpoint implements NodeEndpoint {
       this.openingTcp ??= typeof tcp === 'function' ? this.openTcp(tcp) : Promise.resolve(tcp);
       return this.openingTcp;
     };
-    this.race = { quic, tcp: open, probe, clock, peers: new TcpPeers(quic, clock, logger) };
+    const { handshakeTimeoutMs } = quic.options;
+    this.race = { quic, tcp: open, probe, clock, handshakeTimeoutMs, peers: new TcpPeers(quic, clock, logger) };
   }
 
   get address(): SocketAddress {

@@ -30,6 +30,7 @@ export interface RaceContext {
   readonly probe: StartTcpProbe;
   readonly peers: TcpPeers;
   readonly clock: Clock;
+  readonly handshakeTimeoutMs: number;
 }
 
 /**
@@ -48,11 +49,11 @@ export interface RaceContext {
  */
 export class ProtocolRace implements Connection {
   readonly initiator = true;
+  readonly startedMs: number;
   private readonly context: RaceContext;
   private readonly target: ConnectTarget;
   private readonly handler: ConnectionHandler;
   private readonly isKnown: boolean;
-  private readonly startedMs: number;
   private readonly first: Connection;
   /** The pending QUIC handshakes, each with its initial `heardMs`. */
   private readonly quicAttempts = new Map<Connection, number>();
@@ -78,7 +79,10 @@ export class ProtocolRace implements Connection {
     if (this.isKnown) this.tryTcp();
     else {
       const delayMs = context.peers.isEmpty ? TCP_DELAY_MS : TCP_DELAY_MS_SHORT;
-      this.after(Math.max(delayMs, target.patienceMs ?? 0), () => this.startProbe());
+      // However slow the peer was, the probe must get its turn before the handshake times out.
+      const patienceMs = Math.min(target.patienceMs ?? 0, context.handshakeTimeoutMs / 2);
+      this.tcpDelayMs = Math.max(TCP_DELAY_MS, patienceMs);
+      this.after(Math.max(delayMs, patienceMs), () => this.startProbe());
     }
   }
 
@@ -247,10 +251,9 @@ export class ProtocolRace implements Connection {
       this.tcpAnsweredMs = clock.nowMs();
       this.tcpFailure = undefined;
       this.answeredProbes += 1;
-      const delayMs = Math.max(this.tcpAnsweredMs - sentMs, (this.target.patienceMs ?? 0) / 2);
       // The QUIC answer may also be waiting in this process's socket.
       const { hasDatagramBacklog } = handshakeQueue(clock);
-      const graceMs = hasDatagramBacklog ? QUIC_GRACE_MS_MAX : quicGraceMs(delayMs);
+      const graceMs = hasDatagramBacklog ? QUIC_GRACE_MS_MAX : quicGraceMs(this.tcpAnsweredMs - sentMs);
       this.after(graceMs, () => this.retryQuic(graceMs));
     });
   }
@@ -263,7 +266,11 @@ export class ProtocolRace implements Connection {
       attempt.close(CLOSE_CODES.NONE, NOT_NEEDED);
     }
     this.tryQuic(false);
-    this.after(graceMs, () => (this.answeredProbes < QUIC_RETRIES ? this.startProbe() : this.tryTcp()));
+    this.after(graceMs, () => {
+      // Only the timeout of a QUIC handshake ends a probe.
+      if (this.answeredProbes < QUIC_RETRIES && this.quicAttempts.size > 0) this.startProbe();
+      else this.tryTcp();
+    });
   }
 
   private fallBack(connection: Connection): void {

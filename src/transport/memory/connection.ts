@@ -45,6 +45,8 @@ export class MemoryConnection implements Connection, MemoryStreamCarrier {
   mayHaveExpired = false;
   /** @internal */
   isAnswered = false;
+  /** @internal */
+  readonly startedMs: number;
   /** 0-RTT data that has arrived at a paused server. */
   private readonly unread: (readonly Frame[])[] = [];
   /** The other side, set once the server has received the client's hello. */
@@ -66,7 +68,8 @@ export class MemoryConnection implements Connection, MemoryStreamCarrier {
     this.remote = remote;
     this.initiator = initiator;
     if (endpoint.stack.protocol !== undefined) this.protocol = endpoint.stack.protocol;
-    this.heardMs = endpoint.clock.nowMs();
+    this.startedMs = endpoint.clock.nowMs();
+    this.heardMs = this.startedMs;
     this.handler = handler;
     this.streams = new MemoryStreamSet(this, endpoint);
     this.path = endpoint.network.openPath(endpoint.address, remote);

@@ -42,6 +42,8 @@ export class TcpConnection implements Connection, TcpLinkOwner, TcpStreamCarrier
   readonly protocol = 'tcp';
   readonly earlyData = false;
   readonly initiator: boolean;
+  /** @internal */
+  readonly startedMs: number;
   remote: SocketAddress;
   state: ConnectionState = 'connecting';
   peer: PeerIdentity | undefined;
@@ -52,7 +54,6 @@ export class TcpConnection implements Connection, TcpLinkOwner, TcpStreamCarrier
   private readonly target: ConnectTarget | undefined;
   private readonly streams: TcpStreamSet;
   private readonly expiry: IdleExpiry;
-  private readonly startedMs: number;
   /** The open links, starting with the control link. */
   private readonly links: TcpLink[] = [];
   private readonly byClass = new Map<TrafficClass, TcpLink>();

@@ -1,14 +1,7 @@
 import http2, { type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
 import type { AddressInfo, Server, Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
-import {
-  CLOSE_CODES,
-  FlotillaError,
-  formatAddress,
-  LIMITS,
-  type PeerIdentity,
-  type SocketAddress,
-} from '../../base/index.js';
+import { CLOSE_CODES, FlotillaError, formatAddress, type PeerIdentity, type SocketAddress } from '../../base/index.js';
 import { certificateRejected, closedLocally } from '../close-reasons.js';
 import { handshakeQueue } from '../handshake-queue.js';
 import type { TcpContext } from './context.js';
@@ -78,11 +71,11 @@ export class TcpListener {
     this.context.tls.server.emit('connection', socket);
   }
 
-  /** The answer must not overtake unread datagrams. If their backlog lasts, the handshake timeout ends the probe. */
+  /** The answer must not overtake a QUIC handshake. If this node stays behind, the handshake timeout ends the probe. */
   private answerProbe(key: string, entry: HalfOpen): void {
     const { clock } = this.context;
-    if (handshakeQueue(clock).hasDatagramBacklog) {
-      clock.setTimer(LIMITS.handshakeGraceMs, entry.start, { unref: true });
+    if (handshakeQueue(clock).wasBehind(PROBE_HOLD_MS)) {
+      clock.setTimer(PROBE_HOLD_MS, entry.start, { unref: true });
       return;
     }
     this.halfOpen.delete(key);
@@ -195,3 +188,6 @@ export function bind(server: Server, listen: SocketAddress): Promise<SocketAddre
 function keyOf({ remoteAddress, remotePort, localAddress }: Socket): string {
   return `${remoteAddress} ${remotePort} ${localAddress}`;
 }
+
+/** A starved node empties its socket now and then, without having caught up. */
+const PROBE_HOLD_MS = 2_000;

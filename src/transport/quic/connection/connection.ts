@@ -188,6 +188,11 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
   }
 
   /** @internal */
+  get startedMs(): number {
+    return this.maintenance.startedMs;
+  }
+
+  /** @internal */
   get isAnswered(): boolean {
     return this.maintenance.receivedBytes > 0;
   }

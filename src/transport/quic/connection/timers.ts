@@ -105,7 +105,7 @@ class LazyTimer {
 
 /** The periodic work of a connection: keep-alives, timeouts, loss counters, and the scan for stopped streams. */
 export class ConnectionMaintenance {
-  private readonly startedMs: number;
+  readonly startedMs: number;
   private firstReceivedMs: number | undefined;
   lastReceivedMs: number;
   /** When the connection's housekeeping last ran. */

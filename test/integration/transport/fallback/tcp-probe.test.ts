@@ -50,6 +50,7 @@ describe('the TCP probe', () => {
     await connect(await tcpEndpoint('client', 'c1'), server).open();
     expect(outcomes).to.deep.equal([]);
     handshakeQueue(clock).setBacklog(server, false);
+    clock.skippedMs += 2_000;
     expect(await outcome()).to.equal('answered');
   });
 });

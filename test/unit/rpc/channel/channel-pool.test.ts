@@ -157,6 +157,17 @@ describe('a pool of channels', () => {
     }
   });
 
+  it('knows that a node drains, if it has said so while its connection was suspect', async () => {
+    const world = new World();
+    const { server, target } = world.node('d1');
+    const { channel } = world.pool.acquire(target);
+    await world.run(channel.unary(SAY, 'a'));
+    server.startDraining();
+    channel.onSilence(world.clock.nowMs());
+    await world.clock.advance(100);
+    expect([channel.state, channel.peerDraining, world.opened[0]?.counters.connects]).to.deep.equal(['ready', true, 1]);
+  });
+
   it('keeps a connection over which another user receives from the node', async () => {
     const world = new World();
     const { target } = world.node('d1');

@@ -33,7 +33,7 @@ describe('the dialer of a node', () => {
     const [first, second, , other] = [dial(1, { isAnswered: true }), dial(1), dial(1), dial(2)];
     await clock.advance(4_000);
     expect([...started.keys()]).to.have.ordered.members([first, other]);
-    dialer.end(first);
+    dialer.onOpen(first);
     expect([...started.keys()]).to.have.ordered.members([first, other, second]);
   });
 
@@ -45,8 +45,8 @@ describe('the dialer of a node', () => {
 
   it('never starts a dial that has ended while it waited', async () => {
     const [first, second] = [dial(1), dial(1)];
-    dialer.end(second, REFUSED);
-    dialer.end(first);
+    dialer.onClosed(second, REFUSED);
+    dialer.onOpen(first);
     await clock.advance(1_000);
     expect(started.has(second)).to.equal(false);
   });
@@ -61,7 +61,7 @@ describe('the dialer of a node', () => {
   it('makes all callers of an absent peer share one backoff', async () => {
     for (let step = 0; step < 200; step += 1) {
       dial(1);
-      for (const each of [...started.keys()]) dialer.end(each, REFUSED);
+      for (const each of [...started.keys()]) dialer.onClosed(each, REFUSED);
       await clock.advance(10);
     }
     expect(started.size).to.be.within(10, 21);
@@ -71,7 +71,7 @@ describe('the dialer of a node', () => {
     const handshake = { isAnswered: true };
     const first = dial(1, handshake);
     expect(started.get(first)?.isWorthWaiting?.()).to.equal(false);
-    dialer.end(first, TOO_SLOW);
+    dialer.onClosed(first, TOO_SLOW);
     const second = dial(1, handshake);
     await clock.advance(6_000);
     const isWorthWaiting = started.get(second)!.isWorthWaiting!;

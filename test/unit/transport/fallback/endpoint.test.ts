@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { formatAddress, type Logger, Prng, RpcError, silentLogger } from '../../../../src/base/index.js';
 import { RpcChannel, RpcServer } from '../../../../src/node/standalone.js';
-import { defineService, implement, methodRef, unary } from '../../../../src/rpc/index.js';
+import { Dialer, defineService, implement, methodRef, unary } from '../../../../src/rpc/index.js';
 import { createMemoryNetwork, SimulatedClock, testIdentity } from '../../../../src/testing/index.js';
 import { FallbackEndpoint } from '../../../../src/transport/fallback/index.js';
 import type { StartTcpProbe } from '../../../../src/transport/fallback/tcp-probe.js';
@@ -87,9 +87,9 @@ class Pair {
     return endpoint;
   }
 
-  channel(): RpcChannel {
+  channel(shared = {}): RpcChannel {
     const target = { address: SERVER.address, role: 'worker' } as const;
-    return new RpcChannel({ ...this.common, endpoint: this.client, identity: CLIENT.identity, target });
+    return new RpcChannel({ ...this.common, ...shared, endpoint: this.client, identity: CLIENT.identity, target });
   }
 
   blockUdp(): void {
@@ -143,6 +143,24 @@ describe('the endpoint that falls back to TCP', () => {
     expect(pair.lines[0]).to.match(/^warn: .*TLS over TCP: to use QUIC, allow UDP/);
     expect(pair.client.transportStatus()).to.deep.equal({ tcpConnections: 2, tcpPeers: ['w1'] });
     expect(server.transportStatus()).to.deep.equal({ tcpConnections: 2, tcpPeers: ['c1'] });
+  });
+
+  it('does not take its own waits for slowness of the peer', async () => {
+    pair.serve();
+    pair.blockUdp();
+    const dialer = new Dialer({ clock: pair.clock, random: new Prng('dialer'), backoffMsMax: 5_000 });
+    expect((await pair.call(pair.channel({ dialer }))).ms).to.be.above(400);
+    expect(dialer.patienceMs(SERVER.address)).to.be.within(1, 20);
+  });
+
+  it('falls back within the first handshake timeout, however slow the peer was', async () => {
+    pair.serve();
+    pair.blockUdp();
+    const dialer = new Dialer({ clock: pair.clock, random: new Prng('dialer'), backoffMsMax: 5_000 });
+    dialer.onAnswer(SERVER.address, 10_000);
+    const { outcome, ms } = await pair.call(pair.channel({ dialer }));
+    expect(outcome).to.equal('hello');
+    expect(ms).to.be.within(2_500, 3_000);
   });
 
   it('returns to QUIC without failing a call that is in flight', async () => {

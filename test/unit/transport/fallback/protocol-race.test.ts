@@ -17,6 +17,7 @@ async function causeWith(isAccepted: boolean): Promise<string> {
   const context = {
     quic,
     probe,
+    handshakeTimeoutMs: 5_000,
     tcp: async () => stuck('unused'),
     peers: new TcpPeers(quic, clock, silentLogger),
     clock,
