@@ -19,7 +19,7 @@ export const rpcSchema = v.strictObject({
     duration(
       { min: 100, max: 24 * 60 * MINUTE_MS },
       {
-        what: 'Time without any packet from a node after which the in-flight calls to it fail. A CPU-starved node still sends packets. A director that has recently answered late gets twice that delay, up to 20 s.',
+        what: 'Time without any packet from a node after which the in-flight calls to it fail. A CPU-starved node still sends packets. The cluster’s internal calls tolerate twice the recent delay of answers if that is longer, up to 20 s.',
         smaller: 'calls also fail when a node is briefly paused, as in a VM migration',
       },
     ),

@@ -192,8 +192,10 @@ export class ProtocolRace implements Connection {
   private readonly onQuicClosed = (connection: Connection, reason: CloseReason): void => {
     const wasPending = this.quicAttempts.delete(connection);
     if (connection === this.chosen) {
+      const isLate = !this.isOver && reason.by === 'timeout';
+      const explained = isLate ? { ...reason, message: this.withTcpCause(reason.message) } : reason;
       this.end();
-      this.handler.onClosed(connection, reason);
+      this.handler.onClosed(connection, explained);
       return;
     }
     if (!wasPending) return;
@@ -267,8 +269,10 @@ export class ProtocolRace implements Connection {
     }
     this.tryQuic(false);
     this.after(graceMs, () => {
-      // Only the timeout of a QUIC handshake ends a probe.
-      if (this.answeredProbes < QUIC_RETRIES && this.quicAttempts.size > 0) this.startProbe();
+      // A probe ends with the QUIC handshakes, so a peer that is both slow and blocked gets fewer rounds.
+      const { clock, handshakeTimeoutMs } = this.context;
+      const hasTime = this.quicAttempts.size > 0 && clock.nowMs() - this.startedMs < 2 * handshakeTimeoutMs;
+      if (this.answeredProbes < QUIC_RETRIES && hasTime) this.startProbe();
       else this.tryTcp();
     });
   }

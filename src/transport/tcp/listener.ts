@@ -43,9 +43,9 @@ export class TcpListener {
   private onSocket(socket: Socket): void {
     const { counters, clock, options } = this.context;
     const { remoteAddress: host } = socket;
-    if (host === undefined || !this.host.isServing || !this.ensureSlot(host)) {
+    if (host === undefined || !this.ensureSlot(host)) {
       counters.connectionsRefused += 1;
-      if (host !== undefined && this.host.isServing) counters.droppedOverLimit += 1;
+      if (host !== undefined) counters.droppedOverLimit += 1;
       socket.destroy();
       return;
     }
@@ -63,19 +63,23 @@ export class TcpListener {
   private start(key: string, entry: HalfOpen): void {
     const { socket } = entry;
     if (socket.destroyed) return;
-    if (socket.readableLength === 0) {
-      this.answerProbe(key, entry);
-      return;
+    if (socket.readableLength === 0) this.answerProbe(key, entry);
+    else if (this.host.isServing) {
+      socket.allowHalfOpen = false;
+      this.context.tls.server.emit('connection', socket);
+    } else {
+      this.context.counters.connectionsRefused += 1;
+      this.halfOpen.delete(key);
+      socket.destroy();
     }
-    socket.allowHalfOpen = false;
-    this.context.tls.server.emit('connection', socket);
   }
 
-  /** The answer must not overtake a QUIC handshake. If this node stays behind, the handshake timeout ends the probe. */
+  /** The answer means that a QUIC handshake would have been answered too, so it waits while this node starts or is behind. */
   private answerProbe(key: string, entry: HalfOpen): void {
-    const { clock } = this.context;
-    if (handshakeQueue(clock).wasBehind(PROBE_HOLD_MS)) {
-      clock.setTimer(PROBE_HOLD_MS, entry.start, { unref: true });
+    const { clock, options } = this.context;
+    const isReady = this.host.isServing && !handshakeQueue(clock).wasBehind(CAUGHT_UP_MS);
+    if (!isReady && clock.nowMs() - entry.startedMs < 2 * options.handshakeTimeoutMs) {
+      clock.setTimer(PROBE_CHECK_MS, entry.start, { unref: true });
       return;
     }
     this.halfOpen.delete(key);
@@ -190,4 +194,5 @@ function keyOf({ remoteAddress, remotePort, localAddress }: Socket): string {
 }
 
 /** A starved node empties its socket now and then, without having caught up. */
-const PROBE_HOLD_MS = 2_000;
+const CAUGHT_UP_MS = 2_000;
+const PROBE_CHECK_MS = 250;

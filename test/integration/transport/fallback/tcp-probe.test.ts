@@ -41,6 +41,15 @@ describe('the TCP probe', () => {
     expect(await outcome()).to.equal('answered');
   });
 
+  it('waits until a starting node accepts connections', async () => {
+    const server = await tcpEndpoint('worker', 'w1');
+    const { outcomes, outcome } = probeOf(server.address);
+    await connect(await tcpEndpoint('client', 'c1'), server).end();
+    expect([outcomes, server.counters.connectionsRefused]).to.deep.equal([[], 1]);
+    listenEcho(server);
+    expect(await outcome()).to.equal('answered');
+  });
+
   it('does not overtake a backlog of datagrams', async () => {
     const clock = skippingClock();
     const server = await tcpEndpoint('worker', 'w1', { clock });

@@ -227,6 +227,16 @@ describe('the endpoint that falls back to TCP', () => {
     await pair.expectQuic();
   });
 
+  it('reports a paused peer as slow, also if a stored session has let QUIC open', async () => {
+    let pausedUntilMs = 0;
+    pair.serve({ pausedUntilMs: () => pausedUntilMs });
+    await pair.call();
+    pausedUntilMs = pair.clock.nowMs() + 60_000;
+    const channel = pair.channel({ retry: { attemptsMax: 1 } });
+    expect(String((await pair.call(channel)).outcome)).to.include('the peer is paused or overloaded');
+    expect(channel.counters.earlyData).to.equal(1);
+  });
+
   it('reports a certificate that QUIC rejects, and does not try TCP', async () => {
     pair.serve().denyCertificates([CLIENT.identity.fingerprint]);
     expect((await pair.call()).outcome)
