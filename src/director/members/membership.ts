@@ -105,8 +105,21 @@ export class ClusterMembership {
   ): Promise<GroupResult | undefined> {
     const { groups, clock, logger } = this.deps;
     let isUncertain = false;
+    let firstMember: number | undefined;
     const attempt = async (leftMs: number): Promise<GroupResult | undefined> => {
       try {
+        const member = groups
+          .get(id)
+          .status()
+          .config.members.find(({ node }) => node === request.node)?.id;
+        firstMember ??= member;
+        // The caller may have sent the removal again, and then have added a successor with the same id.
+        if (request.action === 'remove' && member !== undefined && member !== firstMember) {
+          throw RpcError.of(
+            'MEMBERSHIP_INVALID',
+            `director ${request.node} was replaced while its removal was waiting`,
+          );
+        }
         const result = await this.attemptChange(id, groups.get(id), request, leftMs);
         if (result === undefined) return undefined;
         // An earlier attempt with an unknown outcome made the change.
