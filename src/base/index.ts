@@ -106,12 +106,13 @@ export {
 } from './retry-policy.js';
 export { Rotation } from './rotation.js';
 export { Tally } from './tally.js';
-export type { Clock, LoopDelay, LoopMeter, Timer } from './time/clock.js';
+export type { Clock, LoopDelay, LoopMeter, SchedulerTimes, Timer } from './time/clock.js';
 export { type Deadline, DeadlineHeap } from './time/deadline-heap.js';
 export { DeadlineTimer } from './time/deadline-timer.js';
 export { IdleTimer } from './time/idle-timer.js';
 export { type LoopBudget, loopBudget } from './time/loop-budget.js';
 export { SlicedQueue } from './time/sliced-queue.js';
+export { isStarved, starvationFactor } from './time/starvation.js';
 export { pause, pollUntil, READ_GRACE_MS, STALL_MS, stallTolerantTimer, waitAtMost } from './time/waiting.js';
 export { WorkSlices } from './time/work-slices.js';
 export { TokenBucket } from './token-bucket.js';

@@ -1,4 +1,5 @@
 import type { Clock, Timer } from '../base/index.js';
+import { readSchedulerTimes } from './scheduler-times.js';
 
 /** The clocks of the operating system and the timers of Node.js. */
 export const systemClock: Clock = {
@@ -6,6 +7,7 @@ export const systemClock: Clock = {
   wallMs: () => Date.now(),
   defer: (run) => void setImmediate(run),
   idleMs: () => performance.nodeTiming.idleTime,
+  schedulerTimes: readSchedulerTimes,
   setTimer(delayMs, fire, options): Timer {
     let handle: NodeJS.Timeout;
     const arm = (leftMs: number) => {

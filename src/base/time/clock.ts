@@ -23,6 +23,14 @@ export interface Clock {
   defer?(run: () => void): void;
   /** The total time for which the event loop has waited for events. */
   idleMs?(): number;
+  /** `undefined` if the system does not report them. @internal */
+  schedulerTimes?(): SchedulerTimes | undefined;
+}
+
+/** How long the thread of the event loop has run so far, and how long it has waited for a core although it had work. */
+export interface SchedulerTimes {
+  readonly runMs: number;
+  readonly waitMs: number;
 }
 
 /** How late the timers of this process fire. A busy event loop delays calls as much. */
