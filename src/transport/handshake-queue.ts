@@ -1,4 +1,4 @@
-import { type Clock, LIMITS, loopBudget } from '../base/index.js';
+import { type Clock, isStarved, LIMITS, loopBudget } from '../base/index.js';
 
 /** Returns the queue of the event loop that uses this clock. All its sockets and both protocols share it. */
 export function handshakeQueue(clock: Clock): HandshakeQueue {
@@ -34,6 +34,10 @@ export class HandshakeQueue {
    * Whether handshakes wait for this process rather than for their clients. They then get more time, because ending
    * one would waste the work done for it.
    */
+  private get isSlow(): boolean {
+    return this.isBehind || isStarved(this.clock);
+  }
+
   private get isBehind(): boolean {
     const [oldest] = this.fresh.values();
     const waitedMs = oldest === undefined ? 0 : this.clock.nowMs() - oldest.addedMs;
@@ -47,12 +51,12 @@ export class HandshakeQueue {
 
   /** The timeout of inbound handshakes that currently applies, given the configured one. */
   timeoutMs(usualMs: number): number {
-    return this.isBehind ? TIMEOUT_FACTOR * usualMs : usualMs;
+    return this.isSlow ? TIMEOUT_FACTOR * usualMs : usualMs;
   }
 
   /** The age at which an inbound handshake may currently be evicted by a new one. */
   graceMs(usualTimeoutMs: number): number {
-    return this.isBehind ? usualTimeoutMs : LIMITS.handshakeGraceMs;
+    return this.isSlow ? usualTimeoutMs : LIMITS.handshakeGraceMs;
   }
 
   /** Whether a UDP socket has a standing queue. QUIC is then slower than TCP without being blocked. */

@@ -1,4 +1,4 @@
-import { type Clock, formatAddress, type Timer } from '../../base/index.js';
+import { type Clock, formatAddress, isStarved, type Timer } from '../../base/index.js';
 import type { CallOptions, ChannelTarget, MethodRef, NodeChannel, OpenChannel } from '../caller.js';
 import { watchAnswer } from '../silence.js';
 
@@ -126,7 +126,9 @@ export class ChannelPool {
       this.draining.add(channel);
       void channel.drain().finally(() => this.draining.delete(channel));
     };
-    shared.idle = this.clock.setTimer(IDLE_MS, close, { unref: true });
+    // The channel would reconnect for nobody.
+    const isWasteful = shared.channel.state === 'unavailable' && isStarved(this.clock);
+    shared.idle = this.clock.setTimer(isWasteful ? 0 : IDLE_MS, close, { unref: true });
   }
 }
 

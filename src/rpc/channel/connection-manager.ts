@@ -1,4 +1,11 @@
-import { CLOSE_CODES, showsConnectionLimit, showsSlowPeer, type Timer, unmapIpv4 } from '../../base/index.js';
+import {
+  CLOSE_CODES,
+  showsConnectionLimit,
+  showsSlowPeer,
+  starvationFactor,
+  type Timer,
+  unmapIpv4,
+} from '../../base/index.js';
 import type { CloseReason, ConnectTarget, StreamEndpoint } from '../../transport/index.js';
 import { backoffMs } from '../retry.js';
 import type { HelloAck } from '../wire/hello.js';
@@ -509,7 +516,7 @@ export class ConnectionManager implements ConnectionOwner {
     if (state === 'open') return nowMs - heardMs >= silenceMs + this.dialer.patienceMs(target.address);
     if (dial === undefined || dial.isAnswered || nowMs < dial.overdueMs) return false;
     const longestMs = Math.max(HANDSHAKE_MS, reconnect.maxMs);
-    return nowMs - heardMs >= Math.min(HANDSHAKE_MS * 2 ** this.attempt, longestMs);
+    return nowMs - heardMs >= Math.min(HANDSHAKE_MS * 2 ** this.attempt, longestMs) * starvationFactor(clock);
   }
 
   private rotate(): void {

@@ -1,4 +1,4 @@
-import type { Clock, SocketAddress } from '../../base/index.js';
+import { type Clock, isStarved, type SocketAddress } from '../../base/index.js';
 import type { Connection, ConnectTarget } from '../../transport/index.js';
 import type { PeerPace } from './peer-pace.js';
 
@@ -25,11 +25,13 @@ export class Dial {
   /**
    * The first handshake with a slow peer fails at its timeout, so that callers get an error. The next one keeps its place in
    * the peer's queue for longer. Unlike a longer backoff, that does not delay the connection when the peer recovers.
+   * A starved process cannot afford the second handshake, so it keeps the first.
    */
   start(clock: Clock, { patienceMs, isBehind }: PeerPace): void {
     this.startedMs = clock.nowMs();
     this.overdueMs = this.startedMs + patienceMs + OVERDUE_MS;
-    const isWorthWaiting = (): boolean => isBehind && this.isAnswered && clock.nowMs() - this.startedMs < WAIT_MS_MAX;
+    const isWorthWaiting = (): boolean =>
+      (isBehind || isStarved(clock)) && this.isAnswered && clock.nowMs() - this.startedMs < WAIT_MS_MAX;
     this.handshake = this.startHandshake({ patienceMs, isWorthWaiting });
   }
 

@@ -1,4 +1,4 @@
-import { DeadlineTimer, formatAddress, type SocketAddress, showsSlowPeer } from '../../base/index.js';
+import { DeadlineTimer, formatAddress, type SocketAddress, showsSlowPeer, starvationFactor } from '../../base/index.js';
 import type { CloseReason } from '../../transport/index.js';
 import type { Dial } from './dial.js';
 import { type PaceOptions, PeerPace } from './peer-pace.js';
@@ -101,9 +101,12 @@ export class Dialer {
 
   /**
    * The delay that the last two peers to answer have in common. One late answer may be due to a lost packet or a slow peer,
-   * but two suggest that this node or the whole cluster is slow.
+   * but two suggest that this node or the whole cluster is slow. A starved node expects a delay before it has any answer.
    */
-  private readonly nodeDelayMs = (): number => Math.min(this.latestAnswer.delay.ms, this.previousDelay.ms);
+  private readonly nodeDelayMs = (): number => {
+    const observedMs = Math.min(this.latestAnswer.delay.ms, this.previousDelay.ms);
+    return Math.max(observedMs, STARVED_DELAY_MS * (starvationFactor(this.options.clock) - 1));
+  };
 
   private admit(): void {
     const nowMs = this.options.clock.nowMs();
@@ -156,6 +159,8 @@ interface DialedPeer {
 
 /** More concurrent handshakes would only delay each other, and the node's calls. */
 export const HANDSHAKES_MAX = 64;
+/** The expected delay grows by this much with each step of the starvation factor. */
+const STARVED_DELAY_MS = 500;
 /** The share of its time that a node may spend waiting for optional handshakes. */
 const OPTIONAL_SHARE = 0.05;
 const OPTIONAL_PAUSE_MS_MAX = 30_000;

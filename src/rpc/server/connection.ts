@@ -5,6 +5,7 @@ import {
   LIMITS,
   RpcError,
   stallTolerantTimer,
+  starvationFactor,
   type Timer,
 } from '../../base/index.js';
 import {
@@ -67,7 +68,8 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
     this.onEnd = onClosed;
     this.heartbeats = new Heartbeats(server.clock, () => this.sendEmpty(FRAME.HEARTBEAT));
     this.probes = new DelayProbes(server.clock);
-    this.helloTimer = stallTolerantTimer(server.clock, server.limits.helloTimeoutMs, () =>
+    const helloTimeoutMs = server.limits.helloTimeoutMs * starvationFactor(server.clock);
+    this.helloTimer = stallTolerantTimer(server.clock, helloTimeoutMs, () =>
       connection.close(CLOSE_CODES.PROTOCOL_VIOLATION, 'timed out waiting for the hello'),
     );
   }

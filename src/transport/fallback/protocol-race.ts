@@ -7,6 +7,7 @@ import {
   type SocketAddress,
   showsSlowPeer,
   stallTolerantTimer,
+  starvationFactor,
   type Timer,
 } from '../../base/index.js';
 import type {
@@ -255,7 +256,7 @@ export class ProtocolRace implements Connection {
       this.answeredProbes += 1;
       // The QUIC answer may also be waiting in this process's socket.
       const { hasDatagramBacklog } = handshakeQueue(clock);
-      const graceMs = hasDatagramBacklog ? QUIC_GRACE_MS_MAX : quicGraceMs(this.tcpAnsweredMs - sentMs);
+      const graceMs = hasDatagramBacklog ? QUIC_GRACE_MS_MAX : quicGraceMs(this.tcpAnsweredMs - sentMs, clock);
       this.after(graceMs, () => this.retryQuic(graceMs));
     });
   }
@@ -359,8 +360,9 @@ export class ProtocolRace implements Connection {
  * The pause before each step, in which QUIC may still answer. The network may reorder the two protocols, and a peer that
  * has answered after `delayMs` may have a backlog of datagrams too.
  */
-function quicGraceMs(delayMs: number): number {
-  return Math.min(Math.max(QUIC_GRACE_MS_MIN, 2 * (delayMs - TCP_DELAY_MS)), QUIC_GRACE_MS_MAX);
+function quicGraceMs(delayMs: number, clock: Clock): number {
+  const shortestMs = QUIC_GRACE_MS_MIN + QUIC_GRACE_MS_STARVED * (starvationFactor(clock) - 1);
+  return Math.min(Math.max(shortestMs, 2 * (delayMs - TCP_DELAY_MS)), QUIC_GRACE_MS_MAX);
 }
 
 function connectFailed(message: string): CloseReason {
@@ -373,5 +375,7 @@ const TCP_DELAY_MS = 250;
 const TCP_DELAY_MS_SHORT = 25;
 const QUIC_RETRIES = 3;
 const QUIC_GRACE_MS_MIN = 25;
+/** Per step of the starvation factor. */
+const QUIC_GRACE_MS_STARVED = 100;
 const QUIC_GRACE_MS_MAX = 2_000;
 const NOT_NEEDED = 'the connection is not needed';

@@ -13,11 +13,18 @@ export interface TcpProbe {
 /** @param done called later, without `failure` if the peer's process has answered */
 export type StartTcpProbe = (from: SocketAddress, to: SocketAddress, done: (failure?: string) => void) => TcpProbe;
 
-/** Connects and sends only FIN. A node of any release answers by closing its side, which its kernel would not do. */
+/**
+ * Connects and sends only FIN. A node of any release answers by closing its side, which its kernel would not do. A proxy
+ * may turn that into a reset. A late reset is no answer: the node has died, or was not ready in time.
+ */
 export const probeTcp: StartTcpProbe = (from, to, done) => {
   const socket = new Socket();
   let failure: string | undefined;
-  const onClose = (): void => done(probe.isAccepted ? undefined : `the TCP connection has failed: ${failure}`);
+  const startedMs = performance.now();
+  const onClose = (): void => {
+    const isAnswered = probe.isAccepted && (failure === undefined || performance.now() - startedMs < PROMPT_MS);
+    done(isAnswered ? undefined : `the TCP connection has failed: ${failure}`);
+  };
   const probe = { isAccepted: false, cancel: () => void socket.off('close', onClose).destroy() };
   socket.once('close', onClose);
   socket.on('error', (error: NodeJS.ErrnoException) => {
@@ -36,3 +43,6 @@ export const probeTcp: StartTcpProbe = (from, to, done) => {
   }
   return probe;
 };
+
+/** Longer than two round trips, and shorter than the handshake timeout after which a node resets a probe. */
+const PROMPT_MS = 1_000;

@@ -1,7 +1,14 @@
 import http2, { type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
 import type { AddressInfo, Server, Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
-import { CLOSE_CODES, FlotillaError, formatAddress, type PeerIdentity, type SocketAddress } from '../../base/index.js';
+import {
+  CLOSE_CODES,
+  FlotillaError,
+  formatAddress,
+  isStarved,
+  type PeerIdentity,
+  type SocketAddress,
+} from '../../base/index.js';
 import { certificateRejected, closedLocally } from '../close-reasons.js';
 import { handshakeQueue } from '../handshake-queue.js';
 import type { TcpContext } from './context.js';
@@ -50,12 +57,21 @@ export class TcpListener {
       return;
     }
     const key = keyOf(socket);
-    const entry: HalfOpen = { socket, host, startedMs: clock.nowMs(), start: () => this.start(key, entry) };
+    const entry: HalfOpen = {
+      socket,
+      host,
+      startedMs: clock.nowMs(),
+      isProbe: false,
+      start: () => this.start(key, entry),
+    };
     this.halfOpen.set(key, entry);
     socket.on('error', ignoreError).once('close', () => this.drop(key, entry));
     // Node.js would otherwise answer the FIN of a probe before its turn.
     socket.allowHalfOpen = true;
-    socket.once('readable', () => handshakeQueue(clock).add(entry.start, options.handshakeTimeoutMs));
+    socket.once('readable', () => {
+      entry.isProbe = socket.readableLength === 0;
+      handshakeQueue(clock).add(entry.start, options.handshakeTimeoutMs);
+    });
     this.host.onHandshake();
   }
 
@@ -63,7 +79,7 @@ export class TcpListener {
   private start(key: string, entry: HalfOpen): void {
     const { socket } = entry;
     if (socket.destroyed) return;
-    if (socket.readableLength === 0) this.answerProbe(key, entry);
+    if (entry.isProbe) this.answerProbe(key, entry);
     else if (this.host.isServing) {
       socket.allowHalfOpen = false;
       this.context.tls.server.emit('connection', socket);
@@ -74,11 +90,20 @@ export class TcpListener {
     }
   }
 
+  /**
+   * Whether a probe that has waited too long is answered nevertheless. A node that stays behind although it gets CPU time
+   * may be flooded with datagrams, and TCP is then the better choice.
+   */
+  private get mayBeFlooded(): boolean {
+    return this.host.isServing && !isStarved(this.context.clock);
+  }
+
   /** The answer means that a QUIC handshake would have been answered too, so it waits while this node starts or is behind. */
   private answerProbe(key: string, entry: HalfOpen): void {
     const { clock, options } = this.context;
     const isReady = this.host.isServing && !handshakeQueue(clock).wasBehind(CAUGHT_UP_MS);
-    if (!isReady && clock.nowMs() - entry.startedMs < 2 * options.handshakeTimeoutMs) {
+    const isOverdue = clock.nowMs() - entry.startedMs >= 2 * options.handshakeTimeoutMs;
+    if (!isReady && !(isOverdue && this.mayBeFlooded)) {
       clock.setTimer(PROBE_CHECK_MS, entry.start, { unref: true });
       return;
     }
@@ -91,7 +116,9 @@ export class TcpListener {
     this.halfOpen.delete(key);
     handshakeQueue(this.context.clock).delete(entry.start);
     this.context.counters.handshakesFailed += 1;
-    entry.socket.destroy();
+    // To a probe, FIN would be an answer.
+    if (entry.isProbe && !this.mayBeFlooded && !entry.socket.destroyed) entry.socket.resetAndDestroy();
+    else entry.socket.destroy();
   }
 
   /** An attacker can fill all slots and send nothing, so evict the oldest handshake of the host that has the most. */
@@ -162,6 +189,7 @@ interface HalfOpen {
   readonly host: string;
   /** When the socket was accepted, or else when its certificate was verified. */
   startedMs: number;
+  isProbe: boolean;
   readonly start: () => void;
 }
 

@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import type { SocketAddress } from '../../../../src/base/index.js';
 import { probeTcp } from '../../../../src/transport/fallback/index.js';
@@ -41,6 +42,14 @@ describe('the TCP probe', () => {
     expect(await outcome()).to.equal('answered');
   });
 
+  it('is answered through a proxy that closes with a reset', async () => {
+    const address = await tcpServer((socket) => {
+      socket.allowHalfOpen = true;
+      socket.resume().once('end', () => socket.resetAndDestroy());
+    });
+    expect(await probeOf(address).outcome()).to.equal('answered');
+  });
+
   it('waits until a starting node accepts connections', async () => {
     const server = await tcpEndpoint('worker', 'w1');
     const { outcomes, outcome } = probeOf(server.address);
@@ -48,6 +57,16 @@ describe('the TCP probe', () => {
     expect([outcomes, server.counters.connectionsRefused]).to.deep.equal([[], 1]);
     listenEcho(server);
     expect(await outcome()).to.equal('answered');
+  });
+
+  it('fails if the node is still starting after its handshake timeout', async () => {
+    const clock = skippingClock();
+    const server = await tcpEndpoint('worker', 'w1', { clock });
+    const { outcome } = probeOf(server.address);
+    await connect(await tcpEndpoint('client', 'c1'), server).end();
+    await sleep(1_100);
+    clock.skippedMs += 60_000;
+    expect(await outcome()).to.include('ECONNRESET');
   });
 
   it('does not overtake a backlog of datagrams', async () => {

@@ -3,6 +3,7 @@ import { Prng, RpcError, type SocketAddress, silentLogger } from '../../../../sr
 import { RpcChannel, RpcServer } from '../../../../src/node/standalone.js';
 import { ChannelPool, type ChannelTarget, defineService, implement, unary } from '../../../../src/rpc/index.js';
 import { createMemoryNetwork, SimulatedClock, testIdentity } from '../../../../src/testing/index.js';
+import { reportContention } from '../../base/time/contention.js';
 
 const Echo = defineService('echo', { say: unary<string, string>(), never: unary<null, null>() });
 const SAY = { name: 'echo.say', definition: Echo.methods.say };
@@ -51,6 +52,15 @@ function reasonOf(call: Promise<unknown>): Promise<string> {
 }
 
 describe('a pool of channels', () => {
+  it('does not reconnect for nobody in a starved process', async () => {
+    const world = new World();
+    reportContention(world.clock);
+    const absent: ChannelTarget = { address: { host: '10.9.9.9', port: 1 }, role: 'director', id: undefined };
+    await world.run(reasonOf(world.pool.use(absent, (channel) => channel.unary(SAY, 'a'))));
+    await world.clock.advance(10);
+    expect(world.opened.map(({ state }) => state)).to.deep.equal(['closed']);
+  });
+
   it('gives all users of a node one channel, and so one connection', async () => {
     const world = new World();
     const { server, target } = world.node('d1');

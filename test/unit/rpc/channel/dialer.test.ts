@@ -5,6 +5,7 @@ import { Dialer, HANDSHAKES_MAX } from '../../../../src/rpc/index.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
 import { closedLocally } from '../../../../src/transport/close-reasons.js';
 import type { Connection } from '../../../../src/transport/index.js';
+import { reportContention } from '../../base/time/contention.js';
 
 const REFUSED = closedLocally('transport', 0, 'refused', false);
 const TOO_SLOW = closedLocally('timeout', 0, SLOW_TCP_PEER, false);
@@ -41,6 +42,17 @@ describe('the dialer of a node', () => {
     const [first, second] = [dial(1), dial(1)];
     await clock.advance(1_000);
     expect(second.startedMs - first.startedMs).to.equal(500);
+  });
+
+  it('keeps an answered handshake past its timeout if the process is starved', async () => {
+    const [answered, unanswered] = [dial(1, { isAnswered: true }), dial(2)];
+    const areKept = () => [answered, unanswered].map((each) => started.get(each)?.isWorthWaiting?.());
+    await clock.advance(6_000);
+    expect(areKept()).to.deep.equal([false, false]);
+    reportContention(clock);
+    expect(areKept()).to.deep.equal([true, false]);
+    await clock.advance(10_000);
+    expect(areKept()).to.deep.equal([false, false]);
   });
 
   it('never starts a dial that has ended while it waited', async () => {
