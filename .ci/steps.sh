@@ -152,8 +152,8 @@ step_seeds() {
   for kind in groups:150 clusters:30 actors:15 programs:15; do
     check node dist/test/sim/main.js "${kind%:*}" --seeds "${kind#*:}" --first "$seed"
   done
-  # Some tighter quotas and larger clusters do not recover in time; see book/src/internals/testing.md.
-  check node dist/test/sim/main.js recovery --seeds 10 --first "$seed" --with workers=12,headroom=3
+  # With tighter quotas, some clusters need slightly too long; see book/src/internals/testing.md.
+  check node dist/test/sim/main.js recovery --seeds 10 --first "$seed" --with headroom=3
   FIRST=$seed QUEUE_SEEDS=40 SCHEDULE_SEEDS=5 JOB_SEEDS=8 \
     run_tests "${RUNNER[@]}" --grep 'for seed' test/sim/{jobs,queue,schedule}/invariants.full.ts
   tools promtool

@@ -10,6 +10,7 @@ import {
   type SocketAddress,
   sameAddress,
   showsConnectionLimit,
+  starvationFactor,
   type Timer,
   waitAtMost,
 } from '../base/index.js';
@@ -107,7 +108,7 @@ export class AccessFollower {
       channel.onSilence(sinceMs);
     };
     const carrier = new CallCarrier(channel);
-    const idle = new IdleTimer(clock, SILENCE_MS_MAX, onSilence, () => carrier.heardMs);
+    const idle = new IdleTimer(clock, SILENCE_MS_MAX * starvationFactor(clock), onSilence, () => carrier.heardMs);
     // Only a starting node is in a hurry. Later, a new handshake every second would add to the load of a slow director.
     const first = control.state === undefined ? watchAnswer(channel, clock) : undefined;
     const moving = this.onMove(address, () => watch.abort(RpcError.of('CLOSED', 'the node uses another director')));
@@ -120,6 +121,7 @@ export class AccessFollower {
       } as const;
       for await (const message of channel.serverStream(WATCH, {}, options)) {
         idle.restart();
+        idle.setTimeoutMs(SILENCE_MS_MAX);
         first?.cancel();
         const state = decodeAccessState(message);
         if (state !== undefined) this.use(state);

@@ -11,6 +11,7 @@ import {
   RpcError,
   type SocketAddress,
   sameAddress,
+  starvationFactor,
 } from '../base/index.js';
 import { countersOf, type Metric, single } from '../observability/index.js';
 import type { ChannelPool, Implementation } from '../rpc/index.js';
@@ -267,7 +268,7 @@ export class GossipNode {
 
   private tick(): void {
     if (this.isClosed) return;
-    this.core.tick(this.clock.nowMs());
+    this.core.tick(this.clock.nowMs(), starvationFactor(this.clock));
     this.pump();
   }
 

@@ -60,7 +60,7 @@ const registrationEntries = {
 const renewalEntries = {
   /** The ticket key that the worker already has. */
   ticketKeyId: v.optional(ticketKeyIdSchema),
-  /** The worker's recent timer lag, in milliseconds. Its lease is extended accordingly. */
+  /** How late the worker has recently been, in milliseconds. Its lease is extended accordingly. */
   lateMs: v.optional(durationSchema),
   /** The fraction of its lease after which the worker renews. It asks for `renewInMs`. */
   renewRatio: v.optional(v.pipe(v.number(), v.minValue(0.01), v.maxValue(1))),

@@ -10,6 +10,7 @@ import {
   RpcError,
   type SocketAddress,
   sameAddress,
+  starvationFactor,
   unmapIpv4,
 } from '../base/index.js';
 import { type GossipSettings, gossipNodeOptions } from '../config/index.js';
@@ -31,6 +32,8 @@ export interface WorkerGossipDependencies {
   readonly settings: GossipSettings;
   /** Whether the worker has the deny list of the cluster yet. */
   readonly hasDenyList: () => boolean;
+  /** Whether to join only after the registration; see `StarvedStart`. */
+  readonly isPatient: () => boolean;
   /** Backoff between attempts to join. */
   readonly reconnect: BackoffOptions;
 }
@@ -49,6 +52,8 @@ export class WorkerGossip {
   private running: Promise<void> | undefined;
   private keysVersion: number | undefined;
   private isRefreshing = false;
+  /** Whether the registration depends on gossip to find a director. */
+  private needsDirectors = false;
 
   constructor(deps: WorkerGossipDependencies) {
     this.deps = deps;
@@ -92,6 +97,8 @@ export class WorkerGossip {
   async directors(timeoutMs: number): Promise<readonly string[]> {
     const { clock } = this.deps.runtime;
     const endMs = clock.nowMs() + timeoutMs;
+    this.needsDirectors = true;
+    if (this.deps.isPatient()) this.backingOff.abort();
     for (;;) {
       const found = this.knownDirectors();
       if (found.length > 0 || clock.nowMs() >= endMs || this.ended.signal.aborted) return found;
@@ -122,16 +129,21 @@ export class WorkerGossip {
     this.startedOrClosed.resolve();
   }
 
+  private get askTimeoutMs(): number {
+    return Math.round(ASK_TIMEOUT_MS * starvationFactor(this.deps.runtime.clock));
+  }
+
   private async run(): Promise<void> {
     const { runtime, reconnect } = this.deps;
     const backoff = new Backoff(runtime, reconnect);
     while (!this.ended.signal.aborted) {
       this.backingOff = new AbortController();
       try {
-        const secrets = await this.fetchSecrets();
-        if (this.ended.signal.aborted) return;
-        await this.join(secrets);
-        return;
+        if (this.needsDirectors || !this.deps.isPatient()) {
+          const secrets = await this.fetchSecrets();
+          if (!this.ended.signal.aborted) await this.join(secrets);
+          return;
+        }
       } catch (thrown) {
         const { message } = thrown as FlotillaError;
         runtime.logger.debug({ error: message }, 'gossip not joined yet');
@@ -148,7 +160,7 @@ export class WorkerGossip {
     const director = this.deps.director();
     const isOwn = (seed: SocketAddress): boolean => director !== undefined && sameAddress(seed, director);
     const ordered = [...seeds()].sort((a, b) => Number(isOwn(b)) - Number(isOwn(a)));
-    return fetchGossipSecrets({ channels, seeds: ordered, timeoutMs: ASK_TIMEOUT_MS });
+    return fetchGossipSecrets({ channels, seeds: ordered, timeoutMs: this.askTimeoutMs });
   }
 
   private async join(secrets: Awaited<ReturnType<typeof fetchGossipSecrets>>): Promise<void> {
@@ -169,7 +181,7 @@ export class WorkerGossip {
     this.gossip = gossip;
     this.startedOrClosed.resolve();
     // Each seed would cost a handshake and send the whole member list, so the others are only asked if the first attempt fails.
-    await gossip.join([secrets.source], { timeoutMs: ASK_TIMEOUT_MS }).catch(() => undefined);
+    await gossip.join([secrets.source], { timeoutMs: this.askTimeoutMs }).catch(() => undefined);
     await gossip.join(this.deps.seeds(), { timeoutMs: 0 });
   }
 

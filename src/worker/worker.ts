@@ -60,6 +60,7 @@ import { Probes } from './probes.js';
 import { ReadinessAnnouncer } from './readiness/announcer.js';
 import { UnreadyCauses } from './readiness/causes.js';
 import { ReadinessMonitor } from './readiness/monitor.js';
+import { StarvedStart } from './starved-start.js';
 import { HandlerPools } from './threads/handler-pools.js';
 
 export interface WorkerCounters {
@@ -151,8 +152,10 @@ export class Worker implements AsyncDisposable {
       calls: new LocalCalls(this.server, this.self.address),
     }));
     this.server = this.newServer(options);
-    this.gossip = gossips ? this.newGossip(options) : undefined;
-    this.registration = this.newRegistration(options);
+    const hasNoTimeout = options.registerTimeoutMs === Number.POSITIVE_INFINITY;
+    const start = new StarvedStart(clock, () => hasNoTimeout && this.registration.counters.registrations === 0);
+    this.gossip = gossips ? this.newGossip(options, start) : undefined;
+    this.registration = this.newRegistration(options, start);
     this.tickets = this.newTicketRenewal(options);
     this.announcer = new ReadinessAnnouncer(runtime, () => this.registration.publish());
     this.access.denyAt([endpoint, bulkEndpoint]);
@@ -525,8 +528,9 @@ export class Worker implements AsyncDisposable {
     });
   }
 
-  private newGossip({ settings, directors }: CheckedWorkerOptions): WorkerGossip {
+  private newGossip({ settings, directors }: CheckedWorkerOptions, { isPatient }: StarvedStart): WorkerGossip {
     return new WorkerGossip({
+      isPatient,
       runtime: this.runtime,
       id: this.id,
       advertise: this.self.address,
@@ -551,7 +555,7 @@ export class Worker implements AsyncDisposable {
     });
   }
 
-  private newRegistration({ settings, directors }: CheckedWorkerOptions): Registration {
+  private newRegistration({ settings, directors }: CheckedWorkerOptions, { isPatient }: StarvedStart): Registration {
     const { clock, random, logger, resolve } = this.runtime;
     return new Registration({
       directors,
@@ -563,6 +567,7 @@ export class Worker implements AsyncDisposable {
       gossipedDirectors: () => this.gossip?.knownDirectors() ?? [],
       workers: () => this.gossip?.otherWorkers() ?? [],
       resolve,
+      isPatient,
       onGossipKeys: (version) => this.gossip?.onKeysVersion(version),
       prepare: (timeoutMs) => this.accessFollower.known(timeoutMs),
       onTicketKey: (key) => {

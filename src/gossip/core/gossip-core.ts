@@ -177,8 +177,13 @@ export class GossipCore {
     if (needsRefutation) this.send(from, sender, [this.context.self]);
   }
 
-  /** Runs the work that is due. An early call is harmless; a late one counts as a stall (see `stallToleranceMs`). */
-  tick(nowMs: number): void {
+  /**
+   * Runs the work that is due. An early call is harmless; a late one counts as a stall (see `stallToleranceMs`).
+   *
+   * @param starvation the `starvationFactor` of this process
+   */
+  tick(nowMs: number, starvation = 1): void {
+    this.context.roundPace.starvation = starvation;
     this.advanceTime(nowMs);
     this.membership.tick();
     this.relays.tick();

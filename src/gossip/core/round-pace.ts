@@ -5,10 +5,12 @@ import type { GossipOptions } from './options.js';
  * Decides the time between rounds of gossip. Continuous gossip costs several times as much as an idle member. Where CPU time
  * is short, that delays acks, which causes suspicions and refutations, and so more gossip.
  *
- * The rounds that a single failure needs run at full speed. Further ones are stretched, by at most `awarenessMax`, while the
- * timers of this process are late or the same members refute suspicions again and again.
+ * The rounds that a single failure needs run at full speed. Further ones are stretched, by at most `awarenessMax`, while this
+ * process is starved, its timers are late, or the same members refute suspicions again and again.
  */
 export class RoundPace {
+  /** The `starvationFactor` of this process. */
+  starvation = 1;
   private readonly options: GossipOptions;
   private readonly quickRounds = new TokenBucket(QUICK_ROUNDS_PER_S, QUICK_ROUNDS);
   /** A moving average. */
@@ -42,7 +44,7 @@ export class RoundPace {
   nextIntervalMs(nowMs: number): number {
     const { gossipIntervalMs, awarenessMax } = this.options;
     if (this.quickRounds.take(nowMs)) return gossipIntervalMs;
-    const factor = Math.max(1, this.lagMs / USUAL_LAG_MS, this.recentRefutations(nowMs));
+    const factor = Math.max(this.starvation, this.lagMs / USUAL_LAG_MS, this.recentRefutations(nowMs));
     return gossipIntervalMs * Math.min(factor, awarenessMax);
   }
 

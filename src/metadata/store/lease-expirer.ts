@@ -1,4 +1,4 @@
-import { type Clock, type Logger, RpcError, type Timer } from '../../base/index.js';
+import { type Clock, type Logger, RpcError, starvationFactor, type Timer } from '../../base/index.js';
 import type { ClusterTime } from '../machine/cluster-time.js';
 import type { KvMachine } from '../machine/kv-machine.js';
 import type { KvCommand } from '../protocol/command.js';
@@ -24,6 +24,8 @@ export class LeaseExpirer {
   private expectingUntilMs = 0;
   /** Until this time no lease expires, because its holder may still be looking for this new leader. */
   private holdUntilMs = 0;
+  /** When the latest grace period began; see {@link HOLD_MS}. */
+  private graceSinceMs = Number.NEGATIVE_INFINITY;
   /** The cluster time of the last check. */
   private checkedMs = 0;
 
@@ -36,7 +38,8 @@ export class LeaseExpirer {
     this.time = time;
     this.checkedMs = 0;
     const { machine, clock } = this.deps;
-    this.holdUntilMs = clock.nowMs() + (machine.leaseCount > 0 ? HOLD_MS : 0);
+    this.holdUntilMs = clock.nowMs();
+    if (machine.leaseCount > 0) this.beginGrace();
     this.arm(time);
   }
 
@@ -53,12 +56,18 @@ export class LeaseExpirer {
     if (time !== undefined && this.delayMs > PAUSE_MS_MAX) this.arm(time);
   }
 
+  /** In cluster time. At a starved leader, renewals that were sent in time may still be waiting in its queues. */
+  private get nextExpiryMs(): number {
+    const { machine, clock } = this.deps;
+    return machine.nextLeaseExpiryMs + STALL_MS * (starvationFactor(clock) - 1);
+  }
+
   private arm(time: ClusterTime): void {
     if (this.time !== time) return;
     this.timer?.cancel();
-    const { machine, clock } = this.deps;
+    const { clock } = this.deps;
     const nowMs = clock.nowMs();
-    const leftMs = Math.max(machine.nextLeaseExpiryMs - time.at(nowMs), this.holdUntilMs - nowMs);
+    const leftMs = Math.max(this.nextExpiryMs - time.at(nowMs), this.holdUntilMs - nowMs);
     const maxMs = nowMs < this.expectingUntilMs ? PAUSE_MS_MAX : IDLE_PAUSE_MS_MAX;
     this.delayMs = Math.min(maxMs, Math.max(PAUSE_MS_MIN, leftMs));
     this.dueMs = nowMs + this.delayMs;
@@ -78,7 +87,7 @@ export class LeaseExpirer {
   }
 
   private async endExpired(time: ClusterTime): Promise<void> {
-    const { machine, clock, logger } = this.deps;
+    const { clock, logger } = this.deps;
     const isLate = clock.nowMs() - this.dueMs > PAUSE_MS_MAX;
     this.skipStall(time);
     this.dueMs = Number.POSITIVE_INFINITY;
@@ -87,7 +96,8 @@ export class LeaseExpirer {
     const nowMs = isLate ? this.checkedMs : time.at(clock.nowMs());
     this.checkedMs = time.at(clock.nowMs());
     this.delayMs = 0; // This keeps `expectLease` from starting a second timer.
-    if (machine.nextLeaseExpiryMs <= nowMs && clock.nowMs() >= this.holdUntilMs) {
+    this.extendGrace();
+    if (this.nextExpiryMs <= nowMs && clock.nowMs() >= this.holdUntilMs) {
       try {
         if (await this.isWriting(time)) await this.deps.execute({ type: 'expireLeases', nowMs });
       } catch (thrown) {
@@ -109,8 +119,18 @@ export class LeaseExpirer {
     const tookMs = clock.nowMs() - startMs;
     if (tookMs <= STALL_MS) return true;
     time.skip(tookMs);
-    this.holdUntilMs = clock.nowMs() + HOLD_MS;
+    this.beginGrace();
     return false;
+  }
+
+  private beginGrace(): void {
+    this.graceSinceMs = this.deps.clock.nowMs();
+    this.extendGrace();
+  }
+
+  /** The holders' reconnects may starve the leader only after the grace period has begun. */
+  private extendGrace(): void {
+    this.holdUntilMs = Math.max(this.holdUntilMs, this.graceSinceMs + HOLD_MS * starvationFactor(this.deps.clock));
   }
 }
 

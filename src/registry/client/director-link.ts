@@ -1,6 +1,7 @@
-import { formatAddress, Prng, type SocketAddress, sameAddress } from '../../base/index.js';
+import { formatAddress, Prng, type SocketAddress, sameAddress, starvationFactor } from '../../base/index.js';
 import type { NodeChannel } from '../../rpc/index.js';
-import { anyDirectorAt, DirectorLocator, type LocatorDependencies } from './director-locator.js';
+import { DirectorLocator, type LocatorDependencies } from './director-locator.js';
+import { anyDirectorAt } from './director-probe-race.js';
 import { type DirectorAnswer, HedgedCall, type HedgedRequest } from './hedged-call.js';
 
 /** A request about a worker's own record. */
@@ -20,6 +21,7 @@ export class DirectorLink {
   private readonly workerId: string;
   private readonly onDisconnect: () => void;
   private held: { readonly director: SocketAddress; readonly channel: NodeChannel; release(): void } | undefined;
+  private readonly rankings = new WeakMap<readonly SocketAddress[], readonly SocketAddress[]>();
   /** The latency of the slowest recent answer. */
   private slowestMs = 0;
   /** When the worker next tries its first choice; `undefined` while it is there. */
@@ -50,7 +52,8 @@ export class DirectorLink {
    * of that of another address.
    */
   askFirst(director: SocketAddress, request: DirectorRequest): Promise<DirectorAnswer> {
-    return this.run({ ...request, candidates: [director], hedgeMs: FIRST_ANSWER_MS, searchMs: FIRST_ANSWER_MS });
+    const waitMs = FIRST_ANSWER_MS * starvationFactor(this.deps.clock);
+    return this.run({ ...request, candidates: [director], hedgeMs: waitMs, searchMs: waitMs });
   }
 
   /**
@@ -132,11 +135,15 @@ export class DirectorLink {
   }
 
   /** Rendezvous hashing. */
-  private ranked(directors: readonly SocketAddress[]): SocketAddress[] {
-    return directors
-      .map((director) => ({ director, rank: new Prng(`${this.workerId} ${formatAddress(director)}`).next() }))
-      .sort((a, b) => a.rank - b.rank)
-      .map(({ director }) => director);
+  private ranked(directors: readonly SocketAddress[]): readonly SocketAddress[] {
+    const ranked =
+      this.rankings.get(directors) ??
+      directors
+        .map((director) => ({ director, rank: new Prng(`${this.workerId} ${formatAddress(director)}`).next() }))
+        .sort((a, b) => a.rank - b.rank)
+        .map(({ director }) => director);
+    this.rankings.set(directors, ranked);
+    return ranked;
   }
 }
 

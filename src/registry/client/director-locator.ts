@@ -1,18 +1,15 @@
 import {
   type Clock,
-  deferred,
   formatAddress,
   isIp,
   type NodeId,
-  operationError,
   type Random,
-  RpcError,
   type SocketAddress,
   sameAddress,
   validAddresses,
 } from '../../base/index.js';
-import { type ChannelPool, type ChannelTarget, methodRef } from '../../rpc/index.js';
-import { RegistryService } from '../service.js';
+import type { ChannelPool, ChannelTarget } from '../../rpc/index.js';
+import { anyDirectorAt, DirectorProbeRace, SINGLE_DIRECTOR_MS } from './director-probe-race.js';
 import { Informants } from './informants.js';
 
 export interface LocatorDependencies {
@@ -26,6 +23,8 @@ export interface LocatorDependencies {
   readonly gossipedDirectors?: (() => readonly string[]) | undefined;
   /** Returns all IP addresses of a host name. */
   readonly resolve?: ((name: string) => Promise<readonly string[]>) | undefined;
+  /** Whether to probe one director at a time. That can take long, but spares starved directors most handshakes. */
+  readonly isPatient?: (() => boolean) | undefined;
   readonly clock: Clock;
   readonly random: Random;
 }
@@ -46,6 +45,8 @@ export class DirectorLocator {
   private readonly returned = new Map<string, number>();
   private last: SocketAddress | undefined;
   private calls = 0;
+  /** When `next` was called last. */
+  private movedMs = 0;
   /** The directors whose latest probe has failed with `NO_LEADER`, by address. */
   private readonly withoutLeader = new Set<string>();
   private readonly informants: Informants;
@@ -65,6 +66,11 @@ export class DirectorLocator {
   /** The director that was found, tried or used last. */
   get current(): SocketAddress | undefined {
     return this.last;
+  }
+
+  /** Whether most directors have reported that they have no leader, so that the others cannot have one either. @internal */
+  get lacksLeader(): boolean {
+    return this.withoutLeader.size > this.size / 2;
   }
 
   list(): readonly SocketAddress[] {
@@ -96,10 +102,15 @@ export class DirectorLocator {
     const { gossipedDirectors } = this.deps;
     if (gossipedDirectors !== undefined) this.suggest(gossipedDirectors());
     const isLost = this.last !== undefined;
-    const first = this.next();
+    const isSequential = this.deps.isPatient?.() === true;
+    const first = (isSequential ? this.awaited() : undefined) ?? this.next();
     // A single director needs no probe, unless it was lost: then it may have moved.
     if (this.size === 1 && !isLost) return first;
-    const search = new DirectorProbeRace({ ...this.deps, directors: this, withoutLeader, failures }, first, isLost);
+    const search = new DirectorProbeRace(
+      { ...this.deps, directors: this, withoutLeader, failures, isSequential },
+      first,
+      isLost,
+    );
     const stop = (): void => search.found.resolve(first);
     signal.addEventListener('abort', stop, { once: true });
     try {
@@ -147,6 +158,7 @@ export class DirectorLocator {
     const rotated = [...addresses.slice(start), ...addresses.slice(0, start)];
     this.last = rotated.reduce((best, address) => (lastUseOf(address) < lastUseOf(best) ? address : best));
     returned.set(formatAddress(this.last), ++this.calls);
+    this.movedMs = this.deps.clock.nowMs();
     return this.last;
   }
 
@@ -154,6 +166,8 @@ export class DirectorLocator {
    * Replaces the previous list from a director. Malformed addresses are left out, and so are those beyond `NAMED_MAX`.
    */
   learn(named: readonly string[]): void {
+    // Every renewal repeats the list.
+    if (named.join() === this.learned.map(formatAddress).join()) return;
     this.learned = validAddresses(named.slice(0, NAMED_MAX));
     this.update();
   }
@@ -186,6 +200,13 @@ export class DirectorLocator {
     return this.addresses.map(formatAddress).join(', ');
   }
 
+  /** The director at which a patient node keeps waiting for the election, because another one would cost a handshake. */
+  private awaited(): SocketAddress | undefined {
+    const { last } = this;
+    if (!this.lacksLeader || last === undefined || !this.withoutLeader.has(formatAddress(last))) return undefined;
+    return this.deps.clock.nowMs() - this.movedMs < SINGLE_DIRECTOR_MS ? last : undefined;
+  }
+
   /**
    * A channel to a host name stays with the first address that answers, even if that director has no leader, so each
    * address is a candidate too. No search waits for the resolver.
@@ -205,171 +226,5 @@ export class DirectorLocator {
   }
 }
 
-/** The target of a channel to whichever director is at an address. */
-export function anyDirectorAt(address: SocketAddress): ChannelTarget {
-  return { address, role: 'director', id: undefined };
-}
-
-interface SearchOptions extends Pick<LocatorDependencies, 'channels' | 'clock'> {
-  readonly directors: DirectorLocator;
-  readonly failures: number;
-  /** The search updates it. */
-  readonly withoutLeader: Set<string>;
-}
-
-/**
- * One search for a director that answers.
- *
- * While no director has a leader, all nodes search again and again, and their probes would delay the election. So a search
- * then ends when half of the directors, rounded down, have confirmed it. Two searches still reach any majority.
- */
-class DirectorProbeRace {
-  readonly found = deferred<SocketAddress>();
-  private readonly options: SearchOptions;
-  private readonly first: SocketAddress;
-  private readonly ended = new AbortController();
-  /** Known directors that were not probed yet. */
-  private left: number;
-  /** Probes in flight. */
-  private waiting = 0;
-  /** Whether the node has lost its director. */
-  private readonly isLost: boolean;
-  /** Whether no director had a leader before this search. */
-  private readonly awaitsElection: boolean;
-  private isAskingOthers = false;
-  private readonly leaderless: SocketAddress[] = [];
-  /** Why the first probe failed. */
-  private error: RpcError | undefined;
-  /** A rejected certificate at another address, which may be the real cause. */
-  private rejection: RpcError | undefined;
-
-  constructor(options: SearchOptions, first: SocketAddress, isLost: boolean) {
-    this.options = options;
-    this.first = first;
-    this.isLost = isLost;
-    this.left = options.directors.size;
-    this.awaitsElection = options.directors.list().every((each) => options.withoutLeader.has(formatAddress(each)));
-    this.ask(first);
-  }
-
-  end(): void {
-    this.ended.abort();
-  }
-
-  private ask(address: SocketAddress): void {
-    const { clock } = this.options;
-    this.left -= 1;
-    this.waiting += 1;
-    let isNextDue = true;
-    const askNext = (): void => {
-      if (isNextDue) this.askNext();
-      isNextDue = false;
-    };
-    const timer = clock.setTimer(this.attemptDelayMs, askNext, { unref: true });
-    const failed = (error: RpcError): void => {
-      timer.cancel();
-      if (address === this.first) this.error = error;
-      else if (error.reason === 'UNAUTHENTICATED') this.rejection ??= error;
-      if (error.reason === 'NO_LEADER') this.onLeaderless(address);
-      else this.options.withoutLeader.delete(formatAddress(address));
-      askNext();
-      this.onProbeEnded();
-    };
-    this.probe(address).catch((error: RpcError) => {
-      failed(error);
-      this.retryProbe(address, RETRY_MS);
-    });
-  }
-
-  private get attemptDelayMs(): number {
-    if (this.awaitsElection) return ATTEMPT_DELAY_MS_IN_ELECTION;
-    return this.isLost ? ATTEMPT_DELAY_MS_WHEN_LOST : ATTEMPT_DELAY_MS;
-  }
-
-  private onLeaderless(address: SocketAddress): void {
-    const { directors, withoutLeader } = this.options;
-    this.leaderless.push(address);
-    withoutLeader.add(formatAddress(address));
-    const isConfirmed = this.awaitsElection && this.leaderless.length === Math.floor(directors.size / 2);
-    // A pending probe delays the next search, so this one must then ask the others.
-    if (isConfirmed && this.waiting === 1) this.left = 0;
-  }
-
-  /** Ends the search when the director replies successfully. Rejects with an `RpcError` otherwise. */
-  private async probe(address: SocketAddress): Promise<void> {
-    const { channels, failures } = this.options;
-    const timeoutMs = Math.min(Math.max(1, failures) * PROBE_TIMEOUT_MS, PROBE_TIMEOUT_MS_MAX);
-    // A director that refuses the connection is retried soon. The channel's backoff may be longer than a worker's
-    // lease.
-    const call = { priority: 'control', timeoutMs, signal: this.ended.signal, waitForReady: false } as const;
-    try {
-      await channels.ask(anyDirectorAt(address), READY, {}, { expectedReason: 'NO_LEADER', ...call });
-    } catch (thrown) {
-      const error = RpcError.from(thrown);
-      // A director of an earlier version does not know the method. The error still shows that it is up.
-      if (error.reason !== 'METHOD_UNKNOWN') throw error;
-    }
-    this.found.resolve(address);
-  }
-
-  /**
-   * Retries a failed probe, while the search waits for others: they may be gone permanently, and this one may have
-   * found the leader since.
-   */
-  private retryProbe(address: SocketAddress, afterMs: number): void {
-    const again = (): void => {
-      if (this.ended.signal.aborted) return;
-      this.probe(address).catch(() => this.retryProbe(address, 2 * afterMs));
-    };
-    if (!this.ended.signal.aborted) this.options.clock.setTimer(afterMs, again, { unref: true });
-  }
-
-  private askNext(): void {
-    if (this.ended.signal.aborted) return;
-    if (this.left > 0) this.ask(this.options.directors.next());
-    else if (this.isLost && !this.isAskingOthers) void this.askOthers();
-  }
-
-  /** Asks others for the addresses of directors, and keeps asking while the search continues. */
-  private async askOthers(): Promise<void> {
-    const { clock, directors } = this.options;
-    this.isAskingOthers = true;
-    this.waiting += 1;
-    this.left = await directors.askOthers(this.leaderless);
-    const proceed = (): void => {
-      this.isAskingOthers = false;
-      this.askNext();
-    };
-    if (this.left > 0) proceed();
-    else clock.setTimer(ASK_OTHERS_MS, proceed, { unref: true });
-    this.onProbeEnded();
-  }
-
-  private onProbeEnded(): void {
-    this.waiting -= 1;
-    if (this.waiting > 0) return;
-    const { error, rejection } = this;
-    if (!this.isLost || error === undefined) this.found.resolve(this.first);
-    else if (rejection === undefined || error.reason === rejection.reason) this.found.reject(error);
-    else this.found.reject(operationError(error.reason, `${error.message}; ${rejection.message}`, { cause: error }));
-  }
-}
-
-const READY = methodRef(RegistryService, 'ready');
-/**
- * The delay between attempts that RFC 8305 recommends (section 5), and the minimum. A worker that has lost its director
- * has little time.
- */
-const ATTEMPT_DELAY_MS = 250;
-const ATTEMPT_DELAY_MS_WHEN_LOST = 100;
-/** The directors have just answered, so one that is late is more likely slow than gone. */
-const ATTEMPT_DELAY_MS_IN_ELECTION = 1_000;
-/** A director that needs longer is not worth waiting for as long as there are others. */
-const PROBE_TIMEOUT_MS = 1_000;
-const PROBE_TIMEOUT_MS_MAX = 5_000;
-/** The delay before a probe is retried. It doubles each time. */
-const RETRY_MS = 500;
-/** A search looks for further addresses at this interval, because they change while directors move. */
-const ASK_OTHERS_MS = 500;
 /** As many directors as the largest cluster has, including learners and members that are joining or leaving. */
 const NAMED_MAX = 32;

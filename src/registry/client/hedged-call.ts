@@ -10,7 +10,8 @@ import {
   type Timer,
 } from '../../base/index.js';
 import type { Carrier, ChannelPool, MethodRef } from '../../rpc/index.js';
-import { anyDirectorAt, type DirectorLocator } from './director-locator.js';
+import type { DirectorLocator } from './director-locator.js';
+import { anyDirectorAt } from './director-probe-race.js';
 
 export interface HedgedCallDependencies {
   readonly directors: DirectorLocator;
@@ -63,6 +64,8 @@ export class HedgedCall {
   private failedSearches = 0;
   /** How many waits did not count, because this process was late itself. */
   private stalls = 0;
+  /** The value of `waitedMs` from which a process that was late repeatedly counts as punctual again. */
+  private punctualAtMs = 0;
   private firstError: RpcError | undefined;
 
   constructor(deps: HedgedCallDependencies, request: HedgedRequest) {
@@ -85,8 +88,13 @@ export class HedgedCall {
     } finally {
       offAbort(signal, stop);
       this.timer?.cancel();
-      this.ended.abort();
+      // Aborting creates an exception with a stack trace, and a usual renewal leaves nothing to abort.
+      if (this.inFlight.size > 0 || this.isSearching) this.ended.abort();
     }
+  }
+
+  private get isSearching(): boolean {
+    return this.searchAtMs === Number.POSITIVE_INFINITY;
   }
 
   private wait(): void {
@@ -99,7 +107,7 @@ export class HedgedCall {
       // The director is not at fault: the request may not even have left this process, and a handshake would slow it more.
       const isLate = lagMs > hedgeMs / 2;
       const isExcused = isLate && this.stalls < STALLS_MAX;
-      if (isLate && this.stalls > 0) this.searchAtMs = Math.max(this.searchAtMs, SEARCH_PAUSE_MS_MAX);
+      if (isLate && this.stalls > 0) this.punctualAtMs = this.waitedMs + PUNCTUAL_WAITS * hedgeMs;
       if (isExcused) this.stalls += 1;
       else this.waitedMs += hedgeMs;
       onWaiting?.(this.waitedMs, lagMs);
@@ -109,7 +117,8 @@ export class HedgedCall {
   }
 
   private escalate(): void {
-    if (this.waitedMs >= this.searchAtMs) void this.search();
+    const earliestMs = Math.min(this.punctualAtMs, SEARCH_PAUSE_MS_MAX);
+    if (this.waitedMs >= Math.max(this.searchAtMs, earliestMs)) void this.search();
     else this.askNext();
   }
 
@@ -134,6 +143,7 @@ export class HedgedCall {
         channel.connect(); // The channel's backoff may be longer than the lease.
         return channel.unary(this.request.method, this.request.input, options);
       });
+      this.inFlight.delete(name);
       this.outcome.resolve({ reply, director, carrier, sentMs });
     } catch (thrown) {
       this.inFlight.delete(name);
@@ -148,8 +158,8 @@ export class HedgedCall {
     }
     this.firstError ??= error;
     // The directors that still have the request may be gone, and this one may be able to answer soon.
-    const isSearching = this.searchAtMs === Number.POSITIVE_INFINITY;
-    if (this.unasked.length === 0 && !isSearching) this.searchAtMs = Math.min(this.searchAtMs, this.waitedMs);
+    if (this.unasked.length === 0 && !this.isSearching) this.searchAtMs = Math.min(this.searchAtMs, this.waitedMs);
+    if (this.unasked.length === 0) this.punctualAtMs = 0;
     this.askNext();
     if (this.inFlight.size === 0) this.outcome.reject(this.firstError);
   }
@@ -173,7 +183,9 @@ export class HedgedCall {
 const VERDICTS: ReadonlySet<string> = new Set(['LEASE_UNKNOWN', 'WORKER_ID_IN_USE', 'FORBIDDEN']);
 /** A process that is always late must still be able to leave a dead director. */
 const STALLS_MAX = 2;
-/** The longest pause between searches. A process that is repeatedly late also waits this long for the first one. */
+/** A single wait may end on time by chance. */
+const PUNCTUAL_WAITS = 3;
+/** The longest pause between searches. A process that keeps being late also waits this long for the first one. */
 const SEARCH_PAUSE_MS_MAX = 5_000;
 /** Only a last resort: directors have shorter timeouts, and a search ends the calls on a dead connection. */
 const TIMEOUT_MS = 60_000;

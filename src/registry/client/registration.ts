@@ -6,6 +6,7 @@ import {
   pause,
   RpcError,
   type SocketAddress,
+  starvationFactor,
   type Timer,
   waitAtMost,
 } from '../../base/index.js';
@@ -16,6 +17,7 @@ import type { WorkerRegistration } from '../worker-record.js';
 import { Departure } from './departure.js';
 import { DirectorLink } from './director-link.js';
 import type { DirectorLocator, LocatorDependencies } from './director-locator.js';
+import { anyDirectorAt } from './director-probe-race.js';
 import type { DirectorAnswer } from './hedged-call.js';
 import { RegisteredAddress } from './registered-address.js';
 import { type RegistrationCounters, RegistrationStatus } from './registration-status.js';
@@ -66,20 +68,21 @@ export class Registration {
   /** The lease duration that a director last granted; `undefined` before the first registration. */
   private leaseMs: number | undefined;
   /** When the next renewal is due. */
-  private renewAtMs = 0;
+  private renewAtMs: number;
   /** Whether the description has changed since a director last accepted it. */
   private isChanged = false;
   /** The last `register` call, which may have created a record even if it has not succeeded. */
   private registering: Promise<unknown> | undefined;
   private ticketKeyId: string | undefined;
-  /** Recent timer lag of this process. A CPU-starved worker gets a longer lease. */
-  private timerLagMs = 0;
+  /** How late this process has recently been. A CPU-starved worker gets a longer lease. */
+  private lateMs = 0;
   private running: Promise<void> | undefined;
   private closing: Promise<void> | undefined;
 
   constructor(deps: RegistrationDependencies) {
     const { id, instance, address } = deps.self();
     this.deps = deps;
+    this.renewAtMs = deps.clock.nowMs();
     this.link = new DirectorLink(deps, id, () => this.wakeUp.abort());
     this.directors = this.link.directors;
     this.address = new RegisteredAddress(address.host, deps.logger);
@@ -183,6 +186,7 @@ export class Registration {
 
   /** Resolves when the next attempt is due. */
   private async onFailure(error: RpcError, earlierFailures: number, found: SocketAddress | undefined): Promise<void> {
+    this.countDelay();
     // One failure may only be a broken connection. The search that follows shows whether a director can be reached.
     if (earlierFailures === 0 && this.isRegistered) this.status.onSetback(error);
     else this.status.onFailure(error, found === undefined ? String(this.directors) : formatAddress(found));
@@ -215,7 +219,10 @@ export class Registration {
   }
 
   private async register(found: SocketAddress | undefined): Promise<void> {
-    await this.deps.prepare?.(Math.min(PREPARE_MS, (this.leaseMs ?? Number.POSITIVE_INFINITY) / 3));
+    // Without a connection, waiting longer would only delay the error that names the cause.
+    const isConnected = found !== undefined && this.deps.channels.isConnected(anyDirectorAt(found));
+    const prepareMs = PREPARE_MS * (isConnected ? starvationFactor(this.deps.clock) : 1);
+    await this.deps.prepare?.(Math.min(prepareMs, (this.leaseMs ?? Number.POSITIVE_INFINITY) / 3));
     if (!this.isActive) throw RpcError.of('CLOSED', 'the worker was closed');
     this.isChanged = false;
     const registering = this.ask(REGISTER, this.deps.self(), found);
@@ -244,23 +251,34 @@ export class Registration {
     const { clock } = this.deps;
     const dueMs = clock.nowMs() + delayMs;
     const measure = (): void => {
-      this.timerLagMs = Math.max(this.timerLagMs, clock.nowMs() - dueMs);
+      this.lateMs = Math.max(this.lateMs, clock.nowMs() - dueMs);
     };
     return clock.setTimer(delayMs, measure, { unref: true });
   }
 
+  /**
+   * In a starved process, the time since the request became due counts as lag. Otherwise the renewals of the first
+   * workers would leave the directors no time to register the others. The limit keeps an outage from counting in full.
+   */
+  private countDelay(): void {
+    const { clock } = this.deps;
+    const limitMs = STARVED_LAG_MS * (starvationFactor(clock) - 1);
+    this.lateMs = Math.max(this.lateMs, Math.min(clock.nowMs() - this.renewAtMs, limitMs));
+  }
+
   private ask(method: MethodRef, fields: object, found: SocketAddress | undefined): Promise<DirectorAnswer> {
-    const { leaseMs = 0, ticketKeyId, timerLagMs } = this;
+    this.countDelay();
+    const { leaseMs = 0, ticketKeyId, lateMs } = this;
     // Directors that are known to be slow may well have renewed the lease without having answered yet.
     const overdueMs = Math.max(leaseMs - leaseMs * this.deps.renewRatio, this.link.expectedMs);
     const fail = (error: RpcError): void => this.status.onFailure(error, String(this.directors));
     const request = {
       method,
-      input: { ticketKeyId, lateMs: timerLagMs, renewRatio: this.deps.renewRatio, ...fields },
+      input: { ticketKeyId, lateMs, renewRatio: this.deps.renewRatio, ...fields },
       signal: this.ended.signal,
       onSearchFailed: fail,
       onWaiting: (waitedMs: number, lagMs: number) => {
-        this.timerLagMs = Math.max(this.timerLagMs, lagMs);
+        this.lateMs = Math.max(this.lateMs, lagMs);
         if (!this.isRegistered || waitedMs < overdueMs) return;
         fail(RpcError.of('DEADLINE', `no director has renewed the lease within ${leaseMs} ms`));
       },
@@ -282,6 +300,7 @@ export class Registration {
       this.deps.onTicketKey(ticketKey.key);
     }
     this.leaseMs = leaseMs;
+    this.countDelay();
     this.renewAtMs = this.nextRenewalMs(sentMs, leaseMs, renewInMs);
     this.hasLease = true;
     this.status.onConfirmed(counter, formatAddress(director));
@@ -307,17 +326,18 @@ export class Registration {
     const sleepMs = this.isChanged ? Math.min(leftMs, RETRY_MS) : leftMs;
     const dueMs = clock.nowMs() + sleepMs;
     await pause(clock, sleepMs, eitherSignal(this.ended.signal, this.wakeUp.signal));
-    this.timerLagMs = Math.max(0, clock.nowMs() - dueMs, this.timerLagMs * LAG_DECAY);
+    this.lateMs = Math.max(0, clock.nowMs() - dueMs, this.lateMs * LAG_DECAY);
   }
 
   private pauseMs(attempt: number): number {
-    const { random, reconnect, renewRatio } = this.deps;
+    const { clock, random, reconnect, renewRatio } = this.deps;
     // A worker that has a lease retries as often as it would renew it. After a longer pause, directors that can accept
     // renewals again would expire the lease before the worker reaches them.
     const maxMs = Math.min(reconnect.maxMs, (this.leaseMs ?? Number.POSITIVE_INFINITY) * renewRatio);
     // Without that limit, the pause grows more slowly, so that a worker that starts before its directors soon finds them.
     const step = this.leaseMs === undefined ? Math.floor(attempt / this.directors.size) : attempt;
-    const pauseMs = backoffMs({ ...reconnect, maxMs }, step, random.float());
+    const baseMs = reconnect.baseMs * starvationFactor(clock);
+    const pauseMs = backoffMs({ ...reconnect, baseMs, maxMs }, step, random.float());
     // The other worker may be this worker's predecessor, which is about to leave.
     const isWaiting = this.error?.reason === 'WORKER_ID_IN_USE';
     return isWaiting ? Math.min(pauseMs, RETRY_MS) : pauseMs;
@@ -341,7 +361,9 @@ const RENEW = methodRef(RegistryService, 'renew');
 const PREPARE_MS = 3_000;
 /** How long each step of a shutdown waits for the directors. */
 const NOTIFY_MS = 1_000;
-/** The fraction of the measured timer lag that still counts at the next renewal, because it varies. */
+/** The fraction of the measured lag that still counts at the next renewal, because it varies. */
 const LAG_DECAY = 0.9;
+/** Each step of the starvation factor explains this much delay. */
+const STARVED_LAG_MS = 750;
 /** Longest pause before the next attempt while another worker has the id, or a new description is pending. */
 const RETRY_MS = 1_000;

@@ -14,7 +14,8 @@ import { type BackoffOptions, CallCarrier, methodRef, type NodeChannel, silenceL
 import type { WatchMessage } from '../messages.js';
 import { RegistryService } from '../service.js';
 import type { WorkerRecord } from '../worker-record.js';
-import { anyDirectorAt, DirectorLocator, type LocatorDependencies } from './director-locator.js';
+import { DirectorLocator, type LocatorDependencies } from './director-locator.js';
+import { anyDirectorAt } from './director-probe-race.js';
 import { WatchDecoder } from './watch-decoder.js';
 import type { WorkerTable } from './worker-table.js';
 

@@ -189,7 +189,7 @@ function leaseReply(
  * each change is a new record of the worker.
  *
  * @param leaseMs the option `lease.ttlMs`
- * @param lateMs the worker's recent timer lag
+ * @param lateMs the worker's recent timer lag, or the delay of its renewals while it is starved
  */
 export function leaseFor(leaseMs: number, lateMs = 0): number {
   let longer = leaseMs;

@@ -70,7 +70,7 @@ export class Host {
   /** Like SIGKILL. The kernel resets the TCP connections, while QUIC peers receive nothing. */
   kill(): void {
     this.process.kill();
-    for (const probe of this.probes.splice(0)) probe.answer();
+    for (const probe of this.probes.splice(0)) probe.reset();
     for (const endpoint of this.endpoints.splice(0)) {
       for (const { protocol, other } of endpoint.connections() as Iterable<MemoryConnection>) {
         if (protocol === 'tcp') other?.receive([{ type: 'refused', message: 'ECONNRESET', reason: 'CONNECTION_LOST' }]);

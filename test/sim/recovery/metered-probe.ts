@@ -28,16 +28,16 @@ export class MeteredProbe implements TcpProbe {
   /** The server's kernel accepts the connection. Its process answers after the handshakes that arrived earlier. */
   accept(server: MeteredProcess): void {
     this.isAccepted = true;
-    const start = (): void => server.compute(0, () => this.answer());
+    const start = (): void => server.compute(0, () => this.end(undefined));
     server.receive(
       () => handshakeQueue(server.sliceClock).add(start, this.network.handshakeTimeoutMs),
       PROBE_PRICES.serverMs,
     );
   }
 
-  /** The server has closed its side, or has been killed. */
-  answer(): void {
-    this.end(undefined);
+  /** The server has been killed. */
+  reset(): void {
+    this.end('the TCP connection has failed: ECONNRESET');
   }
 
   refuse(): void {

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../../../src/base/index.js';
+import type { Clock, SchedulerTimes, Timer } from '../../../src/base/index.js';
 import type { SimulatedClock } from '../../../src/testing/index.js';
 import type { EndpointProcess } from '../../../src/transport/memory/endpoint.js';
 import type { CpuQuota } from './cpu-quota.js';
@@ -21,6 +21,7 @@ export class MeteredProcess implements EndpointProcess {
   private tasks: Iterator<Task, undefined> | undefined;
   /** CPU time that is paid before the next callback. */
   private owedMs = 0;
+  private times: SchedulerTimes = { runMs: 0, waitMs: 0 };
   private state: 'running' | 'paused' | 'killed' = 'running';
   private interrupted: Task | undefined;
 
@@ -35,6 +36,10 @@ export class MeteredProcess implements EndpointProcess {
 
   wallMs(): number {
     return this.clock.wallMs();
+  }
+
+  schedulerTimes(): SchedulerTimes {
+    return this.times;
   }
 
   setTimer(delayMs: number, fire: () => void): Timer {
@@ -123,8 +128,13 @@ export class MeteredProcess implements EndpointProcess {
     const cpuMs = this.owedMs + task.cpuMs;
     this.owedMs = 0;
     this.cpuMs += cpuMs;
+    const earliestMs = this.nowMs() + cpuMs;
+    const onPaid = (): void => {
+      this.times = { runMs: this.cpuMs, waitMs: this.times.waitMs + this.nowMs() - earliestMs };
+      this.execute(task);
+    };
     if (cpuMs === 0) this.execute(task);
-    else this.quota.run(cpuMs, () => this.execute(task));
+    else this.quota.run(cpuMs, onPaid);
   }
 
   private execute(task: Task): void {

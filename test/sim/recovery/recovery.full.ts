@@ -1,5 +1,5 @@
 import { expose, seedsUpTo } from '../mutant-seeds.js';
-import { IMPATIENT_DIALS } from './mutants.js';
+import { IGNORES_STARVATION, IMPATIENT_DIALS } from './mutants.js';
 import type { Scenario } from './scenario.js';
 import { checkRecovery, simulateRecovery } from './simulate.js';
 
@@ -16,7 +16,13 @@ describe('the simulation of a recovery', () => {
 
   it(`detects a node that ${IMPATIENT_DIALS.name}`, async () => {
     const seed = await expose('recovery', IMPATIENT_DIALS, seedsUpTo(5), (each) => simulate({ seed: each }));
-    // The quota alone must not explain the violation.
-    await simulate({ seed });
+    // Neither the quota nor the missing scheduler times must explain the violation.
+    const restore = IGNORES_STARVATION.install();
+    await simulate({ seed }).finally(restore);
+  });
+
+  it(`detects a node that ${IGNORES_STARVATION.name}`, async () => {
+    const start = (seed: number) => simulate({ seed, trigger: 'start', protocol: 'tcp', workers: 100 });
+    await start(await expose('recovery', IGNORES_STARVATION, [18, 3, 8], start));
   });
 });

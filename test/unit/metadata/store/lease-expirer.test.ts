@@ -5,6 +5,7 @@ import { ClusterTime } from '../../../../src/metadata/machine/cluster-time.js';
 import type { KvReply } from '../../../../src/metadata/protocol/reply.js';
 import { LeaseExpirer } from '../../../../src/metadata/store/lease-expirer.js';
 import { SimulatedClock, SimulatedProcess } from '../../../../src/testing/index.js';
+import { reportContention } from '../../base/time/contention.js';
 
 /** A leader with one lease that expires after 5 s. Commands take `delayMs()`. */
 function leader(delayMs: () => number) {
@@ -53,6 +54,24 @@ describe('lease expiry', () => {
     process.starve(0.05, 600);
     await clock.advance(20_000);
     expect(ended[0]).to.be.within(5_000, 6_300);
+  });
+
+  it('waits longer after the election of a starved leader', async () => {
+    const { clock, process, ended } = leader(() => 5);
+    reportContention(process);
+    await clock.advance(40_000);
+    expect(ended[0]).to.be.within(24_000, 25_500);
+  });
+
+  it('is 7 s later at a starved leader, so that a queued renewal still counts', async () => {
+    const { clock, process, machine, ended } = leader(() => 200);
+    reportContention(process);
+    machine.nextLeaseExpiryMs = 60_000;
+    await clock.advance(64_000);
+    expect(ended).to.deep.equal([]);
+    machine.nextLeaseExpiryMs = 70_000;
+    await clock.advance(30_000);
+    expect(ended[0]).to.be.within(77_000, 77_500);
   });
 
   it('waits while the leader cannot write, and that time does not count', async () => {

@@ -3,12 +3,32 @@ import { RpcError, type SocketAddress } from '../../../../src/base/index.js';
 import { HedgedCall } from '../../../../src/registry/client/hedged-call.js';
 import { RegistryService } from '../../../../src/registry/index.js';
 import { methodRef } from '../../../../src/rpc/index.js';
-import { SimulatedClock } from '../../../../src/testing/index.js';
+import { SimulatedClock, SimulatedProcess } from '../../../../src/testing/index.js';
 
 const GONE = { host: '10.0.0.1', port: 1 };
 const LEADERLESS = { host: '10.0.0.2', port: 1 };
 
 describe('a hedged request of a worker', () => {
+  it('searches for a director soon after its own stalls have ended', async () => {
+    const clock = new SimulatedClock();
+    const process = new SimulatedProcess({ clock });
+    const searchesMs: number[] = [];
+    const find = () => new Promise(() => searchesMs.push(clock.nowMs()));
+    const deps = { clock: process, channels: { use: () => new Promise(() => undefined) }, directors: { find } };
+    const { signal } = new AbortController();
+    const method = methodRef(RegistryService, 'renew');
+    const request = { method, input: {}, candidates: [GONE], hedgeMs: 500, searchMs: 1_000, signal };
+    void new HedgedCall(deps as never, request).run();
+    for (let stall = 0; stall < 2; stall += 1) {
+      process.pause();
+      await clock.advance(1_000);
+      process.resume();
+      await clock.advance(10);
+    }
+    await clock.advance(10_000);
+    expect(searchesMs[0]).to.be.within(3_000, 4_000);
+  });
+
   it('returns to a director that has failed it, while another one stays silent', async () => {
     const clock = new SimulatedClock();
     const electedMs = 6_000;

@@ -1,0 +1,26 @@
+import { type Clock, isStarved } from '../base/index.js';
+
+/**
+ * Decides whether a starting worker saves handshakes instead of time. If it is starved of CPU, many others are probably
+ * starting beside it, and each would dial every director to register and to join gossip.
+ *
+ * The decision holds until the first registration, because waiting itself ends the starvation. A worker with a timeout
+ * or a lease cannot afford to wait.
+ */
+export class StarvedStart {
+  private readonly clock: Clock;
+  private readonly mayWait: () => boolean;
+  private wasStarved = false;
+
+  /** @param mayWait returns whether the worker is waiting for its first registration, without a timeout */
+  constructor(clock: Clock, mayWait: () => boolean) {
+    this.clock = clock;
+    this.mayWait = mayWait;
+  }
+
+  readonly isPatient = (): boolean => {
+    if (!this.mayWait()) return false;
+    this.wasStarved ||= isStarved(this.clock);
+    return this.wasStarved;
+  };
+}
