@@ -92,7 +92,8 @@ export class DefaultCluster {
 
   /** The totals since the start. A killed process contributes its last answer. */
   async counts(): Promise<NodeCounts> {
-    await within(ANSWER_LIMIT_MS, 'the counts', Promise.all(this.running().map((node) => node.updateCounts())));
+    // If all nodes collected their metrics concurrently, they would starve the directors.
+    for (const node of this.running()) await within(ANSWER_LIMIT_MS, 'the counts', node.updateCounts());
     return {
       handshakes: sumOf(this.nodes, ({ counts }) => counts.handshakes),
       failedHandshakes: sumOf(this.nodes, ({ counts }) => counts.failedHandshakes),

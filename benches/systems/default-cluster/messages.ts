@@ -37,6 +37,8 @@ export interface WorkerState extends Pick<NodeCounts, 'handshakes' | 'failedHand
 
 export interface ClientState {
   readonly knownWorkers: number;
+  /** The workers that have a longer lease, because they were starved. */
+  readonly extendedLeases: number;
   readonly calls: ProbeState;
   readonly writes: ProbeState;
 }

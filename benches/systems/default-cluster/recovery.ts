@@ -1,8 +1,10 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { machineMs } from '../../harness/child.js';
 import type { Figure } from '../../harness/row.js';
 import { maxOf, meanOf } from '../fleet/totals.js';
 import { DefaultCluster } from './default-cluster.js';
 import type { NodeCounts } from './messages.js';
+import { StatusLine } from './status-line.js';
 import { untilHealthy } from './until-healthy.js';
 
 export interface RecoverySetup {
@@ -47,7 +49,9 @@ class Recovery {
     const hasRecovered =
       (await this.triggeredPhase('start', () => cluster.start(setup.workers))) &&
       (await this.idlePhase()) &&
+      (await this.settle('failover')) &&
       (await this.triggeredPhase('failover', () => cluster.killLeader())) &&
+      (await this.settle('restart')) &&
       (await this.triggeredPhase('restart', () => cluster.restartDirectors()));
     const failedStarts = cluster.workers.filter(({ hasFailedToStart }) => hasFailedToStart).length;
     const loadedMs = maxOf(cluster.workers, ({ loadedAtMs }) => loadedAtMs ?? Number.POSITIVE_INFINITY) - startMs;
@@ -75,7 +79,24 @@ class Recovery {
     return healthyAtMs !== undefined;
   }
 
+  /** Workers that were starved have longer leases for a while, which would make the next phase easier. */
+  private async settle(phase: string): Promise<boolean> {
+    const extended = (): number => this.cluster.state().client?.extendedLeases ?? 0;
+    const show = (step: string): void => this.show(`before ${phase}: ${step}`);
+    const endMs = machineMs() + SETTLE_MS_MAX;
+    const status = new StatusLine(this.cluster);
+    await status.next();
+    while (extended() > 0 && machineMs() < endMs) {
+      await sleep(SETTLE_CHECK_MS);
+      show(await status.next());
+    }
+    const isHealthy = (await untilHealthy(this.cluster, 0, show)) !== undefined;
+    this.figures.push({ metric: `extendedLeasesBefore.${phase}`, value: extended(), unit: '' });
+    return isHealthy;
+  }
+
   private async idlePhase(): Promise<boolean> {
+    if (!(await this.settle('idle'))) return false;
     this.show(`idle for ${this.setup.idleMs / 1_000} s`);
     const { directors, workers } = await this.cluster.measureIdle(this.setup.idleMs);
     this.figures.push(
@@ -84,7 +105,7 @@ class Recovery {
       { metric: 'cpuPerWorker.idle', value: meanOf(workers, ({ cpuPercent }) => cpuPercent), unit: '%' },
     );
     await this.addCounts('idle');
-    return (await untilHealthy(this.cluster, 0, (step) => this.show(`after idle: ${step}`))) !== undefined;
+    return true;
   }
 
   private async addCounts(phase: string): Promise<void> {
@@ -95,3 +116,7 @@ class Recovery {
     }
   }
 }
+
+/** The longest lease returns to the usual one within about 90 s. */
+const SETTLE_MS_MAX = 120_000;
+const SETTLE_CHECK_MS = 5_000;

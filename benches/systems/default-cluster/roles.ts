@@ -72,9 +72,9 @@ export async function startClient(flotilla: Flotilla, request: ClientRequest): P
   const calls = new Probe(() => service.resize(1, { timeoutMs: PROBE_TIMEOUT_MS }));
   const writes = new Probe(() => client.metadata.put('probe', 'value', { timeoutMs: PROBE_TIMEOUT_MS }));
   return {
-    sampleIntervalMs: 250,
+    sampleIntervalMs: 500,
     probes: [calls, writes],
-    state: () => ({ knownWorkers: client.registry.workerCount(), calls: calls.state, writes: writes.state }),
+    state: () => ({ knownWorkers: client.registry.workerCount(), extendedLeases: client.workers().filter(({ leaseMs }) => leaseMs > DEFAULT_LEASE_MS).length, calls: calls.state, writes: writes.state }),
     counts: () => ({ ...handshakesOf(client), lostLeases: 0 }),
   };
 }
@@ -89,4 +89,5 @@ function handshakesOf(node: { metrics(): readonly Metric[] }): Omit<NodeCounts, 
   return { handshakes: read('connections_opened_total'), failedHandshakes: read('handshakes_failed_total') };
 }
 
+const DEFAULT_LEASE_MS = 3_000;
 const SERVICE = 'thumbnails';

@@ -30,7 +30,7 @@ export class StatusLine {
       `workers ${loaded} loaded, ${started.length} started, ${registered} registered, ${client?.knownWorkers ?? 0} known`,
       directors.map(describeDirector).join(', '),
       `workers' handshakes +${ofWorkers('handshakes')}, failed +${ofWorkers('failedHandshakes')}`,
-      `lost leases +${ofWorkers('lostLeases')}`,
+      `lost leases +${ofWorkers('lostLeases')}, extended ${client?.extendedLeases ?? 0}`,
       `failed renewals +${ofWorkers('failedRenewals')}, calls +${failed('calls')}, writes +${failed('writes')}`,
       await this.cpuUse(),
     ].join('; ');

@@ -6,7 +6,7 @@ describe('the health of a benchmarked cluster', () => {
   const worker = { isRegistered: true, lostLeases: 0, failedRenewals: 0, handshakes: 1, failedHandshakes: 0 };
   const succeeded = { failures: 0, latest: { startedAtMs: 1_100 } };
   const failed = { failures: 1, latest: { startedAtMs: 1_100, error: 'DEADLINE' } };
-  const client = { knownWorkers: 1, calls: succeeded, writes: succeeded };
+  const client = { knownWorkers: 1, extendedLeases: 0, calls: succeeded, writes: succeeded };
   const healthy: ClusterState = { directors: [leader], workers: [worker], client };
 
   function healthySinceMs(change: Partial<ClusterState>, nowMs = 1_300): number | undefined {
