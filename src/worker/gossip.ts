@@ -52,8 +52,6 @@ export class WorkerGossip {
   private running: Promise<void> | undefined;
   private keysVersion: number | undefined;
   private isRefreshing = false;
-  /** Whether the registration depends on gossip to find a director. */
-  private needsDirectors = false;
 
   constructor(deps: WorkerGossipDependencies) {
     this.deps = deps;
@@ -97,8 +95,7 @@ export class WorkerGossip {
   async directors(timeoutMs: number): Promise<readonly string[]> {
     const { clock } = this.deps.runtime;
     const endMs = clock.nowMs() + timeoutMs;
-    this.needsDirectors = true;
-    if (this.deps.isPatient()) this.backingOff.abort();
+    this.backingOff.abort(); // The join may have been deferred until now.
     for (;;) {
       const found = this.knownDirectors();
       if (found.length > 0 || clock.nowMs() >= endMs || this.ended.signal.aborted) return found;
@@ -139,7 +136,7 @@ export class WorkerGossip {
     while (!this.ended.signal.aborted) {
       this.backingOff = new AbortController();
       try {
-        if (this.needsDirectors || !this.deps.isPatient()) {
+        if (!this.deps.isPatient()) {
           const secrets = await this.fetchSecrets();
           if (!this.ended.signal.aborted) await this.join(secrets);
           return;

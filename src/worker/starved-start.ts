@@ -11,6 +11,7 @@ export class StarvedStart {
   private readonly clock: Clock;
   private readonly mayWait: () => boolean;
   private wasStarved = false;
+  private needsGossip = false;
 
   /** @param mayWait returns whether the worker is waiting for its first registration, without a timeout */
   constructor(clock: Clock, mayWait: () => boolean) {
@@ -19,8 +20,13 @@ export class StarvedStart {
   }
 
   readonly isPatient = (): boolean => {
-    if (!this.mayWait()) return false;
+    if (this.needsGossip || !this.mayWait()) return false;
     this.wasStarved ||= isStarved(this.clock);
     return this.wasStarved;
+  };
+
+  /** An address in `join` may be that of a worker, through which only gossip finds the directors. */
+  readonly onRejection = (): void => {
+    this.needsGossip = true;
   };
 }

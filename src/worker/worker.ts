@@ -555,7 +555,7 @@ export class Worker implements AsyncDisposable {
     });
   }
 
-  private newRegistration({ settings, directors }: CheckedWorkerOptions, { isPatient }: StarvedStart): Registration {
+  private newRegistration({ settings, directors }: CheckedWorkerOptions, start: StarvedStart): Registration {
     const { clock, random, logger, resolve } = this.runtime;
     return new Registration({
       directors,
@@ -567,7 +567,8 @@ export class Worker implements AsyncDisposable {
       gossipedDirectors: () => this.gossip?.knownDirectors() ?? [],
       workers: () => this.gossip?.otherWorkers() ?? [],
       resolve,
-      isPatient,
+      isPatient: start.isPatient,
+      onRejection: start.onRejection,
       onGossipKeys: (version) => this.gossip?.onKeysVersion(version),
       prepare: (timeoutMs) => this.accessFollower.known(timeoutMs),
       onTicketKey: (key) => {

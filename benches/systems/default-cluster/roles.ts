@@ -74,7 +74,12 @@ export async function startClient(flotilla: Flotilla, request: ClientRequest): P
   return {
     sampleIntervalMs: 500,
     probes: [calls, writes],
-    state: () => ({ knownWorkers: client.registry.workerCount(), extendedLeases: client.workers().filter(({ leaseMs }) => leaseMs > DEFAULT_LEASE_MS).length, calls: calls.state, writes: writes.state }),
+    state: () => ({
+      knownWorkers: client.registry.workerCount(),
+      extendedLeases: client.workers().filter(({ leaseMs }) => leaseMs > DEFAULT_LEASE_MS).length,
+      calls: calls.state,
+      writes: writes.state,
+    }),
     counts: () => ({ ...handshakesOf(client), lostLeases: 0 }),
   };
 }

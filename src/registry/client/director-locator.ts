@@ -23,8 +23,10 @@ export interface LocatorDependencies {
   readonly gossipedDirectors?: (() => readonly string[]) | undefined;
   /** Returns all IP addresses of a host name. */
   readonly resolve?: ((name: string) => Promise<readonly string[]>) | undefined;
-  /** Whether to probe one director at a time. That can take long, but spares starved directors most handshakes. */
+  /** Whether to probe one director at a time. That can take long, but spares starved directors most handshakes. @internal */
   readonly isPatient?: (() => boolean) | undefined;
+  /** Called when a probe has failed because of a certificate, for example that of a worker. @internal */
+  readonly onRejection?: (() => void) | undefined;
   readonly clock: Clock;
   readonly random: Random;
 }
@@ -34,6 +36,8 @@ export interface LocatorDependencies {
  * forgotten, the latest list from a director, and the latest suggestions from gossip, other nodes or DNS.
  */
 export class DirectorLocator {
+  /** Whether the latest search has found a director that was ready. @internal */
+  hasFoundReady = false;
   private readonly deps: LocatorDependencies;
   private readonly first: number;
   private learned: readonly SocketAddress[] = [];
@@ -45,7 +49,7 @@ export class DirectorLocator {
   private readonly returned = new Map<string, number>();
   private last: SocketAddress | undefined;
   private calls = 0;
-  /** When `next` was called last. */
+  /** When a search last ended at another director than the one that it was waiting for. */
   private movedMs = 0;
   /** The directors whose latest probe has failed with `NO_LEADER`, by address. */
   private readonly withoutLeader = new Set<string>();
@@ -103,7 +107,8 @@ export class DirectorLocator {
     if (gossipedDirectors !== undefined) this.suggest(gossipedDirectors());
     const isLost = this.last !== undefined;
     const isSequential = this.deps.isPatient?.() === true;
-    const first = (isSequential ? this.awaited() : undefined) ?? this.next();
+    const awaited = isSequential ? this.awaited() : undefined;
+    const first = awaited ?? this.next();
     // A single director needs no probe, unless it was lost: then it may have moved.
     if (this.size === 1 && !isLost) return first;
     const search = new DirectorProbeRace(
@@ -119,6 +124,8 @@ export class DirectorLocator {
       return found;
     } finally {
       signal.removeEventListener('abort', stop);
+      this.hasFoundReady = search.hasSucceeded;
+      if (this.last !== awaited) this.movedMs = this.deps.clock.nowMs();
       search.end();
     }
   }
@@ -158,7 +165,6 @@ export class DirectorLocator {
     const rotated = [...addresses.slice(start), ...addresses.slice(0, start)];
     this.last = rotated.reduce((best, address) => (lastUseOf(address) < lastUseOf(best) ? address : best));
     returned.set(formatAddress(this.last), ++this.calls);
-    this.movedMs = this.deps.clock.nowMs();
     return this.last;
   }
 

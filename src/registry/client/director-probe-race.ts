@@ -31,6 +31,7 @@ interface SearchOptions {
   readonly directors: Candidates;
   /** Whether a director is probed only after the previous probe has failed. */
   readonly isSequential: boolean;
+  readonly onRejection?: (() => void) | undefined;
   readonly failures: number;
   /** The search updates it. */
   readonly withoutLeader: Set<string>;
@@ -44,6 +45,8 @@ interface SearchOptions {
  */
 export class DirectorProbeRace {
   readonly found = deferred<SocketAddress>();
+  /** Whether a probe has succeeded. */
+  hasSucceeded = false;
   private readonly options: SearchOptions;
   private readonly first: SocketAddress;
   private readonly ended = new AbortController();
@@ -88,6 +91,7 @@ export class DirectorProbeRace {
       timer?.cancel();
       if (address === this.first) this.error = error;
       else if (error.reason === 'UNAUTHENTICATED') this.rejection ??= error;
+      if (error.reason === 'UNAUTHENTICATED') this.options.onRejection?.();
       if (error.reason === 'NO_LEADER') this.onLeaderless(address);
       else this.options.withoutLeader.delete(formatAddress(address));
       askNext();
@@ -135,6 +139,7 @@ export class DirectorProbeRace {
       // A director of an earlier version does not know the method. The error still shows that it is up.
       if (error.reason !== 'METHOD_UNKNOWN') throw error;
     }
+    this.hasSucceeded = true;
     this.found.resolve(address);
   }
 

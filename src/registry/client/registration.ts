@@ -17,7 +17,6 @@ import type { WorkerRegistration } from '../worker-record.js';
 import { Departure } from './departure.js';
 import { DirectorLink } from './director-link.js';
 import type { DirectorLocator, LocatorDependencies } from './director-locator.js';
-import { anyDirectorAt } from './director-probe-race.js';
 import type { DirectorAnswer } from './hedged-call.js';
 import { RegisteredAddress } from './registered-address.js';
 import { type RegistrationCounters, RegistrationStatus } from './registration-status.js';
@@ -219,9 +218,8 @@ export class Registration {
   }
 
   private async register(found: SocketAddress | undefined): Promise<void> {
-    // Without a connection, waiting longer would only delay the error that names the cause.
-    const isConnected = found !== undefined && this.deps.channels.isConnected(anyDirectorAt(found));
-    const prepareMs = PREPARE_MS * (isConnected ? starvationFactor(this.deps.clock) : 1);
+    // Only a director that was ready is worth a longer wait.
+    const prepareMs = PREPARE_MS * (this.directors.hasFoundReady ? starvationFactor(this.deps.clock) : 1);
     await this.deps.prepare?.(Math.min(prepareMs, (this.leaseMs ?? Number.POSITIVE_INFINITY) / 3));
     if (!this.isActive) throw RpcError.of('CLOSED', 'the worker was closed');
     this.isChanged = false;

@@ -52,7 +52,7 @@ export class Dialer {
     if (peer !== this.latestAnswer.peer) this.previousDelay = this.latestAnswer.delay;
     this.latestAnswer = { peer, delay: new RecentDelay(clock) };
     this.latestAnswer.delay.add(delayMs);
-    const pauseMs = Math.min(this.nodeDelayMs() / OPTIONAL_SHARE, OPTIONAL_PAUSE_MS_MAX);
+    const pauseMs = Math.min(this.observedDelayMs / OPTIONAL_SHARE, OPTIONAL_PAUSE_MS_MAX);
     this.spareAtMs = Math.max(this.spareAtMs, clock.nowMs() + pauseMs);
     peer.pace.onAnswer(delayMs);
   }
@@ -101,12 +101,15 @@ export class Dialer {
 
   /**
    * The delay that the last two peers to answer have in common. One late answer may be due to a lost packet or a slow peer,
-   * but two suggest that this node or the whole cluster is slow. A starved node expects a delay before it has any answer.
+   * but two suggest that this node or the whole cluster is slow.
    */
-  private readonly nodeDelayMs = (): number => {
-    const observedMs = Math.min(this.latestAnswer.delay.ms, this.previousDelay.ms);
-    return Math.max(observedMs, STARVED_DELAY_MS * (starvationFactor(this.options.clock) - 1));
-  };
+  private get observedDelayMs(): number {
+    return Math.min(this.latestAnswer.delay.ms, this.previousDelay.ms);
+  }
+
+  /** A starved node expects a delay before it has any answer. */
+  private readonly nodeDelayMs = (): number =>
+    Math.max(this.observedDelayMs, STARVED_DELAY_MS * (starvationFactor(this.options.clock) - 1));
 
   private admit(): void {
     const nowMs = this.options.clock.nowMs();
