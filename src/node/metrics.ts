@@ -1,4 +1,4 @@
-import type { LoopMeter } from '../base/index.js';
+import { type LoopMeter, starvationFactor } from '../base/index.js';
 import { countersOf, durations, type Metric, type Sample, single, sizes } from '../observability/index.js';
 import type { MethodLatency, RpcServer } from '../rpc/index.js';
 import type { NodeEndpoint, TrafficClass } from '../transport/index.js';
@@ -19,6 +19,7 @@ export function commonMetrics(runtime: NodeRuntime, role: string): Metric[] {
       ? []
       : [single('gauge', 'certificate_expiry_timestamp_seconds', 'When the certificate expires.', notAfterMs / 1_000)]),
     ...loopMetrics(loop, clock.nowMs()),
+    single('gauge', 'cpu_starvation_factor', STARVATION_HELP, starvationFactor(clock)),
     ...transportMetrics(endpoint),
     ...endpointMetrics(endpoint, bulkEndpoint),
   ];
@@ -116,3 +117,4 @@ function streamBytes(direction: 'Sent' | 'Received', endpoints: readonly NodeEnd
 
 const CLASSES: readonly TrafficClass[] = ['control', 'data', 'bulk'];
 const PER_CLASS_COUNTERS = new Set(CLASSES.flatMap((name) => [`${name}BytesSent`, `${name}BytesReceived`]));
+const STARVATION_HELP = 'From 1 to 8: how much the node slows its retries, because it mostly waits for a core.';

@@ -183,7 +183,7 @@ export const leaseSchema = v.strictObject({
     duration(
       { min: 200, max: 10 * MINUTE_MS },
       {
-        what: 'Time after which directors remove a worker that has not renewed its registration. On a worker, if it and `rpc.silenceMs` are at least 5 minutes, actors tolerate such pauses too.',
+        what: 'Time after which directors remove a worker that has not renewed its registration. CPU starvation extends it. On a worker, if it and `rpc.silenceMs` are at least 5 minutes, actors tolerate such pauses too.',
         smaller: 'a short stall removes a healthy worker',
       },
     ),

@@ -78,6 +78,30 @@ describe('a worker that waits for a core most of the time', () => {
     expect(worker.registered).to.equal(true);
   });
 
+  for (const other of ['dead', 'cut off']) {
+    for (const index of [0, 1, 2]) {
+      it(`starts if \`join\` lists a worker and director ${index + 1}, which is ${other}`, async () => {
+        const cluster = new ContendedCluster('mixed');
+        const directors = await cluster.directors(3);
+        const seed = cluster.gossipingWorker('a', 3);
+        await cluster.clock.advance(2_000);
+        const [lost] = directors.splice(index, 1) as [Director];
+        if (other === 'dead') cluster.kill(lost);
+        else for (const { address } of directors) cluster.network.cut(address, lost.address);
+        await cluster.clock.advance(6_000);
+        const worker = cluster.starvedWorker([lost, seed]);
+        await cluster.run(worker.ready(10_000));
+        expect(worker.registered).to.equal(true);
+      });
+    }
+  }
+
+  it('reports its starvation as a metric', () => {
+    const worker = new ContendedCluster('metric').starvedWorker([{ address: { host: '127.0.0.1', port: 1 } }]);
+    const metric = worker.metrics().find(({ name }) => name === 'cpu_starvation_factor');
+    expect(metric?.samples.map(({ value }) => value)).to.deep.equal([8]);
+  });
+
   it('joins gossip without a quorum, if the program does not wait for the registration', async () => {
     const cluster = new ContendedCluster('no quorum');
     const directors = await cluster.directors(3);

@@ -1885,7 +1885,7 @@ type Frame =
     readonly resumed: boolean;
     readonly ticket: Uint8Array;
 }
-/** The client's last flight. */
+/** The client's last flight. Over TCP, also the greeting with which the server answers it. */
 | {
     readonly type: 'finished';
 }
@@ -3091,7 +3091,6 @@ interface MemoryConnectionHost extends MemoryStreamContext {
     readonly denied: ReadonlySet<string>;
     ended(connection: MemoryConnection): void;
     readonly network: PacketNetwork;
-    whenRead(run: () => void): void;
 }
 
 class MemoryEndpoint implements NodeEndpoint, MemoryConnectionHost {
@@ -6845,6 +6844,7 @@ type SlicedWork = keyof typeof SLICES_MS;
 const SLICES_MS: {
     readonly peerDatagrams: 1;
     readonly datagramBacklog: 3;
+    readonly handshakes: 3;
     readonly streamReads: 1;
     readonly handlers: 4;
     readonly peerConnections: 2;
