@@ -277,7 +277,7 @@ async function simulate(request: string, setup: object, show: Run['show']): Prom
 }
 
 /** The intervals between the starts of real workers in a rolling deploy. */
-const PROCESS_START_MS = 3_000;
+const PROCESS_START_MS = 2_000;
 const SOCKET_START_MS = 150;
 /** Long enough to measure CPU time, and for a lease to expire. */
 const REAL_PHASES = { steadyMs: 15_000, failoverMs: 25_000 };

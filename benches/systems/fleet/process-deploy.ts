@@ -18,10 +18,10 @@ export async function deployProcesses(setup: ProcessDeploySetup, show: (step: st
   const entry = await bundled(new URL('./node-process.js', import.meta.url));
   const children: Child[] = [];
   let hasEnded = false;
-  const spawn = (name: string): Child => {
+  const spawn = (name: string, launcher: readonly string[] = []): Child => {
     // After a failure, the starts of further clients may still be scheduled.
     if (hasEnded) throw new Error('the scenario has ended');
-    const child = new Child(name, entry, import.meta.url);
+    const child = new Child(name, entry, import.meta.url, [], launcher);
     children.push(child);
     return child;
   };
@@ -35,7 +35,7 @@ export async function deployProcesses(setup: ProcessDeploySetup, show: (step: st
 }
 
 async function startFleet(
-  spawn: (name: string) => Child,
+  spawn: (name: string, launcher?: readonly string[]) => Child,
   { workers, sharesProcess }: ProcessDeploySetup,
 ): Promise<Fleet> {
   const certificates = new BenchCertificates();
@@ -54,7 +54,7 @@ async function startFleet(
   const shared = sharesProcess ? spawn('workers') : undefined;
   const hosts = new Map<string, Child>();
   const prepare = async (pod: Pod): Promise<void> => {
-    const child = shared ?? spawn(pod.id);
+    const child = shared ?? spawn(pod.id, LOW_PRIORITY);
     hosts.set(pod.id, child);
     await child.request(sharesProcess ? 'prepareWorker' : 'loaded', { pod, directors, tls: workerTls });
   };
@@ -85,5 +85,7 @@ async function startFleet(
   };
 }
 
+/** The surge of a deploy needs more than two slow cores, and directors would get no more than each worker. */
+const LOW_PRIORITY = ['nice', '-n', '15'];
 /** By default, a worker waits for its registration forever. */
 const START_LIMIT_MS = 120_000;
