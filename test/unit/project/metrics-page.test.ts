@@ -3,9 +3,12 @@ import type { NamedGroup } from '../../../src/director/groups/director-groups.js
 import { workMetrics } from '../../../src/director/groups/work-metrics.js';
 import { directorMetrics } from '../../../src/director/metrics.js';
 import type { ClusterStatus, GroupStatus } from '../../../src/index.js';
+import { commonMetrics, type NodeRuntime } from '../../../src/node/index.js';
 import { countersOf } from '../../../src/observability/index.js';
 import { GroupCounters, GroupDurations, newLeadershipCounts } from '../../../src/raft/group/counters.js';
 import { PeerNetworkCounters } from '../../../src/raft/network/counters.js';
+import { SimulatedClock } from '../../../src/testing/index.js';
+import { EndpointCounters } from '../../../src/transport/endpoint-counters.js';
 import { readProjectFile } from './project-root.js';
 
 const GROUP: GroupStatus = {
@@ -41,9 +44,20 @@ const WORK = {
   },
 } as unknown as NamedGroup;
 
+const RUNTIME = {
+  clock: new SimulatedClock(),
+  identity: { id: 'd1' },
+  endpoint: { counters: new EndpointCounters(), connections: () => [] },
+} as unknown as NodeRuntime;
+
 describe('the book', () => {
   it('names only metrics that directors have', () => {
-    const all = [...directorMetrics(STATUS), ...workMetrics([WORK]), ...countersOf(STATUS.counters, 'raft_network_')];
+    const all = [
+      ...commonMetrics(RUNTIME, 'director'),
+      ...directorMetrics(STATUS),
+      ...workMetrics([WORK]),
+      ...countersOf(STATUS.counters, 'raft_network_'),
+    ];
     const metrics = new Set(all.map(({ name }) => `flotilla_${name}`));
     const chapters = ['guide/storage.md', 'guide/failures.md', 'concepts/consistency.md'];
     const [, raft = ''] = /^### Raft metrics$(.*)/ms.exec(readProjectFile('book/src/guide/monitoring.md')) ?? [];
