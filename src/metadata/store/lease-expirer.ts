@@ -28,6 +28,8 @@ export class LeaseExpirer {
   private graceSinceMs = Number.NEGATIVE_INFINITY;
   /** The cluster time of the last check. */
   private checkedMs = 0;
+  /** How long the last no-op took to commit; 0 once no lease is overdue. */
+  private commitMs = 0;
 
   constructor(deps: LeaderWorkDependencies) {
     this.deps = deps;
@@ -37,6 +39,7 @@ export class LeaseExpirer {
     this.stop();
     this.time = time;
     this.checkedMs = 0;
+    this.commitMs = 0;
     const { machine, clock } = this.deps;
     this.holdUntilMs = clock.nowMs();
     if (machine.leaseCount > 0) this.beginGrace();
@@ -87,7 +90,7 @@ export class LeaseExpirer {
   }
 
   private async endExpired(time: ClusterTime): Promise<void> {
-    const { clock, logger } = this.deps;
+    const { clock } = this.deps;
     const isLate = clock.nowMs() - this.dueMs > PAUSE_MS_MAX;
     this.skipStall(time);
     this.dueMs = Number.POSITIVE_INFINITY;
@@ -97,11 +100,10 @@ export class LeaseExpirer {
     this.checkedMs = time.at(clock.nowMs());
     this.delayMs = 0; // This keeps `expectLease` from starting a second timer.
     this.extendGrace();
-    if (this.nextExpiryMs <= nowMs && clock.nowMs() >= this.holdUntilMs) {
-      try {
-        if (await this.isWriting(time)) await this.deps.execute({ type: 'expireLeases', nowMs });
-      } catch (thrown) {
-        logger.debug({ error: RpcError.from(thrown).message }, 'expired leases could not be revoked yet');
+    if (clock.nowMs() >= this.holdUntilMs) {
+      if (this.nextExpiryMs > nowMs) this.commitMs = 0;
+      else if ((await this.isWriting(time)) && this.nextExpiryMs <= nowMs) {
+        await this.commit({ type: 'expireLeases', nowMs: 0 });
       }
     }
     if (isLate) this.holdUntilMs = Math.max(this.holdUntilMs, clock.nowMs() + PAUSE_MS_MAX);
@@ -109,18 +111,33 @@ export class LeaseExpirer {
   }
 
   /**
-   * Checks with a no-op command that the cluster commits without delay. If it does not, for example because the
-   * leader's disk has stalled, no lease could be renewed. That time is skipped, and holders get a grace period.
+   * Checks with a no-op that this director still leads, and commits without delay. If it does not, for example because its
+   * disk has stalled, no lease could be renewed. That time is skipped, and holders get a grace period. A delay that repeats
+   * after it is no stall, or leases would never expire in a cluster that is always slow.
    */
   private async isWriting(time: ClusterTime): Promise<boolean> {
-    const { clock, execute } = this.deps;
+    const { clock } = this.deps;
     const startMs = clock.nowMs();
-    await execute({ type: 'expireLeases', nowMs: 0 });
+    const hasCommitted = await this.commit(NO_OP);
+    if (this.time !== time) return false;
     const tookMs = clock.nowMs() - startMs;
-    if (tookMs <= STALL_MS) return true;
+    const isOnTime = hasCommitted && tookMs <= this.commitMs + STALL_MS;
+    if (hasCommitted) this.commitMs = tookMs;
+    if (isOnTime) return true;
     time.skip(tookMs);
     this.beginGrace();
     return false;
+  }
+
+  /** Resolves to whether the command has succeeded. */
+  private async commit(command: KvCommand): Promise<boolean> {
+    try {
+      await this.deps.execute(command);
+      return true;
+    } catch (thrown) {
+      this.deps.logger.debug({ error: RpcError.from(thrown).message }, 'expired leases could not be revoked yet');
+      return false;
+    }
   }
 
   private beginGrace(): void {
@@ -134,6 +151,8 @@ export class LeaseExpirer {
   }
 }
 
+/** No lease command can serve as a no-op, because the store gives it the leader's current time. */
+const NO_OP: KvCommand = { type: 'txn', compare: [], thenOps: [], elseOps: [] };
 /**
  * Grace period in which a leader expires no lease, after its election or a write stall. Leases do not age while there
  * is no leader, but their holders reconnect with backoff, so the least recently renewed leases would otherwise expire

@@ -10,11 +10,14 @@ import { reportContention } from '../../base/time/contention.js';
 /** A leader with one lease that expires after 5 s. Commands take `delayMs()`. */
 function leader(delayMs: () => number) {
   const clock = new SimulatedClock();
+  const time = new ClusterTime(0, 0);
   const ended: number[] = [];
   const machine = { leaseCount: 1, nextLeaseExpiryMs: 5_000 };
   const execute = async (command: KvCommand): Promise<KvReply> => {
+    // The store overwrites the time of each lease command.
+    const nowMs = time.at(clock.nowMs());
     await new Promise<void>((resolve) => clock.setTimer(delayMs(), resolve));
-    if (command.type === 'expireLeases' && command.nowMs >= machine.nextLeaseExpiryMs) {
+    if (command.type === 'expireLeases' && nowMs >= machine.nextLeaseExpiryMs) {
       ended.push(clock.nowMs());
       machine.nextLeaseExpiryMs = Number.POSITIVE_INFINITY;
     }
@@ -22,7 +25,7 @@ function leader(delayMs: () => number) {
   };
   const process = new SimulatedProcess({ clock });
   const expirer = new LeaseExpirer({ machine: machine as KvMachine, clock: process, logger: silentLogger, execute });
-  expirer.start(new ClusterTime(0, 0));
+  expirer.start(time);
   return { clock, process, machine, expirer, ended };
 }
 
@@ -72,6 +75,14 @@ describe('lease expiry', () => {
     machine.nextLeaseExpiryMs = 70_000;
     await clock.advance(30_000);
     expect(ended[0]).to.be.within(77_000, 77_500);
+  });
+
+  it('is left to the next leader, which has its own grace period', async () => {
+    const { clock, expirer, ended } = leader(() => 500);
+    await clock.advance(5_200);
+    expirer.stop();
+    await clock.advance(10_000);
+    expect(ended).to.deep.equal([]);
   });
 
   it('waits while the leader cannot write, and that time does not count', async () => {

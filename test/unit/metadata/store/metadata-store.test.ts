@@ -118,6 +118,53 @@ describe('metadata store', () => {
     expect(keys()).to.deep.equal([]);
   });
 
+  describe('when commits are late as a lease becomes due', () => {
+    let lease: number;
+    const renew = () => cluster.run(cluster.leader.store.execute({ type: 'keepAlive', lease, nowMs: 0 }));
+
+    /** Returns while the leader's first command after the lease's deadline is pending. */
+    async function stallAtDeadline(commitMs: number): Promise<void> {
+      cluster.raft.commitMs = commitMs;
+      await cluster.clock.advance(3_200);
+      cluster.raft.commitMs = 1;
+    }
+
+    beforeEach(async () => {
+      const { answer } = await cluster.run(cluster.leader.store.execute(grant(3_000)));
+      lease = answer.type === 'lease' ? answer.lease : 0;
+      await cluster.run(cluster.leader.store.execute(put('k', lease)));
+    });
+
+    it('leaves its holder time to renew it, after each stall', async () => {
+      for (let stalls = 0; stalls < 2; stalls += 1) {
+        await stallAtDeadline(5_000);
+        await cluster.clock.advance(7_000);
+        expect(keys()).to.deep.equal(['k']);
+        await renew();
+      }
+      await cluster.clock.advance(3_200);
+      expect(keys()).to.deep.equal([]);
+    });
+
+    it('leaves that time if the command commits after it has failed', async () => {
+      cluster.raft.fate = () => 'executedUnknown';
+      await stallAtDeadline(5_000);
+      cluster.raft.fate = () => 'ok';
+      await cluster.clock.advance(7_000);
+      expect(keys()).to.deep.equal(['k']);
+      await cluster.clock.advance(1_000);
+      expect(keys()).to.deep.equal([]);
+    });
+
+    it('still ends it if all commits are slow', async () => {
+      const { revision } = cluster.leader.store.machine;
+      cluster.raft.commitMs = 2_000;
+      await cluster.clock.advance(12_200);
+      expect(keys()).to.deep.equal([]);
+      expect(cluster.leader.store.machine.revision).to.equal(revision + 1);
+    });
+  });
+
   it('throws an error with the reason of a rejection', async () => {
     const error = await cluster.failure(cluster.leader.store.execute(put('')));
     expect(error.reason).to.equal('KV_INVALID');
