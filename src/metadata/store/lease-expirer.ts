@@ -28,8 +28,8 @@ export class LeaseExpirer {
   private graceSinceMs = Number.NEGATIVE_INFINITY;
   /** The cluster time of the last check. */
   private checkedMs = 0;
-  /** How long the last no-op took to commit; 0 once no lease is overdue. */
-  private commitMs = 0;
+  /** Whether the overdue leases have had a grace period. With a second one, they might never expire in a slow cluster. */
+  private hasGivenGrace = false;
 
   constructor(deps: LeaderWorkDependencies) {
     this.deps = deps;
@@ -39,7 +39,7 @@ export class LeaseExpirer {
     this.stop();
     this.time = time;
     this.checkedMs = 0;
-    this.commitMs = 0;
+    this.hasGivenGrace = false;
     const { machine, clock } = this.deps;
     this.holdUntilMs = clock.nowMs();
     if (machine.leaseCount > 0) this.beginGrace();
@@ -101,10 +101,8 @@ export class LeaseExpirer {
     this.delayMs = 0; // This keeps `expectLease` from starting a second timer.
     this.extendGrace();
     if (clock.nowMs() >= this.holdUntilMs) {
-      if (this.nextExpiryMs > nowMs) this.commitMs = 0;
-      else if ((await this.isWriting(time)) && this.nextExpiryMs <= nowMs) {
-        await this.commit({ type: 'expireLeases', nowMs: 0 });
-      }
+      if (this.nextExpiryMs > nowMs) this.hasGivenGrace = false;
+      else if (this.hasGivenGrace || (await this.isWriting(time))) await this.expire(nowMs);
     }
     if (isLate) this.holdUntilMs = Math.max(this.holdUntilMs, clock.nowMs() + PAUSE_MS_MAX);
     this.arm(time);
@@ -112,8 +110,7 @@ export class LeaseExpirer {
 
   /**
    * Checks with a no-op that this director still leads, and commits without delay. If it does not, for example because its
-   * disk has stalled, no lease could be renewed. That time is skipped, and holders get a grace period. A delay that repeats
-   * after it is no stall, or leases would never expire in a cluster that is always slow.
+   * disk has stalled, no lease could be renewed. That time is skipped, and holders get a grace period.
    */
   private async isWriting(time: ClusterTime): Promise<boolean> {
     const { clock } = this.deps;
@@ -121,12 +118,15 @@ export class LeaseExpirer {
     const hasCommitted = await this.commit(NO_OP);
     if (this.time !== time) return false;
     const tookMs = clock.nowMs() - startMs;
-    const isOnTime = hasCommitted && tookMs <= this.commitMs + STALL_MS;
-    if (hasCommitted) this.commitMs = tookMs;
-    if (isOnTime) return true;
+    if (hasCommitted && tookMs <= STALL_MS) return true;
     time.skip(tookMs);
     this.beginGrace();
     return false;
+  }
+
+  /** Renewals that were proposed before the no-op may have left nothing to expire. */
+  private async expire(nowMs: number): Promise<void> {
+    if (this.nextExpiryMs <= nowMs) await this.commit({ type: 'expireLeases', nowMs: 0 });
   }
 
   /** Resolves to whether the command has succeeded. */
@@ -141,6 +141,7 @@ export class LeaseExpirer {
   }
 
   private beginGrace(): void {
+    this.hasGivenGrace = true;
     this.graceSinceMs = this.deps.clock.nowMs();
     this.extendGrace();
   }
@@ -161,7 +162,7 @@ const NO_OP: KvCommand = { type: 'txn', compare: [], thenOps: [], elseOps: [] };
 const HOLD_MS = 3_000;
 /** When a timer is later than this, the whole process was suspended. */
 const STALL_MS = 1_000;
-/** A lease ends at most this long, plus the time of the proposal, after it has expired. */
+/** Without a stall, a lease ends at most this long, plus the time of two commits, after it has expired. */
 const PAUSE_MS_MAX = 100;
 const PAUSE_MS_MIN = 10;
 /** Maximum interval between expiry checks while no lease command is proposed. */

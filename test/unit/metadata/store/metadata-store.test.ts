@@ -156,10 +156,23 @@ describe('metadata store', () => {
       expect(keys()).to.deep.equal([]);
     });
 
+    it('still ends it if all commits time out', async () => {
+      cluster.raft.fate = () => 'executedUnknown';
+      await cluster.clock.advance(6_200);
+      expect(keys()).to.deep.equal([]);
+    });
+
+    it('still ends it if no leader lasts for two grace periods', async () => {
+      cluster.raft.commitMs = 1_200;
+      cluster.elect(1);
+      await cluster.clock.advance(4_400);
+      expect(keys()).to.deep.equal([]);
+    });
+
     it('still ends it if all commits are slow', async () => {
       const { revision } = cluster.leader.store.machine;
       cluster.raft.commitMs = 2_000;
-      await cluster.clock.advance(12_200);
+      await cluster.clock.advance(10_200);
       expect(keys()).to.deep.equal([]);
       expect(cluster.leader.store.machine.revision).to.equal(revision + 1);
     });
