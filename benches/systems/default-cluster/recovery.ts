@@ -36,6 +36,7 @@ class Recovery {
   private readonly show: (step: string) => void;
   private readonly figures: Figure[] = [];
   private counts: NodeCounts = { handshakes: 0, failedHandshakes: 0, lostLeases: 0 };
+  private readonly failures = { calls: 0, writes: 0 };
 
   constructor(cluster: DefaultCluster, setup: RecoverySetup, show: (step: string) => void) {
     this.cluster = cluster;
@@ -114,6 +115,15 @@ class Recovery {
     for (const name of ['handshakes', 'failedHandshakes', 'lostLeases'] as const) {
       this.figures.push({ metric: `${name}.${phase}`, value: this.counts[name] - before[name], unit: '' });
     }
+    this.addFailures(`failedCalls.${phase}`, 'calls');
+    this.addFailures(`failedWrites.${phase}`, 'writes');
+  }
+
+  private addFailures(metric: string, kind: 'calls' | 'writes'): void {
+    const { client } = this.cluster.state();
+    if (client === undefined) return;
+    this.figures.push({ metric, value: client[kind].failures - this.failures[kind], unit: '' });
+    this.failures[kind] = client[kind].failures;
   }
 }
 
