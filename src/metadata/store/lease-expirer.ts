@@ -102,31 +102,33 @@ export class LeaseExpirer {
     this.extendGrace();
     if (clock.nowMs() >= this.holdUntilMs) {
       if (this.nextExpiryMs > nowMs) this.hasGivenGrace = false;
-      else if (this.hasGivenGrace || (await this.isWriting(time))) await this.expire(nowMs);
+      else await this.expire(time, nowMs);
     }
     if (isLate) this.holdUntilMs = Math.max(this.holdUntilMs, clock.nowMs() + PAUSE_MS_MAX);
     this.arm(time);
   }
 
+  /** A no-op goes first, because a proposed expiry cannot be withdrawn if commits turn out to be stalled. */
+  private async expire(time: ClusterTime, nowMs: number): Promise<void> {
+    if (!this.hasGivenGrace && !(await this.commitInTime(NO_OP, time))) return;
+    // Renewals that were proposed before the no-op may have left nothing to expire.
+    if (this.nextExpiryMs <= nowMs) await this.commitInTime({ type: 'expireLeases', nowMs: 0 }, time);
+  }
+
   /**
-   * Checks with a no-op that this director still leads, and commits without delay. If it does not, for example because its
-   * disk has stalled, no lease could be renewed. That time is skipped, and holders get a grace period.
+   * Resolves to whether a command has committed without delay, and this director still leads. During a delay, such as a
+   * disk stall, no lease could be renewed. That time is skipped, and holders get a grace period.
    */
-  private async isWriting(time: ClusterTime): Promise<boolean> {
+  private async commitInTime(command: KvCommand, time: ClusterTime): Promise<boolean> {
     const { clock } = this.deps;
     const startMs = clock.nowMs();
-    const hasCommitted = await this.commit(NO_OP);
+    const hasCommitted = await this.commit(command);
     if (this.time !== time) return false;
     const tookMs = clock.nowMs() - startMs;
     if (hasCommitted && tookMs <= STALL_MS) return true;
     time.skip(tookMs);
     this.beginGrace();
     return false;
-  }
-
-  /** Renewals that were proposed before the no-op may have left nothing to expire. */
-  private async expire(nowMs: number): Promise<void> {
-    if (this.nextExpiryMs <= nowMs) await this.commit({ type: 'expireLeases', nowMs: 0 });
   }
 
   /** Resolves to whether the command has succeeded. */

@@ -156,13 +156,22 @@ describe('metadata store', () => {
       expect(keys()).to.deep.equal([]);
     });
 
+    it('spares a lease that becomes due while the expiry of another one stalls', async () => {
+      const { answer } = await cluster.run(cluster.leader.store.execute(grant(5_000)));
+      await cluster.run(cluster.leader.store.execute(put('other', answer.type === 'lease' ? answer.lease : 0)));
+      cluster.elect(1);
+      await stallAtDeadline(8_000);
+      await cluster.clock.advance(10_000);
+      expect(keys()).to.deep.equal(['other']);
+    });
+
     it('still ends it if all commits time out', async () => {
       cluster.raft.fate = () => 'executedUnknown';
       await cluster.clock.advance(6_200);
       expect(keys()).to.deep.equal([]);
     });
 
-    it('still ends it if no leader lasts for two grace periods', async () => {
+    it('adds no grace period to that of an election', async () => {
       cluster.raft.commitMs = 1_200;
       cluster.elect(1);
       await cluster.clock.advance(4_400);
