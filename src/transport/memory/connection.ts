@@ -17,6 +17,8 @@ import { type MemoryStreamCarrier, type MemoryStreamContext, MemoryStreamSet } f
 
 /** One side of the handshake of a connection; see `handshake.ts`. */
 export interface MemoryHandshake {
+  /** The certificate on which the handshake relies before the connection is open. @internal */
+  readonly peer?: PeerIdentity | undefined;
   /** See `Connection.earlyData`. */
   readonly earlyData: boolean;
   /** Returns true if the packet arrived before the handshake completed. The handshake then delivers it later. */

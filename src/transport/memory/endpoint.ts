@@ -112,7 +112,8 @@ export class MemoryEndpoint implements NodeEndpoint, MemoryConnectionHost {
   denyCertificates(fingerprints: readonly string[]): void {
     this.denied = new Set(fingerprints);
     for (const connection of [...this.live]) {
-      const why = connection.peer === undefined ? undefined : reasonToReject(connection.peer, this);
+      const peer = connection.peer ?? connection.handshake.peer;
+      const why = peer === undefined ? undefined : reasonToReject(peer, this);
       if (why !== undefined) connection.rejectCertificate(why);
     }
   }

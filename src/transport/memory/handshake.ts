@@ -27,6 +27,8 @@ export class ClientHandshake implements MemoryHandshake {
   private timer: Timer;
   /** Set once its certificate has been verified. */
   private server: PeerIdentity | undefined;
+  /** The server that can read the 0-RTT data. */
+  private earlyServer: PeerIdentity | undefined;
 
   constructor(connection: MemoryConnection, target: ConnectTarget, sessions: SessionStore) {
     this.connection = connection;
@@ -36,16 +38,22 @@ export class ClientHandshake implements MemoryHandshake {
     this.timer = this.startTimeout();
   }
 
+  get peer(): PeerIdentity | undefined {
+    return this.server ?? this.earlyServer;
+  }
+
   /** Sends the first flight. With a session for the target, the connection is usable immediately (state `early`). */
   start(hello: (hello: ClientHello) => void, identity: PeerIdentity): void {
     const { connection } = this;
     if (connection.state !== 'connecting') return;
     const session = this.sessions.get(this.sessionKey);
     const ticket = session === undefined ? undefined : decodeTicket(session);
-    this.earlyData = ticket !== undefined && this.target.earlyData !== false && connection.endpoint.options.earlyData;
+    const isTrusted = ticket !== undefined && this.reasonToRejectServer(ticket.server) === undefined;
+    this.earlyData = isTrusted && this.target.earlyData !== false && connection.endpoint.options.earlyData;
     connection.endpoint.counters.datagramsSent += 1;
     hello({ identity, ticket, offersEarlyData: this.earlyData });
     if (!this.earlyData) return;
+    this.earlyServer = ticket?.server;
     connection.state = 'early';
     connection.handler.onOpen(connection);
   }
@@ -126,6 +134,10 @@ export class ServerHandshake implements MemoryHandshake {
     // As in TLS, a resumed connection has the identities of the first handshake.
     this.client = this.ticket?.client ?? hello.identity;
     connection.resumed = this.ticket !== undefined;
+  }
+
+  get peer(): PeerIdentity {
+    return this.client;
   }
 
   get earlyData(): boolean {

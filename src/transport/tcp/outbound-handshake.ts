@@ -5,6 +5,7 @@ import { certificateRejected, closedLocally } from '../close-reasons.js';
 import type { CloseReason } from '../connection.js';
 import type { ConnectTarget } from '../endpoint.js';
 import { tcpRoute } from '../tcp-route.js';
+import { reasonToDisconnect } from '../tls/peer-certificate.js';
 import type { TcpContext } from './context.js';
 import { ignoreError, TcpLink } from './link.js';
 import { whyUnauthorized } from './tls-context.js';
@@ -86,7 +87,10 @@ export class OutboundHandshake {
     const notices = session.request({ ':method': 'POST', ':path': GREETING_PATH, ...greetingHeaders(own) });
     notices.on('error', ignoreError).once('response', (headers) => {
       const greeting = readGreeting(headers);
+      // The deny list may have changed while the peer delayed its response.
+      const why = reasonToDisconnect(peer, credentials.trust.denied, context.clock.wallMs());
       if (greeting?.token === undefined) link.closeForViolation('the peer’s response is not a greeting');
+      else if (why !== undefined) link.close(certificateRejected(why, false));
       else if (!link.isEnded) this.handler.onGreeted(link, notices, peer, greeting);
     });
   }

@@ -490,9 +490,10 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
 
   /** Closes the connection if the peer's certificate has expired or was put on the deny list. */
   recheckPeer(denied: ReadonlySet<string>, wallMs: number): void {
-    if (this.peer === undefined || this.state === 'closed') return;
-    if (this.endpoint.peerCosts.isRefused(this.peer.fingerprint)) this.closeWith(reasons.excessiveCpuUse(this.wasOpen));
-    const reason = reasonToDisconnect(this.peer, denied, wallMs);
+    const peer = this.peer ?? this.handshake.earlyPeer;
+    if (peer === undefined || this.state === 'closed') return;
+    if (this.endpoint.peerCosts.isRefused(peer.fingerprint)) this.closeWith(reasons.excessiveCpuUse(this.wasOpen));
+    const reason = reasonToDisconnect(peer, denied, wallMs);
     if (reason !== undefined) this.closeWith(certificateRejected(reason, this.wasOpen));
   }
 

@@ -4,7 +4,7 @@ import type { CloseReason } from '../../connection.js';
 import type { ConnectTarget } from '../../endpoint.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
 import { handshakeQueue } from '../../handshake-queue.js';
-import type { PeerCertificates, PeerTrust } from '../../tls/peer-certificate.js';
+import type { PeerCertificates, PeerCheck, PeerTrust } from '../../tls/peer-certificate.js';
 import { type SessionCache, sessionKey } from '../../tls/session-cache.js';
 import type { NativeConnection } from '../native.js';
 import type { TransportOptions } from '../options.js';
@@ -13,8 +13,8 @@ import { excessiveCpuUse } from './close-reason.js';
 
 /** The TLS side of a connection: peer certificate verification and, on a client, resumption and 0-RTT data. */
 export class QuicHandshake {
-  /** Whether this side has offered 0-RTT data. */
-  offeredEarlyData = false;
+  /** The server that can read the 0-RTT data of this side, if it has offered any. @internal */
+  earlyPeer: PeerIdentity | undefined;
   /** Whether the handshake resumed a TLS session. */
   resumed = false;
   private offeredSession = false;
@@ -29,6 +29,11 @@ export class QuicHandshake {
     this.context = context;
     this.target = target;
     this.sessionKey = target === undefined ? undefined : sessionKey(target.role, target.address, target.mainPort);
+  }
+
+  /** Whether this side has offered 0-RTT data. */
+  get offeredEarlyData(): boolean {
+    return this.earlyPeer !== undefined;
   }
 
   /** @param waitedMs the time since the handshake's last step */
@@ -51,19 +56,23 @@ export class QuicHandshake {
     }
   }
 
-  /** Returns whether a client may send 0-RTT data after its first flight. */
+  /**
+   * Returns whether a client may send 0-RTT data after its first flight. The server of the offered session can read that data
+   * without completing the handshake, so its certificate is verified now.
+   */
   offerEarlyData(native: NativeConnection): boolean {
     const isWanted = this.offeredSession && this.context.options.earlyData && this.target?.earlyData !== false;
-    this.offeredEarlyData = isWanted && native.isInEarlyData();
-    return this.offeredEarlyData;
+    if (!isWanted || !native.isInEarlyData()) return false;
+    const check = this.checkCertificate(native);
+    if (check.accepted) this.earlyPeer = check.identity;
+    return check.accepted;
   }
 
   /** Returns the identity in the peer's certificate, or the reason to reject the peer. */
   verify(native: NativeConnection): PeerIdentity | CloseReason {
-    const { certificates, trust, clock, peerCosts } = this.context;
+    const { peerCosts } = this.context;
     this.resumed = native.isResumed();
-    const purpose = this.target === undefined ? 'client' : 'server';
-    const check = certificates.check(native.peerCertChain(), purpose, this.target ?? {}, trust, clock.wallMs());
+    const check = this.checkCertificate(native);
     if (!check.accepted) return certificateRejected(check.why, false);
     return peerCosts.isRefused(check.identity.fingerprint) ? excessiveCpuUse(false) : check.identity;
   }
@@ -93,6 +102,12 @@ export class QuicHandshake {
 
   forgetSession(): void {
     if (this.sessionKey !== undefined) this.context.sessions.delete(this.sessionKey);
+  }
+
+  private checkCertificate(native: NativeConnection): PeerCheck {
+    const { certificates, trust, clock } = this.context;
+    const purpose = this.target === undefined ? 'client' : 'server';
+    return certificates.check(native.peerCertChain(), purpose, this.target ?? {}, trust, clock.wallMs());
   }
 }
 
