@@ -26,7 +26,11 @@ export function implementGossip(deps: GossipHandlersDependencies): Implementatio
   const { core, envelope, clock, checkOpen } = deps;
   const limiters = new Map<string, TokenBucket>();
   const all = new TokenBucket(ALL_MS_PER_SECOND);
-  const admit = ({ peer }: CallContext, costMs: number): void => {
+  // Gossip is how workers find directors that have moved, so those cannot wait for the deny list.
+  const isTrusted = ({ peer }: CallContext): boolean => peer.role === 'director' || deps.knowsDenied();
+  const admit = (context: CallContext, costMs: number): void => {
+    if (!isTrusted(context)) throw withoutDenyList();
+    const { peer } = context;
     if (limiters.size >= LIMITERS_MAX) limiters.clear();
     const own = limiters.get(peer.fingerprint) ?? new TokenBucket(PEER_MS_PER_SECOND);
     limiters.set(peer.fingerprint, own);
@@ -57,7 +61,8 @@ export function implementGossip(deps: GossipHandlersDependencies): Implementatio
       checkOpen();
       const datagram = envelope.decode(bytes, decodeDatagram);
       checkSender(datagram.sender, context);
-      const messages = core.answerFallback(datagram, context.remote, clock.nowMs());
+      const accepted = isTrusted(context) ? datagram.messages : datagram.messages.filter(({ type }) => type === 'ping');
+      const messages = core.answerFallback({ ...datagram, messages: accepted }, context.remote, clock.nowMs());
       deps.pump();
       const { id } = core.self;
       return envelope.wrap(encodeDatagram(id, messages));
@@ -65,11 +70,15 @@ export function implementGossip(deps: GossipHandlersDependencies): Implementatio
     secrets: (_input, context) => {
       checkOpen();
       checkMember(context);
-      if (!deps.knowsDenied()) throw new RpcError('UNAVAILABLE', 'the node does not know the deny list yet');
+      if (!deps.knowsDenied()) throw withoutDenyList();
       const secrets = { clusterId: deps.clusterId, keys: deps.keyring.keys(), observed: formatAddress(context.remote) };
       return core.liveCount > GOSSIP_BOUNDS.smallClusterMax ? { isLarge: true, ...secrets } : secrets;
     },
   });
+}
+
+function withoutDenyList(): RpcError {
+  return new RpcError('UNAVAILABLE', 'the node does not know the deny list yet');
 }
 
 /** @throws RpcError `FORBIDDEN` */

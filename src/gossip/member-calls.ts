@@ -258,6 +258,8 @@ interface FetchSecretsOptions {
 interface FetchedSecrets extends GossipSecrets {
   /** The seed that has answered. */
   readonly source: SocketAddress;
+  /** @internal */
+  readonly sourceRole: NodeRole;
 }
 
 /**
@@ -276,7 +278,7 @@ export async function fetchGossipSecrets(options: FetchSecretsOptions): Promise<
         const answer = await channels.use({ address, role, id: undefined }, (channel) =>
           channel.unary(SECRETS, {}, options),
         );
-        return { source: address, ...checkSecrets(answer) };
+        return { source: address, sourceRole: role, ...checkSecrets(answer) };
       } catch (error) {
         why = `${formatAddress(address)}: ${messageOf(error)}`;
         if (!mayHaveOtherRole(error)) break;

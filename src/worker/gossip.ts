@@ -176,6 +176,8 @@ export class WorkerGossip {
       ...gossipNodeOptions(settings),
     });
     this.gossip = gossip;
+    // That worker may be on the deny list, and have the keys from before its revocation.
+    if (secrets.sourceRole !== 'director') this.keysVersion = UNCONFIRMED_VERSION;
     this.startedOrClosed.resolve();
     // Each seed would cost a handshake and send the whole member list, so the others are only asked if the first attempt fails.
     await gossip.join([secrets.source], { timeoutMs: this.askTimeoutMs }).catch(() => undefined);
@@ -199,8 +201,7 @@ export class WorkerGossip {
       const { keys } = await this.fetchSecrets();
       this.gossip.keyring.replace(keys);
     } catch (thrown) {
-      // The next director reply, which includes the version, then triggers another attempt.
-      this.keysVersion = -1;
+      this.keysVersion = UNCONFIRMED_VERSION;
       runtime.logger.warn({ error: RpcError.from(thrown).message }, 'the new gossip keys could not be fetched');
     } finally {
       this.isRefreshing = false;
@@ -208,5 +209,7 @@ export class WorkerGossip {
   }
 }
 
+/** Differs from every version that a director reports, so that its next reply makes the worker fetch the keys. */
+const UNCONFIRMED_VERSION = -1;
 const ASK_TIMEOUT_MS = 3_000;
 const POLL_MS = 50;
