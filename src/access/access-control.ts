@@ -17,8 +17,11 @@ export interface DenyListEnforcer {
 /** One node's current view of the access rules, shared by all its connections. */
 export class AccessControl implements AccessPolicy {
   version = 0;
+  /** @internal */
+  expired: string | undefined;
   private current: AccessState | undefined;
   private rules: AccessRules | undefined;
+  private denied: readonly string[] = [];
   private readonly listeners = new Listeners();
 
   private readonly noteDenied: ((call: ForbiddenCall) => void) | undefined;
@@ -44,14 +47,30 @@ export class AccessControl implements AccessPolicy {
   replace(state: AccessState): void {
     this.current = state;
     this.rules = new AccessRules(state.rules);
-    this.version += 1;
-    this.listeners.emit();
+    this.denied = state.denied;
+    this.changed();
+  }
+
+  /** Adds certificates to the deny list until the next {@link replace}. Returns whether any of them is new. @internal */
+  denyAlso(fingerprints: readonly string[]): boolean {
+    const denied = new Set([...this.denied, ...fingerprints]);
+    if (denied.size === this.denied.length) return false;
+    this.denied = [...denied];
+    this.changed();
+    return true;
+  }
+
+  /** @param reason why the rules are too old to admit calls; `undefined` if they are not @internal */
+  setExpired(reason: string | undefined): void {
+    if (reason === this.expired) return;
+    this.expired = reason;
+    this.changed();
   }
 
   /** Applies the deny list to these endpoints, now and after each change. */
   denyAt(endpoints: readonly (DenyListEnforcer | undefined)[]): void {
     const apply = (): void => {
-      for (const endpoint of endpoints) endpoint?.denyCertificates(this.current?.denied ?? []);
+      for (const endpoint of endpoints) endpoint?.denyCertificates(this.denied);
     };
     this.onChange(apply);
     if (this.current !== undefined) apply();
@@ -60,5 +79,10 @@ export class AccessControl implements AccessPolicy {
   /** Calls `listener`, which must not throw, after each change. Returns a function that removes the listener. */
   onChange(listener: () => void): () => void {
     return this.listeners.add(listener);
+  }
+
+  private changed(): void {
+    this.version += 1;
+    this.listeners.emit();
   }
 }

@@ -17,6 +17,7 @@ import {
 import { type BackoffOptions, CallCarrier, type ChannelPool, methodRef, watchAnswer } from '../rpc/index.js';
 import type { AccessControl, AccessState } from './access-control.js';
 import { installedRules } from './rules.js';
+import { RulesExpiry } from './rules-expiry.js';
 import { ACCESS_HEARTBEAT_MS, AccessService, decodeAccessState } from './service.js';
 
 export interface AccessFollowerDependencies {
@@ -28,6 +29,8 @@ export interface AccessFollowerDependencies {
   readonly channels: ChannelPool;
   /** Backoff between attempts while no director can be reached. */
   readonly reconnect: BackoffOptions;
+  /** The option `lease.staleRulesMsMax`. Default 0: the rules never expire. @internal */
+  readonly staleRulesMsMax?: number | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -35,7 +38,7 @@ export interface AccessFollowerDependencies {
 
 /**
  * Keeps the rules and the deny list of a worker or client in sync with a director. While no director is reachable, the last known
- * state applies.
+ * state applies, unless it expires.
  */
 export class AccessFollower {
   private readonly deps: AccessFollowerDependencies;
@@ -43,13 +46,19 @@ export class AccessFollower {
   private running: Promise<void> | undefined;
   private readonly firstState = deferred<void>();
   private readonly backoff: Backoff;
-  private skipBackoff = new AbortController();
+  private readonly expiry: RulesExpiry | undefined;
+  /** Ends the current attempt and the backoff after it. */
+  private attempt = new AbortController();
+  /** The director of the current attempt; `undefined` during the backoff. */
+  private watched: SocketAddress | undefined;
   /** The error of the last attempt, if the director was at one of its limits. */
   private limitError: RpcError | undefined;
 
   constructor(deps: AccessFollowerDependencies) {
+    const { control, clock, staleRulesMsMax = 0 } = deps;
     this.deps = deps;
     this.backoff = new Backoff(deps, deps.reconnect);
+    if (staleRulesMsMax > 0) this.expiry = new RulesExpiry(control, clock, staleRulesMsMax, () => this.restart());
   }
 
   start(): void {
@@ -64,7 +73,7 @@ export class AccessFollower {
   async known(timeoutMs: number): Promise<void> {
     const { control, clock, director } = this.deps;
     if (control.state !== undefined) return;
-    this.skipBackoff.abort();
+    if (this.watched === undefined) this.restart();
     await waitAtMost(clock, timeoutMs, this.firstState.promise, this.ended.signal);
     if (control.state !== undefined) return;
     const { limitError } = this;
@@ -74,35 +83,57 @@ export class AccessFollower {
     throw RpcError.of('STARTING', `no director has answered${where}`);
   }
 
+  /** Follows the director that the node has just found, instead of waiting for a silent one or for the backoff. @internal */
+  onDirectorFound(address: SocketAddress): void {
+    if (this.watched === undefined || !sameAddress(this.watched, address)) this.restart();
+  }
+
+  /**
+   * Enforces the deny list with which a registry watch has begun. That list may be older or newer than the messages of this
+   * watch, so it only adds certificates, and a new watch settles the difference.
+   *
+   * @internal
+   */
+  onDenied(fingerprints: readonly string[]): void {
+    if (this.deps.control.denyAlso(fingerprints)) this.restart();
+  }
+
   async close(): Promise<void> {
     this.ended.abort();
+    this.attempt.abort();
     await this.running;
+    this.expiry?.close();
+  }
+
+  private restart(): void {
+    this.attempt.abort();
   }
 
   private async run(): Promise<void> {
     const { logger, director } = this.deps;
     while (!this.ended.signal.aborted) {
-      const address = director();
+      this.attempt = new AbortController();
+      this.watched = director();
       try {
-        if (address !== undefined) await this.follow(address);
+        if (this.watched !== undefined) await this.follow(this.watched, this.attempt.signal);
       } catch (thrown) {
+        if (this.attempt.signal.aborted) continue;
         const error = RpcError.from(thrown);
         this.limitError = error.reason === 'OVERLOADED' || showsConnectionLimit(error.message) ? error : undefined;
         if (error.reason === 'METHOD_UNKNOWN') this.useInstalled();
         logger.debug({ error: error.message }, 'the access rules are not up to date');
       }
-      this.skipBackoff = new AbortController();
-      await this.backoff.wait(AbortSignal.any([this.ended.signal, this.skipBackoff.signal]));
+      this.watched = undefined;
+      await this.backoff.wait(this.attempt.signal);
     }
   }
 
-  /** Follows one director until that fails, or the node has moved to another. */
-  private async follow(address: SocketAddress): Promise<void> {
+  /** Follows one director until that fails, or `signal` is aborted. */
+  private async follow(address: SocketAddress, signal: AbortSignal): Promise<void> {
     const { channels, clock, control } = this.deps;
     const { channel, release } = channels.acquire({ address, role: 'director', id: undefined });
     const watch = new AbortController();
-    const stop = (): void => watch.abort(RpcError.of('CLOSED', 'the node is closing'));
-    this.ended.signal.addEventListener('abort', stop, { once: true });
+    signal.addEventListener('abort', () => watch.abort(), { once: true });
     const onSilence = (sinceMs: number): void => {
       watch.abort(RpcError.of('CONNECTION_LOST', 'the director has stopped sending heartbeats'));
       channel.onSilence(sinceMs);
@@ -111,7 +142,8 @@ export class AccessFollower {
     const idle = new IdleTimer(clock, SILENCE_MS_MAX * starvationFactor(clock), onSilence, () => carrier.heardMs);
     // Only a starting node is in a hurry. Later, a new handshake every second would add to the load of a slow director.
     const first = control.state === undefined ? watchAnswer(channel, clock) : undefined;
-    const moving = this.onMove(address, () => watch.abort(RpcError.of('CLOSED', 'the node uses another director')));
+    const moving = this.restartOnMove(address);
+    const requestedMs = clock.nowMs();
     try {
       const options = {
         priority: 'control',
@@ -120,28 +152,29 @@ export class AccessFollower {
         onCarrier: carrier.onCarrier,
       } as const;
       for await (const message of channel.serverStream(WATCH, {}, options)) {
+        if (signal.aborted) return;
         idle.restart();
-        idle.setTimeoutMs(SILENCE_MS_MAX);
         first?.cancel();
         const state = decodeAccessState(message);
-        if (state !== undefined) this.use(state);
+        if (state === undefined) continue;
+        idle.setTimeoutMs(SILENCE_MS_MAX);
+        this.use(state, requestedMs);
         this.backoff.reset();
       }
     } finally {
       idle.stop();
       first?.cancel();
       moving.cancel();
-      this.ended.signal.removeEventListener('abort', stop);
       release();
     }
   }
 
   /** Otherwise the director that all nodes were started with would keep a connection to each of them. */
-  private onMove(from: SocketAddress, leave: () => void): Pick<Timer, 'cancel'> {
+  private restartOnMove(from: SocketAddress): Pick<Timer, 'cancel'> {
     const { clock, director } = this.deps;
     const check = (): void => {
       if (sameAddress(director() ?? from, from)) timer = clock.setTimer(MOVE_CHECK_MS, check, { unref: true });
-      else leave();
+      else this.restart();
     };
     let timer = clock.setTimer(MOVE_CHECK_MS, check, { unref: true });
     return { cancel: () => timer.cancel() };
@@ -149,12 +182,14 @@ export class AccessFollower {
 
   /** Directors of older versions have no rules, and let every client call every worker. */
   private useInstalled(): void {
-    const { control } = this.deps;
-    if (control.state === undefined) this.use({ rules: installedRules(), denied: [] });
+    const { control, clock } = this.deps;
+    this.use(control.state ?? { rules: installedRules(), denied: [] }, clock.nowMs());
   }
 
-  private use(state: AccessState): void {
+  /** @param requestedMs the state includes all changes that were made before this time */
+  private use(state: AccessState, requestedMs: number): void {
     this.deps.control.replace(state);
+    this.expiry?.confirm(requestedMs);
     this.firstState.resolve();
   }
 }

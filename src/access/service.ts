@@ -29,7 +29,10 @@ export interface KeyLimitUse {
  * The other methods need the permission `administer`.
  */
 export const AccessService = defineService('flotilla.access', {
-  /** Streams the current state, then the new one after each change. Messages without a state are heartbeats. */
+  /**
+   * Streams the current state, which is read linearizably, then the new one after each change. Messages without a state are
+   * heartbeats.
+   */
   watch: serverStream<Record<string, never>, Partial<AccessState>>({ idempotent: true }),
   rules: unary<Record<string, never>, Pick<AccessState, 'rules'>>({ idempotent: true }),
   /** Replaces the rule for `who`. Without `rights` the default rule applies again, or a more general one. */

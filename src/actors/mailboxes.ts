@@ -6,6 +6,7 @@ import {
   expiredError,
   LoadShedder,
   QueueDiscipline,
+  revocationOf,
   SenderShares,
   shedError,
   type TimedCall,
@@ -107,7 +108,8 @@ export class Mailboxes {
     const nowMs = this.clock.nowMs();
     if (running !== undefined) shedder.onEnd(running.call, running.sinceMs, nowMs);
     for (let call = calls[0]; call !== undefined; call = calls[0]) {
-      let error = abortReasonOf(call);
+      // The update of a stream belongs to a handler that has started already.
+      let error = abortReasonOf(call) ?? (call.method.isOfStream ? undefined : revocationOf(call.context));
       if (error === undefined && discipline.sheds(call, shares.sizeFor(call.context), nowMs)) {
         error = asRejection(shedError(`${actor.title} is`, call.context.method));
       }

@@ -11,7 +11,12 @@ import {
 import { Metadata, RemoteBackend } from '../metadata/index.js';
 import { channelOpener, closeSockets, commonMetrics, type NodeRuntime } from '../node/index.js';
 import type { Metric } from '../observability/index.js';
-import { RegistryWatcher, type WorkerRecord, WorkerTable } from '../registry/index.js';
+import {
+  RegistryWatcher,
+  type RegistryWatcherDependencies,
+  type WorkerRecord,
+  WorkerTable,
+} from '../registry/index.js';
 import {
   ChannelPool,
   type ChannelTarget,
@@ -53,9 +58,7 @@ export interface CommonParts {
   /** Counts the application's active `registry.watch()` loops. */
   readonly watches?: { count: number } | undefined;
   /** Further options of the registry watcher. @internal */
-  readonly watching?:
-    | { readonly directorsOnly: boolean; readonly gossipedDirectors: () => readonly string[] }
-    | undefined;
+  readonly watching?: Pick<RegistryWatcherDependencies, 'directorsOnly' | 'gossipedDirectors' | 'onDenied'> | undefined;
   /** Closes the sockets. */
   readonly dispose: () => Promise<void>;
 }
@@ -107,7 +110,9 @@ export function assembleClient(
   const table = new WorkerTable();
   // The registry, metadata and admin clients share one pool of director connections.
   const channels = new ChannelPool(open, clock);
-  const watcher = registryWatcher(options, channels, table, () => workersToAsk(table, workers.list()));
+  const { watcher, accessFollower } = directorWatches(options, channels, table, () =>
+    workersToAsk(table, workers.list()),
+  );
   const reporter = new ClientReporter(watcher, clock);
   const waiting = new WaitingCalls(clock);
   const reserve: Reserve<RemoteWorker> = { seek: (route, subset) => workers.seek(route, subset) };
@@ -158,7 +163,6 @@ export function assembleClient(
   };
   const openMetadata = metadataOpener(options, () => watcher.directors.list(), channels, onShed);
   const { interceptors } = options;
-  const accessFollower = accessFollowerOf(options, channels, () => watcher.directors.current);
   const dispose = disposerOf(channels, options);
   const { measure = () => [] } = options;
   return {
@@ -208,16 +212,20 @@ function workerSet(
 }
 
 /**
- * Mirrors the registry into `table`. If no known director has a leader, discovers other directors through the known
- * ones and through `workers`.
+ * Mirrors the registry into `table`, and the deny list of the same director. If no known director has a leader, discovers
+ * other directors through the known ones and through `workers`.
  */
-function registryWatcher(
-  { runtime, settings, directors, watching }: CommonParts,
+function directorWatches(
+  parts: CommonParts,
   channels: ChannelPool,
   table: WorkerTable,
   workers: () => readonly WorkerRecord[],
-): RegistryWatcher {
-  return new RegistryWatcher({
+): Pick<ClusterClientDependencies, 'watcher' | 'accessFollower'> {
+  const { runtime, settings, directors, watching } = parts;
+  const accessFollower = accessFollowerOf(parts, channels, () => watcher.directors.current);
+  const watcher: RegistryWatcher = new RegistryWatcher({
+    onFound: accessFollower?.onDirectorFound.bind(accessFollower),
+    onDenied: accessFollower?.onDenied.bind(accessFollower),
     ...runtime,
     ...watching,
     directors,
@@ -226,6 +234,7 @@ function registryWatcher(
     reconnect: settings.reconnect,
     workers,
   });
+  return { watcher, accessFollower };
 }
 
 /** Returns the connected workers, which are probably alive, or all workers if none is connected. */
@@ -276,10 +285,9 @@ export function assembleRegistry(options: CommonParts): {
   const { runtime, open } = options;
   const table = new WorkerTable();
   const channels = new ChannelPool(open, runtime.clock);
-  const watcher = registryWatcher(options, channels, table, () => table.list());
+  const { watcher, accessFollower: follower } = directorWatches(options, channels, table, () => table.list());
   const router = createListRouter(table, strategyOf(options), subsetOptions(options, 0));
   const { watches } = options;
-  const follower = accessFollowerOf(options, channels, () => watcher.directors.current);
   const close = disposerOf(channels, options);
   const dispose = async (): Promise<void> => {
     await follower?.close();

@@ -16,6 +16,8 @@ export interface NodeClientOptions {
   readonly interceptors: readonly ServerInterceptor[];
   /** The client calls only directors, so it needs no copy of the registry. Default false. */
   readonly directorsOnly?: boolean;
+  /** Receives the deny list before the client learns of workers. A director needs none, because it has the list itself. */
+  readonly onDenied?: (fingerprints: readonly string[]) => void;
 }
 
 /**
@@ -65,7 +67,7 @@ export class NodeClient implements ClientOfNode {
   }
 
   private open(): ClusterClient {
-    const { runtime, settings, directors, directorsOnly = false } = this.options;
+    const { runtime, settings, directors, directorsOnly = false, onDenied } = this.options;
     const interceptors = this.options.interceptors.flatMap(({ client }) => client ?? []);
     const parts = {
       runtime,
@@ -75,7 +77,9 @@ export class NodeClient implements ClientOfNode {
       strategy: undefined,
       ownId: runtime.identity.role === 'worker' ? runtime.identity.id : undefined,
       // It knows no workers that it could ask where the directors have moved, but its node finds them.
-      watching: directorsOnly ? { directorsOnly, gossipedDirectors: () => directors().map(formatAddress) } : undefined,
+      watching: directorsOnly
+        ? { directorsOnly, gossipedDirectors: () => directors().map(formatAddress) }
+        : { onDenied },
       // The application may close this client. The next use opens a new one.
       dispose: async () => {
         this.opened = undefined;

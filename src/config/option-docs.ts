@@ -56,6 +56,7 @@ const READERS: Readonly<Record<string, readonly OptionRole[]>> = {
   lease: ['director'],
   'lease.busyMsMax': ['worker'],
   'lease.renewRatio': ['worker'],
+  'lease.staleRulesMsMax': ['worker'],
   'lease.ttlMs': ['director', 'worker'],
   balancing: ALL,
   outlier: ALL,

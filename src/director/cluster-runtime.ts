@@ -342,6 +342,7 @@ export class ClusterRuntime {
         directors: this.directory,
         liveness: this.liveness,
         lost: this.lostWorkers,
+        denied: () => this.access.control.state?.denied ?? [],
         gossipKeys: this.gossipKeys,
         contact: this.contact,
         reports: this.reports,

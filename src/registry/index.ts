@@ -1,7 +1,7 @@
 export { DirectorLocator } from './client/director-locator.js';
 export { Registration } from './client/registration.js';
 export type { RegistrationCounters } from './client/registration-status.js';
-export { RegistryWatcher } from './client/watcher.js';
+export { RegistryWatcher, type RegistryWatcherDependencies } from './client/watcher.js';
 export { type Liveness, type WorkerChange, WorkerTable } from './client/worker-table.js';
 export { recordBytes } from './record-bytes.js';
 export { ClientReports } from './server/client-reports.js';

@@ -117,6 +117,8 @@ export const watchRequestSchema = v.object({
   compact: v.optional(v.boolean()),
   /** The client needs a live director and the list of directors, but no workers. Directors before 0.5.0 ignore this. */
   directorsOnly: v.optional(v.boolean()),
+  /** Asks for a `denied` message. Directors before 0.6.0 ignore this. */
+  denyList: v.optional(v.boolean()),
 });
 
 const ticketKeySchema = v.custom<Uint8Array>((key) => key instanceof Uint8Array && key.length === 48, '48 bytes');
@@ -243,6 +245,8 @@ const livenessEntries = {
 };
 
 const watchMessageSchema = v.variant('type', [
+  /** The deny list, unless it is empty. It comes first, so that the client cannot call a worker before it has the list. */
+  v.object({ type: v.literal('denied'), fingerprints: v.pipe(v.array(v.string()), v.readonly()) }),
   /** The whole registry at `revision`, in one or more messages. All but the last have `more`. */
   v.object({
     type: v.literal('snapshot'),

@@ -11,6 +11,8 @@ import {
 export interface AccessPolicy {
   /** Incremented when a peer may have gained or lost a permission, which invalidates cached decisions. */
   readonly version: number;
+  /** Set while the rules are too old to admit any call, with the reason. @internal */
+  readonly expired?: string | undefined;
   /** `undefined` while the rules are not known yet. */
   may(peer: PeerIdentity, permission: string): boolean | undefined;
   /** Calls `listener` after each change of `version`. Returns a function that removes it. */

@@ -63,6 +63,7 @@ export { type JobCall, jobCallOf } from './server/job-call.js';
 export type { LocalCall, LocalReceiver } from './server/local-call.js';
 export { LocalCalls, type LocalRequest } from './server/local-calls.js';
 export type { ServerCounters, ServerLimits, ServerOptions } from './server/options.js';
+export { revocationOf, throwIfRevoked } from './server/revocation.js';
 // The public subclass has the plain name. The package's bundle would number one of two classes with the same name.
 export { CompleteRpcServer as RpcServer } from './server/rpc-server.js';
 export {

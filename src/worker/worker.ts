@@ -139,7 +139,8 @@ export class Worker implements AsyncDisposable {
     this.audit = new AuditLog({ node: `worker:${identity.id}`, write: given.audit, clock, logger });
     this.access = new AccessControl((call) => this.audit.denied(call));
     const directors = () => this.registration.directors.list();
-    this.nodeClient = new NodeClient({ runtime, settings, interceptors, directors });
+    const onDenied = (fingerprints: readonly string[]): void => this.accessFollower.onDenied(fingerprints);
+    this.nodeClient = new NodeClient({ runtime, settings, interceptors, directors, onDenied });
     this.jobClient = new NodeClient({ runtime, settings, interceptors: [], directors, directorsOnly: true });
     this.busy = new BusyReporter({ runtime, self: this.self, busyMsMax: settings.lease.busyMsMax, directors, watch });
     const host = this.newHost(options);
@@ -159,15 +160,7 @@ export class Worker implements AsyncDisposable {
     this.tickets = this.newTicketRenewal(options);
     this.announcer = new ReadinessAnnouncer(runtime, () => this.registration.publish());
     this.access.denyAt([endpoint, bulkEndpoint]);
-    this.accessFollower = new AccessFollower({
-      control: this.access,
-      clock,
-      random,
-      logger,
-      channels: this.channels,
-      director: () => this.registration.directors.current,
-      reconnect: settings.reconnect,
-    });
+    this.accessFollower = this.newAccessFollower(options);
     // Nothing closes a worker whose constructor throws, so whatever starts a timer comes last.
     this.reporter = new NodeReporter({
       ...runtime,
@@ -414,6 +407,7 @@ export class Worker implements AsyncDisposable {
 
   private begin(): void {
     const { endpoint, bulkEndpoint } = this.runtime;
+    this.access.onChange(() => this.causes.set(this.access, this.access.expired));
     this.causes.onChange(() => this.applyReadiness());
     this.applyReadiness();
     endpoint.listen((connection) => this.server.accept(connection));
@@ -528,6 +522,17 @@ export class Worker implements AsyncDisposable {
     });
   }
 
+  private newAccessFollower({ settings }: CheckedWorkerOptions): AccessFollower {
+    return new AccessFollower({
+      ...this.runtime,
+      control: this.access,
+      channels: this.channels,
+      director: () => this.registration.directors.current,
+      reconnect: settings.reconnect,
+      staleRulesMsMax: settings.lease.staleRulesMsMax,
+    });
+  }
+
   private newGossip({ settings, directors }: CheckedWorkerOptions, { isPatient }: StarvedStart): WorkerGossip {
     return new WorkerGossip({
       isPatient,
@@ -569,6 +574,7 @@ export class Worker implements AsyncDisposable {
       resolve,
       isPatient: start.isPatient,
       onRejection: start.onRejection,
+      onFound: (address) => this.accessFollower.onDirectorFound(address),
       onGossipKeys: (version) => this.gossip?.onKeysVersion(version),
       prepare: (timeoutMs) => this.accessFollower.known(timeoutMs),
       onTicketKey: (key) => {
@@ -612,7 +618,8 @@ function methodsOf({ service }: Implementation, callsMax: number): WorkerMethod[
 
 /** All workers learn of a key rotation within one lease, and each then costs a director a full handshake. */
 const TICKET_SPREAD_MS = 120_000;
-const UNREADY_HELP = '1 while a health check, the application or a pool keeps the worker from taking work.';
+const UNREADY_HELP =
+  '1 while a health check, the application, a pool or expired access rules keep the worker from taking work.';
 const LINGER_MS = 1_000;
 const LEAVE_TIMEOUT_MS = 1_500;
 /** Time to find a director by gossip, when `join` contains only workers. */

@@ -205,6 +205,17 @@ export const leaseSchema = v.strictObject({
     ),
     10 * MINUTE_MS,
   ),
+  staleRulesMsMax: v.optional(
+    duration(
+      { min: 3_000, max: 24 * 60 * MINUTE_MS, zero: 'off' },
+      {
+        what: 'How long a worker serves calls with access rules that no director has confirmed. After that it is not ready until one does.',
+        defaultText: 'no limit',
+        smaller: 'a shorter outage of the directors stops all calls',
+        larger: 'a revoked client can use a worker that is cut off for longer',
+      },
+    ),
+  ),
 });
 
 /** Names of the built-in load-balancing strategies. */

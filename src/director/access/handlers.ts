@@ -85,18 +85,23 @@ export function implementAccess(deps: AccessHandlersDependencies): Implementatio
 
 /** Yields the state on every change, and heartbeats unless the connection provides them. */
 async function* watchAccess(
-  { records: { control }, contact, clock, ending }: AccessHandlersDependencies,
+  { records, contact, clock, ending }: AccessHandlersDependencies,
   rounds: WatchRounds,
   context: CallContext,
 ): AsyncGenerator<Partial<AccessState>, void, undefined> {
+  const { control } = records;
   const { signal, unlink } = linkSignals(context.signal, ending);
   const sendsHeartbeats = !context.heartbeat(CONNECTION_HEARTBEAT_MS);
   const timeoutMs = sendsHeartbeats ? ACCESS_HEARTBEAT_MS : undefined;
   let sent = -1;
   try {
+    requireLeader(contact);
+    // A starting node reconnects if its request gets no response.
+    yield {};
+    // The node may have learned of a revocation from another director, which a lagging replica must not undo.
+    await records.sync();
     while (!signal.aborted) {
-      // A director without a leader may have stale rules.
-      if (contact.lost) throw RpcError.of('NO_LEADER', 'this director has lost contact with the leader');
+      requireLeader(contact);
       const { version } = control;
       if (version !== sent) yield stateFor(control, context);
       else if (sendsHeartbeats) yield {};
@@ -106,6 +111,11 @@ async function* watchAccess(
   } finally {
     unlink();
   }
+}
+
+/** A director without a leader may have stale rules. @throws RpcError `NO_LEADER` */
+function requireLeader({ lost }: Pick<LeaderContact, 'lost'>): void {
+  if (lost) throw RpcError.of('NO_LEADER', 'this director has lost contact with the leader');
 }
 
 /** Clients need the deny list to distrust workers, but not the permissions of others. etcd users never call workers. */

@@ -85,6 +85,11 @@ export class AccessRecords {
     this.apply();
   }
 
+  /** Resolves when the rules include every change that was committed before. @throws RpcError as `ReplicatedGroup.readBarrier` */
+  async sync(): Promise<void> {
+    await this.deps.metadata.group.readBarrier('linearizable');
+  }
+
   /**
    * Lets the administrators of a 0.1.0 cluster keep their permissions. Idempotent. Call it before this director publishes its
    * record, which may overwrite the last record of 0.1.0 and lets the feature level rise.

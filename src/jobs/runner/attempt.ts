@@ -5,7 +5,6 @@ import {
   type Logger,
   messageOf,
   type NodeId,
-  type PeerIdentity,
   RpcError,
   type Timer,
 } from '../../base/index.js';
@@ -166,19 +165,20 @@ export class Attempt {
     return last ?? encodeOutput(undefined);
   }
 
-  /** @throws RpcError `FORBIDDEN`, `MESSAGE_UNDECODABLE` */
+  /** @throws RpcError `MESSAGE_UNDECODABLE` */
   private request(onGrant: () => void): LocalRequest {
     const { calls } = this.deps;
     const { method, id, token, attempt, input, policy, submitter, restartedBy } = this.order;
     const { fairnessKey, timeoutMs = 0, attempts = ATTEMPTS_DEFAULT } = policy;
-    const restarter = restartedBy && this.unrevoked(restartedBy, 'retried');
-    this.peer = new JobPeer(this.unrevoked(submitter, 'submitted'), restarter, calls.access, onGrant);
+    const restarter = restartedBy && identityOf(restartedBy);
+    this.peer = new JobPeer(identityOf(submitter), restarter, calls.access, onGrant);
     const isLastAttempt = attempt >= attempts || !calls.isIdempotent(method);
     const header = formatJobHeader({ id, attempt, isLastAttempt, token });
     return {
       method,
       input: fromBytes(input),
       peer: this.peer,
+      certificateError: () => this.denialOf(restartedBy, 'retried') ?? this.denialOf(submitter, 'submitted'),
       headers: Object.assign({ [JOB_HEADER]: header }, this.order.headers),
       fairnessKey,
       timeoutMs,
@@ -187,10 +187,10 @@ export class Attempt {
     };
   }
 
-  private unrevoked(certificate: Submitter, action: string): PeerIdentity {
-    const peer = identityOf(certificate);
-    if (!this.deps.isDenied(peer.fingerprint)) return peer;
-    throw RpcError.of('FORBIDDEN', `the certificate with which ${peer.role} ${peer.id} ${action} the job is revoked`);
+  private denialOf(certificate: Submitter | undefined, action: string): RpcError | undefined {
+    const peer = certificate && identityOf(certificate);
+    if (peer === undefined || !this.deps.isDenied(peer.fingerprint)) return undefined;
+    return RpcError.of('FORBIDDEN', `the certificate with which ${peer.role} ${peer.id} ${action} the job is revoked`);
   }
 
   private isBusy({ reason }: RpcError): boolean {

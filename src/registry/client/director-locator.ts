@@ -27,6 +27,8 @@ export interface LocatorDependencies {
   readonly isPatient?: (() => boolean) | undefined;
   /** Called when a probe has failed because of a certificate, for example that of a worker. @internal */
   readonly onRejection?: (() => void) | undefined;
+  /** Called when a search has found a director that is in contact with the leader. @internal */
+  readonly onFound?: ((address: SocketAddress) => void) | undefined;
   readonly clock: Clock;
   readonly random: Random;
 }
@@ -120,7 +122,9 @@ export class DirectorLocator {
     signal.addEventListener('abort', stop, { once: true });
     try {
       const found = await search.found.promise;
-      if (!signal.aborted) this.use(found);
+      if (signal.aborted) return found;
+      this.use(found);
+      if (search.hasSucceeded) this.deps.onFound?.(found);
       return found;
     } finally {
       signal.removeEventListener('abort', stop);

@@ -27,6 +27,8 @@ export interface RegistryWatcherDependencies extends LocatorDependencies {
   readonly table: WorkerTable;
   /** Follows only the directors, so that the table stays empty. Default false. @internal */
   readonly directorsOnly?: boolean | undefined;
+  /** Receives the deny list of each director that is watched, before any worker that this director names. @internal */
+  readonly onDenied?: ((fingerprints: readonly string[]) => void) | undefined;
 }
 
 /**
@@ -157,7 +159,8 @@ export class RegistryWatcher {
       const { onCarrier } = carrier;
       const options = { priority: 'control', signal: watch.signal, timeoutMs: 0, onCarrier } as const;
       const position = this.needsSnapshot ? { epoch: table.position?.epoch } : table.position;
-      const messages = channel.serverStream(WATCH, { compact: true, directorsOnly, ...position }, options);
+      const denyList = this.deps.onDenied !== undefined;
+      const messages = channel.serverStream(WATCH, { compact: true, directorsOnly, denyList, ...position }, options);
       const decoder = new WatchDecoder(table);
       const snapshot: WorkerRecord[] = [];
       for await (const message of messages) this.onMessage(decoder.decode(message), snapshot, idle);
@@ -190,6 +193,9 @@ export class RegistryWatcher {
     const { table, clock } = this.deps;
     idle.restart();
     switch (message.type) {
+      case 'denied':
+        this.deps.onDenied?.(message.fingerprints);
+        return;
       case 'snapshot': {
         idle.setTimeoutMs(silenceLimitMs(message.heartbeatMs));
         this.learn(message.directors);

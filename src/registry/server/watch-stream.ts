@@ -25,6 +25,8 @@ export interface WatchSource {
   readonly liveness?: Pick<WorkerLiveness, 'unhealthy' | 'revision' | 'changesAfter' | 'onChange'> | undefined;
   /** The workers whose leases have expired. Default: none. */
   readonly lost?: Pick<LostWorkers, 'lapsed'> | undefined;
+  /** Returns the fingerprints on the cluster's deny list. Default: none. */
+  readonly denied?: (() => readonly string[]) | undefined;
   /** Whether this director is in contact with the leader. Default: always. */
   readonly contact?: Pick<LeaderContact, 'lost' | 'onLost' | 'graceMs'> | undefined;
 }
@@ -64,6 +66,8 @@ export async function* watchRegistry(options: RegistryWatchOptions): Messages {
     const rejection = await catchUp(options);
     if (rejection !== undefined && (request.epoch !== undefined || knowsNoWorker(options))) throw rejection;
     await options.waitForReadSlice(START_MS);
+    const fingerprints = options.denied?.() ?? [];
+    if (request.denyList === true && fingerprints.length > 0) yield { type: 'denied', fingerprints };
     if (request.epoch === store.epoch && request.revision !== undefined && feed.resume(request.revision)) {
       yield { type: 'resumed', ...startOf(options, request.revision) };
     } else yield* feed.snapshot();

@@ -16,6 +16,7 @@ import { RootContext } from './async-context.js';
 import { asRejection } from './handler-error.js';
 import { type JobCall, jobCallOf } from './job-call.js';
 import { MethodCapacity, type SlotPool } from './method-slots.js';
+import { revocationOf } from './revocation.js';
 
 /**
  * Collects the calls of a batched method, and runs its handler once per batch. A batch takes one slot of the pool from its
@@ -133,7 +134,7 @@ export class Batcher extends MethodCapacity {
     const { clock } = this.host;
     this.timer?.cancel();
     this.timer = undefined;
-    this.rejectExpired();
+    this.rejectExpiredAndRevoked();
     if (this.ready.size === 0 || this.running >= this.limitFor('worker')) return;
     // Calls that have missed their batch cannot move to another worker, so they take a slot even if other methods hold all.
     if (this.forming === 0) this.addForming(1);
@@ -151,12 +152,14 @@ export class Batcher extends MethodCapacity {
   }
 
   /** A handler that computes delays the timers of deadlines. */
-  private rejectExpired(): void {
+  private rejectExpiredAndRevoked(): void {
     const nowMs = this.host.clock.nowMs();
     for (const member of this.ready) {
-      if ((member.context.deadline ?? Number.POSITIVE_INFINITY) > nowMs) continue;
+      const hasExpired = (member.context.deadline ?? Number.POSITIVE_INFINITY) <= nowMs;
+      const error = hasExpired ? asRejection(expiredError()) : revocationOf(member.context);
+      if (error === undefined) continue;
       this.ready.delete(member);
-      member.result.reject(asRejection(expiredError()));
+      member.result.reject(error);
     }
   }
 

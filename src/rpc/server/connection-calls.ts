@@ -148,8 +148,7 @@ export class ConnectionCalls implements MessageReceiver {
       server.counters.refusedDraining++;
       throw RpcError.of('DRAINING', `${server.identity.id} is draining`);
     }
-    if (served.right !== undefined && !this.peer.may(served.right))
-      throw this.permissionError(served.name, served.right);
+    this.requireAccess(served);
     this.requireReady(served);
     if (this.origin.earlyData && served.definition.idempotent !== true) {
       server.counters.refusedEarlyData++;
@@ -172,6 +171,32 @@ export class ConnectionCalls implements MessageReceiver {
     call.isOwnWork = isOwnWork;
     call.isOfBackgroundWork = isLate && served.isWork && !isNested;
     return call;
+  }
+
+  /** @throws RpcError as {@link accessError} returns it; the rejection is counted and audited @internal */
+  requireAccess({ name, right }: ServedMethod): void {
+    const error = this.accessError(right);
+    if (error === undefined) return;
+    if (error.reason === 'FORBIDDEN') this.server.counters.refusedForbidden++;
+    if (error.reason === 'DRAINING') this.server.counters.refusedUnready++;
+    this.reportForbidden(name, error);
+    throw error;
+  }
+
+  /**
+   * Why the caller may not use a permission now: `FORBIDDEN`, `STARTING` without rules, `DRAINING` with expired ones, or
+   * `CONNECTION_LOST`. A denied certificate loses its connections, but their calls are stopped only gradually.
+   *
+   * @internal
+   */
+  accessError(permission: string | undefined): RpcError | undefined {
+    if (permission === undefined) return undefined;
+    const { access, identity } = this.server;
+    if (this.hasEnded) return RpcError.of('CONNECTION_LOST', "the caller's connection ended");
+    if (access.expired !== undefined) return unreadyError(access.expired);
+    if (this.peer.may(permission)) return undefined;
+    if (access.may(this.peer, permission) !== undefined) return forbidden(this.peer, permission);
+    return RpcError.of('STARTING', `${identity.id} has not received the access rules yet`);
   }
 
   /** @throws RpcError `DRAINING` when the worker is not ready; the rejection is counted */
@@ -351,12 +376,11 @@ export class ConnectionCalls implements MessageReceiver {
     this.watched.get(callId)?.setPaused?.(isPaused);
   }
 
-  /** Ends the streams for which the peer has lost its permission. Unary calls may finish. */
+  /** Ends the streams for which the peer has lost its permission, or all if the rules have expired. Unary calls may finish. */
   stopForbidden(stopper: CallStopper): void {
     for (const call of this.watched.values()) {
-      const { streamPermission: permission } = call;
-      if (permission !== undefined && !this.peer.may(permission))
-        stopper.stop([call], forbidden(this.peer, permission));
+      const error = this.accessError(call.streamPermission);
+      if (error !== undefined) stopper.stop([call], error);
     }
   }
 
@@ -464,17 +488,6 @@ export class ConnectionCalls implements MessageReceiver {
     const { serverStreamsMax, classCallsMax } = this.server.limits;
     const isLimitedAsCall = slots !== undefined || classCallsMax[trafficClass] !== undefined;
     return serverStreamsMax === undefined || isLimitedAsCall ? 'users' : 'streams';
-  }
-
-  private permissionError(method: string, permission: string): RpcError {
-    const { access, counters, identity } = this.server;
-    if (access.may(this.peer, permission) === undefined) {
-      return RpcError.of('STARTING', `${identity.id} has not received the access rules yet`);
-    }
-    counters.refusedForbidden++;
-    const error = forbidden(this.peer, permission);
-    this.reportForbidden(method, error);
-    return error;
   }
 
   private expire(nowMs: number): void {

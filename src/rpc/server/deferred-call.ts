@@ -47,6 +47,7 @@ export class DeferredCall implements BackloggedCall {
     const { source: calls, call, outcome } = this;
     call.onFinish = onEnd;
     try {
+      calls.requireAccess(call.served);
       calls.requireReady(call.served);
       calls.requireFreeSlot(call.served, call.trafficClass);
     } catch (error) {

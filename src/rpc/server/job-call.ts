@@ -1,3 +1,4 @@
+import type { RpcError } from '../../base/index.js';
 import type { CallContext } from '../service.js';
 
 /** What the attempt of a durable job shares with the batcher or the pool that runs its handler. */
@@ -6,6 +7,8 @@ export class JobCall {
   readonly isChild: boolean;
   /** Whether it needs a batch to itself. */
   readonly isUnbatched: boolean;
+  /** Returns why its submitter may not make the call now, if so. @internal */
+  readonly accessError: (() => RpcError | undefined) | undefined;
   /** Whether it waits for children. */
   isParent = false;
   /** Set while it waits for a batch or shares one, and stays set if that batch fails as a whole. */
@@ -14,7 +17,11 @@ export class JobCall {
   /** Called when nobody waits any longer for a handler that has ignored its signal. */
   onAbandon: (() => void) | undefined;
 
-  constructor({ isChild, isUnbatched }: Pick<JobCall, 'isChild' | 'isUnbatched'>) {
+  constructor(
+    { isChild, isUnbatched }: Pick<JobCall, 'isChild' | 'isUnbatched'>,
+    accessError?: () => RpcError | undefined,
+  ) {
+    this.accessError = accessError;
     this.isChild = isChild;
     this.isUnbatched = isUnbatched;
   }

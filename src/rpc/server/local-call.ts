@@ -6,6 +6,7 @@ import { handlerError } from './handler-error.js';
 import { HandlerOutput } from './handler-output.js';
 import type { JobCall } from './job-call.js';
 import { validateMessage } from './method-table.js';
+import { throwIfRevoked } from './revocation.js';
 
 /** Receives each reply, and fails the call if it throws. */
 export type LocalReceiver = (message: unknown, isOfStream: boolean) => void;
@@ -90,6 +91,7 @@ export class LocalCall {
     }
     const checked = await validateMessage(definition.input, input, 'input');
     if (call.done) throw call.signal.reason;
+    throwIfRevoked(call);
     this.hasBegun = true;
     const output = await (definition.kind === 'unary' ? handler(checked, call) : this.readStream(checked, receive));
     // A handler that returns after its signal may have done only a part of its work.

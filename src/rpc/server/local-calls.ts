@@ -75,10 +75,8 @@ export class LocalCalls {
    */
   start(request: LocalRequest, receive: LocalReceiver): LocalCall {
     const { method, fairnessKey, timeoutMs, headers } = request;
-    const { access } = this.server;
-    const isAllowed = access.may(request.peer, `call:${method}`);
-    if (isAllowed === undefined) throw RpcError.of('STARTING', 'the access rules have not arrived yet');
-    if (!isAllowed) throw forbidden(request.peer, `call:${method}`);
+    const error = this.accessError(request);
+    if (error !== undefined) throw error;
     const slot = this.reserved.get(method);
     this.reserved.delete(method);
     const all: Record<string, string> = Object.assign({}, headers);
@@ -88,7 +86,8 @@ export class LocalCalls {
     const call = this.calls.admit({ isNested: false, ...head }, 0, 'data', request.isChild);
     call.peer = request.peer;
     this.calls.takeSlot(call);
-    return new LocalCall(this.calls, call, new JobCall(request), request.input, receive);
+    const job = new JobCall(request, () => this.accessError(request));
+    return new LocalCall(this.calls, call, job, request.input, receive);
   }
 
   /**
@@ -100,6 +99,12 @@ export class LocalCalls {
       this.reserving.get(method) ?? this.waitForSlot(method).finally(() => this.reserving.delete(method));
     this.reserving.set(method, reserving);
     return reserving;
+  }
+
+  private accessError({ method, peer, certificateError }: LocalRequest): RpcError | undefined {
+    const isAllowed = this.server.access.may(peer, `call:${method}`);
+    if (isAllowed === undefined) return RpcError.of('STARTING', 'the access rules have not arrived yet');
+    return certificateError?.() ?? (isAllowed ? undefined : forbidden(peer, `call:${method}`));
   }
 
   private async waitForSlot(method: string): Promise<void> {
@@ -117,6 +122,8 @@ export interface LocalRequest extends Pick<JobCall, 'isChild' | 'isUnbatched'> {
   readonly method: string;
   readonly input: unknown;
   readonly peer: CallPeer;
+  /** Returns an error while a certificate in whose name the call is made is on the deny list. */
+  readonly certificateError?: () => RpcError | undefined;
   readonly headers: Headers;
   readonly fairnessKey: string | undefined;
   /** Sets the deadline that the handler sees; 0 for none. The caller enforces it. */

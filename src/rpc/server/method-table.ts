@@ -21,6 +21,7 @@ import { HandlerOutput } from './handler-output.js';
 import type { MethodBacklog } from './method-backlog.js';
 import { MethodCapacity, type MethodSlots, SlotPool } from './method-slots.js';
 import type { ServerOptions } from './options.js';
+import { throwIfRevoked } from './revocation.js';
 
 /** A method that the server offers. */
 export interface ServedMethod {
@@ -149,13 +150,14 @@ function adoptStream(result: unknown, context: CallContext): unknown {
   return HandlerOutput.of(context).adopt(result);
 }
 
-/** Wraps a handler that may be reached after its deadline or cancellation, through an asynchronous interceptor or schema. */
+/** Wraps a handler that an asynchronous interceptor or schema may reach after a deadline, a cancellation or a revocation. */
 export function unlessAbandoned(handler: UntypedHandler): UntypedHandler {
   return (input, context) => {
     // An interceptor may have passed on a copy of the context without its methods.
     const call: (Partial<CallContext> & { readonly abortReason?: unknown }) | undefined = context;
     if (call?.abortReason !== undefined) throw call.abortReason;
     if (call?.remainingMs?.() === 0) throw expiredError();
+    if (call !== undefined) throwIfRevoked(context);
     return handler(input, context);
   };
 }

@@ -44,6 +44,7 @@ import { HandlerOutput } from './handler-output.js';
 import type { Heartbeats } from './heartbeats.js';
 import { writeHeadersOf } from './lane.js';
 import { validateMessage } from './method-table.js';
+import { throwIfRevoked } from './revocation.js';
 
 /**
  * The server's side of a call with a dedicated stream: a streaming call, or a unary call whose message is too large for
@@ -438,6 +439,8 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   private callHandler(call: ServerCall, input: unknown): unknown {
     const { handler, right } = call.served;
     const { clock, backlog } = this.calls.server;
+    // The caller decides how long after the head its message arrives.
+    throwIfRevoked(call);
     const beforeMs = clock.nowMs();
     const output = handler(input, call);
     if (right !== undefined) backlog.onHandlerReturned(clock.nowMs() - beforeMs);

@@ -1,7 +1,10 @@
 import { Listeners } from '../../base/index.js';
 import { printableReason } from '../../rpc/index.js';
 
-/** What keeps a worker from taking work: health checks, declarations, pools and their runners. It is ready without any. */
+/**
+ * What keeps a worker from taking work: health checks, declarations, pools and their runners, and expired access rules. It is ready
+ * without any.
+ */
 export class UnreadyCauses {
   /** The reasons of all causes as one printable line; `undefined` while the worker is ready. */
   reason: string | undefined;

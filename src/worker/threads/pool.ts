@@ -15,6 +15,7 @@ import {
   expiredError,
   LoadShedder,
   QueueDiscipline,
+  revocationOf,
   SenderShares,
   shedError,
   unreadyError,
@@ -129,10 +130,10 @@ export class Pool implements RunnerHost, CallPool {
   dispatch(): void {
     for (const call of this.waiting) {
       const nowMs = this.clock.nowMs();
-      const hasExpired = call.deadlineMs <= nowMs;
-      if (hasExpired || this.discipline.sheds(call, this.shares.sizeFor(call.context), nowMs)) {
+      const error = call.deadlineMs <= nowMs ? expiredError() : revocationOf(call.context);
+      if (error !== undefined || this.discipline.sheds(call, this.shares.sizeFor(call.context), nowMs)) {
         this.dequeue(call);
-        call.fail(asRejection(hasExpired ? expiredError() : shedError("the worker's pool is", call.method)));
+        call.fail(asRejection(error ?? shedError("the worker's pool is", call.method)));
       } else if (this.assign(call)) {
         this.dequeue(call);
         this.discipline.onStart();

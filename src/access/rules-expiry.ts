@@ -1,0 +1,46 @@
+import type { Clock, Timer } from '../base/index.js';
+import type { AccessControl } from './access-control.js';
+
+/**
+ * Lets a worker's access rules expire unless directors keep confirming them (`lease.staleRulesMsMax`).
+ *
+ * As with a lease, the time counts from the worker's request. Heartbeats do not count: they may have waited in a buffer, or come
+ * from a director whose replica lags.
+ */
+export class RulesExpiry {
+  private readonly control: AccessControl;
+  private readonly clock: Clock;
+  private readonly staleMsMax: number;
+  private readonly refresh: () => void;
+  private timers: Timer[] = [];
+
+  /** @param refresh requests the rules again, and retries until {@link confirm} is called */
+  constructor(control: AccessControl, clock: Clock, staleMsMax: number, refresh: () => void) {
+    this.control = control;
+    this.clock = clock;
+    this.staleMsMax = staleMsMax;
+    this.refresh = refresh;
+  }
+
+  /** The rules include all changes that were made before `requestedMs`. */
+  confirm(requestedMs: number): void {
+    const { clock, control, staleMsMax } = this;
+    const ageMs = clock.nowMs() - requestedMs;
+    const atAge = (dueMs: number, action: () => void): Timer =>
+      clock.setTimer(Math.max(0, dueMs - ageMs), action, { unref: true });
+    const reason = `no director has confirmed the access rules for ${staleMsMax} ms (lease.staleRulesMsMax)`;
+    this.close();
+    this.timers = [
+      atAge(REFRESH_RATIO * staleMsMax, this.refresh),
+      atAge(staleMsMax, () => control.setExpired(reason)),
+    ];
+    control.setExpired(ageMs < staleMsMax ? undefined : reason);
+  }
+
+  close(): void {
+    for (const timer of this.timers) timer.cancel();
+  }
+}
+
+/** The worker outlasts every outage of the directors that is shorter than the rest of the limit. */
+const REFRESH_RATIO = 0.1;
