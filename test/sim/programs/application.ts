@@ -53,7 +53,7 @@ export class Application {
       const replies =
         gateway === undefined
           ? await this.send(script, input, headers, origin)
-          : fetchReplies(gateway, script, input, headers);
+          : fetchReplies(gateway, script, input, headers, call.httpReply);
       for await (const reply of replies) call.replies.push(reply);
     } catch (error) {
       call.error = error as RpcError;
@@ -77,6 +77,7 @@ export class Application {
       startedMs: world.nowMs,
       runs: [],
       replies: [],
+      httpReply: [],
     };
     history.calls.push(call);
     handler?.run.nested.push(call);

@@ -1,5 +1,6 @@
 import type { Call, History } from './history.js';
 import { INVARIANTS } from './invariants.js';
+import { accidentsBehindGateway } from './secrets.js';
 
 /** Counts the calls of a run by their traits, and by the invariants that cover them. */
 export function countCalls({ calls }: History): Record<string, number> {
@@ -25,6 +26,7 @@ function traitsOfCall(call: Call): string[] {
     ...(call.isThroughGateway ? ['gateway'] : []),
     call.parent === undefined ? `tenant ${caller.id}` : `nested ${depthOf(call)} deep`,
     script.ending,
+    ...accidentsBehindGateway(call).map((accident) => `${accident} behind the gateway`),
     ...(runs.some(({ outcome }) => outcome === 'passed on') ? ['passes on'] : []),
   ];
 }

@@ -12,12 +12,16 @@ import type { FetchHandler } from '../../../src/http/gateway.js';
 import { systemClock } from '../../../src/system/index.js';
 import { hasReplyStream, isUpload, type Script, timeoutMsOf } from './program.js';
 
-/** @throws GatewayError */
+/**
+ * @param received collects the text of the response
+ * @throws GatewayError
+ */
 export async function* fetchReplies(
   gateway: FetchHandler,
   script: Script,
   input: unknown,
   headers: Record<string, string>,
+  received: string[],
 ): AsyncGenerator<unknown> {
   const { method } = script;
   const isStream = isUpload(method) || hasReplyStream(method);
@@ -33,10 +37,15 @@ export async function* fetchReplies(
     duplex: 'half',
   } as RequestInit);
   const response = await gateway(request);
-  if (!response.ok) throw errorFromJson((await response.json()) as ErrorJson);
-  if (!isStream) return yield await response.json();
+  received.push(JSON.stringify([...response.headers]));
+  const parse = (text: string): unknown => {
+    received.push(text);
+    return JSON.parse(text);
+  };
+  if (!response.ok) throw errorFromJson(parse(await response.text()) as ErrorJson);
+  if (!isStream) return yield parse(await response.text());
   for await (const { flags, text } of readEnvelopes(chunksOf(response.body))) {
-    const message = JSON.parse(text);
+    const message = parse(text) as { error?: ErrorJson };
     if (flags !== END_STREAM) yield message;
     else if (message.error !== undefined) throw errorFromJson(message.error);
   }

@@ -10,6 +10,7 @@ import {
   SERVICE_KINDS,
   type ServicePlan,
 } from './program.js';
+import { withAccidents } from './secrets.js';
 
 /** Generates a program. Each property of a method or a call is drawn independently, so all combinations occur. */
 export function generateProgram(random: Prng): Program {
@@ -22,7 +23,7 @@ export function generateProgram(random: Prng): Program {
     services,
     workers: drawWorkers(random),
     denied: { red: deny(methods), blue: deny(methods), workers: deny(deniable) },
-    scripts: Array.from({ length: SCRIPTS }, () => drawScript(random, services, 0)),
+    scripts: withAccidents(Array.from({ length: SCRIPTS }, () => drawScript(random, services, 0))),
   };
 }
 

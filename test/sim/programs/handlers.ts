@@ -5,6 +5,7 @@ import type { Machine } from '../whole/machine.js';
 import { type Application, CALL_HEADER, type Messages, paced, sleep } from './application.js';
 import type { Call, Run } from './history.js';
 import { type MethodPlan, REPLIES, type ServicePlan } from './program.js';
+import { failByAccident } from './secrets.js';
 
 /** The keys that handlers write. */
 export const WRITTEN_PREFIX = 'written/';
@@ -63,7 +64,7 @@ export class Handlers {
 
   private async reply(run: Run, inputs: Messages, context: Context, write?: Write): Promise<number> {
     await this.work(run, inputs, context, write);
-    await end(run, context.signal);
+    await end(run, context);
     return run.call.id;
   }
 
@@ -71,7 +72,7 @@ export class Handlers {
     await this.work(run, inputs, context, write);
     // A handler that has replied cannot claim that it has not run.
     if (!willReject(run)) yield* paced(REPLIES, run.call.script.pauseMs, this.machine.process);
-    await end(run, context.signal);
+    await end(run, context);
   }
 
   private async batch(inputs: number[], { calls, client }: BatchContext, failsTogether: boolean): Promise<unknown[]> {
@@ -109,7 +110,7 @@ export function rejectionOf({ id }: Call): string {
   return `the call ${id} is rejected`;
 }
 
-async function end(run: Run, signal: AbortSignal): Promise<void> {
+async function end(run: Run, { client, signal }: Context): Promise<void> {
   const { ending, isRetryable: retryable } = run.call.script;
   if (ending === 'hangs' && !signal.aborted) await new Promise((resolve) => signal.addEventListener('abort', resolve));
   signal.throwIfAborted();
@@ -118,7 +119,7 @@ async function end(run: Run, signal: AbortSignal): Promise<void> {
     throw new RpcError('UNAVAILABLE', rejectionOf(run.call), { retryable, maybeExecuted: false });
   }
   run.outcome = ending === 'throws' || ending === 'fails' ? 'threw' : 'returned';
-  if (ending === 'throws') throw new Error('the handler has a bug');
+  if (ending === 'throws') await failByAccident(run, client);
   if (ending === 'fails') throw new RpcError('UNAVAILABLE', 'the handler has failed', { retryable });
 }
 

@@ -1,7 +1,7 @@
 import type { RpcError } from '../../../src/base/index.js';
 import type { Machine } from '../whole/machine.js';
 import type { Episode } from './episodes.js';
-import type { Program, Script } from './program.js';
+import type { Accident, Program, Script } from './program.js';
 
 /** Everything that the invariants know about a run. */
 export interface History {
@@ -26,6 +26,8 @@ export interface Call {
   /** Each start of its handler. */
   readonly runs: Run[];
   readonly replies: unknown[];
+  /** The headers and the parts of the body that the gateway has sent. */
+  readonly httpReply: string[];
   /** `undefined` while it has no result, and forever if the caller's process has ended. */
   endedMs?: number;
   error?: CallError;
@@ -44,6 +46,8 @@ export interface Run {
   readonly inputs: unknown[];
   readonly nested: Call[];
   outcome: Outcome;
+  /** Set if it has failed with an error that contains the secret. */
+  accident?: Accident;
 }
 
 /**

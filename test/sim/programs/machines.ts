@@ -1,4 +1,5 @@
 /** The machines of `../whole`, running a generated program instead of their fixed one. */
+
 import { silentLogger } from '../../../src/base/index.js';
 import { createGateway } from '../../../src/http/gateway.js';
 import type { Implementation } from '../../../src/rpc/index.js';
@@ -7,6 +8,7 @@ import { WorkerMachine } from '../whole/worker-machine.js';
 import { type Application, CALL_HEADER } from './application.js';
 import { pick } from './generate.js';
 import { Handlers } from './handlers.js';
+import { implementVault } from './secrets.js';
 import { SuspendableProcess } from './suspendable-process.js';
 
 export class ProgramWorker extends WorkerMachine {
@@ -29,7 +31,8 @@ export class ProgramWorker extends WorkerMachine {
   override services(): Implementation[] {
     const handlers = new Handlers(this.application, this);
     const { services } = this.application.history.program;
-    return services.filter(({ name }) => this.serviceNames.includes(name)).map((plan) => handlers.implement(plan));
+    const plans = services.filter(({ name }) => this.serviceNames.includes(name));
+    return [...plans.map((plan) => handlers.implement(plan)), implementVault()];
   }
 }
 

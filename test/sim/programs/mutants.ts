@@ -1,5 +1,6 @@
 import { RpcError } from '../../../src/base/index.js';
 import { WorkerSet } from '../../../src/client/workers/worker-set.js';
+import { HttpExchange } from '../../../src/http/exchange.js';
 import { ResendableSource } from '../../../src/rpc/index.js';
 import { MessageQueue } from '../../../src/rpc/messages/queue.js';
 import { Worker } from '../../../src/worker/worker.js';
@@ -51,6 +52,17 @@ export const MUTANTS: readonly ProgramMutant[] = [
       const { finish } = MessageQueue.prototype;
       return replace(MessageQueue.prototype, 'finish', function succeed(this: MessageQueue, error?: RpcError) {
         finish.call(this, error?.reason === 'APPLICATION' ? undefined : error);
+      });
+    },
+  },
+  {
+    name: 'shows HTTP clients every error that a handler passes on',
+    breaks: violationOf('no gateway reply contains an internal error'),
+    kinds: ['deploy'],
+    install: () => {
+      const { failure } = HttpExchange.prototype;
+      return replace(HttpExchange.prototype, 'failure', function show(this: HttpExchange, thrown: RpcError) {
+        return thrown.reason === 'APPLICATION' ? thrown : failure.call(this, thrown);
       });
     },
   },

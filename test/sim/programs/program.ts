@@ -56,11 +56,15 @@ export const ACTOR_KINDS = ['actor', 'actorStream'] as const;
 export type Kind = (typeof SERVICE_KINDS)[number] | (typeof ACTOR_KINDS)[number];
 
 /**
- * `throws` is an ordinary `Error`, and `fails` an `RpcError`. `rejects` is an `RpcError` whose `maybeExecuted` is false;
+ * `throws` is an accident, and `fails` an `RpcError`. `rejects` is an `RpcError` whose `maybeExecuted` is false;
  * `rejectsOnce` succeeds when it is retried. `hangs` waits for the signal of its call.
  */
 export const ENDINGS = ['succeeds', 'throws', 'fails', 'rejects', 'rejectsOnce', 'hangs'] as const;
 export type Ending = (typeof ENDINGS)[number];
+
+/** The ways in which a handler fails without meaning to. */
+export const ACCIDENT_NAMES = ['exception', 'failed upload', 'invalid input', 'invalid output', 'no worker'] as const;
+export type Accident = (typeof ACCIDENT_NAMES)[number];
 
 /** The ids in the tenants' certificates. */
 export const TENANTS = ['red', 'blue'] as const;

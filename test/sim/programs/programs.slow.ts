@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { countCalls } from './coverage.js';
 import { describeCall } from './describe.js';
-import { ACTOR_KINDS, ENDINGS, SERVICE_KINDS, TENANTS } from './program.js';
+import { ACCIDENT_NAMES, ACTOR_KINDS, ENDINGS, SERVICE_KINDS, TENANTS } from './program.js';
 import { simulateProgram } from './simulate.js';
 
 /** Together, their programs have every trait. `npm run sim -- programs` runs other seeds. */
@@ -11,6 +11,7 @@ const TRAITS = [
   ...SERVICE_KINDS,
   ...ACTOR_KINDS,
   ...ENDINGS,
+  ...ACCIDENT_NAMES.map((accident) => `${accident} behind the gateway`),
   ...TENANTS.map((tenant) => `tenant ${tenant}`),
   ...[1, 2, 3].map((depth) => `nested ${depth} deep`),
   ...['queued', 'waitForReady', 'gateway', 'idempotent', 'not idempotent', 'passes on', 'FORBIDDEN', 'INPUT_INVALID'],

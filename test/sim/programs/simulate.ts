@@ -14,6 +14,7 @@ import type { History } from './history.js';
 import { INVARIANTS } from './invariants.js';
 import { OperatorClient, ProgramWorker, Tenant } from './machines.js';
 import { type CallerName, fullName, TENANTS } from './program.js';
+import { VAULT_PERMISSION } from './secrets.js';
 
 export interface RunOptions {
   /** The episodes to play. Default: all. */
@@ -99,7 +100,9 @@ async function setAccess({ world, history }: Application, workers: readonly Prog
     methods.filter((method) => !denied[caller].includes(method)).map((method) => `call:${method}`);
   const admin = world.clients[0]?.client?.admin;
   const forActors = requiredPermissions(workers.flatMap((worker) => worker.services()));
-  await admin?.setAccess('worker:*', [...new Set([...callsOf('workers'), ...forActors, `write:${WRITTEN_PREFIX}*`])]);
+  await admin?.setAccess('worker:*', [
+    ...new Set([...callsOf('workers'), ...forActors, VAULT_PERMISSION, `write:${WRITTEN_PREFIX}*`]),
+  ]);
   for (const tenant of TENANTS) await admin?.setAccess(`client:${tenant}`, callsOf(tenant));
 }
 
