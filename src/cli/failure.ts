@@ -1,5 +1,5 @@
 import { CommanderError } from 'commander';
-import { escapeText, FlotillaError, messageOf, RpcError } from '../base/index.js';
+import { deniedRoleIn, escapeText, FlotillaError, messageOf, RpcError } from '../base/index.js';
 
 export const EXIT_OK = 0;
 export const EXIT_FAILED = 1;
@@ -62,8 +62,7 @@ function errorText(error: unknown): string {
 }
 
 function hintFor({ reason, message }: RpcError): string {
-  // The peer reports the cause only in the message (`reasonToDisconnect`, `validityProblem`).
-  if (reason === 'UNAUTHENTICATED' && message.includes('on the deny list')) return DENIED_HINT;
+  if (reason === 'UNAUTHENTICATED' && deniedRoleIn(message) !== undefined) return DENIED_HINT;
   // A handler propagated the error of its own call, so a different caller certificate would not help.
   if (reason === 'FORBIDDEN' && message.startsWith('worker ')) return '';
   return HINTS[reason] ?? '';

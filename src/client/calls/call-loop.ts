@@ -1,4 +1,4 @@
-import { Attempts, FlotillaError, type RetryCost, RpcError } from '../../base/index.js';
+import { Attempts, deniedRoleIn, FlotillaError, type RetryCost, RpcError } from '../../base/index.js';
 import {
   type ClusterCallOptions,
   isExemptFromShedding,
@@ -298,8 +298,16 @@ export class CallLoop implements CallView {
     if (this.env.waitForReconnect !== false) this.interruption ??= new Interruption(this, error, this.lost);
   }
 
-  /** While the client is open, `CLOSED` only means that the channel to one worker was closed. */
-  errorOf(thrown: RpcError, { record }: RemoteWorker): RpcError {
+  /**
+   * Makes an error that concerns only one worker retryable. While the client is open, `CLOSED` means that the channel to that
+   * worker was closed. A denied worker is listed until its lease expires.
+   */
+  errorOf(thrown: RpcError, worker: RemoteWorker): RpcError {
+    const { record } = worker;
+    const isDenied = thrown.reason === 'UNAUTHENTICATED' && deniedRoleIn(thrown.message) === 'worker';
+    if (isDenied && this.route().workers.some((other) => other !== worker && other.connection !== 'unavailable')) {
+      return RpcError.of('CONNECT_FAILED', thrown.message, { cause: thrown, maybeExecuted: thrown.maybeExecuted });
+    }
     if (thrown.reason !== 'CLOSED' || this.env.closed) return thrown;
     const reason = thrown.maybeExecuted ? 'CONNECTION_LOST' : 'NOT_CONNECTED';
     return RpcError.of(reason, `the connection to worker ${record.id} was closed`, { cause: thrown });

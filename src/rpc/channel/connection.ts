@@ -3,6 +3,7 @@ import {
   CLOSE_CODES,
   certifies,
   DeadlineTimer,
+  deniedRoleIn,
   formatAddress,
   LIMITS,
   READ_GRACE_MS,
@@ -539,7 +540,9 @@ class WithdrawnIds {
  */
 function lostCallError(reason: CloseReason, target: string, maybeExecuted: boolean, hasHelloAck: boolean): RpcError {
   const isAtLimit = reason.reason === 'OVERLOADED' && showsConnectionLimit(reason.message);
-  const isRejected = (reason.reason === 'UNAUTHENTICATED' || isAtLimit) && !hasHelloAck;
+  // This node may learn that the peer is denied after it has sent calls.
+  const isRevoked = maybeExecuted && reason.by === 'local' && deniedRoleIn(reason.message) !== undefined;
+  const isRejected = (reason.reason === 'UNAUTHENTICATED' || isAtLimit) && !hasHelloAck && !isRevoked;
   if (isRejected || (!reason.wasOpen && !maybeExecuted)) return connectError(reason, target);
   const how = CLOSE_DESCRIPTIONS[reason.by];
   return RpcError.of(
