@@ -9,6 +9,7 @@ import type { Episode } from './episodes.js';
 import { fetchReplies } from './gateway.js';
 import type { Call, History, Run } from './history.js';
 import { fullName, hasReplyStream, isActor, isUpload, type Program, type Script, timeoutMsOf } from './program.js';
+import type { Revocation } from './revocation.js';
 
 /** A tenant or a running handler. */
 export interface Origin {
@@ -29,6 +30,8 @@ export class Application {
   readonly definitions: ReadonlyMap<string, Service>;
   /** The tenants make calls only while this is set. */
   episode: Episode | undefined;
+  /** Set from the request for a revocation until the request to undo it. */
+  revocation: Revocation | undefined;
   private readonly inFlight = new Map<Call, () => boolean>();
 
   constructor(world: World, program: Program) {
@@ -75,6 +78,7 @@ export class Application {
       isThroughGateway,
       episode,
       startedMs: world.nowMs,
+      barred: this.revocation?.barredFor(machine),
       runs: [],
       replies: [],
       httpReply: [],

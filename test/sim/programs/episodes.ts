@@ -1,16 +1,22 @@
 import type { Prng } from '../../../src/base/index.js';
+import { testIdentity } from '../../../src/testing/index.js';
 import { Faults } from '../whole/faults.js';
+import { type Machine, PORT } from '../whole/machine.js';
 import { faultsOf } from '../whole/simulate.js';
 import type { World } from '../whole/world.js';
 import type { Application } from './application.js';
 import { pick } from './generate.js';
 import type { Outage } from './history.js';
 import { ProgramWorker, Tenant } from './machines.js';
+import { Revocation } from './revocation.js';
 
 /** The events that a healthy cluster must hide from its callers. */
 const EVENTS = ['drain', 'deploy', 'pause', 'suspend', 'death'] as const;
 
-export const EPISODE_KINDS = [...EVENTS, 'faults'] as const;
+/** After these, callers may need time to recover, so they follow the events. */
+const DISRUPTIONS = ['denial', 'revocation', 'faults'] as const;
+
+export const EPISODE_KINDS = [...EVENTS, ...DISRUPTIONS] as const;
 
 /** A period in which one kind of thing happens to the cluster. */
 export interface Episode {
@@ -19,11 +25,13 @@ export interface Episode {
   readonly steps: string[];
   /** When the client continued after its pause, or when the worker died. */
   eventMs?: number;
+  /** The machine that has lost its certificate or its permissions. */
+  revoked?: Machine;
 }
 
 /**
- * Plays the episodes of a run: each event in a healthy cluster, in random order, and then all faults together. An episode
- * ends when all its calls have, so the invariants know what each call was exposed to.
+ * Plays the episodes of a run: each event in a healthy cluster, in random order, then revocations, and then all faults
+ * together. An episode ends when all its calls have, so the invariants know what each call was exposed to.
  */
 export class Episodes {
   readonly played: Episode[] = [];
@@ -37,7 +45,7 @@ export class Episodes {
     this.random = application.world.random.fork('episodes');
   }
 
-  async play(kinds: readonly Episode['kind'][] = [...this.random.shuffle([...EVENTS]), 'faults']): Promise<void> {
+  async play(kinds: readonly Episode['kind'][] = [...this.random.shuffle([...EVENTS]), ...DISRUPTIONS]): Promise<void> {
     const { application, world, random } = this;
     for (const kind of kinds) {
       const episode: Episode = { kind, steps: [] };
@@ -95,6 +103,43 @@ export class Episodes {
     await this.start(worker, outages);
   }
 
+  /** A worker's certificate is denied. Callers restart, before or after its lease has expired. */
+  private async denial(episode: Episode): Promise<void> {
+    const { world, random } = this;
+    const denied = pick(random, this.workers);
+    const undo = await this.revoke(episode, new Revocation(denied, 'certificate'));
+    const tenant = pick(random, this.tenants);
+    tenant.deadDirectors = [`${world.newHost()}:${PORT}`];
+    for (const caller of random.shuffle([tenant, pick(random, this.workers)])) {
+      await this.callFor(random.float() * REVOKED_MS);
+      this.crash(caller);
+    }
+    await this.callFor(AFTERMATH_MS);
+    tenant.deadDirectors = [];
+    await undo();
+  }
+
+  /** A caller loses its certificate or its permissions. A worker restarts meanwhile, or is cut off from the directors. */
+  private async revocation(episode: Episode): Promise<void> {
+    const { world, random } = this;
+    const worker = pick(random, this.workers);
+    const isCutOff = random.chance(0.5);
+    if (isCutOff) {
+      worker.staleRulesMsMax = REVOKED_MS;
+      await this.restart(worker);
+      this.note(`${worker.id} is cut off from the directors`);
+      for (const director of world.directors) world.cut(director, worker);
+    }
+    const target = pick(random, [...this.tenants, pick(random, this.workers)]);
+    const isDenied = target.role === 'client' && random.chance(0.5);
+    const undo = await this.revoke(episode, new Revocation(target, isDenied ? 'certificate' : 'permissions'));
+    await this.callFor(isCutOff ? REVOKED_MS : random.float() * REVOKED_MS);
+    if (!isCutOff) this.crash(worker);
+    await this.callFor(AFTERMATH_MS);
+    world.heal();
+    await undo();
+  }
+
   /** The faults of `../whole`, with a drain and a suspended client among them. */
   private async faults(): Promise<void> {
     const { world, random } = this;
@@ -135,6 +180,60 @@ export class Episodes {
     await world.run(0);
     tenant.resume();
     await world.run(AFTERMATH_MS);
+  }
+
+  /** Makes a revocation while calls are running and waiting. Returns a function that undoes it. */
+  private async revoke(episode: Episode, revocation: Revocation): Promise<() => Promise<void>> {
+    const { application, world, random } = this;
+    const { target, of } = revocation;
+    const { admin } = world.clients[0]!.client!;
+    const identity = testIdentity(target.role, target.id);
+    const who = `${target.role}:${target.id}`;
+    const rights = (await this.resultOf(admin.accessRules())).ruleFor(identity)?.rights ?? [];
+    const kept = rights.filter((right) => !right.startsWith('call:'));
+    this.burst();
+    await this.callFor(random.float() * 30);
+    this.note(`${target.id} loses its ${of}`);
+    episode.revoked = target;
+    application.revocation = revocation;
+    await this.resultOf(
+      of === 'certificate' ? admin.denyCertificate(identity.fingerprint) : admin.setAccess(who, kept),
+    );
+    revocation.confirm();
+    return async () => {
+      this.note(`${target.id} gets its ${of} back`);
+      application.revocation = undefined;
+      application.episode = undefined;
+      await this.resultOf(
+        of === 'certificate' ? admin.readmitCertificate(identity.fingerprint) : admin.setAccess(who, rights),
+      );
+      const isReady = ({ worker }: ProgramWorker): boolean => worker !== undefined && worker.notReady() === undefined;
+      await this.demand('all workers are ready again', () => this.workers.every(isReady));
+    };
+  }
+
+  private async resultOf<Result>(request: Promise<Result>): Promise<Result> {
+    let isAnswered = false;
+    request.then(
+      () => {
+        isAnswered = true;
+      },
+      (error: unknown) => this.world.checks.fail(`the operator's request has failed: ${String(error)}`),
+    );
+    await this.demand('the operator has an answer', () => isAnswered);
+    return await request;
+  }
+
+  /** The new process has the session tickets of the old one. */
+  private crash(machine: Machine): void {
+    this.note(`${machine.id} crashes and starts again`);
+    machine.kill();
+    machine.start();
+  }
+
+  private async callFor(durationMs: number): Promise<void> {
+    this.burst();
+    await this.world.run(durationMs);
   }
 
   private async restart(worker: ProgramWorker): Promise<void> {
@@ -212,6 +311,8 @@ export const ANNOUNCED_MS = 500;
 const LEAD_MS_MAX = 1_500;
 const AFTERMATH_MS = 1_500;
 const DOWN_MS_MAX = 7_000;
+/** One lease, and the lowest limit on stale rules. */
+const REVOKED_MS = 3_000;
 const IDLE_TIMEOUT_MS = 30_000;
 const FAULTY_MS = 12_000;
 /** Twice the longest timeout of a call. */

@@ -48,7 +48,7 @@ export class Handlers {
   }
 
   private start({ headers }: CallContext): Run {
-    const { world, history } = this.application;
+    const { world, history, revocation } = this.application;
     const call = history.calls[Number(headers[CALL_HEADER])] as Call;
     const run: Run = {
       call,
@@ -56,6 +56,7 @@ export class Handlers {
       startedMs: world.nowMs,
       inputs: [],
       nested: [],
+      breach: revocation?.breachBy(call, this.machine),
       outcome: 'unfinished',
     };
     call.runs.push(run);

@@ -23,6 +23,8 @@ export interface Call {
   /** What was done to the cluster when the tenant made its call. No call outlasts its episode. */
   readonly episode: Episode;
   readonly startedMs: number;
+  /** A worker that the caller could know to be denied when the call began, and why. */
+  readonly barred: { readonly worker: Machine; readonly duty: string } | undefined;
   /** Each start of its handler. */
   readonly runs: Run[];
   readonly replies: unknown[];
@@ -45,6 +47,7 @@ export interface Run {
   readonly startedMs: number;
   readonly inputs: unknown[];
   readonly nested: Call[];
+  readonly breach: Breach | undefined;
   outcome: Outcome;
   /** Set if it has failed with an error that contains the secret. */
   accident?: Accident;
@@ -55,6 +58,13 @@ export interface Run {
  * that its script does not ask for: it was cancelled or killed, or its input or its write failed.
  */
 export type Outcome = 'returned' | 'threw' | 'rejected' | 'passed on' | 'unfinished';
+
+/** The start of a handler that a revocation should have prevented. */
+export interface Breach {
+  /** The side that had to enforce the revocation, and why. */
+  readonly by: 'caller' | 'worker';
+  readonly duty: string;
+}
 
 export interface Outage {
   readonly service: string;

@@ -4,6 +4,7 @@ import { isExplained } from './explanations.js';
 import { rejectionOf } from './handlers.js';
 import { type Call, type History, rootOf } from './history.js';
 import { hasReplyStream, REPLIES } from './program.js';
+import { NO_HANDLER_FOR_REVOKED, NO_INPUT_FOR_DENIED } from './revocation.js';
 import { NO_SECRET_IN_REPLIES } from './secrets.js';
 
 /** A guarantee that holds for every kind of call. */
@@ -53,6 +54,8 @@ export const INVARIANTS: readonly Invariant[] = [
       return isDeepStrictEqual(replies, expected) ? undefined : `its replies are [${replies}], not [${expected}]`;
     },
   },
+  NO_HANDLER_FOR_REVOKED,
+  NO_INPUT_FOR_DENIED,
   NO_SECRET_IN_REPLIES,
 ];
 

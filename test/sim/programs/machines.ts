@@ -85,6 +85,8 @@ export class Tenant extends ClientMachine {
     };
     this.callOnce = callOnce;
     loop();
+    // The first calls of a new process race with its deny list.
+    if (application.revocation !== undefined) this.burst();
   }
 
   protected override ended(): void {

@@ -1,8 +1,11 @@
+import { AccessControl, AccessFollower } from '../../../src/access/index.js';
 import { RpcError } from '../../../src/base/index.js';
 import { WorkerSet } from '../../../src/client/workers/worker-set.js';
 import { HttpExchange } from '../../../src/http/exchange.js';
 import { ResendableSource } from '../../../src/rpc/index.js';
 import { MessageQueue } from '../../../src/rpc/messages/queue.js';
+import { ConnectionCalls } from '../../../src/rpc/server/connection-calls.js';
+import { ClientHandshake } from '../../../src/transport/memory/handshake.js';
 import { Worker } from '../../../src/worker/worker.js';
 import { type Mutant, replace, replaceGetter } from '../mutation.js';
 import type { Episode } from './episodes.js';
@@ -45,6 +48,54 @@ export const MUTANTS: readonly ProgramMutant[] = [
     install: () => replace(WorkerSet.prototype, 'isQuiet', () => false),
   },
   {
+    name: 'lets a new client call before it has the deny list',
+    breaks: violationOf('no input reaches a denied worker'),
+    kinds: ['denial'],
+    install: () => {
+      const restores = ['onDenied', 'onDirectorFound'].map((name) => replace(AccessFollower.prototype, name, () => {}));
+      return together(restores);
+    },
+  },
+  {
+    name: 'sends 0-RTT data without checking the certificate of the session',
+    breaks: violationOf('no input reaches a denied worker'),
+    kinds: ['denial'],
+    install: () => {
+      const { start } = ClientHandshake.prototype;
+      return replace(
+        ClientHandshake.prototype,
+        'start',
+        function trust(this: ClientHandshake, ...values: Parameters<typeof start>) {
+          const restore = replace(ClientHandshake.prototype, 'reasonToRejectServer', () => undefined);
+          start.apply(this, values);
+          restore();
+        },
+      );
+    },
+  },
+  {
+    name: 'authorises a call only when it arrives',
+    breaks: violationOf('no handler starts for a revoked caller'),
+    kinds: ['revocation', 'revocation'],
+    install: () => {
+      const { prototype } = ConnectionCalls;
+      const { accessError, requireAccess } = prototype;
+      const restores = [
+        replace(prototype, 'accessError', () => undefined),
+        replace(prototype, 'requireAccess', function onArrival(this: ConnectionCalls, served: never) {
+          requireAccess.call(Object.assign(Object.create(this), { accessError }), served);
+        }),
+      ];
+      return together(restores);
+    },
+  },
+  {
+    name: 'lets a worker keep its stale rules',
+    breaks: violationOf('no handler starts for a revoked caller'),
+    kinds: ['revocation'],
+    install: () => replace(AccessControl.prototype, 'setExpired', () => undefined),
+  },
+  {
     name: 'ends a failed stream as if it were complete',
     breaks: violationOf('a successful call is complete'),
     kinds: ['deploy'],
@@ -70,4 +121,10 @@ export const MUTANTS: readonly ProgramMutant[] = [
 
 function violationOf(invariant: string): RegExp {
   return new RegExp(headingOf(invariant));
+}
+
+function together(restores: readonly (() => void)[]): () => void {
+  return () => {
+    for (const restore of restores) restore();
+  };
 }

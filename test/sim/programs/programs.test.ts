@@ -24,8 +24,8 @@ describe('generated programs', () => {
     expect([...new Set(found)]).to.have.members(all);
   });
 
-  it(`keep every invariant through a deploy and a suspend, for seed ${SEED}`, async () => {
-    const { calls } = await simulateProgram(SEED, { kinds: ['deploy', 'suspend'] });
+  it(`keep every invariant through a deploy, a suspend and a denial, for seed ${SEED}`, async () => {
+    const { calls } = await simulateProgram(SEED, { kinds: ['deploy', 'suspend', 'denial'] });
     for (const { name, covers } of INVARIANTS) expect(calls.filter(covers), name).not.to.be.empty;
   });
 });

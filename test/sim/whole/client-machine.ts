@@ -17,6 +17,9 @@ export class ClientMachine extends Machine {
   /** The latest process of each worker that the client has learned of, and when. An expired lease does not remove it. */
   readonly known = new Map<string, { readonly instance: string; readonly sinceMs: number }>();
 
+  /** Addresses without a director that the next process is configured with too. */
+  deadDirectors: readonly string[] = [];
+
   get hasJoined(): boolean {
     return this.joinedMs < Number.POSITIVE_INFINITY;
   }
@@ -28,7 +31,7 @@ export class ClientMachine extends Machine {
     const checked = checkOptions({
       ...world.options.settings,
       tls: NO_TLS,
-      directors: world.someDirectors(this.random),
+      directors: [...this.deadDirectors, ...world.someDirectors(this.random)],
     });
     const parts = { ...commonParts(checked, runtime), interceptors: [], warmMax: 16, slowStartMs: SLOW_START_MS };
     const deps = assembleClient(parts);

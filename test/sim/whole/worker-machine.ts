@@ -52,6 +52,8 @@ export class WorkerMachine extends Machine {
   readonly thread = new BusyThread(this);
   /** Since when the application has been ready; `Infinity` while it is not. */
   readySinceMs = Number.NEGATIVE_INFINITY;
+  /** The option `lease.staleRulesMsMax` of the next process. */
+  staleRulesMsMax: number | undefined;
   private readiness: Readiness | undefined;
 
   /** The directors that the process was configured with at startup. */
@@ -87,6 +89,7 @@ export class WorkerMachine extends Machine {
     this.told = world.someDirectors(this.random);
     const checked = checkOptions({
       ...world.options.settings,
+      lease: { ...world.options.settings.lease, staleRulesMsMax: this.staleRulesMsMax },
       tls: NO_TLS,
       listen: formatAddress(this.address),
       join: [...this.told],

@@ -124,6 +124,35 @@ describe('session resumption', () => {
     expect(client.counters.handshakesEarlyData).to.equal(1);
   });
 
+  it('sends no early data to a server whose certificate was denied after the session was stored', async () => {
+    const sessions = createMemorySessionStore();
+    const server = await endpoint('worker', 'w1');
+    const client = await endpoint('client', 'c1', { sessions });
+    listenEcho(server);
+    await earnSession(client, server, sessions);
+    client.denyCertificates([server.identity.fingerprint]);
+    const dialled = connect(client, server);
+    expect((await dialled.end()).message).to.equal('the certificate of worker w1 is on the deny list');
+    expect(dialled.opens).to.deep.equal([]);
+  });
+
+  it('stops the early data to a server that is denied while it leaves the handshake unanswered', async () => {
+    const sessions = createMemorySessionStore();
+    const server = await endpoint('worker', 'w1');
+    const client = await endpoint('client', 'c1', { sessions });
+    listenEcho(server);
+    await earnSession(client, server, sessions);
+    const dialled = connect(client, server, {}, () => {
+      queueMicrotask(() => {
+        client.denyCertificates([server.identity.fingerprint]);
+        states.push(dialled.connection?.state);
+      });
+    });
+    const states: unknown[] = [];
+    await dialled.end();
+    expect([...dialled.opens, ...states]).to.deep.equal(['early', 'closed']);
+  });
+
   it('works with another server that shares the ticket key', async () => {
     const sessions = createMemorySessionStore();
     const first = await endpoint('worker', 'w1', { ticketKey: TICKET_KEY });

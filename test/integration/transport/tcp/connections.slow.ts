@@ -2,6 +2,7 @@ import type { Socket } from 'node:net';
 import { expect } from 'chai';
 import { CLOSE_CODES, silentLogger } from '../../../../src/base/index.js';
 import { systemClock } from '../../../../src/system/index.js';
+import { SILENT_CONNECTION_HANDLER } from '../../../../src/transport/connection.js';
 import { BufferBudget, createMemorySessionStore, type SessionStore } from '../../../../src/transport/index.js';
 import { authority, issue } from '../../../support/pki.js';
 import { rejects } from '../../../support/rejects.js';
@@ -402,6 +403,19 @@ describe('session resumption over TCP', () => {
     sessions.set(key, stored);
     expect((await connect(client, second).end()).message).to.equal('the certificate of client c1 is on the deny list');
     expect([sessions.get(key), accepted.length]).to.deep.equal([undefined, 1]);
+  });
+
+  it('rejects a server that is denied between the TLS handshake and its greeting', async () => {
+    const server = await tcpEndpoint('worker', 'w1');
+    const client = await tcpEndpoint('client', 'c1');
+    server.listen(() => {
+      client.denyCertificates([server.identity.fingerprint]);
+      return SILENT_CONNECTION_HANDLER;
+    });
+    const dialled = connect(client, server);
+    await until('the outcome', () => dialled.connection?.state !== 'connecting');
+    expect(dialled.opens).to.deep.equal([]);
+    expect((await dialled.end()).message).to.equal('the certificate of worker w1 is on the deny list');
   });
 
   it('falls back to a full handshake with another ticket key, another certificate or a damaged session', async () => {
