@@ -132,6 +132,22 @@ describe('a denied worker', () => {
     expect(worker.stats().server.dataCallsStarted).to.equal(0);
   });
 
+  it('does not leave its outdated gossip keys with a worker that has joined through it', async () => {
+    const { cluster, operator, directors, deny, advance, run, setConnected } = await start();
+    const denied = cluster.gossipingWorker('stolen', 1);
+    await advance(2_000);
+    await deny('worker', 'stolen');
+    await run(operator.admin.rotateGossipKeys());
+    await advance(20_000);
+    const worker = cluster.gossipingWorker('new', 1, [denied.address]);
+    setConnected(worker, false);
+    const { keyring } = (await run(worker.membership()))!;
+    const hasCurrentKey = () => Buffer.compare(keyring.keys()[0]!, directors[0]!.keyring!.keys()[0]!) === 0;
+    expect(hasCurrentKey()).to.equal(false);
+    setConnected(worker, true);
+    await cluster.until(hasCurrentKey, 20_000);
+  });
+
   it('is used again after it is readmitted', async () => {
     const { cluster, operator, Vault, deny, advance, run } = await start();
     await deny('worker', 'w1');

@@ -135,10 +135,11 @@ export class SimulatedCluster {
     return client;
   }
 
-  /** A worker that takes part in gossip, configured with all directors. */
-  gossipingWorker(id: string, directorCount: number): Worker {
+  /** A worker that takes part in gossip, configured with all directors, and first with `seeds`. */
+  gossipingWorker(id: string, directorCount: number, seeds: readonly SocketAddress[] = []): Worker {
     const runtime = this.runtime('worker', id);
-    const join = Array.from({ length: directorCount }, (_, index) => formatAddress(directorAddress(index + 1)));
+    const directors = Array.from({ length: directorCount }, (_, index) => directorAddress(index + 1));
+    const join = [...seeds, ...directors].map(formatAddress);
     const worker = Worker.assemble(checkWorker({ ...this.options, tls: NO_TLS, join, services: [] }), runtime, {});
     this.endpoints.set(worker, runtime.endpoint as MemoryEndpoint);
     return worker;

@@ -305,6 +305,17 @@ describe('a gossip node', () => {
     expect((await failureOf(fetchAs('worker', 'w4', 10))).message).to.contain('127.0.0.1:10');
   });
 
+  it('exchanges its state with directors, but not with workers, until it has the deny list', async () => {
+    let knowsDenied = false;
+    const starting = world.host('worker', 'w1', { knowsDenied: () => knowsDenied });
+    const worker = world.host('worker', 'w2');
+    const refused = await failureOf(world.run(worker.node.join([starting.address], { timeoutMs: 1_000 })));
+    expect(refused.message).to.contain('does not know the deny list yet');
+    await world.run(world.host('director', 'd1').node.join([starting.address]));
+    knowsDenied = true;
+    await world.run(worker.node.join([starting.address]));
+  });
+
   it('rejects clients, impersonators, undecodable messages and calls after it has closed', async () => {
     const [director] = (await world.cluster(1)) as [GossipHost];
     const request = director.node;
