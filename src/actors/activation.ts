@@ -1,4 +1,11 @@
-import { asOperationError, deferred, FlotillaError, isPermanentRejection, RpcError } from '../base/index.js';
+import {
+  asOperationError,
+  clusterError,
+  deferred,
+  FlotillaError,
+  isPermanentRejection,
+  RpcError,
+} from '../base/index.js';
 import type { ChainedContext } from '../client/index.js';
 import { asRejection, type CallContext, isThenable } from '../rpc/index.js';
 import type { WorkerHost } from '../worker/index.js';
@@ -303,7 +310,7 @@ export class Activation {
     const { version, migrate } = settings;
     const versions = `its state has version ${storedVersion}, and worker ${worker.id} has version ${version}`;
     const failure = (why: string): RpcError =>
-      new RpcError('FAILED_PRECONDITION', `${this.title}: ${versions}; ${why}`, {
+      clusterError('FAILED_PRECONDITION', `${this.title}: ${versions}; ${why}`, {
         details: { storedVersion, version },
       });
     if (storedVersion > version) {
@@ -331,13 +338,13 @@ export class Activation {
     const isFinal = error instanceof FlotillaError;
     const message = `${this.title}: ${why}: ${isFinal ? error.message : 'see the log of the worker'}`;
     const options = { retryable: !isFinal, maybeExecuted: false };
-    return asRejection(new RpcError(isFinal ? 'FAILED_PRECONDITION' : 'UNAVAILABLE', message, options));
+    return asRejection(clusterError(isFinal ? 'FAILED_PRECONDITION' : 'UNAVAILABLE', message, options));
   }
 
   private beginSave(prepare: () => NextState): Promise<void> {
     if (this.endedBecause === undefined && (this.turn === 0 || this.saving !== undefined)) {
       const rule = this.turn === 0 ? 'can save only while it runs a call' : 'must await each save before the next';
-      return Promise.reject(new RpcError('FAILED_PRECONDITION', `${this.title} ${rule}`));
+      return Promise.reject(clusterError('FAILED_PRECONDITION', `${this.title} ${rule}`));
     }
     const saving = this.write(prepare);
     this.saving = saving;

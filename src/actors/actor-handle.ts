@@ -1,4 +1,4 @@
-import { RpcError } from '../base/index.js';
+import { clusterError } from '../base/index.js';
 import type { Actor } from './api.js';
 import type { ActorState } from './state/index.js';
 
@@ -65,7 +65,7 @@ export class ActorHandle implements Actor<unknown> {
 
   private rejectSave(): Promise<never> {
     return Promise.reject(
-      new RpcError('FAILED_PRECONDITION', `${this.actor.title} cannot save for a call that has ended`),
+      clusterError('FAILED_PRECONDITION', `${this.actor.title} cannot save for a call that has ended`),
     );
   }
 }

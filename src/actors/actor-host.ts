@@ -1,4 +1,5 @@
 import {
+  clusterError,
   deferred,
   FlotillaError,
   isPermanentRejection,
@@ -252,7 +253,7 @@ export class ActorHost implements Attachment, ShardHost {
     if (error instanceof FlotillaError || (error instanceof RpcError && isPermanentRejection(error))) {
       // The reason tells a gateway that the message is for operators, and not for its users.
       const denial = isDenied ? { reason: error.reason, details: error.details } : {};
-      rejection = new RpcError('FAILED_PRECONDITION', message, { maybeExecuted: false, ...denial });
+      rejection = clusterError('FAILED_PRECONDITION', message, { maybeExecuted: false, ...denial });
       this.settled.resolve();
     }
     if (message !== this.problem?.message) {

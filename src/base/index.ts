@@ -41,17 +41,26 @@ export { REASONS, type Reason, RPC_REASONS, type RpcReason, type SetupReason } f
 export {
   asOperationError,
   atCaller,
+  clusterError,
+  type ErrorOrigin,
   type FailedAttempt,
   FlotillaError,
+  isInternalError,
   isOperationError,
   isPermanentRejection,
+  isPublicReason,
   messageOf,
   operationError,
+  operationErrorFrom,
+  originOf,
+  originOfThrown,
   RpcError,
   type RpcErrorOptions,
   rejectAtCaller,
   rowOf,
+  setOrigin,
   unsupportedFormat,
+  withOrigin,
 } from './errors/errors.js';
 export { RPC_CODES, type RpcCode } from './errors/reason-row.js';
 export { SETUP_REASONS } from './errors/setup-reasons.js';

@@ -2,7 +2,15 @@
  * Decides whether a failed attempt is retried, and after what delay. Callers only choose where the next attempt goes.
  */
 import type { RpcReason } from './errors/error-table.js';
-import { asOperationError, type FailedAttempt, RpcError, rowOf } from './errors/errors.js';
+import {
+  asOperationError,
+  type FailedAttempt,
+  isPublicReason,
+  originOfThrown,
+  RpcError,
+  rowOf,
+  setOrigin,
+} from './errors/errors.js';
 import { type AbortSource, offAbort, onAbort } from './linked-signals.js';
 import type { Random } from './random.js';
 import type { Clock } from './time/clock.js';
@@ -203,8 +211,8 @@ export class Attempts {
   }
 
   /**
-   * Returns the error with which the operation ends. After several attempts it lists them. A handler's message is
-   * unchanged.
+   * Returns the error with which the operation ends. After several attempts it lists them. A message that users may see
+   * is unchanged, because the list names nodes.
    */
   outcome(error: RpcError): RpcError {
     if (error === this.finalError) return error;
@@ -213,7 +221,7 @@ export class Attempts {
     }
     const names = this.failedAttempts.map(({ node, reason }) => (node === undefined ? reason : `${reason} at ${node}`));
     if (this.failures > names.length) names.splice(-1, 0, '...');
-    const list = error.reason === 'APPLICATION' ? '' : ` (${this.failures} attempts: ${names.join(', ')})`;
+    const list = isPublicReason(error.reason) ? '' : ` (${this.failures} attempts: ${names.join(', ')})`;
     const executed = this.maybeExecuted ? { maybeExecuted: true } : {};
     return error.copy({ ...executed, attempts: [...this.failedAttempts] }, error.message + list);
   }
@@ -241,7 +249,8 @@ export interface Wait {
 export function abortError({ reason: cause }: AbortSource, maybeExecuted: boolean): RpcError {
   if (cause instanceof RpcError) {
     const { code, message, reason, details } = cause;
-    return asOperationError(new RpcError(code, message, { reason, details, maybeExecuted, cause }));
+    const error = new RpcError(code, message, { reason, details, maybeExecuted, cause });
+    return asOperationError(setOrigin(error, originOfThrown(cause)));
   }
   return RpcError.of('CANCELLED_BY_CALLER', 'the caller cancelled the call', { maybeExecuted, cause });
 }

@@ -1,4 +1,13 @@
-import { isRecord, REASONS, type RpcCode, RpcError, type RpcReason, rowOf } from '../base/index.js';
+import {
+  isInternalError,
+  isPublicReason,
+  isRecord,
+  REASONS,
+  type RpcCode,
+  RpcError,
+  type RpcReason,
+  rowOf,
+} from '../base/index.js';
 import { isShed } from '../rpc/index.js';
 import type { ErrorJson } from './browser/gateway-error.js';
 import { toJsonForm } from './browser/json-form.js';
@@ -28,7 +37,8 @@ export class Rejection extends RpcError {
 export function publicError(thrown: unknown, method: string | undefined): RpcError {
   if (thrown instanceof Rejection) return thrown;
   if (!(thrown instanceof RpcError) || isWrapped(thrown)) return new RpcError('INTERNAL', 'the gateway failed');
-  if (PUBLIC_REASONS.has(thrown.reason)) return thrown;
+  if (isInternalError(thrown)) return thrown.copy({ details: undefined }, 'the service could not complete the call');
+  if (isPublicReason(thrown.reason)) return thrown;
   const { reason, maybeExecuted, details, retryAfterMs = 0 } = thrown;
   // 429 would tell the user that their own requests are too many.
   if (isShed(thrown)) {
@@ -80,8 +90,6 @@ function detailsJson(details: unknown): unknown {
     return { omitted: 'the details cannot be sent' };
   }
 }
-
-const PUBLIC_REASONS: ReadonlySet<RpcReason> = new Set(['APPLICATION', 'INPUT_INVALID']);
 
 /** As the Connect protocol defines them. */
 const STATUS: Readonly<Record<RpcCode, number>> = {

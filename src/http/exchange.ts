@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { LIMITS, RpcError, stallTolerantTimer, type Timer } from '../base/index.js';
+import { isInternalError, LIMITS, RpcError, stallTolerantTimer, type Timer } from '../base/index.js';
 import {
   type ClusterCallOptions,
   type Headers as ReplyHeaders,
@@ -148,7 +148,9 @@ export class HttpExchange {
     if (error !== original && error.reason !== 'CLOSED') {
       const { logger } = this.settings;
       const fields = { path: new URL(this.request.url).pathname, reason: error.reason, err: original };
-      if (original instanceof RpcError && error.retryable) logger.debug(fields, 'a gateway call failed');
+      // The reason of a transient failure explains it. That of an internal error does not.
+      const isExplained = original instanceof RpcError && error.retryable && !isInternalError(original);
+      if (isExplained) logger.debug(fields, 'a gateway call failed');
       else logger.warn(fields, 'a gateway call failed');
     }
     return error;

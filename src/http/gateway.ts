@@ -1,5 +1,5 @@
 import { AsyncResource } from 'node:async_hooks';
-import { RpcError } from '../base/index.js';
+import { isPublicReason, originOfThrown, RpcError, withOrigin } from '../base/index.js';
 import type { ClusterClient } from '../client/index.js';
 import { type CallContext, type MethodRef, RESUME_HEADER, USER_HEADER } from '../rpc/index.js';
 import { ENVELOPES_TYPE } from './browser/envelope.js';
@@ -184,8 +184,11 @@ async function callHeaders(
   try {
     user = await settings.authenticate(request, method);
   } catch (thrown) {
+    if (!(thrown instanceof RpcError)) throw thrown;
+    // Like a handler, it may pass on the error of a call that it has made.
+    if (isPublicReason(thrown.reason)) throw withOrigin(thrown, originOfThrown(thrown));
     // Here this reason concerns the user, not a certificate.
-    if (!(thrown instanceof RpcError && thrown.reason === 'UNAUTHENTICATED')) throw thrown;
+    if (thrown.reason !== 'UNAUTHENTICATED') throw thrown;
   }
   if (!user) throw new Rejection('UNAUTHENTICATED', 'the request has no valid credentials');
   if (typeof user !== 'string') throw new TypeError(`authenticate must return a string, not a ${typeof user}`);

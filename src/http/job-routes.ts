@@ -1,5 +1,5 @@
 import { createHash, randomUUID } from 'node:crypto';
-import { FlotillaError, LIMITS, REASONS, RpcError } from '../base/index.js';
+import { FlotillaError, LIMITS, REASONS, RpcError, setOrigin } from '../base/index.js';
 import type { ClusterClient } from '../client/index.js';
 import type { JobError, JobMethod, JobSnapshot } from '../jobs/index.js';
 import { USER_HEADER } from '../rpc/index.js';
@@ -133,11 +133,10 @@ function digest(...parts: (string | undefined)[]): string {
   return createHash('sha256').update(JSON.stringify(parts)).digest('base64url').slice(0, 32);
 }
 
-function shownError({ code, message, reason, details, maybeExecuted }: JobError, method: string): unknown {
+function shownError({ code, message, reason, details, maybeExecuted, isInternal }: JobError, method: string): unknown {
   const known = Object.hasOwn(REASONS, reason) ? reason : 'HANDLER_FAILED';
-  return errorJson(
-    publicError(new RpcError(code, message, { reason: known, details, maybeExecuted, retryable: false }), method),
-  );
+  const error = new RpcError(code, message, { reason: known, details, maybeExecuted, retryable: false });
+  return errorJson(publicError(isInternal === true ? setOrigin(error, 'cluster') : error, method));
 }
 
 const PATH = /^\/([\w.]+)\/(\w+)(?:\/jobs\/([^/]+))?$/;

@@ -1,7 +1,16 @@
-import { asOperationError, interruptible, linkSignals, operationError, REASONS, RpcError } from '../base/index.js';
+import {
+  asOperationError,
+  clusterError,
+  interruptible,
+  linkSignals,
+  operationError,
+  REASONS,
+  RpcError,
+  setOrigin,
+} from '../base/index.js';
 import { readOptions } from './options.js';
 import { fromBytes, type JobRef, type JobUpdate } from './protocol/messages.js';
-import { isUnsuccessful, type JobAttempt, type JobError, type JobStatus } from './protocol/status.js';
+import { isUnsuccessful, type JobAttempt, type JobError, type JobStatus, originOfStored } from './protocol/status.js';
 import type { JobServiceClient, JobUpdates } from './updates.js';
 
 /**
@@ -84,7 +93,7 @@ export class JobHandle<Out> implements Job<Out> {
     if (update.input !== undefined) return fromBytes(update.input);
     if (this.statusOf(update).state === 'succeeded') return undefined;
     const message = "reading a job's input needs Flotilla 0.5.0 on the leading director";
-    throw asOperationError(new RpcError('FAILED_PRECONDITION', message, { maybeExecuted: false }));
+    throw asOperationError(clusterError('FAILED_PRECONDITION', message, { maybeExecuted: false }));
   }
 
   async result(options?: JobWaitOptions): Promise<Out> {
@@ -151,6 +160,6 @@ export class JobHandle<Out> implements Job<Out> {
     // The message is the handler's own. The stack tells which of a parent's many children has failed.
     const frame = `\n    at job ${this.method} ${JSON.stringify(this.id)}`;
     failure.stack = String(failure.stack).replace(/(?=\n {4}at )|$/, () => frame);
-    throw asOperationError(failure);
+    throw asOperationError(setOrigin(failure, originOfStored(error)));
   }
 }

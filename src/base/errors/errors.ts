@@ -89,18 +89,24 @@ export class RpcError extends Error {
       ...(retryAfterMs === undefined ? {} : { retryAfterMs }),
       ...changes,
     });
-    return isOperationError(this) && changes.maybeExecuted !== false ? asOperationError(copy) : copy;
+    if (!isOperationError(this)) return setOrigin(copy, originOf(this));
+    if (changes.maybeExecuted !== false) return asOperationError(setOrigin(copy, originOf(this)));
+    // The copy is no longer the error of an operation, but it still has the text of one.
+    const origin = originOfThrown(this);
+    return setOrigin(copy, origin === 'exception' ? 'cluster' : origin);
   }
 
   /** Converts any thrown value to an `RpcError`. An `RpcError` is returned unchanged. */
   static from(error: unknown): RpcError {
     if (error instanceof RpcError) return error;
     // The caller has passed a wrong option or filter, and nothing was sent.
-    if (error instanceof FlotillaError) return operationError('INPUT_INVALID', error.message, { cause: error });
+    if (error instanceof FlotillaError) {
+      return setOrigin(operationError('INPUT_INVALID', error.message, { cause: error }), 'cluster');
+    }
     if (isError(error) && error.name === 'AbortError') {
       return RpcError.of('CANCELLED_BY_CALLER', error.message, { cause: error });
     }
-    return new RpcError('UNKNOWN', messageOf(error), { cause: error });
+    return setOrigin(new RpcError('UNKNOWN', messageOf(error), { cause: error }), 'exception');
   }
 }
 
@@ -123,12 +129,73 @@ export function operationError(
   return asOperationError(RpcError.of(reason, message, options));
 }
 
+/** Like `RpcError.from`, with the mark of {@link asOperationError}. */
+export function operationErrorFrom(thrown: unknown): RpcError {
+  return asOperationError(RpcError.from(thrown));
+}
+
 export function isOperationError(error: Error): boolean {
   return OPERATION in error;
 }
 
 /** A registered symbol, because a handler's client and its server may come from different copies of the package. */
 const OPERATION = Symbol.for('flotilla-rpc.operation');
+
+/**
+ * Where the message and details of an error come from. The reason cannot tell, because most reasons become `APPLICATION` when a
+ * handler passes an error on.
+ *
+ * - `handler`: application code wrote them for its callers
+ * - `schema`: they describe a message of the call itself, so they are meant only for its direct caller
+ * - `cluster`: Flotilla wrote them, and they may name nodes or quote the messages of nested calls
+ * - `exception`: `RpcError.from` took them from another error, so they may contain anything
+ */
+export type ErrorOrigin = 'handler' | 'schema' | 'cluster' | 'exception';
+
+/** `undefined` if the reason is all that is known. */
+export function originOf(error: Error): ErrorOrigin | undefined {
+  return Reflect.get(error, ORIGIN);
+}
+
+/** Records the origin of a newly created error. Its copies keep it. */
+export function setOrigin<Created extends Error>(error: Created, origin: ErrorOrigin | undefined): Created {
+  return origin === undefined ? error : Object.defineProperty(error, ORIGIN, { value: origin, configurable: true });
+}
+
+/** Decides the origin of an error that application code has thrown: it has either created the error, or passed it on. */
+export function originOfThrown(thrown: RpcError): ErrorOrigin | undefined {
+  const origin = originOf(thrown);
+  const isOwn = !isOperationError(thrown);
+  // The application itself has called `RpcError.from`.
+  if (origin === 'exception' && isOwn) return 'handler';
+  if (origin === 'schema' && !isOwn) return 'cluster';
+  if (origin !== undefined || thrown.reason === 'APPLICATION') return origin;
+  // The other reasons describe the cluster, and also reach a handler outside any operation, as through its signal.
+  return isOwn && (thrown.reason === 'INPUT_INVALID' || thrown.reason === 'UNAUTHENTICATED') ? 'handler' : 'cluster';
+}
+
+/** Returns the error with that origin. It is copied if necessary, because calls may share an error. */
+export function withOrigin(error: RpcError, origin: ErrorOrigin | undefined): RpcError {
+  return origin === originOf(error) ? error : setOrigin(error.copy(), origin);
+}
+
+/** Creates an error of Flotilla that has no reason of its own, and so would pass for that of a handler. */
+export function clusterError(code: RpcCode, message: string, options?: RpcErrorOptions): RpcError {
+  return setOrigin(new RpcError(code, message, options), 'cluster');
+}
+
+/** Whether errors with this reason are meant for the application's users, unless they are {@link isInternalError internal}. */
+export function isPublicReason(reason: RpcReason): boolean {
+  return reason === 'APPLICATION' || reason === 'INPUT_INVALID';
+}
+
+/** Whether the message and details must stay inside the cluster, although the reason is public. */
+export function isInternalError(error: RpcError): boolean {
+  const origin = originOf(error);
+  return isPublicReason(error.reason) && (origin === 'cluster' || origin === 'exception');
+}
+
+const ORIGIN = Symbol.for('flotilla-rpc.origin');
 
 /**
  * Whether the request was rejected permanently: it fails until it, a certificate, an option or a version is changed.

@@ -1,4 +1,4 @@
-import { type Clock, LIMITS, RpcError, WorkSlices } from '../../base/index.js';
+import { type Clock, clusterError, LIMITS, RpcError, WorkSlices } from '../../base/index.js';
 import type { CallPeer } from '../../rpc/index.js';
 import type { JobRef, ParentRef } from '../protocol/messages.js';
 import { hasEnded } from '../protocol/status.js';
@@ -40,7 +40,7 @@ export class Families {
     const { parent, restart, submittedAtMs, failures } = claim.record;
     const depth = depthOf(claim.record) + 1;
     if (depth > LIMITS.jobDepthMax) {
-      throw new RpcError('OUT_OF_RANGE', `a job can have ${LIMITS.jobDepthMax} ancestors`, { maybeExecuted: false });
+      throw clusterError('OUT_OF_RANGE', `a job can have ${LIMITS.jobDepthMax} ancestors`, { maybeExecuted: false });
     }
     const retriedAtMs = restart === undefined || restart.isByParent === true ? 0 : restart.atMs;
     const requestedAtMs = Math.max(retriedAtMs, parent?.requestedAtMs ?? submittedAtMs);

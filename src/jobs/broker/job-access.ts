@@ -2,7 +2,7 @@
  * What a client that may call a method may see of its jobs, and do with them. A job gives no client what its direct call
  * would be refused, so the permissions that the handler has checked also protect the job.
  */
-import { Tally } from '../../base/index.js';
+import { isPublicReason, Tally } from '../../base/index.js';
 import { type CallPeer, USER_HEADER } from '../../rpc/index.js';
 import { type JobRef, toSubmitter } from '../protocol/messages.js';
 import { ADMINISTER, UNLISTED_PERMISSIONS } from '../protocol/permissions.js';
@@ -91,12 +91,17 @@ interface IndexedJob extends JobRef {
 }
 
 function errorFor(peer: CallPeer, record: JobRecord): JobError | undefined {
-  const { error } = record;
+  // The error that a handler throws deliberately is stored without a cause.
+  const error = record.error?.cause === undefined ? record.error : asInternal(record.error);
   if (error === undefined || peer.may(ADMINISTER)) return error;
   const missing = missingPermission(record, peer);
   if (missing === undefined) return error.cause === undefined ? error : { ...error, cause: undefined };
   const { code, reason, maybeExecuted } = error;
-  return { code, reason, message: `reading this error needs the permission ${missing}`, maybeExecuted };
+  return asInternal({ code, reason, message: `reading this error needs the permission ${missing}`, maybeExecuted });
+}
+
+function asInternal(error: JobError): JobError {
+  return isPublicReason(error.reason) ? { ...error, isInternal: true } : error;
 }
 
 function statusOf({ method, id, state }: IndexedJob, record: JobRecord, error: JobError | undefined): JobStatus {

@@ -1,4 +1,4 @@
-import { LIMITS, RpcError } from '../../base/index.js';
+import { isPublicReason, LIMITS, RpcError } from '../../base/index.js';
 import { clip, type FailureReport } from '../protocol/messages.js';
 import type { BrokerDependencies } from './dependencies.js';
 import type { JobQueue } from './job-queue.js';
@@ -58,8 +58,10 @@ export class JobQuota {
     if (this.excessOf(submitter, LIMITS.jobDetailsBytesMax, ERRORS_SHARE) === undefined) {
       return { ...report, stack: undefined };
     }
-    const { code, reason, message, maybeExecuted } = report.error;
-    const error = { code, reason, message: clip(message, SHORT_ERROR_CHARS), maybeExecuted };
+    const { code, reason, message, maybeExecuted, cause } = report.error;
+    const short = { code, reason, message: clip(message, SHORT_ERROR_CHARS), maybeExecuted };
+    // Without any cause, an internal error would pass for the handler's own.
+    const error = cause !== undefined && isPublicReason(reason) ? { ...short, cause: 'internal error' } : short;
     return { ...report, error, stack: undefined };
   }
 

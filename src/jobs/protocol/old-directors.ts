@@ -1,9 +1,9 @@
-import { asOperationError, RpcError } from '../../base/index.js';
+import { asOperationError, clusterError, RpcError } from '../../base/index.js';
 
 /** The error of a job call while `director` runs a release without jobs. */
 export function upgradeNeeded(director: string, maybeExecuted = false): RpcError {
   const message = `jobs need Flotilla 0.4.0 on all directors: upgrade ${director}`;
-  return asOperationError(new RpcError('FAILED_PRECONDITION', message, { maybeExecuted }));
+  return asOperationError(clusterError('FAILED_PRECONDITION', message, { maybeExecuted }));
 }
 
 /** Replaces the error with which a director of such a release answers a job call. Other errors are returned unchanged. */

@@ -1,4 +1,4 @@
-import type { RpcCode, RpcReason } from '../../base/index.js';
+import { type ErrorOrigin, isPublicReason, type RpcCode, type RpcReason } from '../../base/index.js';
 
 /** The states of a job. The last four are outcomes. The order is part of the stored format. */
 export const JOB_STATES = ['waiting', 'delayed', 'running', 'succeeded', 'failed', 'interrupted', 'cancelled'] as const;
@@ -71,8 +71,15 @@ export interface JobError {
   readonly message: string;
   readonly maybeExecuted: boolean;
   readonly details?: unknown;
-  /** The message of an exception that is not an `RpcError`. Only administrators receive it. */
+  /** The message of an exception or an internal error that has failed the handler. Only administrators receive it. */
   readonly cause?: string | undefined;
+  /** Set if the reason is `APPLICATION` or `INPUT_INVALID`, but the message and details are not meant for users. */
+  readonly isInternal?: boolean | undefined;
+}
+
+/** The origin of an error that the leader has reported. */
+export function originOfStored({ reason, isInternal }: JobError): ErrorOrigin | undefined {
+  return isInternal === true || !isPublicReason(reason) ? 'cluster' : undefined;
 }
 
 export const REJECTED_INPUT_MESSAGE =

@@ -1,5 +1,5 @@
 /** Describes the error of an attempt within the limits that the leader accepts. */
-import { isError, LIMITS, messageOf, RPC_CODES, RpcError } from '../../base/index.js';
+import { isError, isInternalError, LIMITS, messageOf, RPC_CODES, RpcError } from '../../base/index.js';
 import { isHandlerFailure, type LocalCall } from '../../rpc/index.js';
 import { clip, type FailureReport, fromBytes, toBytes } from '../protocol/messages.js';
 import { REJECTED_INPUT_MESSAGE } from '../protocol/status.js';
@@ -10,6 +10,7 @@ export function failureReport(token: string, error: RpcError, call: LocalCall | 
   const hasBegun = call?.hasBegun === true;
   const thrown = call?.thrown;
   const isException = reason === 'HANDLER_FAILED' && !(thrown instanceof RpcError);
+  const internal = isInternalError(error) ? (thrown ?? error) : undefined;
   return {
     token,
     type: 'failed',
@@ -19,7 +20,7 @@ export function failureReport(token: string, error: RpcError, call: LocalCall | 
       message: clip(message, LIMITS.jobErrorCharsMax),
       maybeExecuted: error.maybeExecuted !== false,
       details: smallCopy(details),
-      cause: isException ? causeOf(thrown) : undefined,
+      cause: causeOf(isException ? thrown : internal),
     },
     retryable: retryable === true || reason === 'DEADLINE' || isHandlerFailure(error),
     retryAfterMs: retryAfterMs >= 0 ? Math.ceil(Math.min(retryAfterMs, RETRY_AFTER_MS_MAX)) : undefined,
@@ -30,6 +31,7 @@ export function failureReport(token: string, error: RpcError, call: LocalCall | 
 }
 
 function causeOf(thrown: unknown): string | undefined {
+  if (thrown instanceof RpcError && thrown.reason === 'INPUT_INVALID') return REJECTED_INPUT_MESSAGE;
   try {
     return thrown === undefined ? undefined : clip(messageOf(thrown), LIMITS.jobErrorCharsMax);
   } catch {

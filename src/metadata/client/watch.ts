@@ -4,6 +4,7 @@ import {
   type Clock,
   interruptible,
   linkSignals,
+  operationErrorFrom,
   type Random,
   RpcError,
 } from '../../base/index.js';
@@ -188,7 +189,7 @@ export class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposa
         }
       } catch (thrown) {
         if (this.signal.aborted) return;
-        const error = RpcError.from(thrown);
+        const error = operationErrorFrom(thrown);
         if (error.reason === 'CLOSED') return;
         if (!error.retryable)
           throw withRequiredPermissions(error, () => [prefixPermission('watch', this.request.range)]);

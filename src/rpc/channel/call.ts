@@ -81,9 +81,8 @@ export class ClientCall implements InFlightCall {
       value = readPayload(flags, bytes, payloadStart, end, messageBytesMax);
     } catch (error) {
       const cause = RpcError.from(error);
-      const { code, message, reason } = cause;
       // The handler has run. Only its answer cannot be read.
-      this.fail(new RpcError(code, message, { reason, maybeExecuted: true, retryable: false, cause }));
+      this.fail(cause.copy({ details: undefined, maybeExecuted: true, retryable: false, cause }));
       return;
     }
     this.unwatch();

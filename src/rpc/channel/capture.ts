@@ -2,7 +2,7 @@
  * A call sends its input and options as they were when it was made, however long it waits and however often it is
  * retried. Every entry point captures them with the functions of this file.
  */
-import { asOperationError, isDate, isPromise, LIMITS, RpcError, typeOf } from '../../base/index.js';
+import { asOperationError, isDate, isPromise, LIMITS, operationErrorFrom, typeOf } from '../../base/index.js';
 import type { CallOptions } from '../caller.js';
 import {
   type ClientInterceptor,
@@ -60,7 +60,7 @@ function withPreparedInput<Options extends CallOptions>(
     try {
       request = { method, options: CALL_OPTIONS.read(options), input: prepare(kind, input) };
     } catch (error) {
-      return hasStreamResult(kind) ? failedStream(error) : Promise.reject(RpcError.from(error));
+      return hasStreamResult(kind) ? failedStream(error) : Promise.reject(operationErrorFrom(error));
     }
     return next(request);
   };

@@ -1,5 +1,13 @@
 /** Ties a streaming call to both of its ends in the calling program: the input that it sends, and the reader of its replies. */
-import { type AbortSource, asOperationError, eitherSignal, offAbort, onAbort, RpcError } from '../../base/index.js';
+import {
+  type AbortSource,
+  asOperationError,
+  eitherSignal,
+  offAbort,
+  onAbort,
+  operationErrorFrom,
+  RpcError,
+} from '../../base/index.js';
 import type { CallOptions, Messages } from '../caller.js';
 import { type ClientInvoke, type ClientRequest, hasStreamInput, hasStreamResult } from '../interceptor.js';
 import { iteratorOf } from '../messages/source.js';
@@ -30,7 +38,7 @@ export function ownStream<Options extends CallOptions>(
     options = owner.begin(request.options);
   } catch (error) {
     owner.end();
-    return hasStreamResult(kind) ? failedStream(error) : Promise.reject(RpcError.from(error));
+    return hasStreamResult(kind) ? failedStream(error) : Promise.reject(operationErrorFrom(error));
   }
   try {
     const result = start({ method, input, options });
@@ -44,7 +52,7 @@ export function ownStream<Options extends CallOptions>(
 /** A stream that throws `error` to its reader. */
 // biome-ignore lint/correctness/useYield: it fails before its first message
 export async function* failedStream(error: unknown): AsyncGenerator<never, void, undefined> {
-  throw RpcError.from(error);
+  throw operationErrorFrom(error);
 }
 
 class StreamOwner {
@@ -106,7 +114,7 @@ class StreamOwner {
   };
 
   private readonly onInputError = (error: unknown): void => {
-    this.inputError = RpcError.from(error);
+    this.inputError = operationErrorFrom(error);
     this.controller.abort(this.inputError);
   };
 }

@@ -1,4 +1,4 @@
-import { Listeners, RpcError, rejectAtCaller, type Settle } from '../../base/index.js';
+import { Listeners, operationErrorFrom, RpcError, rejectAtCaller, type Settle } from '../../base/index.js';
 import type { CloseReason } from '../../transport/index.js';
 import type { Caller, CallOptions, Messages, MethodRef } from '../caller.js';
 import { IdleWaiters } from '../idle-waiters.js';
@@ -246,7 +246,7 @@ export class CompleteRpcChannel implements Caller {
       endCapture(message);
       return result;
     } catch (error) {
-      return Promise.reject(RpcError.from(error));
+      return Promise.reject(operationErrorFrom(error));
     }
   }
 

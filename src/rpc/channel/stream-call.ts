@@ -6,7 +6,9 @@ import {
   eitherSignal,
   offAbort,
   onAbort,
+  originOf,
   RpcError,
+  setOrigin,
 } from '../../base/index.js';
 import {
   SILENT_STREAM_HANDLER,
@@ -149,8 +151,10 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
       if (this.writer.write(message)) this.endSide();
       else void this.writer.drained().then(() => this.writer.isClosed || this.sendOnly(message));
     } catch (error) {
-      const { code, message: why, reason } = RpcError.from(error);
-      this.end(asOperationError(new RpcError(code, why, { reason, maybeExecuted: false, cause: error })));
+      const failure = RpcError.from(error);
+      const { code, message: why, reason } = failure;
+      const unsent = asOperationError(new RpcError(code, why, { reason, maybeExecuted: false, cause: error }));
+      this.end(setOrigin(unsent, originOf(failure)));
     }
   }
 

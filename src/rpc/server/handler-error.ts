@@ -1,11 +1,14 @@
 import {
   CONSENSUS_REASONS,
   isOperationError,
+  isPublicReason,
   type Logger,
+  originOfThrown,
   type PeerIdentity,
   REASONS,
   RpcError,
   type RpcReason,
+  withOrigin,
 } from '../../base/index.js';
 import { INTERNAL_PREFIX } from '../service.js';
 
@@ -18,29 +21,36 @@ export function outputError(thrown: unknown): RpcError {
 
 /**
  * Returns the error for the caller when a handler has failed. An `RpcError` is passed on. For any other error the caller learns
- * only that the handler failed, and the log contains the details.
+ * only that the handler failed, and the log contains the details. The origin of the result tells a gateway whether to show its text.
  *
  * The result has `maybeExecuted: false` only if a layer has rejected the call before the handler (see {@link asRejection}), or if
  * the handler has created such an error itself. The error of an operation says nothing about what the handler did before it.
  */
-export function handlerError(
-  thrown: unknown,
-  method: string,
-  logger: Logger,
-  peer?: Pick<PeerIdentity, 'role' | 'id'>,
-): RpcError {
-  if (!(thrown instanceof RpcError)) {
-    const detail = publicDetails.get(thrown as object);
-    const fields = { method, caller: peer && `${peer.role}:${peer.id}`, err: thrown };
-    logger.error(detail === undefined ? fields : { detail, ...fields }, 'handler failed');
-    return RpcError.of('HANDLER_FAILED', `the handler of ${method} failed${detail === undefined ? '' : `: ${detail}`}`);
-  }
+export function handlerError(thrown: unknown, method: string, logger: Logger, peer?: Caller): RpcError {
+  if (!(thrown instanceof RpcError)) return RpcError.of('HANDLER_FAILED', logException(thrown, method, logger, peer));
   if (Object.hasOwn(thrown, REJECTION)) return thrown;
   // The framework's handlers forward requests, and track their own effects.
-  if (method.startsWith(INTERNAL_PREFIX)) return isOfDirector(thrown) ? thrown : withOuterReason(thrown);
+  if (method.startsWith(INTERNAL_PREFIX)) {
+    const error = isOfDirector(thrown) ? thrown : withOuterReason(thrown);
+    return error.reason === 'APPLICATION' ? withOrigin(error, originOfThrown(thrown)) : error;
+  }
   if (isOfDirector(thrown)) return thrown.asMaybeExecuted();
-  const error = withOuterReason(thrown);
-  return isOperationError(error) ? error.asMaybeExecuted() : error;
+  const origin = originOfThrown(thrown);
+  // An operation has wrapped the exception, as an upload does with that of its source.
+  if (origin === 'exception') return thrown.copy({ maybeExecuted: true }, logException(thrown, method, logger, peer));
+  const outer = withOuterReason(thrown);
+  const error = isOperationError(outer) ? outer.asMaybeExecuted() : outer;
+  return isPublicReason(error.reason) ? withOrigin(error, origin) : error;
+}
+
+type Caller = Pick<PeerIdentity, 'role' | 'id'>;
+
+/** Returns the message that the caller gets instead of the exception's. */
+function logException(thrown: unknown, method: string, logger: Logger, peer: Caller | undefined): string {
+  const detail = publicDetails.get(thrown as object);
+  const fields = { method, caller: peer && `${peer.role}:${peer.id}`, err: thrown };
+  logger.error(detail === undefined ? fields : { detail, ...fields }, 'handler failed');
+  return `the handler of ${method} failed${detail === undefined ? '' : `: ${detail}`}`;
 }
 
 /** Only directors raise these reasons, so no application handler rejects a call with one. */

@@ -1,4 +1,4 @@
-import { FlotillaError, isPromise, type LatencyHistogram, RpcError } from '../../base/index.js';
+import { FlotillaError, isPromise, type LatencyHistogram, RpcError, setOrigin } from '../../base/index.js';
 import type { MethodRef } from '../caller.js';
 import { chainServer, type ServerInterceptor } from '../interceptor.js';
 import { HandlerTimer, MethodCalls, type MethodLatency } from '../latency.js';
@@ -205,11 +205,12 @@ function unwrapSchemaResult(result: SchemaResult, which: 'input' | 'output', num
   }));
   const first = issues[0];
   const problem = first === undefined ? '' : `${first.path === '' ? '' : `${first.path}: `}${first.message}`;
-  throw RpcError.of(
+  const error = RpcError.of(
     which === 'input' ? 'INPUT_INVALID' : 'OUTPUT_INVALID',
     `the ${which} does not match its schema: ${problem}${number === undefined ? '' : ` (in message ${number})`}`,
     { details: { issues } },
   );
+  throw setOrigin(error, 'schema');
 }
 
 type MethodSchema = NonNullable<AnyMethod['input']>;

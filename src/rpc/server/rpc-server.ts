@@ -1,4 +1,4 @@
-import { CLOSE_CODES, type Clock, LIMITS, LimitLog, type Logger, pollUntil, RpcError } from '../../base/index.js';
+import { CLOSE_CODES, type Clock, clusterError, LIMITS, LimitLog, type Logger, pollUntil } from '../../base/index.js';
 import type { Connection, ConnectionHandler, TrafficClass } from '../../transport/index.js';
 import { type AccessPolicy, ALLOW_ALL } from '../access-policy.js';
 import { IdleWaiters } from '../idle-waiters.js';
@@ -305,5 +305,5 @@ function namesThatFit(names: readonly string[]): string[] {
 }
 
 function noClient(): never {
-  throw new RpcError('FAILED_PRECONDITION', 'this server belongs to no cluster, so its handlers have no client');
+  throw clusterError('FAILED_PRECONDITION', 'this server belongs to no cluster, so its handlers have no client');
 }

@@ -1,17 +1,20 @@
 /**
  * The body of an ERROR frame: `| load u16 | code u8 | map |` with the gRPC number of the code (1-16) and a MessagePack
- * map `{ reason?, message?, details?, retryable?, maybeExecuted?, retryAfterMs?, headers? }`. The receiver trusts
- * none of it: an unknown code becomes UNKNOWN, and an unknown reason APPLICATION.
+ * map `{ reason?, message?, details?, retryable?, maybeExecuted?, retryAfterMs?, headers?, origin? }`. The receiver
+ * trusts none of it: an unknown code becomes UNKNOWN, and an unknown reason APPLICATION.
  */
 import {
   asOperationError,
+  type ErrorOrigin,
   isRecord,
   LIMITS,
+  originOf,
   RPC_CODES,
   RPC_REASONS,
   RpcError,
   type RpcReason,
   type SendBuffer,
+  setOrigin,
 } from '../../base/index.js';
 import { isStringMap } from './frame.js';
 import { DIALECT, type Dialect } from './marks.js';
@@ -49,7 +52,7 @@ export function readErrorBody(
   try {
     const fields = decodeMessage(bytes, start + 3, end);
     if (!isRecord(fields)) throw RpcError.of('MESSAGE_UNDECODABLE', 'not a map');
-    const { reason, message, details, retryable, maybeExecuted, retryAfterMs, headers } = fields;
+    const { reason, message, details, retryable, maybeExecuted, retryAfterMs, headers, origin } = fields;
     if (isStringMap(headers)) onHeaders?.(headers);
     const error = new RpcError(code, typeof message === 'string' ? message : '', {
       reason: typeof reason === 'string' && Object.hasOwn(RPC_REASONS, reason) ? (reason as RpcReason) : 'APPLICATION',
@@ -60,7 +63,7 @@ export function readErrorBody(
         ? { retryAfterMs: Math.min(retryAfterMs, LIMITS.retryAfterMsMax) }
         : {}),
     });
-    return asOperationError(error);
+    return asOperationError(setOrigin(error, wireOrigin(origin)));
   } catch {
     return new RpcError(code, 'the peer’s error message cannot be decoded', { reason: 'PEER_VIOLATION' });
   }
@@ -72,6 +75,7 @@ export function readErrorBody(
  */
 function encodeError(error: RpcError, dialect: Dialect, headers: Headers | undefined): EncodedMessage {
   const { message, details } = error;
+  const origin = wireOrigin(originOf(error));
   const fields = {
     reason: error.reason,
     message:
@@ -80,6 +84,7 @@ function encodeError(error: RpcError, dialect: Dialect, headers: Headers | undef
     maybeExecuted: error.maybeExecuted,
     ...(error.retryAfterMs === undefined ? {} : { retryAfterMs: error.retryAfterMs }),
     ...(headers !== undefined && canSend(headers) ? { headers } : {}),
+    ...(origin === undefined ? {} : { origin }),
   };
   if (details === undefined) return encodeMessage(fields, 'error', dialect);
   let why: string;
@@ -92,6 +97,11 @@ function encodeError(error: RpcError, dialect: Dialect, headers: Headers | undef
     why = RpcError.from(thrown).message.slice(0, LIMITS.errorMessageCharsMax);
   }
   return encodeMessage({ ...fields, details: { omitted: why } }, 'error', dialect);
+}
+
+/** Only the node of an exception logs it, so for other nodes it is an error of the cluster, like one of an unknown origin. */
+function wireOrigin(origin: unknown): ErrorOrigin | undefined {
+  return origin === undefined || origin === 'handler' || origin === 'schema' ? origin : 'cluster';
 }
 
 /** Invalid headers may be the cause of the error. */

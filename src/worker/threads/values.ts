@@ -3,7 +3,17 @@
  * `Buffer` into a `Uint8Array`, copy its whole underlying `ArrayBuffer`, and drop prototypes.
  */
 import { types } from 'node:util';
-import { asOperationError, FlotillaError, isError, isOperationError, LIMITS, RpcError } from '../../base/index.js';
+import {
+  asOperationError,
+  type ErrorOrigin,
+  FlotillaError,
+  isError,
+  isOperationError,
+  LIMITS,
+  originOf,
+  RpcError,
+  setOrigin,
+} from '../../base/index.js';
 import { decodeMessage, encodeMessage, joinedMessage } from '../../rpc/index.js';
 
 /** Marks a value whose large buffers are transferred. They are empty for the sender afterwards. */
@@ -156,6 +166,7 @@ export interface PackedError {
   readonly fields: ReadonlyMap<string, Uint8Array>;
   readonly cause: PackedError | undefined;
   readonly isOfOperation: boolean;
+  readonly origin: ErrorOrigin | undefined;
 }
 
 export function packError(error: Error, depth = 0): PackedError {
@@ -174,13 +185,15 @@ export function packError(error: Error, depth = 0): PackedError {
     fields,
     cause: isError(cause) && depth < CAUSES_MAX ? packError(cause, depth + 1) : undefined,
     isOfOperation: isOperationError(error),
+    origin: originOf(error),
   };
 }
 
-export function unpackError({ type, message, fields, cause, isOfOperation }: PackedError): Error {
+export function unpackError({ type, message, fields, cause, isOfOperation, origin }: PackedError): Error {
   const options = cause === undefined ? {} : { cause: unpackError(cause) };
   const error = Reflect.construct(Error, [message, options], ERROR_CLASSES[type] ?? Error);
   for (const [key, bytes] of fields) Reflect.set(error, key, fromWire(bytes));
+  setOrigin(error, origin);
   return isOfOperation ? asOperationError(error) : error;
 }
 

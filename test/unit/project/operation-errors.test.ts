@@ -5,7 +5,7 @@ import { PROJECT_ROOT } from './project-root.js';
 
 /** The ways to create an error that a server takes for a handler's own rejection. */
 const REJECTION =
-  /RpcError\.of\(\s*'(INPUT_INVALID|FORBIDDEN)'|(?<!asOperationError\()new RpcError\([^;]*maybeExecuted: false/;
+  /RpcError\.of\(\s*'(INPUT_INVALID|FORBIDDEN)'|(?<!asOperationError\()(new RpcError|clusterError)\([^;]*maybeExecuted: false/;
 
 /** Code that rejects the call that it serves, and so never throws to an application's handler. */
 const SERVERS = [

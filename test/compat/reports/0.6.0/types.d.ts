@@ -2545,6 +2545,7 @@ interface JobError {
     readonly cause?: string | undefined;
     readonly code: RpcCode;
     readonly details?: unknown;
+    readonly isInternal?: boolean | undefined;
     readonly maybeExecuted: boolean;
     readonly message: string;
     readonly reason: RpcReason;

@@ -15,7 +15,7 @@ describe('the error of a handler', () => {
   it('is passed on as it is when the handler made it', () => {
     for (const reason of ['FORBIDDEN', 'INPUT_INVALID', 'OUTPUT_INVALID', 'APPLICATION'] as const) {
       const thrown = RpcError.of(reason, 'no');
-      expect(told(thrown), reason).to.equal(thrown);
+      expect(told(thrown), reason).to.include({ ...thrown, message: 'no' });
     }
   });
 

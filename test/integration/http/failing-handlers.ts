@@ -1,0 +1,142 @@
+/** Handlers that fail in the way that their input names. Pools load this module too. */
+import { createReadStream } from 'node:fs';
+import * as v from 'valibot';
+import { defineActor, implementActor } from '../../../src/actors/index.js';
+import { RpcError } from '../../../src/base/index.js';
+import { jobs } from '../../../src/jobs/index.js';
+import {
+  batched,
+  bidiStream,
+  type CallContext,
+  clientStream,
+  defineService,
+  implement,
+  serverStream,
+  unary,
+} from '../../../src/rpc/index.js';
+
+export const SECRET = 'hunter2';
+
+export const Failing = defineService('failing', { run: unary<string, unknown>() });
+
+export const Inner = defineService('inner', {
+  unary: unary({ input: v.number(), output: v.number() }),
+  queued: unary({ input: v.number(), concurrency: 1 }),
+  batched: batched({ input: v.number(), sizeMax: 1, waitMs: 1 }),
+  stream: serverStream({ input: v.number() }),
+  brokenSchema: serverStream({ input: v.custom(crash) }),
+  upload: clientStream<unknown, void>(),
+  both: bidiStream<unknown, unknown>(),
+});
+const Unserved = defineService(SECRET, { run: unary<number, unknown>() });
+const Careless = defineActor('careless', { saveTwice: unary<number, unknown>() });
+
+export const INNER_SERVICES = [
+  implement(Inner, {
+    unary: () => INVALID,
+    queued: () => 1,
+    batched: (inputs) => inputs,
+    stream: () => [],
+    brokenSchema: () => [],
+    upload: readAll,
+    both: (inputs) => inputs,
+  }),
+  implementActor(Careless, {
+    state: () => 0,
+    handlers: { saveTwice: (actor) => Promise.all([actor.save(1), actor.save(2)]) },
+  }),
+];
+
+type Failure = (client: CallContext['client']) => unknown;
+
+/** Each fails with an error that quotes the secret, and has this code and reason at the caller. */
+export const ACCIDENTS: Record<string, readonly [outcome: string, fail: Failure]> = {
+  'a call without a worker': ['unavailable APPLICATION', (client) => client.service(Unserved).run(1)],
+  'an invalid input': ['invalid_argument INPUT_INVALID', (client) => client.service(Inner).unary(INVALID)],
+  'an invalid output': ['internal OUTPUT_INVALID', (client) => client.service(Inner).unary(1)],
+  'an unsendable header': [
+    'invalid_argument INPUT_INVALID',
+    (client) => client.service(Inner).unary(1, { headers: { [SECRET]: 1 as never } }),
+  ],
+  'an invalid filter': [
+    'invalid_argument INPUT_INVALID',
+    (client) =>
+      client
+        .service(Inner)
+        .unary(1, { filter: `${SECRET} ((` })
+        .catch((error) => raise(RpcError.from(error))),
+  ],
+  'a queued call': ['invalid_argument INPUT_INVALID', (client) => client.service(Inner).queued(INVALID)],
+  'a batched call': ['invalid_argument INPUT_INVALID', (client) => client.service(Inner).batched(INVALID)],
+  'a server stream': ['invalid_argument INPUT_INVALID', (client) => readAll(client.service(Inner).stream(INVALID))],
+  'a schema that throws': ['unknown APPLICATION', (client) => readAll(client.service(Inner).brokenSchema(1))],
+  'an upload of a missing file': [
+    'unknown APPLICATION',
+    (client) => client.service(Inner).upload(createReadStream(new URL(SECRET, import.meta.url))),
+  ],
+  'an upload whose generator throws': ['unknown APPLICATION', (client) => client.service(Inner).upload(crashing())],
+  'a bidirectional stream': ['unknown APPLICATION', (client) => readAll(client.service(Inner).both(crashing()))],
+  'a broadcast': [
+    'invalid_argument INPUT_INVALID',
+    async (client) => {
+      for (const result of await client.callAllWorkers('inner.unary', SECRET)) if (!result.ok) throw result.error;
+    },
+  ],
+  'an abort reason': [
+    'unavailable APPLICATION',
+    async (client) => {
+      const reason = await client
+        .service(Unserved)
+        .run(1)
+        .catch((error: unknown) => error);
+      await client.service(Inner).queued(1, { signal: AbortSignal.abort(reason) });
+    },
+  ],
+  'an actor': [
+    'failed_precondition APPLICATION',
+    (client) => client.service(Careless).saveTwice({ key: SECRET, input: 1 }),
+  ],
+  'a job': [
+    'unavailable APPLICATION',
+    async (client) => (await jobs(client).service(Failing).run('a call without a worker')).result(),
+  ],
+};
+
+export const SHOWN = { message: 'for the user', details: { item: 'sail' } };
+
+export const DELIBERATE: Record<string, Failure> = {
+  'an error': () => raise(new RpcError('NOT_FOUND', SHOWN.message, SHOWN)),
+  'a rejection of the input': () => raise(RpcError.of('INPUT_INVALID', SHOWN.message, SHOWN)),
+  'a rejection of the user': () => raise(RpcError.of('UNAUTHENTICATED', SHOWN.message, SHOWN)),
+  'a converted exception': () => raise(RpcError.from(new Error(SHOWN.message)).copy(SHOWN)),
+  'an abort reason of its own': (client) =>
+    client.service(Inner).queued(1, { signal: AbortSignal.abort(new RpcError('ABORTED', SHOWN.message, SHOWN)) }),
+};
+
+export function run(name: string, { client }: Pick<CallContext, 'client'>): unknown {
+  return (ACCIDENTS[name]?.[1] ?? DELIBERATE[name])?.(client);
+}
+
+const INVALID = SECRET as never;
+
+async function readAll(messages: AsyncIterable<unknown>): Promise<void> {
+  for await (const _ of messages);
+}
+
+async function* crashing(): AsyncGenerator<number> {
+  yield 1;
+  crash();
+}
+
+function crash(): never {
+  throw new Error(`the password is ${SECRET}`);
+}
+
+function raise(error: RpcError): never {
+  throw error;
+}
+
+export const Threaded = defineService('threaded', Failing.methods);
+export const threaded = implement(Threaded, { run });
+export const Forked = defineService('forked', Failing.methods);
+export const forked = implement(Forked, { run });

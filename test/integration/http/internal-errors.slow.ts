@@ -1,0 +1,114 @@
+import { inspect } from 'node:util';
+import { expect } from 'chai';
+import { type Logger, silentLogger } from '../../../src/base/index.js';
+import type { ClusterClient } from '../../../src/client/index.js';
+import type { ErrorJson } from '../../../src/http/browser/gateway-error.js';
+import { createGateway, type GatewayOptions } from '../../../src/http/index.js';
+import { jobs } from '../../../src/jobs/index.js';
+import { Cluster } from '../../../src/local-cluster.js';
+import { defineService, implement, serverStream, unary } from '../../../src/rpc/index.js';
+import { inProcesses, inThreads, requiredPermissions } from '../../../src/worker/index.js';
+import { until } from '../cluster/support.js';
+import {
+  ACCIDENTS,
+  DELIBERATE,
+  Failing,
+  Forked,
+  INNER_SERVICES,
+  Inner,
+  run,
+  SECRET,
+  SHOWN,
+  Threaded,
+} from './failing-handlers.js';
+import { failure } from './support.js';
+
+const Outer = defineService('outer', { run: unary<string, unknown>(), stream: serverStream<string, unknown>() });
+
+describe('the errors of handlers at the gateway', () => {
+  let cluster: Cluster;
+  let client: ClusterClient;
+  let logged: object[] = [];
+  const record = (fields: object): void => void logged.push(fields);
+  const logger: Logger = { ...silentLogger, warn: record, error: record };
+
+  before(async () => {
+    const module = new URL('./failing-handlers.js', import.meta.url);
+    const outer = implement(Outer, {
+      run: (name, context) => context.client.service(Failing).run(name),
+      async *stream(name, context) {
+        yield await context.client.service(Outer).run(name);
+      },
+    });
+    const pools = [inThreads(Threaded, module, { threads: 1 }), inProcesses(Forked, module, { processes: 1 })];
+    const services = [...INNER_SERVICES, implement(Failing, { run }), outer, ...pools];
+    cluster = await Cluster.local({ workers: 0, services, logger });
+    client = await cluster.client();
+    await client.admin.setAccess('worker:w1', ['call:*', ...requiredPermissions(services)]);
+    await cluster.addWorker();
+    await until(() => client.workers().length === 1);
+  });
+  after(() => cluster.close());
+
+  async function send(path: string, init: RequestInit, options: Partial<GatewayOptions> = {}): Promise<string> {
+    const services = [Failing, Outer, Threaded, Forked];
+    const gateway = createGateway(client, { services, jobs: ['failing.run'], logger, ...options });
+    return await (await gateway(new Request(`http://localhost${path}`, init))).text();
+  }
+
+  function post(name: string, headers: object = {}): RequestInit {
+    return { method: 'POST', body: JSON.stringify(name), headers: { 'content-type': 'application/json', ...headers } };
+  }
+
+  const call = (path: string) => async (name: string) => JSON.parse(await send(path, post(name)));
+  const routes: Record<string, (name: string) => Promise<ErrorJson>> = {
+    handler: call('/failing/run'),
+    thread: call('/threaded/run'),
+    process: call('/forked/run'),
+    async 'events, through three handlers'(name) {
+      const events = await send('/outer/stream', post(name, { accept: 'text/event-stream' }));
+      return JSON.parse(/^data: (.*)$/m.exec(events)?.[1] ?? events).error;
+    },
+    async job(name) {
+      const { id, path } = JSON.parse(await send('/failing/run', post(name, { prefer: 'respond-async' })));
+      await failure(jobs(client).service(Failing).run.get(id).result());
+      return JSON.parse(await send(path, {})).error;
+    },
+  };
+
+  for (const [name, [outcome]] of Object.entries(ACCIDENTS)) {
+    it(`logs the error of ${name}, and shows only its code and reason`, async () => {
+      for (const [route, errorOf] of Object.entries(routes)) {
+        logged = [];
+        const error = await errorOf(name);
+        expect(JSON.stringify(error), route).not.to.include(SECRET);
+        expect(`${error.code} ${error.flotilla?.reason}`, route).to.equal(outcome);
+        // The log of a job never quotes an input.
+        if (route === 'job' && outcome.endsWith('INPUT_INVALID')) continue;
+        expect(inspect(logged), route).to.include(SECRET);
+      }
+    });
+  }
+
+  for (const name of Object.keys(DELIBERATE)) {
+    it(`shows ${name} that a handler throws deliberately`, async () => {
+      for (const [route, errorOf] of Object.entries(routes)) {
+        const { message, flotilla } = await errorOf(name);
+        expect({ message, details: flotilla?.details }, route).to.deep.equal(SHOWN);
+      }
+    });
+  }
+
+  it('hides the error of a call that authenticate makes', async () => {
+    const authenticate = async (): Promise<string> => String(await client.service(Inner).unary(SECRET as never));
+    expect(await send('/failing/run', post(''), { authenticate }))
+      .to.include('INPUT_INVALID')
+      .and.not.include(SECRET);
+  });
+
+  it("shows a cluster client the text of the cluster's errors, but not that of an exception", async () => {
+    const errorOf = async (name: string): Promise<string> => String(await failure(client.service(Outer).run(name)));
+    expect(await errorOf('a call without a worker')).to.include(SECRET);
+    expect(await errorOf('an upload of a missing file')).to.equal('RpcError: the handler of failing.run failed');
+  });
+});
