@@ -15,6 +15,7 @@ import {
 import { jobs } from '../../../src/jobs/index.js';
 import { testIdentity } from '../../../src/testing/index.js';
 import { jobCluster } from '../jobs/job-cluster.js';
+import { LoadedCluster } from '../overload/loaded-cluster.js';
 import { directorOf } from './simulated-cluster.js';
 
 const Account = defineActor('account', { read: unary<string, string>({ idempotent: true }) });
@@ -184,6 +185,17 @@ describe('a revocation', () => {
     setConnected(worker, true);
     await cluster.until(() => worker.registered);
     expect(worker.isDenied(fingerprintOf('client', 'c1'))).to.equal(true);
+  });
+
+  it('rejects the calls in the backlog of an overloaded worker', async () => {
+    const loaded = await LoadedCluster.start('revocation');
+    const [client, operator] = [await loaded.client(), await loaded.client('operator')];
+    const calls = loaded.burst(100, client, 'computing', { timeoutMs: 30_000 });
+    await loaded.cluster.clock.advance(100);
+    await loaded.cluster.run(operator.admin.setAccess('client:c1', []));
+    await loaded.finish();
+    expect(loaded.started).to.have.length.within(1, 20);
+    expect(calls.filter(({ error }) => error?.reason === 'FORBIDDEN')).to.have.lengthOf(100 - loaded.started.length);
   });
 
   const revocations = {

@@ -4234,6 +4234,14 @@ const optionsSchema: v.StrictObjectSchema<{
             kind: "duration" | "integer" | "ratio" | "size";
             allowed: string;
         }>]>, number>;
+        readonly staleRulesMsMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, undefined>;
     }, undefined>, {}>;
     readonly balancing: v.OptionalSchema<v.StrictObjectSchema<{
         readonly strategy: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"consistentHash" | "leastConnections" | "p2c" | "random" | "roundRobin", v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<"consistentHash" | "leastConnections" | "p2c" | "random" | "roundRobin", {

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import type { RpcError } from '../../../../src/base/index.js';
+import { RpcError } from '../../../../src/base/index.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
 import { Pool } from '../../../../src/worker/threads/pool.js';
 
@@ -29,5 +29,24 @@ describe('a pool with more slots than runners', () => {
     expect(outcomes.filter((outcome) => outcome === 'late')).to.have.length(1);
     expect(outcomes.filter((outcome) => outcome === 'ok')).to.have.length(49);
     expect(outcomes.filter((outcome) => outcome === 'OVERLOADED')).to.have.length.above(130);
+  });
+
+  it('rejects a waiting call whose caller has been revoked', () => {
+    const host = { clock: new SimulatedClock(), causes: { onChange: () => undefined } };
+    const pool = new Pool({ threads: 1 } as never, host as never);
+    const outcomes: string[] = [];
+    for (const error of [RpcError.of('FORBIDDEN', 'revoked'), undefined]) {
+      const call = {
+        startedAtMs: 0,
+        deadlineMs: Number.POSITIVE_INFINITY,
+        context: { peer: { fingerprint: 'client' }, calls: { accessError: () => error } },
+        begin: () => outcomes.push('started'),
+        fail: ({ reason }: RpcError) => outcomes.push(reason),
+      };
+      pool.submit(call as never);
+    }
+    (pool as unknown as { runners: Set<unknown> }).runners.add({ state: 'ready', calls: new Set() });
+    pool.dispatch();
+    expect(outcomes).to.deep.equal(['FORBIDDEN', 'started']);
   });
 });
