@@ -12,6 +12,7 @@ export class RulesExpiry {
   private readonly clock: Clock;
   private readonly staleMsMax: number;
   private readonly refresh: () => void;
+  private confirmedMs: number | undefined;
   private timers: Timer[] = [];
 
   /** @param refresh requests the rules again, and retries until {@link confirm} is called */
@@ -24,17 +25,18 @@ export class RulesExpiry {
 
   /** The rules include all changes that were made before `requestedMs`. */
   confirm(requestedMs: number): void {
+    if (requestedMs === this.confirmedMs) return;
     const { clock, control, staleMsMax } = this;
-    const ageMs = clock.nowMs() - requestedMs;
-    const atAge = (dueMs: number, action: () => void): Timer =>
-      clock.setTimer(Math.max(0, dueMs - ageMs), action, { unref: true });
+    const leftMs = requestedMs + staleMsMax - clock.nowMs();
     const reason = `no director has confirmed the access rules for ${staleMsMax} ms (lease.staleRulesMsMax)`;
+    this.confirmedMs = requestedMs;
     this.close();
     this.timers = [
-      atAge(REFRESH_RATIO * staleMsMax, this.refresh),
-      atAge(staleMsMax, () => control.setExpired(reason)),
+      // The pause counts from the reply, so that slow directors get fewer requests.
+      clock.setTimer(REFRESH_RATIO * staleMsMax, this.refresh, { unref: true }),
+      clock.setTimer(Math.max(0, leftMs), () => control.setExpired(reason), { unref: true }),
     ];
-    control.setExpired(ageMs < staleMsMax ? undefined : reason);
+    control.setExpired(leftMs > 0 ? undefined : reason);
   }
 
   close(): void {

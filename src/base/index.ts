@@ -36,7 +36,7 @@ export { type Deferred, deferred, type Settle } from './deferred.js';
 export { CLOSE_CODES } from './errors/close-codes.js';
 export { connectionLimitMessage, showsConnectionLimit } from './errors/connection-limit.js';
 export { CONSENSUS_REASONS } from './errors/consensus-reasons.js';
-export { deniedRoleIn } from './errors/denial.js';
+export { deniedIn } from './errors/denial.js';
 export { REASONS, type Reason, RPC_REASONS, type RpcReason, type SetupReason } from './errors/error-table.js';
 export {
   asOperationError,

@@ -1,5 +1,5 @@
 import { CommanderError } from 'commander';
-import { deniedRoleIn, escapeText, FlotillaError, messageOf, RpcError } from '../base/index.js';
+import { deniedIn, escapeText, FlotillaError, messageOf, RpcError } from '../base/index.js';
 
 export const EXIT_OK = 0;
 export const EXIT_FAILED = 1;
@@ -62,7 +62,7 @@ function errorText(error: unknown): string {
 }
 
 function hintFor({ reason, message }: RpcError): string {
-  if (reason === 'UNAUTHENTICATED' && deniedRoleIn(message) !== undefined) return DENIED_HINT;
+  if (reason === 'UNAUTHENTICATED' && deniedIn(message) !== undefined) return DENIED_HINT;
   // A handler propagated the error of its own call, so a different caller certificate would not help.
   if (reason === 'FORBIDDEN' && message.startsWith('worker ')) return '';
   return HINTS[reason] ?? '';

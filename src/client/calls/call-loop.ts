@@ -1,4 +1,4 @@
-import { Attempts, deniedRoleIn, FlotillaError, type RetryCost, RpcError } from '../../base/index.js';
+import { Attempts, certifies, deniedIn, FlotillaError, type RetryCost, RpcError } from '../../base/index.js';
 import {
   type ClusterCallOptions,
   isExemptFromShedding,
@@ -304,7 +304,8 @@ export class CallLoop implements CallView {
    */
   errorOf(thrown: RpcError, worker: RemoteWorker): RpcError {
     const { record } = worker;
-    const isDenied = thrown.reason === 'UNAUTHENTICATED' && deniedRoleIn(thrown.message) === 'worker';
+    const denied = thrown.reason === 'UNAUTHENTICATED' ? deniedIn(thrown.message) : undefined;
+    const isDenied = denied?.role === 'worker' && certifies(denied, record.id);
     if (isDenied && this.route().workers.some((other) => other !== worker && other.connection !== 'unavailable')) {
       return RpcError.of('CONNECT_FAILED', thrown.message, { cause: thrown, maybeExecuted: thrown.maybeExecuted });
     }

@@ -211,7 +211,7 @@ export const leaseSchema = v.strictObject({
       {
         what: 'How long a worker serves calls with access rules that no director has confirmed. After that it is not ready until one does.',
         defaultText: 'no limit',
-        smaller: 'a shorter outage of the directors stops all calls',
+        smaller: 'a shorter outage of the directors, or a shorter pause of the worker, stops its calls',
         larger: 'a revoked client can use a worker that is cut off for longer',
       },
     ),

@@ -8,7 +8,7 @@ import {
   ETCD_USERS,
   isEtcdWho,
 } from '../../access/index.js';
-import { type Clock, linkSignals, offAbort, onAbort, RpcError } from '../../base/index.js';
+import { type Clock, linkSignals, offAbort, onAbort, RpcError, waitAtMost } from '../../base/index.js';
 import { type LeaderContact, WatchRounds } from '../../registry/index.js';
 import { type CallContext, type Implementation, implement } from '../../rpc/index.js';
 import type { TicketKeys } from '../keys/ticket-keys.js';
@@ -96,10 +96,11 @@ async function* watchAccess(
   let sent = -1;
   try {
     requireLeader(contact);
-    // A starting node reconnects if its request gets no response.
-    yield {};
     // The node may have learned of a revocation from another director, which a lagging replica must not undo.
-    await records.sync();
+    const synced = records.sync();
+    // A starting node would reconnect if its request got no response.
+    if (!(await waitAtMost(clock, ACCESS_HEARTBEAT_MS / 2, synced))) yield {};
+    await synced;
     while (!signal.aborted) {
       requireLeader(contact);
       const { version } = control;

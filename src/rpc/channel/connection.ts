@@ -3,7 +3,7 @@ import {
   CLOSE_CODES,
   certifies,
   DeadlineTimer,
-  deniedRoleIn,
+  deniedIn,
   formatAddress,
   LIMITS,
   READ_GRACE_MS,
@@ -541,7 +541,7 @@ class WithdrawnIds {
 function lostCallError(reason: CloseReason, target: string, maybeExecuted: boolean, hasHelloAck: boolean): RpcError {
   const isAtLimit = reason.reason === 'OVERLOADED' && showsConnectionLimit(reason.message);
   // This node may learn that the peer is denied after it has sent calls.
-  const isRevoked = maybeExecuted && reason.by === 'local' && deniedRoleIn(reason.message) !== undefined;
+  const isRevoked = maybeExecuted && reason.by === 'local' && deniedIn(reason.message) !== undefined;
   const isRejected = (reason.reason === 'UNAUTHENTICATED' || isAtLimit) && !hasHelloAck && !isRevoked;
   if (isRejected || (!reason.wasOpen && !maybeExecuted)) return connectError(reason, target);
   const how = CLOSE_DESCRIPTIONS[reason.by];

@@ -16,7 +16,7 @@ import { RootContext } from './async-context.js';
 import { asRejection } from './handler-error.js';
 import { type JobCall, jobCallOf } from './job-call.js';
 import { MethodCapacity, type SlotPool } from './method-slots.js';
-import { revocationOf } from './revocation.js';
+import { isRevocationOfBatch, revocationOf } from './revocation.js';
 
 /**
  * Collects the calls of a batched method, and runs its handler once per batch. A batch takes one slot of the pool from its
@@ -193,7 +193,10 @@ export class Batcher extends MethodCapacity {
       const outputs = this.handler(inputs, context);
       answer(members, await (abandoned === undefined ? outputs : Promise.race([outputs, abandoned])));
     } catch (error) {
-      for (const { result } of members) result.reject(error);
+      for (const member of members) {
+        if (isRevocationOfBatch(error) && !member.context.signal.aborted) this.ready.add(member);
+        else member.result.reject(error);
+      }
     }
     this.lastDurationMs = clock.nowMs() - startedMs;
     this.answering += 1;

@@ -2,6 +2,7 @@ import { AsyncResource } from 'node:async_hooks';
 import {
   CLOSE_CODES,
   DeadlineTimer,
+  deniedIn,
   LIMITS,
   type LimitLog,
   type PeerIdentity,
@@ -64,6 +65,8 @@ export class ConnectionCalls implements MessageReceiver {
   /** The slots taken by application calls. */
   private userCalls = 0;
   private hasEnded = false;
+  /** Set if the connection has ended because the caller's certificate is on the deny list. */
+  private denial: string | undefined;
   private pausedLanes = 0;
   private roundTrip = { ms: 0, validUntilMs: Number.NEGATIVE_INFINITY };
 
@@ -185,14 +188,14 @@ export class ConnectionCalls implements MessageReceiver {
 
   /**
    * Why the caller may not use a permission now: `FORBIDDEN`, `STARTING` without rules, `DRAINING` with expired ones, or
-   * `CONNECTION_LOST`. A denied certificate loses its connections, but their calls are stopped only gradually.
+   * `UNAUTHENTICATED`. A denied certificate loses its connections, but their calls are stopped only gradually.
    *
    * @internal
    */
   accessError(permission: string | undefined): RpcError | undefined {
     if (permission === undefined) return undefined;
     const { access, identity } = this.server;
-    if (this.hasEnded) return RpcError.of('CONNECTION_LOST', "the caller's connection ended");
+    if (this.denial !== undefined) return RpcError.of('UNAUTHENTICATED', this.denial);
     if (access.expired !== undefined) return unreadyError(access.expired);
     if (this.peer.may(permission)) return undefined;
     if (access.may(this.peer, permission) !== undefined) return forbidden(this.peer, permission);
@@ -394,6 +397,7 @@ export class ConnectionCalls implements MessageReceiver {
   /** Stops all calls, because the connection has ended. */
   close(stopper: CallStopper, reason: CloseReason): void {
     this.hasEnded = true;
+    if (reason.by === 'local' && deniedIn(reason.message) !== undefined) this.denial = reason.message;
     this.deadlines.stop();
     const error = RpcError.of('CONNECTION_LOST', `the caller's connection ended (${reason.message})`);
     stopper.stop(this.watched.values(), error);

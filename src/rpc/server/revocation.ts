@@ -9,6 +9,7 @@ import { jobCallOf } from './job-call.js';
  */
 export function revocationOf(context: CallContext): RpcError | undefined {
   const { calls, served } = context as Partial<AdmittedCall>;
+  if (Array.isArray(calls)) return revocationOfBatch(calls);
   const error = calls?.accessError?.(served?.right) ?? jobCallOf(context)?.accessError?.();
   return error === undefined ? undefined : asRejection(error);
 }
@@ -19,9 +20,22 @@ export function throwIfRevoked(context: CallContext): void {
   if (error !== undefined) throw error;
 }
 
+/** Whether a batch was rejected before its handler because of a revocation. Its other calls can form a new batch. */
+export function isRevocationOfBatch(error: unknown): boolean {
+  return ofBatches.has(error as object);
+}
+
+function revocationOfBatch(calls: readonly CallContext[]): RpcError | undefined {
+  const error = calls.map(revocationOf).find((each) => each !== undefined);
+  if (error !== undefined) ofBatches.add(error);
+  return error;
+}
+
+const ofBatches = new WeakSet<object>();
+
 /** The fields of a `ServerCall` that are needed here. They survive when an interceptor copies the context or replaces its `peer`. */
 interface AdmittedCall {
-  /** In the context of a batch, this is a list instead. */
-  readonly calls: { accessError?(permission: string | undefined): RpcError | undefined };
+  /** The connection, or the members in the context of a batch. */
+  readonly calls: { accessError?(permission: string | undefined): RpcError | undefined } | CallContext[];
   readonly served: { readonly right: string | undefined };
 }

@@ -13,8 +13,9 @@ import {
   unary,
 } from '../../../src/index.js';
 import { jobs } from '../../../src/jobs/index.js';
+import { revocationOf, throwIfRevoked } from '../../../src/rpc/index.js';
 import { testIdentity } from '../../../src/testing/index.js';
-import { jobCluster } from '../jobs/job-cluster.js';
+import { jobCluster, Work } from '../jobs/job-cluster.js';
 import { LoadedCluster } from '../overload/loaded-cluster.js';
 import { directorOf } from './simulated-cluster.js';
 
@@ -196,6 +197,38 @@ describe('a revocation', () => {
     await loaded.finish();
     expect(loaded.started).to.have.length.within(1, 20);
     expect(calls.filter(({ error }) => error?.reason === 'FORBIDDEN')).to.have.lengthOf(100 - loaded.started.length);
+  });
+
+  it('runs the rest of a batch that waits in a pool', async () => {
+    const sim = await start();
+    const Pooled = defineService('pooled', { batch: batched<string, string>({ sizeMax: 2, waitMs: 100 }) });
+    const runner = deferred<void>();
+    const batch = async (inputs: string[], context: object): Promise<string[]> => {
+      // As a pool does when one of its threads becomes free.
+      await runner.promise;
+      throwIfRevoked(context as CallContext);
+      sim.served.push(inputs.join());
+      return inputs;
+    };
+    sim.start(1, [implement(Pooled, { batch })]);
+    await sim.advance(1_000);
+    const [revoked, other] = [sim.client.service(Pooled), sim.operator.service(Pooled)];
+    const calls = Promise.all([errorOf(revoked.batch('revoked')), other.batch('other')]);
+    await sim.advance(500);
+    await sim.run(sim.operator.admin.setAccess('client:c1', []));
+    await sim.advance(500);
+    runner.resolve();
+    expect((await sim.run(calls))[0]).to.include({ reason: 'FORBIDDEN', maybeExecuted: false });
+    await sim.run(Promise.all([other.batch('a'), other.batch('b')]));
+    expect(sim.served.join()).to.equal('other,a,b');
+  });
+
+  it('is not assumed for a client that has only disconnected', async () => {
+    const { client, runs, run, advance } = await start();
+    await run(client.service(Work).once({}));
+    await run(client.close());
+    await advance(500);
+    expect(revocationOf(runs[0]!.context)).to.equal(undefined);
   });
 
   const revocations = {
