@@ -70,6 +70,12 @@ export const LIMITS = {
   amplificationFactor: 3,
   /** Time before an unfinished handshake can be evicted by a new one, unless the node is overloaded. */
   handshakeGraceMs: 250,
+  /** Bytes that a peer may always send during a QUIC handshake, besides application data. */
+  handshakeAllowanceBytes: 8 * KiB,
+  /** Bytes beyond their allowances that the QUIC handshakes of a port share. Beyond this, the largest is closed. */
+  handshakesSharedBytesMax: 1 * MiB,
+  /** Bytes that a peer may send during one QUIC handshake. The largest certificate chain that TLS accepts fits. */
+  handshakeBytesMax: 128 * KiB,
   /** Default UDP payload size. It fits an Ethernet frame with tunnel headers. */
   datagramBytesWan: 1_350,
   /** UDP payload size on IPv4 loopback. */

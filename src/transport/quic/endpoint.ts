@@ -3,6 +3,7 @@ import {
   connectionLimitMessage,
   isError,
   isPrivateAddress,
+  LIMITS,
   messageOf,
   type NodeRole,
   type PeerIdentity,
@@ -11,6 +12,7 @@ import {
   sameAddress,
   serverNameOf,
 } from '../../base/index.js';
+import { BufferBudget } from '../buffer-budget.js';
 import type { CloseReason, Connection, ConnectionHandler } from '../connection.js';
 import {
   type ConnectTarget,
@@ -108,6 +110,8 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
   readonly peerCosts: PeerCosts;
   /** @internal */
   readonly followUps: FollowUpContext | undefined;
+  /** @internal */
+  readonly handshakeBuffers = new BufferBudget(LIMITS.handshakesSharedBytesMax);
   private readonly isBulk: boolean;
   /** @deprecated Internal. @hidden */
   readonly certificates = new PeerCertificates();

@@ -1,6 +1,6 @@
 import { isMainThread } from 'node:worker_threads';
 import type { Connection, Quiche } from '@matrixai/quic/native/index.js';
-import { messageOf } from '../../base/index.js';
+import { LIMITS, messageOf } from '../../base/index.js';
 import type {
   Engine,
   NativeConfig,
@@ -88,6 +88,7 @@ class MatrixaiConnection implements NativeConnection {
   readonly mayHaveStops = true;
   wasFin = false;
   private readonly quic: Connection;
+  private receivedBytes = 0;
 
   constructor(quic: Connection, hasPacer: boolean) {
     this.backdatesPackets = hasPacer;
@@ -95,6 +96,7 @@ class MatrixaiConnection implements NativeConnection {
   }
 
   recv(datagram: Buffer): number {
+    this.receivedBytes += datagram.length;
     this.quic.recv(datagram, PATH);
     return datagram.length;
   }
@@ -112,8 +114,15 @@ class MatrixaiConnection implements NativeConnection {
     this.quic.close(true, code, reason);
   }
 
+  /**
+   * Only a full garbage collection frees the connection, and the binding does not report its size to V8. Failed
+   * handshakes, which anyone can cause, would pile up to hundreds of megabytes between two collections. So each gets a
+   * buffer of the size that it may have. V8 counts that buffer, and nothing writes to its pages.
+   */
   free(): void {
-    // The garbage collector frees it.
+    if (this.quic.isEstablished()) return;
+    const bytes = Math.min(this.receivedBytes, LIMITS.handshakeBytesMax) * MEMORY_PER_HANDSHAKE_BYTE;
+    Object.assign(this.quic, { ballast: Buffer.allocUnsafeSlow(bytes) });
   }
 
   streamRecv(id: number, out: Buffer): number {
@@ -308,5 +317,7 @@ const GLIBC_MIN = '2.34';
 const PATH = { from: { host: '127.0.0.1', port: 2 }, to: { host: '127.0.0.1', port: 1 } };
 const CONGESTION_CONTROL = { reno: 0, cubic: 1, bbr: 2 } as const;
 const UDP_PAYLOAD_BYTES_MAX = 65_527;
+/** Measured with CRYPTO frames of one byte each. */
+const MEMORY_PER_HANDSHAKE_BYTE = 35;
 const QUIC_VERSION = 1;
 const NOTHING = Buffer.alloc(0);

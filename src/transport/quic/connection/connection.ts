@@ -37,6 +37,7 @@ import * as reasons from './close-reason.js';
 import { DatagramSender, type PacketSource, type SenderContext, type SendOutcome } from './datagram-sender.js';
 import { type FollowUpContext, FollowUps } from './follow-ups.js';
 import { type HandshakeContext, QuicHandshake } from './handshake.js';
+import { HandshakeData } from './handshake-data.js';
 import { PacerPadding } from './pacer-padding.js';
 import { type PathContext, QuicPath } from './path.js';
 import { ConnectionMaintenance, ConnectionTimer } from './timers.js';
@@ -66,6 +67,7 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
   scheduled = false;
   private readonly endpoint: QuicConnectionHost;
   private readonly handshake: QuicHandshake;
+  private readonly handshakeData: HandshakeData;
   private readonly streams: QuicStreamSet;
   private readonly sender: DatagramSender;
   private readonly timer: ConnectionTimer;
@@ -103,6 +105,7 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
     this.queue = endpoint.inbox.unauthenticated;
     this.buffers = endpoint.buffers.open(this);
     this.handshake = new QuicHandshake(endpoint, target);
+    this.handshakeData = new HandshakeData(endpoint.handshakeBuffers, (reason) => this.refuseHandshake(reason));
     this.streams = new QuicStreamSet(this, endpoint);
     this.sender = new DatagramSender(this, endpoint);
     this.timer = new ConnectionTimer(endpoint.clock, this.onTimer);
@@ -300,7 +303,7 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
       if (from !== undefined) {
         if (!this.path.receiveFrom(native, datagrams, from)) return 0;
       } else if ((datagrams[0] as number) < LONG_HEADER) bytes = native.recv(datagrams, segmentBytes);
-      else receiveEachPacket(native, datagrams);
+      else this.receiveEachPacket(native, datagrams);
     } catch (error) {
       // quiche records every protocol error by the peer, so any other error is an engine failure.
       if (this.state !== 'closed' && native.localError() === null && !native.isDraining()) throw error;
@@ -315,6 +318,23 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
       this.ackDelay.onDatagram(size, this.confirmed && this.usable);
     }
     return bytes;
+  }
+
+  /**
+   * quiche drops the rest of a datagram after a packet whose keys it has discarded, contrary to RFC 9000, section 12.2.
+   * A retransmitted Handshake packet would then take the data behind it along, so each packet is passed separately.
+   * It takes one datagram: only datagrams with a short header arrive in batches.
+   */
+  private receiveEachPacket(native: NativeConnection, datagram: Buffer): void {
+    let rest = datagram;
+    for (let packets = 1; rest.length > 0; packets += 1) {
+      const bytes = packets < PACKET_TYPES ? firstPacketBytes(rest) : rest.length;
+      const packet = rest.subarray(0, bytes);
+      if (!this.confirmed && this.state !== 'closed') this.handshakeData.count(packet);
+      // After a close, quiche ignores it.
+      native.recv(packet);
+      rest = rest.subarray(bytes);
+    }
   }
 
   /** Like {@link receive}, for fragments of long packets. */
@@ -511,6 +531,7 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
   private advanceHandshake(native: NativeConnection): void {
     if (native.isEstablished()) {
       this.isConfirmed = true;
+      this.handshakeData.release();
       this.sender.unlimit();
       this.streams.hasStopNotices = supportsNotices(native);
     } else if (this.initiator || !native.isInEarlyData()) return;
@@ -650,6 +671,12 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
     this.closeWith(reason);
   }
 
+  private refuseHandshake(reason: CloseReason): void {
+    const cause = `${formatAddress(this.remote)}: ${reason.message}`;
+    this.endpoint.limitLog.warn('a handshake was closed because it is too large', undefined, cause);
+    this.closeWith(reason);
+  }
+
   /** Closes the connection from this side. The peer receives pending writes first, then the reason. */
   closeWith(reason: CloseReason): void {
     if (this.state === 'closed') return;
@@ -675,6 +702,7 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
     else if (native !== undefined && this.confirmed) this.guarded(() => this.handshake.saveFirstSession(native));
     this.streams.close();
     this.buffers.close();
+    this.handshakeData.release();
     if (this.wasOpen) endpoint.counters.connectionsClosed += 1;
     else endpoint.counters.handshakesFailed += 1;
     endpoint.ended(this);
@@ -710,6 +738,8 @@ export interface QuicConnectionHost extends QuicStreamContext, SenderContext, Ha
   /** Present on a director. @internal */
   readonly followUps: FollowUpContext | undefined;
   readonly buffers: BufferBudget;
+  /** Separate from `buffers`, so that handshakes cannot evict the connections of known peers. @internal */
+  readonly handshakeBuffers: BufferBudget;
   readonly inbox: Pick<DatagramInbox<QuicConnection>, 'unauthenticated' | 'queueOf'>;
   readonly lateAcks: DelayedAcks;
   /** @internal */
@@ -730,20 +760,6 @@ export interface QuicConnectionHost extends QuicStreamContext, SenderContext, Ha
   ended(connection: QuicConnection): void;
   /** Later datagrams for the connection are dropped. */
   forget(connection: QuicConnection): void;
-}
-
-/**
- * quiche drops the rest of a datagram after a packet whose keys it has discarded, contrary to RFC 9000, section 12.2.
- * A retransmitted Handshake packet would then take the data behind it along, so each packet is passed separately.
- * It takes one datagram: only datagrams with a short header arrive in batches.
- */
-function receiveEachPacket(native: NativeConnection, datagram: Buffer): void {
-  let rest = datagram;
-  for (let packets = 1; rest.length > 0; packets += 1) {
-    const bytes = packets < PACKET_TYPES ? firstPacketBytes(rest) : rest.length;
-    native.recv(rest.subarray(0, bytes));
-    rest = rest.subarray(bytes);
-  }
 }
 
 /** Initial, 0-RTT, Handshake and 1-RTT. This limits the native calls that one datagram can cause. */

@@ -67,6 +67,13 @@ export function firstPacketBytes(datagram: Buffer): number {
   return end < 0 ? datagram.length : end;
 }
 
+/** Whether the bytes are a well-formed 0-RTT packet, with no other packet behind it. */
+export function isOneZeroRttPacket(bytes: Buffer): boolean {
+  const header = parseLongHeader(bytes);
+  if (header?.type !== 'zeroRtt') return false;
+  return packetEnd(bytes, header.scid.byteOffset - bytes.byteOffset + header.scid.length) === bytes.length;
+}
+
 /**
  * The end of the packet whose length field is at `at`, or -1 if the packet does not fit the datagram. This filters out
  * most random datagrams.

@@ -19,7 +19,8 @@ const CRYPTO_BUFFER_EXCEEDED = 13;
  *
  * - CVE-2024-1410 (retired connection ids are kept in an unbounded list, which is searched): below.
  * - CVE-2023-6193 (path challenges are queued without limit): below.
- * - CVE-2024-1765 (CRYPTO frames are kept without limit): below.
+ * - CVE-2024-1765 (CRYPTO frames are kept without limit): below, and during the handshake in `handshake-data.test.ts`.
+ * - CVE-2026-12707 (address changes are queued without limit): quiche is given the same addresses for every datagram.
  * - CVE-2025-7054 (infinite loop after connection ids are retired): version 0.18 needs a connection with several
  *   paths for it, and Flotilla's have one. `test/process/attack/datagram-attacks.ts` tries it against a separate
  *   process, which it would hang. The watchdog covers other hangs; see `test/unit/system/hang-detector.test.ts`.

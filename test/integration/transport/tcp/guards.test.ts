@@ -88,6 +88,19 @@ describe('a TCP endpoint', () => {
     await expectServing(server);
   });
 
+  it('rejects a handshake message of 256 KiB at its header, from a client and from a server', async () => {
+    const node = await tcpEndpoint('worker', 'w1');
+    listenEcho(node);
+    const hello = (type: number): Buffer => Buffer.of(22, 3, 3, 0, 4, type, 4, 0, 0);
+    const socket = closedLater(net.connect(node.address));
+    socket.write(hello(1));
+    const [record] = await once(socket, 'data');
+    expect(record[0], 'the record type of an alert').to.equal(21);
+    await until('the failure to be counted', () => node.counters.handshakesFailed === 1);
+    const address = await tcpServer((own) => own.write(hello(2)));
+    expect((await connect(node, node, { address }).end()).message).to.match(/excessive.message.size/i);
+  });
+
   it('names the cause when the server is not a node', async () => {
     const client = await tcpEndpoint('client', 'c1');
     const { cert, key } = await pemFor('worker', 'w1');
