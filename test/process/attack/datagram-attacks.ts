@@ -4,9 +4,16 @@ import dgram from 'node:dgram';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Prng, type SocketAddress } from '../../../src/base/index.js';
-import { FrameForger, newConnectionId, newConnectionIds } from '../../integration/transport/quic/forged-frames.js';
+import { parseLongHeader } from '../../../src/transport/quic/socket/long-header.js';
+import {
+  FrameForger,
+  InitialForger,
+  newConnectionId,
+  newConnectionIds,
+  tinyCryptoFrames,
+} from '../../integration/transport/quic/forged-frames.js';
 import { RawClient } from '../../integration/transport/quic/raw-peer.js';
-import { type Attack, holdsWithin, pause } from './attack.js';
+import { type Attack, holdsWithin, PATIENT_MS, pause } from './attack.js';
 import type { Target } from './target.js';
 
 /** Datagrams of random bytes, two thirds of which begin like QUIC packets. */
@@ -90,6 +97,41 @@ export const silentStrangers: Attack = {
     return outcomes.every((code) => code === 0) ? this.expected : `exit codes of newcomers: ${outcomes.join(', ')}`;
   },
 };
+
+export const endlessHandshakes: Attack = {
+  name: 'handshake data without a certificate (CVE-2024-1765)',
+  expected: 'the handshakes are closed',
+  isUnauthenticated: true,
+  dependsOnEngine: true,
+  async run(target) {
+    const { ca } = await target.certificate('client', 'stranger');
+    const { address, process } = target.node('w1');
+    const payloads = Array.from({ length: 120 }, (_, i) => tinyCryptoFrames(150 * i, 150));
+    for (let connection = 0; connection < 60; connection += 1) {
+      const stranger = await RawClient.open(address, { ca });
+      const forger = new InitialForger(await sendHello(stranger, address), 'client');
+      for (const [i, frames] of payloads.entries()) {
+        await stranger.peer.send(forger.packet(frames), address);
+        if (i % 4 === 3) await pause(2);
+      }
+      stranger.close();
+    }
+    const isLogged = await holdsWithin(PATIENT_MS, () => process.stderr.includes('a handshake was closed'));
+    return isLogged ? this.expected : 'the worker keeps the data';
+  },
+};
+
+/** Sends a client's first datagram, and answers a Retry. Returns the datagram that has started the handshake. */
+async function sendHello(client: RawClient, address: SocketAddress): Promise<Buffer> {
+  const { peer, native } = client;
+  const hello = client.datagrams()[0] as Buffer;
+  await peer.send(hello, address);
+  await holdsWithin(500, () => peer.received.length > 0);
+  const [answer] = peer.received.splice(0);
+  if (answer === undefined || parseLongHeader(answer)?.type !== 'retry') return hello;
+  native.recv(answer, { from: address, to: peer.address });
+  return await sendHello(client, address);
+}
 
 /** Connects to `w1`, and lets `attack` send frames that quiche would never send, each time in one datagram. */
 async function withForger<Result>(

@@ -4,7 +4,7 @@ import { formatAddress } from '../../../src/base/index.js';
 import { nextMessage } from '../../support/processes.js';
 import { type Attack, PATIENT_MS, pause } from './attack.js';
 import { compressedRequests, halfMessages, openedCalls, unreadReplies } from './call-attacks.js';
-import { connectionIds, garbageFlood, retiringIds, silentStrangers } from './datagram-attacks.js';
+import { connectionIds, endlessHandshakes, garbageFlood, retiringIds, silentStrangers } from './datagram-attacks.js';
 import {
   emptyOperations,
   etcdReads,
@@ -67,6 +67,7 @@ export const ATTACKS: readonly Attack[] = [
   sharedWatches,
   garbageFlood,
   silentStrangers,
+  endlessHandshakes,
   hostileFragments,
   forgedDeath,
   forgedTicket,
