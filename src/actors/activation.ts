@@ -1,11 +1,4 @@
-import {
-  asOperationError,
-  clusterError,
-  deferred,
-  FlotillaError,
-  isPermanentRejection,
-  RpcError,
-} from '../base/index.js';
+import { adoptError, clusterError, deferred, FlotillaError, isPermanentRejection, RpcError } from '../base/index.js';
 import type { ChainedContext } from '../client/index.js';
 import { asRejection, type CallContext, isThenable } from '../rpc/index.js';
 import type { WorkerHost } from '../worker/index.js';
@@ -364,7 +357,7 @@ export class Activation {
       if (!(await store.save(this.key, next.stored, token)))
         this.shard.drop('the store has rejected its fencing token');
     } catch (err) {
-      if (err instanceof RpcError && !err.maybeExecuted) throw asOperationError(err);
+      if (err instanceof RpcError && !err.maybeExecuted) throw adoptError(err);
       host.worker.logger.warn({ actor: this.title, err }, 'the outcome of a save is unknown');
       this.deactivate('the outcome of its save is unknown');
       this.shard.taint();

@@ -39,6 +39,7 @@ export { CONSENSUS_REASONS } from './errors/consensus-reasons.js';
 export { deniedIn } from './errors/denial.js';
 export { REASONS, type Reason, RPC_REASONS, type RpcReason, type SetupReason } from './errors/error-table.js';
 export {
+  adoptError,
   asOperationError,
   atCaller,
   clusterError,
@@ -49,18 +50,22 @@ export {
   isOperationError,
   isPermanentRejection,
   isPublicReason,
+  isSchemaMismatch,
   messageOf,
   operationError,
   operationErrorFrom,
   originOf,
   originOfThrown,
+  originOfUnmarked,
   RpcError,
   type RpcErrorOptions,
   rejectAtCaller,
   rowOf,
+  schemaMismatch,
   setOrigin,
   unsupportedFormat,
   withOrigin,
+  withoutInternalDetails,
 } from './errors/errors.js';
 export { RPC_CODES, type RpcCode } from './errors/reason-row.js';
 export { SETUP_REASONS } from './errors/setup-reasons.js';

@@ -6,6 +6,8 @@ import {
   asOperationError,
   type FailedAttempt,
   isPublicReason,
+  operationErrorFrom,
+  originOf,
   originOfThrown,
   RpcError,
   rowOf,
@@ -221,7 +223,9 @@ export class Attempts {
     }
     const names = this.failedAttempts.map(({ node, reason }) => (node === undefined ? reason : `${reason} at ${node}`));
     if (this.failures > names.length) names.splice(-1, 0, '...');
-    const list = isPublicReason(error.reason) ? '' : ` (${this.failures} attempts: ${names.join(', ')})`;
+    const origin = originOf(error);
+    const mayBeShown = isPublicReason(error.reason) || origin === 'handler' || origin === 'reworded';
+    const list = mayBeShown ? '' : ` (${this.failures} attempts: ${names.join(', ')})`;
     const executed = this.maybeExecuted ? { maybeExecuted: true } : {};
     return error.copy({ ...executed, attempts: [...this.failedAttempts] }, error.message + list);
   }
@@ -272,7 +276,7 @@ export async function retryTransient<T>(
     try {
       return await attempt(deadlineMs - clock.nowMs());
     } catch (thrown) {
-      const error = RpcError.from(thrown);
+      const error = operationErrorFrom(thrown);
       const pauseMs = attempts.retryDelayMs(error, true, clock.nowMs());
       if (pauseMs === undefined) throw error;
       await pause(clock, pauseMs);

@@ -8,6 +8,7 @@ import {
   REASONS,
   type RetryPolicy,
   RpcError,
+  setOrigin,
   waitAtMost,
 } from '../base/index.js';
 import type { RegistryWatcher } from '../registry/index.js';
@@ -76,7 +77,8 @@ export class CurrentDirector implements DirectorCaller {
     } while (signal?.aborted !== true && clock.nowMs() - this.leaderHeardMs < timeoutMs);
     void acquired.then(() => this.slots.release(name));
     const message = 'the call was still waiting for the leader to answer earlier ones';
-    throw signal?.aborted === true ? abortError(signal, false).copy({}, message) : RpcError.of('NO_LEADER', message);
+    if (signal?.aborted === true) throw setOrigin(abortError(signal, false).copy({}, message), 'cluster');
+    throw RpcError.of('NO_LEADER', message);
   }
 
   /** The stream may be retried as long as no reply has been delivered. */

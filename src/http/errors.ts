@@ -7,6 +7,7 @@ import {
   RpcError,
   type RpcReason,
   rowOf,
+  withoutInternalDetails,
 } from '../base/index.js';
 import { isShed } from '../rpc/index.js';
 import type { ErrorJson } from './browser/gateway-error.js';
@@ -38,7 +39,7 @@ export function publicError(thrown: unknown, method: string | undefined): RpcErr
   if (thrown instanceof Rejection) return thrown;
   if (!(thrown instanceof RpcError) || isWrapped(thrown)) return new RpcError('INTERNAL', 'the gateway failed');
   if (isInternalError(thrown)) return thrown.copy({ details: undefined }, 'the service could not complete the call');
-  if (isPublicReason(thrown.reason)) return thrown;
+  if (isPublicReason(thrown.reason)) return withoutInternalDetails(thrown);
   const { reason, maybeExecuted, details, retryAfterMs = 0 } = thrown;
   // 429 would tell the user that their own requests are too many.
   if (isShed(thrown)) {

@@ -75,7 +75,7 @@ export class RpcError extends Error {
 
   /**
    * Returns a new error with the same fields, except those in `changes`. A copy of a nested call's error still describes that
-   * call, unless `changes` has `maybeExecuted: false`.
+   * call, unless `changes` has `maybeExecuted: false`. A gateway shows a new `message`, unless it quotes one that is hidden.
    */
   copy(changes: RpcErrorOptions = {}, message = this.message): RpcError {
     const { reason, details, retryable, maybeExecuted, retryAfterMs, cause, attempts } = this;
@@ -89,11 +89,8 @@ export class RpcError extends Error {
       ...(retryAfterMs === undefined ? {} : { retryAfterMs }),
       ...changes,
     });
-    if (!isOperationError(this)) return setOrigin(copy, originOf(this));
-    if (changes.maybeExecuted !== false) return asOperationError(setOrigin(copy, originOf(this)));
-    // The copy is no longer the error of an operation, but it still has the text of one.
-    const origin = originOfThrown(this);
-    return setOrigin(copy, origin === 'exception' ? 'cluster' : origin);
+    if (isOperationError(this) && changes.maybeExecuted !== false) asOperationError(copy);
+    return setOrigin(copy, originOfCopy(this, copy));
   }
 
   /** Converts any thrown value to an `RpcError`. An `RpcError` is returned unchanged. */
@@ -113,7 +110,7 @@ export class RpcError extends Error {
 /**
  * Marks an `RpcError` as the failure of an operation that application code has requested, such as a call, a write or a save. Its
  * `maybeExecuted` describes only that operation, so a handler that passes it on does not reject its own call. Other values are
- * returned unchanged.
+ * returned unchanged. The error itself is changed, so use {@link adoptError} if the application may have created it.
  */
 export function asOperationError<Thrown>(error: Thrown): Thrown | RpcError {
   if (!(error instanceof RpcError) || isOperationError(error)) return error;
@@ -129,9 +126,23 @@ export function operationError(
   return asOperationError(RpcError.of(reason, message, options));
 }
 
-/** Like `RpcError.from`, with the mark of {@link asOperationError}. */
+/** Like `RpcError.from`, but an error that it creates has the mark of {@link asOperationError}, and so is not taken for deliberate. */
 export function operationErrorFrom(thrown: unknown): RpcError {
-  return asOperationError(RpcError.from(thrown));
+  return thrown instanceof RpcError ? thrown : asOperationError(RpcError.from(thrown));
+}
+
+/**
+ * Returns the error of an operation in which application code has thrown, such as the source of an upload. The application may
+ * throw the same object again elsewhere, so the mark goes on a clone with the same class and properties.
+ */
+export function adoptError(thrown: unknown): RpcError {
+  const error = operationErrorFrom(thrown);
+  if (isOperationError(error)) return error;
+  const clone: RpcError = Object.setPrototypeOf(
+    Object.assign(error.copy(), error, { stack: error.stack }),
+    Object.getPrototypeOf(error),
+  );
+  return asOperationError(setOrigin(clone, originOfThrown(error)));
 }
 
 export function isOperationError(error: Error): boolean {
@@ -146,11 +157,12 @@ const OPERATION = Symbol.for('flotilla-rpc.operation');
  * handler passes an error on.
  *
  * - `handler`: application code wrote them for its callers
+ * - `reworded`: application code wrote the message, but the details are still those of an internal error
  * - `schema`: they describe a message of the call itself, so they are meant only for its direct caller
  * - `cluster`: Flotilla wrote them, and they may name nodes or quote the messages of nested calls
  * - `exception`: `RpcError.from` took them from another error, so they may contain anything
  */
-export type ErrorOrigin = 'handler' | 'schema' | 'cluster' | 'exception';
+export type ErrorOrigin = 'handler' | 'reworded' | 'schema' | 'cluster' | 'exception';
 
 /** `undefined` if the reason is all that is known. */
 export function originOf(error: Error): ErrorOrigin | undefined {
@@ -172,6 +184,39 @@ export function originOfThrown(thrown: RpcError): ErrorOrigin | undefined {
   if (origin !== undefined || thrown.reason === 'APPLICATION') return origin;
   // The other reasons describe the cluster, and also reach a handler outside any operation, as through its signal.
   return isOwn && (thrown.reason === 'INPUT_INVALID' || thrown.reason === 'UNAUTHENTICATED') ? 'handler' : 'cluster';
+}
+
+/** The parts of an internal error stay internal until a copy replaces them. */
+function originOfCopy(original: RpcError, copy: RpcError): ErrorOrigin | undefined {
+  const origin = originOfThrown(original);
+  const isInternal = origin === 'cluster' || origin === 'exception';
+  if (origin === 'reworded' || (isInternal && !copy.message.includes(original.message))) {
+    return copy.details !== undefined && copy.details === original.details ? 'reworded' : 'handler';
+  }
+  if (isOperationError(copy) === isOperationError(original)) return originOf(original);
+  // The copy is no longer the error of an operation, but it still has the text of one.
+  return isInternal ? 'cluster' : origin;
+}
+
+/** Infers the origin of an error from a source that records none: a stored job, or a node before 0.6.0. */
+export function originOfUnmarked(error: Pick<RpcError, 'reason' | 'message'>): ErrorOrigin | undefined {
+  if (error.reason !== 'INPUT_INVALID') return undefined;
+  return isSchemaMismatch(error) ? 'schema' : 'handler';
+}
+
+/** Begins the message of a schema's error. All releases use these words, and {@link isSchemaMismatch} depends on them. */
+export function schemaMismatch(which: 'input' | 'output'): string {
+  return `the ${which} does not match its schema`;
+}
+
+/** Whether a schema has rejected an input, at any depth of nested calls. The message may then quote that input. */
+export function isSchemaMismatch({ message }: Pick<RpcError, 'message'>): boolean {
+  return message.includes(schemaMismatch('input'));
+}
+
+/** Removes the details that a copy with a new message has inherited from an internal error. */
+export function withoutInternalDetails(error: RpcError): RpcError {
+  return isPublicReason(error.reason) && originOf(error) === 'reworded' ? error.copy({ details: undefined }) : error;
 }
 
 /** Returns the error with that origin. It is copied if necessary, because calls may share an error. */

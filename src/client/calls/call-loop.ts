@@ -1,4 +1,12 @@
-import { Attempts, certifies, deniedIn, FlotillaError, type RetryCost, RpcError } from '../../base/index.js';
+import {
+  Attempts,
+  certifies,
+  deniedIn,
+  FlotillaError,
+  operationErrorFrom,
+  type RetryCost,
+  RpcError,
+} from '../../base/index.js';
 import {
   type ClusterCallOptions,
   isExemptFromShedding,
@@ -135,7 +143,7 @@ export class CallLoop implements CallView {
     try {
       step = given ?? this.pick();
     } catch (error) {
-      this.handler.giveUp(error instanceof FlotillaError ? error : RpcError.from(error));
+      this.handler.giveUp(error instanceof FlotillaError ? error : operationErrorFrom(error));
       return;
     }
     if (step instanceof RemoteWorker) this.send(step);

@@ -1,4 +1,12 @@
-import { atCaller, eitherSignal, type FlotillaError, offAbort, onAbort, RpcError } from '../../base/index.js';
+import {
+  atCaller,
+  eitherSignal,
+  type FlotillaError,
+  offAbort,
+  onAbort,
+  operationErrorFrom,
+  type RpcError,
+} from '../../base/index.js';
 import {
   type ClientRequest,
   type ClusterCallOptions,
@@ -25,7 +33,7 @@ export async function streamReply(env: CallEnvironment, request: StreamRequest):
       stream.succeeded(worker);
       return value;
     } catch (error) {
-      stream.failed(worker, RpcError.from(error), false);
+      stream.failed(worker, operationErrorFrom(error), false);
     }
   }
 }
@@ -64,7 +72,7 @@ export async function* streamReplies(
       stream.succeeded(worker);
       return;
     } catch (error) {
-      failure = RpcError.from(error);
+      failure = operationErrorFrom(error);
     } finally {
       offAbort(signal, abandon);
       if (failure === undefined) abandon();

@@ -1,4 +1,4 @@
-import { type ErrorOrigin, isPublicReason, type RpcCode, type RpcReason } from '../../base/index.js';
+import { type ErrorOrigin, isPublicReason, originOfUnmarked, type RpcCode, type RpcReason } from '../../base/index.js';
 
 /** The states of a job. The last four are outcomes. The order is part of the stored format. */
 export const JOB_STATES = ['waiting', 'delayed', 'running', 'succeeded', 'failed', 'interrupted', 'cancelled'] as const;
@@ -78,8 +78,8 @@ export interface JobError {
 }
 
 /** The origin of an error that the leader has reported. */
-export function originOfStored({ reason, isInternal }: JobError): ErrorOrigin | undefined {
-  return isInternal === true || !isPublicReason(reason) ? 'cluster' : undefined;
+export function originOfStored(error: JobError): ErrorOrigin | undefined {
+  return error.isInternal === true || !isPublicReason(error.reason) ? 'cluster' : originOfUnmarked(error);
 }
 
 export const REJECTED_INPUT_MESSAGE =

@@ -1,12 +1,22 @@
 /** Describes the error of an attempt within the limits that the leader accepts. */
-import { isError, isInternalError, LIMITS, messageOf, RPC_CODES, RpcError } from '../../base/index.js';
+import {
+  isError,
+  isInternalError,
+  isSchemaMismatch,
+  LIMITS,
+  messageOf,
+  RPC_CODES,
+  RpcError,
+  withoutInternalDetails,
+} from '../../base/index.js';
 import { isHandlerFailure, type LocalCall } from '../../rpc/index.js';
 import { clip, type FailureReport, fromBytes, toBytes } from '../protocol/messages.js';
 import { REJECTED_INPUT_MESSAGE } from '../protocol/status.js';
 
 /** @param call `undefined` if the server has not admitted it */
 export function failureReport(token: string, error: RpcError, call: LocalCall | undefined): FailureReport {
-  const { code, reason, message, details, retryable, retryAfterMs = Number.NaN } = error;
+  // A stored error is either shown or hidden as a whole.
+  const { code, reason, message, details, retryable, retryAfterMs = Number.NaN } = withoutInternalDetails(error);
   const hasBegun = call?.hasBegun === true;
   const thrown = call?.thrown;
   const isException = reason === 'HANDLER_FAILED' && !(thrown instanceof RpcError);
@@ -31,7 +41,7 @@ export function failureReport(token: string, error: RpcError, call: LocalCall | 
 }
 
 function causeOf(thrown: unknown): string | undefined {
-  if (thrown instanceof RpcError && thrown.reason === 'INPUT_INVALID') return REJECTED_INPUT_MESSAGE;
+  if (thrown instanceof RpcError && isSchemaMismatch(thrown)) return REJECTED_INPUT_MESSAGE;
   try {
     return thrown === undefined ? undefined : clip(messageOf(thrown), LIMITS.jobErrorCharsMax);
   } catch {

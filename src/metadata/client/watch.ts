@@ -1,10 +1,10 @@
 import {
+  asOperationError,
   Backoff,
   brandClass,
   type Clock,
   interruptible,
   linkSignals,
-  operationErrorFrom,
   type Random,
   RpcError,
 } from '../../base/index.js';
@@ -189,7 +189,7 @@ export class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposa
         }
       } catch (thrown) {
         if (this.signal.aborted) return;
-        const error = operationErrorFrom(thrown);
+        const error = asOperationError(RpcError.from(thrown));
         if (error.reason === 'CLOSED') return;
         if (!error.retryable)
           throw withRequiredPermissions(error, () => [prefixPermission('watch', this.request.range)]);

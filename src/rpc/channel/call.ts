@@ -1,4 +1,13 @@
-import { type AbortSource, eitherSignal, LIMITS, offAbort, onAbort, RpcError, type Settle } from '../../base/index.js';
+import {
+  type AbortSource,
+  eitherSignal,
+  LIMITS,
+  offAbort,
+  onAbort,
+  operationErrorFrom,
+  type RpcError,
+  type Settle,
+} from '../../base/index.js';
 import type { TrafficClass } from '../../transport/index.js';
 import type { CallOptions } from '../caller.js';
 import { readPayload } from '../messages/payload.js';
@@ -80,7 +89,7 @@ export class ClientCall implements InFlightCall {
       }
       value = readPayload(flags, bytes, payloadStart, end, messageBytesMax);
     } catch (error) {
-      const cause = RpcError.from(error);
+      const cause = operationErrorFrom(error);
       // The handler has run. Only its answer cannot be read.
       this.fail(cause.copy({ details: undefined, maybeExecuted: true, retryable: false, cause }));
       return;

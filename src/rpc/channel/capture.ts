@@ -2,7 +2,7 @@
  * A call sends its input and options as they were when it was made, however long it waits and however often it is
  * retried. Every entry point captures them with the functions of this file.
  */
-import { asOperationError, isDate, isPromise, LIMITS, operationErrorFrom, typeOf } from '../../base/index.js';
+import { isDate, isPromise, LIMITS, operationErrorFrom, typeOf } from '../../base/index.js';
 import type { CallOptions } from '../caller.js';
 import {
   type ClientInterceptor,
@@ -15,7 +15,7 @@ import type { MethodKind } from '../service.js';
 import { isTypedArray, setOwn } from '../wire/marks.js';
 import { captureMessage } from '../wire/message.js';
 import { CALL_OPTIONS } from './call-options.js';
-import { failedStream, ownStream } from './owned-stream.js';
+import { errorForCaller, failedStream, ownStream } from './owned-stream.js';
 import type { CallerLifetime } from './retry-wait.js';
 
 /**
@@ -46,7 +46,7 @@ function withOperationErrors<Options extends CallOptions>(invoke: ClientInvoke<O
 }
 
 function throwOperationError(error: unknown): never {
-  throw asOperationError(error);
+  throw errorForCaller(error);
 }
 
 function withPreparedInput<Options extends CallOptions>(

@@ -6,6 +6,7 @@ import {
   deniedIn,
   formatAddress,
   LIMITS,
+  operationErrorFrom,
   READ_GRACE_MS,
   RPC_REASONS,
   RpcError,
@@ -174,7 +175,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     try {
       encoded = encodeMessage(input, 'input', this.dialect);
     } catch (error) {
-      settle.reject(RpcError.from(error));
+      settle.reject(operationErrorFrom(error));
       return undefined;
     }
     if (this.ack === undefined) {
@@ -215,7 +216,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     } catch (error) {
       abandonFrame(lane.out, mark);
       this.calls.remove(id);
-      settle.reject(RpcError.from(error));
+      settle.reject(operationErrorFrom(error));
       return;
     }
     call.queuedOn(lane, lane.out.length - mark);

@@ -1,5 +1,5 @@
 import { finished, Readable } from 'node:stream';
-import { asOperationError, operationError, RpcError } from '../../base/index.js';
+import { adoptError, asOperationError, operationError, originOf, type RpcError, setOrigin } from '../../base/index.js';
 import type { Messages } from '../caller.js';
 import { MessageQueue } from '../messages/queue.js';
 import { isIterator, isNodeStream, isOpenBeforeRead, isWebStream, MessageSource } from '../messages/source.js';
@@ -53,8 +53,7 @@ export class HeldInput {
    */
   hold(onError: ErrorListener): void {
     const { input } = this;
-    if (isNodeStream(input) && input.errored)
-      throw asOperationError(RpcError.from(input.errored).copy({ maybeExecuted: false }));
+    if (isNodeStream(input) && input.errored) throw unsentError(adoptError(input.errored));
     const isClosed = this.isDiscarded || MessageSource.readerOf(input)?.isTruncated === true;
     // An iterator can ignore `return`, and a socket is left open.
     if (isClosed && (isNodeStream(input) ? input.destroyed : isWebStream(input))) throw closedError();
@@ -160,3 +159,8 @@ function closedError(): RpcError {
 type ErrorListener = (error: unknown) => void;
 
 const heldInputs = new WeakMap<object, HeldInput>();
+
+/** The error of a call whose input had failed before the call began. */
+function unsentError(failure: RpcError): RpcError {
+  return asOperationError(setOrigin(failure.copy({ maybeExecuted: false }), originOf(failure)));
+}

@@ -1,7 +1,7 @@
 /** Ties a streaming call to both of its ends in the calling program: the input that it sends, and the reader of its replies. */
 import {
   type AbortSource,
-  asOperationError,
+  adoptError,
   eitherSignal,
   offAbort,
   onAbort,
@@ -55,6 +55,14 @@ export async function* failedStream(error: unknown): AsyncGenerator<never, void,
   throw operationErrorFrom(error);
 }
 
+/**
+ * Returns what a call throws, given an error that may be an interceptor's. Only an error with `maybeExecuted: false` could pass for
+ * a handler's rejection of its own call, so the others keep their identity.
+ */
+export function errorForCaller(thrown: unknown): unknown {
+  return thrown instanceof RpcError && !thrown.maybeExecuted ? adoptError(thrown) : thrown;
+}
+
 class StreamOwner {
   private readonly controller = new AbortController();
   private readonly caller: CallerLifetime;
@@ -103,7 +111,7 @@ class StreamOwner {
     const { inputError } = this;
     // In a pool, the error has come back as a copy.
     const isOfInput = inputError !== undefined && thrown instanceof RpcError && thrown.message === inputError.message;
-    return asOperationError(isOfInput ? thrown.copy({ cause: inputError.cause }) : thrown);
+    return errorForCaller(isOfInput ? thrown.copy({ cause: inputError.cause }) : thrown);
   }
 
   /** Idempotent. */
@@ -114,7 +122,7 @@ class StreamOwner {
   };
 
   private readonly onInputError = (error: unknown): void => {
-    this.inputError = operationErrorFrom(error);
+    this.inputError = adoptError(error);
     this.controller.abort(this.inputError);
   };
 }

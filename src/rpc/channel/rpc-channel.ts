@@ -1,4 +1,4 @@
-import { Listeners, operationErrorFrom, RpcError, rejectAtCaller, type Settle } from '../../base/index.js';
+import { Listeners, operationErrorFrom, type RpcError, rejectAtCaller, type Settle } from '../../base/index.js';
 import type { CloseReason } from '../../transport/index.js';
 import type { Caller, CallOptions, Messages, MethodRef } from '../caller.js';
 import { IdleWaiters } from '../idle-waiters.js';
@@ -221,7 +221,7 @@ export class CompleteRpcChannel implements Caller {
     try {
       checked = options === undefined ? undefined : CALL_OPTIONS.read(options);
     } catch (error) {
-      settle.reject(RpcError.from(error));
+      settle.reject(operationErrorFrom(error));
       return;
     }
     this.attempt(method, input, checked, this.admission.deadlineOf(checked), settle);
@@ -383,7 +383,7 @@ export class CompleteRpcChannel implements Caller {
     try {
       input = captureMessage(given);
     } catch (error) {
-      settle.reject(RpcError.from(error));
+      settle.reject(operationErrorFrom(error));
       return;
     }
     const proceed = () => this.startUnary(method, input, options, deadlineMs, settle);

@@ -1,6 +1,7 @@
 import {
   type AbortSource,
   abortError,
+  adoptError,
   asOperationError,
   CLOSE_CODES,
   eitherSignal,
@@ -141,7 +142,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
       // Closing an input that the server no longer reads can fail its pending read, and the reply is still to come.
       if (this.writer.isClosed) return;
       // The handler may have run, because it starts before the first message arrives.
-      this.end(RpcError.from(error).asMaybeExecuted());
+      this.end(adoptError(error).asMaybeExecuted());
     }
   }
 
@@ -151,7 +152,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
       if (this.writer.write(message)) this.endSide();
       else void this.writer.drained().then(() => this.writer.isClosed || this.sendOnly(message));
     } catch (error) {
-      const failure = RpcError.from(error);
+      const failure = adoptError(error);
       const { code, message: why, reason } = failure;
       const unsent = asOperationError(new RpcError(code, why, { reason, maybeExecuted: false, cause: error }));
       this.end(setOrigin(unsent, originOf(failure)));
@@ -252,7 +253,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
       }
     } catch (error) {
       // The handler has run. Only its answer cannot be read.
-      this.end(RpcError.from(error).asMaybeExecuted());
+      this.end(adoptError(error).asMaybeExecuted());
       return false;
     }
   }

@@ -1,4 +1,4 @@
-import { type Clock, LIMITS, RpcError, type Settle } from '../../base/index.js';
+import { type Clock, LIMITS, operationErrorFrom, RpcError, type Settle } from '../../base/index.js';
 import type { CallOptions, Messages, MethodRef } from '../caller.js';
 import { fairnessKeyOf } from '../fairness-key.js';
 import type { ClassLatency } from '../latency.js';
@@ -83,7 +83,7 @@ export class StreamCalls {
     const { method, input, options, deadlineMs, settle } = call;
     // A queued call may start long after it was admitted.
     const carrier = main.mayHaveExpired ? connections.forNewCall() : connections.bulkConnection(main);
-    const fail = (error: unknown) => settle.reject(RpcError.from(error));
+    const fail = (error: unknown) => settle.reject(operationErrorFrom(error));
     if (carrier === undefined || carrier.state === 'connecting' || carrier.state === 'early') {
       const proceed = () => this.startUnary(connections.current ?? main, call, wasQueued);
       const signal = watchSignals(options);
@@ -157,7 +157,7 @@ export class StreamCalls {
       .finally(record)
       .then(
         (value) => settle.resolve(value),
-        (error) => settle.reject(RpcError.from(error)),
+        (error) => settle.reject(operationErrorFrom(error)),
       );
   }
 
@@ -218,7 +218,7 @@ export class StreamCalls {
         try {
           resolve(new ClientStreamCall(carrier, method, options, deadlineMs, 'data'));
         } catch (error) {
-          reject(RpcError.from(error));
+          reject(operationErrorFrom(error));
         }
       };
       open();

@@ -8,6 +8,7 @@ import {
   REASONS,
   RpcError,
   type RpcReason,
+  setOrigin,
   withOrigin,
 } from '../../base/index.js';
 import { INTERNAL_PREFIX } from '../service.js';
@@ -37,7 +38,9 @@ export function handlerError(thrown: unknown, method: string, logger: Logger, pe
   if (isOfDirector(thrown)) return thrown.asMaybeExecuted();
   const origin = originOfThrown(thrown);
   // An operation has wrapped the exception, as an upload does with that of its source.
-  if (origin === 'exception') return thrown.copy({ maybeExecuted: true }, logException(thrown, method, logger, peer));
+  if (origin === 'exception') {
+    return setOrigin(thrown.copy({ maybeExecuted: true }, logException(thrown, method, logger, peer)), origin);
+  }
   const outer = withOuterReason(thrown);
   const error = isOperationError(outer) ? outer.asMaybeExecuted() : outer;
   return isPublicReason(error.reason) ? withOrigin(error, origin) : error;

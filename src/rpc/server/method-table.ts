@@ -1,4 +1,11 @@
-import { FlotillaError, isPromise, type LatencyHistogram, RpcError, setOrigin } from '../../base/index.js';
+import {
+  FlotillaError,
+  isPromise,
+  type LatencyHistogram,
+  RpcError,
+  schemaMismatch,
+  setOrigin,
+} from '../../base/index.js';
 import type { MethodRef } from '../caller.js';
 import { chainServer, type ServerInterceptor } from '../interceptor.js';
 import { HandlerTimer, MethodCalls, type MethodLatency } from '../latency.js';
@@ -207,7 +214,7 @@ function unwrapSchemaResult(result: SchemaResult, which: 'input' | 'output', num
   const problem = first === undefined ? '' : `${first.path === '' ? '' : `${first.path}: `}${first.message}`;
   const error = RpcError.of(
     which === 'input' ? 'INPUT_INVALID' : 'OUTPUT_INVALID',
-    `the ${which} does not match its schema: ${problem}${number === undefined ? '' : ` (in message ${number})`}`,
+    `${schemaMismatch(which)}: ${problem}${number === undefined ? '' : ` (in message ${number})`}`,
     { details: { issues } },
   );
   throw setOrigin(error, 'schema');

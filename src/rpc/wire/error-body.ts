@@ -9,6 +9,7 @@ import {
   isRecord,
   LIMITS,
   originOf,
+  originOfUnmarked,
   RPC_CODES,
   RPC_REASONS,
   RpcError,
@@ -63,7 +64,7 @@ export function readErrorBody(
         ? { retryAfterMs: Math.min(retryAfterMs, LIMITS.retryAfterMsMax) }
         : {}),
     });
-    return asOperationError(setOrigin(error, wireOrigin(origin)));
+    return asOperationError(setOrigin(error, wireOrigin(origin) ?? originOfUnmarked(error)));
   } catch {
     return new RpcError(code, 'the peer’s error message cannot be decoded', { reason: 'PEER_VIOLATION' });
   }
@@ -75,7 +76,8 @@ export function readErrorBody(
  */
 function encodeError(error: RpcError, dialect: Dialect, headers: Headers | undefined): EncodedMessage {
   const { message, details } = error;
-  const origin = wireOrigin(originOf(error));
+  // Without an origin, the server's own rejection of an input would pass for that of a handler before 0.6.0.
+  const origin = wireOrigin(originOf(error)) ?? (error.reason === 'INPUT_INVALID' ? 'schema' : undefined);
   const fields = {
     reason: error.reason,
     message:
@@ -101,7 +103,9 @@ function encodeError(error: RpcError, dialect: Dialect, headers: Headers | undef
 
 /** Only the node of an exception logs it, so for other nodes it is an error of the cluster, like one of an unknown origin. */
 function wireOrigin(origin: unknown): ErrorOrigin | undefined {
-  return origin === undefined || origin === 'handler' || origin === 'schema' ? origin : 'cluster';
+  return origin === undefined || origin === 'handler' || origin === 'reworded' || origin === 'schema'
+    ? origin
+    : 'cluster';
 }
 
 /** Invalid headers may be the cause of the error. */

@@ -96,6 +96,25 @@ export const ACCIDENTS: Record<string, readonly [outcome: string, fail: Failure]
     'failed_precondition APPLICATION',
     (client) => client.service(Careless).saveTwice({ key: SECRET, input: 1 }),
   ],
+  'a job with an invalid input': [
+    'invalid_argument INPUT_INVALID',
+    async (client) => (await jobs(client).service(Inner).unary(INVALID)).result(),
+  ],
+  'an unknown option': [
+    'invalid_argument INPUT_INVALID',
+    (client) =>
+      jobs(client)
+        .service(Inner)
+        .unary(1, { [SECRET]: 1 } as never),
+  ],
+  'a copy that quotes the message': [
+    'unavailable APPLICATION',
+    (client) =>
+      client
+        .service(Unserved)
+        .run(1)
+        .catch((error: RpcError) => raise(error.copy({}, `sorry: ${error.message}`))),
+  ],
   'a job': [
     'unavailable APPLICATION',
     async (client) => (await jobs(client).service(Failing).run('a call without a worker')).result(),
@@ -104,16 +123,34 @@ export const ACCIDENTS: Record<string, readonly [outcome: string, fail: Failure]
 
 export const SHOWN = { message: 'for the user', details: { item: 'sail' } };
 
+const SHARED = RpcError.of('INPUT_INVALID', SHOWN.message, SHOWN);
+
 export const DELIBERATE: Record<string, Failure> = {
   'an error': () => raise(new RpcError('NOT_FOUND', SHOWN.message, SHOWN)),
   'a rejection of the input': () => raise(RpcError.of('INPUT_INVALID', SHOWN.message, SHOWN)),
   'a rejection of the user': () => raise(RpcError.of('UNAUTHENTICATED', SHOWN.message, SHOWN)),
   'a converted exception': () => raise(RpcError.from(new Error(SHOWN.message)).copy(SHOWN)),
+  "a source's rejection": (client) => client.service(Inner).upload(failingWith(SHARED)),
+  "a source's converted exception": (client) =>
+    readAll(client.service(Inner).both(failingWith(RpcError.from(new Error(SHOWN.message)).copy(SHOWN)))),
+  "a child job's rejection": async (client) =>
+    (await jobs(client).service(Failing).run('a rejection of the input')).result(),
+  'a copy with a new text': (client) =>
+    client
+      .service(Unserved)
+      .run(1)
+      .catch((error: RpcError) => raise(error.copy({ details: SHOWN.details, retryable: false }, SHOWN.message))),
   'an abort reason of its own': (client) =>
     client.service(Inner).queued(1, { signal: AbortSignal.abort(new RpcError('ABORTED', SHOWN.message, SHOWN)) }),
 };
 
 export function run(name: string, { client }: Pick<CallContext, 'client'>): unknown {
+  if (name === 'reworded') {
+    return client
+      .service(Inner)
+      .unary(INVALID)
+      .catch((error: RpcError) => raise(error.copy({}, SHOWN.message)));
+  }
   return (ACCIDENTS[name]?.[1] ?? DELIBERATE[name])?.(client);
 }
 
@@ -126,6 +163,11 @@ async function readAll(messages: AsyncIterable<unknown>): Promise<void> {
 async function* crashing(): AsyncGenerator<number> {
   yield 1;
   crash();
+}
+
+async function* failingWith(error: RpcError): AsyncGenerator<number> {
+  yield 1;
+  throw error;
 }
 
 function crash(): never {

@@ -84,7 +84,7 @@ describe('the errors of handlers at the gateway', () => {
         expect(JSON.stringify(error), route).not.to.include(SECRET);
         expect(`${error.code} ${error.flotilla?.reason}`, route).to.equal(outcome);
         // The log of a job never quotes an input.
-        if (route === 'job' && outcome.endsWith('INPUT_INVALID')) continue;
+        if (route === 'job' && outcome.endsWith('INPUT_INVALID') && name !== 'an unknown option') continue;
         expect(inspect(logged), route).to.include(SECRET);
       }
     });
@@ -98,6 +98,14 @@ describe('the errors of handlers at the gateway', () => {
       }
     });
   }
+
+  it('shows the new message of a copy, but not the details that it has inherited', async () => {
+    for (const [route, errorOf] of Object.entries(routes)) {
+      const { message, flotilla } = await errorOf('reworded');
+      expect([message, flotilla?.details], route).to.deep.equal([SHOWN.message, undefined]);
+    }
+    expect(inspect(await failure(client.service(Outer).run('reworded')), { depth: 5 })).to.include(SECRET);
+  });
 
   it('hides the error of a call that authenticate makes', async () => {
     const authenticate = async (): Promise<string> => String(await client.service(Inner).unary(SECRET as never));

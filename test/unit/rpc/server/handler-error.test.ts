@@ -1,6 +1,17 @@
 import { expect } from 'chai';
-import { asOperationError, operationError, RpcError, silentLogger } from '../../../../src/base/index.js';
+import {
+  adoptError,
+  asOperationError,
+  isInternalError,
+  operationError,
+  operationErrorFrom,
+  RpcError,
+  silentLogger,
+} from '../../../../src/base/index.js';
+import { errorForCaller } from '../../../../src/rpc/channel/owned-stream.js';
 import { handlerError } from '../../../../src/rpc/server/handler-error.js';
+import { readErrorBody } from '../../../../src/rpc/wire/error-body.js';
+import { encodeMessage } from '../../../../src/rpc/wire/message.js';
 
 function told(thrown: unknown, method = 'demo.run'): RpcError {
   return handlerError(thrown, method, silentLogger);
@@ -42,6 +53,37 @@ describe('the error of a handler', () => {
   it('of an operation becomes the handler’s own rejection in a copy with maybeExecuted: false', () => {
     const thrown = operationError('INPUT_INVALID', 'no').copy({ maybeExecuted: false });
     expect(told(thrown)).to.equal(thrown);
+  });
+
+  it('is unchanged after the same object has failed an operation', () => {
+    for (const convert of [adoptError, errorForCaller, operationErrorFrom]) {
+      const shared = RpcError.of('INPUT_INVALID', 'no');
+      convert(shared);
+      expect(told(shared).maybeExecuted, convert.name).to.equal(false);
+      expect(isInternalError(told(shared)), convert.name).to.equal(false);
+    }
+  });
+
+  it('of a client interceptor keeps its class and text, but never makes the call safe to retry', () => {
+    class RowError extends RpcError {
+      readonly row = 3;
+    }
+    for (const reason of ['INPUT_INVALID', 'UNAUTHENTICATED', 'APPLICATION'] as const) {
+      const caught = errorForCaller(Object.freeze(new RowError('ABORTED', 'no', { reason })));
+      expect(caught, reason).to.be.instanceOf(RowError).and.include({ row: 3 });
+      expect(told(caught).maybeExecuted, reason).to.equal(true);
+      expect(isInternalError(told(caught)), reason).to.equal(false);
+    }
+  });
+
+  it('of a worker before 0.6.0 is internal if its schema has rejected the input, and not if its handler has', () => {
+    const isHidden = (message: string): boolean => {
+      const { bytes, start, end } = encodeMessage({ reason: 'INPUT_INVALID', message }, 'error');
+      const body = Buffer.concat([Buffer.of(0, 0, 3), bytes.subarray(start, end)]);
+      return isInternalError(told(readErrorBody(body, 0, body.length)));
+    };
+    expect(isHidden('row 3 is bad')).to.equal(false);
+    expect(isHidden('the input does not match its schema: received "secret"')).to.equal(true);
   });
 
   it('of a forwarded request is passed on by the framework’s own handlers', () => {
