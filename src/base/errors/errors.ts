@@ -110,7 +110,7 @@ export class RpcError extends Error {
 /**
  * Marks an `RpcError` as the failure of an operation that application code has requested, such as a call, a write or a save. Its
  * `maybeExecuted` describes only that operation, so a handler that passes it on does not reject its own call. Other values are
- * returned unchanged. The error itself is changed, so use {@link adoptError} if the application may have created it.
+ * returned unchanged. Use {@link adoptError} if the application may have created the error.
  */
 export function asOperationError<Thrown>(error: Thrown): Thrown | RpcError {
   if (!(error instanceof RpcError) || isOperationError(error)) return error;
@@ -132,17 +132,18 @@ export function operationErrorFrom(thrown: unknown): RpcError {
 }
 
 /**
- * Returns the error of an operation in which application code has thrown, such as the source of an upload. The application may
- * throw the same object again elsewhere, so the mark goes on a clone with the same class and properties.
+ * Returns the error of an operation in which application code has thrown, such as the source of an upload. A deliberate error
+ * stays one. It keeps its identity, or at least its class and properties if it is frozen.
  */
 export function adoptError(thrown: unknown): RpcError {
   const error = operationErrorFrom(thrown);
   if (isOperationError(error)) return error;
-  const clone: RpcError = Object.setPrototypeOf(
-    Object.assign(error.copy(), error, { stack: error.stack }),
-    Object.getPrototypeOf(error),
-  );
-  return asOperationError(setOrigin(clone, originOfThrown(error)));
+  return asOperationError(setOrigin(Object.isExtensible(error) ? error : cloneOf(error), originOfThrown(error)));
+}
+
+function cloneOf(error: RpcError): RpcError {
+  const clone = Object.assign(error.copy(), error, { stack: error.stack });
+  return Object.setPrototypeOf(clone, Object.getPrototypeOf(error));
 }
 
 export function isOperationError(error: Error): boolean {

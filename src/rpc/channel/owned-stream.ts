@@ -57,7 +57,7 @@ export async function* failedStream(error: unknown): AsyncGenerator<never, void,
 
 /**
  * Returns what a call throws, given an error that may be an interceptor's. Only an error with `maybeExecuted: false` could pass for
- * a handler's rejection of its own call, so the others keep their identity.
+ * a handler's rejection of its own call, so the others need no mark.
  */
 export function errorForCaller(thrown: unknown): unknown {
   return thrown instanceof RpcError && !thrown.maybeExecuted ? adoptError(thrown) : thrown;

@@ -55,11 +55,10 @@ describe('the error of a handler', () => {
     expect(told(thrown)).to.equal(thrown);
   });
 
-  it('is unchanged after the same object has failed an operation', () => {
+  it('keeps its identity and its public text when the same object fails an operation', () => {
     for (const convert of [adoptError, errorForCaller, operationErrorFrom]) {
       const shared = RpcError.of('INPUT_INVALID', 'no');
-      convert(shared);
-      expect(told(shared).maybeExecuted, convert.name).to.equal(false);
+      expect(convert(shared), convert.name).to.equal(shared);
       expect(isInternalError(told(shared)), convert.name).to.equal(false);
     }
   });
