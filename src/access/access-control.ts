@@ -40,6 +40,11 @@ export class AccessControl implements AccessPolicy {
     return peer.role === 'director' ? true : this.rules?.may(peer, permission);
   }
 
+  /** @internal */
+  isDenied(fingerprint: string): boolean {
+    return this.denied.includes(fingerprint);
+  }
+
   onForbidden(call: ForbiddenCall): void {
     this.noteDenied?.(call);
   }

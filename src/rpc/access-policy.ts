@@ -15,6 +15,8 @@ export interface AccessPolicy {
   readonly expired?: string | undefined;
   /** `undefined` while the rules are not known yet. */
   may(peer: PeerIdentity, permission: string): boolean | undefined;
+  /** Whether a certificate is on the cluster's deny list. @internal */
+  isDenied?(fingerprint: string): boolean;
   /** Calls `listener` after each change of `version`. Returns a function that removes it. */
   onChange?(listener: () => void): () => void;
   /** Called for each call that was answered with `FORBIDDEN`. It must not throw. */

@@ -75,7 +75,8 @@ export class RpcError extends Error {
 
   /**
    * Returns a new error with the same fields, except those in `changes`. A copy of a nested call's error still describes that
-   * call, unless `changes` has `maybeExecuted: false`. A gateway shows a new `message`, unless it quotes one that is hidden.
+   * call, unless `changes` has `maybeExecuted: false`. A gateway shows a new `message` and new details, unless the message only
+   * extends or truncates a hidden one.
    */
   copy(changes: RpcErrorOptions = {}, message = this.message): RpcError {
     const { reason, details, retryable, maybeExecuted, retryAfterMs, cause, attempts } = this;
@@ -191,7 +192,8 @@ export function originOfThrown(thrown: RpcError): ErrorOrigin | undefined {
 function originOfCopy(original: RpcError, copy: RpcError): ErrorOrigin | undefined {
   const origin = originOfThrown(original);
   const isInternal = origin === 'cluster' || origin === 'exception';
-  if (origin === 'reworded' || (isInternal && !copy.message.includes(original.message))) {
+  const isQuoted = copy.message.includes(original.message) || original.message.startsWith(copy.message);
+  if (origin === 'reworded' || (isInternal && !isQuoted)) {
     return copy.details !== undefined && copy.details === original.details ? 'reworded' : 'handler';
   }
   if (isOperationError(copy) === isOperationError(original)) return originOf(original);

@@ -1,4 +1,4 @@
-import { type NodeId, operationErrorFrom, RpcError } from '../../base/index.js';
+import { adoptError, type NodeId, RpcError } from '../../base/index.js';
 import {
   type CallerLifetime,
   type ClientInterceptor,
@@ -39,7 +39,7 @@ export async function broadcast(
         if (isMissing(worker) && !(await answersPing(env, worker, request.options))) return undefined;
         return { worker: id, ok: true, value: await invoke(shared) };
       } catch (error) {
-        return { worker: id, ok: false, error: operationErrorFrom(error) };
+        return { worker: id, ok: false, error: adoptError(error) };
       }
     }),
   );

@@ -1,4 +1,4 @@
-import { type AbortSource, Attempts, abortError, RpcError, type Wait } from '../../base/index.js';
+import { type AbortSource, Attempts, abortError, RpcError, setOrigin, type Wait } from '../../base/index.js';
 import { type CallOptions, isIdempotent, type MethodRef } from '../caller.js';
 import { watchSignals } from './call.js';
 import { type ClientConnection, targetName } from './connection.js';
@@ -132,7 +132,8 @@ export class CallAdmission {
       this.connections.delayedBy ??
       last?.message ??
       'no response yet; the peer may be slow or paused, the address wrong, or a firewall may block it';
-    return RpcError.of(reason, `no connection to ${targetName(this.options.target)}: ${why}`, { maybeExecuted: false });
+    const message = `no connection to ${targetName(this.options.target)}: ${why}`;
+    return setOrigin(RpcError.of(reason, message, { maybeExecuted: false }), 'cluster');
   }
 
   closedError(maybeExecuted = false): RpcError {

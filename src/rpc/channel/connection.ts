@@ -14,6 +14,7 @@ import {
   type Settle,
   type SocketAddress,
   STALL_MS,
+  setOrigin,
   showsConnectionLimit,
 } from '../../base/index.js';
 import type {
@@ -560,7 +561,11 @@ function lostCallError(reason: CloseReason, target: string, maybeExecuted: boole
 export function connectError(reason: CloseReason, target: string): RpcError {
   const known = Object.hasOwn(RPC_REASONS, reason.reason) ? (reason.reason as RpcReason) : 'CONNECT_FAILED';
   const row = known === 'UNAUTHENTICATED' ? known : 'CONNECT_FAILED';
-  return RpcError.of(row, `cannot connect to ${target}: ${reason.message}`, { maybeExecuted: false });
+  // Applications use the reason `UNAUTHENTICATED` too.
+  return setOrigin(
+    RpcError.of(row, `cannot connect to ${target}: ${reason.message}`, { maybeExecuted: false }),
+    'cluster',
+  );
 }
 
 const CLOSE_DESCRIPTIONS: Readonly<Record<CloseReason['by'], string>> = {

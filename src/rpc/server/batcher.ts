@@ -193,10 +193,8 @@ export class Batcher extends MethodCapacity {
       const outputs = this.handler(inputs, context);
       answer(members, await (abandoned === undefined ? outputs : Promise.race([outputs, abandoned])));
     } catch (error) {
-      for (const member of members) {
-        if (isRevocationOfBatch(error) && !member.context.signal.aborted) this.ready.add(member);
-        else member.result.reject(error);
-      }
+      if (isRevocationOfBatch(error)) this.requeue(members);
+      else for (const { result } of members) result.reject(error);
     }
     this.lastDurationMs = clock.nowMs() - startedMs;
     this.answering += 1;
@@ -209,6 +207,17 @@ export class Batcher extends MethodCapacity {
       this.occupy(0);
       this.host.onFree();
     });
+  }
+
+  /** Puts the calls of a batch that has not started back before the others. */
+  private requeue(members: readonly Member[]): void {
+    const all = [...members, ...this.ready];
+    this.ready.clear();
+    for (const member of all) {
+      const { signal } = member.context;
+      if (signal.aborted) member.result.reject(signal.reason);
+      else this.ready.add(member);
+    }
   }
 }
 

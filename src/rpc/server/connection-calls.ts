@@ -65,8 +65,8 @@ export class ConnectionCalls implements MessageReceiver {
   /** The slots taken by application calls. */
   private userCalls = 0;
   private hasEnded = false;
-  /** Set if the connection has ended because the caller's certificate is on the deny list. */
-  private denial: string | undefined;
+  /** Also covers the node's deny file, which the access policy does not know. */
+  private isClosedAsDenied = false;
   private pausedLanes = 0;
   private roundTrip = { ms: 0, validUntilMs: Number.NEGATIVE_INFINITY };
 
@@ -195,7 +195,9 @@ export class ConnectionCalls implements MessageReceiver {
   accessError(permission: string | undefined): RpcError | undefined {
     if (permission === undefined) return undefined;
     const { access, identity } = this.server;
-    if (this.denial !== undefined) return RpcError.of('UNAUTHENTICATED', this.denial);
+    if (this.hasEnded && (this.isClosedAsDenied || access.isDenied?.(this.peer.fingerprint) === true)) {
+      return RpcError.of('UNAUTHENTICATED', "the caller's certificate is on the deny list");
+    }
     if (access.expired !== undefined) return unreadyError(access.expired);
     if (this.peer.may(permission)) return undefined;
     if (access.may(this.peer, permission) !== undefined) return forbidden(this.peer, permission);
@@ -397,7 +399,7 @@ export class ConnectionCalls implements MessageReceiver {
   /** Stops all calls, because the connection has ended. */
   close(stopper: CallStopper, reason: CloseReason): void {
     this.hasEnded = true;
-    if (reason.by === 'local' && deniedIn(reason.message) !== undefined) this.denial = reason.message;
+    this.isClosedAsDenied = reason.by === 'local' && deniedIn(reason.message) !== undefined;
     this.deadlines.stop();
     const error = RpcError.of('CONNECTION_LOST', `the caller's connection ended (${reason.message})`);
     stopper.stop(this.watched.values(), error);

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import * as v from 'valibot';
 import { defineActor, implementActor } from '../../../src/actors/index.js';
-import { deferred } from '../../../src/base/index.js';
+import { deferred, isInternalError, silentLogger } from '../../../src/base/index.js';
 import {
   batched,
   type CallContext,
@@ -14,6 +14,7 @@ import {
 } from '../../../src/index.js';
 import { jobs } from '../../../src/jobs/index.js';
 import { revocationOf, throwIfRevoked } from '../../../src/rpc/index.js';
+import { handlerError } from '../../../src/rpc/server/handler-error.js';
 import { testIdentity } from '../../../src/testing/index.js';
 import { jobCluster, Work } from '../jobs/job-cluster.js';
 import { LoadedCluster } from '../overload/loaded-cluster.js';
@@ -150,6 +151,18 @@ describe('a denied worker', () => {
     await cluster.until(hasCurrentKey, 20_000);
   });
 
+  it('fails a broadcast with an error that a gateway hides if a handler passes it on, even truncated', async () => {
+    const { cluster, deny, run } = await start();
+    await deny('worker', 'w1');
+    const client = cluster.client('new');
+    await run(client.begin(10_000));
+    const { error } = (await run(client.callAllWorkers('vault.write', '')))[0] as { error: RpcError };
+    expect(error.reason).to.equal('UNAUTHENTICATED');
+    for (const thrown of [error, error.copy({}, error.message.slice(0, 30))]) {
+      expect(isInternalError(handlerError(thrown, 'shop.order', silentLogger))).to.equal(true);
+    }
+  });
+
   it('is used again after it is readmitted', async () => {
     const { cluster, operator, Vault, deny, advance, run } = await start();
     await deny('worker', 'w1');
@@ -223,12 +236,15 @@ describe('a revocation', () => {
     expect(sim.served.join()).to.equal('other,a,b');
   });
 
-  it('is not assumed for a client that has only disconnected', async () => {
-    const { client, runs, run, advance } = await start();
+  it('applies to the deferred work of a client that has disconnected, but is not assumed for it', async () => {
+    const { client, runs, run, advance, deny } = await start();
     await run(client.service(Work).once({}));
     await run(client.close());
     await advance(500);
     expect(revocationOf(runs[0]!.context)).to.equal(undefined);
+    await deny('client', 'c1');
+    await advance(500);
+    expect(revocationOf(runs[0]!.context)?.reason).to.equal('UNAUTHENTICATED');
   });
 
   const revocations = {
