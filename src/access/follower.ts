@@ -17,7 +17,6 @@ import {
 import { type BackoffOptions, CallCarrier, type ChannelPool, methodRef, watchAnswer } from '../rpc/index.js';
 import type { AccessControl, AccessState } from './access-control.js';
 import { installedRules } from './rules.js';
-import { RulesExpiry } from './rules-expiry.js';
 import { ACCESS_HEARTBEAT_MS, AccessService, decodeAccessState } from './service.js';
 
 export interface AccessFollowerDependencies {
@@ -29,8 +28,8 @@ export interface AccessFollowerDependencies {
   readonly channels: ChannelPool;
   /** Backoff between attempts while no director can be reached. */
   readonly reconnect: BackoffOptions;
-  /** The option `lease.staleRulesMsMax`. Default 0: the rules never expire. @internal */
-  readonly staleRulesMsMax?: number | undefined;
+  /** Is notified of each state, and closed with the follower. Default: the rules never expire. @internal */
+  readonly expiry?: { confirm(requestedMs: number): void; close(): void } | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -46,7 +45,6 @@ export class AccessFollower {
   private running: Promise<void> | undefined;
   private readonly firstState = deferred<void>();
   private readonly backoff: Backoff;
-  private readonly expiry: RulesExpiry | undefined;
   /** Ends the current attempt and the backoff after it. */
   private attempt = new AbortController();
   /** The director of the current attempt; `undefined` during the backoff. */
@@ -55,10 +53,8 @@ export class AccessFollower {
   private limitError: RpcError | undefined;
 
   constructor(deps: AccessFollowerDependencies) {
-    const { control, clock, staleRulesMsMax = 0 } = deps;
     this.deps = deps;
     this.backoff = new Backoff(deps, deps.reconnect);
-    if (staleRulesMsMax > 0) this.expiry = new RulesExpiry(control, clock, staleRulesMsMax, () => this.restart());
   }
 
   start(): void {
@@ -102,10 +98,11 @@ export class AccessFollower {
     this.ended.abort();
     this.attempt.abort();
     await this.running;
-    this.expiry?.close();
+    this.deps.expiry?.close();
   }
 
-  private restart(): void {
+  /** Requests the current state now. @internal */
+  restart(): void {
     this.attempt.abort();
   }
 
@@ -189,7 +186,7 @@ export class AccessFollower {
   /** @param requestedMs the state includes all changes that were made before this time */
   private use(state: AccessState, requestedMs: number): void {
     this.deps.control.replace(state);
-    this.expiry?.confirm(requestedMs);
+    this.deps.expiry?.confirm(requestedMs);
     this.firstState.resolve();
   }
 }

@@ -60,6 +60,7 @@ import { Probes } from './probes.js';
 import { ReadinessAnnouncer } from './readiness/announcer.js';
 import { UnreadyCauses } from './readiness/causes.js';
 import { ReadinessMonitor } from './readiness/monitor.js';
+import { RulesExpiry } from './rules-expiry.js';
 import { StarvedStart } from './starved-start.js';
 import { HandlerPools } from './threads/handler-pools.js';
 
@@ -523,13 +524,16 @@ export class Worker implements AsyncDisposable {
   }
 
   private newAccessFollower({ settings }: CheckedWorkerOptions): AccessFollower {
+    const { staleRulesMsMax = 0 } = settings.lease;
+    const refresh = (): void => this.accessFollower.restart();
     return new AccessFollower({
       ...this.runtime,
       control: this.access,
       channels: this.channels,
       director: () => this.registration.directors.current,
       reconnect: settings.reconnect,
-      staleRulesMsMax: settings.lease.staleRulesMsMax,
+      expiry:
+        staleRulesMsMax > 0 ? new RulesExpiry(this.access, this.runtime.clock, staleRulesMsMax, refresh) : undefined,
     });
   }
 

@@ -1,5 +1,5 @@
+import type { AccessControl } from '../access/index.js';
 import type { Clock, Timer } from '../base/index.js';
-import type { AccessControl } from './access-control.js';
 
 /**
  * Lets a worker's access rules expire unless directors keep confirming them (`lease.staleRulesMsMax`).
