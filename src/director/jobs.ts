@@ -1,6 +1,7 @@
 import { isTransient, linkSignals, messageOf, type NodeId, RpcError, type Timer, waitAtMost } from '../base/index.js';
 import type { BrokerDependencies, JobBroker } from '../jobs/broker/index.js';
 import {
+  childrenNeedUpgrade,
   explainOldDirector,
   type JobOperation,
   type JobRequest,
@@ -11,7 +12,6 @@ import { JOB_KEYS, singleKey } from '../metadata/index.js';
 import type { Metric } from '../observability/index.js';
 import type { DirectorDirectory } from '../registry/index.js';
 import {
-  type AccessPolicy,
   type CallContext,
   CallingPeer,
   type Implementation,
@@ -23,7 +23,6 @@ import type { DirectorCalls } from './director-calls.js';
 
 export interface DirectorJobsDependencies extends BrokerDependencies {
   readonly node: NodeId;
-  readonly access: AccessPolicy;
   readonly calls: DirectorCalls;
   readonly directory: DirectorDirectory;
 }
@@ -81,6 +80,8 @@ export class DirectorJobs {
     const { metadata, calls, node } = this.deps;
     const { leader = node } = metadata.group.leadership;
     if (leader === node) return await this.serve(request, context);
+    // An older leader would throw an exception for an operation that it does not know.
+    if (request.operation === 'children' && this.directorsBefore(6).includes(leader)) throw childrenNeedUpgrade(leader);
     const { id, role, organizations = [], notAfterMs, fingerprint } = request.peer;
     const forwarded = { ...request, peer: { id, role, organizations, notAfterMs, fingerprint } };
     const isWork = role === 'worker' && (request.operation === 'take' || request.operation === 'report');
@@ -126,7 +127,7 @@ export class DirectorJobs {
       return await broker.handle(
         request,
         new CallingPeer(peer, access),
-        operation === 'wait' || operation === 'list' ? context?.signal : undefined,
+        operation === 'wait' || operation === 'list' || operation === 'children' ? context?.signal : undefined,
       );
     } catch (thrown) {
       const error = RpcError.from(thrown);
@@ -138,8 +139,17 @@ export class DirectorJobs {
 
   /** An older director would run no jobs as the leader, and omit them from its backups. */
   private rejectOldDirectors(): void {
-    const old = this.deps.directory.list().find(({ version = '0.1.' }) => /^0\.[123]\./.test(version));
-    if (old !== undefined) throw upgradeNeeded(old.id);
+    const [old] = this.directorsBefore(4);
+    if (old !== undefined) throw upgradeNeeded(old);
+  }
+
+  /** The directors whose release is older than 0.`minor`.0. */
+  private directorsBefore(minor: number): string[] {
+    const isOlder = (version = '0.1.'): boolean => Number(/^0\.(\d+)\./.exec(version)?.[1]) < minor;
+    return this.deps.directory
+      .list()
+      .filter(({ version }) => isOlder(version))
+      .map(({ id }) => id);
   }
 
   private open(): Promise<JobBroker> {

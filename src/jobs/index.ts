@@ -21,6 +21,7 @@ export {
   jobs,
 } from './jobs.js';
 export type {
+  JobChildrenOptions,
   JobListOptions,
   JobOptions,
   JobParent,

@@ -8,8 +8,9 @@ import {
   RpcError,
   setOrigin,
 } from '../base/index.js';
-import { readOptions } from './options.js';
-import { fromBytes, type JobRef, type JobUpdate } from './protocol/messages.js';
+import { type JobChildrenOptions, readOptions } from './options.js';
+import { jobFrame } from './protocol/job-frame.js';
+import { fromBytes, type JobUpdate, type StampedRef, unknownJob } from './protocol/messages.js';
 import { isUnsuccessful, type JobAttempt, type JobError, type JobStatus, originOfStored } from './protocol/status.js';
 import type { JobServiceClient, JobUpdates } from './updates.js';
 
@@ -39,6 +40,8 @@ export interface Job<Out = unknown> {
   result(options?: JobWaitOptions): Promise<Out>;
   /** Yields the latest message of a stream whenever it changes, which may skip some. Ends with the result, or throws like {@link result}. */
   progress(options?: JobWaitOptions): AsyncGenerator<Out, void>;
+  /** Returns one page of the jobs that it has submitted with `parent`, by method and then oldest first. */
+  children(options?: JobChildrenOptions): Promise<readonly JobStatus[]>;
   /** Ends the job and its children, and aborts the signal of a running attempt. Returns false if it already has another outcome. */
   cancel(): Promise<boolean>;
   /** Starts a failed, interrupted or cancelled job again, with all its attempts. Returns false in any other state. */
@@ -67,13 +70,21 @@ export class JobHandle<Out> implements Job<Out> {
   readonly #service: JobServiceClient;
   readonly #updates: JobUpdates;
   readonly #isDuplicate: boolean | undefined;
+  /** Set for a child, whose parent must not read a later job with its id. */
+  #stamp: string | undefined;
 
-  constructor({ method, id }: JobRef, service: JobServiceClient, updates: JobUpdates, isDuplicate?: boolean) {
+  constructor(
+    { method, id, stamp }: StampedRef,
+    service: JobServiceClient,
+    updates: JobUpdates,
+    isDuplicate?: boolean,
+  ) {
     this.method = method;
     this.id = id;
     this.#service = service;
     this.#updates = updates;
     this.#isDuplicate = isDuplicate;
+    this.#stamp = stamp;
   }
 
   get isDuplicate(): boolean | undefined {
@@ -81,7 +92,7 @@ export class JobHandle<Out> implements Job<Out> {
   }
 
   async status(): Promise<JobSnapshot<Out> | undefined> {
-    const { status, output, attempts } = await this.#service.get({ method: this.method, id: this.id });
+    const { status, output, attempts } = await this.#service.get(this.#ref());
     if (status === undefined) return undefined;
     const snapshot = attempts === undefined ? status : { ...status, attempts };
     if (output === undefined) return snapshot;
@@ -89,7 +100,7 @@ export class JobHandle<Out> implements Job<Out> {
   }
 
   async input(): Promise<unknown> {
-    const update = await this.#service.get({ method: this.method, id: this.id, withInput: true });
+    const update = await this.#service.get({ ...this.#ref(), withInput: true });
     if (update.input !== undefined) return fromBytes(update.input);
     if (this.statusOf(update).state === 'succeeded') return undefined;
     const message = "reading a job's input needs Flotilla 0.5.0 on the leading director";
@@ -98,7 +109,7 @@ export class JobHandle<Out> implements Job<Out> {
 
   async result(options?: JobWaitOptions): Promise<Out> {
     return fromBytes(
-      this.outputOf(await this.#updates.next(this, undefined, readOptions('wait', options).signal)),
+      this.outputOf(await this.#updates.next(this.#ref(), undefined, readOptions('wait', options).signal)),
     ) as Out;
   }
 
@@ -111,12 +122,16 @@ export class JobHandle<Out> implements Job<Out> {
     let last: Uint8Array | undefined;
     for (let seen: string | undefined = ''; seen !== undefined; ) {
       const either = linkSignals(signal, left);
-      const update: JobUpdate = await this.#updates.next(this, seen, either.signal).finally(either.unlink);
+      const update: JobUpdate = await this.#updates.next(this.#ref(), seen, either.signal).finally(either.unlink);
       const output = this.outputOf(update);
       if (last === undefined || Buffer.compare(last, output) !== 0) yield fromBytes(output) as Out;
       last = output;
       seen = update.seen;
     }
+  }
+
+  async children(options?: JobChildrenOptions): Promise<readonly JobStatus[]> {
+    return await this.#service.children({ method: this.method, id: this.id, ...readOptions('children', options) });
   }
 
   async cancel(): Promise<boolean> {
@@ -132,6 +147,12 @@ export class JobHandle<Out> implements Job<Out> {
 
   async remove(): Promise<void> {
     await this.change('remove');
+    this.#stamp = undefined;
+  }
+
+  #ref(): StampedRef {
+    const { method, id } = this;
+    return this.#stamp === undefined ? { method, id } : { method, id, stamp: this.#stamp };
   }
 
   private change(action: 'cancel' | 'retry' | 'remove', atMs?: number): Promise<JobUpdate> {
@@ -144,10 +165,7 @@ export class JobHandle<Out> implements Job<Out> {
       throw operationError('FORBIDDEN', `reading this job needs the permission ${lacks}`, {
         details: { right: lacks },
       });
-    throw RpcError.of(
-      'JOB_UNKNOWN',
-      `${this.method} has no job ${JSON.stringify(this.id)}: it was never submitted, or is no longer kept`,
-    );
+    throw unknownJob(this);
   }
 
   private outputOf(update: JobUpdate): Uint8Array {
@@ -158,8 +176,8 @@ export class JobHandle<Out> implements Job<Out> {
     const reason = Object.hasOwn(REASONS, error.reason) ? error.reason : 'APPLICATION';
     const failure = new RpcError(code, message, { reason, details, maybeExecuted, retryable: false, cause });
     // The message is the handler's own. The stack tells which of a parent's many children has failed.
-    const frame = `\n    at job ${this.method} ${JSON.stringify(this.id)}`;
-    failure.stack = String(failure.stack).replace(/(?=\n {4}at )|$/, () => frame);
+    const frames = (error.child === undefined ? '' : jobFrame(error.child)) + jobFrame(this);
+    failure.stack = String(failure.stack).replace(/(?=\n {4}at )|$/, () => frames);
     throw asOperationError(setOrigin(failure, originOfStored(error)));
   }
 }

@@ -25,7 +25,7 @@ import {
   submissionOf,
 } from './options.js';
 import { JOB_HEADER, parseJobHeader } from './protocol/job-header.js';
-import type { ParentRef } from './protocol/messages.js';
+import { areNewIn, type ParentRef } from './protocol/messages.js';
 import type { JobQueueStatus, JobSettings, JobStatus } from './protocol/status.js';
 import { changeJobs, listJobs } from './selection.js';
 import { type JobServiceClient, JobUpdates } from './updates.js';
@@ -118,8 +118,8 @@ export interface JobMethod<In = unknown, Out = unknown> {
   /**
    * Submits a job, and resolves when it is stored. No worker has to be running.
    *
-   * @throws RpcError `JOBS_FULL`, `MESSAGE_TOO_LARGE`, `INPUT_INVALID`, `FORBIDDEN`, `JOB_CONDITION_FAILED`, with nothing stored;
-   *   `NO_LEADER` after 20 s without one, where `maybeExecuted` says whether the job may be stored
+   * @throws RpcError `JOBS_FULL`, `MESSAGE_TOO_LARGE`, `INPUT_INVALID`, `FORBIDDEN`, `JOB_CONDITION_FAILED`, `JOB_ID_CONFLICT`,
+   *   with nothing stored; `NO_LEADER` after 20 s without one, where `maybeExecuted` says whether the job may be stored
    */
   (input: In, options?: SubmitOptions): Promise<Job<Out>>;
   /** Submits up to 1,000 jobs in one request, in order. If one is rejected, none is stored. `options` are their defaults. */
@@ -163,11 +163,23 @@ function jobMethod(ref: MethodRef, directors: JobServiceClient, updates: JobUpda
     // A generated id cannot be a duplicate.
     const hasIds = defaults.id !== undefined || items.some(({ id }) => id !== undefined);
     const requestId = hasIds ? randomInt(2 ** 32) : undefined;
-    const request = { method, jobs: all, transaction, requestId, parent: parentRefOf(parent) };
+    const request = {
+      method,
+      jobs: all,
+      transaction,
+      requestId,
+      parent: parentRefOf(parent),
+      withStamps: parent !== undefined,
+    };
     // Only the id of a job tells the leader that it has applied a transaction already.
     const idempotent = all.length === 0 && transaction !== undefined ? false : undefined;
-    const areNew = await directors.submit(request, { headers, signal, idempotent });
-    return all.map(({ id }, at) => new JobHandle({ method, id }, directors, updates, hasIds && areNew[at] === false));
+    const reply = await directors.submit(request, { headers, signal, idempotent });
+    const areNew = areNewIn(reply);
+    const stamps = 'stamps' in reply ? reply.stamps : [];
+    return all.map(
+      ({ id }, at) =>
+        new JobHandle({ method, id, stamp: stamps[at] }, directors, updates, hasIds && areNew[at] === false),
+    );
   };
   const one = async (input: unknown, options?: SubmitOptions): Promise<Job> =>
     (await submit([{ input }], options))[0] as Job;

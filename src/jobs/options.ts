@@ -13,7 +13,14 @@ import {
 import type { Transaction } from '../metadata/index.js';
 import type { CallContext, Headers, MethodRef } from '../rpc/index.js';
 import { type JobSubmission, toBytes } from './protocol/messages.js';
-import { JOB_PRIORITIES, JOB_STATES, type JobPriority, type JobSettings, type JobState } from './protocol/status.js';
+import {
+  JOB_PRIORITIES,
+  JOB_STATES,
+  type JobPriority,
+  type JobSettings,
+  type JobState,
+  type JobStatus,
+} from './protocol/status.js';
 
 /** The options of one job. */
 export interface JobOptions {
@@ -51,7 +58,7 @@ export interface SubmitOptions extends JobOptions {
   readonly transaction?: JobTransaction | undefined;
   /**
    * The context of the handler that submits the jobs and waits for them. They inherit its fairness key, can use its slot, and
-   * are cancelled with its job. In a direct call, they only inherit the key.
+   * are kept, protected and cancelled with its job. In a direct call, they only inherit the key.
    */
   readonly parent?: JobParent | undefined;
   /** Ends the wait for the acknowledgement. It does not cancel the job. */
@@ -73,6 +80,14 @@ export interface JobSelection {
 export interface JobListOptions extends JobSelection {
   /** The `sequence` of the last job of the previous page. */
   readonly after?: number | undefined;
+  /** From 1 to 1,000. Default 100. */
+  readonly limit?: number | undefined;
+}
+
+export interface JobChildrenOptions {
+  readonly state?: JobState | undefined;
+  /** The last child of the previous page. */
+  readonly after?: Pick<JobStatus, 'method' | 'sequence'> | undefined;
   /** From 1 to 1,000. Default 100. */
   readonly limit?: number | undefined;
 }
@@ -157,6 +172,7 @@ const READERS = {
   }),
   wait: new OptionReader('INPUT_INVALID', { signal: OPTION.signal }),
   list: new OptionReader('INPUT_INVALID', { ...SELECTION_RULES, after: OPTION.count, limit: OPTION.count }),
+  children: new OptionReader('INPUT_INVALID', { state: SELECTION_RULES.state, after: OBJECT, limit: OPTION.count }),
   selection: new OptionReader('INPUT_INVALID', SELECTION_RULES),
   settings: new OptionReader('INPUT_INVALID', {
     paused: OPTION.flag,

@@ -1,6 +1,6 @@
 import { messageOf, RpcError } from '../base/index.js';
 import type { JobServiceClient } from './directors.js';
-import type { JobRef, JobUpdate } from './protocol/messages.js';
+import type { JobUpdate, StampedRef } from './protocol/messages.js';
 
 export type { JobServiceClient };
 
@@ -13,11 +13,11 @@ export class JobUpdates {
   }
 
   /** Resolves when the job has ended or is gone, and with `seen` also when it has other progress. */
-  async next({ method, id }: JobRef, seen: string | undefined, signal: AbortSignal | undefined): Promise<JobUpdate> {
+  async next(job: StampedRef, seen: string | undefined, signal: AbortSignal | undefined): Promise<JobUpdate> {
     // A client from a 0.4.0 copy of the package makes only one poll, which may have no news or time out.
     for (;;) {
       try {
-        const [update] = await this.service.wait({ jobs: [{ method, id, seen }] }, { signal });
+        const [update] = await this.service.wait({ jobs: [{ ...job, seen }] }, { signal });
         if (update !== undefined) return update;
       } catch (error) {
         if (signal?.aborted === true) throw waitEnded(signal.reason);

@@ -230,6 +230,12 @@ export const CONSENSUS_REASONS = {
     meaning: 'the job was never submitted, or is no longer kept',
     remedy: 'check its method and id',
   },
+  JOB_ID_CONFLICT: {
+    code: 'ALREADY_EXISTS',
+    ...FINAL_REJECTION,
+    meaning: "a child's id belongs to a job with another input",
+    remedy: 'give the child another id, or remove that job',
+  },
   JOB_CONDITION_FAILED: {
     code: 'FAILED_PRECONDITION',
     ...FINAL_REJECTION,

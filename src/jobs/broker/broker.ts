@@ -1,13 +1,17 @@
 import { RpcError, type Timer } from '../../base/index.js';
 import { type Metric, single } from '../../observability/index.js';
 import type { CallPeer, Headers } from '../../rpc/index.js';
-import type { JobRequest } from '../protocol/messages.js';
+import { areNewIn, type JobRequest, type SubmitReply, toSubmitter } from '../protocol/messages.js';
+import { ADMINISTER } from '../protocol/permissions.js';
 import { hasEnded, JOB_STATES, type JobState } from '../protocol/status.js';
 import { Changes } from './changes.js';
 import { Claims } from './claims.js';
 import type { BrokerDependencies } from './dependencies.js';
 import { Dispatcher } from './dispatcher.js';
+import { Duplicates } from './duplicates.js';
+import { Expiry } from './expiry.js';
 import { Families } from './families.js';
+import { JobGuard } from './job-guard.js';
 import type { JobQueue } from './job-queue.js';
 import { JobQuota } from './job-quota.js';
 import { JobTable } from './job-table.js';
@@ -36,6 +40,7 @@ export class JobBroker {
   private readonly changes: Changes;
   private readonly submissions: Submissions;
   private readonly queries: Queries;
+  private readonly expiry: Expiry;
   private timer: Timer | undefined;
   private timerMs = Number.POSITIVE_INFINITY;
   private sweptMs = Number.NEGATIVE_INFINITY;
@@ -44,7 +49,7 @@ export class JobBroker {
     this.deps = deps;
     this.ended = ending.signal;
     const { clock } = deps;
-    this.table = new JobTable(new Journal(deps.metadata, clock, ending));
+    this.table = new JobTable(new Journal(deps.metadata, clock, ending), clock);
     this.quota = new JobQuota(deps, this.table);
     this.links = new WorkerLinks(deps);
     this.placement = new Placement(deps, this.links);
@@ -55,9 +60,11 @@ export class JobBroker {
     this.families = new Families(clock, table, claims);
     this.dispatcher = new Dispatcher(clock, table, quota, this.placement, claims);
     this.workers = new WorkerRequests(deps, table, quota, this.links, claims);
-    this.submissions = new Submissions(deps, table, quota, this.families);
-    this.changes = new Changes(clock, table, quota, claims, this.families);
-    this.queries = new Queries(table, claims, clock);
+    const guard = new JobGuard(table);
+    this.submissions = new Submissions(deps, table, quota, this.families, new Duplicates(deps, table, claims, guard));
+    this.changes = new Changes(clock, table, quota, claims, this.families, guard);
+    this.queries = new Queries(table, claims, clock, guard);
+    this.expiry = new Expiry(deps, table, guard);
   }
 
   /**
@@ -104,7 +111,7 @@ export class JobBroker {
     this.dispatch();
     const reply = await answer;
     this.dispatch();
-    const hasWritten = operation === 'submit' && (reply as boolean[]).includes(true);
+    const hasWritten = operation === 'submit' && areNewIn(reply as SubmitReply).includes(true);
     await (hasWritten ? this.table.journal.flushed() : this.table.journal.confirmed());
     return reply;
   }
@@ -140,11 +147,12 @@ export class JobBroker {
     if (operation === 'wait') return queries.wait(input, peer, signal);
     if (operation === 'get') return queries.get(input, peer);
     if (operation === 'list') return queries.list(input, peer, signal);
+    if (operation === 'children') return queries.children(input, peer, signal);
     if (operation === 'change') return this.changes.apply(input, peer).then(() => queries.brief(input, peer));
     if (operation !== 'configure') return queries.queues(peer);
     this.quota.checkWrite();
     const queue = submissions.queueOf(input.method, peer);
-    this.table.configure(queue, input.settings);
+    this.table.configure(queue, input.settings, peer.may(ADMINISTER) ? undefined : toSubmitter(peer));
     return queue.settings;
   }
 
@@ -180,10 +188,9 @@ export class JobBroker {
     this.timerMs = Number.POSITIVE_INFINITY;
     for (const queue of table.queues.values()) {
       for (let left = JOBS_PER_TICK; left > 0; left -= 1) {
-        const [due, expired] = [queue.due(wallMs), queue.expired(wallMs)];
+        const due = queue.due(wallMs);
         if (due !== undefined) table.promote(due);
-        if (expired !== undefined) table.remove(expired);
-        else if (due === undefined) break;
+        if (!this.expiry.expireNext(queue, wallMs) && due === undefined) break;
       }
       table.dropIfUnused(queue);
       table.touched.add(queue);

@@ -5,6 +5,7 @@ import { hasEnded, isUnsuccessful } from '../protocol/status.js';
 import type { Claims } from './claims.js';
 import type { Families } from './families.js';
 import { restartedBy } from './job-access.js';
+import type { JobGuard } from './job-guard.js';
 import type { JobEntry } from './job-queue.js';
 import type { JobQuota } from './job-quota.js';
 import type { JobTable } from './job-table.js';
@@ -16,13 +17,15 @@ export class Changes {
   private readonly quota: JobQuota;
   private readonly claims: Claims;
   private readonly families: Families;
+  private readonly guard: JobGuard;
 
-  constructor(clock: Clock, table: JobTable, quota: JobQuota, claims: Claims, families: Families) {
+  constructor(clock: Clock, table: JobTable, quota: JobQuota, claims: Claims, families: Families, guard: JobGuard) {
     this.clock = clock;
     this.table = table;
     this.quota = quota;
     this.claims = claims;
     this.families = families;
+    this.guard = guard;
   }
 
   /** Does nothing if the job's state does not allow the action. @throws RpcError `FORBIDDEN`, `DISK_FULL`, `KV_FULL` */
@@ -32,14 +35,14 @@ export class Changes {
     const entry = table.find(request);
     if (entry === undefined) return;
     const record = this.claims.recordOf(entry);
-    const missing = entry.queue.permissions.missingForChange(record, peer);
+    const missing = this.guard.missingToChange(entry, record, peer);
     if (missing !== undefined) peer.demand(missing);
     if (action !== 'remove' || table.children.has(entry)) this.quota.checkWrite();
 
     if (action !== 'retry' && !hasEnded(entry.state)) this.claims.cancel(entry, 'the job was cancelled');
     // The parent stays `cancelled` until its children are, so that the next leader could finish the work.
     if (table.children.has(entry) && (action !== 'retry' || entry.state === 'cancelled')) {
-      await this.families.cancelChildren(entry);
+      await this.families.cancelChildren(table.families.parentFor(entry));
       await table.journal.flushed();
       if (table.find(request) !== entry || !hasEnded(entry.state)) return await this.apply(request, peer);
     }
@@ -53,7 +56,12 @@ export class Changes {
     // Suppose that the reply is lost, and the job fails again before the client repeats its request. It asked for one retry.
     if (!isUnsuccessful(entry.state) || record.atMs !== atMs) return;
     // The child of a cancelled parent becomes an ordinary job, or the next leader would cancel it again.
-    const parent = this.families.hasCancelledAncestor(record) ? undefined : record.parent;
-    table.update(entry, record, { ...restartedBy(peer, record, Math.floor(this.clock.wallMs())), parent });
+    const leavesParent = record.parent !== undefined && this.families.hasCancelledAncestor(entry);
+    const changes = restartedBy(peer, record, Math.floor(this.clock.wallMs()));
+    table.update(
+      entry,
+      record,
+      leavesParent ? { ...changes, parent: undefined, formerParent: record.parent } : changes,
+    );
   }
 }

@@ -222,9 +222,8 @@ export class Claims {
     if (isSuspect(record) || link.parents.size > 0) this.offerAll(link);
   }
 
-  private onChildrenChange(parent: JobRef): void {
-    const entry = this.table.find(parent);
-    const claim = entry && this.running.get(entry);
+  private onChildrenChange(parent: JobEntry): void {
+    const claim = this.running.get(parent);
     if (claim !== undefined) this.setParent(claim, this.table.children.has(parent));
   }
 

@@ -2,12 +2,13 @@ import type { Clock, Logger, Random } from '../../base/index.js';
 import type { OutlierOptions } from '../../client/index.js';
 import type { MetadataStore, RequestGuard } from '../../metadata/index.js';
 import type { RegistryStore, WorkerLiveness } from '../../registry/index.js';
-import type { ChannelPool } from '../../rpc/index.js';
+import type { AccessPolicy, ChannelPool } from '../../rpc/index.js';
 
 /** What the broker uses of the leading director. */
 export interface BrokerDependencies {
   readonly metadata: MetadataStore;
   readonly guard: RequestGuard;
+  readonly access: AccessPolicy;
   readonly registry: RegistryStore;
   readonly liveness: WorkerLiveness;
   readonly channels: ChannelPool;

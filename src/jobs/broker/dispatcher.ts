@@ -7,7 +7,7 @@ import type { JobTable } from './job-table.js';
 import { interruptedByRestore } from './outcomes.js';
 import { needsOf, type Placement } from './placement.js';
 import type { Lane } from './ready-jobs.js';
-import { type JobRecord, submitterOf } from './record.js';
+import { type JobRecord, ownerOf } from './record.js';
 import type { Claim, WorkerLink } from './worker-link.js';
 
 /**
@@ -78,7 +78,7 @@ export class Dispatcher {
   private place(round: Round, { entry, lane, link }: Candidate): void {
     const { queue, nowMs } = round;
     const record = this.table.read(entry);
-    const submitter = submitterOf(record);
+    const submitter = ownerOf(record);
     if (this.quota.holdsBack(queue, submitter)) {
       round.skipped += 1;
       queue.hold(entry, submitter);

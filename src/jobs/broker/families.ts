@@ -1,14 +1,24 @@
 import { type Clock, clusterError, LIMITS, RpcError, WorkSlices } from '../../base/index.js';
 import type { CallPeer } from '../../rpc/index.js';
-import type { JobRef, ParentRef } from '../protocol/messages.js';
+import type { ParentRef } from '../protocol/messages.js';
 import { hasEnded } from '../protocol/status.js';
+import { lineageOf, type Parent } from './child-index.js';
 import type { Claims } from './claims.js';
-import { restartedBy } from './job-access.js';
 import type { JobEntry } from './job-queue.js';
 import type { JobTable } from './job-table.js';
-import { depthOf, type JobRecord, type StoredParent } from './record.js';
+import { type Account, accountOf, depthOf, type StoredParent, stampOf } from './record.js';
 
-/** The rules for jobs that are submitted with `parent`: they are cancelled with it, and started again when it is retried. */
+/** The attempt of a parent that submits children. */
+export interface ParentAttempt {
+  readonly parent: Parent;
+  /** What the records of its children store. */
+  readonly link: StoredParent;
+  readonly account: Account;
+  /** Whether a job is the parent or one of its ancestors. */
+  descendsFrom(job: JobEntry): boolean;
+}
+
+/** Admits the attempts that submit jobs with `parent`, and cancels children with their parents. */
 export class Families {
   private readonly clock: Clock;
   private readonly table: JobTable;
@@ -26,11 +36,11 @@ export class Families {
    *
    * @throws RpcError `JOB_CANCELLED`, `JOB_CLAIM_LOST`, `FORBIDDEN`
    */
-  parentOf(ref: ParentRef, peer: CallPeer): StoredParent {
+  attemptOf(ref: ParentRef, peer: CallPeer): ParentAttempt {
     const entry = this.table.find(ref);
     const claim = entry && this.claims.running.get(entry);
     if (claim?.token !== ref.token) {
-      const reason = this.isCancelled(ref) ? 'JOB_CANCELLED' : 'JOB_CLAIM_LOST';
+      const reason = isCancelled(entry) ? 'JOB_CANCELLED' : 'JOB_CLAIM_LOST';
       throw RpcError.of(reason, "the parent's attempt has ended, so it cannot submit children", {
         maybeExecuted: false,
       });
@@ -44,77 +54,59 @@ export class Families {
     }
     const retriedAtMs = restart === undefined || restart.isByParent === true ? 0 : restart.atMs;
     const requestedAtMs = Math.max(retriedAtMs, parent?.requestedAtMs ?? submittedAtMs);
-    return { method: ref.method, id: ref.id, depth, requestedAtMs, sinceMs: restart?.atMs ?? submittedAtMs, failures };
+    const sinceMs = restart?.atMs ?? submittedAtMs;
+    const account = accountOf(claim.record);
+    const { method, id } = claim.entry;
+    let lineage: Set<JobEntry> | undefined;
+    return {
+      parent: this.table.families.parentFor(claim.entry),
+      link: { method, id, depth, requestedAtMs, sinceMs, failures, stamp: stampOf(claim.entry), account },
+      account,
+      descendsFrom(job) {
+        if (job.asParent === undefined) return false;
+        lineage ??= lineageOf(claim.entry);
+        return lineage.has(job);
+      },
+    };
   }
 
-  /** Whether a job that was running has been cancelled or removed. */
-  isCancelled(job: JobRef): boolean {
-    const entry = this.table.find(job);
-    return entry === undefined || entry.state === 'cancelled';
-  }
-
-  hasCancelledAncestor(record: JobRecord): boolean {
-    let { parent } = record;
-    for (let left = depthOf(record); left > 0 && parent !== undefined; left -= 1) {
-      const entry = this.table.find(parent);
-      if (entry?.state === 'cancelled') return true;
-      parent = entry && this.table.read(entry).parent;
-    }
-    return false;
-  }
-
-  /** Handles the submit of a child whose id exists. A retried parent must not just meet its child's old failure. */
-  onDuplicate(child: JobEntry, parent: StoredParent, peer: CallPeer): void {
-    const { table } = this;
-    if (table.find(child) !== child || child.state === 'succeeded') return;
-    const record = this.claims.recordOf(child);
-    if (child.queue.permissions.missingForChange(record, peer) !== undefined) return;
-    if (!hasEnded(child.state)) {
-      if (this.canAdopt(child, record, parent)) table.update(child, record, { parent });
-    } else if (startsAgain(record, parent)) {
-      table.update(child, record, { ...restartedBy(peer, record, Math.floor(this.clock.wallMs()), true), parent });
-    }
+  hasCancelledAncestor(job: JobEntry): boolean {
+    return [...lineageOf(job)].some((each) => each !== job && each.state === 'cancelled');
   }
 
   /** Cancels the children of a job that have not ended, and theirs. Yields to the event loop if there are many. */
-  async cancelChildren(root: JobRef): Promise<void> {
-    const { children, journal } = this.table;
+  async cancelChildren(root: Parent): Promise<void> {
     const slices = new WorkSlices(this.clock);
     // Grows during the loop.
     const parents = new Set([root]);
     for (const parent of parents) {
-      for (const child of children.of(parent)) {
-        if (!hasEnded(child.state)) this.claims.cancel(child, 'the job was cancelled with its parent');
-        if (children.has(child)) parents.add(child);
-        if (slices.isOver) await Promise.all([slices.next(), journal.flushed()]);
+      for (const child of parent.unfinished) {
+        if (this.endsWith(parents, child)) {
+          if (!hasEnded(child.state)) this.claims.cancel(child, 'the job was cancelled with its parent');
+          if (child.asParent !== undefined) parents.add(child.asParent);
+        }
+        if (slices.isOver) await Promise.all([slices.next(), this.table.journal.flushed()]);
       }
     }
   }
 
   /** Many children need several commits, so an earlier leader may have cancelled only some of them. */
   async completeCancellations(): Promise<void> {
-    for (const parent of this.table.children.parents()) {
-      if (this.table.find(parent)?.state === 'cancelled') await this.cancelChildren(parent);
+    for (const parent of [...this.table.children.waitingParents]) {
+      if (parent.job?.state === 'cancelled') await this.cancelChildren(parent);
     }
   }
 
-  /** An unfinished job without a parent becomes a child, or it might never get the slot in which the parent waits for it. */
-  private canAdopt(job: JobEntry, record: JobRecord, parent: StoredParent): boolean {
-    // Rewriting the record would hide that it comes from a backup.
-    if (record.parent !== undefined || job.mayHaveRunSinceBackup) return false;
-    const mayBeAncestor = this.table.find(parent) === job || this.table.children.has(job);
-    return !mayBeAncestor;
+  /** A shared child is cancelled with the last of its parents. */
+  private endsWith(cancelled: ReadonlySet<Parent>, child: JobEntry): boolean {
+    for (const parent of child.asChild?.parents ?? []) {
+      if (!cancelled.has(parent) && !isCancelled(parent.job)) return false;
+    }
+    return this.claims.recordOf(child).parent !== undefined;
   }
 }
 
-/** @param child has ended without success @param parent as it is now */
-function startsAgain(child: JobRecord, parent: StoredParent): boolean {
-  const before = child.parent;
-  if (before?.method !== parent.method || before.id !== parent.id) return false;
-  // An interrupted job may be half done, or crash workers, so somebody has to check it first.
-  if (child.state === 'interrupted') return false;
-  // The client that has asked for the retry could know of this outcome.
-  if (parent.requestedAtMs > before.requestedAtMs && parent.requestedAtMs >= child.atMs) return true;
-  const isSafe = child.attempts.every(({ isIdempotent, outcome }) => isIdempotent || outcome === 'rejected');
-  return isSafe && (parent.sinceMs !== before.sinceMs || parent.failures > before.failures);
+/** @param job `undefined` if it was removed */
+export function isCancelled(job: JobEntry | undefined): boolean {
+  return job === undefined || job.state === 'cancelled';
 }

@@ -9,13 +9,15 @@ import { ADMINISTER, UNLISTED_PERMISSIONS } from '../protocol/permissions.js';
 import { type JobAttempt, type JobError, type JobState, type JobStatus, withoutInput } from '../protocol/status.js';
 import { type JobRecord, nameOf, submitterOf } from './record.js';
 
+type ProtectedJob = Pick<JobRecord, 'submitter' | 'permissions'>;
+
 /** Whether the peer has submitted the job, or is an administrator. */
-export function mayInvestigate(record: JobRecord, peer: CallPeer): boolean {
+export function mayInvestigate(record: ProtectedJob, peer: CallPeer): boolean {
   return submitterOf(record) === nameOf(peer) || peer.may(ADMINISTER);
 }
 
 /** A permission that the job's handler has checked, and that the peer lacks. */
-export function missingPermission(record: JobRecord, peer: CallPeer): string | undefined {
+export function missingPermission(record: ProtectedJob, peer: CallPeer): string | undefined {
   const { permissions } = record;
   if (permissions === undefined || peer.may(ADMINISTER)) return undefined;
   if (permissions.includes(UNLISTED_PERMISSIONS)) return mayInvestigate(record, peer) ? undefined : ADMINISTER;
@@ -28,16 +30,27 @@ export function restartedBy(peer: CallPeer, record: JobRecord, atMs: number, isB
   return { state: 'waiting', atMs, failures: 0, losses: 0, workerLosses: 0, restart };
 }
 
-/** The status for a request that names the job. */
+/** The status for a request that names the job, and whose peer may read it. */
 export function statusFor(peer: CallPeer, job: IndexedJob, record: JobRecord): JobStatus {
-  const error = errorFor(peer, record);
+  const error = errorFor(peer, record, undefined);
   return statusOf(job, record, error === undefined || mayInvestigate(record, peer) ? error : withoutInput(error));
 }
 
-/** The status for a list. It omits the error's details, which may be large. */
-export function summaryFor(peer: CallPeer, job: IndexedJob, record: JobRecord): JobStatus {
-  const error = errorFor(peer, record);
-  return statusOf(job, record, error && { ...withoutInput(error), details: undefined });
+/**
+ * The status for a list. It omits the error's details, which may be large.
+ *
+ * @param missing a permission that the peer lacks for reading the job
+ * @param quotesInput whether it includes the reason for which a schema has rejected the input
+ */
+export function summaryFor(
+  peer: CallPeer,
+  job: IndexedJob,
+  record: JobRecord,
+  missing: string | undefined,
+  quotesInput: boolean,
+): JobStatus {
+  const error = errorFor(peer, record, missing);
+  return statusOf(job, record, error && { ...(quotesInput ? error : withoutInput(error)), details: undefined });
 }
 
 export function attemptsFor(peer: CallPeer, record: JobRecord): JobAttempt[] | undefined {
@@ -70,7 +83,7 @@ export class UsualPermissions {
   }
 
   /** Like {@link missingPermission}, for a peer that wants to change the job. */
-  missingForChange(record: JobRecord, peer: CallPeer): string | undefined {
+  missingForChange(record: ProtectedJob, peer: CallPeer): string | undefined {
     if (mayInvestigate(record, peer)) return undefined;
     return missingPermission({ ...record, permissions: record.permissions ?? this.of(submitterOf(record)) }, peer);
   }
@@ -90,11 +103,10 @@ interface IndexedJob extends JobRef {
   readonly state: JobState;
 }
 
-function errorFor(peer: CallPeer, record: JobRecord): JobError | undefined {
+function errorFor(peer: CallPeer, record: JobRecord, missing: string | undefined): JobError | undefined {
   // The error that a handler throws deliberately is stored without a cause.
   const error = record.error?.cause === undefined ? record.error : asInternal(record.error);
   if (error === undefined || peer.may(ADMINISTER)) return error;
-  const missing = missingPermission(record, peer);
   if (missing === undefined) return error.cause === undefined ? error : { ...error, cause: undefined };
   const { code, reason, maybeExecuted } = error;
   return asInternal({ code, reason, message: `reading this error needs the permission ${missing}`, maybeExecuted });

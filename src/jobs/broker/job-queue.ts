@@ -1,9 +1,11 @@
 import { type Deadline, DeadlineHeap, Tally, TokenBucket } from '../../base/index.js';
 import { hasEnded, JOB_PRIORITIES, type JobSettings, type JobState } from '../protocol/status.js';
+import type { ChildLinks, ParentLinks } from './family-links.js';
 import { UsualPermissions } from './job-access.js';
 import { JobCounts } from './job-counts.js';
 import { type Position, ReadyJobs } from './ready-jobs.js';
-import { depthOf, type JobRecord, submitterOf } from './record.js';
+import { depthOf, type JobRecord, ownerOf } from './record.js';
+import { Retention } from './retention.js';
 
 /** The leader's index of the jobs of one method. The records themselves stay in the store. */
 export class JobQueue {
@@ -37,11 +39,13 @@ export class JobQueue {
   rate: TokenBucket | undefined;
   bytes = 0;
   lastSequence = 0;
-  /** These are ordered by `JobRecord.atMs`. Successes are kept apart, so that they do not displace the failures. */
+  readonly retention = new Retention<JobEntry>({
+    keepMs: DEFAULT_SETTINGS.keepMs,
+    keepCount: DEFAULT_SETTINGS.keepCount,
+  });
+  /** These are ordered by `JobRecord.atMs`. */
   private readonly waiting = new DeadlineHeap<JobEntry>();
   private readonly delayed = new DeadlineHeap<JobEntry>();
-  private readonly succeeded = new DeadlineHeap<JobEntry>();
-  private readonly unsuccessful = new DeadlineHeap<JobEntry>();
 
   constructor(method: string, creator: string) {
     this.method = method;
@@ -53,13 +57,9 @@ export class JobQueue {
     return this.waiting.nextMs();
   }
 
-  /** The wall-clock time at which {@link due} or {@link expired} next returns a job. */
+  /** The wall-clock time at which the next job becomes due or expires. */
   get nextEventMs(): number {
-    return Math.min(
-      this.delayed.nextMs(),
-      this.expiryMs(this.succeeded) + EXPIRY_BATCH_MS,
-      this.expiryMs(this.unsuccessful) + EXPIRY_BATCH_MS,
-    );
+    return Math.min(this.delayed.nextMs(), this.retention.nextMs + EXPIRY_BATCH_MS);
   }
 
   configure(changes: Partial<JobSettings>): void {
@@ -77,14 +77,15 @@ export class JobQueue {
     const { state, atMs, claim } = record;
     const { fairnessKey: key, filter = '', priority = 'normal', isSerial = false } = record.policy;
     entry.state = state;
-    entry.time = this.heapOf(state)?.add(atMs, entry);
+    if (hasEnded(state)) this.retention.add(entry, atMs);
+    else entry.time = this.heapOf(state)?.add(atMs, entry);
     this.count(entry, record, 1);
     if (state === 'waiting') {
       const ordering = {
         filter,
         priority: JOB_PRIORITIES.indexOf(priority),
         key,
-        submitter: submitterOf(record),
+        submitter: ownerOf(record),
         isSerial,
         depth: depthOf(record),
       };
@@ -103,7 +104,8 @@ export class JobQueue {
 
   /** Undoes {@link index}. */
   unindex(entry: JobEntry, record: JobRecord): void {
-    if (entry.time !== undefined) this.heapOf(entry.state)?.remove(entry.time);
+    if (hasEnded(entry.state)) this.retention.remove(entry);
+    else if (entry.time !== undefined) this.heapOf(entry.state)?.remove(entry.time);
     if (entry.position !== undefined) this.ready.remove(entry.position);
     if (this.setAside.delete(entry)) this.ready.count(entry.fairnessKey, 'running', -1);
     if (entry.state === 'succeeded') this.permissions.count(record, -1);
@@ -112,6 +114,7 @@ export class JobQueue {
     this.count(entry, record, -1);
     entry.position = undefined;
     entry.isRetrying = false;
+    entry.isKeptForParents = false;
   }
 
   /** Moves a job from `ready` to `setAside`. */
@@ -132,9 +135,15 @@ export class JobQueue {
     return this.delayed.nextMs() <= wallMs ? this.delayed.peek()?.value : undefined;
   }
 
-  /** A job that is no longer kept. */
-  expired(wallMs: number): JobEntry | undefined {
-    return [this.succeeded, this.unsuccessful].find((heap) => this.expiryMs(heap) <= wallMs)?.peek()?.value;
+  /** Exempts an expired job from deletion, until {@link release}. */
+  keepForParents(entry: JobEntry): void {
+    this.retention.remove(entry);
+    entry.isKeptForParents = true;
+  }
+
+  release(entry: JobEntry): void {
+    if (entry.isKeptForParents) this.retention.move(entry, 0);
+    entry.isKeptForParents = false;
   }
 
   private count({ state }: JobEntry, record: JobRecord, by: 1 | -1): void {
@@ -147,13 +156,8 @@ export class JobQueue {
     else this.filters.set(filter, count);
   }
 
-  private expiryMs(heap: DeadlineHeap<JobEntry>): number {
-    return heap.nextMs() + (heap.size > this.settings.keepCount ? KEEP_MS_MIN : this.settings.keepMs);
-  }
-
   private heapOf(state: JobState): DeadlineHeap<JobEntry> | undefined {
-    if (state === 'waiting' || state === 'delayed' || state === 'succeeded') return this[state];
-    return state === 'running' ? undefined : this.unsuccessful;
+    return state === 'waiting' || state === 'delayed' ? this[state] : undefined;
   }
 }
 
@@ -162,6 +166,7 @@ export class JobEntry {
   readonly queue: JobQueue;
   readonly id: string;
   readonly sequence: number;
+  readonly submittedAtMs: number;
   readonly fairnessKey: string | undefined;
   state: JobState = 'waiting';
   bytes = 0;
@@ -173,11 +178,16 @@ export class JobEntry {
   /** The links of the workers that have rejected its input. */
   rejectedBy: readonly string[] | undefined = undefined;
   mayHaveRunSinceBackup = false;
+  asParent: ParentLinks<JobEntry> | undefined = undefined;
+  asChild: ChildLinks<JobEntry> | undefined = undefined;
+  /** Whether it has expired, but a parent still needs it. */
+  isKeptForParents = false;
 
-  constructor(queue: JobQueue, id: string, { sequence, policy }: JobRecord) {
+  constructor(queue: JobQueue, id: string, { sequence, submittedAtMs, policy }: JobRecord) {
     this.queue = queue;
     this.id = id;
     this.sequence = sequence;
+    this.submittedAtMs = submittedAtMs;
     this.fairnessKey = policy.fairnessKey;
   }
 
@@ -205,8 +215,6 @@ export const DEFAULT_SETTINGS: JobSettings = {
   keepMs: 7 * 86_400_000,
   keepCount: 100_000,
 };
-/** Longer than a client retries a submit, which would otherwise run the job again. */
-export const KEEP_MS_MIN = 30_000;
 /** Expired jobs are deleted this much later, so that they share a write. */
 const EXPIRY_BATCH_MS = 100;
 const FAILURES_MAX = 5;

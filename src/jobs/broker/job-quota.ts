@@ -3,7 +3,7 @@ import { clip, type FailureReport } from '../protocol/messages.js';
 import type { BrokerDependencies } from './dependencies.js';
 import type { JobQueue } from './job-queue.js';
 import type { JobTable } from './job-table.js';
-import { type JobRecord, submitterOf } from './record.js';
+import { type Account, type JobRecord, ownerOf } from './record.js';
 
 /**
  * Divides the space for jobs among their submitters: each gets a share of what the others leave. The quota limits submits.
@@ -34,7 +34,7 @@ export class JobQuota {
   hasSpaceForResult(record: JobRecord, output: Uint8Array): boolean {
     const inputBytes = typeof record.message === 'number' ? record.message : record.message.length;
     const growthBytes = output.length - inputBytes;
-    return growthBytes <= ALLOWANCE_BYTES || this.excessOf(submitterOf(record), growthBytes) === undefined;
+    return growthBytes <= ALLOWANCE_BYTES || this.excessOf(ownerOf(record), growthBytes) === undefined;
   }
 
   /**
@@ -53,9 +53,9 @@ export class JobQuota {
 
   /** Shortens a failure for which there is little space: first by its stack, and then by the rest of its description. */
   fitFailure(record: JobRecord, report: FailureReport): FailureReport {
-    const submitter = submitterOf(record);
+    const submitter = ownerOf(record);
     if (this.excessOf(submitter, LIMITS.jobDetailsBytesMax, STACKS_SHARE) === undefined) return report;
-    if (this.excessOf(submitter, LIMITS.jobDetailsBytesMax, ERRORS_SHARE) === undefined) {
+    if (this.excessOf(submitter, LIMITS.jobDetailsBytesMax, ACCEPTED_WORK_SHARE) === undefined) {
       return { ...report, stack: undefined };
     }
     const { code, reason, message, maybeExecuted, cause } = report.error;
@@ -71,13 +71,19 @@ export class JobQuota {
     if (outOfSpace !== undefined) throw outOfSpace;
   }
 
-  /** A gateway's user gets half of what its other users leave. @throws RpcError `JOBS_FULL` */
-  checkSubmit(submitter: string, user: string | undefined, bytes: number): void {
+  /**
+   * A gateway's user gets half of what its other users leave.
+   *
+   * @param areChildren they continue accepted work, so that a full backlog of parents can still run
+   * @throws RpcError `JOBS_FULL`
+   */
+  checkSubmit([submitter, user]: Account, bytes: number, areChildren: boolean): void {
     this.checkWrite();
-    const excess = this.excessOf(submitter, bytes);
+    const share = areChildren ? ACCEPTED_WORK_SHARE : SUBMITS_SHARE;
+    const excess = this.excessOf(submitter, bytes, share);
     if (excess !== undefined) throw RpcError.of('JOBS_FULL', excess);
     if (user === undefined) return;
-    const freeBytes = this.shareOf(submitter, SUBMITS_SHARE) - this.table.bytesBySubmitter.of(submitter);
+    const freeBytes = this.shareOf(submitter, share) - this.table.bytesBySubmitter.of(submitter);
     if (this.table.bytesByUser.of(`${submitter} ${user}`) + bytes <= freeBytes) return;
     throw RpcError.of('JOBS_FULL', 'the jobs of this user have their share of the quota');
   }
@@ -113,8 +119,8 @@ export class JobQuota {
 }
 
 const SUBMITS_SHARE = 3 / 4;
-/** Larger than the share for submits, so that the errors of a full backlog are still whole. */
-const ERRORS_SHARE = 15 / 16;
+/** Larger than the share for submits, so that a full backlog has space for its children and for whole errors. */
+const ACCEPTED_WORK_SHARE = 15 / 16;
 /** Smaller, so that the stacks of an outage do not stop the submits. */
 const STACKS_SHARE = 1 / 2;
 /** An ended job frees about this much of its index. */

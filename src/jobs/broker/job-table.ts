@@ -1,21 +1,30 @@
-import { Tally } from '../../base/index.js';
-import { USER_HEADER } from '../../rpc/index.js';
-import { fromBytes, type JobRef, toBytes } from '../protocol/messages.js';
+import { type Clock, Tally } from '../../base/index.js';
+import { fromBytes, type JobRef, type Submitter, toBytes } from '../protocol/messages.js';
 import { hasEnded, type JobSettings } from '../protocol/status.js';
 import { ChildIndex } from './child-index.js';
+import { FamilyStore } from './family-store.js';
+import { digestOf } from './input-digest.js';
 import { DEFAULT_SETTINGS, JobEntry, JobQueue } from './job-queue.js';
 import type { Journal, Write } from './journal.js';
 import {
+  type Account,
+  accountOf,
+  INLINE_BYTES_MAX,
   inputKey,
   type JobRecord,
+  linkOf,
+  ownerOf,
   RECORD_PREFIX,
+  RETENTION_PREFIX,
   recordKey,
   refOf,
   SETTINGS_PREFIX,
+  type StoredParent,
   sizeOf,
   submitterOf,
 } from './record.js';
 import { decodeRecord, encodeRecord } from './record-codec.js';
+import { haveSameLimits, type RetentionRule, rulesAfter } from './retention.js';
 
 /** All jobs. Every change goes through it, which keeps the store, the indexes and the quota consistent. */
 export class JobTable {
@@ -23,10 +32,15 @@ export class JobTable {
   readonly queues = new Map<string, JobQueue>();
   /** The queues in which a job may have become able to start. */
   readonly touched = new Set<JobQueue>();
-  readonly children = new ChildIndex((parent) => this.reindexParent(parent));
+  readonly children = new ChildIndex(
+    (parent) => this.onChildrenChange?.(parent),
+    (child) => this.release(child),
+  );
+  readonly families: FamilyStore;
   /** Called when a job gets its first unfinished descendant, and when the last one ends. */
-  onChildrenChange: ((parent: JobRef) => void) | undefined;
+  onChildrenChange: ((parent: JobEntry) => void) | undefined;
   bytes = 0;
+  /** A child counts for the submitter of its root. */
   readonly bytesBySubmitter = new Tally();
   /** By submitter, a space, and the gateway's user. */
   readonly bytesByUser = new Tally();
@@ -36,13 +50,15 @@ export class JobTable {
   private readonly overQuotaBytesBySubmitter = new Tally();
   private readonly listeners = new Map<JobEntry, Set<(entry: JobEntry) => void>>();
 
-  constructor(journal: Journal) {
+  constructor(journal: Journal, clock: Clock) {
     this.journal = journal;
+    this.families = new FamilyStore(this, clock);
   }
 
   /** Builds the indexes from the store. */
   async load(onRunning: (entry: JobEntry, record: JobRecord) => void): Promise<void> {
     const { restoredRevision, restoredAtMs } = this.journal;
+    const links = new Map<JobEntry, StoredParent>();
     await this.journal.scan(RECORD_PREFIX, ({ key, value, modRevision }) => {
       const record = decodeRecord(value);
       const entry = this.index(refOf(key, RECORD_PREFIX), record, value);
@@ -51,10 +67,11 @@ export class JobTable {
       const wasDue = record.state !== 'delayed' || record.claim !== undefined || record.atMs < restoredAtMs;
       entry.mayHaveRunSinceBackup = modRevision < restoredRevision && wasDue;
       if (record.state === 'running') onRunning(entry, record);
+      const link = linkOf(record);
+      if (link !== undefined) links.set(entry, link);
     });
-    await this.journal.scan(SETTINGS_PREFIX, ({ key, value }) => {
-      this.queueOf(key.slice(SETTINGS_PREFIX.length), '').configure(fromBytes(value) as JobSettings);
-    });
+    await this.families.load(links);
+    await this.loadSettings();
   }
 
   find({ method, id }: JobRef): JobEntry | undefined {
@@ -72,7 +89,8 @@ export class JobTable {
   }
 
   dropIfUnused(queue: JobQueue): void {
-    if (queue.entries.size > 0 || queue.ready.hasKeysInUse || queue.settings !== DEFAULT_SETTINGS) return;
+    if (queue.entries.size > 0 || queue.ready.hasKeysInUse) return;
+    if (queue.settings !== DEFAULT_SETTINGS || queue.retention.rules.length > 1) return;
     this.queues.delete(queue.method);
     this.queuesByCreator.add(queue.creator, -1);
   }
@@ -101,7 +119,6 @@ export class JobTable {
     queue.index(entry, record);
     this.resize(entry, record, sizeOf(ref, record, encoded));
     this.countOverQuota(entry, record, 1);
-    this.indexChild(entry, record);
     this.touched.add(queue);
     return entry;
   }
@@ -109,7 +126,9 @@ export class JobTable {
   /** Applies `changes` to the job's record, and stores it together with `writes`. */
   update(entry: JobEntry, record: JobRecord, changes: Partial<JobRecord>, writes: readonly Write[] = []): void {
     const deletions = changes.message === undefined ? [] : inputDeletion(entry, record);
-    if (record.parent !== undefined && 'parent' in changes) this.children.delete(record.parent, entry);
+    if (changes.state === 'succeeded') record.inputDigest = digestOf(record, this.messageOf(entry, record));
+    // Another parent may have another account.
+    if ('parent' in changes) this.resize(entry, record, 0);
     Object.assign(record, changes);
     const isOver = hasEnded(record.state);
     if (isOver) record.claim = undefined;
@@ -118,12 +137,20 @@ export class JobTable {
     entry.mayHaveRunSinceBackup = false;
     this.resize(entry, record, sizeOf(entry, record, encoded));
     this.reindex(entry, record);
-    this.indexChild(entry, record);
+    this.families.onUpdate(entry, record);
     if (!isOver) return;
     this.countOverQuota(entry, record, 1);
     entry.rejectedBy = undefined;
     entry.queue.outcomes.add(record.state, 1);
     this.notify(entry);
+  }
+
+  /** Like {@link update} for an ended job that runs again, although its result may have replaced its input. */
+  updateWithInput(entry: JobEntry, record: JobRecord, changes: Partial<JobRecord>, input: Uint8Array): void {
+    this.countOverQuota(entry, record, -1);
+    const isInline = input.length <= INLINE_BYTES_MAX;
+    const all = { ...changes, message: isInline ? input : input.length, inputDigest: undefined, isOverQuota: false };
+    this.update(entry, record, all, isInline ? [] : [[inputKey(entry), input]]);
   }
 
   /** Makes a delayed job wait for a worker, which needs no write. */
@@ -134,22 +161,37 @@ export class JobTable {
   /** Deletes a job that has ended. */
   remove(entry: JobEntry): void {
     const record = this.read(entry);
-    this.journal.set([recordKey(entry), undefined], ...inputDeletion(entry, record));
+    this.journal.set(
+      [recordKey(entry), undefined],
+      ...inputDeletion(entry, record),
+      ...this.families.writesForDeletion(entry),
+    );
     this.countOverQuota(entry, record, -1);
     this.resize(entry, record, 0);
     entry.queue.unindex(entry, record);
     entry.queue.entries.delete(entry.id);
-    if (record.parent !== undefined) this.children.delete(record.parent, entry);
+    this.families.onDeletion(entry);
   }
 
-  configure(queue: JobQueue, changes: Partial<JobSettings>): void {
+  /** @param author `undefined` for an administrator */
+  configure(queue: JobQueue, changes: Partial<JobSettings>, author: Submitter | undefined): void {
     queue.configure(changes);
-    const { method, settings } = queue;
-    this.journal.set([
-      SETTINGS_PREFIX + method,
-      settings === DEFAULT_SETTINGS ? undefined : toBytes(settings, 'settings'),
-    ]);
+    const { method, settings, retention } = queue;
+    if ('keepMs' in changes || 'keepCount' in changes)
+      retention.setRules(rulesAfter(retention.rules, settings, author));
+    this.journal.set(
+      [SETTINGS_PREFIX + method, settings === DEFAULT_SETTINGS ? undefined : toBytes(settings, 'settings')],
+      [RETENTION_PREFIX + method, retention.rules.length === 1 ? undefined : toBytes(retention.rules, 'retention')],
+    );
     this.touched.add(queue);
+  }
+
+  /** Adds to what an account uses of the quota for a job. */
+  charge({ queue }: JobEntry, [owner, user]: Account, bytes: number): void {
+    queue.bytes += bytes;
+    this.bytes += bytes;
+    this.bytesBySubmitter.add(owner, bytes);
+    if (user !== undefined) this.bytesByUser.add(`${owner} ${user}`, bytes);
   }
 
   /** Calls `listener` when one of the jobs ends or has progress. Returns a function that removes it. */
@@ -175,35 +217,37 @@ export class JobTable {
     this.touched.add(entry.queue);
   }
 
-  private indexChild(entry: JobEntry, { parent, state }: JobRecord): void {
-    if (parent === undefined) return;
-    if (hasEnded(state) && !this.children.has(entry)) this.children.delete(parent, entry);
-    else this.children.add(parent, entry);
+  private release(child: JobEntry): void {
+    child.queue.release(child);
+    this.touched.add(child.queue);
   }
 
-  /** A child that has failed stays in the index while its own children run, so that a cancellation reaches those. */
-  private reindexParent(parent: JobRef): void {
-    const entry = this.find(parent);
-    if (entry !== undefined && hasEnded(entry.state)) this.indexChild(entry, this.read(entry));
-    this.onChildrenChange?.(parent);
+  private async loadSettings(): Promise<void> {
+    await this.journal.scan(SETTINGS_PREFIX, ({ key, value }) => {
+      const queue = this.queueOf(key.slice(SETTINGS_PREFIX.length), '');
+      queue.configure(fromBytes(value) as JobSettings);
+      queue.retention.setRules(rulesAfter([], queue.settings, undefined));
+    });
+    await this.journal.scan(RETENTION_PREFIX, ({ key, value }) => {
+      const { retention, settings } = this.queueOf(key.slice(RETENTION_PREFIX.length), '');
+      const rules = fromBytes(value) as [RetentionRule, ...RetentionRule[]];
+      // A 0.5.0 leader changes only the settings.
+      if (haveSameLimits(rules[0], settings)) retention.setRules(rules);
+      else this.journal.set([key, undefined]);
+    });
   }
 
   /** Only a succeeded job can be over the quota, so its size no longer changes. */
   private countOverQuota(entry: JobEntry, record: JobRecord, by: 1 | -1): void {
     if (!record.isOverQuota) return;
     this.overQuotaBytes += by * entry.bytes;
-    this.overQuotaBytesBySubmitter.add(submitterOf(record), by * entry.bytes);
-    entry.queue.overQuota.add(submitterOf(record), by);
+    this.overQuotaBytesBySubmitter.add(ownerOf(record), by * entry.bytes);
+    entry.queue.overQuota.add(ownerOf(record), by);
   }
 
   private resize(entry: JobEntry, record: JobRecord, bytes: number): void {
-    const growth = bytes - entry.bytes;
+    this.charge(entry, accountOf(record), bytes - entry.bytes);
     entry.bytes = bytes;
-    entry.queue.bytes += growth;
-    this.bytes += growth;
-    this.bytesBySubmitter.add(submitterOf(record), growth);
-    const user = record.headers?.[USER_HEADER];
-    if (user !== undefined) this.bytesByUser.add(`${submitterOf(record)} ${user}`, growth);
   }
 }
 

@@ -2,40 +2,47 @@ import { type Clock, deferred, KeyedSemaphore, pause, RpcError, waitAtMost } fro
 import type { CallPeer } from '../../rpc/index.js';
 import {
   BATCH_BYTES,
+  type ChildrenRequest,
   type GetRequest,
   HOLD_MS,
+  type JobPosition,
   type JobRef,
   type JobUpdate,
   LIST_LIMIT_DEFAULT,
   type ListRequest,
+  type StampedRef,
+  unknownJob,
   type WaitRequest,
 } from '../protocol/messages.js';
 import { ADMINISTER } from '../protocol/permissions.js';
 import { hasEnded, type JobQueueStatus, type JobStatus } from '../protocol/status.js';
 import type { Claims } from './claims.js';
-import { attemptsFor, mayInvestigate, missingPermission, statusFor, summaryFor } from './job-access.js';
+import { attemptsFor, mayInvestigate, statusFor, summaryFor } from './job-access.js';
+import type { JobGuard } from './job-guard.js';
 import type { JobEntry } from './job-queue.js';
 import type { JobTable } from './job-table.js';
-import { submitterOf } from './record.js';
+import { nameOf, stampOf, submitterOf } from './record.js';
 
 /** Answers the requests that change nothing. What it returns may not be committed yet. */
 export class Queries {
   private readonly table: JobTable;
   private readonly claims: Claims;
   private readonly clock: Clock;
+  private readonly guard: JobGuard;
   private readonly scans = new KeyedSemaphore();
 
-  constructor(table: JobTable, claims: Claims, clock: Clock) {
+  constructor(table: JobTable, claims: Claims, clock: Clock, guard: JobGuard) {
     this.table = table;
     this.claims = claims;
     this.clock = clock;
+    this.guard = guard;
   }
 
   /** Everything that the peer may know about a job. @throws RpcError `FORBIDDEN` */
   get(request: GetRequest, peer: CallPeer): JobUpdate {
     const update = this.update(request, peer, 0);
     if (update.lacks !== undefined) peer.demand(update.lacks);
-    const entry = this.table.find(request);
+    const entry = this.find(request);
     if (entry === undefined) return update;
     const record = this.claims.recordOf(entry);
     const attempts = attemptsFor(peer, record);
@@ -60,7 +67,7 @@ export class Queries {
   /** A job without `seen` has news only when it has ended. */
   async wait({ jobs, isBrief }: WaitRequest, peer: CallPeer, signal?: AbortSignal): Promise<JobUpdate[]> {
     const hasNews = (job: (typeof jobs)[number]): boolean => {
-      const entry = this.table.find(job);
+      const entry = this.find(job);
       if (entry === undefined || hasEnded(entry.state) || !peer.may(`call:${job.method}`)) return true;
       return job.seen !== undefined && (this.claims.running.get(entry)?.progress?.seen ?? job.seen) !== job.seen;
     };
@@ -84,35 +91,51 @@ export class Queries {
     return updates;
   }
 
-  /** Each certificate has one scan at a time. */
   list(request: ListRequest, peer: CallPeer, signal?: AbortSignal): Promise<JobStatus[]> {
-    return this.scans.run(peer.fingerprint, async () => {
-      await pause(this.clock, 0);
-      signal?.throwIfAborted();
-      return await this.scan(request, peer);
-    });
-  }
-
-  /** Visits all jobs of the method, and yields to the event loop on the way. */
-  private async scan(request: ListRequest, peer: CallPeer): Promise<JobStatus[]> {
-    const { method, state, fairnessKey, after = 0, limit = LIST_LIMIT_DEFAULT } = request;
+    const { method, state, fairnessKey, after = 0, limit } = request;
     const matches = (entry: JobEntry): boolean =>
       entry.sequence > after &&
       (state === undefined || entry.state === state) &&
       (fairnessKey === undefined || entry.fairnessKey === fairnessKey);
-    const first = (entries: JobEntry[]): JobEntry[] => entries.sort((a, b) => a.sequence - b.sequence).slice(0, limit);
+    return this.page({ jobs: this.table.queues.get(method)?.entries.values(), matches, limit }, peer, signal);
+  }
+
+  /** @throws RpcError `FORBIDDEN`, `JOB_UNKNOWN` */
+  children(request: ChildrenRequest, peer: CallPeer, signal?: AbortSignal): Promise<JobStatus[]> {
+    const { state, after, limit } = request;
+    const parent = this.table.find(request);
+    if (parent === undefined) throw unknownJob(request);
+    const missing = this.guard.missingToRead(parent, this.claims.recordOf(parent), peer);
+    if (missing !== undefined) peer.demand(missing);
+    const matches = (entry: JobEntry): boolean =>
+      (after === undefined || compare(entry, after) > 0) && (state === undefined || entry.state === state);
+    return this.page({ jobs: parent.asParent?.children, matches, limit }, peer, signal);
+  }
+
+  /** Each certificate has one scan at a time. */
+  private page(scan: Scan, peer: CallPeer, signal: AbortSignal | undefined): Promise<JobStatus[]> {
+    return this.scans.run(peer.fingerprint, async () => {
+      await pause(this.clock, 0);
+      signal?.throwIfAborted();
+      return await this.scan(scan, peer);
+    });
+  }
+
+  /** Visits all the jobs, and yields to the event loop on the way. */
+  private async scan({ jobs = [], matches, limit = LIST_LIMIT_DEFAULT }: Scan, peer: CallPeer): Promise<JobStatus[]> {
+    const first = (entries: JobEntry[]): JobEntry[] => entries.sort(compare).slice(0, limit);
     let found: JobEntry[] = [];
     let visited = 0;
-    let lastSequence = Number.POSITIVE_INFINITY;
-    for (const entry of this.table.queues.get(method)?.entries.values() ?? []) {
-      if (entry.sequence < lastSequence && matches(entry)) found.push(entry);
+    let last: JobEntry | undefined;
+    for (const entry of jobs) {
+      if ((last === undefined || compare(entry, last) < 0) && matches(entry)) found.push(entry);
       if (++visited % LIST_SLICE > 0) continue;
       found = first(found);
-      lastSequence = found[limit - 1]?.sequence ?? lastSequence;
+      last = found[limit - 1] ?? last;
       await pause(this.clock, 0);
     }
     return first(found.filter((entry) => this.table.find(entry) === entry && matches(entry))).map((entry) =>
-      this.summary(entry, peer),
+      this.summary(entry, peer, true),
     );
   }
 
@@ -129,12 +152,12 @@ export class Queries {
       }));
   }
 
-  private update(ref: JobRef, peer: CallPeer, at: number, isBrief = false): JobUpdate {
+  private update(ref: StampedRef, peer: CallPeer, at: number, isBrief = false): JobUpdate {
     if (!peer.may(`call:${ref.method}`)) return { at, lacks: `call:${ref.method}` };
-    const entry = this.table.find(ref);
+    const entry = this.find(ref);
     if (entry === undefined) return { at };
     const record = this.claims.recordOf(entry);
-    const lacks = missingPermission(record, peer);
+    const lacks = this.guard.missingToRead(entry, record, peer);
     if (lacks !== undefined) return { at, lacks };
     if (isBrief && entry.state === 'succeeded') return { at, output: this.table.messageOf(entry, record) };
     const status = statusFor(peer, entry, record);
@@ -142,9 +165,34 @@ export class Queries {
     return { at, status, ...this.claims.running.get(entry)?.progress };
   }
 
-  private summary(entry: JobEntry, peer: CallPeer): JobStatus {
-    return summaryFor(peer, entry, this.claims.recordOf(entry));
+  /**
+   * Suppose that a child is removed before its parent has read the result, and somebody submits another job with its id.
+   * The stamp keeps the parent from taking that job's result.
+   */
+  private find(ref: StampedRef): JobEntry | undefined {
+    const entry = this.table.find(ref);
+    return entry === undefined || ref.stamp === undefined || ref.stamp === stampOf(entry) ? entry : undefined;
   }
+
+  private summary(entry: JobEntry, peer: CallPeer, quotesOwnInput = false): JobStatus {
+    const record = this.claims.recordOf(entry);
+    // A parent's children may have methods that the peer cannot call.
+    const call = `call:${entry.method}`;
+    const missing = peer.may(call) ? this.guard.missingToRead(entry, record, peer) : call;
+    return summaryFor(peer, entry, record, missing, quotesOwnInput && submitterOf(record) === nameOf(peer));
+  }
+}
+
+interface Scan {
+  readonly jobs: Iterable<JobEntry> | undefined;
+  readonly matches: (entry: JobEntry) => boolean;
+  readonly limit: number | undefined;
+}
+
+/** The order of lists. */
+function compare(a: JobPosition, b: JobPosition): number {
+  if (a.method === b.method) return a.sequence - b.sequence;
+  return a.method < b.method ? -1 : 1;
 }
 
 const STATUS_BYTES = 200;

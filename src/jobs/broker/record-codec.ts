@@ -1,6 +1,7 @@
 /**
- * A job record is a message with an array. Format 2 appends its number and further fields to those of format 1. A 0.4.0
- * director ignores them, so it can still lead during a rolling upgrade or after a rollback.
+ * A job record is a message with an array. Each format appends its number and further fields to those of the previous one.
+ * Older directors ignore them, so they can still lead during a rolling upgrade or after a rollback. A format that they must
+ * not read has to raise the first of these numbers instead.
  */
 import { unsupportedFormat } from '../../base/index.js';
 import type { Headers } from '../../rpc/index.js';
@@ -8,7 +9,7 @@ import { fromBytes, type JobPolicy, type Submitter, toBytes } from '../protocol/
 import { ATTEMPT_OUTCOMES, JOB_STATES, type JobAttempt, type JobError, type JobState } from '../protocol/status.js';
 import type { JobRecord, StoredAttempt, StoredClaim, StoredParent, StoredRestart } from './record.js';
 
-export const RECORD_FORMAT = 2;
+export const RECORD_FORMAT = 3;
 
 export function encodeRecord(record: JobRecord): Uint8Array {
   const fields: RecordFields = [
@@ -24,7 +25,7 @@ export function encodeRecord(record: JobRecord): Uint8Array {
     record.headers ?? null,
     record.claim === undefined ? null : encodeClaim(record.claim),
     record.error ?? null,
-    RECORD_FORMAT,
+    2,
     record.attempts.length === 0 ? null : record.attempts.map(encodeAttempt),
     record.permissions ?? null,
     record.requestId ?? null,
@@ -35,6 +36,9 @@ export function encodeRecord(record: JobRecord): Uint8Array {
     record.isOverQuota || null,
     record.workerLosses === record.losses ? null : record.workerLosses,
   ];
+  if (record.inputDigest !== undefined || record.formerParent !== undefined) {
+    fields.push(RECORD_FORMAT, record.inputDigest ?? null, record.formerParent ?? null);
+  }
   // Most jobs have the defaults in the last fields.
   while (fields.at(-1) === null) fields.pop();
   return toBytes(fields, 'job');
@@ -65,6 +69,9 @@ export function decodeRecord(bytes: Uint8Array): JobRecord {
     isUnbatched,
     isOverQuota,
     workerLosses,
+    _appendedFormat,
+    inputDigest,
+    formerParent,
   ] = fromBytes(bytes) as RecordFields;
   if (format > RECORD_FORMAT) throw unsupportedFormat('a job record', format, RECORD_FORMAT);
   return {
@@ -86,6 +93,8 @@ export function decodeRecord(bytes: Uint8Array): JobRecord {
     requestId: requestId ?? undefined,
     transactionDigest: transactionDigest ?? undefined,
     parent: parent ?? undefined,
+    formerParent: formerParent ?? undefined,
+    inputDigest: inputDigest ?? undefined,
     restart: restart ?? undefined,
     isUnbatched: isUnbatched ?? false,
     isOverQuota: isOverQuota ?? false,
@@ -139,6 +148,10 @@ type RecordFields = [
   isUnbatched?: true | null,
   isOverQuota?: true | null,
   workerLosses?: number | null,
+  // Format 2 ends here.
+  appendedFormat?: number,
+  inputDigest?: string | null,
+  formerParent?: StoredParent | null,
 ];
 
 type ClaimFields = readonly [token: string, link: string, worker: string, isIdempotent: boolean];

@@ -3,15 +3,18 @@
  *
  * - `jobs/leader`: the format of the keys. Each leader rewrites it, and its other writes compare its revision.
  * - `jobs/methods/METHOD`: the settings that differ from the defaults, as a message.
+ * - `jobs/r/METHOD`: the rules of its retention, if a client other than an administrator has shortened it.
  * - `jobs/j/METHOD/ID`: a {@link JobRecord}; see `record-codec.ts`.
  * - `jobs/i/METHOD/ID`: a large input, so that it is not rewritten with each change of state.
  * - `jobs/s/METHOD/ID`: a record with the claim of a cancelled job, until its worker has stopped the attempt.
+ * - `jobs/h/METHOD/STAMP/SHARER`: a further parent of a job, or a client that may read it; see `family-store.ts`.
+ * - `jobs/p/METHOD/STAMP`: a deleted parent whose children are still kept.
  * - `jobs-restored`: when this cluster took over jobs from a backup, as decimal text, or 0. Backups omit it, which is how
  *   the first leader after a restore recognizes one.
  */
 import type { PeerIdentity } from '../../base/index.js';
 import { JOB_KEYS, keyOfText } from '../../metadata/index.js';
-import type { Headers } from '../../rpc/index.js';
+import { type Headers, USER_HEADER } from '../../rpc/index.js';
 import type { JobPolicy, JobRef, Submitter } from '../protocol/messages.js';
 import type { JobAttempt, JobError, JobState } from '../protocol/status.js';
 
@@ -44,6 +47,10 @@ export interface JobRecord {
   /** Identifies the transaction that was committed with the job. */
   readonly transactionDigest: number | undefined;
   parent: StoredParent | undefined;
+  /** Replaces `parent` when a client retries the child of a cancelled parent, which then no longer cancels it. */
+  formerParent: StoredParent | undefined;
+  /** Set when the job has succeeded; see `input-digest.ts`. */
+  inputDigest: string | undefined;
   restart: StoredRestart | undefined;
   /** Whether it has failed together with a batch, and is no longer batched. */
   isUnbatched: boolean;
@@ -73,6 +80,24 @@ export interface StoredParent extends JobRef {
   /** When the parent was submitted or last restarted, and its failures since. */
   readonly sinceMs: number;
   readonly failures: number;
+  /** Which submission of the parent it was; see {@link stampOf}. A 0.5.0 leader keeps this and `account`, but sets neither. */
+  readonly stamp?: string | undefined;
+  /** That of the family's root. */
+  readonly account?: Account | undefined;
+}
+
+/** Whose share of the quota a job uses: an identity as `ROLE:ID`, and the user if that is a gateway. */
+export type Account = readonly [owner: string, user?: string];
+
+/** A job, as distinct from earlier and later ones with its id. */
+export interface Submission extends JobRef {
+  readonly sequence: number;
+  readonly submittedAtMs: number;
+}
+
+/** What decides who may read and change a job. */
+export interface Protection extends Pick<JobRecord, 'submitter' | 'permissions'> {
+  readonly method: string;
 }
 
 /** The last time that a job was started again after an outcome. */
@@ -89,6 +114,9 @@ export const RESTORED_KEY = `${JOB_KEYS.from.slice(0, -1)}-restored`;
 export const SETTINGS_PREFIX = `${JOB_KEYS.from}methods/`;
 export const RECORD_PREFIX = `${JOB_KEYS.from}j/`;
 export const STOPPING_PREFIX = `${JOB_KEYS.from}s/`;
+export const RETENTION_PREFIX = `${JOB_KEYS.from}r/`;
+export const SHARE_PREFIX = `${JOB_KEYS.from}h/`;
+export const DELETED_PARENT_PREFIX = `${JOB_KEYS.from}p/`;
 /** Larger inputs have their own key. */
 export const INLINE_BYTES_MAX = 512;
 
@@ -113,6 +141,26 @@ export function refOf(key: string, prefix: string): JobRef {
 export function sizeOf({ method, id }: JobRef, { message, policy }: JobRecord, encoded: Uint8Array): number {
   const indexBytes = policy.fairnessKey === undefined ? 128 : 512;
   return indexBytes + method.length + id.length + encoded.length + (typeof message === 'number' ? message : 0);
+}
+
+/** Identifies a submission within its method. The sequence is not enough, because that of a deleted job may be used again. */
+export function stampOf({ sequence, submittedAtMs }: Pick<Submission, 'sequence' | 'submittedAtMs'>): string {
+  return `${submittedAtMs}.${sequence}`;
+}
+
+/** The parent to whose family a job belongs. */
+export function linkOf({ parent, formerParent }: Pick<JobRecord, 'parent' | 'formerParent'>): StoredParent | undefined {
+  return parent ?? formerParent;
+}
+
+export function accountOf(record: Pick<JobRecord, 'submitter' | 'headers' | 'parent' | 'formerParent'>): Account {
+  const user = record.headers?.[USER_HEADER];
+  return linkOf(record)?.account ?? (user === undefined ? [submitterOf(record)] : [submitterOf(record), user]);
+}
+
+/** The identity of {@link accountOf}. */
+export function ownerOf(record: JobRecord): string {
+  return linkOf(record)?.account?.[0] ?? submitterOf(record);
 }
 
 /** The number of a job's ancestors. */

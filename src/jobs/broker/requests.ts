@@ -3,7 +3,7 @@ import { LIMITS, RPC_CODES, RpcError } from '../../base/index.js';
 import type { InputOf } from '../../rpc/index.js';
 import { type JobOperation, type JobService, toBytes } from '../protocol/messages.js';
 import { JOB_PRIORITIES, JOB_STATES } from '../protocol/status.js';
-import { KEEP_MS_MIN } from './job-queue.js';
+import { KEEP_MS_MIN } from './retention.js';
 
 export type CheckedRequest = {
   [Operation in JobOperation]: {
@@ -112,17 +112,28 @@ const SCHEMAS: Record<JobOperation, v.GenericSchema> = {
     transaction: v.optional(message),
     requestId: v.optional(count),
     parent: v.optional(v.object({ method, id, token })),
+    withStamps: v.optional(v.boolean()),
   }),
   wait: v.object({
     isBrief: v.optional(v.boolean()),
-    jobs: list(v.object({ method: v.string(), id: v.string(), seen: v.optional(token) }), LIMITS.jobsPerRequestMax),
+    jobs: list(
+      v.object({ method: v.string(), id: v.string(), seen: v.optional(token), stamp: v.optional(token) }),
+      LIMITS.jobsPerRequestMax,
+    ),
   }),
-  get: v.object({ method, id, withInput: v.optional(v.boolean()) }),
+  get: v.object({ method, id, stamp: v.optional(token), withInput: v.optional(v.boolean()) }),
   list: v.object({
     method,
     state: v.optional(v.picklist(JOB_STATES)),
     fairnessKey: v.optional(text(LIMITS.fairnessKeyCharsMax)),
     after: v.optional(count),
+    limit: v.optional(number(1, LIMITS.jobsPerRequestMax, true)),
+  }),
+  children: v.object({
+    method,
+    id,
+    state: v.optional(v.picklist(JOB_STATES)),
+    after: v.optional(v.object({ method, sequence: count })),
     limit: v.optional(number(1, LIMITS.jobsPerRequestMax, true)),
   }),
   change: v.object({ method, id, action: v.picklist(['cancel', 'retry', 'remove']), atMs: v.optional(count) }),

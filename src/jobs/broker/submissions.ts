@@ -1,16 +1,34 @@
 import { createHash } from 'node:crypto';
 import { LIMITS, RpcError } from '../../base/index.js';
 import { CHAIN_HEADER, parseFilter } from '../../client/index.js';
-import { type CallPeer, type Headers, USER_HEADER } from '../../rpc/index.js';
+import type { CallPeer, Headers } from '../../rpc/index.js';
 import { JOB_HEADER } from '../protocol/job-header.js';
-import { type JobRef, type JobSubmission, type SubmitRequest, toSubmitter } from '../protocol/messages.js';
+import {
+  type JobRef,
+  type JobSubmission,
+  type SubmitReply,
+  type SubmitRequest,
+  toSubmitter,
+} from '../protocol/messages.js';
 import type { BrokerDependencies } from './dependencies.js';
-import type { Families } from './families.js';
+import type { Duplicate, Duplicates } from './duplicates.js';
+import { type Families, isCancelled, type ParentAttempt } from './families.js';
+import { SHARE_BYTES } from './family-store.js';
 import type { JobEntry, JobQueue } from './job-queue.js';
 import type { JobQuota } from './job-quota.js';
 import type { JobTable } from './job-table.js';
 import { stepOf, type Write } from './journal.js';
-import { INLINE_BYTES_MAX, inputKey, type JobRecord, nameOf, recordKey, sizeOf, submitterOf } from './record.js';
+import {
+  accountOf,
+  INLINE_BYTES_MAX,
+  inputKey,
+  type JobRecord,
+  nameOf,
+  recordKey,
+  sizeOf,
+  stampOf,
+  submitterOf,
+} from './record.js';
 import { encodeRecord } from './record-codec.js';
 
 /** Admits new jobs within the quota, and stores them. */
@@ -21,45 +39,50 @@ export class Submissions {
   private readonly committing = new Map<string, Promise<unknown>>();
   private readonly quota: JobQuota;
   private readonly families: Families;
+  private readonly duplicates: Duplicates;
   /** The methods for which a skipped transaction has been logged. */
   private readonly warned = new WeakSet<JobQueue>();
 
-  constructor(deps: BrokerDependencies, table: JobTable, quota: JobQuota, families: Families) {
+  constructor(deps: BrokerDependencies, table: JobTable, quota: JobQuota, families: Families, duplicates: Duplicates) {
     this.quota = quota;
     this.deps = deps;
     this.table = table;
     this.families = families;
+    this.duplicates = duplicates;
   }
 
-  /** Returns whether each job is new. The caller waits for the journal. @throws RpcError `JOBS_FULL`, `JOB_CONDITION_FAILED` */
-  async submit(request: SubmitRequest, peer: CallPeer, headers: Headers): Promise<boolean[]> {
-    const { table, families } = this;
+  /** The caller waits for the journal. @throws RpcError `JOBS_FULL`, `JOB_CONDITION_FAILED`, `JOB_ID_CONFLICT` */
+  async submit(request: SubmitRequest, peer: CallPeer, headers: Headers): Promise<SubmitReply> {
+    const { table, families, duplicates } = this;
     const { method, jobs, transaction } = request;
     for (let wait = this.obstacle(method, jobs); wait !== undefined; wait = this.obstacle(method, jobs)) await wait;
-    const origin = this.originOf(request, peer, headers);
+    const attempt = request.parent && families.attemptOf(request.parent, peer);
+    const origin = this.originOf(request, peer, headers, attempt);
+    const account = accountOf(origin);
     const queue = this.queueOf(method, peer);
-    const { areNew, fresh, existing } = this.sortOut(queue, jobs, origin);
-    const bytes = fresh.reduce((sum, job) => sum + sizeOf(job, job.record, job.encoded), 0);
-    if (origin.parent !== undefined) this.quota.checkWrite();
-    if (fresh.length > 0) {
-      this.quota.checkSubmit(nameOf(peer), headers[USER_HEADER], bytes);
-      checkFilters(queue, jobs);
-    }
+    const sorted = this.sortOut(queue, jobs, origin, attempt, peer);
+    const { areNew, fresh, existing, replaced } = sorted;
+    const shared = existing.filter((each) => duplicates.isNewlyShared(each, attempt, peer));
+    const bytes = fresh.reduce((sum, job) => sum + sizeOf(job, job.record, job.encoded), shared.length * SHARE_BYTES);
+    if (attempt !== undefined) this.quota.checkWrite();
+    if (bytes > 0) this.quota.checkSubmit(account, bytes, attempt !== undefined);
+    if (fresh.length > 0) checkFilters(queue, jobs);
 
-    if (transaction === undefined) {
-      for (const job of fresh) {
-        table.journal.set(...job.writes);
-        table.index(job, job.record, job.encoded);
-      }
-    } else if (fresh.length > 0 || existing.length === 0) await this.commitWith(transaction, fresh, bytes, peer);
+    for (const job of replaced) table.remove(job);
+    // Before the transaction, so that these jobs do not expire during its commit.
+    if (attempt === undefined) duplicates.shareWithClient(shared, peer, account);
+    else for (const each of existing) duplicates.link(each, attempt, peer);
+
+    const isRepeated = fresh.length === 0 && existing.length > 0;
+    if (transaction === undefined) this.store(fresh, attempt);
+    else if (!isRepeated) await this.commitWith(transaction, fresh, bytes, peer, attempt);
     else this.checkSkippedTransaction(queue, existing, origin);
 
-    const { parent } = origin;
-    if (parent === undefined) return areNew;
+    if (attempt === undefined) return areNew;
     // The parent may have been cancelled while the transaction was committed.
-    if (families.isCancelled(parent)) await families.cancelChildren(parent);
-    else for (const child of existing) families.onDuplicate(child, parent, peer);
-    return areNew;
+    if (isCancelled(attempt.parent.job)) await families.cancelChildren(attempt.parent);
+    else for (const { job } of existing) duplicates.restart(job, attempt, peer);
+    return request.withStamps === true ? { areNew, stamps: stampsOf(jobs, sorted) } : areNew;
   }
 
   /** @throws RpcError `JOBS_FULL` if the method is new and the peer has its share of the methods */
@@ -85,44 +108,76 @@ export class Submissions {
       : jobs.map(({ id }) => committing.get(recordKey({ method, id }))).find(Boolean);
   }
 
-  private originOf({ parent, requestId, transaction }: SubmitRequest, peer: CallPeer, headers: Headers): Origin {
+  private originOf(
+    { requestId, transaction }: SubmitRequest,
+    peer: CallPeer,
+    headers: Headers,
+    attempt: ParentAttempt | undefined,
+  ): Origin {
     const { [CHAIN_HEADER]: _chain, [JOB_HEADER]: _job, ...kept } = headers;
     return {
       submitter: toSubmitter(peer),
       headers: Object.keys(kept).length === 0 ? undefined : kept,
       requestId,
       transactionDigest: transaction && createHash('sha256').update(transaction).digest().readUInt32BE(),
-      parent: parent && this.families.parentOf(parent, peer),
+      parent: attempt?.link,
+      formerParent: undefined,
     };
   }
 
   /** Separates the jobs that have to be stored from those whose id exists. */
-  private sortOut(queue: JobQueue, jobs: readonly JobSubmission[], origin: Origin): SortedJobs {
-    const sorted: SortedJobs = { areNew: [], fresh: [], existing: [] };
-    const ids = new Set<string>();
-    for (const job of jobs) {
-      const entry = queue.entries.get(job.id);
-      if (ids.has(job.id)) sorted.areNew.push(false);
-      else if (entry === undefined) {
-        sorted.areNew.push(true);
-        sorted.fresh.push(this.prepare(queue, job, origin));
-      } else {
-        sorted.areNew.push(origin.requestId !== undefined && this.table.read(entry).requestId === origin.requestId);
-        sorted.existing.push(entry);
+  private sortOut(
+    queue: JobQueue,
+    jobs: readonly JobSubmission[],
+    origin: Origin,
+    attempt: ParentAttempt | undefined,
+    peer: CallPeer,
+  ): SortedJobs {
+    const { duplicates } = this;
+    const sorted: SortedJobs = { areNew: [], fresh: [], existing: [], replaced: [] };
+    const inputs = new Map<string, Uint8Array>();
+    for (const submission of jobs) {
+      const { id, input } = submission;
+      const first = inputs.get(id);
+      if (first !== undefined) {
+        if (attempt !== undefined && Buffer.compare(first, input) !== 0) duplicates.warnOfChangedInput(id, attempt);
+        sorted.areNew.push(false);
+        continue;
       }
-      ids.add(job.id);
+      inputs.set(id, input);
+      const job = queue.entries.get(id);
+      if (job !== undefined && (attempt === undefined || duplicates.decide({ job, input }, attempt, peer) === 'use')) {
+        sorted.areNew.push(origin.requestId !== undefined && this.table.read(job).requestId === origin.requestId);
+        sorted.existing.push({ job, input });
+        continue;
+      }
+      if (job !== undefined) sorted.replaced.push(job);
+      sorted.areNew.push(true);
+      sorted.fresh.push(this.prepare(queue, submission, origin));
     }
     return sorted;
   }
 
+  private store(jobs: readonly NewJob[], attempt: ParentAttempt | undefined): void {
+    for (const job of jobs) {
+      this.table.journal.set(...job.writes);
+      this.index(job, attempt);
+    }
+  }
+
+  private index(job: NewJob, attempt: ParentAttempt | undefined): void {
+    const entry = this.table.index(job, job.record, job.encoded);
+    if (attempt !== undefined) this.table.families.setParent(entry, attempt.parent);
+  }
+
   /** A duplicate's transaction is skipped, so that a submit can be repeated. That is only right if it is the same one. */
-  private checkSkippedTransaction(queue: JobQueue, existing: readonly JobEntry[], origin: Origin): void {
-    const wasApplied = (entry: JobEntry): boolean =>
-      this.table.read(entry).transactionDigest === origin.transactionDigest;
+  private checkSkippedTransaction(queue: JobQueue, existing: readonly Duplicate[], origin: Origin): void {
+    const wasApplied = ({ job }: Duplicate): boolean =>
+      this.table.read(job).transactionDigest === origin.transactionDigest;
     if (this.warned.has(queue) || existing.some(wasApplied)) return;
     this.warned.add(queue);
     this.deps.logger.warn(
-      { method: queue.method, job: existing[0]?.id, submitter: submitterOf(origin) },
+      { method: queue.method, job: existing[0]?.job.id, submitter: submitterOf(origin) },
       'a transaction was skipped, because a job with this id was submitted without it: check isDuplicate, or use a new id',
     );
   }
@@ -152,6 +207,8 @@ export class Submissions {
       requestId: origin.requestId,
       transactionDigest: origin.transactionDigest,
       parent: origin.parent,
+      formerParent: undefined,
+      inputDigest: undefined,
       restart: undefined,
       isUnbatched: false,
       isOverQuota: false,
@@ -167,6 +224,7 @@ export class Submissions {
     jobs: readonly NewJob[],
     bytes: number,
     peer: CallPeer,
+    attempt: ParentAttempt | undefined,
   ): Promise<void> {
     const { table, committing } = this;
     const { compare, thenOps } = this.deps.guard.admitEmbedded(transaction, peer);
@@ -181,7 +239,7 @@ export class Submissions {
             'a condition of the transaction does not hold, so nothing was stored',
           );
         }
-        for (const job of jobs) table.index(job, job.record, job.encoded);
+        for (const job of jobs) this.index(job, attempt);
       } finally {
         this.quota.reservedBytes -= bytes + transaction.length;
         for (const job of jobs) committing.delete(recordKey(job));
@@ -196,19 +254,27 @@ export class Submissions {
 }
 
 /** What the jobs of one request have in common. */
-type Origin = Pick<JobRecord, 'submitter' | 'headers' | 'requestId' | 'transactionDigest' | 'parent'>;
+type Origin = Pick<JobRecord, 'submitter' | 'headers' | 'requestId' | 'transactionDigest' | 'parent' | 'formerParent'>;
 
 interface SortedJobs {
   /** For each job of the request. One that an earlier copy of the same request has stored counts as new. */
   readonly areNew: boolean[];
   readonly fresh: NewJob[];
-  readonly existing: JobEntry[];
+  readonly existing: Duplicate[];
+  /** The children of an earlier submission of the parent, whose ids some of `fresh` take. */
+  readonly replaced: JobEntry[];
 }
 
 interface NewJob extends JobRef {
   readonly record: JobRecord;
   readonly encoded: Uint8Array;
   readonly writes: readonly [record: Write, ...input: Write[]];
+}
+
+function stampsOf(jobs: readonly JobSubmission[], { fresh, existing }: SortedJobs): string[] {
+  const stamps = new Map(fresh.map(({ id, record }) => [id, stampOf(record)]));
+  for (const { job } of existing) stamps.set(job.id, stampOf(job));
+  return jobs.map(({ id }) => stamps.get(id) as string);
 }
 
 function checkFilters({ filters, method }: JobQueue, jobs: readonly JobSubmission[]): void {

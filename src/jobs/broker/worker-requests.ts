@@ -12,6 +12,7 @@ import {
 import { withPermissions } from '../protocol/permissions.js';
 import type { Claims } from './claims.js';
 import type { BrokerDependencies } from './dependencies.js';
+import { withFailedChild } from './failed-child.js';
 import type { JobQuota } from './job-quota.js';
 import type { JobTable } from './job-table.js';
 import { errorOf } from './outcomes.js';
@@ -154,9 +155,10 @@ export class WorkerRequests {
   }
 
   private onEnd(claim: Claim, report: FinalReport): void {
-    const { record } = claim;
+    const { entry, record } = claim;
     if (report.type === 'succeeded') record.isOverQuota = !this.quota.hasSpaceForResult(record, report.output);
-    this.claims.end(claim, report.type === 'failed' ? this.quota.fitFailure(record, report) : report);
+    if (report.type !== 'failed') this.claims.end(claim, report);
+    else this.claims.end(claim, this.quota.fitFailure(record, withFailedChild(this.table, entry, report)));
   }
 
   /** Updates the link to what the worker says about itself. */

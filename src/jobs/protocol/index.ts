@@ -7,5 +7,5 @@ export {
   type JobUpdate,
   JobWorkerService,
 } from './messages.js';
-export { explainOldDirector, upgradeNeeded } from './old-directors.js';
+export { childrenNeedUpgrade, explainOldDirector, upgradeNeeded } from './old-directors.js';
 export { JOB_STATES, type JobAttempt, type JobQueueStatus, type JobStatus, REJECTED_INPUT_MESSAGE } from './status.js';

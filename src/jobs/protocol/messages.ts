@@ -1,5 +1,5 @@
-/** The messages of durable jobs. Inputs and results are encoded messages, which directors do not decode. */
-import type { NodeId, PeerIdentity } from '../../base/index.js';
+/** The messages of durable jobs. Inputs and results are encoded messages, which directors do not interpret. */
+import { type NodeId, type PeerIdentity, RpcError } from '../../base/index.js';
 import {
   decodeMessage,
   defineService,
@@ -13,12 +13,13 @@ import type { JobAttempt, JobError, JobPriority, JobQueueStatus, JobSettings, Jo
 
 /** Every director serves it, and forwards to the leader. Each call may be retried. */
 export const JobService = defineService('flotilla.jobs', {
-  /** The headers of this call become those of the jobs. Replies whether each job is new. */
-  submit: ofUsers<SubmitRequest, readonly boolean[]>(),
+  /** The headers of this call become those of the jobs. */
+  submit: ofUsers<SubmitRequest, SubmitReply>(),
   /** Replies when one of the jobs has ended or has other progress than `seen`, or after {@link HOLD_MS}. */
   wait: ofUsers<WaitRequest, readonly JobUpdate[]>(),
   get: ofUsers<GetRequest, JobUpdate>(),
   list: ofUsers<ListRequest, readonly JobStatus[]>(),
+  children: ofUsers<ChildrenRequest, readonly JobStatus[]>(),
   change: ofUsers<ChangeRequest, JobUpdate>(),
   configure: ofUsers<{ readonly method: string; readonly settings: Partial<JobSettings> }, JobSettings>(),
   queues: ofUsers<object, readonly JobQueueStatus[]>(),
@@ -64,6 +65,11 @@ export interface JobRef {
   readonly id: string;
 }
 
+export interface StampedRef extends JobRef {
+  /** Limits the request to one submission with this id. */
+  readonly stamp?: string | undefined;
+}
+
 export interface SubmitRequest {
   readonly method: string;
   readonly jobs: readonly JobSubmission[];
@@ -72,6 +78,17 @@ export interface SubmitRequest {
   /** A random number, so that a request that is repeated after a lost reply is not reported as its own duplicate. */
   readonly requestId?: number | undefined;
   readonly parent?: ParentRef | undefined;
+  /** Asks for the stamps of a parent's children. A 0.5.0 leader ignores it. */
+  readonly withStamps?: boolean | undefined;
+}
+
+/** Says whether each job is new. */
+export type SubmitReply =
+  | readonly boolean[]
+  | { readonly areNew: readonly boolean[]; readonly stamps: readonly string[] };
+
+export function areNewIn(reply: SubmitReply): readonly boolean[] {
+  return 'areNew' in reply ? reply.areNew : reply;
 }
 
 /** The attempt that submits children. */
@@ -80,12 +97,12 @@ export interface ParentRef extends JobRef {
 }
 
 export interface WaitRequest {
-  readonly jobs: readonly (JobRef & { readonly seen?: string | undefined })[];
+  readonly jobs: readonly (StampedRef & { readonly seen?: string | undefined })[];
   /** Asks for results without their status, which is usually much larger. */
   readonly isBrief?: boolean | undefined;
 }
 
-export interface GetRequest extends JobRef {
+export interface GetRequest extends StampedRef {
   /** Also asks for the input. */
   readonly withInput?: boolean | undefined;
 }
@@ -123,6 +140,14 @@ export interface ListRequest {
   readonly after?: number | undefined;
   readonly limit?: number | undefined;
 }
+
+export interface ChildrenRequest extends JobRef {
+  readonly state?: JobState | undefined;
+  readonly after?: JobPosition | undefined;
+  readonly limit?: number | undefined;
+}
+
+export type JobPosition = Pick<JobStatus, 'method' | 'sequence'>;
 
 export interface JobUpdate {
   /** The position of the job in the request. */
@@ -271,6 +296,13 @@ export function toBytes(value: unknown, name: string): Uint8Array {
 /** @throws RpcError `MESSAGE_UNDECODABLE` */
 export function fromBytes(bytes: Uint8Array): unknown {
   return decodeMessage(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length), 0, bytes.length);
+}
+
+export function unknownJob({ method, id }: JobRef): RpcError {
+  return RpcError.of(
+    'JOB_UNKNOWN',
+    `${method} has no job ${JSON.stringify(id)}: it was never submitted, or is no longer kept`,
+  );
 }
 
 /** Truncates text, and keeps it well-formed. */

@@ -75,6 +75,8 @@ export interface JobError {
   readonly cause?: string | undefined;
   /** Set if the reason is `APPLICATION` or `INPUT_INVALID`, but the message and details are not meant for users. */
   readonly isInternal?: boolean | undefined;
+  /** The child whose error the job's handler has thrown. */
+  readonly child?: { readonly method: string; readonly id: string } | undefined;
 }
 
 /** The origin of an error that the leader has reported. */

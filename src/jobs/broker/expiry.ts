@@ -1,0 +1,50 @@
+import { CallingPeer } from '../../rpc/index.js';
+import { identityOf } from '../protocol/messages.js';
+import { isNeeded } from './child-index.js';
+import type { BrokerDependencies } from './dependencies.js';
+import type { JobGuard } from './job-guard.js';
+import type { JobEntry, JobQueue } from './job-queue.js';
+import type { JobTable } from './job-table.js';
+import { nameOf } from './record.js';
+import type { RetentionRule } from './retention.js';
+
+/** Deletes the ended jobs that exceed `keepMs` or `keepCount`, unless a parent needs them or they are protected. */
+export class Expiry {
+  private readonly deps: BrokerDependencies;
+  private readonly table: JobTable;
+  private readonly guard: JobGuard;
+  private readonly authors = new WeakMap<RetentionRule, CallingPeer>();
+  private readonly warned = new WeakSet<RetentionRule>();
+
+  constructor(deps: BrokerDependencies, table: JobTable, guard: JobGuard) {
+    this.deps = deps;
+    this.table = table;
+    this.guard = guard;
+  }
+
+  /** Handles one job. Returns false if none has expired. */
+  expireNext({ retention }: JobQueue, wallMs: number): boolean {
+    const expired = retention.expired(wallMs);
+    if (expired === undefined) return false;
+    const { job, position } = expired;
+    if (!this.appliesTo(job, retention.rules[position] as RetentionRule)) retention.move(job, position + 1);
+    else if (isNeeded(job)) job.queue.keepForParents(job);
+    else this.table.remove(job);
+    return true;
+  }
+
+  private appliesTo(job: JobEntry, rule: RetentionRule): boolean {
+    if (rule.author === undefined) return true;
+    const author = this.authors.get(rule) ?? new CallingPeer(identityOf(rule.author), this.deps.access);
+    this.authors.set(rule, author);
+    const missing = this.guard.missingToChange(job, this.table.read(job), author);
+    if (missing !== undefined && !this.warned.has(rule)) {
+      this.warned.add(rule);
+      this.deps.logger.warn(
+        { method: job.method, job: job.id, client: nameOf(author), missing },
+        'jobs are kept beyond keepMs or keepCount, because the client that set those may not remove them: set them as an administrator',
+      );
+    }
+    return missing === undefined;
+  }
+}

@@ -1,0 +1,49 @@
+/** A result replaces its job's input. A digest remains, so that a parent never takes the result of another input. */
+import { hash } from 'node:crypto';
+import { fromBytes, toBytes } from '../protocol/messages.js';
+import { INLINE_BYTES_MAX, type JobRecord } from './record.js';
+
+/** The digest that a job keeps when it succeeds. */
+export function digestOf({ requestId }: JobRecord, input: Uint8Array): string {
+  // A job without a request id has a generated id, which is not submitted twice. Most jobs thus save the sorting.
+  return digest(requestId === undefined ? input : withSortedKeys(input));
+}
+
+/**
+ * Whether a job has this input; `undefined` if it has succeeded under a leader that stored no digests.
+ *
+ * @param stored returns the input of a job that has not succeeded
+ */
+export function hasInput(record: JobRecord, stored: () => Uint8Array, input: Uint8Array): boolean | undefined {
+  if (record.state !== 'succeeded') {
+    const own = stored();
+    return Buffer.compare(own, input) === 0 || Buffer.compare(withSortedKeys(own), withSortedKeys(input)) === 0;
+  }
+  if (record.inputDigest === undefined) return undefined;
+  return record.inputDigest === digest(input) || record.inputDigest === digest(withSortedKeys(input));
+}
+
+function digest(input: Uint8Array): string {
+  return hash('sha256', input, 'base64').slice(0, DIGEST_CHARS);
+}
+
+/** Two handlers may build the same object in a different order. Decoding large inputs would block the leader. */
+function withSortedKeys(input: Uint8Array): Uint8Array {
+  if (input.length > INLINE_BYTES_MAX) return input;
+  try {
+    return toBytes(sortKeys(fromBytes(input)), 'input');
+  } catch {
+    // Its worker will reject it.
+    return input;
+  }
+}
+
+function sortKeys(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(sortKeys);
+  if (typeof value !== 'object' || value === null || Object.getPrototypeOf(value) !== Object.prototype) return value;
+  const entries = Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1));
+  return Object.fromEntries(entries.map(([key, member]) => [key, sortKeys(member)]));
+}
+
+/** 132 bits. */
+const DIGEST_CHARS = 22;

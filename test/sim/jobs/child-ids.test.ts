@@ -1,0 +1,114 @@
+import { expect } from 'chai';
+import { rejects } from '../../support/rejects.js';
+import { bookCluster } from './book-cluster.js';
+
+describe('a child whose id exists', () => {
+  it('is replaced at each level after its root was removed, but only if its input differs', async () => {
+    const { books, build, run, started, changeLeader } = await bookCluster(3);
+    const book = (text: string) => ({ parts: [{ parts: [{ text }, { text: '!', method: 'print' as const }] }] });
+    expect(await build('a', book('draft'))).to.equal('draft!');
+    await run(books.build.get('a').remove());
+    await changeLeader();
+    expect(await build('a', book('final'))).to.equal('final!');
+    await run(books.build.get('a').remove());
+    expect(await build('a', book('x'.repeat(600)))).to.equal(`${'x'.repeat(600)}!`);
+    expect(started.filter((id) => id === 'a/0/1')).to.have.length(1);
+  });
+
+  it('is not replaced while another parent needs it', async () => {
+    const { books, build, run, failing } = await bookCluster();
+    failing.add('b');
+    for (const id of 'ab') await build(id, { parts: [{ id: 'x', text: 'old' }] });
+    await run(books.build.get('a').remove());
+    expect(await build('a', { parts: [{ id: 'x', text: 'new' }] })).to.equal('JOB_ID_CONFLICT');
+  });
+
+  for (const ms of [0, 60_000]) {
+    it(`conflicts with another input of a ${ms === 0 ? 'succeeded' : 'running'} job, whoever has submitted it`, async () => {
+      const { books, build, run, advance } = await bookCluster();
+      await run(books.render({ text: 'planted', ms }, { id: 'a/0' }));
+      await run(books.build({ parts: [{ id: 'b/0', text: 'foreign', ms }] }));
+      await advance(2_000);
+      for (const id of 'ab') expect(await build(id, { parts: [{ text: 'own' }] })).to.equal('JOB_ID_CONFLICT');
+    });
+
+    it(`shares the same input of a ${ms === 0 ? 'succeeded' : 'running'} job, in any order of its keys`, async () => {
+      const { books, build, run, advance, started } = await bookCluster();
+      await run(books.build({ parts: [{ text: 'cover', id: 'x', ms }] }, { id: 'a' }));
+      await advance(2_000);
+      expect(await build('b', { parts: [{ ms, id: 'x', text: 'cover' }] })).to.equal('cover');
+      expect(started).to.deep.equal(['a', 'x', 'b']);
+    });
+  }
+
+  it('keeps its first input when its own parent computes another, with a warning', async () => {
+    const { build, warnings } = await bookCluster();
+    expect(await build('a', { parts: [{}, {}], isUnstable: true })).to.equal('11');
+    expect(warnings.filter((line) => /child again with another input.*"a\/0"/.test(line))).to.have.length(1);
+  });
+
+  it('is unknown to its parent after another job has taken its id', async () => {
+    const { books, run, advance } = await bookCluster();
+    const job = await run(books.build({ parts: [{ text: 'own' }], ms: 5_000 }, { id: 'a' }));
+    await advance(2_000);
+    await run(books.render.get('a/0').remove());
+    await run(books.render({ text: 'planted' }, { id: 'a/0' }));
+    await rejects(run(job.result()), /has no job "a\/0"/);
+  });
+
+  it('is cancelled with the last of the parents that share it', async () => {
+    const { books, run, advance, changeLeader } = await bookCluster(3);
+    const stateOfChild = async () => (await run(books.render.get('x').status()))?.state;
+    await run(books.build.all([...'ab'].map((id) => ({ id, input: { parts: [{ id: 'x', ms: 1e9 }] } }))));
+    await advance(2_000);
+    await run(books.build.get('a').cancel());
+    await changeLeader();
+    expect(await stateOfChild()).to.equal('running');
+    await run(books.build.get('b').cancel());
+    expect(await stateOfChild()).to.equal('cancelled');
+  });
+});
+
+describe('investigating a family', () => {
+  it('lists the children of all methods in pages', async () => {
+    const { books, build, run, failing } = await bookCluster();
+    failing.add('a/2');
+    await build('a', { parts: [{ parts: [{}] }, { method: 'print' }, { ms: 1_000 }] });
+    const job = books.build.get('a');
+    const first = await run(job.children({ limit: 2 }));
+    const pages = [
+      first,
+      await run(job.children({ after: first.at(-1) })),
+      await run(job.children({ state: 'failed' })),
+    ];
+    expect(pages.map((page) => page.map(({ id }) => id))).to.deep.equal([['a/1', 'a/0'], ['a/2'], ['a/2']]);
+    await rejects(run(job.children({ limit: 1_001 })), /limit must be/);
+    await rejects(run(books.build.get('b').children()), /has no job "b"/);
+  });
+
+  it('names the child that has failed each parent, and none for its own error', async () => {
+    const { books, build, run, failing } = await bookCluster();
+    failing.add('a/1/0').add('c');
+    await build('a', { parts: [{}, { parts: [{}] }] });
+    await build('b', { parts: [{}, { method: 'strict' }] });
+    await build('c', { parts: [{}] });
+    const all = [...(await run(books.build.list())), await run(books.render.get('a/1').status())];
+    expect(all.map((job) => job?.error?.child?.id)).to.deep.equal(['a/1', 'b/1', undefined, 'a/1/0']);
+    expect(
+      await run(
+        books.build
+          .get('a')
+          .result()
+          .catch(({ stack }) => stack),
+      ),
+    ).to.include('at job books.render "a/1"');
+  });
+
+  it('tells only the submitter why an input in a list was rejected', async () => {
+    const { books, admin, run, advance } = await bookCluster();
+    await run(books.strict({ text: 'secret' as 'valid' }));
+    await advance(2_000);
+    expect((await run(books.strict.list()))[0]?.error?.message).to.include('secret');
+    expect((await run(admin.strict.list()))[0]?.error?.message).to.include('the reason is omitted');
+  });
+});

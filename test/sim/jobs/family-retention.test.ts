@@ -1,0 +1,67 @@
+import { expect } from 'chai';
+import { jobs } from '../../../src/jobs/index.js';
+import { bookCluster } from './book-cluster.js';
+
+describe('the retention of children', () => {
+  for (const settings of [{ keepCount: 0 }, { keepMs: 30_000 }]) {
+    it(`exceeds ${Object.keys(settings)} until each parent has succeeded or is gone`, async () => {
+      const { client, books, build, run, advance, failing, started, changeLeader } = await bookCluster(3);
+      const book = { parts: [{ id: 'x', text: 'once', method: 'print' as const }] };
+      await run(books.print.configure(settings));
+      failing.add('a').add('b');
+      for (const id of 'ab') await build(id, book);
+      await advance(31_000);
+      await run(books.build.get('a').remove());
+      await changeLeader();
+      failing.clear();
+      await run(books.build.get('b').retry());
+      expect(await build('b', book)).to.equal('once');
+      expect(started).to.deep.equal(['a', 'x', 'b', 'b']);
+      await advance(1_000);
+      expect((await run(jobs(client).queues())).find(({ method }) => method === 'books.print')?.bytes).to.equal(0);
+    });
+  }
+
+  it('does not give a new parent the expired result of an idempotent child', async () => {
+    const { books, build, run, advance, failing, started } = await bookCluster();
+    const text = 'rates'.repeat(200);
+    await run(books.render.configure({ keepMs: '30s' }));
+    failing.add('a');
+    await build('a', { parts: [{ id: 'x', text }] });
+    await advance(31_000);
+    for (const id of 'bc') expect(await build(id, { parts: [{ id: 'x', text }] })).to.equal(text);
+    expect(started).to.deep.equal(['a', 'x', 'b', 'x', 'c']);
+  });
+
+  it('ends for a job that has submitted itself', async () => {
+    const { run, advance, runs, work } = await bookCluster();
+    await run(work.safe.configure({ keepCount: 0 }));
+    const job = await run(work.safe({ ms: 1e9 }, { id: 'a' }));
+    await advance(2_000);
+    await run(work.safe({ ms: 1e9 }, { id: 'a', parent: runs[0]!.context }));
+    await run(job.cancel());
+    await advance(31_000);
+    expect(await run(job.status())).to.equal(undefined);
+  });
+});
+
+describe('the retention that a client configures', () => {
+  it('deletes only the jobs that it may remove, also later ones and under the next leader', async () => {
+    const { admin, build, run, advance, tenant, changeLeader, warnings } = await bookCluster(3);
+    const kept = async () =>
+      [...(await run(admin.build.list())), ...(await run(admin.render.list()))].map(({ id }) => id);
+    const [acme, shop] = [await tenant('acme', ['call:*', 'publish']), await tenant('shop', ['call:*'])];
+    for (const method of ['build', 'render'] as const) {
+      await run(acme[method].configure({ keepMs: '1m' }));
+      await run(shop[method].configure({ keepMs: '30s' }));
+    }
+    await build('open', { parts: [{}] }, acme);
+    await build('closed', { parts: [{}], permission: 'publish' }, acme);
+    await changeLeader();
+    await advance(30_000);
+    expect(await kept()).to.deep.equal(['closed', 'closed/0']);
+    expect(warnings.join()).to.match(/kept beyond keepMs.*client:shop/);
+    await advance(30_000);
+    expect(await kept()).to.deep.equal([]);
+  });
+});
