@@ -10,7 +10,14 @@ import {
 } from '../base/index.js';
 import { type JobChildrenOptions, readOptions } from './options.js';
 import { jobFrame } from './protocol/job-frame.js';
-import { fromBytes, type JobUpdate, type StampedRef, unknownJob } from './protocol/messages.js';
+import {
+  fromBytes,
+  idConflict,
+  type JobRef,
+  type JobUpdate,
+  type StampedRef,
+  unknownJob,
+} from './protocol/messages.js';
 import { isUnsuccessful, type JobAttempt, type JobError, type JobStatus, originOfStored } from './protocol/status.js';
 import type { JobServiceClient, JobUpdates } from './updates.js';
 
@@ -35,7 +42,7 @@ export interface Job<Out = unknown> {
   /**
    * Waits for the outcome, also through outages. The result of a stream is its last message.
    *
-   * @throws RpcError the error of the last attempt, `JOB_INTERRUPTED`, `JOB_CANCELLED`
+   * @throws RpcError the error of the last attempt, `JOB_INTERRUPTED`, `JOB_CANCELLED`; in a parent, `JOB_ID_CONFLICT`
    */
   result(options?: JobWaitOptions): Promise<Out>;
   /** Yields the latest message of a stream whenever it changes, which may skip some. Ends with the result, or throws like {@link result}. */
@@ -64,19 +71,22 @@ export interface JobWaitOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+/** Which submission is a parent's child. `null` if the job with its id has another input, and `undefined` outside a parent. */
+export type Stamp = string | null | undefined;
+
 export class JobHandle<Out> implements Job<Out> {
   readonly method: string;
   readonly id: string;
   readonly #service: JobServiceClient;
   readonly #updates: JobUpdates;
   readonly #isDuplicate: boolean | undefined;
-  /** Set for a child, whose parent must not read a later job with its id. */
-  #stamp: string | undefined;
+  #stamp: Stamp;
 
   constructor(
-    { method, id, stamp }: StampedRef,
+    { method, id }: JobRef,
     service: JobServiceClient,
     updates: JobUpdates,
+    stamp: Stamp,
     isDuplicate?: boolean,
   ) {
     this.method = method;
@@ -95,7 +105,7 @@ export class JobHandle<Out> implements Job<Out> {
     const { status, output, attempts } = await this.#service.get(this.#ref());
     if (status === undefined) return undefined;
     const snapshot = attempts === undefined ? status : { ...status, attempts };
-    if (output === undefined) return snapshot;
+    if (output === undefined || this.#stamp === null) return snapshot;
     return { ...snapshot, [status.state === 'succeeded' ? 'result' : 'progress']: fromBytes(output) };
   }
 
@@ -108,6 +118,7 @@ export class JobHandle<Out> implements Job<Out> {
   }
 
   async result(options?: JobWaitOptions): Promise<Out> {
+    if (this.#stamp === null) throw idConflict(this);
     return fromBytes(
       this.outputOf(await this.#updates.next(this.#ref(), undefined, readOptions('wait', options).signal)),
     ) as Out;
@@ -119,6 +130,7 @@ export class JobHandle<Out> implements Job<Out> {
 
   private async *outputs(options: JobWaitOptions | undefined, left: AbortSignal): AsyncGenerator<Out, void> {
     const { signal } = readOptions('wait', options);
+    if (this.#stamp === null) throw idConflict(this);
     let last: Uint8Array | undefined;
     for (let seen: string | undefined = ''; seen !== undefined; ) {
       const either = linkSignals(signal, left);
@@ -131,7 +143,7 @@ export class JobHandle<Out> implements Job<Out> {
   }
 
   async children(options?: JobChildrenOptions): Promise<readonly JobStatus[]> {
-    return await this.#service.children({ method: this.method, id: this.id, ...readOptions('children', options) });
+    return await this.#service.children({ ...this.#ref(), ...readOptions('children', options) });
   }
 
   async cancel(): Promise<boolean> {
@@ -152,11 +164,11 @@ export class JobHandle<Out> implements Job<Out> {
 
   #ref(): StampedRef {
     const { method, id } = this;
-    return this.#stamp === undefined ? { method, id } : { method, id, stamp: this.#stamp };
+    return typeof this.#stamp !== 'string' ? { method, id } : { method, id, stamp: this.#stamp };
   }
 
   private change(action: 'cancel' | 'retry' | 'remove', atMs?: number): Promise<JobUpdate> {
-    return this.#service.change({ method: this.method, id: this.id, action, atMs });
+    return this.#service.change({ ...this.#ref(), action, atMs });
   }
 
   private statusOf({ status, lacks }: JobUpdate): JobStatus {

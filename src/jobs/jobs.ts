@@ -59,16 +59,16 @@ export function jobs(client: JobCaller): Jobs {
   const known = BY_CLIENT.get(client);
   if (known !== undefined) return known;
   const directors = directorsOf(client);
-  const updates = new JobUpdates(directors);
+  const connection: JobConnection = { client, directors, updates: new JobUpdates(directors), conflicts: new Set() };
   const own: Jobs = {
     service: <M extends Methods>(service: Service<M>) => {
       const methods = Object.keys(service.methods).map((name) => [
         name,
-        jobMethod(methodRef(service as Service, name), directors, updates),
+        jobMethod(methodRef(service as Service, name), connection),
       ]);
       return Object.fromEntries(methods) as JobClient<M>;
     },
-    method: (name) => jobMethod({ name: String(name), definition: { kind: 'unary' } }, directors, updates),
+    method: (name) => jobMethod({ name: String(name), definition: { kind: 'unary' } }, connection),
     queues: () => directors.queues({}),
   };
   BY_CLIENT.set(client, own);
@@ -118,8 +118,8 @@ export interface JobMethod<In = unknown, Out = unknown> {
   /**
    * Submits a job, and resolves when it is stored. No worker has to be running.
    *
-   * @throws RpcError `JOBS_FULL`, `MESSAGE_TOO_LARGE`, `INPUT_INVALID`, `FORBIDDEN`, `JOB_CONDITION_FAILED`, `JOB_ID_CONFLICT`,
-   *   with nothing stored; `NO_LEADER` after 20 s without one, where `maybeExecuted` says whether the job may be stored
+   * @throws RpcError `JOBS_FULL`, `MESSAGE_TOO_LARGE`, `INPUT_INVALID`, `FORBIDDEN`, `JOB_CONDITION_FAILED`, with nothing stored;
+   *   `NO_LEADER` after 20 s without one, where `maybeExecuted` says whether the job may be stored
    */
   (input: In, options?: SubmitOptions): Promise<Job<Out>>;
   /** Submits up to 1,000 jobs in one request, in order. If one is rejected, none is stored. `options` are their defaults. */
@@ -144,12 +144,26 @@ export interface JobItem<In> extends JobOptions {
   readonly input: In;
 }
 
-function jobMethod(ref: MethodRef, directors: JobServiceClient, updates: JobUpdates): JobMethod {
+/** What the methods of one client share. */
+interface JobConnection {
+  readonly client: JobCaller;
+  readonly directors: JobServiceClient;
+  readonly updates: JobUpdates;
+  /** For a handler's `context.client`: the jobs, as `METHOD/ID`, that have its child's id and another input. */
+  readonly conflicts: Set<string>;
+}
+
+function jobMethod(ref: MethodRef, { client, directors, updates, conflicts }: JobConnection): JobMethod {
   const { name: method, definition } = ref;
   const get = (id: string): Job => {
     if (OPTION.key.parse(id) === undefined)
       throw operationError('INPUT_INVALID', `the id of a job is a string, not ${typeof id}`);
-    return new JobHandle({ method, id: String(id) }, directors, updates);
+    return new JobHandle(
+      { method, id: String(id) },
+      directors,
+      updates,
+      conflicts.has(`${method}/${id}`) ? null : undefined,
+    );
   };
   const submit = async (items: readonly JobItem<unknown>[], options: SubmitOptions | undefined): Promise<Job[]> => {
     if (definition.kind !== 'unary' && definition.kind !== 'serverStream') {
@@ -176,10 +190,13 @@ function jobMethod(ref: MethodRef, directors: JobServiceClient, updates: JobUpda
     const reply = await directors.submit(request, { headers, signal, idempotent });
     const areNew = areNewIn(reply);
     const stamps = 'stamps' in reply ? reply.stamps : [];
-    return all.map(
-      ({ id }, at) =>
-        new JobHandle({ method, id, stamp: stamps[at] }, directors, updates, hasIds && areNew[at] === false),
-    );
+    const isOfParent =
+      stamps.includes(null) && (parent as { readonly client?: unknown } | undefined)?.client === client;
+    return all.map(({ id }, at) => {
+      if (isOfParent && stamps[at] === null) conflicts.add(`${method}/${id}`);
+      else if (conflicts.size > 0) conflicts.delete(`${method}/${id}`);
+      return new JobHandle({ method, id }, directors, updates, stamps[at], hasIds && areNew[at] === false);
+    });
   };
   const one = async (input: unknown, options?: SubmitOptions): Promise<Job> =>
     (await submit([{ input }], options))[0] as Job;

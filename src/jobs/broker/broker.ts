@@ -64,7 +64,7 @@ export class JobBroker {
     this.submissions = new Submissions(deps, table, quota, this.families, new Duplicates(deps, table, claims, guard));
     this.changes = new Changes(clock, table, quota, claims, this.families, guard);
     this.queries = new Queries(table, claims, clock, guard);
-    this.expiry = new Expiry(deps, table, guard);
+    this.expiry = new Expiry(deps, table, guard, quota);
   }
 
   /**

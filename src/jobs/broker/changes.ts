@@ -32,7 +32,7 @@ export class Changes {
   async apply(request: ChangeRequest, peer: CallPeer): Promise<void> {
     const { table } = this;
     const { action } = request;
-    const entry = table.find(request);
+    const entry = table.findStamped(request);
     if (entry === undefined) return;
     const record = this.claims.recordOf(entry);
     const missing = this.guard.missingToChange(entry, record, peer);
@@ -46,7 +46,7 @@ export class Changes {
       await table.journal.flushed();
       if (table.find(request) !== entry || !hasEnded(entry.state)) return await this.apply(request, peer);
     }
-    if (action === 'remove') table.remove(entry);
+    if (action === 'remove') table.remove(entry, true);
     else if (action === 'retry') this.retry(entry, request, peer);
   }
 

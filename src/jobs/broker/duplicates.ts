@@ -1,16 +1,16 @@
-import { RpcError } from '../../base/index.js';
-import type { CallPeer } from '../../rpc/index.js';
+import { isDeepStrictEqual } from 'node:util';
+import type { CallPeer, Headers } from '../../rpc/index.js';
 import { hasEnded } from '../protocol/status.js';
 import { isNeeded } from './child-index.js';
 import type { Claims } from './claims.js';
 import type { BrokerDependencies } from './dependencies.js';
 import type { ParentAttempt } from './families.js';
-import { hasInput } from './input-digest.js';
+import { type InputMatch, isSameInput, matchInput } from './input-digest.js';
 import { restartedBy } from './job-access.js';
 import type { JobGuard } from './job-guard.js';
 import type { JobEntry } from './job-queue.js';
 import type { JobTable } from './job-table.js';
-import { type Account, type JobRecord, linkOf, nameOf, type StoredParent } from './record.js';
+import { type Account, depthOf, isSafeToRepeat, type JobRecord, linkOf, nameOf, type StoredParent } from './record.js';
 
 /** A submitted job whose id exists. */
 export interface Duplicate {
@@ -18,6 +18,9 @@ export interface Duplicate {
   /** That of the submit. */
   readonly input: Uint8Array;
 }
+
+/** What a parent does with a job that has its child's id. After a `conflict`, it cannot read the result. */
+export type Decision = 'use' | 'replace' | 'conflict';
 
 /** Decides what a submit gets if its id exists. A parent gets its own child, or a job with the same input, and no other. */
 export class Duplicates {
@@ -35,32 +38,23 @@ export class Duplicates {
     this.guard = guard;
   }
 
-  /**
-   * Whether a parent can use the job, or has to replace it, because an earlier submission with the parent's id has left it.
-   * Changes nothing.
-   *
-   * @throws RpcError `JOB_ID_CONFLICT` if it can do neither
-   */
-  decide({ job, input }: Duplicate, attempt: ParentAttempt, peer: CallPeer): 'use' | 'replace' {
+  /** Changes nothing. @param headers those of the submit */
+  decide({ job, input }: Duplicate, attempt: ParentAttempt, peer: CallPeer, headers: Headers | undefined): Decision {
     const record = this.claims.recordOf(job);
-    const isSame = this.hasInput(job, record, input);
-    if (isSame === true) return 'use';
+    const match = this.matchInput(job, record, input);
     if (!hasSameId(linkOf(record), attempt.link)) {
-      if (isSame === false) throw conflict(job, 'has another input');
       // Parents that share a child on purpose must finish across an upgrade.
-      this.warnOnce(job.queue, job.id, attempt, UNKNOWN_INPUT_WARNING);
-      return 'use';
+      if (match === 'unknown') this.warnOnce(job.queue, job.id, attempt, UNKNOWN_INPUT_WARNING);
+      return match === 'different' ? 'conflict' : 'use';
     }
     if (attempt.parent.children.has(job)) {
-      if (isSame === false) this.warnOfChangedInput(job.id, attempt);
+      if (match === 'different') this.warnOfChangedInput(job.id, attempt);
       return 'use';
     }
-    if (isSame === undefined && !isSafeToRepeat(record)) {
-      throw conflict(job, 'has run for an earlier submission of the parent, with an input that is no longer known');
-    }
-    const isInUse = !hasEnded(job.state) || this.table.children.has(job) || isNeeded(job);
-    if (isInUse || !mayChange(job, record, peer)) throw conflict(job, 'has another input, and is still in use');
-    return 'replace';
+    // An earlier submission with the parent's id has left the job.
+    if (match === 'identical' && haveSameHeaders(record.headers, headers)) return 'use';
+    if (this.isReplaceable(job, record, match) && mayChange(job, record, peer)) return 'replace';
+    return isSameInput(match) ? 'use' : 'conflict';
   }
 
   warnOfChangedInput(id: string, attempt: ParentAttempt): void {
@@ -75,11 +69,9 @@ export class Duplicates {
     if (attempt.descendsFrom(job)) return;
     const record = this.claims.recordOf(job);
     if (!parent.children.has(job) && mayChange(job, record, peer)) this.refreshIfStale({ job, input }, record, peer);
-    if (this.canAdopt(job, record, attempt) && mayChange(job, record, peer)) {
-      // Whoever has paid for the job so far continues to.
-      table.update(job, record, { parent: { ...link, account: linkOf(record)?.account }, formerParent: undefined });
-      table.families.setParent(job, parent);
-    } else table.families.share(job, parent, account);
+    if (this.needsDepth(job, record, link) && mayChange(job, record, peer)) this.deepen(job, record, attempt);
+    table.families.share(job, parent, account);
+    if (job.asChild !== undefined) job.asChild.isResultRead = false;
     // A handler may use a client with its own certificate.
     if (this.guard.missingToReadFamily(job, record, peer) !== undefined)
       table.families.share(job, nameOf(peer), account);
@@ -89,9 +81,19 @@ export class Duplicates {
   restart(job: JobEntry, { parent, link }: ParentAttempt, peer: CallPeer): void {
     if (!parent.children.has(job) || !hasEnded(job.state) || job.state === 'succeeded') return;
     const record = this.table.read(job);
-    if (!startsAgain(record, link) || !mayChange(job, record, peer)) return;
-    this.table.update(job, record, { ...restartedBy(peer, record, this.wallMs(), true), parent: link });
-    this.table.families.setParent(job, parent);
+    // An interrupted job may be half done, or crash workers, so somebody has to check it first.
+    if (record.state === 'interrupted' || !mayChange(job, record, peer)) return;
+    const changes = restartedBy(peer, record, this.wallMs(), true);
+    if (record.parent !== undefined && hasSameId(record.parent, link)) {
+      if (!startsAgain(record, record.parent, link)) return;
+      const next = record.parent.isAdopted === true ? adoption(link) : link;
+      this.table.update(job, record, { ...changes, parent: next });
+      this.table.families.setParent(job, parent, next);
+    } else if (isSafeToRepeat(record) && link.requestedAtMs > Math.max(record.atMs, parent.submission.submittedAtMs)) {
+      // A client has retried a parent that shares the job.
+      this.table.update(job, record, changes);
+      if (this.needsDepth(job, record, link)) this.deepen(job, record, { parent, link });
+    }
   }
 
   /** A client that submits the same work as a family that is closed to it must still get the result of its submit. */
@@ -100,7 +102,7 @@ export class Duplicates {
     if (job.asChild === undefined) return false;
     const record = this.claims.recordOf(job);
     const isClosed = this.guard.missingToReadFamily(job, record, peer) !== undefined;
-    return isClosed && this.hasInput(job, record, input) === true;
+    return isClosed && isSameInput(this.matchInput(job, record, input));
   }
 
   shareWithClient(shared: readonly Duplicate[], peer: CallPeer, account: Account): void {
@@ -113,20 +115,37 @@ export class Duplicates {
    */
   private refreshIfStale({ job, input }: Duplicate, record: JobRecord, peer: CallPeer): void {
     if (!job.isKeptForParents || record.state === 'interrupted' || !isSafeToRepeat(record)) return;
-    if (this.hasInput(job, record, input) !== true) return;
+    if (!isSameInput(this.matchInput(job, record, input))) return;
     this.table.updateWithInput(job, record, restartedBy(peer, record, this.wallMs(), true), input);
   }
 
-  /** An unfinished job without a parent gets the depth of a child, or it might never get the slot in which the parent waits. */
-  private canAdopt(job: JobEntry, record: JobRecord, { parent }: ParentAttempt): boolean {
-    // Rewriting the record would hide that it comes from a backup.
-    if (hasEnded(job.state) || record.parent !== undefined || job.mayHaveRunSinceBackup) return false;
-    const former = job.asChild?.parent;
-    return !this.table.children.has(job) && (former?.job === undefined || former === parent);
+  /**
+   * Suppose that an order expires and is submitted again, and that the input of its payment has a timestamp. It must not be
+   * paid twice. Only a client that removes the parent asks for such work to be done again.
+   */
+  private isReplaceable(job: JobEntry, record: JobRecord, match: InputMatch): boolean {
+    if (!hasEnded(job.state) || this.table.children.has(job) || isNeeded(job)) return false;
+    if (linkOf(record)?.isAdopted === true) return false;
+    return isSafeToRepeat(record) || (match === 'different' && job.asChild?.parent?.wasRemoved === true);
   }
 
-  private hasInput(job: JobEntry, record: JobRecord, input: Uint8Array): boolean | undefined {
-    return hasInput(record, () => this.table.messageOf(job, record), input);
+  /** A job that is not deeper than the parent might never get the slot in which the parent waits for it. */
+  private needsDepth(job: JobEntry, record: JobRecord, link: StoredParent): boolean {
+    // Rewriting the record would hide that it comes from a backup.
+    if (hasEnded(job.state) || job.mayHaveRunSinceBackup) return false;
+    return depthOf(record) < link.depth && !this.table.children.has(job);
+  }
+
+  /** A job without a family is adopted. Any other stays in its family. */
+  private deepen(job: JobEntry, record: JobRecord, { parent, link }: Pick<ParentAttempt, 'parent' | 'link'>): void {
+    const before = linkOf(record);
+    const next = before === undefined ? adoption(link) : { ...before, depth: link.depth };
+    this.table.update(job, record, { parent: next, formerParent: undefined });
+    if (before === undefined) this.table.families.setParent(job, parent, next);
+  }
+
+  private matchInput(job: JobEntry, record: JobRecord, input: Uint8Array): InputMatch {
+    return matchInput(record, () => this.table.messageOf(job, record), input);
   }
 
   private warnOnce(subject: object, child: string, { link }: ParentAttempt, message: string): void {
@@ -145,28 +164,26 @@ function mayChange(job: JobEntry, record: JobRecord, peer: CallPeer): boolean {
   return job.queue.permissions.missingForChange(record, peer) === undefined;
 }
 
-/** @param child has ended without success @param parent as it is now */
-function startsAgain(child: JobRecord, parent: StoredParent): boolean {
-  const before = child.parent;
-  if (before === undefined || !hasSameId(before, parent)) return false;
-  // An interrupted job may be half done, or crash workers, so somebody has to check it first.
-  if (child.state === 'interrupted') return false;
+/** The submitter of an adopted job continues to pay for it. */
+function adoption(link: StoredParent): StoredParent {
+  return { ...link, account: undefined, isAdopted: true };
+}
+
+/** @param child has failed or was cancelled @param before its parent when that last started it @param parent as it is now */
+function startsAgain(child: JobRecord, before: StoredParent, parent: StoredParent): boolean {
   // The client that has asked for the retry could know of this outcome.
   if (parent.requestedAtMs > before.requestedAtMs && parent.requestedAtMs >= child.atMs) return true;
   return isSafeToRepeat(child) && (parent.sinceMs !== before.sinceMs || parent.failures > before.failures);
-}
-
-function isSafeToRepeat({ attempts }: JobRecord): boolean {
-  return attempts.every(({ isIdempotent, outcome }) => isIdempotent || outcome === 'rejected');
 }
 
 function hasSameId(before: StoredParent | undefined, parent: StoredParent): boolean {
   return before?.method === parent.method && before.id === parent.id;
 }
 
-function conflict({ method, id }: JobEntry, problem: string): RpcError {
-  const job = `the job ${JSON.stringify(id)} of ${method}`;
-  return RpcError.of('JOB_ID_CONFLICT', `${job} ${problem}: give the child another id, or remove that job`);
+/** Ignores the trace context, which differs for each submit. */
+function haveSameHeaders(a: Headers | undefined, b: Headers | undefined): boolean {
+  const trace = { traceparent: '', tracestate: '' };
+  return isDeepStrictEqual({ ...a, ...trace }, { ...b, ...trace });
 }
 
 const CHANGED_INPUT_WARNING =

@@ -4,22 +4,25 @@ import { isNeeded } from './child-index.js';
 import type { BrokerDependencies } from './dependencies.js';
 import type { JobGuard } from './job-guard.js';
 import type { JobEntry, JobQueue } from './job-queue.js';
+import type { JobQuota } from './job-quota.js';
 import type { JobTable } from './job-table.js';
-import { nameOf } from './record.js';
-import type { RetentionRule } from './retention.js';
+import { isSafeToRepeat, nameOf } from './record.js';
+import { authorsOf, type RetentionRule } from './retention.js';
 
 /** Deletes the ended jobs that exceed `keepMs` or `keepCount`, unless a parent needs them or they are protected. */
 export class Expiry {
   private readonly deps: BrokerDependencies;
   private readonly table: JobTable;
   private readonly guard: JobGuard;
-  private readonly authors = new WeakMap<RetentionRule, CallingPeer>();
+  private readonly quota: JobQuota;
+  private readonly authors = new WeakMap<RetentionRule, CallingPeer[]>();
   private readonly warned = new WeakSet<RetentionRule>();
 
-  constructor(deps: BrokerDependencies, table: JobTable, guard: JobGuard) {
+  constructor(deps: BrokerDependencies, table: JobTable, guard: JobGuard, quota: JobQuota) {
     this.deps = deps;
     this.table = table;
     this.guard = guard;
+    this.quota = quota;
   }
 
   /** Handles one job. Returns false if none has expired. */
@@ -28,15 +31,29 @@ export class Expiry {
     if (expired === undefined) return false;
     const { job, position } = expired;
     if (!this.appliesTo(job, retention.rules[position] as RetentionRule)) retention.move(job, position + 1);
-    else if (isNeeded(job)) job.queue.keepForParents(job);
-    else this.table.remove(job);
+    else if (isNeeded(job) && !this.givesWay(job)) job.queue.keepForParents(job);
+    else this.table.remove(job, false);
     return true;
   }
 
+  /**
+   * A parent may go through more results than its quota holds. When space is short, it therefore loses those that it has read,
+   * and that its next attempt could compute again.
+   */
+  private givesWay(job: JobEntry): boolean {
+    if (job.asChild?.isResultRead !== true || job.asChild.parents.size > 1 || job.asParent !== undefined) return false;
+    const record = this.table.read(job);
+    return isSafeToRepeat(record) && !this.quota.hasSpareSpace(record);
+  }
+
   private appliesTo(job: JobEntry, rule: RetentionRule): boolean {
-    if (rule.author === undefined) return true;
-    const author = this.authors.get(rule) ?? new CallingPeer(identityOf(rule.author), this.deps.access);
-    this.authors.set(rule, author);
+    const authors =
+      this.authors.get(rule) ?? authorsOf(rule).map((author) => new CallingPeer(identityOf(author), this.deps.access));
+    this.authors.set(rule, authors);
+    return authors.every((author) => this.mayRemove(job, author, rule));
+  }
+
+  private mayRemove(job: JobEntry, author: CallingPeer, rule: RetentionRule): boolean {
     const missing = this.guard.missingToChange(job, this.table.read(job), author);
     if (missing !== undefined && !this.warned.has(rule)) {
       this.warned.add(rule);

@@ -40,7 +40,7 @@ export class Families {
     const entry = this.table.find(ref);
     const claim = entry && this.claims.running.get(entry);
     if (claim?.token !== ref.token) {
-      const reason = isCancelled(entry) ? 'JOB_CANCELLED' : 'JOB_CLAIM_LOST';
+      const reason = entry === undefined || entry.state === 'cancelled' ? 'JOB_CANCELLED' : 'JOB_CLAIM_LOST';
       throw RpcError.of(reason, "the parent's attempt has ended, so it cannot submit children", {
         maybeExecuted: false,
       });
@@ -100,13 +100,12 @@ export class Families {
   /** A shared child is cancelled with the last of its parents. */
   private endsWith(cancelled: ReadonlySet<Parent>, child: JobEntry): boolean {
     for (const parent of child.asChild?.parents ?? []) {
-      if (!cancelled.has(parent) && !isCancelled(parent.job)) return false;
+      if (!cancelled.has(parent) && !isCancelled(parent)) return false;
     }
     return this.claims.recordOf(child).parent !== undefined;
   }
 }
 
-/** @param job `undefined` if it was removed */
-export function isCancelled(job: JobEntry | undefined): boolean {
-  return job === undefined || job.state === 'cancelled';
+export function isCancelled({ job, wasRemoved }: Parent): boolean {
+  return wasRemoved || job?.state === 'cancelled';
 }

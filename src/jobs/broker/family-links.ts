@@ -21,6 +21,8 @@ export class ParentLinks<Job extends Relative<Job>> {
   readonly unfinished = new Set<Job>();
   /** Whether the job can still run or be retried, so that it needs its children. */
   isOpen: boolean;
+  /** Whether the job was deleted on a client's request, and has not just expired. */
+  wasRemoved = false;
 
   constructor({ method, id, sequence, submittedAtMs }: Submission, job?: Job, protection?: Protection) {
     this.submission = { method, id, sequence, submittedAtMs };
@@ -31,8 +33,8 @@ export class ParentLinks<Job extends Relative<Job>> {
 
   get root(): ParentLinks<Job> {
     let root: ParentLinks<Job> = this;
-    for (let left = LIMITS.jobDepthMax; left > 0 && root.job?.asChild?.parent !== undefined; left -= 1) {
-      root = root.job.asChild.parent;
+    for (let left = LIMITS.jobDepthMax; left > 0 && root.job?.asChild?.protector !== undefined; left -= 1) {
+      root = root.job.asChild.protector;
     }
     return root;
   }
@@ -48,4 +50,13 @@ export class ChildLinks<Job extends Relative<Job>> {
   openParents = 0;
   /** Whether its parents count it as unfinished. */
   isUnfinished = false;
+  /** Whether it was submitted without a parent. */
+  isAdopted = false;
+  /** Whether a parent has received its result from this leader, since the last submit of its id. */
+  isResultRead = false;
+
+  /** The parent whose protection it has. An adopted job remains the root of its own family. */
+  get protector(): ParentLinks<Job> | undefined {
+    return this.isAdopted ? undefined : this.parent;
+  }
 }

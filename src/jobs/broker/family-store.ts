@@ -48,16 +48,18 @@ export class FamilyStore {
     const { journal } = this.jobs;
     const deleted = new Map<string, Parent[]>();
     await journal.scan(DELETED_PARENT_PREFIX, ({ value }) => {
-      const { submission, protection } = fromBytes(value) as StoredDeletedParent;
+      const { submission, protection, wasRemoved } = fromBytes(value) as StoredDeletedParent;
       const sameId = deleted.get(recordKey(submission)) ?? [];
-      sameId.push(new ParentLinks<JobEntry>(submission, undefined, protection));
+      const parent = new ParentLinks<JobEntry>(submission, undefined, protection);
+      parent.wasRemoved = wasRemoved;
+      sameId.push(parent);
       deleted.set(recordKey(submission), sameId);
     });
     const slices = new WorkSlices(this.clock);
     for (const [child, link] of links) {
       const parent =
         this.storedParent(link) ?? deleted.get(recordKey(link))?.find(({ submission }) => refersTo(link, submission));
-      if (parent !== undefined) this.setParent(child, parent);
+      if (parent !== undefined) this.setParent(child, parent, link);
       if (slices.isOver) await slices.next();
     }
     for (const parent of [...deleted.values()].flat()) this.dropIfUnused(parent);
@@ -70,11 +72,13 @@ export class FamilyStore {
   }
 
   /** Makes `parent` the one that the child's record names. */
-  setParent(job: JobEntry, parent: Parent): void {
+  setParent(job: JobEntry, parent: Parent, { isAdopted = false }: StoredParent): void {
     const before = job.asChild?.parent;
     if (before === parent) return;
     this.deleteShare(job, parent);
-    this.jobs.children.link(parent, job).parent = parent;
+    const child = this.jobs.children.link(parent, job);
+    child.parent = parent;
+    child.isAdopted = isAdopted;
     if (before !== undefined) this.unlink(before, job);
   }
 
@@ -104,7 +108,11 @@ export class FamilyStore {
   writesForDeletion({ asParent: parent }: JobEntry): Write[] {
     // Removing jobs is how a full store gets space, so it must need none.
     if (parent === undefined || parent.children.size === 0 || this.jobs.journal.outOfSpace !== undefined) return [];
-    const stored: StoredDeletedParent = { submission: parent.submission, protection: parent.root.protection };
+    const stored: StoredDeletedParent = {
+      submission: parent.submission,
+      protection: parent.root.protection,
+      wasRemoved: parent.wasRemoved,
+    };
     return [[deletedParentKey(parent), toBytes(stored, 'parent')]];
   }
 
@@ -193,6 +201,7 @@ interface StoredShare {
 interface StoredDeletedParent {
   readonly submission: Submission;
   readonly protection: Protection | undefined;
+  readonly wasRemoved: boolean;
 }
 
 /** A 0.5.0 leader has stored no stamp, but the child of an earlier submission was started before this one existed. */

@@ -3,24 +3,30 @@ import { hash } from 'node:crypto';
 import { fromBytes, toBytes } from '../protocol/messages.js';
 import { INLINE_BYTES_MAX, type JobRecord } from './record.js';
 
-/** The digest that a job keeps when it succeeds. */
+/** What a job keeps when it succeeds: the digest of its input, followed by that with sorted keys if it differs. */
 export function digestOf({ requestId }: JobRecord, input: Uint8Array): string {
   // A job without a request id has a generated id, which is not submitted twice. Most jobs thus save the sorting.
-  return digest(requestId === undefined ? input : withSortedKeys(input));
+  const sorted = requestId === undefined ? input : withSortedKeys(input);
+  return Buffer.compare(sorted, input) === 0 ? digest(input) : digest(input) + digest(sorted);
 }
 
-/**
- * Whether a job has this input; `undefined` if it has succeeded under a leader that stored no digests.
- *
- * @param stored returns the input of a job that has not succeeded
- */
-export function hasInput(record: JobRecord, stored: () => Uint8Array, input: Uint8Array): boolean | undefined {
-  if (record.state !== 'succeeded') {
+/** `reordered`: only the order of keys differs. `unknown`: the job has succeeded under a leader that stored no digests. */
+export type InputMatch = 'identical' | 'reordered' | 'different' | 'unknown';
+
+/** @param stored returns the input of a job that has not succeeded */
+export function matchInput({ state, inputDigest }: JobRecord, stored: () => Uint8Array, input: Uint8Array): InputMatch {
+  if (state !== 'succeeded') {
     const own = stored();
-    return Buffer.compare(own, input) === 0 || Buffer.compare(withSortedKeys(own), withSortedKeys(input)) === 0;
+    if (Buffer.compare(own, input) === 0) return 'identical';
+    return Buffer.compare(withSortedKeys(own), withSortedKeys(input)) === 0 ? 'reordered' : 'different';
   }
-  if (record.inputDigest === undefined) return undefined;
-  return record.inputDigest === digest(input) || record.inputDigest === digest(withSortedKeys(input));
+  if (inputDigest === undefined) return 'unknown';
+  if (inputDigest.startsWith(digest(input))) return 'identical';
+  return inputDigest.endsWith(digest(withSortedKeys(input))) ? 'reordered' : 'different';
+}
+
+export function isSameInput(match: InputMatch): boolean {
+  return match === 'identical' || match === 'reordered';
 }
 
 function digest(input: Uint8Array): string {

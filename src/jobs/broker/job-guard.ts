@@ -22,7 +22,7 @@ export class JobGuard {
 
   /** The result of a shared child is part of each of its families, so one of them is enough. */
   missingToReadFamily(job: JobEntry, record: JobRecord, peer: CallPeer): string | undefined {
-    if (job.asChild?.parent === undefined || runsFamily(record, peer)) return undefined;
+    if (job.asChild?.protector === undefined || runsFamily(record, peer)) return undefined;
     if (this.table.families.isSharedWith(job, nameOf(peer))) return undefined;
     let missing: string | undefined;
     for (const parent of job.asChild.parents) {
@@ -37,7 +37,7 @@ export class JobGuard {
     const own = job.queue.permissions.missingForChange(record, peer);
     if (own !== undefined || job.asChild === undefined || runsFamily(record, peer)) return own;
     for (const parent of job.asChild.parents) {
-      if (!parent.isOpen && parent !== job.asChild.parent) continue;
+      if (!parent.isOpen && parent !== job.asChild.protector) continue;
       const missing = missingForRoot(parent, peer, (root) => missingToChangeRoot(parent.root.job, root, peer));
       if (missing !== undefined) return missing;
     }

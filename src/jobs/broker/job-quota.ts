@@ -51,10 +51,15 @@ export class JobQuota {
     return excess !== undefined;
   }
 
+  /** Whether the job's submitter has space for what is useful, but not essential. */
+  hasSpareSpace(record: JobRecord): boolean {
+    return this.excessOf(ownerOf(record), LIMITS.jobDetailsBytesMax, SPARE_SHARE) === undefined;
+  }
+
   /** Shortens a failure for which there is little space: first by its stack, and then by the rest of its description. */
   fitFailure(record: JobRecord, report: FailureReport): FailureReport {
     const submitter = ownerOf(record);
-    if (this.excessOf(submitter, LIMITS.jobDetailsBytesMax, STACKS_SHARE) === undefined) return report;
+    if (this.hasSpareSpace(record)) return report;
     if (this.excessOf(submitter, LIMITS.jobDetailsBytesMax, ACCEPTED_WORK_SHARE) === undefined) {
       return { ...report, stack: undefined };
     }
@@ -107,7 +112,7 @@ export class JobQuota {
     if (own + bytes <= shareBytes) return metadata.machine.fullness > GROWTH_FULLNESS_MAX ? STORE_FULL : undefined;
     const mebibytes = (size: number): string => `${(size / 2 ** 20).toFixed(1)} MiB`;
     const use = `the jobs of ${submitter} would exceed its ${mebibytes(shareBytes)} of the ${mebibytes(bytesMax)} for jobs`;
-    return `${use}: wait, keep fewer ended jobs (keepMs, keepCount), or raise metadata.jobBytesMax`;
+    return `${use}: wait, keep fewer ended jobs (keepMs, keepCount), remove failed parents, or raise metadata.jobBytesMax`;
   }
 
   private warn(why: string): void {
@@ -122,7 +127,7 @@ const SUBMITS_SHARE = 3 / 4;
 /** Larger than the share for submits, so that a full backlog has space for its children and for whole errors. */
 const ACCEPTED_WORK_SHARE = 15 / 16;
 /** Smaller, so that the stacks of an outage do not stop the submits. */
-const STACKS_SHARE = 1 / 2;
+const SPARE_SHARE = 1 / 2;
 /** An ended job frees about this much of its index. */
 const ALLOWANCE_BYTES = 64;
 const SHORT_ERROR_CHARS = 60;

@@ -1,5 +1,5 @@
 import { type Clock, Tally } from '../../base/index.js';
-import { fromBytes, type JobRef, type Submitter, toBytes } from '../protocol/messages.js';
+import { fromBytes, type JobRef, type StampedRef, type Submitter, toBytes } from '../protocol/messages.js';
 import { hasEnded, type JobSettings } from '../protocol/status.js';
 import { ChildIndex } from './child-index.js';
 import { FamilyStore } from './family-store.js';
@@ -21,6 +21,7 @@ import {
   SETTINGS_PREFIX,
   type StoredParent,
   sizeOf,
+  stampOf,
   submitterOf,
 } from './record.js';
 import { decodeRecord, encodeRecord } from './record-codec.js';
@@ -76,6 +77,15 @@ export class JobTable {
 
   find({ method, id }: JobRef): JobEntry | undefined {
     return this.queues.get(method)?.entries.get(id);
+  }
+
+  /**
+   * Suppose that a child is removed before its parent has read the result, and somebody submits another job with its id.
+   * The stamp keeps the parent from taking that job for its child.
+   */
+  findStamped(ref: StampedRef): JobEntry | undefined {
+    const entry = this.find(ref);
+    return entry === undefined || ref.stamp === undefined || ref.stamp === stampOf(entry) ? entry : undefined;
   }
 
   queueOf(method: string, creator: string): JobQueue {
@@ -158,8 +168,9 @@ export class JobTable {
     this.reindex(entry, Object.assign(this.read(entry), { state: 'waiting' as const }));
   }
 
-  /** Deletes a job that has ended. */
-  remove(entry: JobEntry): void {
+  /** Deletes a job that has ended. @param isRequested whether a client has removed it or its ancestor */
+  remove(entry: JobEntry, isRequested: boolean): void {
+    if (entry.asParent !== undefined) entry.asParent.wasRemoved = isRequested;
     const record = this.read(entry);
     this.journal.set(
       [recordKey(entry), undefined],
@@ -177,8 +188,7 @@ export class JobTable {
   configure(queue: JobQueue, changes: Partial<JobSettings>, author: Submitter | undefined): void {
     queue.configure(changes);
     const { method, settings, retention } = queue;
-    if ('keepMs' in changes || 'keepCount' in changes)
-      retention.setRules(rulesAfter(retention.rules, settings, author));
+    if ('keepMs' in changes || 'keepCount' in changes) retention.setRules(rulesAfter(retention.rules, changes, author));
     this.journal.set(
       [SETTINGS_PREFIX + method, settings === DEFAULT_SETTINGS ? undefined : toBytes(settings, 'settings')],
       [RETENTION_PREFIX + method, retention.rules.length === 1 ? undefined : toBytes(retention.rules, 'retention')],
@@ -226,7 +236,7 @@ export class JobTable {
     await this.journal.scan(SETTINGS_PREFIX, ({ key, value }) => {
       const queue = this.queueOf(key.slice(SETTINGS_PREFIX.length), '');
       queue.configure(fromBytes(value) as JobSettings);
-      queue.retention.setRules(rulesAfter([], queue.settings, undefined));
+      queue.retention.setRules(rulesAfter(queue.retention.rules, queue.settings, undefined));
     });
     await this.journal.scan(RETENTION_PREFIX, ({ key, value }) => {
       const { retention, settings } = this.queueOf(key.slice(RETENTION_PREFIX.length), '');

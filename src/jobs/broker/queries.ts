@@ -6,7 +6,6 @@ import {
   type GetRequest,
   HOLD_MS,
   type JobPosition,
-  type JobRef,
   type JobUpdate,
   LIST_LIMIT_DEFAULT,
   type ListRequest,
@@ -21,7 +20,7 @@ import { attemptsFor, mayInvestigate, statusFor, summaryFor } from './job-access
 import type { JobGuard } from './job-guard.js';
 import type { JobEntry } from './job-queue.js';
 import type { JobTable } from './job-table.js';
-import { nameOf, stampOf, submitterOf } from './record.js';
+import { nameOf, submitterOf } from './record.js';
 
 /** Answers the requests that change nothing. What it returns may not be committed yet. */
 export class Queries {
@@ -42,7 +41,7 @@ export class Queries {
   get(request: GetRequest, peer: CallPeer): JobUpdate {
     const update = this.update(request, peer, 0);
     if (update.lacks !== undefined) peer.demand(update.lacks);
-    const entry = this.find(request);
+    const entry = this.table.findStamped(request);
     if (entry === undefined) return update;
     const record = this.claims.recordOf(entry);
     const attempts = attemptsFor(peer, record);
@@ -59,15 +58,15 @@ export class Queries {
   }
 
   /** The reply to a change. */
-  brief(ref: JobRef, peer: CallPeer): JobUpdate {
-    const entry = this.table.find(ref);
+  brief(ref: StampedRef, peer: CallPeer): JobUpdate {
+    const entry = this.table.findStamped(ref);
     return { at: 0, status: entry && this.summary(entry, peer) };
   }
 
   /** A job without `seen` has news only when it has ended. */
   async wait({ jobs, isBrief }: WaitRequest, peer: CallPeer, signal?: AbortSignal): Promise<JobUpdate[]> {
     const hasNews = (job: (typeof jobs)[number]): boolean => {
-      const entry = this.find(job);
+      const entry = this.table.findStamped(job);
       if (entry === undefined || hasEnded(entry.state) || !peer.may(`call:${job.method}`)) return true;
       return job.seen !== undefined && (this.claims.running.get(entry)?.progress?.seen ?? job.seen) !== job.seen;
     };
@@ -87,6 +86,7 @@ export class Queries {
       bytes += (update.output?.length ?? 0) + (update.status?.error === undefined ? STATUS_BYTES : ERROR_BYTES);
       if (bytes > BATCH_BYTES && updates.length > 0) break;
       updates.push(update);
+      if (job.stamp !== undefined) this.onReadByParent(job);
     }
     return updates;
   }
@@ -103,7 +103,7 @@ export class Queries {
   /** @throws RpcError `FORBIDDEN`, `JOB_UNKNOWN` */
   children(request: ChildrenRequest, peer: CallPeer, signal?: AbortSignal): Promise<JobStatus[]> {
     const { state, after, limit } = request;
-    const parent = this.table.find(request);
+    const parent = this.table.findStamped(request);
     if (parent === undefined) throw unknownJob(request);
     const missing = this.guard.missingToRead(parent, this.claims.recordOf(parent), peer);
     if (missing !== undefined) peer.demand(missing);
@@ -154,7 +154,7 @@ export class Queries {
 
   private update(ref: StampedRef, peer: CallPeer, at: number, isBrief = false): JobUpdate {
     if (!peer.may(`call:${ref.method}`)) return { at, lacks: `call:${ref.method}` };
-    const entry = this.find(ref);
+    const entry = this.table.findStamped(ref);
     if (entry === undefined) return { at };
     const record = this.claims.recordOf(entry);
     const lacks = this.guard.missingToRead(entry, record, peer);
@@ -165,13 +165,9 @@ export class Queries {
     return { at, status, ...this.claims.running.get(entry)?.progress };
   }
 
-  /**
-   * Suppose that a child is removed before its parent has read the result, and somebody submits another job with its id.
-   * The stamp keeps the parent from taking that job's result.
-   */
-  private find(ref: StampedRef): JobEntry | undefined {
-    const entry = this.table.find(ref);
-    return entry === undefined || ref.stamp === undefined || ref.stamp === stampOf(entry) ? entry : undefined;
+  private onReadByParent(ref: StampedRef): void {
+    const entry = this.table.findStamped(ref);
+    if (entry?.asChild !== undefined) entry.asChild.isResultRead = entry.state === 'succeeded';
   }
 
   private summary(entry: JobEntry, peer: CallPeer, quotesOwnInput = false): JobStatus {

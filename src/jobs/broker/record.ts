@@ -80,8 +80,10 @@ export interface StoredParent extends JobRef {
   /** When the parent was submitted or last restarted, and its failures since. */
   readonly sinceMs: number;
   readonly failures: number;
-  /** Which submission of the parent it was; see {@link stampOf}. A 0.5.0 leader keeps this and `account`, but sets neither. */
+  /** Which submission of the parent it was; see {@link stampOf}. A 0.5.0 leader keeps this and the next fields, but sets none. */
   readonly stamp?: string | undefined;
+  /** Set if the job was submitted without a parent. */
+  readonly isAdopted?: boolean | undefined;
   /** That of the family's root. */
   readonly account?: Account | undefined;
 }
@@ -161,6 +163,10 @@ export function accountOf(record: Pick<JobRecord, 'submitter' | 'headers' | 'par
 /** The identity of {@link accountOf}. */
 export function ownerOf(record: JobRecord): string {
   return linkOf(record)?.account?.[0] ?? submitterOf(record);
+}
+
+export function isSafeToRepeat({ attempts }: JobRecord): boolean {
+  return attempts.every(({ isIdempotent, outcome }) => isIdempotent || outcome === 'rejected');
 }
 
 /** The number of a job's ancestors. */

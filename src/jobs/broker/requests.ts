@@ -132,11 +132,18 @@ const SCHEMAS: Record<JobOperation, v.GenericSchema> = {
   children: v.object({
     method,
     id,
+    stamp: v.optional(token),
     state: v.optional(v.picklist(JOB_STATES)),
     after: v.optional(v.object({ method, sequence: count })),
     limit: v.optional(number(1, LIMITS.jobsPerRequestMax, true)),
   }),
-  change: v.object({ method, id, action: v.picklist(['cancel', 'retry', 'remove']), atMs: v.optional(count) }),
+  change: v.object({
+    method,
+    id,
+    stamp: v.optional(token),
+    action: v.picklist(['cancel', 'retry', 'remove']),
+    atMs: v.optional(count),
+  }),
   configure: v.object({
     method,
     settings: v.object({

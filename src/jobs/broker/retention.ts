@@ -5,9 +5,10 @@ import { submitterOf } from './record.js';
 
 export type RetentionLimits = Pick<JobSettings, 'keepMs' | 'keepCount'>;
 
+/** It deletes only the jobs that the authors of its limits may remove. An administrator is not noted as an author. */
 export interface RetentionRule extends RetentionLimits {
-  /** The client that has set it. The rule deletes only the jobs that this client may remove. */
-  readonly author?: Submitter | undefined;
+  readonly keepMsAuthor?: Submitter | undefined;
+  readonly keepCountAuthor?: Submitter | undefined;
 }
 
 export interface EndedJob<Job> {
@@ -22,8 +23,8 @@ export interface ExpiredJob<Job> {
 }
 
 /**
- * Orders the ended jobs of a method for deletion. A job begins under the latest rule. If it exceeds that rule and the rule's
- * author may not remove it, it passes to the previous rule. The last rule has no author.
+ * Orders the ended jobs of a method for deletion. A job begins under the latest rule. If it exceeds that rule and one of its
+ * authors may not remove it, it passes to the previous rule. The last rule has no author.
  */
 export class Retention<Job extends EndedJob<Job>> {
   rules: readonly RetentionRule[];
@@ -80,20 +81,28 @@ export class Retention<Job extends EndedJob<Job>> {
   }
 }
 
-/** The rules after a client has set `limits`. @param author `undefined` for an administrator */
+/** The rules after a client has set one or both limits. @param author `undefined` for an administrator */
 export function rulesAfter(
   rules: readonly RetentionRule[],
-  { keepMs, keepCount }: RetentionLimits,
+  { keepMs, keepCount }: Partial<RetentionLimits>,
   author: Submitter | undefined,
 ): RetentionRule[] {
-  if (author === undefined) return [{ keepMs, keepCount }];
-  const name = submitterOf({ submitter: author });
-  const others = rules.filter((rule) => rule.author === undefined || submitterOf({ submitter: rule.author }) !== name);
+  const duration = keepMs === undefined ? {} : { keepMs, keepMsAuthor: author };
+  const count = keepCount === undefined ? {} : { keepCount, keepCountAuthor: author };
+  const all = reachable([...rules.map((rule) => ({ ...rule, ...duration, ...count })), ...rules]);
   // Limits that delete nothing earlier than any other rule need no permission.
-  if (haveSameLimits(longest([...others, { keepMs, keepCount }]), { keepMs, keepCount }))
-    return [{ keepMs, keepCount }];
-  const all = [{ keepMs, keepCount, author }, ...others];
-  return all.length <= RULES_MAX ? all : [...all.slice(0, -2), longest(all.slice(-2))];
+  if (haveSameLimits(all[0] as RetentionRule, longest(all))) return [longest(all)];
+  return all.length <= RULES_MAX ? all : [...all.slice(0, RULES_MAX - 1), longest(all.slice(RULES_MAX - 1))];
+}
+
+export function authorsOf({ keepMsAuthor, keepCountAuthor }: RetentionRule): Submitter[] {
+  return [keepMsAuthor, keepCountAuthor].filter((author) => author !== undefined);
+}
+
+/** Omits each rule that includes all authors of a later one, because that one already applies to its jobs. */
+function reachable(rules: readonly RetentionRule[]): RetentionRule[] {
+  const names = rules.map((rule) => authorsOf(rule).map((submitter) => submitterOf({ submitter })));
+  return rules.filter((_, at) => !names.slice(0, at).some((later) => later.every((name) => names[at]?.includes(name))));
 }
 
 export function haveSameLimits(a: RetentionLimits, b: RetentionLimits): boolean {

@@ -4,6 +4,7 @@ import { CHAIN_HEADER, parseFilter } from '../../client/index.js';
 import type { CallPeer, Headers } from '../../rpc/index.js';
 import { JOB_HEADER } from '../protocol/job-header.js';
 import {
+  idConflict,
   type JobRef,
   type JobSubmission,
   type SubmitReply,
@@ -11,7 +12,7 @@ import {
   toSubmitter,
 } from '../protocol/messages.js';
 import type { BrokerDependencies } from './dependencies.js';
-import type { Duplicate, Duplicates } from './duplicates.js';
+import type { Decision, Duplicate, Duplicates } from './duplicates.js';
 import { type Families, isCancelled, type ParentAttempt } from './families.js';
 import { SHARE_BYTES } from './family-store.js';
 import type { JobEntry, JobQueue } from './job-queue.js';
@@ -57,31 +58,32 @@ export class Submissions {
     const { method, jobs, transaction } = request;
     for (let wait = this.obstacle(method, jobs); wait !== undefined; wait = this.obstacle(method, jobs)) await wait;
     const attempt = request.parent && families.attemptOf(request.parent, peer);
+    if (attempt !== undefined) this.quota.checkWrite();
     const origin = this.originOf(request, peer, headers, attempt);
     const account = accountOf(origin);
     const queue = this.queueOf(method, peer);
     const sorted = this.sortOut(queue, jobs, origin, attempt, peer);
-    const { areNew, fresh, existing, replaced } = sorted;
+    const { areNew, fresh } = sorted;
+    const { use: existing, replace: replaced, conflict: conflicts } = sorted.duplicates;
+    // A 0.5.0 worker would read the result.
+    if (conflicts[0] !== undefined && request.withStamps !== true) throw idConflict(conflicts[0].job);
     const shared = existing.filter((each) => duplicates.isNewlyShared(each, attempt, peer));
     const bytes = fresh.reduce((sum, job) => sum + sizeOf(job, job.record, job.encoded), shared.length * SHARE_BYTES);
-    if (attempt !== undefined) this.quota.checkWrite();
     if (bytes > 0) this.quota.checkSubmit(account, bytes, attempt !== undefined);
     if (fresh.length > 0) checkFilters(queue, jobs);
 
-    for (const job of replaced) table.remove(job);
+    for (const { job } of replaced) table.remove(job, job.asChild?.parent?.wasRemoved === true);
     // Before the transaction, so that these jobs do not expire during its commit.
     if (attempt === undefined) duplicates.shareWithClient(shared, peer, account);
     else for (const each of existing) duplicates.link(each, attempt, peer);
 
-    const isRepeated = fresh.length === 0 && existing.length > 0;
+    const isRepeated = fresh.length === 0 && jobs.length > 0;
     if (transaction === undefined) this.store(fresh, attempt);
     else if (!isRepeated) await this.commitWith(transaction, fresh, bytes, peer, attempt);
-    else this.checkSkippedTransaction(queue, existing, origin);
+    else this.checkSkippedTransaction(queue, [...existing, ...conflicts], origin);
 
     if (attempt === undefined) return areNew;
-    // The parent may have been cancelled while the transaction was committed.
-    if (isCancelled(attempt.parent.job)) await families.cancelChildren(attempt.parent);
-    else for (const { job } of existing) duplicates.restart(job, attempt, peer);
+    await this.continueFamily(attempt, existing, peer);
     return request.withStamps === true ? { areNew, stamps: stampsOf(jobs, sorted) } : areNew;
   }
 
@@ -134,7 +136,7 @@ export class Submissions {
     peer: CallPeer,
   ): SortedJobs {
     const { duplicates } = this;
-    const sorted: SortedJobs = { areNew: [], fresh: [], existing: [], replaced: [] };
+    const sorted: SortedJobs = { areNew: [], fresh: [], duplicates: { use: [], replace: [], conflict: [] } };
     const inputs = new Map<string, Uint8Array>();
     for (const submission of jobs) {
       const { id, input } = submission;
@@ -146,16 +148,24 @@ export class Submissions {
       }
       inputs.set(id, input);
       const job = queue.entries.get(id);
-      if (job !== undefined && (attempt === undefined || duplicates.decide({ job, input }, attempt, peer) === 'use')) {
-        sorted.areNew.push(origin.requestId !== undefined && this.table.read(job).requestId === origin.requestId);
-        sorted.existing.push({ job, input });
-        continue;
-      }
-      if (job !== undefined) sorted.replaced.push(job);
-      sorted.areNew.push(true);
-      sorted.fresh.push(this.prepare(queue, submission, origin));
+      const decision = job && attempt && duplicates.decide({ job, input }, attempt, peer, origin.headers);
+      if (job === undefined || decision === 'replace') {
+        sorted.areNew.push(true);
+        sorted.fresh.push(this.prepare(queue, submission, origin));
+      } else sorted.areNew.push(this.isFromSameRequest(job, origin));
+      if (job !== undefined) sorted.duplicates[decision ?? 'use'].push({ job, input });
     }
     return sorted;
+  }
+
+  private isFromSameRequest(job: JobEntry, { requestId }: Origin): boolean {
+    return requestId !== undefined && this.table.read(job).requestId === requestId;
+  }
+
+  private async continueFamily(attempt: ParentAttempt, existing: readonly Duplicate[], peer: CallPeer): Promise<void> {
+    // The parent may have been cancelled while the transaction was committed.
+    if (isCancelled(attempt.parent)) await this.families.cancelChildren(attempt.parent);
+    else for (const { job } of existing) this.duplicates.restart(job, attempt, peer);
   }
 
   private store(jobs: readonly NewJob[], attempt: ParentAttempt | undefined): void {
@@ -167,7 +177,7 @@ export class Submissions {
 
   private index(job: NewJob, attempt: ParentAttempt | undefined): void {
     const entry = this.table.index(job, job.record, job.encoded);
-    if (attempt !== undefined) this.table.families.setParent(entry, attempt.parent);
+    if (attempt !== undefined) this.table.families.setParent(entry, attempt.parent, attempt.link);
   }
 
   /** A duplicate's transaction is skipped, so that a submit can be repeated. That is only right if it is the same one. */
@@ -260,9 +270,8 @@ interface SortedJobs {
   /** For each job of the request. One that an earlier copy of the same request has stored counts as new. */
   readonly areNew: boolean[];
   readonly fresh: NewJob[];
-  readonly existing: Duplicate[];
-  /** The children of an earlier submission of the parent, whose ids some of `fresh` take. */
-  readonly replaced: JobEntry[];
+  /** Each of those to replace also has a successor in `fresh`. */
+  readonly duplicates: Record<Decision, Duplicate[]>;
 }
 
 interface NewJob extends JobRef {
@@ -271,10 +280,10 @@ interface NewJob extends JobRef {
   readonly writes: readonly [record: Write, ...input: Write[]];
 }
 
-function stampsOf(jobs: readonly JobSubmission[], { fresh, existing }: SortedJobs): string[] {
+function stampsOf(jobs: readonly JobSubmission[], { fresh, duplicates }: SortedJobs): (string | null)[] {
   const stamps = new Map(fresh.map(({ id, record }) => [id, stampOf(record)]));
-  for (const { job } of existing) stamps.set(job.id, stampOf(job));
-  return jobs.map(({ id }) => stamps.get(id) as string);
+  for (const { job } of duplicates.use) stamps.set(job.id, stampOf(job));
+  return jobs.map(({ id }) => stamps.get(id) ?? null);
 }
 
 function checkFilters({ filters, method }: JobQueue, jobs: readonly JobSubmission[]): void {

@@ -82,10 +82,10 @@ export interface SubmitRequest {
   readonly withStamps?: boolean | undefined;
 }
 
-/** Says whether each job is new. */
+/** Says whether each job is new. A job that has a child's id and another input has no stamp. */
 export type SubmitReply =
   | readonly boolean[]
-  | { readonly areNew: readonly boolean[]; readonly stamps: readonly string[] };
+  | { readonly areNew: readonly boolean[]; readonly stamps: readonly (string | null)[] };
 
 export function areNewIn(reply: SubmitReply): readonly boolean[] {
   return 'areNew' in reply ? reply.areNew : reply;
@@ -107,7 +107,7 @@ export interface GetRequest extends StampedRef {
   readonly withInput?: boolean | undefined;
 }
 
-export interface ChangeRequest extends JobRef {
+export interface ChangeRequest extends StampedRef {
   readonly action: 'cancel' | 'retry' | 'remove';
   /** That of the status on which the caller has decided to retry. */
   readonly atMs?: number | undefined;
@@ -141,7 +141,7 @@ export interface ListRequest {
   readonly limit?: number | undefined;
 }
 
-export interface ChildrenRequest extends JobRef {
+export interface ChildrenRequest extends StampedRef {
   readonly state?: JobState | undefined;
   readonly after?: JobPosition | undefined;
   readonly limit?: number | undefined;
@@ -303,6 +303,11 @@ export function unknownJob({ method, id }: JobRef): RpcError {
     'JOB_UNKNOWN',
     `${method} has no job ${JSON.stringify(id)}: it was never submitted, or is no longer kept`,
   );
+}
+
+export function idConflict({ method, id }: JobRef): RpcError {
+  const problem = `the job ${JSON.stringify(id)} of ${method} was not submitted by this parent, and its input differs or is unknown`;
+  return RpcError.of('JOB_ID_CONFLICT', `${problem}: give the child another id, or remove that job`);
 }
 
 /** Truncates text, and keeps it well-formed. */

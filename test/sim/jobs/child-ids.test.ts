@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { jobs } from '../../../src/jobs/index.js';
 import { rejects } from '../../support/rejects.js';
 import { bookCluster } from './book-cluster.js';
 
@@ -40,6 +41,55 @@ describe('a child whose id exists', () => {
       expect(started).to.deep.equal(['a', 'x', 'b']);
     });
   }
+
+  it('is not repeated after its parent has only expired, if it is not idempotent', async () => {
+    const { books, build, run, advance } = await bookCluster();
+    const book = (text: string) => ({ parts: [{ text, method: 'print' as const }] });
+    await run(books.build.configure({ keepCount: 0 }));
+    await build('a', book('first'));
+    await run(books.build.get('a').remove());
+    expect(await build('a', book('second'))).to.equal('second');
+    await advance(31_000);
+    expect(await build('a', book('third'))).to.equal('JOB_ID_CONFLICT');
+  });
+
+  it('is replaced after a correction of only its headers or the order of its keys', async () => {
+    const { work, run, advance, runs } = await bookCluster();
+    async function isReused(input: object, lang: string) {
+      const parent = await run(work.safe({ ms: 1e9 }, { id: 'a' }));
+      await advance(2_000);
+      const child = await run(work.safe(input, { id: 'x', headers: { lang }, parent: runs.at(-1)!.context }));
+      await run(child.result().then(() => parent.remove()));
+      return child.isDuplicate;
+    }
+    await isReused({ a: 1, b: 1 }, 'en');
+    expect(await isReused({ b: 1, a: 1 }, 'en')).to.equal(false);
+    expect(await isReused({ b: 1, a: 1 }, 'de')).to.equal(false);
+    expect(await isReused({ b: 1, a: 1 }, 'de')).to.equal(true);
+  });
+
+  it('is only a duplicate for a parent that does not read the result of another input', async () => {
+    const { work, run, advance, runs } = await bookCluster();
+    await run(work.safe({ ms: 1e9 }));
+    await advance(2_000);
+    await run((await run(work.once({ ms: 1 }, { id: 'x' }))).result());
+    const parent = runs[0]!.context;
+    const once = jobs(parent.client).method('work.once');
+    const child = await run(once({ ms: 2 }, { id: 'x', parent }));
+    expect(child.isDuplicate).to.equal(true);
+    expect(await run(child.status())).to.not.have.property('result');
+    for (const handle of [child, once.get('x')]) await rejects(run(handle.result()), /its input differs/);
+  });
+
+  it('starts again when a parent that shares it is retried', async () => {
+    const { books, build, run, failing } = await bookCluster();
+    const book = { parts: [{ id: 'x', text: 'cover' }], ms: 1_000 };
+    failing.add('x');
+    for (const id of 'ab') await build(id, book);
+    failing.clear();
+    await run(books.build.get('b').retry());
+    expect(await build('b', book)).to.equal('cover');
+  });
 
   it('keeps its first input when its own parent computes another, with a warning', async () => {
     const { build, warnings } = await bookCluster();

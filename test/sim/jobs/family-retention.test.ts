@@ -33,6 +33,13 @@ describe('the retention of children', () => {
     expect(started).to.deep.equal(['a', 'x', 'b', 'x', 'c']);
   });
 
+  it('lets a parent go through more idempotent results than the quota holds', async () => {
+    const { work, run } = await bookCluster(1, { metadata: { jobBytesMax: 2 ** 20 } });
+    await run(work.single.configure({ keepMs: '30s' }));
+    const job = await run(work.safe({ children: Array(50).fill({ resultBytes: 60_000 }), childMethod: 'work.single' }));
+    expect(await run(job.result())).to.equal('0');
+  });
+
   it('ends for a job that has submitted itself', async () => {
     const { run, advance, runs, work } = await bookCluster();
     await run(work.safe.configure({ keepCount: 0 }));
@@ -54,6 +61,8 @@ describe('the retention that a client configures', () => {
     for (const method of ['build', 'render'] as const) {
       await run(acme[method].configure({ keepMs: '1m' }));
       await run(shop[method].configure({ keepMs: '30s' }));
+      // Setting one limit does not endorse the other.
+      for (const other of [admin, acme]) await run(other[method].configure({ keepCount: 500 }));
     }
     await build('open', { parts: [{}] }, acme);
     await build('closed', { parts: [{}], permission: 'publish' }, acme);

@@ -31,6 +31,15 @@ describe('the families of two tenants', () => {
     await expectProtected();
   });
 
+  it('keep their protection when a parent of the other tenant shares their root', async () => {
+    const { run, tenant, books, build } = await bookCluster();
+    const acme = await tenant('acme', ['call:*', 'publish']);
+    const part = { id: 'x', permission: 'publish', parts: [{ text: 'salaries' }] };
+    await run(acme.render(part, { id: 'x', delayMs: 5_000 }));
+    expect(await build('a', { parts: [part] })).to.equal('FORBIDDEN');
+    await rejects(run(books.render.get('x/0').result()), /publish/);
+  });
+
   it('finish on another worker, which lacks the permissions of the root', async () => {
     const { run, advance, tenant, kill, worker, startWorker } = await bookCluster();
     const acme = await tenant('acme', ['call:*', 'publish']);
