@@ -16,7 +16,7 @@ import { RootContext } from './async-context.js';
 import { asRejection } from './handler-error.js';
 import { type JobCall, jobCallOf } from './job-call.js';
 import { MethodCapacity, type SlotPool } from './method-slots.js';
-import { isRevocationOfBatch, revocationOf } from './revocation.js';
+import { isRevocationOfBatch, markBatch, revocationOf } from './revocation.js';
 
 /**
  * Collects the calls of a batched method, and runs its handler once per batch. A batch takes one slot of the pool from its
@@ -282,6 +282,7 @@ function answer(members: readonly Member[], outputs: unknown): void {
 /** It is also a whole `CallContext`, so that nested calls and the pool's threads treat a batch like one call. */
 function batchContext(members: readonly Member[], { clock, clientFor }: BatchHost): BatchContext & CallContext {
   const calls = members.map(({ context }) => context);
+  markBatch(calls);
   const controller = new AbortController();
   let left = members.length;
   for (const member of members) {

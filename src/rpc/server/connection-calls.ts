@@ -598,7 +598,7 @@ export class ServerCall implements CallContext {
   onFinish: (() => void) | undefined = undefined;
   /** Set for a call with a stream whose client accepts heartbeats. */
   heartbeats: Heartbeats | undefined = undefined;
-  private readonly calls: ConnectionCalls;
+  private readonly connectionCalls: ConnectionCalls;
   private controller: AbortController | undefined = undefined;
   /** The async context in which the signal was first used. An abort comes from a shared one, or from another call's. */
   private signalScope: AsyncResource | undefined = undefined;
@@ -614,7 +614,7 @@ export class ServerCall implements CallContext {
     headers: Headers | undefined,
   ) {
     const nowMs = calls.server.clock.nowMs();
-    this.calls = calls;
+    this.connectionCalls = calls;
     this.served = served;
     this.callId = callId;
     this.trafficClass = trafficClass;
@@ -635,20 +635,20 @@ export class ServerCall implements CallContext {
   }
 
   get remote(): SocketAddress {
-    return unmappedAddress(this.calls.origin.remote);
+    return unmappedAddress(this.connectionCalls.origin.remote);
   }
 
   get protocol(): 'quic' | 'tcp' {
-    return this.calls.origin.protocol ?? 'quic';
+    return this.connectionCalls.origin.protocol ?? 'quic';
   }
 
   get unsentBytes(): number {
-    const { origin, peerCalls } = this.calls;
+    const { origin, peerCalls } = this.connectionCalls;
     return origin.unsentBytes + peerCalls.compressedBytes;
   }
 
   get client(): CallContext['client'] {
-    return this.calls.server.clientFor(this);
+    return this.connectionCalls.server.clientFor(this);
   }
 
   get deadline(): number | undefined {
@@ -671,7 +671,7 @@ export class ServerCall implements CallContext {
 
   remainingMs(): number | undefined {
     if (this.deadlineMs === Number.POSITIVE_INFINITY) return undefined;
-    return Math.max(0, this.deadlineMs - this.calls.server.clock.nowMs());
+    return Math.max(0, this.deadlineMs - this.connectionCalls.server.clock.nowMs());
   }
 
   setHeader(name: string, value: string): void {
@@ -686,7 +686,7 @@ export class ServerCall implements CallContext {
 
   /** Frees the call's slot while it waits in a queue that has its own limit, such as a mailbox, and takes it back afterwards. */
   setWaiting(isWaiting: boolean): void {
-    this.calls.setWaiting(this, isWaiting);
+    this.connectionCalls.setWaiting(this, isWaiting);
   }
 
   /**
@@ -696,7 +696,7 @@ export class ServerCall implements CallContext {
    * @internal
    */
   chargeTo(fingerprint: string): void {
-    this.calls.chargeTo(this, fingerprint);
+    this.connectionCalls.chargeTo(this, fingerprint);
   }
 
   /** Notifies the handler that the caller has stopped waiting. */

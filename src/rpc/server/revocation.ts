@@ -1,5 +1,5 @@
 import type { RpcError } from '../../base/index.js';
-import type { CallContext } from '../service.js';
+import type { BatchContext, CallContext } from '../service.js';
 import { asRejection } from './handler-error.js';
 import { jobCallOf } from './job-call.js';
 
@@ -8,9 +8,9 @@ import { jobCallOf } from './job-call.js';
  * it starts the handler.
  */
 export function revocationOf(context: CallContext): RpcError | undefined {
-  const { calls, served } = context as Partial<AdmittedCall>;
-  if (Array.isArray(calls)) return revocationOfBatch(calls);
-  const error = calls?.accessError?.(served?.right) ?? jobCallOf(context)?.accessError?.();
+  const { calls, connectionCalls, served } = context as Partial<AdmittedCall & BatchContext>;
+  if (calls !== undefined && batches.has(calls)) return revocationOfBatch(calls);
+  const error = connectionCalls?.accessError(served?.right) ?? jobCallOf(context)?.accessError?.();
   return error === undefined ? undefined : asRejection(error);
 }
 
@@ -18,6 +18,11 @@ export function revocationOf(context: CallContext): RpcError | undefined {
 export function throwIfRevoked(context: CallContext): void {
   const error = revocationOf(context);
   if (error !== undefined) throw error;
+}
+
+/** Marks the `calls` of a batch's context. An interceptor may give any other context a field of that name. */
+export function markBatch(calls: readonly CallContext[]): void {
+  batches.add(calls);
 }
 
 /** Whether a batch was rejected before its handler because of a revocation. Its other calls can form a new batch. */
@@ -31,11 +36,11 @@ function revocationOfBatch(calls: readonly CallContext[]): RpcError | undefined 
   return error;
 }
 
+const batches = new WeakSet<readonly CallContext[]>();
 const ofBatches = new WeakSet<object>();
 
 /** The fields of a `ServerCall` that are needed here. They survive when an interceptor copies the context or replaces its `peer`. */
 interface AdmittedCall {
-  /** The connection, or the members in the context of a batch. */
-  readonly calls: { accessError?(permission: string | undefined): RpcError | undefined } | CallContext[];
+  readonly connectionCalls: { accessError(permission: string | undefined): RpcError | undefined };
   readonly served: { readonly right: string | undefined };
 }

@@ -247,6 +247,17 @@ describe('a revocation', () => {
     expect(revocationOf(runs[0]!.context)?.reason).to.equal('UNAUTHENTICATED');
   });
 
+  it('applies to a context to which an interceptor has added a field named calls', async () => {
+    const { client, operator, runs, run, advance } = await start();
+    await run(client.service(Work).once({}));
+    const copies = [[], [null], 7].map((calls) => ({ ...runs[0]!.context, calls }));
+    const reasons = () => copies.map((copy) => revocationOf(copy)?.reason);
+    expect(reasons()).to.deep.equal([undefined, undefined, undefined]);
+    await run(operator.admin.setAccess('client:c1', []));
+    await advance(500);
+    expect(reasons()).to.deep.equal(['FORBIDDEN', 'FORBIDDEN', 'FORBIDDEN']);
+  });
+
   const revocations = {
     permission: ({ run, operator }: Sim) => run(operator.admin.setAccess('client:c1', [])),
     certificate: ({ deny }: Sim) => deny('client', 'c1'),
