@@ -1,4 +1,5 @@
 export { AccessControl, type AccessState } from './access-control.js';
+export { checkRule, checkSpelling } from './check-rule.js';
 export {
   decodeEtcdAccount,
   ETCD_ACCOUNT_KEYS,
@@ -19,8 +20,6 @@ export {
   AccessRules,
   ADMINISTER,
   CLIENT_PERMISSIONS,
-  checkRule,
-  checkSpelling,
   covers,
   ETCD_USERS,
   installedRules,

@@ -5,7 +5,7 @@ export { type AuditEntry, AuditLog } from './audit-log.js';
 export { BusyReporter } from './busy-reporter.js';
 export { certificateProblem } from './certificate-expiry.js';
 export { type HttpOption, serveHttp } from './http.js';
-export { callDurations, commonMetrics, serverMetrics } from './metrics.js';
+export { callDurations, commonMetrics } from './metrics.js';
 export { NodeReporter } from './reporter.js';
 export {
   advertisedBulkPort,
@@ -18,6 +18,7 @@ export {
   type NodeRuntime,
   openNode,
 } from './runtime.js';
+export { serverMetrics } from './server-metrics.js';
 export {
   implementNodeService,
   NodeService,

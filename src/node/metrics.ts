@@ -1,6 +1,6 @@
 import { type LoopMeter, starvationFactor } from '../base/index.js';
-import { countersOf, durations, type Metric, type Sample, single, sizes } from '../observability/index.js';
-import type { MethodLatency, RpcServer } from '../rpc/index.js';
+import { countersOf, durations, type Metric, type Sample, single } from '../observability/index.js';
+import type { MethodLatency } from '../rpc/index.js';
 import type { NodeEndpoint, TrafficClass } from '../transport/index.js';
 import type { NodeRuntime } from './runtime.js';
 import { VERSION } from './version.js';
@@ -25,35 +25,11 @@ export function commonMetrics(runtime: NodeRuntime, role: string): Metric[] {
   ];
 }
 
-/** The metrics of the calls that a server handles. */
-export function serverMetrics(server: RpcServer): Metric[] {
-  const inFlight = CLASSES.map((name): Sample => ({ labels: { class: name }, value: server.inFlightOf(name) }));
-  const batches = server.methods.batchSizes().map(({ method, sizes: latency }) => ({ labels: { method }, latency }));
-  return [
-    { name: 'calls_in_flight', type: 'gauge', help: 'Calls whose handler has not finished.', samples: inFlight },
-    single('gauge', 'backlog_calls', 'Calls waiting for the event loop.', server.backlog.size),
-    single('gauge', 'connections', 'Open client connections.', server.connectionCount),
-    callDurations('server_call_duration_seconds', 'Duration of served calls.', server.methods.latencies()),
-    methodInfo(server),
-    ...(batches.length === 0 ? [] : [sizes('server_batch_calls', 'Calls per batch of a batched method.', batches)]),
-    ...countersOf(server.counters),
-  ];
-}
-
 export function callDurations(name: string, help: string, calls: readonly MethodLatency[]): Metric {
   const labelled = calls.map(({ method, trafficClass, code, latency }) => {
     return { labels: { method, class: trafficClass, code }, latency };
   });
   return durations(name, help, labelled);
-}
-
-/** Lets a query omit streams, whose duration is not a latency. */
-function methodInfo({ methods }: RpcServer): Metric {
-  const samples = methods.names
-    .flatMap((name) => methods.find(name, 0) ?? [])
-    .map(({ name, definition }): Sample => ({ labels: { method: name, kind: definition.kind }, value: 1 }));
-  const help = 'Always 1; the labels give the kind of each served method.';
-  return { name: 'server_method_info', type: 'gauge', help, samples };
 }
 
 function info(name: string, help: string, labels: Readonly<Record<string, string>>): Metric {
@@ -115,6 +91,6 @@ function streamBytes(direction: 'Sent' | 'Received', endpoints: readonly NodeEnd
   return { name: `stream_bytes_${direction.toLowerCase()}_total`, type: 'counter', help, samples };
 }
 
-const CLASSES: readonly TrafficClass[] = ['control', 'data', 'bulk'];
+export const CLASSES: readonly TrafficClass[] = ['control', 'data', 'bulk'];
 const PER_CLASS_COUNTERS = new Set(CLASSES.flatMap((name) => [`${name}BytesSent`, `${name}BytesReceived`]));
 const STARVATION_HELP = 'From 1 to 8: how much the node slows its retries, because it mostly waits for a core.';

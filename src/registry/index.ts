@@ -1,3 +1,4 @@
+export { checkWorkerTags, tagWarnings } from './check-tags.js';
 export { DirectorLocator } from './client/director-locator.js';
 export { Registration } from './client/registration.js';
 export type { RegistrationCounters } from './client/registration-status.js';
@@ -15,4 +16,4 @@ export { WatchRounds } from './server/watch-rounds.js';
 export { WorkerLiveness } from './server/worker-liveness.js';
 export { RegistryService } from './service.js';
 export type { WorkerMethod, WorkerRecord, WorkerRegistration, WorkerState } from './worker-record.js';
-export { advertisedDefinition, checkWorkerTags, tagWarnings, workerWeight } from './worker-record.js';
+export { advertisedDefinition, workerWeight } from './worker-record.js';
