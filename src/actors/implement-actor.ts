@@ -1,5 +1,5 @@
 import { FlotillaError, isRecord, parseDuration, parseNumber, rejectUnknownOptions } from '../base/index.js';
-import { implement, type Service } from '../rpc/index.js';
+import { earlierNamesOf, implement, methodRef, type Service } from '../rpc/index.js';
 import type { AttachedImplementation, WorkerHost } from '../worker/index.js';
 import { ActorHost } from './actor-host.js';
 import type { ActorOptions, ActorSettings } from './api.js';
@@ -102,7 +102,7 @@ function settingsOf(
     store,
     version,
     migrate,
-    methods: names,
+    methods: [...names, ...earlierMethodsOf({ name, methods })],
     readOnly,
     keepChanges: keeping,
     copyState,
@@ -140,3 +140,14 @@ const COPY_MODES = ['never', 'onSave', 'always'];
 const VERSION_MAX = 0xffff_ffff;
 /** A worker that may pause this long is configured for a debugger, as by the `development` preset. */
 const BREAKPOINT_MS_MIN = 300_000;
+
+/** A worker lists these too, or one with the previous definition would take a shard from it for lack of the method. */
+function earlierMethodsOf(type: Service): string[] {
+  const fullNames = Object.keys(type.methods).flatMap((method) => earlierNamesOf(methodRef(type, method)));
+  return fullNames.map((fullName) => {
+    const dot = fullName.lastIndexOf('.');
+    if (fullName.slice(0, dot) === type.name) return fullName.slice(dot + 1);
+    const message = `actor type ${type.name} cannot have the earlier name ${fullName}, because states are stored by type`;
+    throw new FlotillaError('SERVICE_INVALID', message);
+  });
+}

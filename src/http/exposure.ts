@@ -1,6 +1,6 @@
 import { FlotillaError, isRecord } from '../base/index.js';
 import type { ClusterClient } from '../client/index.js';
-import { INTERNAL_PREFIX, type MethodRef, methodRef, type Service } from '../rpc/index.js';
+import { earlierNamesOf, INTERNAL_PREFIX, type MethodRef, methodRef, type Service } from '../rpc/index.js';
 import { systemClock } from '../system/index.js';
 import { Rejection } from './errors.js';
 
@@ -18,6 +18,8 @@ export class Exposure {
   /** The methods listed by name as they were last advertised, so that calls can wait while there are no workers. */
   private readonly lastSeen = new Map<string, MethodRef>();
   private readonly missingSinceMs = new Map<string, number>();
+  /** The current names of the defined methods, by earlier name. */
+  private readonly currentNames = new Map<string, string>();
 
   /** @throws FlotillaError `OPTION_INVALID` */
   constructor(client: ClusterClient, entries: readonly Exposed[]) {
@@ -26,15 +28,22 @@ export class Exposure {
       if (typeof entry === 'string') this.addName(entry);
       else this.addService(entry);
     }
+    for (const ref of [...this.methods.values()]) this.addEarlierNames(ref);
   }
 
   /** @throws RpcError `METHOD_UNKNOWN`, whether or not workers serve a method that is not listed; `NO_WORKER` */
   find(service: string, method: string): MethodRef {
     const name = `${service}.${method}`;
     const isNamed = this.names.has(name) || this.names.has(`${service}.*`);
-    const found = this.methods.get(name) ?? (isNamed ? this.advertised(service, name) : undefined);
+    const found =
+      this.methods.get(name) ?? this.renamedByWorkers(name) ?? (isNamed ? this.advertised(service, name) : undefined);
     if (found === undefined) throw new Rejection('METHOD_UNKNOWN', `the gateway exposes no method ${name}`, 404);
     return found;
+  }
+
+  /** Resolves an earlier name of a defined method, so that it is no way around a check in `authenticate`. */
+  currentName(name: string): string {
+    return this.currentNames.get(name) ?? name;
   }
 
   /** Whether the gateway has the definition of a method, and not only its name. */
@@ -49,6 +58,24 @@ export class Exposure {
 
   kindOf(name: string): MethodRef['definition']['kind'] | undefined {
     return (this.methods.get(name) ?? this.client.advertised(name))?.definition.kind;
+  }
+
+  /**
+   * The exposed method of which `name` is an earlier name on all its workers. The call then uses the current name, so a worker
+   * that makes a false claim cannot expose another worker's method.
+   */
+  private renamedByWorkers(name: string): MethodRef | undefined {
+    if (this.names.size === 0 || this.names.has(name)) return undefined;
+    let currentName: string | undefined;
+    for (const { methods } of this.client.callableWorkers()) {
+      const method = methods.find((each) => each.name === name);
+      if (method === undefined) continue;
+      if (method.currentName === undefined) return undefined;
+      currentName = method.currentName;
+    }
+    if (currentName === undefined || !this.has(currentName)) return undefined;
+    const dot = currentName.lastIndexOf('.');
+    return this.methods.get(currentName) ?? this.advertised(currentName.slice(0, dot), currentName);
   }
 
   private advertised(service: string, name: string): MethodRef | undefined {
@@ -91,6 +118,16 @@ export class Exposure {
     for (const method of Object.keys(service.methods)) {
       const ref = methodRef(service, method);
       this.methods.set(checkPublic(ref.name), ref);
+    }
+  }
+
+  /** A call keeps the name in its path, so that workers with the previous definition can serve it too. */
+  private addEarlierNames(ref: MethodRef): void {
+    for (const name of earlierNamesOf(ref)) {
+      if (this.methods.has(name))
+        throw invalid(`has ${name} both as an earlier name of ${ref.name} and for another method`);
+      this.methods.set(name, { name, definition: ref.definition });
+      this.currentNames.set(name, ref.name);
     }
   }
 }

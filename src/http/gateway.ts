@@ -42,11 +42,12 @@ export function createGateway(client: ClusterClient, options: GatewayOptions): F
       const url = new URL(request.url);
       admitOrigin(request, url, settings, exchange.headers);
       if (request.method === 'OPTIONS') return noContent(exchange);
-      const job = jobs.serve(exchange, url, (name) => callHeaders(request, name, settings));
+      const job = jobs.serve(exchange, url, (name) => callHeaders(request, exposure.currentName(name), settings));
       if (job !== undefined) return await job;
       const method = exposure.find(...namesOf(url, settings.prefix));
       exchange.method = method.name;
-      const call = { client, method, format: formatOf(request, method.definition), exchange };
+      const currentName = exposure.currentName(method.name);
+      const call = { client, method, currentName, format: formatOf(request, method.definition), exchange };
       if (method.definition.kind !== 'serverStream') return await respond(call);
       return await respondWithStream(call, exposure.isDefined(method.name));
     } catch (thrown) {
@@ -83,15 +84,17 @@ function namesOf({ pathname }: URL, prefix: string): [service: string, method: s
 interface GatewayCall {
   readonly client: ClusterClient;
   readonly method: MethodRef;
+  /** What `authenticate` receives. */
+  readonly currentName: string;
   readonly format: Format;
   readonly exchange: HttpExchange;
 }
 
 /** Serves a unary call or a client stream. */
-async function respond({ client, method, format, exchange }: GatewayCall): Promise<Response> {
+async function respond({ client, method, currentName, format, exchange }: GatewayCall): Promise<Response> {
   const isUpload = method.definition.kind === 'clientStream';
   const { headers, input } = await exchange.prepare(async () => ({
-    headers: await callHeaders(exchange.request, method.name, exchange.settings),
+    headers: await callHeaders(exchange.request, currentName, exchange.settings),
     input: isUpload ? undefined : await readInput(exchange, format),
   }));
   const reply = isUpload
@@ -116,7 +119,7 @@ async function respondWithStream(call: GatewayCall, isDefined: boolean): Promise
   if (id === END_ID) return noContent(exchange);
   const resumed = (first: unknown): unknown => (id === undefined ? first : new EventIds(first).inputOf(id));
   const { headers, input } = await exchange.prepare(async () => {
-    const authenticate = () => callHeaders(request, method.name, settings);
+    const authenticate = () => callHeaders(request, call.currentName, settings);
     if (id === undefined) return { headers: await authenticate(), input: await readInput(exchange, format) };
     const first = await readInput(exchange, format);
     return { headers: await withMessage(request, resumed(first), authenticate), input: first };

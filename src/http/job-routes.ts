@@ -35,7 +35,7 @@ export class JobRoutes {
     if (this.names.length === 0 || !pathname.startsWith(settings.prefix)) return undefined;
     const [, service, method, token] = PATH.exec(pathname.slice(settings.prefix.length)) ?? [];
     const name = `${service}.${method}`;
-    if (!this.names.includes(name)) return undefined;
+    if (!this.names.includes(name) && !this.names.includes(this.exposure.currentName(name))) return undefined;
     exchange.method = name;
     if (token !== undefined) return this.follow(exchange, name, token, authenticate);
     // A preference that cannot be met is ignored (RFC 7240, section 2). A job stores one JSON message, and the client of a

@@ -13,7 +13,9 @@ import {
   type Service,
 } from '../rpc/index.js';
 import { directorsOf } from './directors.js';
+import { IdConflicts } from './id-conflicts.js';
 import { type Job, JobHandle } from './job.js';
+import { JobNames } from './job-names.js';
 import {
   type JobListOptions,
   type JobOptions,
@@ -25,7 +27,7 @@ import {
   submissionOf,
 } from './options.js';
 import { JOB_HEADER, parseJobHeader } from './protocol/job-header.js';
-import { areNewIn, type ParentRef } from './protocol/messages.js';
+import { areNewIn, type ParentRef, type SubmitRequest } from './protocol/messages.js';
 import type { JobQueueStatus, JobSettings, JobStatus } from './protocol/status.js';
 import { changeJobs, listJobs } from './selection.js';
 import { type JobServiceClient, JobUpdates } from './updates.js';
@@ -59,16 +61,17 @@ export function jobs(client: JobCaller): Jobs {
   const known = BY_CLIENT.get(client);
   if (known !== undefined) return known;
   const directors = directorsOf(client);
-  const connection: JobConnection = { client, directors, updates: new JobUpdates(directors), conflicts: new Set() };
+  const updates = new JobUpdates(directors);
+  const conflicts = new IdConflicts(client);
   const own: Jobs = {
     service: <M extends Methods>(service: Service<M>) => {
       const methods = Object.keys(service.methods).map((name) => [
         name,
-        jobMethod(methodRef(service as Service, name), connection),
+        jobMethod(methodRef(service as Service, name), directors, updates, conflicts),
       ]);
       return Object.fromEntries(methods) as JobClient<M>;
     },
-    method: (name) => jobMethod({ name: String(name), definition: { kind: 'unary' } }, connection),
+    method: (name) => jobMethod({ name: String(name), definition: { kind: 'unary' } }, directors, updates, conflicts),
     queues: () => directors.queues({}),
   };
   BY_CLIENT.set(client, own);
@@ -144,26 +147,22 @@ export interface JobItem<In> extends JobOptions {
   readonly input: In;
 }
 
-/** What the methods of one client share. */
-interface JobConnection {
-  readonly client: JobCaller;
-  readonly directors: JobServiceClient;
-  readonly updates: JobUpdates;
-  /** For a handler's `context.client`: the jobs, as `METHOD/ID`, that have its child's id and another input. */
-  readonly conflicts: Set<string>;
-}
-
-function jobMethod(ref: MethodRef, { client, directors, updates, conflicts }: JobConnection): JobMethod {
+function jobMethod(
+  ref: MethodRef,
+  directors: JobServiceClient,
+  updates: JobUpdates,
+  conflicts: IdConflicts,
+): JobMethod {
   const { name: method, definition } = ref;
+  const names = new JobNames(ref, directors);
   const get = (id: string): Job => {
     if (OPTION.key.parse(id) === undefined)
       throw operationError('INPUT_INVALID', `the id of a job is a string, not ${typeof id}`);
-    return new JobHandle(
-      { method, id: String(id) },
-      directors,
-      updates,
-      conflicts.has(`${method}/${id}`) ? null : undefined,
-    );
+    const job = { method, id: String(id) };
+    const stamp = conflicts.has(job) ? null : undefined;
+    if (!names.isRenamed) return new JobHandle(job, directors, updates, stamp);
+    const { searching } = names;
+    return new JobHandle(job, searching, new JobUpdates(searching), stamp);
   };
   const submit = async (items: readonly JobItem<unknown>[], options: SubmitOptions | undefined): Promise<Job[]> => {
     if (definition.kind !== 'unary' && definition.kind !== 'serverStream') {
@@ -187,16 +186,22 @@ function jobMethod(ref: MethodRef, { client, directors, updates, conflicts }: Jo
     };
     // Only the id of a job tells the leader that it has applied a transaction already.
     const idempotent = all.length === 0 && transaction !== undefined ? false : undefined;
-    const reply = await directors.submit(request, { headers, signal, idempotent });
-    const areNew = areNewIn(reply);
-    const stamps = 'stamps' in reply ? reply.stamps : [];
-    const isOfParent =
-      stamps.includes(null) && (parent as { readonly client?: unknown } | undefined)?.client === client;
-    return all.map(({ id }, at) => {
-      if (isOfParent && stamps[at] === null) conflicts.add(`${method}/${id}`);
-      else if (conflicts.size > 0) conflicts.delete(`${method}/${id}`);
-      return new JobHandle({ method, id }, directors, updates, stamps[at], hasIds && areNew[at] === false);
-    });
+    const send = async (part: SubmitRequest): Promise<Job[]> => {
+      const reply = await directors.submit(part, { headers, signal, idempotent });
+      const areNew = areNewIn(reply);
+      const stamps = 'stamps' in reply ? reply.stamps : [];
+      return part.jobs.map(({ id }, at) => {
+        conflicts.set({ method, id }, stamps[at] === null);
+        return new JobHandle(
+          { method: part.method, id },
+          directors,
+          updates,
+          stamps[at],
+          hasIds && areNew[at] === false,
+        );
+      });
+    };
+    return await (names.isRenamed ? names.submit(request, send, signal) : send(request));
   };
   const one = async (input: unknown, options?: SubmitOptions): Promise<Job> =>
     (await submit([{ input }], options))[0] as Job;
@@ -230,7 +235,7 @@ function jobMethod(ref: MethodRef, { client, directors, updates, conflicts }: Jo
 function parentRefOf(context: JobParent | undefined): ParentRef | undefined {
   const header = parseJobHeader(context?.headers[JOB_HEADER]);
   if (context === undefined || header?.token === undefined) return undefined;
-  return { method: context.method, id: header.id, token: header.token };
+  return { method: header.method ?? context.method, id: header.id, token: header.token };
 }
 
 /** A key that is accidentally `undefined` must not select the jobs of all tenants. */

@@ -41,6 +41,7 @@ const methodSchema = v.object({
   idempotent: v.boolean(),
   concurrency: v.exactOptional(v.pipe(countSchema, v.minValue(1))),
   loadShedding: v.exactOptional(v.boolean()),
+  currentName: v.exactOptional(v.pipe(v.string(), v.maxLength(255))),
 });
 
 export const methodsSchema = v.pipe(v.array(methodSchema), v.maxLength(LIMITS.workerMethodsMax));

@@ -7,6 +7,7 @@ export function recordBytes(worker: MethodsAndTags): number {
   let bytes = known.get(worker);
   if (bytes === undefined) {
     const texts = [...worker.methods.map(({ name }) => name), ...Object.entries(worker.tags).flat()];
+    for (const { currentName } of worker.methods) if (currentName !== undefined) texts.push(currentName);
     if (worker.unready !== undefined) texts.push(worker.unready);
     bytes = texts.reduce((sum, text) => sum + Buffer.byteLength(text) + TEXT_BYTES, RECORD_BYTES);
     known.set(worker, bytes);

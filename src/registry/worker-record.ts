@@ -27,6 +27,8 @@ export interface WorkerMethod {
   readonly concurrency?: number;
   /** The method's own option, if it has one. Directors before 0.6.0 drop it. */
   readonly loadShedding?: boolean;
+  /** Set if `name` is one of the method's `earlierNames`. Directors before 0.6.0 drop it. */
+  readonly currentName?: string;
 }
 
 /** The definition with which a method is called by its name alone. */

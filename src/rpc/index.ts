@@ -35,6 +35,7 @@ export { failedStream, ownStream } from './channel/owned-stream.js';
 export type { CallerLifetime } from './channel/retry-wait.js';
 export { CompleteRpcChannel as RpcChannel } from './channel/rpc-channel.js';
 export { checkReply } from './check-reply.js';
+export { earlierNamesOf } from './earlier-names.js';
 export { fairnessKeyOf, NO_KEY } from './fairness-key.js';
 export { RESUME_HEADER, replyHeaderEntries, USER_HEADER } from './headers.js';
 export {

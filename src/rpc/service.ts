@@ -44,6 +44,12 @@ export interface MethodOptions<In, Out, RawIn = unknown, RawOut = unknown> {
    */
   readonly compressible?: boolean;
   /**
+   * The names that the method had before, as `method` in the same service or as `service.method`. Workers also serve calls and
+   * stored jobs under them, with the same interceptors and slots, and accept the permission for any of the names.
+   * `context.method` is always the current name. Default: none.
+   */
+  readonly earlierNames?: readonly string[];
+  /**
    * Checks the input before the handler runs. Any Standard Schema validator can be used, such as zod, valibot or
    * arktype. The caller passes the schema's input type, and the handler receives its output type.
    */
@@ -391,5 +397,5 @@ function withSettledResults(handler: UntypedHandler): UntypedHandler {
 
 /** The prefix of the framework's own services. Workers do not advertise them. */
 export const INTERNAL_PREFIX = 'flotilla.';
-const SERVICE_NAME = /^[A-Za-z_]\w*(?:\.[A-Za-z_]\w*)*$/;
+export const SERVICE_NAME = /^[A-Za-z_]\w*(?:\.[A-Za-z_]\w*)*$/;
 const METHOD_NAME = /^[A-Za-z_]\w*$/;

@@ -15,7 +15,7 @@ import {
 import { memberTags } from '../gossip/index.js';
 import { type AuditEntry, type HttpOption, listenAddress, type NodeOptions } from '../node/index.js';
 import { checkWorkerTags } from '../registry/index.js';
-import type { Implementation, ServerInterceptor } from '../rpc/index.js';
+import { earlierNamesOf, type Implementation, methodRef, type ServerInterceptor } from '../rpc/index.js';
 import { systemMemoryBytes } from '../system/index.js';
 import type { SessionStore, TlsOptions } from '../transport/index.js';
 
@@ -94,7 +94,10 @@ export interface CheckedWorkerOptions {
 export function checkOptions(given: WorkerOptions): CheckedWorkerOptions {
   checkOptionTypes(given, ['join', 'tls', 'services']);
   checkServices(given.services);
-  const methods = given.services.reduce((sum, { service }) => sum + Object.keys(service.methods).length, 0);
+  const refs = given.services.flatMap(({ service }) =>
+    Object.keys(service.methods).map((name) => methodRef(service, name)),
+  );
+  const methods = refs.length + refs.flatMap(earlierNamesOf).length;
   if (methods > LIMITS.workerMethodsMax) {
     const allowed = `at most ${LIMITS.workerMethodsMax} are allowed`;
     throw new FlotillaError('SERVICE_INVALID', `the services have ${methods} methods; ${allowed}`);

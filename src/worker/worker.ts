@@ -39,6 +39,7 @@ import {
 } from '../registry/index.js';
 import {
   type ChannelPool,
+  earlierNamesOf,
   type Implementation,
   INTERNAL_PREFIX,
   isLimited,
@@ -607,7 +608,7 @@ function serviceDefaults(settings: WorkerSettings): ServiceDefaults {
 /** Returns the methods of a service for the registration. Services of the framework itself are not registered. */
 function methodsOf({ service }: Implementation, callsMax: number): WorkerMethod[] {
   if (service.name.startsWith(INTERNAL_PREFIX)) return [];
-  return Object.entries(service.methods).map(([name, definition]) => {
+  return Object.entries(service.methods).flatMap(([name, definition]) => {
     const { kind, idempotent, loadShedding, batch, concurrency = batch === undefined ? callsMax : 1 } = definition;
     const method = {
       name: methodName(service.name, name),
@@ -616,7 +617,9 @@ function methodsOf({ service }: Implementation, callsMax: number): WorkerMethod[
       ...definedOnly({ loadShedding }),
     };
     // Clients and gauges count calls, not batches.
-    return isLimited(definition) ? { ...method, concurrency: concurrency * (batch?.sizeMax ?? 1) } : method;
+    const current = isLimited(definition) ? { ...method, concurrency: concurrency * (batch?.sizeMax ?? 1) } : method;
+    const earlierNames = earlierNamesOf({ name: method.name, definition });
+    return [current, ...earlierNames.map((earlier) => ({ ...current, name: earlier, currentName: method.name }))];
   });
 }
 

@@ -173,7 +173,7 @@ export class Attempt {
     const restarter = restartedBy && identityOf(restartedBy);
     this.peer = new JobPeer(identityOf(submitter), restarter, calls.access, onGrant);
     const isLastAttempt = attempt >= attempts || !calls.isIdempotent(method);
-    const header = formatJobHeader({ id, attempt, isLastAttempt, token });
+    const header = formatJobHeader({ id, attempt, isLastAttempt, token, method });
     return {
       method,
       input: fromBytes(input),

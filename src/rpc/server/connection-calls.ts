@@ -199,7 +199,7 @@ export class ConnectionCalls implements MessageReceiver {
       return RpcError.of('UNAUTHENTICATED', "the caller's certificate is on the deny list");
     }
     if (access.expired !== undefined) return unreadyError(access.expired);
-    if (this.peer.may(permission)) return undefined;
+    if (this.server.methods.allows(this.peer, permission)) return undefined;
     if (access.may(this.peer, permission) !== undefined) return forbidden(this.peer, permission);
     return RpcError.of('STARTING', `${identity.id} has not received the access rules yet`);
   }

@@ -44,10 +44,11 @@ export class LocalCalls {
     return this.server.unready !== undefined;
   }
 
-  /** The methods of the application. */
+  /** The methods of the application, under their current and earlier names. */
   get methods(): MethodRef[] {
-    const { methods } = this.server;
-    return methods.names.flatMap((name) => methods.find(name, 0) ?? []).filter(({ right }) => right !== undefined);
+    return this.server.methods.all
+      .filter(({ right }) => right !== undefined)
+      .map(({ calledName, definition }) => ({ name: calledName, definition }));
   }
 
   isIdempotent(method: string): boolean {
@@ -102,9 +103,13 @@ export class LocalCalls {
   }
 
   private accessError({ method, peer, certificateError }: LocalRequest): RpcError | undefined {
-    const isAllowed = this.server.access.may(peer, `call:${method}`);
-    if (isAllowed === undefined) return RpcError.of('STARTING', 'the access rules have not arrived yet');
-    return certificateError?.() ?? (isAllowed ? undefined : forbidden(peer, `call:${method}`));
+    const { access, methods } = this.server;
+    const permission = `call:${method}`;
+    const hasPermission = access.may(peer, permission);
+    if (hasPermission === undefined) return RpcError.of('STARTING', 'the access rules have not arrived yet');
+    // `peer.may` would record the permission as one that the job's handler has checked.
+    const isAllowed = hasPermission || methods.allows({ may: (each) => access.may(peer, each) === true }, permission);
+    return certificateError?.() ?? (isAllowed ? undefined : forbidden(peer, permission));
   }
 
   private async waitForSlot(method: string): Promise<void> {

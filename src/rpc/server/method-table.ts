@@ -6,7 +6,9 @@ import {
   schemaMismatch,
   setOrigin,
 } from '../../base/index.js';
+import type { CallPeer } from '../access-policy.js';
 import type { MethodRef } from '../caller.js';
+import { earlierNamesOf } from '../earlier-names.js';
 import { chainServer, type ServerInterceptor } from '../interceptor.js';
 import { HandlerTimer, MethodCalls, type MethodLatency } from '../latency.js';
 import type { CompressionPolicy } from '../messages/payload.js';
@@ -33,6 +35,8 @@ import { throwIfRevoked } from './revocation.js';
 /** A method that the server offers. */
 export interface ServedMethod {
   readonly name: string;
+  /** The name that the caller has used: `name`, or an earlier one. @internal */
+  readonly calledName: string;
   readonly definition: AnyMethod;
   /**
    * Whether its calls count against the application limits: true for application services and the metadata, false for
@@ -76,9 +80,11 @@ export class MethodTable {
   /** Sorted by method number. */
   readonly names: readonly string[];
   private readonly byNumber: readonly ServedMethod[];
-  private readonly byName: ReadonlyMap<string, ServedMethod>;
+  private readonly byName: Map<string, ServedMethod>;
+  /** For the permission of each name of a renamed method: those of all its names. */
+  private readonly equivalents = new Map<string, readonly string[]>();
 
-  /** @throws FlotillaError `SERVICE_INVALID` when two services define the same method */
+  /** @throws FlotillaError `SERVICE_INVALID` when two methods have the same current or earlier name */
   constructor({ services, interceptors = [], compression, runningOf }: MethodTableOptions, host: MethodHost) {
     const byName = new Map<string, ServedMethod>();
     const slotGroups = new Map<string, SlotPool>();
@@ -94,6 +100,7 @@ export class MethodTable {
         const isInternal = service.name.startsWith(INTERNAL_PREFIX);
         byName.set(fullName, {
           name: fullName,
+          calledName: fullName,
           definition,
           slots: capacity?.pool,
           capacity,
@@ -112,6 +119,17 @@ export class MethodTable {
     this.byName = byName;
     this.byNumber = [...byName.values()];
     this.names = [...byName.keys()];
+    this.addEarlierNames();
+  }
+
+  /** The methods under all their names. @internal */
+  get all(): ServedMethod[] {
+    return [...this.byName.values()];
+  }
+
+  /** Whether a peer has the permission to call a method, under any of that method's names. @internal */
+  allows(peer: Pick<CallPeer, 'may'>, permission: string): boolean {
+    return peer.may(permission) || this.equivalents.get(permission)?.some((other) => peer.may(other)) === true;
   }
 
   latencies(): MethodLatency[] {
@@ -132,6 +150,24 @@ export class MethodTable {
 
   find(name: string | undefined, number: number): ServedMethod | undefined {
     return name === undefined ? this.byNumber[number] : this.byName.get(name);
+  }
+
+  /** An earlier name shares the method's handler, slots and statistics. It has no number, so callers send it as text. */
+  private addEarlierNames(): void {
+    for (const served of this.byNumber) {
+      const earlierNames = earlierNamesOf(served);
+      if (earlierNames.length === 0) continue;
+      for (const calledName of earlierNames) {
+        const other = this.byName.get(calledName);
+        if (other !== undefined) {
+          const message = `${calledName} is an earlier name of ${served.name}, but also names the method ${other.name}`;
+          throw new FlotillaError('SERVICE_INVALID', message);
+        }
+        this.byName.set(calledName, { ...served, calledName, right: `call:${calledName}` });
+      }
+      const permissions = [served.name, ...earlierNames].map((name) => `call:${name}`);
+      for (const permission of permissions) this.equivalents.set(permission, permissions);
+    }
   }
 }
 

@@ -25,6 +25,7 @@ const COMMON_OPTIONS: Record<keyof MethodOptions<unknown, unknown>, true> = {
   concurrencyPerKey: true,
   loadShedding: true,
   compressible: true,
+  earlierNames: true,
   input: true,
   output: true,
 };

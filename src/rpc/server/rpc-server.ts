@@ -116,6 +116,7 @@ export class CompleteRpcServer {
       this.slots,
       (method) => this.methods.find(method, 0),
       options.limits.slotOrder,
+      (peer, permission) => this.methods.allows(peer, permission),
     );
     const services = options.identity.role === 'worker' ? [...options.services, this.grants.service] : options.services;
     this.clientFor = options.clientFor ?? noClient;

@@ -25,6 +25,7 @@ export class SlotGrants {
   private readonly clock: Clock;
   private readonly slots: CallSlots;
   private readonly find: (method: string) => ServedMethod | undefined;
+  private readonly mayCall: (peer: CallPeer, permission: string) => boolean;
   private readonly clients = new Set<SlotClient>();
   private readonly demands: SlotDemands<SlotDemand>;
   /** By id, the oldest first. */
@@ -40,15 +41,17 @@ export class SlotGrants {
     slots: CallSlots,
     find: (method: string) => ServedMethod | undefined,
     order: ServerLimits['slotOrder'],
+    mayCall: (peer: CallPeer, permission: string) => boolean,
   ) {
     this.clock = clock;
     this.slots = slots;
     this.find = find;
+    this.mayCall = mayCall;
     const limits: DemandLimits<SlotDemand> = {
       allowsPeer: (peer, priority) => slots.reached(peer, 'users', priority) === undefined,
-      allows: ({ request, served: { name, capacity }, key }) =>
+      allows: ({ request, served: { calledName, capacity }, key }) =>
         (capacity === undefined || (capacity.isFreeFor(request.client.caller.role) && capacity.allowsKey(key))) &&
-        request.client.outbox.get(name)?.slots.length !== SLOTS_PER_MESSAGE_MAX,
+        request.client.outbox.get(calledName)?.slots.length !== SLOTS_PER_MESSAGE_MAX,
     };
     this.demands = new SlotDemands(limits, order);
     this.service = implement(SlotService, { exchange: (requests, context) => this.exchange(requests, context.peer) });
@@ -140,7 +143,7 @@ export class SlotGrants {
     request.count = count;
     request.hasKeys = keys !== undefined;
     if (count === 0) request.seenMs = undefined;
-    const isAllowed = client.caller.may(served.right);
+    const isAllowed = this.mayCall(client.caller, served.right);
     if (count > 0 && isAllowed) this.replaceDemands(request, keys ?? [{ key: NO_KEY, count, priority, waitedMs }]);
     else this.withdraw(request);
     // A client without the permission reserves nothing. It sends its calls, and they fail with the usual error.
@@ -292,7 +295,7 @@ interface Reservation {
   readonly tick: number;
 }
 
-function pendingGrant({ client: { outbox }, served: { name: method } }: OpenRequest): SlotGrant {
+function pendingGrant({ client: { outbox }, served: { calledName: method } }: OpenRequest): SlotGrant {
   return outbox.get(method) ?? outbox.put({ method, slots: [], isFull: false });
 }
 

@@ -263,7 +263,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     // A handler may pass its headers on to other calls.
     Reflect.deleteProperty(call.headers, RESUME_HEADER);
     this.isResumable = call.served.definition.resume !== undefined;
-    if (!this.isResumable || value !== call.method) return;
+    if (!this.isResumable || value !== call.served.calledName) return;
     this.positions = {};
     call.setHeader(RESUME_HEADER, value);
   }

@@ -2,6 +2,7 @@ import { type Clock, FlotillaError, type Logger } from '../../base/index.js';
 import type { ReleaseDefaults } from '../../config/index.js';
 import {
   type CallContext,
+  earlierNamesOf,
   type Implementation,
   type MethodDefinition,
   methodName,
@@ -101,7 +102,9 @@ export class HandlerPools {
       methods[name] = sharesSlots ? { ...definition, concurrency: pool.size, slotGroup } : definition;
       handlers[name] = pooledHandler(pool, method, definition);
       const isHeldByLender = () => sharesSlots || [...pool.lenders].some((lender) => lender.method === method);
-      pool.methods.set(method, () => (isHeldByLender() ? this.lendSlot?.(method) : undefined));
+      for (const calledName of [method, ...earlierNamesOf({ name: method, definition })]) {
+        pool.methods.set(calledName, () => (isHeldByLender() ? this.lendSlot?.(method) : undefined));
+      }
     }
     return { service: { name: service.name, methods }, handlers };
   }

@@ -2,8 +2,9 @@ import { defineService, implement, serverStream, unary } from '../../../src/inde
 import { jobs } from '../../../src/jobs/index.js';
 
 export const Book = defineService('book', {
-  build: unary<number, number[]>({ idempotent: true }),
-  page: unary<number, number>({ idempotent: true }),
+  build: unary<number, number[]>({ idempotent: true, earlierNames: ['press.make'] }),
+  page: unary<number, number>({ idempotent: true, earlierNames: ['leaf'] }),
+  cover: unary<void, unknown>(),
   print: serverStream<void, string>(),
 });
 
@@ -15,6 +16,7 @@ export const book = implement(Book, {
     return await Promise.all(children.map((child) => child.result()));
   },
   page: (number) => number + 1,
+  cover: (_input, { client }) => client.callWorker('book.leaf', 0),
   async *print() {
     yield 'half';
     return 'book.pdf';
