@@ -1,4 +1,5 @@
 import type { NodeRole } from '../base/index.js';
+import type { JobObstacles } from '../jobs/protocol/index.js';
 import type { LongPacketsStatus, NodeActivity } from '../node/index.js';
 import type { WorkerState } from '../registry/index.js';
 import { defineService, unary } from '../rpc/index.js';
@@ -53,6 +54,8 @@ export interface ClusterStatus {
   readonly queues?: readonly QueueStatus[] | undefined;
   /** The same for each worker tag that the filter of a waiting or running call requires. */
   readonly tagQueues?: readonly QueueStatus[] | undefined;
+  /** Jobs without a worker, and full shares of the job quota. Only a leader of 0.6.0 or later has it, and only if there are any. */
+  readonly jobObstacles?: JobObstacles | undefined;
   /** Workers that this director's clients have temporarily ejected after consecutive failed calls. */
   readonly ejections?:
     | readonly { readonly worker: string; readonly client: string; readonly atMs: number }[]

@@ -3,6 +3,7 @@ import type { NodeActivity } from '../node/index.js';
 import { type GroupView, groupViews, type Survey } from './ask-directors.js';
 import type { ClusterMember, ClusterStatus, GroupMember } from './cluster-service.js';
 import type { NodeReport } from './director-client.js';
+import { jobProblems } from './job-problems.js';
 
 /** Something that is wrong with a cluster, and what to do about it. */
 export interface Problem {
@@ -39,6 +40,7 @@ export function problemsOf(
     ...unreadyWorkers(members),
     ...workersIn(survey, members),
     ...missingMethods(survey),
+    ...jobProblems(survey).map((problem): Problem => ({ state: 'degraded', ...problem })),
   ];
   return problems.sort((a, b) => Number(b.state === 'down') - Number(a.state === 'down'));
 }

@@ -80,10 +80,10 @@ export function statusOf(deps: ClusterHandlersDependencies): ClusterStatus {
   };
 }
 
-/** Client and worker failures observed by this director. */
+/** Failures of clients, workers and jobs observed by this director. */
 function failuresObservedBy(
   cluster: ClusterRuntime | undefined,
-): Pick<ClusterStatus, 'missing' | 'ejections' | 'expiredWorkers' | 'lostWorkers'> {
+): Pick<ClusterStatus, 'missing' | 'ejections' | 'expiredWorkers' | 'lostWorkers' | 'jobObstacles'> {
   if (cluster === undefined) return {};
   const { reports, certificates, registry, gossip } = cluster;
   const { workers } = registry.snapshot();
@@ -96,7 +96,9 @@ function failuresObservedBy(
   const expiredWorkers = certificates.expired(workers);
   // After a snapshot install, the registry does not show which workers left gracefully.
   const lostWorkers = cluster.lostWorkers.list().filter(({ id }) => gossip.node?.member(id)?.state !== 'left');
+  const jobObstacles = cluster.jobs.obstacles();
   return {
+    ...(jobObstacles === undefined ? {} : { jobObstacles }),
     ...(missing.length === 0 ? {} : { missing }),
     ...(ejections.length === 0 ? {} : { ejections }),
     ...(expiredWorkers.length === 0 ? {} : { expiredWorkers }),

@@ -3,6 +3,7 @@ import type { BrokerDependencies, JobBroker } from '../jobs/broker/index.js';
 import {
   childrenNeedUpgrade,
   explainOldDirector,
+  type JobObstacles,
   type JobOperation,
   type JobRequest,
   JobService,
@@ -94,6 +95,10 @@ export class DirectorJobs {
     } finally {
       unlink();
     }
+  }
+
+  obstacles(): JobObstacles | undefined {
+    return this.broker?.obstacles();
   }
 
   metrics(): readonly Metric[] {

@@ -2,6 +2,7 @@ import { RpcError, type Timer } from '../../base/index.js';
 import { type Metric, single } from '../../observability/index.js';
 import type { CallPeer, Headers } from '../../rpc/index.js';
 import { areNewIn, type JobRequest, type SubmitReply, toSubmitter } from '../protocol/messages.js';
+import type { JobObstacles } from '../protocol/obstacles.js';
 import { ADMINISTER } from '../protocol/permissions.js';
 import { hasEnded, JOB_STATES, type JobState } from '../protocol/status.js';
 import { Changes } from './changes.js';
@@ -22,6 +23,7 @@ import { queueRows } from './queue-rows.js';
 import { type CheckedRequest, checkRequest } from './requests.js';
 import { Submissions } from './submissions.js';
 import { UnsentClaims } from './unsent-claims.js';
+import { UnservedWatch } from './unserved-watch.js';
 import { WorkerLinks } from './worker-links.js';
 import { WorkerRequests } from './worker-requests.js';
 
@@ -31,6 +33,7 @@ export class JobBroker {
   private readonly ended: AbortSignal;
   private readonly table: JobTable;
   private readonly quota: JobQuota;
+  private readonly unserved: UnservedWatch;
   private readonly links: WorkerLinks;
   private readonly placement: Placement;
   private readonly claims: Claims;
@@ -51,6 +54,7 @@ export class JobBroker {
     const { clock } = deps;
     this.table = new JobTable(new Journal(deps.metadata, clock, ending), clock);
     this.quota = new JobQuota(deps, this.table);
+    this.unserved = new UnservedWatch(deps);
     this.links = new WorkerLinks(deps);
     this.placement = new Placement(deps, this.links);
     this.claims = new Claims(deps, this.table, this.links, this.placement);
@@ -114,6 +118,13 @@ export class JobBroker {
     const hasWritten = operation === 'submit' && areNewIn(reply as SubmitReply).includes(true);
     await (hasWritten ? this.table.journal.flushed() : this.table.journal.confirmed());
     return reply;
+  }
+
+  /** `undefined` if there are none. */
+  obstacles(): JobObstacles | undefined {
+    const unserved = this.unserved.list().slice(0, OBSTACLES_MAX);
+    const fullShares = this.quota.fullShares().slice(0, OBSTACLES_MAX);
+    return unserved.length + fullShares.length === 0 ? undefined : { unserved, fullShares };
   }
 
   metrics(): Metric[] {
@@ -200,6 +211,7 @@ export class JobBroker {
     if (isSweep) {
       this.sweptMs = deps.clock.nowMs();
       this.workers.expire();
+      this.unserved.update(table.queues.values());
       deps.reportQueues(queueRows(table.queues.values(), this.claims, this.links, wallMs));
       if (journal.outOfSpace !== undefined) journal.probe().catch(() => undefined);
     }
@@ -208,6 +220,7 @@ export class JobBroker {
   }
 }
 
+const OBSTACLES_MAX = 100;
 const SWEEP_MS = 1_000;
 const REGISTRY_BATCH_MS = 10;
 const JOBS_PER_TICK = 1_000;

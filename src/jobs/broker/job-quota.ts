@@ -1,5 +1,6 @@
 import { isPublicReason, LIMITS, RpcError } from '../../base/index.js';
 import { clip, type FailureReport } from '../protocol/messages.js';
+import type { FullShare } from '../protocol/obstacles.js';
 import type { BrokerDependencies } from './dependencies.js';
 import type { JobQueue } from './job-queue.js';
 import type { JobTable } from './job-table.js';
@@ -14,6 +15,8 @@ export class JobQuota {
   reservedBytes = 0;
   private readonly deps: BrokerDependencies;
   private readonly table: JobTable;
+  /** The latest submit that did not fit. Large ones fail well before their share is used up. */
+  private rejected: { readonly submitter: string; readonly bytes: number; readonly atMs: number } | undefined;
   private warnedMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: BrokerDependencies, table: JobTable) {
@@ -86,11 +89,27 @@ export class JobQuota {
     this.checkWrite();
     const share = areChildren ? ACCEPTED_WORK_SHARE : SUBMITS_SHARE;
     const excess = this.excessOf(submitter, bytes, share);
-    if (excess !== undefined) throw RpcError.of('JOBS_FULL', excess);
+    if (excess !== undefined) {
+      this.rejected = { submitter, bytes, atMs: this.deps.clock.nowMs() };
+      throw RpcError.of('JOBS_FULL', excess);
+    }
     if (user === undefined) return;
     const freeBytes = this.shareOf(submitter, share) - this.table.bytesBySubmitter.of(submitter);
     if (this.table.bytesByUser.of(`${submitter} ${user}`) + bytes <= freeBytes) return;
     throw RpcError.of('JOBS_FULL', 'the jobs of this user have their share of the quota');
+  }
+
+  /** The submitters that are at their share, or still have no space for a recently rejected submit. The largest come first. */
+  fullShares(): FullShare[] {
+    const { rejected } = this;
+    const isRecent = rejected !== undefined && this.deps.clock.nowMs() - rejected.atMs < WARNING_INTERVAL_MS;
+    const full: FullShare[] = [];
+    for (const [submitter, bytes] of this.table.bytesBySubmitter.entries()) {
+      const shareBytes = Math.floor(this.shareOf(submitter, SUBMITS_SHARE));
+      const wantedBytes = isRecent && rejected.submitter === submitter ? rejected.bytes : 0;
+      if (bytes + wantedBytes > NEARLY_FULL * shareBytes) full.push({ submitter, bytes, shareBytes });
+    }
+    return full.sort((a, b) => b.bytes - a.bytes);
   }
 
   private hasSpaceInStore(fullnessMax: number): boolean {
@@ -130,6 +149,7 @@ const ACCEPTED_WORK_SHARE = 15 / 16;
 const SPARE_SHARE = 1 / 2;
 /** An ended job frees about this much of its index. */
 const ALLOWANCE_BYTES = 64;
+const NEARLY_FULL = 0.95;
 const SHORT_ERROR_CHARS = 60;
 /** Jobs whose results exceed their share keep starting until all jobs use this multiple of the quota. */
 const OVER_QUOTA_FACTOR = 2;

@@ -7,5 +7,6 @@ export {
   type JobUpdate,
   JobWorkerService,
 } from './messages.js';
+export type { FullShare, JobObstacles, UnservedJobs } from './obstacles.js';
 export { childrenNeedUpgrade, explainOldDirector, upgradeNeeded } from './old-directors.js';
 export { JOB_STATES, type JobAttempt, type JobQueueStatus, type JobStatus, REJECTED_INPUT_MESSAGE } from './status.js';

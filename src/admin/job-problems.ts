@@ -1,0 +1,46 @@
+import { formatDuration } from '../base/index.js';
+import type { FullShare, UnservedJobs } from '../jobs/protocol/index.js';
+import type { Survey } from './ask-directors.js';
+
+/** What an operator has to do for durable jobs. Only the leader reports on them. */
+export function jobProblems({ answering }: Survey): JobProblem[] {
+  const obstacles = answering.find(({ status }) => status.jobObstacles !== undefined)?.status.jobObstacles;
+  if (obstacles === undefined) return [];
+  return [...obstacles.unserved.filter(isOverdue).map(unservedProblem), ...obstacles.fullShares.map(quotaProblem)];
+}
+
+interface JobProblem {
+  readonly what: string;
+  readonly todo: string;
+}
+
+/** A pool that scales from zero needs time. But if the service is running without the method, more workers would not help. */
+function isOverdue({ missing, unservedMs }: UnservedJobs): boolean {
+  return unservedMs >= (missing === 'method' ? RESTART_MS : SCALE_UP_MS);
+}
+
+function unservedProblem({ method, filter, waiting, missing, unservedMs }: UnservedJobs): JobProblem {
+  const jobs = waiting === 1 ? '1 job waits' : `${waiting} jobs wait`;
+  const duration = formatDuration(unservedMs);
+  if (missing === 'tags') {
+    return {
+      what: `${jobs} for \`${method}\` with the filter \`${filter}\`, which no worker has matched for ${duration}`,
+      todo: 'start a worker with matching --tags, or cancel the jobs: `flotilla jobs cancel`',
+    };
+  }
+  return {
+    what: `${jobs} for \`${method}\`, which no worker has served for ${duration}`,
+    todo: 'start a worker with it; if it was renamed, add this name to its `earlierNames`; or cancel the jobs: `flotilla jobs cancel`',
+  };
+}
+
+function quotaProblem({ submitter, bytes, shareBytes }: FullShare): JobProblem {
+  const mebibytes = (size: number): string => `${(size / 2 ** 20).toFixed(1)} MiB`;
+  return {
+    what: `the job quota has little or no space for ${submitter}, whose jobs use ${mebibytes(bytes)} of its ${mebibytes(shareBytes)}`,
+    todo: 'see `flotilla jobs list`, then add workers, keep fewer ended jobs (`flotilla jobs configure METHOD --keep 1h`), or raise `metadata.jobBytesMax`',
+  };
+}
+
+const RESTART_MS = 15_000;
+const SCALE_UP_MS = 300_000;
