@@ -130,8 +130,8 @@ function answer(options: AnswerContext, request: IncomingMessage, response: Serv
     void pages.answer(request, response, path);
     return;
   }
-  if (request.method !== 'GET' && request.method !== 'HEAD') response.setHeader('allow', 'GET, HEAD');
   const send = ({ status, type, body }: Answer): void => {
+    if (status === 405) response.setHeader('allow', 'GET, HEAD');
     response.writeHead(status, {
       'content-type': type,
       'content-length': Buffer.byteLength(body),
@@ -153,11 +153,12 @@ interface Answer {
 }
 
 async function answerTo(options: AnswerContext, request: IncomingMessage): Promise<Answer> {
-  const { node, expensive } = options;
+  const { node, expensive, pages } = options;
   const { method, url } = request;
-  if (method !== 'GET' && method !== 'HEAD')
-    return { status: 405, type: TEXT, body: 'only GET and HEAD are allowed\n' };
   const [path = ''] = url?.split('?', 1) ?? [];
+  // Pages accept other methods too. A request for one arrives here only if it is rejected.
+  if (method !== 'GET' && method !== 'HEAD' && pages?.has(path) !== true)
+    return { status: 405, type: TEXT, body: 'only GET and HEAD are allowed\n' };
   const rejection = httpRejection(options, request, path);
   if (rejection !== undefined) return { status: rejection.status, type: TEXT, body: `${rejection.why}\n` };
   switch (path) {
