@@ -31,7 +31,7 @@ export function buildSnapshot(
   source: DashboardSource,
   answers: readonly NodeAnswer[],
   members: readonly ClusterMember[],
-): Omit<ClusterSnapshot, 'metadata'> {
+): Omit<ClusterSnapshot, 'metadata' | 'hasActions'> {
   const { clock, id } = source;
   const nowMs = clock.nowMs();
   const own = source.status();

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { displacedBy, FlotillaError, messageOf, RpcError, type Timer } from '../base/index.js';
 import { certificateOf, type HttpPages, remoteOf } from '../observability/index.js';
+import { authorizeAction, parseAction } from './action-requests.js';
 import { buildHistory } from './build-history.js';
 import { buildSnapshot } from './build-snapshot.js';
 import { findJobs, type JobReader } from './job-requests.js';
@@ -11,6 +12,13 @@ import type { MetadataAccess } from './snapshot.js';
 import type { DashboardSource } from './source.js';
 import { readStoredWork } from './stored-work.js';
 
+export interface DashboardOptions {
+  /** The metadata access of everyone who may read the endpoint. Certificates restrict it further. */
+  readonly metadata: MetadataAccess;
+  /** The token that changing jobs requires. Without one, jobs are read-only. */
+  readonly actionToken?: string | undefined;
+}
+
 /**
  * The dashboard on a director's HTTP endpoint: static files, a stream of cluster updates, and requests for keys and
  * jobs. It polls the other nodes only while a browser is connected.
@@ -18,6 +26,7 @@ import { readStoredWork } from './stored-work.js';
 export class Dashboard implements HttpPages {
   private readonly source: DashboardSource;
   private readonly metadataAccess: MetadataAccess;
+  private readonly actionToken: string | undefined;
   private readonly answers: NodeAnswers;
   private readonly subscribers = new Map<ServerResponse, LiveSubscriber>();
   private timer: Timer | undefined;
@@ -25,17 +34,15 @@ export class Dashboard implements HttpPages {
   private isClosed = false;
   private historyMs = Number.NEGATIVE_INFINITY;
 
-  /**
-   * @param metadataAccess the metadata access of everyone who may read the endpoint; certificates restrict it further
-   */
-  constructor(source: DashboardSource, metadataAccess: MetadataAccess) {
+  constructor(source: DashboardSource, { metadata, actionToken }: DashboardOptions) {
     this.source = source;
-    this.metadataAccess = metadataAccess;
+    this.metadataAccess = metadata;
+    this.actionToken = actionToken;
     this.answers = new NodeAnswers(source);
   }
 
   has(path: string): boolean {
-    return [LIVE, KEYS, KEY, WORK, JOBS, JOB].includes(path) || isAsset(path);
+    return [LIVE, KEYS, KEY, WORK, JOBS, JOB, ACTION].includes(path) || isAsset(path);
   }
 
   isPublic(path: string): boolean {
@@ -46,6 +53,7 @@ export class Dashboard implements HttpPages {
     try {
       if (isAsset(path)) sendAsset(request, response, assetAt(path));
       else if (path === LIVE) this.subscribe(request, response);
+      else if (path === ACTION) await this.answerAction(request, response);
       else if (path === JOBS || path === JOB) await this.answerJobs(request, response, path);
       else await this.answerKeys(request, response, path);
     } catch (thrown) {
@@ -99,6 +107,7 @@ export class Dashboard implements HttpPages {
       await this.answers.refresh();
       const answers = this.answers.list();
       const snapshot = buildSnapshot(source, answers, this.answers.members);
+      const hasActions = this.actionToken !== undefined;
       const nowMs = clock.nowMs();
       const isHistoryDue = nowMs - this.historyMs >= HISTORY_MS;
       const history = isHistoryDue ? formatEvent('history', buildHistory(answers, nowMs, clock.wallMs())) : '';
@@ -108,7 +117,7 @@ export class Dashboard implements HttpPages {
         if (response.destroyed) continue;
         const metadata = accessOf(subscriber.reader);
         // A large snapshot causes backpressure, so a history that was written separately would always be skipped.
-        sendEvents(response, subscriber, formatEvent('snapshot', { ...snapshot, metadata }) + history);
+        sendEvents(response, subscriber, formatEvent('snapshot', { ...snapshot, metadata, hasActions }) + history);
       }
     } catch (error) {
       logger.warn({ error }, 'the dashboard could not be updated');
@@ -167,6 +176,19 @@ export class Dashboard implements HttpPages {
       job === undefined ? 404 : 200,
       job ?? { error: 'this job does not exist, or is no longer kept' },
     );
+  }
+
+  private async answerAction(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    // This also rejects the CORS preflight, without which no other origin can send the token's header.
+    if (request.method !== 'POST') {
+      response.setHeader('allow', 'POST');
+      sendJson(response, 405, { error: 'only POST is allowed' });
+      return;
+    }
+    authorizeAction(request.headers, this.actionToken);
+    const action = parseAction(new URL(request.url ?? '', 'http://director').searchParams);
+    await this.source.act(certificateOf(request)?.raw, remoteOf(request), action);
+    sendJson(response, 200, {});
   }
 
   /** Jobs are stored values, so a dashboard that shows no keys shows no jobs. */
@@ -284,6 +306,8 @@ const HEADERS = { 'x-content-type-options': 'nosniff' };
 const STATUS_OF: Readonly<Record<string, number>> = {
   PERMISSION_DENIED: 403,
   INVALID_ARGUMENT: 400,
+  NOT_FOUND: 404,
+  FAILED_PRECONDITION: 409,
   RESOURCE_EXHAUSTED: 503,
   UNAVAILABLE: 503,
   DEADLINE_EXCEEDED: 504,
@@ -294,6 +318,7 @@ const KEY = '/dashboard/key';
 const WORK = '/dashboard/work';
 const JOBS = '/dashboard/jobs';
 const JOB = '/dashboard/job';
+const ACTION = '/dashboard/action';
 const ROUND_MS = 2_000;
 const PAUSE_MS_MIN = 500;
 const HISTORY_MS = 15_000;

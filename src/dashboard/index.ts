@@ -1,8 +1,9 @@
-export { Dashboard } from './dashboard.js';
+export { Dashboard, type DashboardOptions } from './dashboard.js';
 export { EventFeed } from './event-feed.js';
 export type { JobReader, JobsQuery } from './job-requests.js';
 export type {
   EventView,
+  JobAction,
   JobDetails,
   JobErrorView,
   JobSummary,

@@ -27,6 +27,8 @@ export interface ClusterSnapshot {
   readonly events: readonly EventView[];
   /** What this connection may do with the metadata. */
   readonly metadata: MetadataAccess;
+  /** Whether the director has an action token, with which a viewer can change jobs. */
+  readonly hasActions: boolean;
 }
 
 export type MetadataAccess = 'none' | 'read' | 'write';
@@ -203,6 +205,15 @@ export interface JobName {
   readonly method: string;
   readonly id: string;
 }
+
+/**
+ * A change that a viewer requests. The times are those of the job that the page has shown, so that an outdated page neither
+ * retries a later failure nor cancels a later job with the same id.
+ */
+export type JobAction =
+  | (JobName & { readonly action: 'retry'; readonly atMs: number })
+  | (JobName & { readonly action: 'cancel'; readonly submittedAtMs: number })
+  | { readonly action: 'pause' | 'resume'; readonly method: string };
 
 export interface JobsPage {
   readonly jobs: readonly JobSummary[];

@@ -1,12 +1,12 @@
 import type { ClusterMember, ClusterStatus } from '../admin/index.js';
-import type { Clock, Logger, NodeId } from '../base/index.js';
+import type { Clock, Logger, NodeId, SocketAddress } from '../base/index.js';
 import type { Metadata } from '../metadata/index.js';
 import type { NodeActivity } from '../node/index.js';
 import type { CallPeer, ChannelPool, ForbiddenCall } from '../rpc/index.js';
 import type { JobReader } from './job-requests.js';
-import type { EventView } from './snapshot.js';
+import type { EventView, JobAction } from './snapshot.js';
 
-/** What the dashboard reads from the director that serves it. */
+/** What the dashboard needs from the director that serves it. */
 export interface DashboardSource {
   readonly id: NodeId;
   readonly clock: Clock;
@@ -26,6 +26,12 @@ export interface DashboardSource {
    * @param signal ends the reader's requests
    */
   jobs(certificate: Uint8Array | undefined, signal: AbortSignal): JobReader | undefined;
+  /**
+   * Applies an action as the holder of a DER certificate, or without one as an administrator, and records it in the audit log.
+   *
+   * @throws RpcError why it has failed
+   */
+  act(certificate: Uint8Array | undefined, remote: SocketAddress, action: JobAction): Promise<void>;
   /** The holder of a DER client certificate, with its permissions; `undefined` for any other certificate. */
   holderOf(certificate: Uint8Array): Pick<CallPeer, 'id' | 'may'> | undefined;
   /** Whether a DER client certificate is still valid: neither expired nor revoked. */

@@ -136,8 +136,8 @@ export class Director implements AsyncDisposable {
       storage = await openStorage(options.dataDir, runtime, checked.settings.raft.persistence);
       await resumption.open(storage, runtime);
       director = new Director(await directorDependencies(checked, runtime, storage, resumption));
-      const { deps, access, status_, reporter } = director;
-      director.http = await openDirectorHttp(options, { director, deps, access, status: status_, reporter });
+      const { deps, access, audit, status_, reporter } = director;
+      director.http = await openDirectorHttp(options, { director, deps, access, audit, status: status_, reporter });
       await director.begin();
       return director;
     } catch (error) {

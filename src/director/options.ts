@@ -16,7 +16,7 @@ import type { Implementation, ServerInterceptor } from '../rpc/index.js';
 import { systemMemoryBytes } from '../system/index.js';
 import type { TlsOptions } from '../transport/index.js';
 import type { Peers } from './bootstrap/peers.js';
-import type { DirectorHttpOption } from './dashboard/endpoint.js';
+import { type DirectorHttpOption, dashboardOptionsOf } from './dashboard/http-option.js';
 import { checkUserGroups, type UserGroup } from './storage.js';
 
 /**
@@ -123,6 +123,7 @@ export function checkOptions(given: DirectorOptions): CheckedDirectorOptions {
   const join = given.join === undefined ? [] : parseDirectors(given.join, 'join');
   const userGroups = given.groups ?? [];
   checkUserGroups(userGroups);
+  dashboardOptionsOf(given.http);
   if (given.peers !== undefined && join.length > 0) {
     throw new FlotillaError('OPTION_INVALID', 'option join is for a running cluster, peers for a new one; give one');
   }

@@ -62,7 +62,7 @@ function socketOf({ socket }: IncomingMessage): Socket {
 const PROBES = ['/livez', '/readyz', '/healthz'];
 
 /** Compares in constant time. */
-function sameText(a: string, b: string): boolean {
+export function sameText(a: string, b: string): boolean {
   const [x, y] = [a, b].map((text) => createHash('sha256').update(text).digest()) as [Buffer, Buffer];
   return timingSafeEqual(x, y);
 }

@@ -1,5 +1,5 @@
 export { formatMetrics, type MeasuredNode } from './format-metrics.js';
-export { certificateOf, remoteOf } from './http-access.js';
+export { certificateOf, remoteOf, sameText } from './http-access.js';
 export {
   type HttpEndpoint,
   type HttpEndpointOptions,

@@ -21,12 +21,12 @@ import {
 } from '../input/flags.js';
 import {
   addServingNode,
+  type DashboardFlags,
+  directorHttpOption,
+  HTTP_ACTION_TOKEN_HELP,
   HTTP_HELP,
   HTTP_TOKEN_HELP,
-  type HttpFlags,
-  type HttpMetadataFlag,
   httpMetadata,
-  httpOption,
   type NodeServingFlags,
   servingOptionsOf,
 } from '../input/shared-options.js';
@@ -34,7 +34,7 @@ import { makeDataDirectory } from '../serving/data-directory.js';
 import { auditFile, createLogger } from '../serving/logging.js';
 import { serveNode } from '../serving/serve-node.js';
 
-interface DirectorFlags extends NodeServingFlags, HttpFlags, AutoBackupFlags {
+interface DirectorFlags extends NodeServingFlags, DashboardFlags, AutoBackupFlags {
   readonly id: string;
   readonly listen: string;
   readonly data?: string;
@@ -52,7 +52,6 @@ interface DirectorFlags extends NodeServingFlags, HttpFlags, AutoBackupFlags {
   readonly etcdMaxTxnOps?: number;
   readonly etcdProgressInterval?: number;
   readonly autoCompact: boolean;
-  readonly httpMetadata: HttpMetadataFlag;
   readonly operators?: readonly string[];
   readonly workersMayCall?: boolean;
 }
@@ -93,6 +92,7 @@ export function addDirector(program: Command, finish: Finish): void {
     )
     .option('--http <HOST:PORT>', `${HTTP_HELP}, with the dashboard at /`, httpAddress)
     .option('--http-token <FILE>', HTTP_TOKEN_HELP)
+    .option('--http-action-token <FILE>', HTTP_ACTION_TOKEN_HELP)
     .addOption(httpMetadata())
     .option(
       '--no-auto-compact',
@@ -162,7 +162,7 @@ async function runDirector(flags: DirectorFlags): Promise<number> {
   const audit = flags.audit === undefined ? undefined : auditFile(flags.audit, logger);
   if (dataDir !== undefined) makeDataDirectory(dataDir);
   const tls = await ensureNodeCertificate({ dir: certs, role: 'director', id });
-  const http = httpOption(flags, flags.httpMetadata);
+  const http = directorHttpOption(flags);
   const own = {
     id,
     listen,

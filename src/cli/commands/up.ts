@@ -11,11 +11,13 @@ import { address, ETCD_HTTP_WRITES, etcdAddress, httpAddress, wholeNumber } from
 import { addServiceFlags, type ServiceFlags, serviceArgs } from '../input/service-flags.js';
 import {
   addServing,
+  type DashboardFlags,
+  directorHttpOption,
   exportCompatibility,
+  HTTP_ACTION_TOKEN_HELP,
   HTTP_TOKEN_HELP,
   httpMetadata,
   optionsOf,
-  readToken,
   type ServingFlags,
 } from '../input/shared-options.js';
 import { print, printError, serveWithoutReader } from '../output/print.js';
@@ -27,15 +29,13 @@ import { ClusterData } from '../supervise/cluster-data.js';
 import { EndedEarly, LocalCluster, type ProcessSpec } from '../supervise/local-cluster.js';
 import { watchSources } from '../supervise/watch-sources.js';
 
-interface UpFlags extends ServingFlags, ServiceFlags {
+interface UpFlags extends ServingFlags, ServiceFlags, DashboardFlags {
   readonly directors: number;
   readonly workers: number;
   readonly listen: string;
   readonly data?: string;
   readonly watch?: boolean;
   readonly http: string;
-  readonly httpToken?: string;
-  readonly httpMetadata: string;
   readonly etcd?: string | true;
   readonly etcdHttpWrites?: boolean;
 }
@@ -68,6 +68,7 @@ export function addUp(program: Command, finish: Finish): void {
       DEFAULT_HTTP,
     )
     .option('--http-token <FILE>', HTTP_TOKEN_HELP)
+    .option('--http-action-token <FILE>', HTTP_ACTION_TOKEN_HELP)
     .addOption(httpMetadata())
     .option(
       '--etcd [HOST:PORT]',
@@ -84,7 +85,7 @@ async function runUp(flags: UpFlags): Promise<number> {
   serveWithoutReader();
   // Mistakes in the options or the service file are reported here once, instead of by every process.
   exportCompatibility(optionsOf(flags));
-  if (flags.httpToken !== undefined) readToken(flags.httpToken);
+  directorHttpOption(flags);
   const permissions = await currentPermissions(flags);
   await makeCertificates(flags);
   const { directors, listen, data: dir } = flags;
@@ -193,6 +194,7 @@ function directorSpec(flags: UpFlags, data: ClusterData, id: string, index: numb
       '--workers-may-call',
       ...['--http', last?.http ?? offsetPort(flags.http, index), '--http-metadata', flags.httpMetadata],
       ...(flags.httpToken === undefined ? [] : ['--http-token', flags.httpToken]),
+      ...(flags.httpActionToken === undefined ? [] : ['--http-action-token', flags.httpActionToken]),
       ...(flags.etcd === undefined ? [] : ['--etcd', etcdAt(etcdOf(flags.etcd), index, last?.etcd)]),
       ...(flags.etcdHttpWrites === true ? ['--etcd-http-writes'] : []),
       ...servingArgs(flags),

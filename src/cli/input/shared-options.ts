@@ -172,13 +172,17 @@ export function servingOptionsOf(flags: NodeFlags): Options {
 export const HTTP_TOKEN_HELP =
   'file with the bearer token that --http requires for everything but /livez and /readyz (default: none on loopback; elsewhere HTTPS with a client certificate)';
 
+/** The description of the flag `--http-action-token`. */
+export const HTTP_ACTION_TOKEN_HELP =
+  'file with a separate token that lets the dashboard retry and cancel jobs, and pause and resume queues (default: jobs are read-only)';
+
 /** Reads a token and trims whitespace. @throws UsageError when it is missing or too weak */
-export function readToken(file: string): string {
+function readToken(file: string, flag = '--http-token'): string {
   let text: string;
   try {
     text = readTextSync(file).trim();
   } catch (error) {
-    throw new UsageError(`option '--http-token': ${(error as Error).message}`);
+    throw new UsageError(`option '${flag}': ${(error as Error).message}`);
   }
   if (/^[\x21-\x7e]{16,}$/.test(text)) return text;
   throw new UsageError(`the token in ${file} must be 16 or more letters, digits and symbols without spaces`);
@@ -193,7 +197,7 @@ export interface HttpFlags {
 export const HTTP_HELP =
   'serve /livez, /readyz, /metrics and /status at this address; a port alone means 127.0.0.1 (default: off)';
 
-export type HttpMetadataFlag = 'none' | 'read' | 'write';
+type HttpMetadataFlag = 'none' | 'read' | 'write';
 
 /** The flag that sets the dashboard's access to metadata keys. */
 export function httpMetadata(): Option {
@@ -203,9 +207,23 @@ export function httpMetadata(): Option {
 }
 
 /** The `http` option of a node. It also rejects certificates on the local deny list. */
-export function httpOption({ certs, http, httpToken }: HttpFlags, metadata?: HttpMetadataFlag) {
+export function httpOption({ certs, http, httpToken }: HttpFlags) {
   if (http === undefined) return undefined;
   const token = httpToken === undefined ? undefined : readToken(httpToken);
   const isDenied = (fingerprint: string): boolean => readDenyList(certs).includes(fingerprint);
-  return { listen: http, token, isDenied, ...(metadata === undefined ? {} : { metadata }) };
+  return { listen: http, token, isDenied };
+}
+
+export interface DashboardFlags extends HttpFlags {
+  readonly httpMetadata: HttpMetadataFlag;
+  readonly httpActionToken?: string;
+}
+
+/** The `http` option of a director. @throws UsageError */
+export function directorHttpOption(flags: DashboardFlags) {
+  const { httpMetadata: metadata, httpActionToken: file } = flags;
+  const http = httpOption(flags);
+  if (http === undefined && file !== undefined) throw new UsageError('--http-action-token needs --http');
+  const actionToken = file === undefined ? undefined : readToken(file, '--http-action-token');
+  return http && { ...http, metadata, actionToken };
 }

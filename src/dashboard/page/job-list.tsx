@@ -11,20 +11,23 @@ export type JobSelection = { readonly id: string } | { readonly method: string; 
 /** Lists jobs, one page at a time. A search with one match also opens it. */
 export function JobList(props: {
   readonly selection: JobSelection;
+  readonly revision: number;
   readonly onOpen: (name: JobName) => void;
   readonly onClose: () => void;
 }) {
-  const { selection, onOpen, onClose } = props;
+  const { selection, revision, onOpen, onClose } = props;
   // The sequence of the last job on each earlier page.
   const [pageEnds, setPageEnds] = useState<readonly number[]>([]);
   const query = new URLSearchParams({ ...selection, after: String(pageEnds.at(-1) ?? 0) });
-  const { body: page, trouble, refresh } = useAnswer<JobsPage>(`/dashboard/jobs?${query}`);
+  const { body: page, trouble, refresh } = useAnswer<JobsPage>(`/dashboard/jobs?${query}`, revision);
   const jobs = page?.jobs ?? [];
   const last = jobs.at(-1);
   const isSearch = 'id' in selection;
+  const match = isSearch && jobs.length === 1 ? last : undefined;
+  // Loading the same match again must not replace a job that the user has opened since.
   useEffect(() => {
-    if (isSearch && last !== undefined && jobs.length === 1) onOpen(last);
-  }, [page]);
+    if (match !== undefined) onOpen(match);
+  }, [match?.method]);
   const title = isSearch
     ? `Jobs with the id ${selection.id}`
     : `${selection.method}: ${selection.state || 'all'} jobs, oldest first`;

@@ -2,11 +2,12 @@ import { useState } from 'preact/hooks';
 import type { JobName, StoredWork } from '../snapshot.js';
 import { count, dateTime } from './format.js';
 import { JobList, type JobSelection } from './job-list.js';
-import { JobLink, OpenJob } from './open-job.js';
+import { type ActionProps, JobLink, OpenJob } from './open-job.js';
 import { Mark, Panel, Table } from './panel.js';
 
 /** The job counts of each method, and below them the selected list and the open job. */
-export function Jobs({ jobs, note }: Pick<StoredWork, 'jobs'> & { readonly note: string }) {
+export function Jobs(props: Pick<StoredWork, 'jobs'> & ActionProps & { readonly note: string }) {
+  const { jobs, note, revision, onAction } = props;
   // Each selection gets a new key, so that repeating one loads its list again.
   const [list, setList] = useState<{ readonly selection: JobSelection; readonly key: number } | undefined>(undefined);
   const [open, setOpen] = useState<JobName | undefined>(undefined);
@@ -35,13 +36,27 @@ export function Jobs({ jobs, note }: Pick<StoredWork, 'jobs'> & { readonly note:
       </form>
       <Table columns={['Method', ...JOB_STATES]}>
         {jobs.map((queue) => (
-          <MethodRows key={queue.method} queue={queue} onSelect={select} onOpen={setOpen} />
+          <MethodRows key={queue.method} queue={queue} onSelect={select} onOpen={setOpen} onAction={onAction} />
         ))}
       </Table>
       {list !== undefined && (
-        <JobList key={list.key} selection={list.selection} onOpen={setOpen} onClose={() => setList(undefined)} />
+        <JobList
+          key={list.key}
+          selection={list.selection}
+          revision={revision}
+          onOpen={setOpen}
+          onClose={() => setList(undefined)}
+        />
       )}
-      {open !== undefined && <OpenJob name={open} onOpen={setOpen} onClose={() => setOpen(undefined)} />}
+      {open !== undefined && (
+        <OpenJob
+          name={open}
+          revision={revision}
+          onAction={onAction}
+          onOpen={setOpen}
+          onClose={() => setOpen(undefined)}
+        />
+      )}
     </Panel>
   );
 }
@@ -50,13 +65,25 @@ function MethodRows(props: {
   readonly queue: StoredWork['jobs'][number];
   readonly onSelect: (selection: JobSelection) => void;
   readonly onOpen: (name: JobName) => void;
+  readonly onAction: ActionProps['onAction'];
 }) {
-  const { queue, onSelect, onOpen } = props;
+  const { queue, onSelect, onOpen, onAction } = props;
   const { method, paused, counts, failures } = queue;
+  const verb = paused ? 'Resume' : 'Pause';
   return (
     <>
       <tr>
         <th scope="row">
+          {onAction !== undefined && (
+            <button
+              type="button"
+              class="queue-action"
+              aria-label={`${verb} ${method}`}
+              onClick={() => onAction({ action: paused ? 'resume' : 'pause', method })}
+            >
+              {verb}
+            </button>
+          )}
           <button type="button" class="open" onClick={() => onSelect({ method, state: '' })}>
             {method}
           </button>{' '}

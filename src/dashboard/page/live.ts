@@ -22,10 +22,12 @@ export const session = {
 };
 
 /** Sends a request to the director, with the token if there is one. */
-export function ask(path: string, init: RequestInit = {}): Promise<Response> {
+export async function ask(path: string, init: RequestInit = {}): Promise<Response> {
   const { token } = session;
-  const headers = { 'x-flotilla': 'dashboard', ...(token === null ? {} : { authorization: `Bearer ${token}` }) };
-  return fetch(path, { ...init, headers });
+  const headers = new Headers(init.headers);
+  headers.set('x-flotilla', 'dashboard');
+  if (token !== null) headers.set('authorization', `Bearer ${token}`);
+  return await fetch(path, { ...init, headers });
 }
 
 /**

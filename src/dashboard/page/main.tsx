@@ -61,7 +61,7 @@ function Page() {
           <div class="column">
             <Workers nodes={snapshot.nodes} nodesLeftOut={snapshot.nodesLeftOut} history={history} />
             <Queues queues={snapshot.queues} />
-            <StoredWorkPanels />
+            <StoredWorkPanels hasActions={snapshot.hasActions} />
             <Methods methods={snapshot.methods} sample={sampleOf(snapshot)} />
             <Keys access={snapshot.metadata} />
           </div>

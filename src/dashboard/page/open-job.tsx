@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact';
-import type { JobDetails, JobErrorView, JobName, JobValueView } from '../snapshot.js';
+import type { JobAction, JobDetails, JobErrorView, JobName, JobValueView } from '../snapshot.js';
 import { count, dateTime } from './format.js';
 import { Subpanel } from './panel.js';
 import { useAnswer } from './use-answer.js';
@@ -9,20 +9,29 @@ interface JobProps {
   readonly onOpen: (name: JobName) => void;
 }
 
+export interface ActionProps {
+  /** Increases after each action. */
+  readonly revision: number;
+  /** Asks the user to confirm an action. `undefined` if jobs are read-only. */
+  readonly onAction: ((request: JobAction) => void) | undefined;
+}
+
 /** One job with its input, outcome and last attempts. */
-export function OpenJob({ name, onOpen, onClose }: JobProps & { readonly onClose: () => void }) {
+export function OpenJob(props: JobProps & ActionProps & { readonly onClose: () => void }) {
+  const { name, revision, onAction, onOpen, onClose } = props;
   const { method, id } = name;
   const {
     body: job,
     trouble,
     refresh,
-  } = useAnswer<JobDetails>(`/dashboard/job?${new URLSearchParams({ method, id })}`);
+  } = useAnswer<JobDetails>(`/dashboard/job?${new URLSearchParams({ method, id })}`, revision);
   return (
     <Subpanel
       id="job"
       title={`Job ${id} of ${method}`}
       isLoaded={job !== undefined}
       trouble={trouble}
+      buttons={job && <ActionButton job={job} onAction={onAction} />}
       onRefresh={refresh}
       onClose={onClose}
     >
@@ -36,6 +45,21 @@ export function JobLink({ name, onOpen }: JobProps) {
   return (
     <button type="button" class="open job-id" onClick={() => onOpen(name)}>
       {name.id}
+    </button>
+  );
+}
+
+/** Offers the action that the job's state allows. */
+function ActionButton({ job, onAction }: { readonly job: JobDetails } & Pick<ActionProps, 'onAction'>) {
+  const { method, id, state, atMs, submittedAtMs } = job;
+  if (onAction === undefined || state === 'succeeded') return null;
+  return ['waiting', 'delayed', 'running'].includes(state) ? (
+    <button type="button" onClick={() => onAction({ action: 'cancel', method, id, submittedAtMs })}>
+      Cancel job
+    </button>
+  ) : (
+    <button type="button" onClick={() => onAction({ action: 'retry', method, id, atMs })}>
+      Retry job
     </button>
   );
 }

@@ -28,11 +28,13 @@ export function Subpanel(props: {
   readonly isLoaded: boolean;
   /** Why it could not be loaded. */
   readonly trouble: string | undefined;
+  /** Buttons that precede Refresh and Close. */
+  readonly buttons?: ComponentChildren;
   readonly onRefresh: () => void;
   readonly onClose: () => void;
   readonly children: ComponentChildren;
 }) {
-  const { id, title, isLoaded, trouble, onRefresh, onClose, children } = props;
+  const { id, title, isLoaded, trouble, buttons, onRefresh, onClose, children } = props;
   const heading = useRef<HTMLHeadingElement>(null);
   const isLoading = !isLoaded && trouble === undefined;
   useEffect(() => {
@@ -44,6 +46,7 @@ export function Subpanel(props: {
         <h3 ref={heading} tabIndex={-1}>
           {title}
         </h3>
+        {buttons}
         <button type="button" onClick={onRefresh}>
           Refresh
         </button>

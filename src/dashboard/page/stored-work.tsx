@@ -1,36 +1,49 @@
 import { Fragment } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import type { StoredWork } from '../snapshot.js';
+import type { JobAction, StoredWork } from '../snapshot.js';
+import { ActionDialog } from './action-dialog.js';
 import { count, dateTime } from './format.js';
 import { Jobs } from './jobs.js';
 import { ask, problemOf } from './live.js';
 import { Mark, Panel, Table } from './panel.js';
 
 /** The panels that come from the key-value store. Each is hidden while it has no rows. */
-export function StoredWorkPanels() {
+export function StoredWorkPanels({ hasActions }: { readonly hasActions: boolean }) {
   const [work, setWork] = useState<StoredWork | undefined>(undefined);
   const [note, setNote] = useState('');
+  const [action, setAction] = useState<JobAction | undefined>(undefined);
+  // Increases after each action, so that everything that it may have changed is loaded again.
+  const [revision, setRevision] = useState(0);
   useEffect(() => {
-    let isShown = true;
+    const outdated = new AbortController();
+    const { signal } = outdated;
     const load = async (): Promise<void> => {
       try {
-        const response = await ask('/dashboard/work');
+        const response = await ask('/dashboard/work', { signal });
         if (response.ok) setWork((await response.json()) as StoredWork);
         setNote(response.ok ? '' : `out of date: ${await problemOf(response)}`);
       } catch {
+        if (signal.aborted) return;
         setNote('out of date');
       }
-      setTimeout(() => isShown && void load(), REFRESH_MS);
+      setTimeout(() => void load(), REFRESH_MS);
     };
     void load();
-    return () => {
-      isShown = false;
-    };
-  }, []);
+    return () => outdated.abort();
+  }, [revision]);
   if (work === undefined) return null;
   return (
     <>
-      {work.jobs.length > 0 && <Jobs jobs={work.jobs} note={note} />}
+      {work.jobs.length > 0 && (
+        <Jobs jobs={work.jobs} note={note} revision={revision} onAction={hasActions ? setAction : undefined} />
+      )}
+      {action !== undefined && (
+        <ActionDialog
+          request={action}
+          onSent={() => setRevision((last) => last + 1)}
+          onClose={() => setAction(undefined)}
+        />
+      )}
       {work.actors.length > 0 && <Actors actors={work.actors} note={note} />}
       {work.schedules.length > 0 && <Schedules schedules={work.schedules} note={note} />}
     </>

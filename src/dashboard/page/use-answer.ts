@@ -7,8 +7,8 @@ interface Answer<Body> {
   readonly trouble?: string;
 }
 
-/** Requests JSON from the director whenever `path` changes or `refresh` is called. */
-export function useAnswer<Body>(path: string): Answer<Body> & { readonly refresh: () => void } {
+/** Requests JSON from the director whenever `path` or `revision` changes, or `refresh` is called. */
+export function useAnswer<Body>(path: string, revision: number): Answer<Body> & { readonly refresh: () => void } {
   const [latest, setLatest] = useState<{ readonly path: string; readonly answer: Answer<Body> } | undefined>(undefined);
   const [round, setRound] = useState(0);
   useEffect(() => {
@@ -17,7 +17,7 @@ export function useAnswer<Body>(path: string): Answer<Body> & { readonly refresh
       if (!outdated.signal.aborted) setLatest({ path, answer });
     });
     return () => outdated.abort();
-  }, [path, round]);
+  }, [path, revision, round]);
   const answer = latest?.path === path ? latest.answer : {};
   return { ...answer, refresh: () => setRound(round + 1) };
 }

@@ -9,4 +9,11 @@ export {
 } from './messages.js';
 export type { FullShare, JobObstacles, UnservedJobs } from './obstacles.js';
 export { childrenNeedUpgrade, explainOldDirector, upgradeNeeded } from './old-directors.js';
-export { JOB_STATES, type JobAttempt, type JobQueueStatus, type JobStatus, REJECTED_INPUT_MESSAGE } from './status.js';
+export {
+  isUnsuccessful,
+  JOB_STATES,
+  type JobAttempt,
+  type JobQueueStatus,
+  type JobStatus,
+  REJECTED_INPUT_MESSAGE,
+} from './status.js';

@@ -22,12 +22,14 @@ export class TestBrowser {
     this.browser = browser;
   }
 
-  /** Starts Chromium or Chrome if this machine has one. */
-  static async start(): Promise<TestBrowser | undefined> {
+  /** Starts Chromium or Chrome if this machine has one, with additional command-line `flags`. */
+  static async start(...flags: readonly string[]): Promise<TestBrowser | undefined> {
     const executablePath = process.env.CHROME_PATH ?? findBrowser();
     if (executablePath === undefined) return undefined;
     // The sandbox of the browser does not work for root, and the page is our own.
-    return new TestBrowser(await chromium.launch({ executablePath, args: ['--no-sandbox', ...OFFLINE_FLAGS] }));
+    return new TestBrowser(
+      await chromium.launch({ executablePath, args: ['--no-sandbox', ...OFFLINE_FLAGS, ...flags] }),
+    );
   }
 
   async open(url: string, width = 1280): Promise<Page> {

@@ -39,7 +39,7 @@ describe('the views of a cluster with 300 workers', () => {
       status: () => director.status(),
       members: () => members,
     };
-    const dashboard = new Dashboard(source as DashboardSource, 'none');
+    const dashboard = new Dashboard(source as DashboardSource, { metadata: 'none' });
     const events: string[] = [];
     const socket = new Writable({
       highWaterMark: 16_384,

@@ -1,0 +1,23 @@
+import { expect } from 'chai';
+import { messageOf, nodeId, RpcError } from '../../../../src/base/index.js';
+import { LeaderJobActions } from '../../../../src/director/dashboard/job-actions.js';
+import type { JobRequest } from '../../../../src/jobs/protocol/index.js';
+
+const VIEWER = { role: 'client', id: nodeId('shop'), notAfterMs: 0, fingerprint: '' } as const;
+
+describe("the dashboard's job actions", () => {
+  function retryFailingAt(failing: string, maybeExecuted: boolean): Promise<unknown> {
+    const request = async ({ operation }: JobRequest): Promise<unknown> => {
+      if (operation === failing) throw RpcError.of('NO_LEADER', 'no leader', { maybeExecuted });
+      return { status: { state: 'failed', atMs: 1 } };
+    };
+    const actions = new LeaderJobActions({ request }, VIEWER);
+    return actions.apply({ action: 'retry', method: 'pay.charge', id: 'a', atMs: 1 }).catch(messageOf);
+  }
+
+  it('reports an uncertain outcome only if the leader may have received the change', async () => {
+    expect(await retryFailingAt('change', true)).to.equal('no leader; the action may still have taken effect');
+    expect(await retryFailingAt('change', false)).to.equal('no leader');
+    expect(await retryFailingAt('get', true)).to.equal('no leader');
+  });
+});
