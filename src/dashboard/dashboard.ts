@@ -5,7 +5,7 @@ import { certificateOf, type HttpPages, remoteOf } from '../observability/index.
 import { authorizeAction, parseAction } from './action-requests.js';
 import { buildHistory } from './build-history.js';
 import { buildSnapshot } from './build-snapshot.js';
-import { findJobs, type JobReader } from './job-requests.js';
+import { findChildren, findJobs, type JobReader } from './job-requests.js';
 import { changeKey, type KeyReader, listKeys, readKey } from './key-requests.js';
 import { NodeAnswers } from './node-answers.js';
 import type { MetadataAccess } from './snapshot.js';
@@ -42,7 +42,7 @@ export class Dashboard implements HttpPages {
   }
 
   has(path: string): boolean {
-    return [LIVE, KEYS, KEY, WORK, JOBS, JOB, ACTION].includes(path) || isAsset(path);
+    return [LIVE, KEYS, KEY, WORK, JOBS, JOB, CHILDREN, ACTION].includes(path) || isAsset(path);
   }
 
   isPublic(path: string): boolean {
@@ -54,7 +54,7 @@ export class Dashboard implements HttpPages {
       if (isAsset(path)) sendAsset(request, response, assetAt(path));
       else if (path === LIVE) this.subscribe(request, response);
       else if (path === ACTION) await this.answerAction(request, response);
-      else if (path === JOBS || path === JOB) await this.answerJobs(request, response, path);
+      else if ([JOBS, JOB, CHILDREN].includes(path)) await this.answerJobs(request, response, path);
       else await this.answerKeys(request, response, path);
     } catch (thrown) {
       const error = RpcError.from(thrown);
@@ -166,8 +166,8 @@ export class Dashboard implements HttpPages {
     }
     const query = new URL(request.url ?? '', 'http://director').searchParams;
     const reader = this.jobReaderOf(request, response);
-    if (path === JOBS) {
-      sendJson(response, 200, await findJobs(reader, query));
+    if (path !== JOB) {
+      sendJson(response, 200, await (path === JOBS ? findJobs(reader, query) : findChildren(reader, query)));
       return;
     }
     const job = await reader?.open(query.get('method') ?? '', query.get('id') ?? '');
@@ -318,6 +318,7 @@ const KEY = '/dashboard/key';
 const WORK = '/dashboard/work';
 const JOBS = '/dashboard/jobs';
 const JOB = '/dashboard/job';
+const CHILDREN = '/dashboard/children';
 const ACTION = '/dashboard/action';
 const ROUND_MS = 2_000;
 const PAUSE_MS_MIN = 500;

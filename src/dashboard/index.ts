@@ -1,6 +1,6 @@
 export { Dashboard, type DashboardOptions } from './dashboard.js';
 export { EventFeed } from './event-feed.js';
-export type { JobReader, JobsQuery } from './job-requests.js';
+export type { ChildrenQuery, JobReader, JobsQuery } from './job-requests.js';
 export type {
   EventView,
   JobAction,

@@ -259,6 +259,8 @@ export interface JobErrorView {
   readonly code: string;
   readonly reason: string;
   readonly message: string;
+  /** The child whose error has failed this job. */
+  readonly child?: JobName | undefined;
   readonly detailsJson?: string | undefined;
   readonly stack?: string | undefined;
 }

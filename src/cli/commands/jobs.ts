@@ -2,6 +2,8 @@ import { type Command, InvalidArgumentError } from 'commander';
 import { escapeText, formatDuration, LIMITS, nearest, RpcError } from '../../base/index.js';
 import type { ClusterClient } from '../../client/index.js';
 import {
+  type Job,
+  type JobChildrenOptions,
   type JobListOptions,
   type JobMethod,
   type JobQueueStatus,
@@ -19,7 +21,7 @@ import { CommandFailure, EXIT_OK, type Finish, UsageError } from '../failure.js'
 import { durationWithUnit, oneOf, positiveNumber, wholeNumber } from '../input/flags.js';
 import { addConnect, type ConnectFlags } from '../input/shared-options.js';
 import { formatBytes, formatCount, formatTable, type TableColumn } from '../output/format.js';
-import { formatJob, JOB_COLUMNS } from '../output/format-job.js';
+import { CHILD_COLUMNS, formatJob, JOB_COLUMNS } from '../output/format-job.js';
 import { print, printError, printJson } from '../output/print.js';
 
 export function addJobs(program: Command, finish: Finish): void {
@@ -54,9 +56,17 @@ function addQueries(add: AddCommand, run: Run): void {
           : list(all.method(method), { state, fairnessKey, after, limit: limit ?? PAGE }),
       );
     });
-  add('show', 'Show a job with its input, last attempts, and progress, result or error.')
+  add('show', 'Show a job with its input, last attempts, first children, and progress, result or error.')
     .argument('<ID>', 'id of the job')
     .action((method: string, id: string) => run(method, (all) => show(all.method(method), id)));
+  add('children', "List a job's direct children, by method and then oldest first.")
+    .argument('<ID>', 'id of the parent')
+    .option('--state <STATE>', `only children that are ${JOB_STATES.join(', ')} (default: all)`, oneOf(JOB_STATES))
+    .option('--after <METHOD:SEQUENCE>', 'continue a list after this child (default: from the start)', childPosition)
+    .option('--limit <N>', 'maximum number of children', wholeNumber(1, LIMITS.jobsPerRequestMax), PAGE)
+    .action((method: string, id: string, { state, after, limit }: JobChildrenOptions) =>
+      run(method, (all) => listChildren(all.method(method).get(id), { state, after, limit })),
+    );
 }
 
 function addChanges(add: AddCommand, run: Run): void {
@@ -123,6 +133,14 @@ function nonEmptyKey(text: string): string {
   return text;
 }
 
+function childPosition(text: string): JobChildrenOptions['after'] {
+  const [, method, sequence] = /^(.+):(\d+)$/.exec(text) ?? [];
+  if (method === undefined || sequence === undefined) {
+    throw new InvalidArgumentError("Give a child's method and sequence, such as books.render:17.");
+  }
+  return { method, sequence: count(sequence) };
+}
+
 interface SelectionFlags {
   readonly all?: JobState;
   readonly fairnessKey?: string;
@@ -173,19 +191,39 @@ async function list(method: JobMethod, options: JobListOptions): Promise<Answer>
   ];
 }
 
-async function show(method: JobMethod, id: string): Promise<Answer> {
-  const status = await statusOf(method, id);
-  const input = status.state === 'succeeded' ? undefined : await inputOf(method, id);
-  return [{ ...status, input }, formatJob(status, input)];
+async function listChildren(parent: Job, options: JobChildrenOptions): Promise<Answer> {
+  const page = await parent.children(options);
+  const last = page.at(-1);
+  if (last === undefined) return [page, 'No such children.'];
+  const more = page.length === options.limit ? `\nFor more, add --after ${last.method}:${last.sequence}` : '';
+  return [page, formatTable(CHILD_COLUMNS, page) + more];
 }
 
-/** The status is still shown if this client may not read the input, or the leader is too old to send it. */
-async function inputOf(method: JobMethod, id: string): Promise<unknown> {
+async function show(method: JobMethod, id: string): Promise<Answer> {
+  const job = method.get(id);
+  const status = await statusOf(method, id);
+  const input = status.state === 'succeeded' ? undefined : await orWarn(job.input(), 'the input is not shown');
+  const found = (await orWarn(job.children({ limit: SHOWN_CHILDREN + 1 }), 'children are not shown')) ?? [];
+  const text = formatJob(status, input);
+  if (found.length === 0) return [{ ...status, input }, text];
+  const children = found.slice(0, SHOWN_CHILDREN);
+  const hasMoreChildren = found.length > SHOWN_CHILDREN;
+  const title = hasMoreChildren
+    ? `first ${SHOWN_CHILDREN} children (\`flotilla jobs children\` lists all)`
+    : 'children';
+  return [
+    { ...status, input, children, hasMoreChildren },
+    `${text}\n\n${title}:\n${formatTable(CHILD_COLUMNS, children)}`,
+  ];
+}
+
+/** The status is still shown if this client may not read another part of the job, or a director is too old to send it. */
+async function orWarn<Part>(reading: Promise<Part>, warning: string): Promise<Part | undefined> {
   try {
-    return await method.get(id).input();
+    return await reading;
   } catch (error) {
     if (!(error instanceof RpcError)) throw error;
-    printError(`flotilla: the input is not shown: ${escapeText(error.message)}`);
+    printError(`flotilla: ${warning}: ${escapeText(error.message)}`);
     return undefined;
   }
 }
@@ -229,6 +267,7 @@ async function configure(all: Jobs, method: string, changes: JobSettingsChange):
 
 const count = wholeNumber(0, Number.MAX_SAFE_INTEGER);
 const PAGE = 100;
+const SHOWN_CHILDREN = 20;
 const QUEUE_COLUMNS: readonly TableColumn<JobQueueStatus>[] = [
   { title: 'METHOD', value: ({ method }) => method },
   ...JOB_STATES.map(

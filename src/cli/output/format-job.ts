@@ -18,6 +18,7 @@ export function formatJob(status: JobSnapshot, input: unknown): string {
     attempts = [],
   } = status;
   const fields = {
+    'failed child': error?.child && `${error.child.method} ${error.child.id}`,
     details: error?.details,
     submitter,
     submitted: formatTime(submittedAtMs),
@@ -44,6 +45,11 @@ export const JOB_COLUMNS: readonly TableColumn<JobStatus>[] = [
   { title: 'FAILURES', value: ({ failedAttempts }) => String(failedAttempts), align: 'right' },
   { title: 'WORKER', value: ({ worker }) => worker ?? '-' },
   { title: 'LAST ERROR', value: ({ error }) => orDash(error, formatError) },
+];
+
+export const CHILD_COLUMNS: readonly TableColumn<JobStatus>[] = [
+  { title: 'METHOD', value: ({ method }) => method },
+  ...JOB_COLUMNS,
 ];
 
 function formatAttempt({ startedAtMs, endedAtMs, worker, outcome, error }: JobAttempt): string {

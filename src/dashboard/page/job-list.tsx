@@ -1,8 +1,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import type { JobName, JobsPage } from '../snapshot.js';
-import { count, dateTime } from './format.js';
-import { JobLink } from './open-job.js';
-import { Subpanel, Table } from './panel.js';
+import { JobTable } from './job-table.js';
+import { Subpanel } from './panel.js';
 import { useAnswer } from './use-answer.js';
 
 /** A search, or the jobs of a method. An empty `state` selects all of them. */
@@ -40,24 +39,7 @@ export function JobList(props: {
       onRefresh={refresh}
       onClose={onClose}
     >
-      {jobs.length === 0 ? (
-        <p class="note">No such jobs.</p>
-      ) : (
-        <Table columns={['Id', 'Method', 'Fairness key', 'State', 'At', 'Failures']}>
-          {jobs.map((job) => (
-            <tr key={`${job.method} ${job.id}`}>
-              <th scope="row">
-                <JobLink name={job} onOpen={onOpen} />
-              </th>
-              <td>{job.method}</td>
-              <td>{job.fairnessKey ?? '–'}</td>
-              <td>{job.state}</td>
-              <td>{dateTime(job.atMs)}</td>
-              <td>{count(job.failedAttempts)}</td>
-            </tr>
-          ))}
-        </Table>
-      )}
+      <JobTable jobs={jobs} onOpen={onOpen} />
       {pageEnds.length > 0 && (
         <button type="button" onClick={() => setPageEnds(pageEnds.slice(0, -1))}>
           Older

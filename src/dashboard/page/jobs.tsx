@@ -1,8 +1,10 @@
 import { useState } from 'preact/hooks';
 import type { JobName, StoredWork } from '../snapshot.js';
 import { count, dateTime } from './format.js';
+import { JobLink } from './job-link.js';
 import { JobList, type JobSelection } from './job-list.js';
-import { type ActionProps, JobLink, OpenJob } from './open-job.js';
+import { JOB_STATES } from './job-table.js';
+import { type ActionProps, OpenJob } from './open-job.js';
 import { Mark, Panel, Table } from './panel.js';
 
 /** The job counts of each method, and below them the selected list and the open job. */
@@ -117,5 +119,3 @@ function MethodRows(props: {
     </>
   );
 }
-
-const JOB_STATES = ['Waiting', 'Delayed', 'Running', 'Succeeded', 'Failed', 'Interrupted', 'Cancelled'];

@@ -1,13 +1,11 @@
 import type { ComponentChildren } from 'preact';
-import type { JobAction, JobDetails, JobErrorView, JobName, JobValueView } from '../snapshot.js';
+import { useState } from 'preact/hooks';
+import type { JobAction, JobDetails, JobErrorView, JobValueView } from '../snapshot.js';
 import { count, dateTime } from './format.js';
+import { JobChildren } from './job-children.js';
+import { JobLink, type JobProps } from './job-link.js';
 import { Subpanel } from './panel.js';
 import { useAnswer } from './use-answer.js';
-
-interface JobProps {
-  readonly name: JobName;
-  readonly onOpen: (name: JobName) => void;
-}
 
 export interface ActionProps {
   /** Increases after each action. */
@@ -16,15 +14,16 @@ export interface ActionProps {
   readonly onAction: ((request: JobAction) => void) | undefined;
 }
 
-/** One job with its input, outcome and last attempts. */
+/** One job with its input, outcome, last attempts and children. */
 export function OpenJob(props: JobProps & ActionProps & { readonly onClose: () => void }) {
-  const { name, revision, onAction, onOpen, onClose } = props;
+  const { name, onAction, onOpen, onClose } = props;
   const { method, id } = name;
-  const {
-    body: job,
-    trouble,
-    refresh,
-  } = useAnswer<JobDetails>(`/dashboard/job?${new URLSearchParams({ method, id })}`, revision);
+  const [refreshes, setRefreshes] = useState(0);
+  const revision = props.revision + refreshes;
+  const { body: job, trouble } = useAnswer<JobDetails>(
+    `/dashboard/job?${new URLSearchParams({ method, id })}`,
+    revision,
+  );
   return (
     <Subpanel
       id="job"
@@ -32,20 +31,12 @@ export function OpenJob(props: JobProps & ActionProps & { readonly onClose: () =
       isLoaded={job !== undefined}
       trouble={trouble}
       buttons={job && <ActionButton job={job} onAction={onAction} />}
-      onRefresh={refresh}
+      onRefresh={() => setRefreshes(refreshes + 1)}
       onClose={onClose}
     >
       {job !== undefined && <Fields job={job} onOpen={onOpen} />}
+      <JobChildren name={name} revision={revision} onOpen={onOpen} />
     </Subpanel>
-  );
-}
-
-/** The id of a job, which opens it. */
-export function JobLink({ name, onOpen }: JobProps) {
-  return (
-    <button type="button" class="open job-id" onClick={() => onOpen(name)}>
-      {name.id}
-    </button>
   );
 }
 
@@ -86,6 +77,11 @@ function Fields({ job, onOpen }: { readonly job: JobDetails } & Pick<JobProps, '
       <Field name="Input">{input && <Value value={input} />}</Field>
       <Field name={job.state === 'succeeded' ? 'Result' : 'Progress'}>{output && <Value value={output} />}</Field>
       <Field name="Error">{error && <Failure error={error} />}</Field>
+      {error?.child && (
+        <Field name="Failed child">
+          <JobLink name={error.child} onOpen={onOpen} /> of {error.child.method}
+        </Field>
+      )}
       {job.attempts.map((attempt) => (
         <Attempt key={attempt.startedAtMs} attempt={attempt} />
       ))}

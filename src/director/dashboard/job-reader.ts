@@ -1,5 +1,6 @@
 import { type PeerIdentity, RpcError } from '../../base/index.js';
 import type {
+  ChildrenQuery,
   JobDetails,
   JobErrorView,
   JobReader,
@@ -39,9 +40,12 @@ export class LeaderJobReader implements JobReader {
     return queues.map((queue) => ({ ...queue, failures: queue.failures.map(withoutRejectedInput) }));
   }
 
-  async list(query: JobsQuery): Promise<JobsPage> {
-    const found = await this.request<JobStatus[]>('list', { ...query, limit: PAGE_JOBS + 1 });
-    return { jobs: found.slice(0, PAGE_JOBS).map(summaryOf), more: found.length > PAGE_JOBS };
+  list(query: JobsQuery): Promise<JobsPage> {
+    return this.page('list', query);
+  }
+
+  children(query: ChildrenQuery): Promise<JobsPage> {
+    return this.page('children', query);
   }
 
   async search(id: string): Promise<JobsPage> {
@@ -86,6 +90,11 @@ export class LeaderJobReader implements JobReader {
     };
   }
 
+  private async page(operation: 'list' | 'children', query: object): Promise<JobsPage> {
+    const found = await this.request<JobStatus[]>(operation, { ...query, limit: PAGE_JOBS + 1 });
+    return { jobs: found.slice(0, PAGE_JOBS).map(summaryOf), more: found.length > PAGE_JOBS };
+  }
+
   private async request<Reply>(operation: JobOperation, input: object): Promise<Reply> {
     const { signal } = this;
     signal.throwIfAborted();
@@ -93,7 +102,7 @@ export class LeaderJobReader implements JobReader {
   }
 }
 
-type ErrorOfJob = NonNullable<JobAttempt['error']> & { readonly details?: unknown };
+type ErrorOfJob = NonNullable<JobAttempt['error']> & Pick<NonNullable<JobStatus['error']>, 'details' | 'child'>;
 
 function summaryOf({ method, id, sequence, state, atMs, failedAttempts, fairnessKey }: JobStatus): JobSummary {
   return { method, id, sequence, state, atMs, failedAttempts, fairnessKey };
@@ -103,21 +112,22 @@ function hasRejectedInput({ error }: JobStatus | JobAttempt): boolean {
   return error?.reason === 'INPUT_INVALID';
 }
 
-/** A leader of release 0.4.0 lists the validator's message, which may quote the input. */
+/** A leader may list the validator's message, which may quote the input. */
 function withoutRejectedInput(status: JobStatus): StoredWork['jobs'][number]['failures'][number] {
   return hasRejectedInput(status) ? { ...status, error: status.error && rejectionView(status.error) } : status;
 }
 
-function rejectionView({ code, reason }: ErrorOfJob): JobErrorView {
-  return { code, reason, message: REJECTED_INPUT_MESSAGE };
+function rejectionView({ code, reason, child }: ErrorOfJob): JobErrorView {
+  return { code, reason, message: REJECTED_INPUT_MESSAGE, child };
 }
 
-function errorView({ code, reason, message, cause, stack, details }: ErrorOfJob): JobErrorView {
+function errorView({ code, reason, message, cause, stack, details, child }: ErrorOfJob): JobErrorView {
   return {
     code,
     reason,
     message: cause ?? message,
     stack,
+    child,
     detailsJson: details === undefined ? undefined : toJson(details),
   };
 }

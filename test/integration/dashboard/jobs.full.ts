@@ -91,7 +91,7 @@ describe("the dashboard's jobs over HTTP", () => {
 
   it('shows no job if it shows no keys', async () => {
     await start({ listen: '127.0.0.1:0', metadata: 'none' });
-    for (const path of [job('paid'), 'jobs?id=paid', 'jobs?method=pay.charge'])
+    for (const path of [job('paid'), 'jobs?id=paid', 'jobs?method=pay.charge', 'children?method=pay.charge&id=paid'])
       expect(await statusOf(path), path).to.equal(403);
     expect(await read('work')).to.deep.include({ jobs: [] });
   });
@@ -104,6 +104,10 @@ describe("the dashboard's jobs over HTTP", () => {
     expect((await readAs('shop', job('failed'))).body)
       .to.include('cents')
       .and.not.include('negative');
+    for (const path of ['work', 'jobs?method=pay.charge', job('rejected')])
+      expect((await readAs('shop', path)).body, path)
+        .to.include('"id":"rejected"')
+        .and.not.include('hunter2');
     expect((await readAs('other', job('failed'))).body)
       .to.include('"attempts":[]')
       .and.not.include('cents');
@@ -119,7 +123,7 @@ describe("the dashboard's jobs over HTTP", () => {
     const directors = await connectDirectors(options);
     nodes.push(directors);
     await directors.admin(address).setAccess('client:other', ['read:*']);
-    for (const path of [job('paid'), 'jobs?method=pay.charge'])
+    for (const path of [job('paid'), 'jobs?method=pay.charge', 'children?method=pay.charge&id=paid'])
       expect((await readAs('other', path)).status, path).to.equal(403);
     expect((await readAs('other', 'jobs?id=paid')).body).to.not.include('pay.charge');
   });

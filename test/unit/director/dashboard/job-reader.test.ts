@@ -29,9 +29,20 @@ describe("the dashboard's job reader", () => {
     expect(await open({ input, status: { error: CRASH } })).to.nested.include({ 'input.json': `"${SECRET}"` });
   });
 
-  it('hides a rejected input that an older leader lists', async () => {
+  it('hides a rejected input that the leader lists', async () => {
     const queues = await readerOf(() => [{ failures: [{ error: REJECTION }] }]).queues();
     expect(JSON.stringify(queues)).to.include(REJECTED_INPUT_MESSAGE).and.not.include(SECRET);
+  });
+
+  it('names a child whose input was rejected, but hides the reason', async () => {
+    const child = { method: 'pay.book', id: 'a/1' };
+    const parent = await open({ status: { error: { ...REJECTION, child } } });
+    expect(parent?.error?.child).to.deep.equal(child);
+    const reader = readerOf(() => [{ ...child, error: REJECTION }]);
+    const children = await reader.children({ method: 'pay.charge', id: 'a' });
+    const listed = await reader.list({ method: 'pay.book', after: 0 });
+    for (const shown of [parent, children, listed])
+      expect(JSON.stringify(shown)).to.include('a/1').and.not.include(SECRET);
   });
 
   it('opens a job whose values are too large or cannot be decoded', async () => {
