@@ -75,7 +75,7 @@ function MethodRows(props: {
   return (
     <>
       <tr>
-        <th scope="row">
+        <th scope="row" class="queue-name">
           {onAction !== undefined && (
             <button
               type="button"

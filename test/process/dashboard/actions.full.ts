@@ -103,7 +103,7 @@ describe("the dashboard's actions in a browser", () => {
     await enter('#action-token', READ_TOKEN);
     await text('dialog .bad', 'the action token is missing or wrong');
     await enter('#action-token', ACTION_TOKEN);
-    await text('#job dd', /^(waiting|running|succeeded), /);
+    await text('#job dd', /^succeeded, /);
     expect(await jobs(client).method('mail.send').get('<b>a&b</b>').result()).to.equal(2);
     expect(await page.evaluate('sessionStorage.length + localStorage.length + document.cookie.length')).to.equal(0);
   });
@@ -130,6 +130,11 @@ describe("the dashboard's actions in a browser", () => {
     await text('#job dd', /^(waiting|running), /);
   });
 
+  it('follows the open job until it ends', async () => {
+    await jobs(client).method('mail.hang').get('stuck').cancel();
+    await text('#job dd', /^cancelled, /);
+  });
+
   it('pauses and resumes a queue with both tokens, under a host name', async () => {
     await visit(urls.guarded.replace('127.0.0.1', 'director.test'));
     await enter('#token', READ_TOKEN);
@@ -137,6 +142,8 @@ describe("the dashboard's actions in a browser", () => {
     await enter('#action-token', ACTION_TOKEN);
     await text('#jobs th', 'paused');
     expect(await isPaused()).to.equal(true);
+    const table = "document.querySelector('#jobs .table')";
+    expect(await page.evaluate(`${table}.scrollWidth - ${table}.clientWidth`), 'hidden columns').to.equal(0);
     await click('Resume mail.send');
     await click('Resume queue', 'dialog');
     await page.getByLabel('Pause mail.send').waitFor();
