@@ -1,5 +1,5 @@
 /** Durable jobs, which are calls that outlive their caller: the export `flotilla-rpc/jobs`. */
-export type { Job, JobSnapshot, JobWaitOptions } from './job.js';
+export { childrenOf, type Job, type JobSnapshot, type JobWaitOptions } from './job.js';
 export type {
   JobAttempt,
   JobAttemptError,

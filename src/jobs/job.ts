@@ -47,8 +47,6 @@ export interface Job<Out = unknown> {
   result(options?: JobWaitOptions): Promise<Out>;
   /** Yields the latest message of a stream whenever it changes, which may skip some. Ends with the result, or throws like {@link result}. */
   progress(options?: JobWaitOptions): AsyncGenerator<Out, void>;
-  /** Returns one page of the jobs that it has submitted with `parent`, by method and then oldest first. */
-  children(options?: JobChildrenOptions): Promise<readonly JobStatus[]>;
   /** Ends the job and its children, and aborts the signal of a running attempt. Returns false if it already has another outcome. */
   cancel(): Promise<boolean>;
   /** Starts a failed, interrupted or cancelled job again, with all its attempts. Returns false in any other state. */
@@ -69,6 +67,18 @@ export interface JobSnapshot<Out = unknown> extends JobStatus {
 export interface JobWaitOptions {
   /** Ends the wait, but not the job. */
   readonly signal?: AbortSignal | undefined;
+}
+
+/**
+ * Returns one page of the jobs that a job has submitted with `parent`, by method and then oldest first.
+ *
+ * @throws RpcError `JOB_UNKNOWN`, `FORBIDDEN`; the code `FAILED_PRECONDITION` if the leader is older than 0.6.0
+ */
+export async function childrenOf(job: Job, options?: JobChildrenOptions): Promise<readonly JobStatus[]> {
+  // The handle may come from another copy of the package.
+  const handle = job as Partial<JobHandle<unknown>> | undefined;
+  if (typeof handle?.children === 'function') return await handle.children(options);
+  throw operationError('INPUT_INVALID', 'childrenOf() takes the handle of a job, as a submit or get(id) returns it');
 }
 
 /** Which submission is a parent's child. `null` if the job with its id has another input, and `undefined` outside a parent. */

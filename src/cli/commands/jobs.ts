@@ -2,6 +2,7 @@ import { type Command, InvalidArgumentError } from 'commander';
 import { escapeText, formatDuration, LIMITS, nearest, RpcError } from '../../base/index.js';
 import type { ClusterClient } from '../../client/index.js';
 import {
+  childrenOf,
   type Job,
   type JobChildrenOptions,
   type JobListOptions,
@@ -192,7 +193,7 @@ async function list(method: JobMethod, options: JobListOptions): Promise<Answer>
 }
 
 async function listChildren(parent: Job, options: JobChildrenOptions): Promise<Answer> {
-  const page = await parent.children(options);
+  const page = await childrenOf(parent, options);
   const last = page.at(-1);
   if (last === undefined) return [page, 'No such children.'];
   const more = page.length === options.limit ? `\nFor more, add --after ${last.method}:${last.sequence}` : '';
@@ -203,7 +204,7 @@ async function show(method: JobMethod, id: string): Promise<Answer> {
   const job = method.get(id);
   const status = await statusOf(method, id);
   const input = status.state === 'succeeded' ? undefined : await orWarn(job.input(), 'the input is not shown');
-  const found = (await orWarn(job.children({ limit: SHOWN_CHILDREN + 1 }), 'children are not shown')) ?? [];
+  const found = (await orWarn(childrenOf(job, { limit: SHOWN_CHILDREN + 1 }), 'children are not shown')) ?? [];
   const text = formatJob(status, input);
   if (found.length === 0) return [{ ...status, input }, text];
   const children = found.slice(0, SHOWN_CHILDREN);

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { jobs } from '../../../src/jobs/index.js';
+import { childrenOf, jobs } from '../../../src/jobs/index.js';
 import { rejects } from '../../support/rejects.js';
 import { bookCluster } from './book-cluster.js';
 
@@ -125,15 +125,15 @@ describe('investigating a family', () => {
     failing.add('a/2');
     await build('a', { parts: [{ parts: [{}] }, { method: 'print' }, { ms: 1_000 }] });
     const job = books.build.get('a');
-    const first = await run(job.children({ limit: 2 }));
+    const first = await run(childrenOf(job, { limit: 2 }));
     const pages = [
       first,
-      await run(job.children({ after: first.at(-1) })),
-      await run(job.children({ state: 'failed' })),
+      await run(childrenOf(job, { after: first.at(-1) })),
+      await run(childrenOf(job, { state: 'failed' })),
     ];
     expect(pages.map((page) => page.map(({ id }) => id))).to.deep.equal([['a/1', 'a/0'], ['a/2'], ['a/2']]);
-    await rejects(run(job.children({ limit: 1_001 })), /limit must be/);
-    await rejects(run(books.build.get('b').children()), /has no job "b"/);
+    await rejects(run(childrenOf(job, { limit: 1_001 })), /limit must be/);
+    await rejects(run(childrenOf(books.build.get('b'))), /has no job "b"/);
   });
 
   it('names the child that has failed each parent, and none for its own error', async () => {

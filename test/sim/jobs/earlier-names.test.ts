@@ -10,7 +10,7 @@ import {
   serverStream,
   unary,
 } from '../../../src/index.js';
-import { jobs } from '../../../src/jobs/index.js';
+import { childrenOf, jobs } from '../../../src/jobs/index.js';
 import { itemsOf, jobCluster, outcomesOf } from './job-cluster.js';
 
 const Old = defineService('images', {
@@ -162,7 +162,7 @@ describe('a method with earlier names', () => {
       await deploy();
       expect(await run(parent.result())).to.deep.equal(['media.thumbnail', 'old', 'media.thumbnail']);
       expect(thumbnails.started).to.equal(2);
-      const children = await run(currentJobs.gallery.get(parent.id).children());
+      const children = await run(childrenOf(currentJobs.gallery.get(parent.id)));
       expect(children.map(({ id }) => id)).to.have.members(['a', 'b', 'c']);
     });
   }

@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { childrenOf } from '../../../src/jobs/index.js';
 import { rejects } from '../../support/rejects.js';
 import { bookCluster } from './book-cluster.js';
 import { itemsOf, outcomesOf } from './job-cluster.js';
@@ -13,7 +14,8 @@ describe('the families of two tenants', () => {
     async function expectProtected() {
       for (const { render } of others) {
         await rejects(run(render.get('a/0/0').result()), /publish|books.build/);
-        for (const action of ['status', 'children', 'cancel', 'remove'] as const) {
+        await rejects(run(childrenOf(render.get('a/0/0'))), /publish|books.build/);
+        for (const action of ['status', 'cancel', 'remove'] as const) {
           for (const id of ['a/0/0', 'a/0/1'])
             await rejects(run<unknown>(render.get(id)[action]()), /publish|books.build/);
         }
