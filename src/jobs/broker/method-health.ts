@@ -4,20 +4,23 @@ import type { BrokerDependencies } from './dependencies.js';
 import type { AttemptEnd } from './outcomes.js';
 import type { Claim, WorkerLink } from './worker-link.js';
 
-/** Which workers keep failing the jobs of one method. They are ejected by the same rules and options as for calls. */
+/**
+ * Which workers keep failing the jobs of one method. Jobs also fail for their own reasons, such as a webhook whose receiver
+ * is down, and then they fail everywhere. So a worker is judged by comparison with the others.
+ */
 export class MethodHealth {
   private readonly deps: BrokerDependencies;
   private readonly method: string;
-  private readonly workerCount: () => number;
+  private readonly pool: () => ComparedWorkers;
   private readonly detector: OutlierDetector;
   private readonly workers = new WeakMap<WorkerLink, WorkerHealth>();
   private readonly ejected = new Set<OutlierRecord>();
 
-  /** @param workerCount returns the number of workers that serve the method */
-  constructor(deps: BrokerDependencies, method: string, workerCount: () => number) {
+  /** @param pool returns the workers that serve the method */
+  constructor(deps: BrokerDependencies, method: string, pool: () => ComparedWorkers) {
     this.deps = deps;
     this.method = method;
-    this.workerCount = workerCount;
+    this.pool = pool;
     this.detector = new OutlierDetector(deps.outlier);
   }
 
@@ -26,19 +29,31 @@ export class MethodHealth {
     else if (mayBeFaultOfWorker(end)) this.onFailure(link, entry.id);
   }
 
+  /** Whether several different jobs have failed on the worker in a row, for whatever reason. */
+  isFailing(link: WorkerLink): boolean {
+    // The option is 0 if ejection is disabled.
+    return this.streakOf(link) >= Math.min(this.deps.outlier.consecutiveFailures || STREAK_MIN, STREAK_MIN);
+  }
+
+  /** Whether it is failing, and the failure rate of the other workers does not explain that. */
+  isOutlier(link: WorkerLink): boolean {
+    return this.isFailing(link) && this.failureRateOfOthers(link) ** this.streakOf(link) < CHANCE_MAX;
+  }
+
+  /** An ejection has no effect once the other workers fail too. One of them is always the first to report a common fault. */
   isEjected(link: WorkerLink): boolean {
     const outlier = this.workers.get(link)?.outlier;
     if (outlier === undefined) return false;
     this.readmitWhenDue(outlier);
-    return this.ejected.has(outlier);
+    return this.ejected.has(outlier) && this.isOutlier(link);
   }
 
-  /** The number of attempts that have failed on the worker since the last one succeeded there. */
-  consecutiveFailures(link: WorkerLink): number {
-    return this.workers.get(link)?.consecutiveFailures ?? 0;
+  /** The number of different jobs that have failed on the worker since the last one succeeded there. */
+  streakOf(link: WorkerLink): number {
+    return this.workers.get(link)?.streak ?? 0;
   }
 
-  /** Whether a failing worker should get one job, to find out if it has recovered. */
+  /** Whether an outlier should get one job, to find out if it has recovered. */
   isProbeDue(link: WorkerLink): boolean {
     const health = this.workers.get(link);
     return health !== undefined && this.deps.clock.nowMs() - health.triedMs >= PROBE_INTERVAL_MS;
@@ -52,31 +67,57 @@ export class MethodHealth {
   private onSuccess(link: WorkerLink): void {
     const health = this.workers.get(link);
     if (health === undefined) return;
-    health.consecutiveFailures = 0;
+    health.failureRate -= RATE_WEIGHT * health.failureRate;
+    health.streak = 0;
+    health.failedJobs.length = 0;
     health.outlier.failures = 0;
   }
 
   private onFailure(link: WorkerLink, job: string): void {
-    const { clock, logger } = this.deps;
     const health: WorkerHealth = this.workers.get(link) ?? {
       outlier: newOutlierRecord(),
-      consecutiveFailures: 0,
+      failureRate: 0,
+      streak: 0,
+      failedJobs: [],
       triedMs: 0,
     };
     this.workers.set(link, health);
-    health.consecutiveFailures += 1;
-    health.triedMs = clock.nowMs();
-    // One job that fails again and again says nothing new about the worker.
-    if (health.lastFailedJob === job) return;
-    health.lastFailedJob = job;
+    health.failureRate += RATE_WEIGHT * (1 - health.failureRate);
+    health.triedMs = this.deps.clock.nowMs();
+    // A job that fails again and again says nothing new about the worker.
+    if (health.failedJobs.includes(job)) return;
+    if (health.failedJobs.length < STREAK_MIN) health.failedJobs.push(job);
+    health.streak += 1;
+    if (this.isOutlier(link)) this.ejectWhenDue(link, health.outlier);
+    else health.outlier.failures += 1;
+  }
+
+  /** Counts a failure by the same rules and options as for calls. */
+  private ejectWhenDue(link: WorkerLink, outlier: OutlierRecord): void {
+    const { clock, logger } = this.deps;
     // A worker that has left must not count as ejected forever.
-    for (const outlier of this.ejected) this.readmitWhenDue(outlier);
-    if (!this.detector.countFailure(health.outlier, this.workerCount(), clock.nowMs())) return;
-    this.ejected.add(health.outlier);
-    logger.warn(
-      { worker: link.worker, method: this.method, failures: health.consecutiveFailures },
-      'worker temporarily ejected after consecutive failed jobs',
-    );
+    for (const each of this.ejected) this.readmitWhenDue(each);
+    if (!this.detector.countFailure(outlier, this.pool().registered().length, clock.nowMs())) return;
+    this.ejected.add(outlier);
+    const warnIfConfirmed = (): void => {
+      if (!this.isOutlier(link)) return;
+      const fields = { worker: link.worker, method: this.method, failures: this.streakOf(link) };
+      logger.warn(fields, 'worker temporarily ejected after consecutive failed jobs');
+    };
+    clock.setTimer(CONFIRMATION_MS, warnIfConfirmed, { unref: true });
+  }
+
+  /** 1 if there are none, so that the only worker is never an outlier. */
+  private failureRateOfOthers(link: WorkerLink): number {
+    let sum = 0;
+    let count = 0;
+    for (const { link: other } of this.pool().available(0)) {
+      if (other === link) continue;
+      sum += (other && this.workers.get(other)?.failureRate) ?? 0;
+      count += 1;
+      if (count === COMPARED_MAX) break;
+    }
+    return count === 0 ? 1 : sum / count;
   }
 
   private readmitWhenDue(outlier: OutlierRecord): void {
@@ -84,15 +125,33 @@ export class MethodHealth {
   }
 }
 
-interface WorkerHealth {
-  readonly outlier: OutlierRecord;
-  /** Unlike the count in `outlier`, it is not reset at the end of an ejection. */
-  consecutiveFailures: number;
-  /** The time of its last failure or probe. */
-  triedMs: number;
-  lastFailedJob?: string;
+/** See `WorkerPool`. */
+interface ComparedWorkers {
+  registered(): readonly unknown[];
+  available(waitedMs: number): Iterable<{ readonly link: WorkerLink | undefined }>;
 }
 
+interface WorkerHealth {
+  readonly outlier: OutlierRecord;
+  /** A moving average over its attempts, from 0 to 1. */
+  failureRate: number;
+  /** Unlike the count in `outlier`, it is not reset at the end of an ejection. */
+  streak: number;
+  /** The first jobs of the streak. */
+  readonly failedJobs: string[];
+  /** The time of its last failure or probe. */
+  triedMs: number;
+}
+
+const STREAK_MIN = 5;
+/** A streak is put down to the worker if it is less likely than this at the failure rate of the others. */
+const CHANCE_MAX = 1e-6;
+/** The weight of the latest attempt in a failure rate. */
+const RATE_WEIGHT = 0.1;
+/** Limits the cost of a failure in a large cluster. */
+const COMPARED_MAX = 32;
+/** Leaves the other workers time to report their jobs and the first retries. */
+const CONFIRMATION_MS = 2_000;
 const PROBE_INTERVAL_MS = 5_000;
 
 /** An error that is final, or that asks for a later retry, is the answer of a handler that works. */

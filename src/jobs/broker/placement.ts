@@ -37,9 +37,9 @@ export class Placement {
     if (untried !== undefined && rejectedBy.length >= REJECTIONS_MAX) return this.ifFree(pool, untried.link, record);
     const isUntried: LinkFilter | undefined = untried && (({ name }) => !rejectedBy.includes(name));
     if (isSuspect(record)) return this.pickForSuspect(pool, record, waitedMs, isUntried);
-    if (isUntried !== undefined) return pool.findFree(isUntried);
-    const health = this.healthOf(entry.queue);
-    return pickForRetry(pool, health, failedWorkers(record), waitedMs) ?? pickForProbe(pool, health, record);
+    const isAdmitted: LinkFilter = ({ isolation }) => isolation.admits(record, this.deps.clock.nowMs());
+    if (isUntried !== undefined) return pool.findFree((link) => isUntried(link) && isAdmitted(link));
+    return pickForRetry(pool, this.healthOf(entry.queue), record, waitedMs, isAdmitted);
   }
 
   /** Finds out whether the busy workers for which a rejected job waits would reject it too. Never rejects. */
@@ -139,7 +139,7 @@ export class Placement {
   private workersOf(queue: JobQueue): MethodWorkers {
     const known = this.methods.get(queue);
     if (known !== undefined) return known;
-    const health = new MethodHealth(this.deps, queue.method, () => this.registered(queue).length);
+    const health = new MethodHealth(this.deps, queue.method, () => this.poolOf(queue, ORDINARY));
     const workers: MethodWorkers = { health, pools: new Map() };
     this.methods.set(queue, workers);
     return workers;
@@ -160,41 +160,42 @@ export function needsOf({ rejectedBy }: JobEntry, record: JobRecord): string | u
 }
 
 /**
- * Prefers a worker on which the job has not failed, and then the one with the fewest failures since its last success. A
- * broken worker fails quickly, so it is always free. The job therefore waits for a busy but better worker, and it waits
- * longer the more failures the free one has had.
+ * Takes a free worker, preferably one on which the job has not failed. But a broken worker fails quickly, so it is always
+ * free. The job therefore waits for a busy worker rather than use an outlier, and longer the more jobs have failed there.
  */
 function pickForRetry(
   pool: WorkerPool,
   health: MethodHealth,
-  failedOn: readonly string[],
+  record: JobRecord,
   waitedMs: number,
+  isAdmitted: LinkFilter,
 ): WorkerLink | undefined {
-  const untried = pool.findFree((link) => !failedOn.includes(link.worker) && health.consecutiveFailures(link) === 0);
-  if (untried !== undefined || pool.findFree() === undefined) return untried;
-  let fewestFailures = Number.POSITIVE_INFINITY;
-  for (const { link } of pool.available(waitedMs)) {
-    if (link !== undefined && health.isEjected(link)) continue;
-    fewestFailures = Math.min(fewestFailures, link === undefined ? 0 : health.consecutiveFailures(link));
-    if (fewestFailures === 0) break;
+  const failedOn = failedWorkers(record);
+  // A last attempt is not risked on a worker that may yet prove to be an outlier.
+  const isHealthy: LinkFilter = (link) => !(isLastAttempt(record) ? health.isFailing(link) : health.isOutlier(link));
+  const preferences: LinkFilter[] = [
+    (link) => !failedOn.includes(link.worker) && health.streakOf(link) === 0,
+    (link) => !failedOn.includes(link.worker) && isHealthy(link),
+    (link) => link.worker !== failedOn.at(-1) && isHealthy(link),
+    isHealthy,
+    (link) => waitedMs >= health.streakOf(link) * WAIT_PER_FAILURE_MS || !hasAvailable(pool, waitedMs, isHealthy),
+  ];
+  for (const isPreferred of preferences) {
+    const link = pool.findFree((each) => isAdmitted(each) && isPreferred(each));
+    if (link !== undefined) return link;
   }
-  // When all workers fail about equally often, the cause is elsewhere, and waiting would not help.
-  const failuresMax = Math.max(2 * fewestFailures, waitedMs / WAIT_PER_FAILURE_MS);
-  const isAcceptable: LinkFilter = (link) => health.consecutiveFailures(link) <= failuresMax;
-  return (
-    pool.findFree((link) => isAcceptable(link) && !failedOn.includes(link.worker)) ??
-    pool.findFree((link) => isAcceptable(link) && link.worker !== failedOn.at(-1)) ??
-    pool.findFree(isAcceptable)
-  );
+  if (isLastAttempt(record)) return undefined;
+  // After an outage the backlog may consist of retries, so an outlier could never show that it has recovered.
+  const probed = pool.findFree((link) => isAdmitted(link) && health.isProbeDue(link));
+  if (probed !== undefined) health.onProbe(probed);
+  return probed;
 }
 
-/** After an outage the backlog may consist of retries, so a worker with many failures could never show that it has recovered. */
-function pickForProbe(pool: WorkerPool, health: MethodHealth, record: JobRecord): WorkerLink | undefined {
-  if (isLastAttempt(record)) return undefined;
-  const previous = failedWorkers(record).at(-1);
-  const link = pool.findFree((each) => each.worker !== previous && health.isProbeDue(each));
-  if (link !== undefined) health.onProbe(link);
-  return link;
+function hasAvailable(pool: WorkerPool, waitedMs: number, isSuitable: LinkFilter): boolean {
+  for (const { link } of pool.available(waitedMs)) {
+    if (link === undefined || isSuitable(link)) return true;
+  }
+  return false;
 }
 
 function isLastAttempt({ failures, policy }: JobRecord): boolean {

@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import * as v from 'valibot';
+import { Prng } from '../../../src/base/index.js';
 import { batched, type CallContext, defineService, implement, RpcError, unary } from '../../../src/index.js';
 import { jobOf, jobs } from '../../../src/jobs/index.js';
 import { itemsOf, jobCluster, outcomesOf } from './job-cluster.js';
@@ -13,6 +14,25 @@ describe('a worker that fails every job', () => {
     expect(await run(outcomesOf(all))).to.deep.equal(all.map(() => 'succeeded'));
     expect(runs.filter(({ worker }) => broken.has(worker)).length).to.be.within(5, 30);
     expect(warnings.join()).to.match(/ejected after consecutive failed jobs {"worker":"w1"/);
+  });
+
+  it('fails few jobs that have only one attempt', async () => {
+    const { work, run, start, broken } = await jobCluster();
+    broken.add(start());
+    start();
+    const all = await run(work.single.all(itemsOf(100, { ms: 100, needsBrowser: true }), { attempts: 1 }));
+    expect((await run(outcomesOf(all))).filter((outcome) => outcome !== 'succeeded').length).to.be.within(5, 25);
+  });
+
+  it('fails few jobs if it stays broken after an outage of all workers', async () => {
+    const { work, run, start, advance, broken } = await jobCluster();
+    const recovering = start();
+    broken.add(start()).add(recovering);
+    await advance(1_000);
+    const all = await run(work.single.all(itemsOf(60, { ms: 1_000, needsBrowser: true })));
+    await advance(900);
+    broken.delete(recovering);
+    expect((await run(outcomesOf(all))).filter((outcome) => outcome !== 'succeeded').length).to.be.below(5);
   });
 
   it('gets jobs again when it has recovered', async () => {
@@ -63,30 +83,82 @@ describe('a worker that fails every job', () => {
   });
 });
 
-describe('a retry that waits for a busy worker', () => {
-  async function withWaitingRetry() {
+describe('retries while one worker is busy and the other is idle', () => {
+  async function withBusyWorker() {
     const sim = await jobCluster();
-    sim.start();
-    sim.start();
+    const workers = [sim.start(), sim.start()];
     await sim.run(sim.work.single({ ms: 1e9 }, { id: 'long' }));
-    await sim.run(sim.work.single({ failures: 1 }, { id: 'retry' }));
-    await sim.advance(10_000);
-    expect(sim.ids()).to.equal('long retry');
-    return sim;
+    await sim.advance(1_000);
+    return { ...sim, idle: workers.find((worker) => worker !== sim.runs[0]!.worker)! };
   }
 
-  it('blocks no later job, and returns to its worker when that has completed one', async () => {
-    const { work, run, advance, ids } = await withWaitingRetry();
-    await run(work.single({}, { id: 'later' }));
-    await advance(500);
-    expect(ids()).to.equal('long retry later retry');
+  for (const [count, failures, limitMs] of [
+    [1, 1, 1_500],
+    [3, 2, 4_000],
+    [10, 1, 9_000],
+  ] as const) {
+    it(`run on the idle one, where ${count} jobs have each had ${failures} failures`, async () => {
+      const { cluster, work, run } = await withBusyWorker();
+      const all = await run(work.single.all(itemsOf(count, { failures })));
+      expect(await cluster.run(outcomesOf(all), limitMs)).to.deep.equal(all.map(() => 'succeeded'));
+    });
+  }
+
+  it('keep their last attempt while the idle one is broken, and block no later job', async () => {
+    const { cluster, work, run, advance, broken, idle } = await withBusyWorker();
+    broken.add(idle);
+    const all = await run(work.single.all(itemsOf(8, { needsBrowser: true })));
+    await advance(100_000);
+    broken.clear();
+    await run(work.single({}));
+    expect(await cluster.run(outcomesOf(all), 1_000)).to.deep.equal(all.map(() => 'succeeded'));
   });
 
-  it('does not wait forever', async () => {
-    const { advance, ids } = await withWaitingRetry();
-    await advance(25_000);
-    expect(ids()).to.equal('long retry retry');
+  it('do not wait forever', async () => {
+    const { work, run } = await withBusyWorker();
+    const all = await run(work.single.all(itemsOf(5, { failures: 1 }), { attempts: 2 }));
+    expect(await run(outcomesOf(all))).to.deep.equal(all.map(() => 'succeeded'));
   });
+});
+
+describe('jobs that fail on every worker', () => {
+  for (const method of ['safe', 'once', 'single'] as const) {
+    it(`eject none in a burst of work.${method}`, async () => {
+      const { work, run, start, advance, runs, warnings } = await jobCluster();
+      start();
+      start();
+      await advance(1_000);
+      await run(outcomesOf(await run(work[method].all(itemsOf(10, { ms: 100 })))));
+      await run(work[method].all(itemsOf(40, { failures: 9 })));
+      await advance(500);
+      await run(outcomesOf(await run(work[method].all(itemsOf(2, { ms: 100 })))));
+      expect(runs.slice(-2).map(({ worker }) => worker.id)).to.have.members(['w1', 'w2']);
+      await advance(5_000);
+      expect(await run(work[method].list({ state: 'failed' }))).to.have.length(40);
+      expect(warnings.filter((line) => line.includes('ejected'))).to.deep.equal([]);
+    });
+  }
+
+  for (const isBroken of [false, true]) {
+    it(isBroken ? 'do not hide a broken worker' : 'eject none among jobs that succeed', async () => {
+      const { work, run, start, advance, broken, warnings } = await jobCluster();
+      const [first] = [start(), start(), start()];
+      if (isBroken) broken.add(first);
+      await advance(1_000);
+      const random = new Prng(1);
+      const tasks = Array.from({ length: 150 }, () => ({
+        ms: 200,
+        needsBrowser: true,
+        failures: random.chance(0.3) ? 9 : 0,
+      }));
+      const all = await run(work.single.all(tasks.map((input) => ({ input }))));
+      expect(await run(outcomesOf(all))).to.deep.equal(
+        tasks.map(({ failures }) => (failures > 0 ? 'HANDLER_FAILED' : 'succeeded')),
+      );
+      const ejected = new Set(warnings.flatMap((line) => /ejected.*"(w\d)"/.exec(line)?.[1] ?? []));
+      expect([...ejected]).to.deep.equal(isBroken ? ['w1'] : []);
+    });
+  }
 });
 
 describe('a job whose input a worker rejects', () => {
