@@ -1,7 +1,6 @@
 import type { NodeId } from '../../base/index.js';
 import type { JobRef } from '../protocol/messages.js';
 import type { BrokerDependencies } from './dependencies.js';
-import { isSuspect } from './isolation.js';
 import { JobEntry } from './job-queue.js';
 import type { JobTable } from './job-table.js';
 import type { Write } from './journal.js';
@@ -24,6 +23,7 @@ import {
   submitterOf,
 } from './record.js';
 import { decodeRecord, encodeRecord } from './record-codec.js';
+import { isSuspect } from './suspects.js';
 import type { Claim, WorkerLink } from './worker-link.js';
 import type { WorkerLinks } from './worker-links.js';
 
@@ -197,8 +197,20 @@ export class Claims {
   private add(token: string, link: WorkerLink, entry: JobEntry, record: JobRecord): Claim {
     // Jobs that each need a whole batch must wait here. On the worker, their time limit would already be running.
     const slots = record.isUnbatched ? (link.offers.get(entry.method)?.batchSize ?? 1) : 1;
-    const claim: Claim = { token, link, entry, record, slots, isSent: false, isParent: false, progress: undefined };
-    link.add(claim, this.deps.clock.nowMs());
+    // An earlier leader may have made the claim.
+    const startedMs = this.deps.clock.nowMs() - Math.max(0, this.wallMs() - record.atMs);
+    const claim: Claim = {
+      token,
+      link,
+      entry,
+      record,
+      slots,
+      startedMs,
+      isSent: false,
+      isParent: false,
+      progress: undefined,
+    };
+    link.add(claim);
     entry.queue.ready.count(entry.fairnessKey, 'running', 1);
     return claim;
   }

@@ -1,6 +1,5 @@
 import type { Clock } from '../../base/index.js';
 import type { Claims } from './claims.js';
-import { isSuspect } from './isolation.js';
 import type { JobEntry, JobQueue, SetAsideJob } from './job-queue.js';
 import type { JobQuota } from './job-quota.js';
 import type { JobTable } from './job-table.js';
@@ -87,7 +86,7 @@ export class Dispatcher {
     const needs = needsOf(entry, record);
     const chosen = needs === undefined ? link : this.placement.pickFor(entry, record, 0);
     if (chosen !== undefined) this.start(round, entry, record, chosen);
-    else if (isSuspect(record) || queue.setAside.size < SET_ASIDE_MAX) {
+    else if (record.trial !== undefined || queue.setAside.size < SET_ASIDE_MAX) {
       round.skipped += 1;
       void this.putAside(entry, { record, needs, priority: lane.priority, sinceMs: nowMs });
     } else round.blocked.push(lane);

@@ -1,90 +1,79 @@
-/**
- * Finds the job that crashes workers among those that were lost with it. Most workers die for other reasons, so after one
- * loss all jobs restart immediately. After two, a job is a suspect, and suspects start one at a time on each worker. After
- * three, it also gets a worker to itself. The periods are limited, so that one long job cannot idle a worker.
- */
-import { LOSSES_MAX } from './outcomes.js';
 import type { JobRecord } from './record.js';
+import { headStartMs, isLastTrial, isSuspect, type RunningJob, trialOf } from './suspects.js';
 
-export function isSuspect({ workerLosses }: JobRecord): boolean {
-  return workerLosses >= SUSPECT_LOSSES;
-}
-
-/** Whether the job should still wait for a worker that runs nothing else. */
-export function needsEmptyWorker(record: JobRecord, waitedMs: number): boolean {
-  return isIsolated(record) && waitedMs < ISOLATION_MS;
-}
-
-/** The suspects that run on one worker. A parent that waits for its children is ignored, because they must run. */
+/**
+ * Runs one group of suspects at a time on a worker; see `suspects.ts`. Other jobs start as usual, except around a last
+ * trial, where their crash would end the wrong job.
+ */
 export class WorkerIsolation {
-  /** With the time of their start. */
-  private readonly suspects = new Map<RunningJob, number>();
-  private reservedSinceMs = Number.NEGATIVE_INFINITY;
+  private readonly jobs: ReadonlyMap<string, RunningJob>;
+  /** The suspects that have their head start. {@link currentGroup} removes the others. */
+  private readonly group = new Set<RunningJob>();
   private reservedUntilMs = Number.NEGATIVE_INFINITY;
-  private closedSinceMs = Number.NEGATIVE_INFINITY;
 
-  get suspectCount(): number {
-    return this.suspects.size;
+  /** @param jobs a live view of all jobs on the worker */
+  constructor(jobs: ReadonlyMap<string, RunningJob>) {
+    this.jobs = jobs;
   }
 
-  onStart(job: RunningJob, nowMs: number): void {
+  onStart(job: RunningJob): void {
     if (!isSuspect(job.record)) return;
-    this.suspects.set(job, nowMs);
-    if (isIsolated(job.record) && nowMs - this.closedSinceMs >= ISOLATION_INTERVAL_MS) this.closedSinceMs = nowMs;
+    this.group.add(job);
     this.reservedUntilMs = Number.NEGATIVE_INFINITY;
   }
 
   onEnd(job: RunningJob): void {
-    this.suspects.delete(job);
+    this.group.delete(job);
   }
 
-  /** Keeps new jobs away, so that the worker becomes empty. It lapses unless it is repeated. Returns false if the time is up. */
-  reserve(nowMs: number): boolean {
-    if (nowMs - this.reservedSinceMs >= ISOLATION_INTERVAL_MS) this.reservedSinceMs = nowMs;
-    if (nowMs - this.reservedSinceMs >= ISOLATION_MS) return false;
-    this.reservedUntilMs = nowMs + RESERVATION_MS;
-    return true;
-  }
-
-  admitsOrdinaryJobs(nowMs: number): boolean {
-    if (nowMs < this.reservedUntilMs) return false;
-    if (nowMs - this.closedSinceMs >= ISOLATION_MS) return true;
-    return [...this.suspects.keys()].every(({ record, isParent }) => isParent || !isIsolated(record));
-  }
-
-  admits(job: JobRecord, nowMs: number): boolean {
-    if (!isIsolated(job) && !this.admitsOrdinaryJobs(nowMs)) return false;
-    if (!isSuspect(job)) return true;
-    for (const [{ record, isParent }, startedMs] of this.suspects) {
-      if (!isParent && nowMs - startedMs < headStartMs(record, job)) return false;
+  /** @param record `undefined` for any job that has never been a suspect */
+  admits(record: JobRecord | undefined, nowMs: number): boolean {
+    if (nowMs < this.reservedUntilMs && (record === undefined || !isLastTrial(record))) return false;
+    if (this.group.size === 0) return true;
+    const group = this.currentGroup(nowMs);
+    if (record !== undefined && isSuspect(record)) {
+      return group.length < groupSizeOf(record) && group.every((job) => group.length < groupSizeOf(job.record));
     }
-    return true;
+    return group.every((job) => nowMs >= job.startedMs + distanceMs(job.record, record));
+  }
+
+  /** How long a suspect has to wait for the jobs that have recently started here, unless they end. */
+  delayMs(suspect: JobRecord, nowMs: number): number {
+    if (!isLastTrial(suspect)) return 0;
+    let delayMs = 0;
+    for (const { record, startedMs } of this.jobs.values()) {
+      // Suppose that the culprit outlives its trial by a second. Its crash must not fall into the last trial of the next job.
+      const factor = record.trial === undefined ? 1 : CLEARED_DISTANCE_FACTOR;
+      delayMs = Math.max(delayMs, startedMs + factor * distanceMs(suspect, record) - nowMs);
+    }
+    return delayMs;
+  }
+
+  /** Keeps away the new jobs that would prolong a suspect's delay. It lapses unless it is repeated. */
+  reserve(delayMs: number, nowMs: number): void {
+    if (delayMs <= ORDINARY_DISTANCE_MS_MAX) this.reservedUntilMs = nowMs + RESERVATION_MS;
+  }
+
+  private currentGroup(nowMs: number): RunningJob[] {
+    for (const job of this.group) {
+      if (nowMs >= job.startedMs + headStartMs(job.record)) this.group.delete(job);
+    }
+    return [...this.group];
   }
 }
 
-function isIsolated({ workerLosses }: JobRecord): boolean {
-  return workerLosses >= ISOLATED_LOSSES;
+function groupSizeOf(record: JobRecord): number {
+  return trialOf(record)?.groupSize ?? Number.POSITIVE_INFINITY;
 }
 
-/** How long a running suspect keeps the next one away. If another loss would end both, it must outlive its lost attempts. */
-function headStartMs(running: JobRecord, next: JobRecord): number {
-  if (Math.min(running.workerLosses, next.workerLosses) < LOSSES_MAX - 1) return SUSPECT_INTERVAL_MS;
-  const lost = running.attempts.filter(({ outcome }) => outcome === 'lost');
-  return Math.max(SUSPECT_INTERVAL_MS, ...lost.map(({ startedAtMs, endedAtMs }) => endedAtMs - startedAtMs));
+/** The minimum time between the starts of a suspect and of another job, in either order. */
+function distanceMs(suspect: JobRecord, other: JobRecord | undefined): number {
+  if (!isLastTrial(suspect)) return 0;
+  return other?.trial === undefined ? Math.min(headStartMs(suspect), ORDINARY_DISTANCE_MS_MAX) : headStartMs(suspect);
 }
 
-interface RunningJob {
-  readonly record: JobRecord;
-  readonly isParent: boolean;
-}
-
-const SUSPECT_LOSSES = 2;
-const ISOLATED_LOSSES = 3;
-/** The next suspect starts when the previous one has ended, or has run for this long. */
-const SUSPECT_INTERVAL_MS = 30_000;
-/** How long a job waits for an empty worker, and how long it then has that worker to itself. */
-const ISOLATION_MS = 60_000;
-/** A worker does each of the two once in this time, so that other jobs run however many suspects follow each other. */
-const ISOLATION_INTERVAL_MS = 4 * ISOLATION_MS;
+/** For jobs that have never been suspects, so that one long trial cannot idle a worker. */
+const ORDINARY_DISTANCE_MS_MAX = 60_000;
+const CLEARED_DISTANCE_FACTOR = 3;
 /** Longer than the interval at which a queue with waiting jobs is dispatched. */
 const RESERVATION_MS = 2_000;

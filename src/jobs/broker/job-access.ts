@@ -27,7 +27,7 @@ export function missingPermission(record: ProtectedJob, peer: CallPeer): string 
 /** The changes that start an ended job again. Another client's request must not borrow the submitter's permissions. */
 export function restartedBy(peer: CallPeer, record: JobRecord, atMs: number, isByParent = false): Partial<JobRecord> {
   const restart = { atMs, isByParent, by: mayInvestigate(record, peer) ? undefined : toSubmitter(peer) };
-  return { state: 'waiting', atMs, failures: 0, losses: 0, workerLosses: 0, restart };
+  return { state: 'waiting', atMs, failures: 0, losses: 0, workerLosses: 0, trial: undefined, restart };
 }
 
 /** The status for a request that names the job, and whose peer may read it. */

@@ -3,12 +3,13 @@ import { LIMITS, REASONS, type RpcReason } from '../../base/index.js';
 import { ATTEMPTS_DEFAULT, clip, type FailureReport, type FinalReport } from '../protocol/messages.js';
 import { type JobAttempt, type JobAttemptError, type JobError, withoutInput } from '../protocol/status.js';
 import type { JobRecord, StoredAttempt, StoredClaim } from './record.js';
+import { LOSSES_MAX, type Verdict } from './suspects.js';
 
 /** Besides what workers report: the worker has never received the attempt, or has disappeared. */
 export type AttemptEnd =
   | FinalReport
   | { readonly type: 'undelivered' }
-  | { readonly type: 'workerLost'; readonly why: string };
+  | { readonly type: 'workerLost'; readonly why: string; readonly verdict: Verdict };
 
 export interface Circumstances {
   readonly wallMs: number;
@@ -80,14 +81,17 @@ function interrupted(why: string, wallMs: number): Partial<JobRecord> {
 
 function afterInterruption(
   record: JobRecord,
-  { type, why }: Extract<AttemptEnd, { why: string }>,
+  end: Extract<AttemptEnd, { why: string }>,
   wallMs: number,
 ): Partial<JobRecord> {
-  if (!isIdempotent(record)) return interrupted(`${why}, and the method is not idempotent`, wallMs);
-  const losses = type === 'aborted' ? record.losses : record.losses + 1;
-  const workerLosses = type === 'workerLost' ? record.workerLosses + 1 : record.workerLosses;
-  if (losses < LOSSES_MAX) return { state: 'waiting', losses, workerLosses };
-  return interrupted(`${LOSSES_MAX} attempts were lost, the last because ${why}`, wallMs);
+  if (!isIdempotent(record)) return interrupted(`${end.why}, and the method is not idempotent`, wallMs);
+  if (end.type === 'aborted') return { state: 'waiting' };
+  const actorLosses = record.losses - record.workerLosses + (end.type === 'lost' ? 1 : 0);
+  const { workerLosses, trial } = end.type === 'workerLost' ? end.verdict : record;
+  const losses = actorLosses + workerLosses;
+  const isExcused = end.type === 'workerLost' && !end.verdict.isCulprit;
+  if (losses < LOSSES_MAX || isExcused) return { state: 'waiting', losses, workerLosses, trial };
+  return interrupted(`${losses} attempts were lost, the last because ${end.why}`, wallMs);
 }
 
 function afterFailure(record: JobRecord, report: FailureReport, circumstances: Circumstances): Partial<JobRecord> {
@@ -143,8 +147,6 @@ function attemptError(error: JobError, stack?: string): JobAttemptError {
   };
 }
 
-/** A job that crashes its worker must not take down one worker after another forever. */
-export const LOSSES_MAX = 5;
 const DECLINED_MS = 50;
 const DECLINED_MS_MAX = 5_000;
 const BACKOFF_MS_DEFAULT = 1_000;

@@ -1,12 +1,12 @@
-import { LIMITS, type NodeId } from '../../base/index.js';
+import type { NodeId } from '../../base/index.js';
 import type { WorkerRecord } from '../../registry/index.js';
 import { ATTEMPTS_DEFAULT } from '../protocol/messages.js';
 import type { BrokerDependencies } from './dependencies.js';
-import { isSuspect, needsEmptyWorker } from './isolation.js';
 import type { JobEntry, JobQueue } from './job-queue.js';
 import { MethodHealth } from './method-health.js';
 import { depthOf, type JobRecord } from './record.js';
 import { checkInput, REJECTIONS_MAX, untriedWorker } from './rejections.js';
+import { isLastTrial, isSuspect, trialOf } from './suspects.js';
 import type { Claim, WorkerLink } from './worker-link.js';
 import type { WorkerLinks } from './worker-links.js';
 import { type JobKind, WorkerPool } from './worker-pool.js';
@@ -36,7 +36,7 @@ export class Placement {
     const untried = rejectedBy.length === 0 ? undefined : untriedWorker(pool, entry, waitedMs);
     if (untried !== undefined && rejectedBy.length >= REJECTIONS_MAX) return this.ifFree(pool, untried.link, record);
     const isUntried: LinkFilter | undefined = untried && (({ name }) => !rejectedBy.includes(name));
-    if (isSuspect(record)) return this.pickForSuspect(pool, record, waitedMs, isUntried);
+    if (isSuspect(record)) return this.pickForSuspect(pool, record, isUntried);
     const isAdmitted: LinkFilter = ({ isolation }) => isolation.admits(record, this.deps.clock.nowMs());
     if (isUntried !== undefined) return pool.findFree((link) => isUntried(link) && isAdmitted(link));
     return pickForRetry(pool, this.healthOf(entry.queue), record, waitedMs, isAdmitted);
@@ -104,21 +104,20 @@ export class Placement {
     return link.isolation.admits(record, this.deps.clock.nowMs()) ? link : undefined;
   }
 
-  /** Prefers the worker on which a crash would hit the fewest other jobs. */
+  /** Prefers the worker on which it can start first, and then the one on which a crash would hit the fewest other jobs. */
   private pickForSuspect(
     pool: WorkerPool,
     record: JobRecord,
-    waitedMs: number,
     isSuitable: LinkFilter = () => true,
   ): WorkerLink | undefined {
     const nowMs = this.deps.clock.nowMs();
-    let emptiest: WorkerLink | undefined;
-    for (const link of pool.withSlot()) {
-      if (!isSuitable(link) || !link.isolation.admits(record, nowMs)) continue;
-      if (emptiest === undefined || riskOf(link) < riskOf(emptiest)) emptiest = link;
-    }
-    if (emptiest === undefined || emptiest.activeClaims === 0 || !needsEmptyWorker(record, waitedMs)) return emptiest;
-    return emptiest.isolation.reserve(nowMs) ? undefined : emptiest;
+    const [best] = [...pool.withSlot()]
+      .filter((link) => isSuitable(link) && link.isolation.admits(record, nowMs))
+      .map((link) => ({ link, delayMs: link.isolation.delayMs(record, nowMs) }))
+      .sort((a, b) => a.delayMs - b.delayMs || a.link.claims.size - b.link.claims.size);
+    if (best === undefined || best.delayMs === 0) return best?.link;
+    best.link.isolation.reserve(best.delayMs, nowMs);
+    return undefined;
   }
 
   private registered(queue: JobQueue): readonly WorkerRecord[] {
@@ -148,11 +147,16 @@ export class Placement {
 
 /** `undefined` for a job that any worker of its kind may run. Jobs with equal results can use the same workers. */
 export function needsOf({ rejectedBy }: JobEntry, record: JobRecord): string | undefined {
-  if (rejectedBy === undefined && !isSuspect(record) && !record.attempts.some(({ outcome }) => outcome === 'failed'))
+  if (
+    rejectedBy === undefined &&
+    record.trial === undefined &&
+    !record.attempts.some(({ outcome }) => outcome === 'failed')
+  )
     return undefined;
   return JSON.stringify([
     kindOf(record),
-    record.workerLosses,
+    trialOf(record)?.groupSize ?? record.trial,
+    isLastTrial(record),
     isLastAttempt(record),
     rejectedBy,
     failedWorkers(record),
@@ -200,11 +204,6 @@ function hasAvailable(pool: WorkerPool, waitedMs: number, isSuitable: LinkFilter
 
 function isLastAttempt({ failures, policy }: JobRecord): boolean {
   return failures + 1 >= (policy.attempts ?? ATTEMPTS_DEFAULT);
-}
-
-/** Fewer is better. Another suspect counts most, even if it is a parent that only waits. */
-function riskOf({ isolation, activeClaims }: WorkerLink): number {
-  return isolation.suspectCount * LIMITS.jobsPerWorkerMax + activeClaims;
 }
 
 function dropUnused(pools: Map<string, WorkerPool>, { filters }: JobQueue): void {

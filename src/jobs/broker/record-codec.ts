@@ -36,8 +36,9 @@ export function encodeRecord(record: JobRecord): Uint8Array {
     record.isOverQuota || null,
     record.workerLosses === record.losses ? null : record.workerLosses,
   ];
-  if (record.inputDigest !== undefined || record.formerParent !== undefined) {
-    fields.push(RECORD_FORMAT, record.inputDigest ?? null, record.formerParent ?? null);
+  const { inputDigest, formerParent, trial } = record;
+  if ((inputDigest ?? formerParent ?? trial) !== undefined) {
+    fields.push(RECORD_FORMAT, inputDigest ?? null, formerParent ?? null, trial ?? null);
   }
   // Most jobs have the defaults in the last fields.
   while (fields.at(-1) === null) fields.pop();
@@ -72,6 +73,7 @@ export function decodeRecord(bytes: Uint8Array): JobRecord {
     _appendedFormat,
     inputDigest,
     formerParent,
+    trial,
   ] = fromBytes(bytes) as RecordFields;
   if (format > RECORD_FORMAT) throw unsupportedFormat('a job record', format, RECORD_FORMAT);
   return {
@@ -86,6 +88,7 @@ export function decodeRecord(bytes: Uint8Array): JobRecord {
     failures,
     losses,
     workerLosses: workerLosses ?? losses,
+    trial: trial ?? undefined,
     claim: claim === null ? undefined : decodeClaim(claim),
     error: error ?? undefined,
     attempts: attempts?.map(decodeAttempt) ?? [],
@@ -152,6 +155,7 @@ type RecordFields = [
   appendedFormat?: number,
   inputDigest?: string | null,
   formerParent?: StoredParent | null,
+  trial?: JobRecord['trial'] | null,
 ];
 
 type ClaimFields = readonly [token: string, link: string, worker: string, isIdempotent: boolean];

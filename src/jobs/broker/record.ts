@@ -35,6 +35,8 @@ export interface JobRecord {
   losses: number;
   /** Those of them whose worker was lost. */
   workerLosses: number;
+  /** Set while it is suspected of crashing workers, and when another suspect has taken the blame. */
+  trial?: Trial | 'cleared' | undefined;
   /** The last claim. A waiting job that has one is the first of its key. */
   claim: StoredClaim | undefined;
   error: JobError | undefined;
@@ -56,6 +58,14 @@ export interface JobRecord {
   isUnbatched: boolean;
   /** Whether its result was stored although its submitter had no space left. */
   isOverQuota: boolean;
+}
+
+/** How a suspect runs next; see `suspects.ts`. */
+export interface Trial {
+  /** Maximum number of suspects that start together on one worker. */
+  readonly groupSize: number;
+  /** The suspect is cleared when it has run for this long. */
+  readonly durationMs: number;
 }
 
 export interface StoredClaim {

@@ -5,6 +5,7 @@ import type { JobEntry } from './job-queue.js';
 import { LentSlots } from './lent-slots.js';
 import { PollTiming } from './poll-timing.js';
 import { depthOf, type JobRecord } from './record.js';
+import type { RunningJob, Verdict } from './suspects.js';
 
 /** One attempt of a job on one worker. It holds a slot of the worker and of its key, even after a cancellation. */
 export interface Claim {
@@ -14,6 +15,8 @@ export interface Claim {
   readonly record: JobRecord;
   /** The number of its method's slots that it takes. */
   readonly slots: number;
+  /** When it was made, on the monotonic clock. */
+  readonly startedMs: number;
   /** Whether the worker may have received it. */
   isSent: boolean;
   /** Whether its job has children that have not ended. */
@@ -30,7 +33,7 @@ export class WorkerLink {
   readonly claims = new Map<string, Claim>();
   /** The tokens of the claims with `isParent`. */
   readonly parents = new Set<string>();
-  readonly isolation = new WorkerIsolation();
+  readonly isolation = new WorkerIsolation(this.claims);
   readonly polls = new PollTiming();
   /** The claims that are committed and not yet sent. */
   readonly outbox = new Set<Claim>();
@@ -44,6 +47,8 @@ export class WorkerLink {
   usedMs: number;
   /** Set while its `take` is held, and answers it. */
   answer: (() => void) | undefined;
+  /** Set while it is silent: what becomes of its claims if it has crashed. */
+  verdicts: ReadonlyMap<RunningJob, Verdict> | undefined;
   private readonly slotsByMethod = new Tally();
   private readonly lentClaims = new LentSlots();
   private readonly lentSlotsByMethod = new Map<string, LentSlots>();
@@ -64,14 +69,15 @@ export class WorkerLink {
     return this.offers.get(method)?.idempotent === true;
   }
 
+  /** A `take` has arrived, or is being answered. */
+  onContact(nowMs: number): void {
+    this.heardMs = nowMs;
+    this.verdicts = undefined;
+  }
+
   /** Whether it is asking for attempts. */
   isAwake(nowMs: number): boolean {
     return this.sequence > 0 && (this.answer !== undefined || nowMs - this.heardMs < AWAKE_MS);
-  }
-
-  /** The number of claims, without the parents that wait for children. */
-  get activeClaims(): number {
-    return this.claims.size - this.parents.size;
   }
 
   /** A child can also use the slots of parents, which could otherwise wait for it in all slots. */
@@ -85,10 +91,10 @@ export class WorkerLink {
     return this.slotsByMethod.of(method) - lentSlots < (this.offers.get(method)?.slots ?? 0);
   }
 
-  add(claim: Claim, nowMs: number): void {
+  add(claim: Claim): void {
     this.claims.set(claim.token, claim);
     this.slotsByMethod.add(claim.entry.method, claim.slots);
-    this.isolation.onStart(claim, nowMs);
+    this.isolation.onStart(claim);
   }
 
   remove(claim: Claim, nowMs: number): void {

@@ -53,7 +53,7 @@ export class WorkerPool {
   findFree(isSuitable?: (link: WorkerLink) => boolean): WorkerLink | undefined {
     const nowMs = this.deps.clock.nowMs();
     for (const link of this.free) {
-      if (!this.hasSlot(link) || !link.isolation.admitsOrdinaryJobs(nowMs)) this.free.delete(link);
+      if (!this.hasSlot(link) || !link.isolation.admits(undefined, nowMs)) this.free.delete(link);
       else if (!this.avoids(link) && (isSuitable === undefined || isSuitable(link))) return link;
     }
     return undefined;

@@ -16,6 +16,7 @@ import { withFailedChild } from './failed-child.js';
 import type { JobQuota } from './job-quota.js';
 import type { JobTable } from './job-table.js';
 import { errorOf } from './outcomes.js';
+import { judgeCrash, type Verdict } from './suspects.js';
 import type { Claim, WorkerLink } from './worker-link.js';
 import type { WorkerLinks } from './worker-links.js';
 
@@ -60,7 +61,7 @@ export class WorkerRequests {
     // The worker has given up this request and sent the next, so it would never receive the attempts.
     if (request.sequence !== link.sequence) return { session, start: [], stop, lost };
 
-    link.heardMs = this.deps.clock.nowMs();
+    link.onContact(this.deps.clock.nowMs());
     const sleep = link.claims.size === 0 && link.heardMs - link.usedMs > IDLE_MS;
     if (sleep) this.links.forget(link);
     link.polls.onReply(link.heardMs);
@@ -117,11 +118,17 @@ export class WorkerRequests {
    */
   private onSilence(link: WorkerLink, silentMs: number): void {
     const registration = this.links.recordOf(link);
+    // All claims are judged together. Otherwise, the one with the longest lease would seem to have run alone.
+    link.verdicts ??= judgeCrash(
+      [...link.claims.values()].filter(({ isSent }) => isSent),
+      link.heardMs,
+    );
     for (const claim of link.claims.values()) {
       const { leaseMs = LEASE_MS_DEFAULT } = claim.record.policy;
+      const verdict = link.verdicts.get(claim) as Verdict;
       if (!claim.isSent) this.claims.end(claim, { type: 'undelivered' });
       else if (registration === undefined && silentMs > leaseMs + MARGIN_MS) {
-        this.claims.end(claim, { type: 'workerLost', why: `worker ${link.worker} was lost` });
+        this.claims.end(claim, { type: 'workerLost', why: `worker ${link.worker} was lost`, verdict });
       }
     }
     if (link.claims.size === 0) this.links.forget(link);
@@ -166,7 +173,7 @@ export class WorkerRequests {
     link.answer?.();
     link.sequence = request.sequence;
     link.isDraining = request.isDraining;
-    link.heardMs = this.deps.clock.nowMs();
+    link.onContact(this.deps.clock.nowMs());
     link.polls.onPoll(link.heardMs);
     if (request.offers !== undefined) link.offers = new Map(request.offers.map((offer) => [offer.method, offer]));
     if (this.table.journal.outOfSpace === undefined) this.returnUndelivered(link, request);
