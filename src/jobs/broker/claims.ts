@@ -195,8 +195,9 @@ export class Claims {
   }
 
   private add(token: string, link: WorkerLink, entry: JobEntry, record: JobRecord): Claim {
-    // Jobs that each need a whole batch must wait here. On the worker, their time limit would already be running.
-    const slots = record.isUnbatched ? (link.offers.get(entry.method)?.batchSize ?? 1) : 1;
+    // Jobs that need more batches than the worker can run must wait here. There, their time limit would already be running.
+    const sizeMax = record.isUnbatched ? 1 : record.batchSizeMax;
+    const slots = sizeMax === undefined ? 1 : Math.ceil((link.offers.get(entry.method)?.batchSize ?? 1) / sizeMax);
     // An earlier leader may have made the claim.
     const startedMs = this.deps.clock.nowMs() - Math.max(0, this.wallMs() - record.atMs);
     const claim: Claim = {

@@ -1,5 +1,6 @@
 import { REASONS } from '../../base/index.js';
 import { newOutlierRecord, OutlierDetector, type OutlierRecord } from '../../client/index.js';
+import type { FailureReport } from '../protocol/messages.js';
 import type { BrokerDependencies } from './dependencies.js';
 import type { AttemptEnd } from './outcomes.js';
 import type { Claim, WorkerLink } from './worker-link.js';
@@ -24,9 +25,12 @@ export class MethodHealth {
     this.detector = new OutlierDetector(deps.outlier);
   }
 
-  onEnd({ link, entry }: Claim, end: AttemptEnd): void {
+  onEnd({ link, entry, record }: Claim, end: AttemptEnd): void {
     if (end.type === 'succeeded') this.onSuccess(link);
-    else if (mayBeFaultOfWorker(end)) this.onFailure(link, entry.id);
+    if (end.type !== 'failed' || !mayBeFaultOfWorker(end)) return;
+    // One bad input fails its whole batch, so that is one failure. The halves that contain the input are expected to fail.
+    if (end.isShared !== true) this.onFailure(link, entry.id, 1);
+    else if (record.batchSizeMax === undefined) this.onFailure(link, entry.id, 1 / (end.batchSize ?? 1));
   }
 
   /** Whether several different jobs have failed on the worker in a row, for whatever reason. */
@@ -50,7 +54,7 @@ export class MethodHealth {
 
   /** The number of different jobs that have failed on the worker since the last one succeeded there. */
   streakOf(link: WorkerLink): number {
-    return this.workers.get(link)?.streak ?? 0;
+    return Math.round(this.workers.get(link)?.streak ?? 0);
   }
 
   /** Whether an outlier should get one job, to find out if it has recovered. */
@@ -73,7 +77,7 @@ export class MethodHealth {
     health.outlier.failures = 0;
   }
 
-  private onFailure(link: WorkerLink, job: string): void {
+  private onFailure(link: WorkerLink, job: string, weight: number): void {
     const health: WorkerHealth = this.workers.get(link) ?? {
       outlier: newOutlierRecord(),
       failureRate: 0,
@@ -87,7 +91,9 @@ export class MethodHealth {
     // A job that fails again and again says nothing new about the worker.
     if (health.failedJobs.includes(job)) return;
     if (health.failedJobs.length < STREAK_MIN) health.failedJobs.push(job);
-    health.streak += 1;
+    const before = this.streakOf(link);
+    health.streak += weight;
+    if (this.streakOf(link) === before) return;
     if (this.isOutlier(link)) this.ejectWhenDue(link, health.outlier);
     else health.outlier.failures += 1;
   }
@@ -155,8 +161,8 @@ const CONFIRMATION_MS = 2_000;
 const PROBE_INTERVAL_MS = 5_000;
 
 /** An error that is final, or that asks for a later retry, is the answer of a handler that works. */
-function mayBeFaultOfWorker(end: AttemptEnd): boolean {
-  if (end.type !== 'failed' || end.retryAfterMs !== undefined) return false;
+function mayBeFaultOfWorker(end: FailureReport): boolean {
+  if (end.retryAfterMs !== undefined) return false;
   const { reason } = end.error;
   return end.retryable || (Object.hasOwn(REASONS, reason) && REASONS[reason].againstPeer);
 }

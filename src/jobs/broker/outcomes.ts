@@ -106,16 +106,24 @@ function afterFailure(record: JobRecord, report: FailureReport, circumstances: C
     return { state: error.reason === 'DEADLINE' ? 'interrupted' : 'failed', atMs: wallMs, failures, error };
   }
 
-  const pauseMs = Math.min(backoffMs * 2 ** record.failures, Math.max(backoffMs, BACKOFF_MS_MAX)) * (1 + random / 4);
-  const retryAtMs = wallMs + Math.ceil(report.retryAfterMs ?? pauseMs);
+  const pauseMs = Math.min(backoffMs * 2 ** record.failures, Math.max(backoffMs, BACKOFF_MS_MAX));
   // Any input of the batch may be the cause, so the failure only counts when the job has had it alone.
   if (report.isShared === true && !record.isUnbatched) {
-    // Single jobs are much slower, so a failure that may be transient gets one more batch.
-    const isUnbatched = !report.retryable || record.attempts.some(({ outcome }) => outcome === 'failed');
-    return { state: 'delayed', atMs: retryAtMs, error, isUnbatched };
+    // With jitter, the jobs would return one by one, and each would get its own batch.
+    const atMs = Math.ceil((wallMs + (report.retryAfterMs ?? pauseMs)) / BATCH_RETRY_STEP_MS) * BATCH_RETRY_STEP_MS;
+    return { state: 'delayed', atMs, error, ...nextBatch(record, report) };
   }
+  const retryAtMs = wallMs + Math.ceil(report.retryAfterMs ?? pauseMs * (1 + random / 4));
   if (!report.retryable || failures >= attempts) return { state: 'failed', atMs: wallMs, failures, error };
   return { state: 'delayed', atMs: retryAtMs, failures, error };
+}
+
+/** Halves a batch that has failed as a whole, until the bad input is alone. */
+function nextBatch(record: JobRecord, { retryable, batchSize = 1 }: FailureReport): Partial<JobRecord> {
+  // Small batches are slower, so a failure that may be transient gets one more whole batch.
+  if (retryable && !record.attempts.some(({ outcome }) => outcome === 'failed')) return {};
+  const half = Math.ceil(Math.min(batchSize, record.batchSizeMax ?? batchSize) / 2);
+  return half === 1 ? { isUnbatched: true, batchSizeMax: undefined } : { batchSizeMax: half };
 }
 
 /** The history of a running job, including the attempt that now ends. */
@@ -147,6 +155,7 @@ function attemptError(error: JobError, stack?: string): JobAttemptError {
   };
 }
 
+const BATCH_RETRY_STEP_MS = 250;
 const DECLINED_MS = 50;
 const DECLINED_MS_MAX = 5_000;
 const BACKOFF_MS_DEFAULT = 1_000;

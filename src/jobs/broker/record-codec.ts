@@ -36,9 +36,9 @@ export function encodeRecord(record: JobRecord): Uint8Array {
     record.isOverQuota || null,
     record.workerLosses === record.losses ? null : record.workerLosses,
   ];
-  const { inputDigest, formerParent, trial } = record;
-  if ((inputDigest ?? formerParent ?? trial) !== undefined) {
-    fields.push(RECORD_FORMAT, inputDigest ?? null, formerParent ?? null, trial ?? null);
+  const { inputDigest, formerParent, trial, batchSizeMax } = record;
+  if ((inputDigest ?? formerParent ?? trial ?? batchSizeMax) !== undefined) {
+    fields.push(RECORD_FORMAT, inputDigest ?? null, formerParent ?? null, trial ?? null, batchSizeMax ?? null);
   }
   // Most jobs have the defaults in the last fields.
   while (fields.at(-1) === null) fields.pop();
@@ -74,6 +74,7 @@ export function decodeRecord(bytes: Uint8Array): JobRecord {
     inputDigest,
     formerParent,
     trial,
+    batchSizeMax,
   ] = fromBytes(bytes) as RecordFields;
   if (format > RECORD_FORMAT) throw unsupportedFormat('a job record', format, RECORD_FORMAT);
   return {
@@ -100,6 +101,7 @@ export function decodeRecord(bytes: Uint8Array): JobRecord {
     inputDigest: inputDigest ?? undefined,
     restart: restart ?? undefined,
     isUnbatched: isUnbatched ?? false,
+    batchSizeMax: batchSizeMax ?? undefined,
     isOverQuota: isOverQuota ?? false,
   };
 }
@@ -156,6 +158,7 @@ type RecordFields = [
   inputDigest?: string | null,
   formerParent?: StoredParent | null,
   trial?: JobRecord['trial'] | null,
+  batchSizeMax?: number | null,
 ];
 
 type ClaimFields = readonly [token: string, link: string, worker: string, isIdempotent: boolean];

@@ -56,6 +56,8 @@ export interface JobRecord {
   restart: StoredRestart | undefined;
   /** Whether it has failed together with a batch, and is no longer batched. */
   isUnbatched: boolean;
+  /** Until then, half the size of the last batch that has failed with it. */
+  batchSizeMax?: number | undefined;
   /** Whether its result was stored although its submitter had no space left. */
   isOverQuota: boolean;
 }

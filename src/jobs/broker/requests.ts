@@ -97,6 +97,7 @@ const report = v.variant('type', [
     stack: v.optional(text(LIMITS.jobStackCharsMax)),
     isRejected: v.optional(v.boolean()),
     isShared: v.optional(v.boolean()),
+    batchSize: v.optional(number(1, Number.MAX_SAFE_INTEGER, true)),
   }),
   v.object({ token, permissions, type: v.picklist(['aborted', 'lost']), why: text(LIMITS.jobErrorCharsMax) }),
   v.object({ token, type: v.picklist(['busy', 'declined']), owner: v.optional(token) }),

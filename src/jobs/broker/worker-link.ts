@@ -153,11 +153,12 @@ export class WorkerLink {
 
 function orderOf({ token, entry, record }: Claim, input: Uint8Array): AttemptOrder {
   const { method, id } = entry;
-  const { submitter, headers, policy, failures, restart, parent, isUnbatched } = record;
+  const { submitter, headers, policy, failures, restart, parent, isUnbatched, batchSizeMax } = record;
   let order: AttemptOrder = { token, method, id, attempt: failures + 1, input, submitter, headers, policy };
   if (restart?.by !== undefined) order = { ...order, restartedBy: restart.by };
   if (parent !== undefined) order = { ...order, isChild: true };
   if (isUnbatched) order = { ...order, isUnbatched };
+  else if (batchSizeMax !== undefined) order = { ...order, batchSizeMax };
   return order;
 }
 

@@ -221,6 +221,8 @@ export interface AttemptOrder extends JobRef {
   readonly isChild?: true;
   /** Whether it must not share a batch. */
   readonly isUnbatched?: true;
+  /** Otherwise, the largest batch that it may share. A 0.5.0 worker ignores it. */
+  readonly batchSizeMax?: number;
 }
 
 /** The certificate that submitted a job, in its stored form. */
@@ -272,6 +274,8 @@ export interface FailureReport extends ReportBase {
   readonly isRejected?: boolean | undefined;
   /** Whether it is the failure of a whole batch. */
   readonly isShared?: boolean | undefined;
+  /** The size of its batch. A 0.5.0 worker omits it. */
+  readonly batchSize?: number | undefined;
 }
 
 export type FinalReport = ReportBase &

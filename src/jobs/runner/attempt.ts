@@ -183,7 +183,7 @@ export class Attempt {
       fairnessKey,
       timeoutMs,
       isChild: this.order.isChild === true,
-      isUnbatched: this.order.isUnbatched === true,
+      batchSizeMax: this.order.isUnbatched === true ? 1 : this.order.batchSizeMax,
     };
   }
 

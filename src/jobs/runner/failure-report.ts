@@ -37,6 +37,7 @@ export function failureReport(token: string, error: RpcError, call: LocalCall | 
     stack: hasBegun && reason !== 'INPUT_INVALID' ? stackOf(thrown) : undefined,
     isRejected: !hasBegun && reason === 'INPUT_INVALID',
     isShared: call?.job.sharesOutcome,
+    batchSize: call?.job.batchSize,
   };
 }
 

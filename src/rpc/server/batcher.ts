@@ -139,7 +139,7 @@ export class Batcher extends MethodCapacity {
     // Calls that have missed their batch cannot move to another worker, so they take a slot even if other methods hold all.
     if (this.forming === 0) this.addForming(1);
     const members = this.nextMembers();
-    const isComplete = members.length === this.settings.sizeMax || members.some(isUnbatched);
+    const isComplete = members.length === this.settings.sizeMax || members[0]?.job?.batchSizeMax !== undefined;
     const leftMs = isComplete ? 0 : this.dueMs(members) - clock.nowMs();
     if (leftMs > 0) this.timer = clock.setTimer(leftMs, () => this.schedule());
     else void this.rootContext.run(() => this.run(members));
@@ -147,8 +147,9 @@ export class Batcher extends MethodCapacity {
 
   private nextMembers(): Member[] {
     const ready = [...this.ready];
-    if (isUnbatched(ready[0] as Member)) return ready.slice(0, 1);
-    return ready.filter((member) => !isUnbatched(member)).slice(0, this.settings.sizeMax);
+    const { sizeMax } = this.settings;
+    const limit = ready[0]?.job?.batchSizeMax;
+    return ready.filter(({ job }) => job?.batchSizeMax === limit).slice(0, Math.min(sizeMax, limit ?? sizeMax));
   }
 
   /** A handler that computes delays the timers of deadlines. */
@@ -240,10 +241,6 @@ interface Member {
   onAbort: (() => void) | undefined;
 }
 
-function isUnbatched({ job }: Member): boolean {
-  return job?.isUnbatched === true;
-}
-
 /**
  * Tells the jobs of a batch that it starts. If there are any, returns a promise that rejects when one of them is abandoned
  * and no other call waits for the batch, so that a hung handler does not keep its slot.
@@ -255,6 +252,7 @@ function watchJobs(members: readonly Member[], signal: AbortSignal): Promise<nev
     const giveUp = (): void => reject(signal.reason);
     for (const job of jobs) {
       job.sharesOutcome = members.length > 1;
+      job.batchSize = members.length;
       job.onAbandon = () => (signal.aborted ? giveUp() : signal.addEventListener('abort', giveUp));
     }
   });

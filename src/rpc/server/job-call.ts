@@ -5,25 +5,27 @@ import type { CallContext } from '../service.js';
 export class JobCall {
   /** Whether it may use the slot of a parent. */
   readonly isChild: boolean;
-  /** Whether it needs a batch to itself. */
-  readonly isUnbatched: boolean;
+  /** Set after a failed batch. It then shares one of at most this size, and only with jobs that have the same limit. */
+  readonly batchSizeMax: number | undefined;
   /** Returns why its submitter may not make the call now, if so. @internal */
   readonly accessError: (() => RpcError | undefined) | undefined;
   /** Whether it waits for children. */
   isParent = false;
   /** Set while it waits for a batch or shares one, and stays set if that batch fails as a whole. */
   sharesOutcome = false;
+  /** The size of its batch, once that has started. */
+  batchSize: number | undefined;
   onParentChange: (() => void) | undefined;
   /** Called when nobody waits any longer for a handler that has ignored its signal. */
   onAbandon: (() => void) | undefined;
 
   constructor(
-    { isChild, isUnbatched }: Pick<JobCall, 'isChild' | 'isUnbatched'>,
+    { isChild, batchSizeMax }: Pick<JobCall, 'isChild' | 'batchSizeMax'>,
     accessError?: () => RpcError | undefined,
   ) {
     this.accessError = accessError;
     this.isChild = isChild;
-    this.isUnbatched = isUnbatched;
+    this.batchSizeMax = batchSizeMax;
   }
 }
 

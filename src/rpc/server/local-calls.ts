@@ -123,7 +123,7 @@ export class LocalCalls {
   }
 }
 
-export interface LocalRequest extends Pick<JobCall, 'isChild' | 'isUnbatched'> {
+export interface LocalRequest extends Pick<JobCall, 'isChild' | 'batchSizeMax'> {
   readonly method: string;
   readonly input: unknown;
   readonly peer: CallPeer;

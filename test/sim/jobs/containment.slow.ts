@@ -258,6 +258,33 @@ describe('a bad job', () => {
     });
   }
 
+  for (const [sizeMax, concurrency, workerCount, error] of [
+    [64, 1, 1, new RpcError('INVALID_ARGUMENT', 'bad text')],
+    [100, 4, 1, new Error('bad text')],
+    [64, 1, 2, new Error('bad text')],
+  ] as const) {
+    it(`in a batch of ${sizeMax} is found by halving, with ${workerCount} workers of concurrency ${concurrency}`, async () => {
+      const { cluster, client, run, warnings } = await jobCluster();
+      const Texts = defineService('texts', {
+        embed: batched<number, number>({ sizeMax, concurrency, idempotent: true }),
+      });
+      const items = Array.from({ length: sizeMax }, (_, input) => ({ input }));
+      const all = await run(jobs(client).service(Texts).embed.all(items, { attempts: 1 }));
+      const sizes: number[] = [];
+      async function embed(texts: readonly number[]) {
+        sizes.push(texts.length);
+        await new Promise<void>((resolve) => cluster.clock.setTimer(100, resolve));
+        if (texts.includes(21)) throw error;
+        return [...texts];
+      }
+      for (let at = 0; at < workerCount; at += 1) cluster.worker(`w${at}`, [implement(Texts, { embed })]);
+      const outcomes = await run(outcomesOf(all));
+      expect(outcomes.flatMap((outcome, at) => (outcome === 'succeeded' ? [] : at))).to.deep.equal([21]);
+      expect(sizes.length, sizes.join()).to.be.at.most(3 * Math.log2(sizeMax));
+      expect(warnings.filter((line) => line.includes('ejected'))).to.deep.equal([]);
+    });
+  }
+
   for (const method of ['single', 'ordered'] as const) {
     it(`that hangs in ${method} is abandoned with a warning, and frees its slot and its key`, async () => {
       const { work, run, start, warnings } = await jobCluster();
