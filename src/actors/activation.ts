@@ -1,6 +1,6 @@
 import { adoptError, clusterError, deferred, FlotillaError, isPermanentRejection, RpcError } from '../base/index.js';
 import type { ChainedContext } from '../client/index.js';
-import { asRejection, type CallContext, isThenable } from '../rpc/index.js';
+import { asRejection, type CallContext, isThenable, jobCallOf } from '../rpc/index.js';
 import type { WorkerHost } from '../worker/index.js';
 import { ActorHandle } from './actor-handle.js';
 import type { ActorMethod, ActorSettings } from './api.js';
@@ -204,6 +204,7 @@ export class Activation {
     this.revokesOnFailure = this.memory.isIsolated && method.changes !== 'kept';
     this.memory.begin(method);
     context.holder = this;
+    jobCallOf(context)?.onStart();
     try {
       const { handler, changes } = method;
       const output = handler(this.handle, input, context);

@@ -4,6 +4,7 @@ import { CHAIN_HEADER, type ChainedContext } from '../client/index.js';
 import {
   asRejection,
   expiredError,
+  jobCallOf,
   LoadShedder,
   QueueDiscipline,
   revocationOf,
@@ -87,6 +88,7 @@ export class Mailboxes {
     const call = { method, input, context, answer, scope, weightBytes, startedAtMs, deadlineMs, isExempt };
     this.byActor.set(actor, mailbox);
     mailbox.calls.push(call);
+    if (!method.isOfStream) jobCallOf(context)?.onQueued();
     this.count(1, mailbox, call);
     if (keepsSlot) return;
     if (mailbox.calls.length > this.mailboxMax) {

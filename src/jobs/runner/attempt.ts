@@ -64,6 +64,8 @@ export class Attempt {
   private call: LocalCall | undefined;
   private timer: Timer | undefined;
   private stopReason: RpcError | undefined;
+  /** Keeps queues from starting a returned job. Its signal is not enough, because an interceptor may have replaced that. */
+  private withdrawal: RpcError | undefined;
   private endWait: (() => void) | undefined;
   private hasEnded = false;
 
@@ -178,7 +180,8 @@ export class Attempt {
       method,
       input: fromBytes(input),
       peer: this.peer,
-      certificateError: () => this.denialOf(restartedBy, 'retried') ?? this.denialOf(submitter, 'submitted'),
+      certificateError: () =>
+        this.withdrawal ?? this.denialOf(restartedBy, 'retried') ?? this.denialOf(submitter, 'submitted'),
       headers: Object.assign({ [JOB_HEADER]: header }, this.order.headers),
       fairnessKey,
       timeoutMs,
@@ -200,10 +203,20 @@ export class Attempt {
     );
   }
 
+  private isStoppedBeforeStart({ reason }: RpcError): boolean {
+    const { call } = this;
+    // The time limit still applies to a schema, which could otherwise hang in one attempt after another.
+    if (reason === 'DEADLINE') return call?.job.isQueued === true;
+    return this.stopReason !== undefined && (call === undefined || !call.hasBegun || call.job.isQueued);
+  }
+
   private reportOf(thrown: RpcError): FinalReport {
     const { token } = this.order;
-    if (this.stopReason !== undefined && this.call === undefined) return { token, type: 'declined' };
     const error = this.stopReason ?? thrown;
+    if (this.isStoppedBeforeStart(error)) {
+      this.withdrawal = RpcError.of('JOB_CLAIM_LOST', 'the job has been returned to the leader');
+      return { token, type: 'declined' };
+    }
     const { reason, retryable, maybeExecuted } = error;
     const why = clip(error.message, LIMITS.jobErrorCharsMax);
     if (error === this.stopReason && reason !== 'DEADLINE') return { token, type: 'aborted', why };

@@ -78,6 +78,7 @@ export class Batcher extends MethodCapacity {
     const latestMs = arrivedMs + (context.remainingMs() ?? Number.POSITIVE_INFINITY) / 2;
     const job = jobCallOf(context);
     if (job !== undefined) job.sharesOutcome = true;
+    job?.onQueued();
     const member: Member = { input, context, job, arrivedMs, latestMs, result: deferred(), onAbort: undefined };
     signal.addEventListener('abort', () => {
       if (this.ready.delete(member)) member.result.reject(signal.reason);
@@ -252,6 +253,7 @@ function watchJobs(members: readonly Member[], signal: AbortSignal): Promise<nev
     const giveUp = (): void => reject(signal.reason);
     for (const job of jobs) {
       job.sharesOutcome = members.length > 1;
+      job.onStart();
       job.batchSize = members.length;
       job.onAbandon = () => (signal.aborted ? giveUp() : signal.addEventListener('abort', giveUp));
     }

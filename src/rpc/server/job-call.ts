@@ -15,9 +15,12 @@ export class JobCall {
   sharesOutcome = false;
   /** The size of its batch, once that has started. */
   batchSize: number | undefined;
+  /** Whether it waits for a batch, a pool's runner or an actor, and no handler has had it. */
+  isQueued = false;
   onParentChange: (() => void) | undefined;
   /** Called when nobody waits any longer for a handler that has ignored its signal. */
   onAbandon: (() => void) | undefined;
+  private hasStarted = false;
 
   constructor(
     { isChild, batchSizeMax }: Pick<JobCall, 'isChild' | 'batchSizeMax'>,
@@ -26,6 +29,17 @@ export class JobCall {
     this.accessError = accessError;
     this.isChild = isChild;
     this.batchSizeMax = batchSizeMax;
+  }
+
+  /** It enters a queue. An interceptor may call the handler twice, so only the first time counts. */
+  onQueued(): void {
+    this.isQueued = !this.hasStarted;
+  }
+
+  /** It is passed to a handler. */
+  onStart(): void {
+    this.isQueued = false;
+    this.hasStarted = true;
   }
 }
 

@@ -127,7 +127,7 @@ export interface LocalRequest extends Pick<JobCall, 'isChild' | 'batchSizeMax'> 
   readonly method: string;
   readonly input: unknown;
   readonly peer: CallPeer;
-  /** Returns an error while a certificate in whose name the call is made is on the deny list. */
+  /** Returns an error while a certificate in whose name the call is made is on the deny list, or once the call is withdrawn. */
   readonly certificateError?: () => RpcError | undefined;
   readonly headers: Headers;
   readonly fairnessKey: string | undefined;

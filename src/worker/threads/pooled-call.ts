@@ -95,7 +95,10 @@ export class PooledCall implements RunningCall, TimedCall {
     this.deadlineMs = context.deadline ?? Number.POSITIVE_INFINITY;
     this.ignoreCancel = ServerCall.onAbort(context, this.onCancel);
     this.jobs = this.calls().flatMap((call) => jobCallOf(call) ?? []);
-    for (const job of this.jobs) job.onParentChange = () => pool.dispatch();
+    for (const job of this.jobs) {
+      job.onParentChange = () => pool.dispatch();
+      job.onQueued();
+    }
     this.streamEnded = definition.kind !== 'unary' && this.jobs.length === 0 ? deferred() : undefined;
     pool.submit(this);
   }
@@ -116,6 +119,7 @@ export class PooledCall implements RunningCall, TimedCall {
   begin(runner: Runner): void {
     const { context, method, trace } = this;
     const id = runner.add(this);
+    for (const job of this.jobs) job.onStart();
     const access = () => contextAccess(context, (target, isStream) => this.lend(target, isStream));
     const channel = new CallChannel(runner.runtime, id, { output: this.output, access });
     this.running = { runner, id, channel };
