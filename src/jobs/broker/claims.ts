@@ -164,6 +164,7 @@ export class Claims {
       wallMs,
       random: this.deps.random.float(),
       declines: entry.declines,
+      isParent: this.table.children.has(entry),
       isOfferedElsewhere: end.type === 'failed' && isRejection(record, end) && this.placement.offerElsewhere(claim),
     });
   }

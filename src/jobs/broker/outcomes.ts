@@ -3,7 +3,7 @@ import { LIMITS, REASONS, type RpcReason } from '../../base/index.js';
 import { ATTEMPTS_DEFAULT, clip, type FailureReport, type FinalReport } from '../protocol/messages.js';
 import { type JobAttempt, type JobAttemptError, type JobError, withoutInput } from '../protocol/status.js';
 import type { JobRecord, StoredAttempt, StoredClaim } from './record.js';
-import { LOSSES_MAX, type Verdict } from './suspects.js';
+import { LOSSES_MAX, UNEXPLAINED_LOSSES_MAX, type Verdict } from './suspects.js';
 
 /** Besides what workers report: the worker has never received the attempt, or has disappeared. */
 export type AttemptEnd =
@@ -19,6 +19,8 @@ export interface Circumstances {
   readonly declines: number;
   /** Whether its input was rejected, and another worker may accept it. */
   readonly isOfferedElsewhere: boolean;
+  /** Whether it has children that have not ended. */
+  readonly isParent: boolean;
 }
 
 /** @param record of a running job */
@@ -39,7 +41,7 @@ export function changesAfter(record: JobRecord, end: AttemptEnd, circumstances: 
     case 'workerLost': {
       const outcome = end.type === 'aborted' ? 'aborted' : 'lost';
       const attempts = attemptsWith(record, outcome, wallMs, attemptError(errorOf('JOB_INTERRUPTED', end.why)));
-      return { ...afterInterruption(record, end, wallMs), attempts };
+      return { ...afterInterruption(record, end, circumstances), attempts };
     }
     case 'declined':
       return { state: 'delayed', atMs: wallMs + Math.min(DECLINED_MS * 2 ** declines, DECLINED_MS_MAX) };
@@ -82,14 +84,14 @@ function interrupted(why: string, wallMs: number): Partial<JobRecord> {
 function afterInterruption(
   record: JobRecord,
   end: Extract<AttemptEnd, { why: string }>,
-  wallMs: number,
+  { wallMs, isParent }: Circumstances,
 ): Partial<JobRecord> {
   if (!isIdempotent(record)) return interrupted(`${end.why}, and the method is not idempotent`, wallMs);
   if (end.type === 'aborted') return { state: 'waiting' };
-  const actorLosses = record.losses - record.workerLosses + (end.type === 'lost' ? 1 : 0);
+  const otherLosses = record.losses - record.workerLosses + (end.type === 'lost' ? 1 : 0);
   const { workerLosses, trial } = end.type === 'workerLost' ? end.verdict : record;
-  const losses = actorLosses + workerLosses;
-  const isExcused = end.type === 'workerLost' && !end.verdict.isCulprit;
+  const losses = otherLosses + workerLosses;
+  const isExcused = end.type === 'workerLost' ? !end.verdict.isCulprit : isParent && losses < UNEXPLAINED_LOSSES_MAX;
   if (losses < LOSSES_MAX || isExcused) return { state: 'waiting', losses, workerLosses, trial };
   return interrupted(`${losses} attempts were lost, the last because ${end.why}`, wallMs);
 }

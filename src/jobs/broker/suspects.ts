@@ -83,7 +83,7 @@ function nextTrial({ record, startedMs }: RunningJob, suspectCount: number, cras
 /** A job that crashes its worker must not take down one worker after another forever. */
 export const LOSSES_MAX = 5;
 /** Ends a job that the search can neither clear nor single out. */
-const UNEXPLAINED_LOSSES_MAX = 20;
+export const UNEXPLAINED_LOSSES_MAX = 20;
 const SUSPECT_LOSSES = 2;
 /** More than two, because a crash costs much more than a trial. One of 125 jobs is found within {@link LOSSES_MAX} crashes. */
 const GROUPS = 5;

@@ -284,7 +284,7 @@ export type FinalReport = ReportBase &
     | FailureReport
     /** Ended early by a drain, a stop order or the loss of the directors. */
     | { readonly type: 'aborted'; readonly why: string }
-    /** Its actor was deactivated. */
+    /** Its actor was deactivated, or a child has crashed the pool's runner in which it waited. */
     | { readonly type: 'lost'; readonly why: string }
     /** Not started: other calls hold the method's slots. */
     | { readonly type: 'busy' }

@@ -221,6 +221,9 @@ export class Attempt {
     const why = clip(error.message, LIMITS.jobErrorCharsMax);
     if (error === this.stopReason && reason !== 'DEADLINE') return { token, type: 'aborted', why };
     if (reason === 'ACTOR_LOST') return { token, type: this.deps.calls.isDraining ? 'aborted' : 'lost', why };
+    if (this.call?.job.isBystander === true && this.deps.calls.isIdempotent(this.order.method)) {
+      return { token, type: 'lost', why };
+    }
     if (unreadyReasonOf(error) !== undefined) return { token, type: 'declined' };
     const canStartLater = isRedirect(error) || reason === 'OVERLOADED' || (this.call === undefined && retryable);
     if (maybeExecuted || !canStartLater) return failureReport(token, error, this.call);

@@ -17,6 +17,8 @@ export class JobCall {
   batchSize: number | undefined;
   /** Whether it waits for a batch, a pool's runner or an actor, and no handler has had it. */
   isQueued = false;
+  /** Set for a parent whose runner in a pool was lost while another call was using it. */
+  isBystander = false;
   onParentChange: (() => void) | undefined;
   /** Called when nobody waits any longer for a handler that has ignored its signal. */
   onAbandon: (() => void) | undefined;

@@ -200,6 +200,8 @@ export class PooledCall implements RunningCall, TimedCall {
     const { kind } = this.pool.settings;
     if (signal.aborted) this.fail(signal.reason);
     else if (mayHaveBegun) {
+      const hasWorkingCall = [...(this.runner?.calls.values() ?? [])].some(({ isParent }) => !isParent);
+      for (const job of this.jobs) job.isBystander = job.isParent && hasWorkingCall;
       const error = new Error(`the ${kind} that ran ${this.method} has crashed: ${messageOf(cause)}`, { cause });
       // A job stores the frames of this error, and only those of the cause show the application's code.
       if (isError(cause)) error.stack = [String(error), ...(String(cause.stack).match(STACK_FRAMES) ?? [])].join('\n');
