@@ -37,6 +37,8 @@ export interface ServedMethod {
   readonly name: string;
   /** The name that the caller has used: `name`, or an earlier one. @internal */
   readonly calledName: string;
+  /** As `service.method`. @internal */
+  readonly earlierNames: readonly string[];
   readonly definition: AnyMethod;
   /**
    * Whether its calls count against the application limits: true for application services and the metadata, false for
@@ -101,6 +103,7 @@ export class MethodTable {
         byName.set(fullName, {
           name: fullName,
           calledName: fullName,
+          earlierNames: earlierNamesOf({ name: fullName, definition }),
           definition,
           slots: capacity?.pool,
           capacity,
@@ -155,7 +158,7 @@ export class MethodTable {
   /** An earlier name shares the method's handler, slots and statistics. It has no number, so callers send it as text. */
   private addEarlierNames(): void {
     for (const served of this.byNumber) {
-      const earlierNames = earlierNamesOf(served);
+      const { earlierNames } = served;
       if (earlierNames.length === 0) continue;
       for (const calledName of earlierNames) {
         const other = this.byName.get(calledName);

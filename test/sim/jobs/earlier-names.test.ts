@@ -110,6 +110,19 @@ describe('a method with earlier names', () => {
     expect(thumbnails).to.include({ started: 21, runningMax: 1 });
   });
 
+  it('does not wait for its own limit per key when it calls itself by an earlier name', async () => {
+    const { client, start, run, grant } = await renamed();
+    await grant('worker:*', 'call:*');
+    const Tree = defineService('tree', {
+      walk: unary<number, unknown>({ concurrencyPerKey: 1, earlierNames: ['visit'] }),
+    });
+    const tree = implement(Tree, {
+      walk: (depth, context) => (depth === 0 ? 'leaf' : context.client.callWorker('tree.visit', depth - 1)),
+    });
+    start(1, [tree]);
+    expect(await run(client.service(Tree).walk(2, { fairnessKey: 'acme' }))).to.equal('leaf');
+  });
+
   for (const [permission, outcome] of [
     ['call:images.thumb', 'succeeded'],
     ['call:media.thumbnail', 'succeeded'],
