@@ -1,6 +1,12 @@
 import { clusterError, isTransient, type PeerIdentity, RpcError } from '../../base/index.js';
 import type { JobAction } from '../../dashboard/index.js';
-import { isUnsuccessful, type JobOperation, type JobStatus, type JobUpdate } from '../../jobs/protocol/index.js';
+import {
+  hasEnded,
+  isUnsuccessful,
+  type JobOperation,
+  type JobStatus,
+  type JobUpdate,
+} from '../../jobs/protocol/index.js';
 import type { DirectorJobs } from '../jobs.js';
 
 /**
@@ -33,7 +39,10 @@ export class LeaderJobActions {
   private async cancel({ method, id, submittedAtMs }: Extract<JobAction, { action: 'cancel' }>): Promise<void> {
     const current = statusIn(await this.request('get', { method, id }));
     if (current.submittedAtMs !== submittedAtMs) throw conflict('this id now belongs to a newer job; check that job');
-    const { state } = statusIn(await this.write('change', { method, id, action: 'cancel' }));
+    // For a job that has ended since it was shown, the leader would still cancel the children.
+    const { state } = hasEnded(current.state)
+      ? current
+      : statusIn(await this.write('change', { method, id, action: 'cancel' }));
     if (state !== 'cancelled') throw conflict(`cannot cancel a job whose state is ${state}`);
   }
 

@@ -10,6 +10,7 @@ export {
 export type { FullShare, JobObstacles, UnservedJobs } from './obstacles.js';
 export { childrenNeedUpgrade, explainOldDirector, upgradeNeeded } from './old-directors.js';
 export {
+  hasEnded,
   isUnsuccessful,
   JOB_STATES,
   type JobAttempt,

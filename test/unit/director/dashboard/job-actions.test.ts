@@ -20,4 +20,16 @@ describe("the dashboard's job actions", () => {
     expect(await retryFailingAt('change', false)).to.equal('no leader');
     expect(await retryFailingAt('get', true)).to.equal('no leader');
   });
+
+  it('sends no cancellation for a job that has ended, because that would cancel its children', async () => {
+    const operations: string[] = [];
+    const request = async ({ operation }: JobRequest): Promise<unknown> => {
+      operations.push(operation);
+      return { status: { state: 'succeeded', submittedAtMs: 1 } };
+    };
+    const actions = new LeaderJobActions({ request }, VIEWER);
+    const outcome = actions.apply({ action: 'cancel', method: 'mail.campaign', id: 'a', submittedAtMs: 1 });
+    expect(await outcome.catch(messageOf)).to.equal('cannot cancel a job whose state is succeeded');
+    expect(operations).to.deep.equal(['get']);
+  });
 });
