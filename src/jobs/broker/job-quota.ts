@@ -103,8 +103,10 @@ export class JobQuota {
   fullShares(): FullShare[] {
     const { rejected } = this;
     const isRecent = rejected !== undefined && this.deps.clock.nowMs() - rejected.atMs < WARNING_INTERVAL_MS;
+    const usage = new Map(this.table.bytesBySubmitter.entries());
+    if (isRecent && !usage.has(rejected.submitter)) usage.set(rejected.submitter, 0);
     const full: FullShare[] = [];
-    for (const [submitter, bytes] of this.table.bytesBySubmitter.entries()) {
+    for (const [submitter, bytes] of usage) {
       const shareBytes = Math.floor(this.shareOf(submitter, SUBMITS_SHARE));
       const wantedBytes = isRecent && rejected.submitter === submitter ? rejected.bytes : 0;
       if (bytes + wantedBytes > NEARLY_FULL * shareBytes) full.push({ submitter, bytes, shareBytes });

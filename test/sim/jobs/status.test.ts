@@ -47,6 +47,15 @@ describe('the status of a cluster with jobs', () => {
     expect(await problemsAfter(20_000)).to.equal('');
   });
 
+  it('names a submitter whose first job has no space', async () => {
+    const { operator, work, run, problemsAfter } = await observed(1, { metadata: { jobBytesMax: 2 ** 20 } });
+    const task = { data: new Uint8Array(500_000) };
+    await run(jobs(operator).method('work.once')(task));
+    expect(await run(work.once(task).catch(({ reason }) => reason))).to.equal('JOBS_FULL');
+    expect(await problemsAfter(0)).to.match(/^degraded: the job quota .* client:c1.*$/);
+    expect(await problemsAfter(70_000)).to.equal('');
+  });
+
   for (const [bytes, waitMs] of [
     [20_000, 70_000],
     [300_000, 0],
