@@ -157,6 +157,8 @@ export class JobHandle<Out> implements Job<Out> {
   }
 
   async cancel(): Promise<boolean> {
+    // A parent that cleans up after a conflict must not end the job of another family.
+    if (this.#stamp === null) return false;
     return this.statusOf(await this.change('cancel')).state === 'cancelled';
   }
 

@@ -61,7 +61,7 @@ export class JobBroker {
     const { table, quota, claims } = this;
     const unsent = new UnsentClaims(clock, table.journal, claims, this.ended, () => this.dispatch());
     claims.onSendable = (link) => unsent.watch(link);
-    this.families = new Families(clock, table, claims);
+    this.families = new Families(clock, table, claims, this.links);
     this.dispatcher = new Dispatcher(clock, table, quota, this.placement, claims);
     this.workers = new WorkerRequests(deps, table, quota, this.links, claims);
     const guard = new JobGuard(table);

@@ -28,8 +28,8 @@ export class Duplicates {
   private readonly table: JobTable;
   private readonly claims: Claims;
   private readonly guard: JobGuard;
-  /** The parents for which a changed input has been logged, and the methods for which an unknown one has. */
-  private readonly warned = new WeakSet<object>();
+  /** The warnings that have been logged, by parent or by queue. */
+  private readonly warned = new WeakMap<object, readonly string[]>();
 
   constructor(deps: BrokerDependencies, table: JobTable, claims: Claims, guard: JobGuard) {
     this.deps = deps;
@@ -42,10 +42,10 @@ export class Duplicates {
   decide({ job, input }: Duplicate, attempt: ParentAttempt, peer: CallPeer, headers: Headers | undefined): Decision {
     const record = this.claims.recordOf(job);
     const match = this.matchInput(job, record, input);
-    if (!hasSameId(linkOf(record), attempt.link)) {
+    if (!hasParentWithId(job, record, attempt)) {
       // Parents that share a child on purpose must finish across an upgrade.
       if (match === 'unknown') this.warnOnce(job.queue, job.id, attempt, UNKNOWN_INPUT_WARNING);
-      return match === 'different' ? 'conflict' : 'use';
+      return match === 'different' ? this.conflict(job, attempt) : 'use';
     }
     if (attempt.parent.children.has(job)) {
       if (match === 'different') this.warnOfChangedInput(job.id, attempt);
@@ -54,7 +54,7 @@ export class Duplicates {
     // An earlier submission with the parent's id has left the job.
     if (match === 'identical' && haveSameHeaders(record.headers, headers)) return 'use';
     if (this.isReplaceable(job, record, match) && mayChange(job, record, peer)) return 'replace';
-    return isSameInput(match) ? 'use' : 'conflict';
+    return isSameInput(match) ? 'use' : this.conflict(job, attempt);
   }
 
   warnOfChangedInput(id: string, attempt: ParentAttempt): void {
@@ -68,6 +68,10 @@ export class Duplicates {
     // Jobs in a cycle would keep each other forever.
     if (attempt.descendsFrom(job)) return;
     const record = this.claims.recordOf(job);
+    if (job.state === 'succeeded' && isLeftover(job, record, attempt) && mayChange(job, record, peer)) {
+      table.transfer(job, record, link);
+      table.families.setParent(job, parent, link);
+    }
     if (!parent.children.has(job) && mayChange(job, record, peer)) this.refreshIfStale({ job, input }, record, peer);
     if (this.needsDepth(job, record, link) && mayChange(job, record, peer)) this.deepen(job, record, attempt);
     table.families.share(job, parent, account);
@@ -78,13 +82,14 @@ export class Duplicates {
   }
 
   /** A retried parent must not just meet its child's old failure. */
-  restart(job: JobEntry, { parent, link }: ParentAttempt, peer: CallPeer): void {
+  restart(job: JobEntry, attempt: ParentAttempt, peer: CallPeer): void {
+    const { parent, link } = attempt;
     if (!parent.children.has(job) || !hasEnded(job.state) || job.state === 'succeeded') return;
     const record = this.table.read(job);
     // An interrupted job may be half done, or crash workers, so somebody has to check it first.
     if (record.state === 'interrupted' || !mayChange(job, record, peer)) return;
     const changes = restartedBy(peer, record, this.wallMs(), true);
-    if (record.parent !== undefined && hasSameId(record.parent, link)) {
+    if (record.parent !== undefined && hasParentWithId(job, record, attempt)) {
       if (!startsAgain(record, record.parent, link)) return;
       const next = record.parent.isAdopted === true ? adoption(link) : link;
       this.table.update(job, record, { ...changes, parent: next });
@@ -92,7 +97,7 @@ export class Duplicates {
     } else if (isSafeToRepeat(record) && link.requestedAtMs > Math.max(record.atMs, parent.submission.submittedAtMs)) {
       // A client has retried a parent that shares the job.
       this.table.update(job, record, changes);
-      if (this.needsDepth(job, record, link)) this.deepen(job, record, { parent, link });
+      if (this.needsDepth(job, record, link)) this.deepen(job, record, attempt);
     }
   }
 
@@ -137,11 +142,17 @@ export class Duplicates {
   }
 
   /** A job without a family is adopted. Any other stays in its family. */
-  private deepen(job: JobEntry, record: JobRecord, { parent, link }: Pick<ParentAttempt, 'parent' | 'link'>): void {
+  private deepen(job: JobEntry, record: JobRecord, { parent, link }: ParentAttempt): void {
     const before = linkOf(record);
     const next = before === undefined ? adoption(link) : { ...before, depth: link.depth };
     this.table.update(job, record, { parent: next, formerParent: undefined });
     if (before === undefined) this.table.families.setParent(job, parent, next);
+  }
+
+  /** A parent that does not read the result would not notice. */
+  private conflict(job: JobEntry, attempt: ParentAttempt): Decision {
+    this.warnOnce(job.queue, job.id, attempt, CONFLICT_WARNING);
+    return 'conflict';
   }
 
   private matchInput(job: JobEntry, record: JobRecord, input: Uint8Array): InputMatch {
@@ -149,8 +160,9 @@ export class Duplicates {
   }
 
   private warnOnce(subject: object, child: string, { link }: ParentAttempt, message: string): void {
-    if (this.warned.has(subject)) return;
-    this.warned.add(subject);
+    const logged = this.warned.get(subject) ?? [];
+    if (logged.includes(message)) return;
+    this.warned.set(subject, [...logged, message]);
     this.deps.logger.warn({ method: link.method, job: link.id, child }, message);
   }
 
@@ -176,8 +188,19 @@ function startsAgain(child: JobRecord, before: StoredParent, parent: StoredParen
   return isSafeToRepeat(child) && (parent.sinceMs !== before.sinceMs || parent.failures > before.failures);
 }
 
-function hasSameId(before: StoredParent | undefined, parent: StoredParent): boolean {
-  return before?.method === parent.method && before.id === parent.id;
+/** Whether the job's record names this parent, or an earlier submission with its id. */
+function hasParentWithId(job: JobEntry, record: JobRecord, attempt: ParentAttempt): boolean {
+  const before = linkOf(record);
+  if (before?.id !== attempt.link.id) return false;
+  return before.method === attempt.link.method || (isOrphan(job) && attempt.wasNamed(before.method));
+}
+
+function isLeftover(job: JobEntry, record: JobRecord, attempt: ParentAttempt): boolean {
+  return isOrphan(job) && linkOf(record)?.isAdopted !== true && hasParentWithId(job, record, attempt);
+}
+
+function isOrphan({ asChild }: JobEntry): boolean {
+  return asChild?.parent?.job === undefined;
 }
 
 /** Ignores the trace context, which differs for each submit. */
@@ -188,5 +211,7 @@ function haveSameHeaders(a: Headers | undefined, b: Headers | undefined): boolea
 
 const CHANGED_INPUT_WARNING =
   'a parent has submitted its child again with another input, and gets the result of the first input: compute the same input each time, or use another id';
+const CONFLICT_WARNING =
+  'a child was not stored, because its id belongs to a job with another input: use another id, or remove that job';
 const UNKNOWN_INPUT_WARNING =
   'a parent shares a job that has succeeded under Flotilla 0.5.0 or earlier, so their inputs cannot be compared';

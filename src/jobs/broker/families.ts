@@ -7,6 +7,7 @@ import type { Claims } from './claims.js';
 import type { JobEntry } from './job-queue.js';
 import type { JobTable } from './job-table.js';
 import { type Account, accountOf, depthOf, type StoredParent, stampOf } from './record.js';
+import type { WorkerLinks } from './worker-links.js';
 
 /** The attempt of a parent that submits children. */
 export interface ParentAttempt {
@@ -14,6 +15,8 @@ export interface ParentAttempt {
   /** What the records of its children store. */
   readonly link: StoredParent;
   readonly account: Account;
+  /** Whether its worker serves `method` as an earlier name of the parent's method. */
+  wasNamed(method: string): boolean;
   /** Whether a job is the parent or one of its ancestors. */
   descendsFrom(job: JobEntry): boolean;
 }
@@ -23,11 +26,13 @@ export class Families {
   private readonly clock: Clock;
   private readonly table: JobTable;
   private readonly claims: Claims;
+  private readonly links: WorkerLinks;
 
-  constructor(clock: Clock, table: JobTable, claims: Claims) {
+  constructor(clock: Clock, table: JobTable, claims: Claims, links: WorkerLinks) {
     this.clock = clock;
     this.table = table;
     this.claims = claims;
+    this.links = links;
   }
 
   /**
@@ -62,6 +67,8 @@ export class Families {
       parent: this.table.families.parentFor(claim.entry),
       link: { method, id, depth, requestedAtMs, sinceMs, failures, stamp: stampOf(claim.entry), account },
       account,
+      wasNamed: (earlier) =>
+        this.links.recordOf(claim.link)?.methods.find(({ name }) => name === earlier)?.currentName === method,
       descendsFrom(job) {
         if (job.asParent === undefined) return false;
         lineage ??= lineageOf(claim.entry);

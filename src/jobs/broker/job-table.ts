@@ -163,6 +163,16 @@ export class JobTable {
     this.update(entry, record, all, isInline ? [] : [[inputKey(entry), input]]);
   }
 
+  /** Gives a succeeded job another parent, and moves it to that parent's account. */
+  transfer(entry: JobEntry, record: JobRecord, parent: StoredParent): void {
+    this.countOverQuota(entry, record, -1);
+    this.resize(entry, record, 0);
+    const encoded = encodeRecord(Object.assign(record, { parent, formerParent: undefined }));
+    this.journal.set([recordKey(entry), encoded]);
+    this.resize(entry, record, sizeOf(entry, record, encoded));
+    this.countOverQuota(entry, record, 1);
+  }
+
   /** Makes a delayed job wait for a worker, which needs no write. */
   promote(entry: JobEntry): void {
     this.reindex(entry, Object.assign(this.read(entry), { state: 'waiting' as const }));

@@ -180,6 +180,21 @@ export const ACCEPTED_DIFFERENCES: readonly AcceptedDifference[] = [
     ],
   },
   {
+    reason: 'Corrected: a job that had failed once waited 30 s for a busy worker, although its own worker was idle.',
+    tests: [
+      {
+        file: '0.5.0/test/sim/jobs/containment.slow.ts',
+        title: 'blocks no later job',
+        error: "expected 'long retry retry' to equal 'long retry'",
+      },
+      {
+        file: '0.5.0/test/sim/jobs/containment.slow.ts',
+        title: 'does not wait forever',
+        error: "expected 'long retry retry' to equal 'long retry'",
+      },
+    ],
+  },
+  {
     reason: "Not promised: that a worker's record in the registry gains no fields.",
     tests: [
       {

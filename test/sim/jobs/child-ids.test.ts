@@ -1,7 +1,8 @@
 import { expect } from 'chai';
+import { type CallContext, defineService, implement, unary } from '../../../src/index.js';
 import { childrenOf, jobs } from '../../../src/jobs/index.js';
 import { rejects } from '../../support/rejects.js';
-import { bookCluster } from './book-cluster.js';
+import { Books, bookCluster } from './book-cluster.js';
 
 describe('a child whose id exists', () => {
   it('is replaced at each level after its root was removed, but only if its input differs', async () => {
@@ -14,6 +15,18 @@ describe('a child whose id exists', () => {
     await run(books.build.get('a').remove());
     expect(await build('a', book('x'.repeat(600)))).to.equal(`${'x'.repeat(600)}!`);
     expect(started.filter((id) => id === 'a/0/1')).to.have.length(1);
+  });
+
+  it("is replaced after its parent's method was renamed", async () => {
+    const { cluster, client, books, build, run } = await bookCluster();
+    await build('a', { parts: [{ text: 'draft' }] });
+    await run(books.build.get('a').remove());
+    const Press = defineService('press', { make: unary<string, string>({ earlierNames: ['books.build'] }) });
+    const make = async (text: string, parent: CallContext) =>
+      (await jobs(parent.client).service(Books).render({ text }, { id: 'a/0', parent })).result();
+    cluster.worker('renamed', [implement(Press, { make })]);
+    const job = await run(jobs(client).service(Press).make('final', { id: 'a' }));
+    expect(await run(job.result())).to.equal('final');
   });
 
   it('is not replaced while another parent needs it', async () => {
@@ -49,6 +62,9 @@ describe('a child whose id exists', () => {
     await build('a', book('first'));
     await run(books.build.get('a').remove());
     expect(await build('a', book('second'))).to.equal('second');
+    // The child passes to the submission that reuses it, so this removal no longer counts.
+    await run(books.build.get('a').remove());
+    await build('a', book('second'));
     await advance(31_000);
     expect(await build('a', book('third'))).to.equal('JOB_ID_CONFLICT');
   });
@@ -69,7 +85,7 @@ describe('a child whose id exists', () => {
   });
 
   it('is only a duplicate for a parent that does not read the result of another input', async () => {
-    const { work, run, advance, runs } = await bookCluster();
+    const { work, run, advance, runs, warnings } = await bookCluster();
     await run(work.safe({ ms: 1e9 }));
     await advance(2_000);
     await run((await run(work.once({ ms: 1 }, { id: 'x' }))).result());
@@ -79,6 +95,10 @@ describe('a child whose id exists', () => {
     expect(child.isDuplicate).to.equal(true);
     expect(await run(child.status())).to.not.have.property('result');
     for (const handle of [child, once.get('x')]) await rejects(run(handle.result()), /its input differs/);
+    expect(warnings.join()).to.include('a child was not stored');
+    const foreign = await run(work.once({}, { id: 'y', delayMs: '1h' }));
+    expect(await run((await run(once({ ms: 2 }, { id: 'y', parent }))).cancel())).to.equal(false);
+    expect((await run(foreign.status()))?.state).to.equal('delayed');
   });
 
   it('starts again when a parent that shares it is retried', async () => {
