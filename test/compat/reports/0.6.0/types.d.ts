@@ -797,6 +797,8 @@ function checkKvHistory(history: readonly KvOperation[], options?: Linearizabili
 
 function checkLinearizable<State, Input, Output>(operations: readonly Operation<Input, Output>[], model: SequentialModel<State, Input, Output>, options?: LinearizabilityOptions): LinearizabilityResult<Input, Output>;
 
+function childrenOf(job: Job, options?: JobChildrenOptions): Promise<readonly JobStatus[]>;
+
 class ClassLatency {
     readonly bulk: LatencyHistogram;
     readonly control: LatencyHistogram;
@@ -1025,6 +1027,7 @@ interface ClusterStatus {
     readonly groups: readonly GroupStatus[];
     readonly id: string;
     readonly inFlight: number;
+    readonly jobObstacles?: JobObstacles | undefined;
     readonly leaseMs: number;
     readonly longPackets?: LongPacketsStatus | undefined;
     readonly lostWorkers?: readonly {
@@ -1525,6 +1528,7 @@ interface DirectorClientDependencies {
 
 type DirectorHttpOption = string | (Exclude<HttpOption, string> & {
     readonly metadata?: MetadataAccess | undefined;
+    readonly actionToken?: string | undefined;
 });
 
 class DirectorLocator {
@@ -1895,6 +1899,12 @@ type Frame =
     readonly message: string;
     readonly reason: Reason;
 };
+
+interface FullShare {
+    readonly bytes: number;
+    readonly shareBytes: number;
+    readonly submitter: string;
+}
 
 class GatewayError extends Error {
     constructor(code: RpcCode, message: string, fields: ErrorFields, options?: ErrorOptions);
@@ -2528,6 +2538,12 @@ interface JobAttemptError extends Pick<JobError, 'code' | 'reason' | 'message' |
 
 type JobCaller = Caller<ClusterCallOptions>;
 
+interface JobChildrenOptions {
+    readonly after?: Pick<JobStatus, 'method' | 'sequence'> | undefined;
+    readonly limit?: number | undefined;
+    readonly state?: JobState | undefined;
+}
+
 type JobClient<M extends Methods> = {
     readonly [Name in keyof M as M[Name]['kind'] extends 'unary' | 'serverStream' ? Name : never]: JobMethod<Parameters<ClientMethod<M[Name], never>>[0], OutputOf<M[Name]>>;
 };
@@ -2543,6 +2559,10 @@ interface JobContext {
 
 interface JobError {
     readonly cause?: string | undefined;
+    readonly child?: {
+        readonly method: string;
+        readonly id: string;
+    } | undefined;
     readonly code: RpcCode;
     readonly details?: unknown;
     readonly isInternal?: boolean | undefined;
@@ -2570,6 +2590,11 @@ interface JobMethod<In = unknown, Out = unknown> {
     get(id: string): Job<Out>;
     list(options?: JobListOptions): Promise<readonly JobStatus[]>;
     retryAll(selection: JobSelection): Promise<number>;
+}
+
+interface JobObstacles {
+    readonly fullShares: readonly FullShare[];
+    readonly unserved: readonly UnservedJobs[];
 }
 
 function jobOf(input: Pick<CallContext, 'headers'>): CurrentJob | undefined;
@@ -2606,6 +2631,7 @@ interface Jobs {
 
 declare namespace jobs {
     export {
+        childrenOf,
         Job,
         JobSnapshot,
         JobWaitOptions,
@@ -2625,6 +2651,7 @@ declare namespace jobs {
         Jobs,
         jobOf,
         jobs_2 as jobs,
+        JobChildrenOptions,
         JobListOptions,
         JobOptions,
         JobParent,
@@ -3413,6 +3440,7 @@ interface MethodOptions<In, Out, RawIn = unknown, RawOut = unknown> {
     readonly compressible?: boolean;
     readonly concurrency?: number;
     readonly concurrencyPerKey?: number;
+    readonly earlierNames?: readonly string[];
     readonly idempotent?: boolean;
     readonly input?: StandardSchemaV1<RawIn, In>;
     readonly loadShedding?: boolean;
@@ -6035,6 +6063,16 @@ const RPC_REASONS: {
         readonly meaning: 'the job was never submitted, or is no longer kept';
         readonly remedy: 'check its method and id';
     };
+    readonly JOB_ID_CONFLICT: {
+        readonly maybeExecuted: false;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly retryable: false;
+        readonly passing: 'no';
+        readonly code: 'ALREADY_EXISTS';
+        readonly meaning: "a child's id belongs to a job with another input";
+        readonly remedy: 'give the child another id, or remove that job';
+    };
     readonly JOB_CONDITION_FAILED: {
         readonly maybeExecuted: false;
         readonly arrived: 'atHandler';
@@ -7489,6 +7527,14 @@ function uniformLatency(minMs: number, maxMs: number): Latency;
 
 type UnreachableCause = 'cut' | 'standstill' | 'gone';
 
+interface UnservedJobs {
+    readonly filter: string;
+    readonly method: string;
+    readonly missing: 'service' | 'method' | 'tags';
+    readonly unservedMs: number;
+    readonly waiting: number;
+}
+
 type UntypedHandler = (input: unknown, context: CallContext) => unknown;
 
 type Usability = 0 | 1 | 2;
@@ -7649,6 +7695,7 @@ interface WorkerKey {
 
 interface WorkerMethod {
     readonly concurrency?: number;
+    readonly currentName?: string;
     readonly idempotent: boolean;
     readonly kind: 'unary' | 'serverStream' | 'clientStream' | 'bidiStream';
     readonly loadShedding?: boolean;
