@@ -25,12 +25,13 @@ export class MethodHealth {
     this.detector = new OutlierDetector(deps.outlier);
   }
 
-  onEnd({ link, entry, record }: Claim, end: AttemptEnd): void {
+  onEnd(claim: Claim, end: AttemptEnd): void {
+    const { link, record } = claim;
     if (end.type === 'succeeded') this.onSuccess(link);
     if (end.type !== 'failed' || !mayBeFaultOfWorker(end)) return;
     // One bad input fails its whole batch, so that is one failure. The halves that contain the input are expected to fail.
-    if (end.isShared !== true) this.onFailure(link, entry.id, 1);
-    else if (record.batchSizeMax === undefined) this.onFailure(link, entry.id, 1 / (end.batchSize ?? 1));
+    if (end.isShared !== true) this.onFailure(claim, 1);
+    else if (record.batchSizeMax === undefined) this.onFailure(claim, 1 / (end.batchSize ?? 1));
   }
 
   /** Whether several different jobs have failed on the worker in a row, for whatever reason. */
@@ -74,26 +75,31 @@ export class MethodHealth {
     health.failureRate -= RATE_WEIGHT * health.failureRate;
     health.streak = 0;
     health.failedJobs.length = 0;
+    health.failedStartsMs.length = 0;
     health.outlier.failures = 0;
   }
 
-  private onFailure(link: WorkerLink, job: string, weight: number): void {
+  private onFailure({ link, entry: { id: job }, startedMs }: Claim, weight: number): void {
     const health: WorkerHealth = this.workers.get(link) ?? {
       outlier: newOutlierRecord(),
       failureRate: 0,
       streak: 0,
       failedJobs: [],
+      failedStartsMs: [],
+      failedMs: 0,
       triedMs: 0,
     };
     this.workers.set(link, health);
     health.failureRate += RATE_WEIGHT * (1 - health.failureRate);
-    health.triedMs = this.deps.clock.nowMs();
+    health.failedMs = this.deps.clock.nowMs();
+    health.triedMs = health.failedMs;
     // A job that fails again and again says nothing new about the worker.
     if (health.failedJobs.includes(job)) return;
     if (health.failedJobs.length < STREAK_MIN) health.failedJobs.push(job);
     const before = this.streakOf(link);
     health.streak += weight;
     if (this.streakOf(link) === before) return;
+    if (health.failedStartsMs.push(startedMs) > UNMATCHED_FAILURES_MAX) health.failedStartsMs.shift();
     if (this.isOutlier(link)) this.ejectWhenDue(link, health.outlier);
     else health.outlier.failures += 1;
   }
@@ -115,11 +121,16 @@ export class MethodHealth {
 
   /** 1 if there are none, so that the only worker is never an outlier. */
   private failureRateOfOthers(link: WorkerLink): number {
+    // Suppose that all workers but this one recover from an outage, and start long jobs. Their rates stay high until those
+    // end, and must not excuse this worker while it fails the whole backlog.
+    const startsMs = this.workers.get(link)?.failedStartsMs ?? [];
+    const sinceMs = startsMs.length < UNMATCHED_FAILURES_MAX ? Number.NEGATIVE_INFINITY : Math.min(...startsMs);
     let sum = 0;
     let count = 0;
     for (const { link: other } of this.pool().available(0)) {
       if (other === link) continue;
-      sum += (other && this.workers.get(other)?.failureRate) ?? 0;
+      const health = other && this.workers.get(other);
+      if (health !== undefined && health.failedMs >= sinceMs) sum += health.failureRate;
       count += 1;
       if (count === COMPARED_MAX) break;
     }
@@ -145,6 +156,10 @@ interface WorkerHealth {
   streak: number;
   /** The first jobs of the streak. */
   readonly failedJobs: string[];
+  /** When the latest attempts of the streak started. */
+  readonly failedStartsMs: number[];
+  /** The time of its last failure. */
+  failedMs: number;
   /** The time of its last failure or probe. */
   triedMs: number;
 }
@@ -152,6 +167,8 @@ interface WorkerHealth {
 const STREAK_MIN = 5;
 /** A streak is put down to the worker if it is less likely than this at the failure rate of the others. */
 const CHANCE_MAX = 1e-6;
+/** Another worker's failure rate is out of date once this many jobs have started and failed here since its last failure. */
+const UNMATCHED_FAILURES_MAX = 20;
 /** The weight of the latest attempt in a failure rate. */
 const RATE_WEIGHT = 0.1;
 /** Limits the cost of a failure in a large cluster. */

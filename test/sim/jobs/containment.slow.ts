@@ -35,6 +35,21 @@ describe('a worker that fails every job', () => {
     expect((await run(outcomesOf(all))).filter((outcome) => outcome !== 'succeeded').length).to.be.below(5);
   });
 
+  it('is not excused by the past outage of a worker that now runs a long job', async () => {
+    const { work, run, start, advance, broken, runs } = await jobCluster();
+    const recovering = start();
+    broken.add(start()).add(recovering);
+    await advance(1_000);
+    const submit = (count: number) =>
+      run(work.single.all(itemsOf(count, { ms: 10_000, needsBrowser: true }), { attempts: 1 }));
+    await run(outcomesOf(await submit(80)));
+    broken.delete(recovering);
+    await advance(10);
+    await submit(200);
+    await advance(5_000);
+    expect(runs.length - 80).to.be.within(5, 40);
+  });
+
   it('gets jobs again when it has recovered', async () => {
     const { work, run, start, advance, broken, runs } = await jobCluster();
     broken.add(start());
