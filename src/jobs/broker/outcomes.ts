@@ -105,7 +105,8 @@ function afterFailure(record: JobRecord, report: FailureReport, circumstances: C
   const failures = record.failures + 1;
   // `maybeExecuted` does not count, because a worker of 0.5.0 may have taken it from a call that the handler made.
   if (!isIdempotent(record)) {
-    return { state: error.reason === 'DEADLINE' ? 'interrupted' : 'failed', atMs: wallMs, failures, error };
+    const isInterrupted = error.reason === 'DEADLINE' && report.isUnstarted !== true;
+    return { state: isInterrupted ? 'interrupted' : 'failed', atMs: wallMs, failures, error };
   }
 
   const pauseMs = Math.min(backoffMs * 2 ** record.failures, Math.max(backoffMs, BACKOFF_MS_MAX));

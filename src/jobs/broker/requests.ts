@@ -96,6 +96,7 @@ const report = v.variant('type', [
     retryAfterMs: v.optional(count),
     stack: v.optional(text(LIMITS.jobStackCharsMax)),
     isRejected: v.optional(v.boolean()),
+    isUnstarted: v.optional(v.boolean()),
     isShared: v.optional(v.boolean()),
     batchSize: v.optional(number(1, Number.MAX_SAFE_INTEGER, true)),
   }),

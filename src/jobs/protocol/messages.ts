@@ -272,6 +272,8 @@ export interface FailureReport extends ReportBase {
   readonly stack?: string | undefined;
   /** Whether the worker has rejected the input, so that the handler did not run. */
   readonly isRejected?: boolean | undefined;
+  /** Whether it has timed out before its handler was called. A 0.5.0 worker omits it. */
+  readonly isUnstarted?: boolean | undefined;
   /** Whether it is the failure of a whole batch. */
   readonly isShared?: boolean | undefined;
   /** The size of its batch. A 0.5.0 worker omits it. */

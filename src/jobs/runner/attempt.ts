@@ -32,7 +32,7 @@ import {
   toBytes,
 } from '../protocol/messages.js';
 import { withoutInput } from '../protocol/status.js';
-import { failureReport } from './failure-report.js';
+import { failureReport, unstartedReport } from './failure-report.js';
 import { JobPeer } from './job-peer.js';
 
 /** What the runner uses of its worker. */
@@ -205,9 +205,8 @@ export class Attempt {
 
   private isStoppedBeforeStart({ reason }: RpcError): boolean {
     const { call } = this;
-    // The time limit still applies to a schema, which could otherwise hang in one attempt after another.
-    if (reason === 'DEADLINE') return call?.job.isQueued === true;
-    return this.stopReason !== undefined && (call === undefined || !call.hasBegun || call.job.isQueued);
+    if (this.stopReason === undefined && reason !== 'DEADLINE') return false;
+    return call === undefined || !call.hasBegun || call.job.isQueued;
   }
 
   private reportOf(thrown: RpcError): FinalReport {
@@ -215,7 +214,8 @@ export class Attempt {
     const error = this.stopReason ?? thrown;
     if (this.isStoppedBeforeStart(error)) {
       this.withdrawal = RpcError.of('JOB_CLAIM_LOST', 'the job has been returned to the leader');
-      return { token, type: 'declined' };
+      // A timeout has to count. The job would otherwise rejoin the back of a long queue forever.
+      return error.reason === 'DEADLINE' ? unstartedReport(token, error, this.call) : { token, type: 'declined' };
     }
     const { reason, retryable, maybeExecuted } = error;
     const why = clip(error.message, LIMITS.jobErrorCharsMax);

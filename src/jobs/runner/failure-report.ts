@@ -41,6 +41,13 @@ export function failureReport(token: string, error: RpcError, call: LocalCall | 
   };
 }
 
+/** For an attempt whose time limit has passed before its handler was called. */
+export function unstartedReport(token: string, error: RpcError, call: LocalCall | undefined): FailureReport {
+  const report = failureReport(token, error, call);
+  const message = clip(`${report.error.message}, and its handler had not started`, LIMITS.jobErrorCharsMax);
+  return { ...report, error: { ...report.error, message }, isUnstarted: true };
+}
+
 function causeOf(thrown: unknown): string | undefined {
   if (thrown instanceof RpcError && isSchemaMismatch(thrown)) return REJECTED_INPUT_MESSAGE;
   try {

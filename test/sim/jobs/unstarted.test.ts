@@ -27,7 +27,7 @@ describe('a job that is not idempotent, and waits on its worker', () => {
     });
   }
 
-  it('for a busy actor runs once after its time limit, which then applies to its handler', async () => {
+  it('for a busy actor fails at its time limit, and never starts', async () => {
     const { cluster, client, operator, run, advance } = await jobCluster();
     await run(operator.admin.setAccess('worker:*', ['read:*', 'write:*', 'watch:*']));
     const Till = defineActor('till', { charge: unary<number, void>() });
@@ -42,6 +42,6 @@ describe('a job that is not idempotent, and waits on its worker', () => {
     await cluster.until(() => starts.length === 1);
     const job = await run(jobs(client).service(Till).charge({ key: 'a', input: 3_000 }, { timeoutMs: '2s' }));
     await run(Promise.allSettled([call, job.result()]));
-    expect([starts, (await run(job.status()))?.state]).to.deep.equal([[9_000, 3_000], 'interrupted']);
+    expect([starts, (await run(job.status()))?.state]).to.deep.equal([[9_000], 'failed']);
   });
 });
