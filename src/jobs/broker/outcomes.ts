@@ -112,8 +112,10 @@ function afterFailure(record: JobRecord, report: FailureReport, circumstances: C
   const pauseMs = Math.min(backoffMs * 2 ** record.failures, Math.max(backoffMs, BACKOFF_MS_MAX));
   // Any input of the batch may be the cause, so the failure only counts when the job has had it alone.
   if (report.isShared === true && !record.isUnbatched) {
+    // Waiting longer does not help against an error that is final.
+    const delayMs = report.retryAfterMs ?? (report.retryable || record.batchSizeMax === undefined ? pauseMs : 0);
     // With jitter, the jobs would return one by one, and each would get its own batch.
-    const atMs = Math.ceil((wallMs + (report.retryAfterMs ?? pauseMs)) / BATCH_RETRY_STEP_MS) * BATCH_RETRY_STEP_MS;
+    const atMs = Math.ceil((wallMs + delayMs) / BATCH_RETRY_STEP_MS) * BATCH_RETRY_STEP_MS;
     return { state: 'delayed', atMs, error, ...nextBatch(record, report) };
   }
   const retryAtMs = wallMs + Math.ceil(report.retryAfterMs ?? pauseMs * (1 + random / 4));

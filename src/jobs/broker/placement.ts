@@ -176,7 +176,9 @@ function pickForRetry(
 ): WorkerLink | undefined {
   const failedOn = failedWorkers(record);
   // A last attempt is not risked on a worker that may yet prove to be an outlier.
-  const isHealthy: LinkFilter = (link) => !(isLastAttempt(record) ? health.isFailing(link) : health.isOutlier(link));
+  const isRisky: LinkFilter = (link) =>
+    health.isFailing(link) || (health.streakOf(link) > 0 && failedOn.filter((each) => each === link.worker).length > 1);
+  const isHealthy: LinkFilter = (link) => !(isLastAttempt(record) ? isRisky(link) : health.isOutlier(link));
   const preferences: LinkFilter[] = [
     (link) => !failedOn.includes(link.worker) && health.streakOf(link) === 0,
     (link) => !failedOn.includes(link.worker) && isHealthy(link),

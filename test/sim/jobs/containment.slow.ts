@@ -109,7 +109,7 @@ describe('retries while one worker is busy and the other is idle', () => {
 
   for (const [count, failures, limitMs] of [
     [1, 1, 1_500],
-    [3, 2, 4_000],
+    [3, 1, 1_500],
     [10, 1, 9_000],
   ] as const) {
     it(`run on the idle one, where ${count} jobs have each had ${failures} failures`, async () => {
@@ -127,6 +127,15 @@ describe('retries while one worker is busy and the other is idle', () => {
     broken.clear();
     await run(work.single({}));
     expect(await cluster.run(outcomesOf(all), 1_000)).to.deep.equal(all.map(() => 'succeeded'));
+  });
+
+  it('keep their last attempt away from a worker where they have failed twice', async () => {
+    const { work, run, advance, broken, idle } = await withBusyWorker();
+    broken.add(idle);
+    const job = await run(work.single({ needsBrowser: true }));
+    await advance(15_000);
+    await run(work.single.get('long').cancel());
+    expect(await run(outcomesOf([job]))).to.deep.equal(['succeeded']);
   });
 
   it('do not wait forever', async () => {
