@@ -30,7 +30,7 @@ function unservedProblem({ method, filter, waiting, missing, unservedMs }: Unser
   }
   return {
     what: `${jobs} for \`${method}\`, which no worker has served for ${duration}`,
-    todo: 'start a worker with it; if it was renamed, add this name to its `earlierNames`; or cancel the jobs: `flotilla jobs cancel`',
+    todo: 'start a worker with it; if it was renamed, add this name to its `earlierNames`; or cancel the jobs: `flotilla jobs cancel METHOD --all waiting`',
   };
 }
 
@@ -38,7 +38,7 @@ function quotaProblem({ submitter, bytes, shareBytes }: FullShare): JobProblem {
   const mebibytes = (size: number): string => `${(size / 2 ** 20).toFixed(1)} MiB`;
   return {
     what: `the job quota has little or no space for ${submitter}, whose jobs use ${mebibytes(bytes)} of its ${mebibytes(shareBytes)}`,
-    todo: 'see `flotilla jobs list`, then add workers, keep fewer ended jobs (`flotilla jobs configure METHOD --keep 1h`), or raise `metadata.jobBytesMax`',
+    todo: 'see `flotilla jobs list`, then add workers or cancel jobs, keep fewer ended jobs (`flotilla jobs configure METHOD --keep 1h`), or raise `metadata.jobBytesMax`',
   };
 }
 

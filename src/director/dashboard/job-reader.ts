@@ -70,6 +70,9 @@ export class LeaderJobReader implements JobReader {
     const isRejected = [status, ...attempts].some(hasRejectedInput);
     const viewOf = isRejected ? rejectionView : errorView;
     const inputView = (): JobValueView | undefined => {
+      if (isRejected && status.error?.child !== undefined) {
+        return { omitted: "a child's input, which may be part of it, was rejected; use flotilla jobs show" };
+      }
       if (isRejected) return { omitted: 'a worker has rejected it; use flotilla jobs show' };
       if (withInput === undefined) return { omitted: 'only the submitter and administrators may read it' };
       return input && valueView(input);
