@@ -129,9 +129,11 @@ export class Duplicates {
    * paid twice. Only a client that removes the parent asks for such work to be done again.
    */
   private isReplaceable(job: JobEntry, record: JobRecord, match: InputMatch): boolean {
-    if (!hasEnded(job.state) || this.table.children.has(job) || isNeeded(job)) return false;
-    if (linkOf(record)?.isAdopted === true) return false;
-    return isSafeToRepeat(record) || (match === 'different' && job.asChild?.parent?.wasRemoved === true);
+    if (!hasEnded(job.state) || isNeeded(job) || linkOf(record)?.isAdopted === true) return false;
+    const wasParentRemoved = job.asChild?.parent?.wasRemoved === true;
+    // A removal has cancelled the job's descendants, so those that still run do so for others.
+    if (this.table.children.has(job) && !wasParentRemoved) return false;
+    return isSafeToRepeat(record) || (match === 'different' && wasParentRemoved);
   }
 
   /** A job that is not deeper than the parent might never get the slot in which the parent waits for it. */

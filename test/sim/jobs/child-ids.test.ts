@@ -29,6 +29,19 @@ describe('a child whose id exists', () => {
     expect(await run(job.result())).to.equal('final');
   });
 
+  it('is replaced after its root was removed, although its own child still runs for another family', async () => {
+    const { books, build, run, advance, started } = await bookCluster();
+    const cover = { id: 'cover', text: '!', ms: 10_000 };
+    const book = (text: string) => ({ parts: [{ text, parts: [cover] }] });
+    const draft = await run(books.build(book('draft'), { id: 'a' }));
+    await advance(1_000);
+    const other = await run(books.build({ parts: [cover] }, { id: 'b' }));
+    await advance(1_000);
+    await run(draft.remove());
+    expect([await build('a', book('final')), await run(other.result())]).to.deep.equal(['final!', '!']);
+    expect(started.filter((id) => id === 'cover')).to.have.length(1);
+  });
+
   it('is not replaced while another parent needs it', async () => {
     const { books, build, run, failing } = await bookCluster();
     failing.add('b');
