@@ -1,13 +1,12 @@
-import { Readable } from 'node:stream';
 import { expect } from 'chai';
-import { openBackup } from '../../../src/director/backup/backup.js';
 import { stepOf } from '../../../src/jobs/broker/journal.js';
-import { jobs } from '../../../src/jobs/index.js';
-import { encodeRequest, KvMachine, prefixRange } from '../../../src/metadata/index.js';
-import { systemCrc32 } from '../../../src/system/index.js';
+import { decodeRecord } from '../../../src/jobs/broker/record-codec.js';
+import { childrenOf, jobs } from '../../../src/jobs/index.js';
+import { encodeRequest } from '../../../src/metadata/index.js';
 import { rejects } from '../../support/rejects.js';
 import { readProjectFile } from '../../unit/project/project-root.js';
-import { jobCluster, Work } from './job-cluster.js';
+import { jobCluster, outcomesOf, Work } from './job-cluster.js';
+import { keysOf } from './stored-keys.js';
 
 describe('stored jobs', () => {
   /** The values are in base64. */
@@ -91,20 +90,76 @@ describe('stored jobs', () => {
     expect(ids()).to.equal('next');
   });
 
+  describe('in record format 3', () => {
+    const keys = JSON.parse(readProjectFile('test/compat/formats/jobs-3.json'));
+
+    async function open() {
+      const sim = await withKeys(keys);
+      await sim.run(sim.operator.admin.setAccess('worker:*', ['call:*']));
+      return sim;
+    }
+
+    it('have the digest of their input after they have succeeded', async () => {
+      const { work, run, start, ids } = await open();
+      start();
+      const other = await run(work.safe({ children: [{ ms: 2 }] }, { id: 'digest', attempts: 1 }));
+      await run(outcomesOf([other]));
+      expect((await run(other.status()))?.error?.reason).to.equal('JOB_ID_CONFLICT');
+      await run(other.remove());
+      await run((await run(work.safe({ children: [{ ms: 1 }] }, { id: 'digest' }))).result());
+      expect(ids()).to.not.include('digest/0');
+    });
+
+    it('have the protection of a removed root, except from a client that shares them', async () => {
+      const { cluster, work, run } = await open();
+      const reader = jobs(cluster.client('reader')).service(Work);
+      await rejects(run(work.once.get('removed/1').result()), /needs the permission payroll/);
+      await rejects(run(reader.once.get('removed/0').result()), /needs the permission payroll/);
+      expect(await run(reader.once.get('removed/1').result())).to.equal('3');
+    });
+
+    it('are replaced for a corrected parent if the earlier one was removed', async () => {
+      const { work, run, start, ids } = await open();
+      start();
+      const corrected = await run(work.safe({ children: [{ ms: 2 }], childMethod: 'work.once' }, { id: 'removed' }));
+      await run(corrected.result());
+      expect(ids()).to.include('removed/0');
+    });
+
+    it('lack the protection of a parent that has only adopted them', async () => {
+      const { cluster, run } = await open();
+      const { get } = jobs(cluster.client('reader')).service(Work).safe;
+      await rejects(run(get('adopting').status()), /payroll/);
+      expect((await run(get('adopting/0').status()))?.parent?.id).to.equal('adopting');
+    });
+
+    it('outlast keepMs if a parent shares them, or if the client that set it may not remove them', async () => {
+      const { work, operator, run, advance } = await open();
+      const kept = async () => (await run(jobs(operator).service(Work).once.list())).map(({ id }) => id);
+      expect(await kept()).to.deep.equal(['removed/0', 'removed/1', 'sharing/0', 'plain']);
+      await advance(65_000);
+      expect(await kept()).to.deep.equal(['removed/0', 'removed/1', 'sharing/0']);
+      await run(work.safe.get('sharing').remove());
+      await advance(1_000);
+      expect(await kept()).to.deep.equal(['removed/0', 'removed/1']);
+    });
+
+    it('have the state of the search for a job that crashes workers or fails batches', () => {
+      const record = decodeRecord(Buffer.from(keys['\u0000jobs/j/work.single/suspect'], 'base64'));
+      expect(record).to.deep.include({ trial: { groupSize: 4, durationMs: 3_000 }, batchSizeMax: 8 });
+    });
+
+    it('stay in the family of a cancelled parent after a retry, and finish', async () => {
+      const { work, run, start } = await open();
+      start();
+      expect(await run(work.safe.get('cancelled/0').result())).to.equal('0');
+      const children = await run(childrenOf(work.safe.get('cancelled')));
+      expect(children.map(({ id }) => id)).to.deep.equal(['cancelled/0']);
+    });
+  });
+
   it('are left alone in a later format', async () => {
     const { work, run } = await withKeys({ '\u0000jobs/leader': btoa('\u0002') });
     await rejects(run(work.safe({})), /has format 2, but this version reads format 1/);
   });
 });
-
-/** The keys of a backup that have to do with jobs. */
-async function keysOf(backup: AsyncIterable<Uint8Array>): Promise<Record<string, string>> {
-  const chunks: Uint8Array[] = [];
-  for await (const chunk of backup) chunks.push(chunk);
-  const machine = new KvMachine(systemCrc32);
-  await machine.restore(Readable.from([openBackup(Buffer.concat(chunks)).snapshot]));
-  const range = prefixRange('\u0000jobs');
-  const op = { type: 'range', range, limit: 100, revision: 0, keysOnly: false, countOnly: false } as const;
-  const { items } = machine.range(op, 'cluster');
-  return Object.fromEntries(items.map(({ key, value }) => [key, Buffer.from(value).toString('base64')]));
-}

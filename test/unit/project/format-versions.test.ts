@@ -28,6 +28,7 @@ describe('the storage page', () => {
       ['actor state', constant('src/actors/store.ts', 'VERSIONED')],
       ['jobs', String(JOBS_FORMAT)],
       ['job record', '1'],
+      ['job record', '2'],
       ['job record', String(RECORD_FORMAT)],
       ['schedule state', '1'],
       ['schedule state', String(SCHEDULE_FORMAT)],
