@@ -1,7 +1,9 @@
 /**
- * `npm run sim -- [groups|clusters|actors|programs|outages|recovery] [--seeds N] [--first SEED]` simulates Raft groups, whole
- * clusters, actors or generated programs, one per seed, and stops at the first that violates a guarantee. Without a kind it
- * simulates all four. The same seed always gives the same run. `clusters` and `programs` have more options: `--log` prints
+ * `npm run sim -- [groups|clusters|actors|families|programs|outages|recovery] [--seeds N] [--first SEED]` simulates Raft groups,
+ * whole clusters, actors, families of jobs or generated programs, one per seed, and stops at the first that violates a
+ * guarantee. Without a kind it simulates all five.
+ *
+ * The same seed always gives the same run. `clusters` and `programs` have more options: `--log` prints
  * what the nodes log, and `--all` continues after failures, which it prints. `clusters --faults 0,3` injects only these
  * faults of a seed, and `programs --episodes drain,pause` plays only these episodes. `outages` injects each kind of fault in
  * isolation, `--seeds` times, and prints what users notice. `recovery` overloads clusters that have a CPU quota, and prints how
@@ -10,15 +12,15 @@
  * Exit code 0: all guarantees held, 1: one was violated, 2: usage.
  */
 import { parseArgs } from 'node:util';
-import { simulateActorSeeds } from './actors/command.js';
 import { simulatePrograms } from './programs/command.js';
 import { Progress } from './progress.js';
 import { addCounts, NO_COUNTS, type SimCounts } from './raft/sim-counts.js';
 import { simulate } from './raft/simulate.js';
 import { simulateRecoveries } from './recovery/command.js';
+import { simulateSeeds } from './seeds-command.js';
 import { printOutages, simulateClusters } from './whole/command.js';
 
-const KINDS = ['both', 'groups', 'clusters', 'actors', 'programs', 'outages', 'recovery'];
+const KINDS = ['both', 'groups', 'clusters', 'actors', 'families', 'programs', 'outages', 'recovery'];
 const OUTAGES_DEFAULT = '20';
 const RECOVERIES_DEFAULT = '20';
 const GROUPS_DEFAULT = '1000';
@@ -40,7 +42,7 @@ async function main(): Promise<number> {
   const [kind = 'both'] = positionals;
   if (!KINDS.includes(kind))
     throw new Error(
-      `${JSON.stringify(kind)} cannot be simulated; choose groups, clusters, actors, programs, outages or recovery`,
+      `${JSON.stringify(kind)} cannot be simulated; choose groups, clusters, actors, families, programs, outages or recovery`,
     );
   const first = wholeNumber('--first', values.first);
   const faults = values.faults
@@ -63,9 +65,10 @@ async function main(): Promise<number> {
     const code = await simulatePrograms({ seeds, first, log, all, episodes: values.episodes?.split(',') });
     if (code !== 0 || kind === 'programs') return code;
   }
-  if (kind === 'actors' || kind === 'both') {
-    const code = await simulateActorSeeds(wholeNumber('--seeds', values.seeds ?? CLUSTERS_DEFAULT), first);
-    if (code !== 0 || kind === 'actors') return code;
+  for (const each of ['actors', 'families'] as const) {
+    if (kind !== each && kind !== 'both') continue;
+    const code = await simulateSeeds(each, wholeNumber('--seeds', values.seeds ?? CLUSTERS_DEFAULT), first);
+    if (code !== 0 || kind === each) return code;
   }
   if (kind !== 'clusters') {
     const code = await simulateGroups(wholeNumber('--seeds', values.seeds ?? GROUPS_DEFAULT), first);

@@ -58,6 +58,7 @@ export class SimulatedCluster {
   private readonly options: Options;
   protected readonly endpoints = new Map<object, MemoryEndpoint>();
   private readonly disks = new Map<string, SimulatedDisk>();
+  private readonly storages = new Map<string, DirectorStorage>();
   private readonly segmentBytes: number | undefined;
   private readonly processes = new Map<MemoryEndpoint, SimulatedProcess>();
 
@@ -99,6 +100,11 @@ export class SimulatedCluster {
   /** One of `count` directors of a new cluster. Call its `begin` to start it. */
   founder(number: number, count: number): Promise<Director> {
     return this.directorNode(number, count);
+  }
+
+  /** The next process of a killed founder that has a disk. Call its `begin` to start it. */
+  restarted(number: number, count: number): Promise<Director> {
+    return this.directorNode(number, count, undefined, [], this.storages.get(`d${number}`));
   }
 
   /** A worker configured with director `d1`, or the one with the given number. */
@@ -210,6 +216,7 @@ export class SimulatedCluster {
     of: number,
     ticketRotationMs?: number,
     groups: readonly UserGroup[] = [],
+    storage = this.storage(`d${number}`),
   ): Promise<Director> {
     const address = directorAddress(number);
     const runtime = this.runtime('director', `d${number}`, address);
@@ -217,7 +224,7 @@ export class SimulatedCluster {
     const listen = formatAddress(address);
     const cluster = of === 0 ? { join: formatAddress(directorAddress(1)) } : { peers };
     const checked = checkDirector({ ...this.options, tls: NO_TLS, listen, ...cluster, ticketRotationMs, groups });
-    const storage = this.storage(`d${number}`);
+    this.storages.set(`d${number}`, storage);
     const director = Director.assemble(await directorDependencies(checked, runtime, storage));
     this.endpoints.set(director, runtime.endpoint as MemoryEndpoint);
     return director;
