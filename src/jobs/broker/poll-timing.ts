@@ -29,11 +29,6 @@ export class PollTiming {
     return nowMs - this.requestedMs > QUIET_MS;
   }
 
-  /** Whether the worker has made a request since just before this time. A busy worker always has, and needs no ping. */
-  wasAliveAt(atMs: number): boolean {
-    return atMs - this.requestedMs <= JUST_BEFORE_MS;
-  }
-
   /** The time until the next poll is overdue, at the least. A distant or slow worker gets more, or it could never get a job. */
   timeLeftMs(nowMs: number): number {
     return (this.repliedMs ?? nowMs) + TURNAROUND_MARGIN_MS + 2 * this.turnaroundMs - nowMs;
@@ -45,6 +40,5 @@ export class PollTiming {
 }
 
 const QUIET_MS = 500;
-const JUST_BEFORE_MS = 50;
 /** About how long a dead worker delays the jobs that it was chosen for. */
 const TURNAROUND_MARGIN_MS = 250;

@@ -139,8 +139,6 @@ export class WorkerLink {
     const orders: AttemptOrder[] = [];
     let bytes = 0;
     for (const claim of this.outbox) {
-      // This job would not survive being sent to a dead worker, so it waits for the next poll.
-      if (!this.isIdempotent(claim.entry.method) && !this.polls.wasAliveAt(claim.startedMs)) break;
       bytes += claim.entry.bytes;
       if (bytes > this.batchBytes && orders.length > 0) break;
       orders.push(orderOf(claim, inputOf(claim)));

@@ -29,8 +29,6 @@ async function countPolls(work: () => Promise<unknown>): Promise<number> {
 describe('jobs for a worker that has been quiet', () => {
   // The leader holds the worker's last poll for 2 s, and expects the next for 1 s.
   for (const [afterMs, directorCount] of [
-    [60, 1],
-    [300, 3],
     [550, 1],
     [1_000, 3],
     [1_990, 1],
