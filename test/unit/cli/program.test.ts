@@ -71,6 +71,7 @@ describe('the command line', () => {
       'schedules remove',
       'jobs list',
       'jobs show',
+      'jobs children',
       'jobs retry',
       'jobs cancel',
       'jobs remove',

@@ -39,7 +39,7 @@ describe('a pool with more slots than runners', () => {
       const call = {
         startedAtMs: 0,
         deadlineMs: Number.POSITIVE_INFINITY,
-        context: { peer: { fingerprint: 'client' }, calls: { accessError: () => error } },
+        context: { peer: { fingerprint: 'client' }, connectionCalls: { accessError: () => error } },
         begin: () => outcomes.push('started'),
         fail: ({ reason }: RpcError) => outcomes.push(reason),
       };
