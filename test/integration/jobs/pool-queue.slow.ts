@@ -27,11 +27,12 @@ describe('a job that is not idempotent, in a pool', () => {
     const waiting = await till.charge();
     await arrival.promise;
 
-    await first.drain({ timeoutMs: 50 });
+    // The worker has the last 25 % of this time to return its jobs.
+    await first.drain({ timeoutMs: 4_000 });
     const second = await cluster.addWorker();
     await waiting.result();
     expect((await waiting.status())?.attempts?.map(({ worker }) => worker)).to.deep.equal([second.id]);
-    expect((await running.status())?.state).to.equal('interrupted');
+    expect(await running.result().catch(({ reason }) => reason)).to.equal('JOB_INTERRUPTED');
   });
 
   it('fails if its time limit passes while it waits for a thread, and does not start later', async () => {
