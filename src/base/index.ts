@@ -70,6 +70,7 @@ export {
 export { RPC_CODES, type RpcCode } from './errors/reason-row.js';
 export { SETUP_REASONS } from './errors/setup-reasons.js';
 export { SLOW_TCP_PEER, showsSlowPeer } from './errors/slow-peer.js';
+export { withoutStackTraces } from './errors/without-stack.js';
 export { escapeLines, escapeText } from './escape-text.js';
 export { FairQueue } from './fair-queue.js';
 export { displacedBy, FairTable, roundRobin } from './fair-table.js';

@@ -2,7 +2,7 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import { Server as TlsServer } from 'node:https';
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
-import { type Clock, SlicedQueue } from '../base/index.js';
+import { type Clock, SlicedQueue, withoutStackTraces } from '../base/index.js';
 import { systemClock } from './clock.js';
 
 /**
@@ -80,13 +80,7 @@ export class PacedSocket extends Duplex {
    */
   override emit(event: string | symbol, ...args: unknown[]): boolean {
     if (event !== 'close') return super.emit(event, ...args);
-    const { stackTraceLimit } = Error;
-    Error.stackTraceLimit = 0;
-    try {
-      return super.emit(event, ...args);
-    } finally {
-      Error.stackTraceLimit = stackTraceLimit;
-    }
+    return withoutStackTraces(() => super.emit(event, ...args));
   }
 
   override _read(): void {

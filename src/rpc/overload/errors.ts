@@ -1,4 +1,4 @@
-import { isRecord, RpcError, type RpcErrorOptions, type RpcReason } from '../../base/index.js';
+import { isRecord, RpcError, type RpcErrorOptions, type RpcReason, withoutStackTraces } from '../../base/index.js';
 
 /** The error of a call that finds no free slot. */
 export function overloaded(message: string, retryAfterMs: number, details?: unknown): RpcError {
@@ -34,13 +34,7 @@ export function expiredError(): RpcError {
  * has the least time to spare.
  */
 function withoutStack(reason: RpcReason, message: string, options: RpcErrorOptions): RpcError {
-  const { stackTraceLimit } = Error;
-  Error.stackTraceLimit = 0;
-  try {
-    return RpcError.of(reason, message, options);
-  } finally {
-    Error.stackTraceLimit = stackTraceLimit;
-  }
+  return withoutStackTraces(() => RpcError.of(reason, message, options));
 }
 
 const SHED_RETRY_AFTER_MS = 1_000;
