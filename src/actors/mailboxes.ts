@@ -3,12 +3,11 @@ import { type Clock, type deferred, displacedBy, LIMITS, RpcError } from '../bas
 import { CHAIN_HEADER, type ChainedContext } from '../client/index.js';
 import {
   asRejection,
+  type CallGroup,
+  CallGroups,
   expiredError,
   jobCallOf,
-  LoadShedder,
-  QueueDiscipline,
   revocationOf,
-  SenderShares,
   shedError,
   type TimedCall,
 } from '../rpc/index.js';
@@ -38,14 +37,13 @@ interface Mailbox {
   /** The oldest first; never empty. */
   readonly calls: WaitingCall[];
   weightBytes: number;
-  readonly shedder: LoadShedder;
-  readonly discipline: QueueDiscipline;
-  readonly shares: SenderShares;
+  readonly groups: CallGroups;
   /** The call that has left the mailbox last, and when. */
-  running?: { readonly call: TimedCall; readonly sinceMs: number };
+  running?: { readonly call: WaitingCall; readonly sinceMs: number };
 }
 
 interface WaitingCall extends MailboxCall, TimedCall {
+  readonly group: CallGroup;
   /** 0 for a call that keeps its slot at the server, and is limited there. */
   readonly weightBytes: number;
 }
@@ -79,15 +77,17 @@ export class Mailboxes {
   /** Queues a call. Beyond a limit, it or another call is rejected with `OVERLOADED`. */
   add(actor: MailboxOwner, { method, input, context, answer }: NewCall): void {
     const scope = new AsyncResource('FlotillaActorCall');
-    const mailbox = this.byActor.get(actor) ?? emptyMailbox();
+    const mailbox: Mailbox = this.byActor.get(actor) ?? { calls: [], weightBytes: 0, groups: new CallGroups() };
     const keepsSlot = method.isOfStream || (actor.loading !== undefined && mailbox.calls.length === 0);
     const weightBytes = keepsSlot ? 0 : Math.max(CALL_BYTES_MIN, context.messageBytes ?? 0);
     const deadlineMs = (method.isOfStream ? undefined : context.deadline) ?? Number.POSITIVE_INFINITY;
     const startedAtMs = this.clock.nowMs();
     const { isExempt = false } = method;
-    const call = { method, input, context, answer, scope, weightBytes, startedAtMs, deadlineMs, isExempt };
+    const group = mailbox.groups.of(context.method, context.peer.fingerprint, context.fairnessKey ?? '');
+    const call = { method, input, context, answer, scope, group, weightBytes, startedAtMs, deadlineMs, isExempt };
     this.byActor.set(actor, mailbox);
     mailbox.calls.push(call);
+    group.enter(call);
     if (!method.isOfStream) jobCallOf(context)?.onQueued();
     this.count(1, mailbox, call);
     if (keepsSlot) return;
@@ -106,18 +106,18 @@ export class Mailboxes {
   takeNext(actor: MailboxOwner): MailboxCall | undefined {
     const mailbox = this.byActor.get(actor);
     if (mailbox === undefined) return undefined;
-    const { calls, shedder, discipline, shares, running } = mailbox;
+    const { calls, running } = mailbox;
     const nowMs = this.clock.nowMs();
-    if (running !== undefined) shedder.onEnd(running.call, running.sinceMs, nowMs);
+    running?.call.group.onEnd(running.call, running.sinceMs, nowMs);
     for (let call = calls[0]; call !== undefined; call = calls[0]) {
       // The update of a stream belongs to a handler that has started already.
       let error = abortReasonOf(call) ?? (call.method.isOfStream ? undefined : revocationOf(call.context));
-      if (error === undefined && discipline.sheds(call, shares.sizeFor(call.context), nowMs)) {
+      if (error === undefined && call.group.sheds(call, nowMs)) {
         error = asRejection(shedError(`${actor.title} is`, call.context.method));
       }
+      if (error === undefined) call.group.onStart(call, nowMs);
       this.take(actor, 0);
       if (error === undefined) {
-        discipline.onStart();
         mailbox.running = { call, sinceMs: nowMs };
         return call;
       }
@@ -131,6 +131,7 @@ export class Mailboxes {
     const mailbox = this.byActor.get(actor);
     const call = at === 0 ? mailbox?.calls.shift() : mailbox?.calls.splice(at, 1)[0];
     if (mailbox === undefined || call === undefined) return undefined;
+    call.group.leave(call);
     this.count(-1, mailbox, call);
     if (mailbox.calls.length === 0) this.byActor.delete(actor);
     return call;
@@ -159,16 +160,10 @@ export class Mailboxes {
   }
 
   private count(by: 1 | -1, mailbox: Mailbox, { context, weightBytes }: WaitingCall): void {
-    mailbox.shares.count(by, context);
     mailbox.weightBytes += by * weightBytes;
     this.weightBytes += by * weightBytes;
     if (weightBytes > 0) context.setWaiting?.(by === 1);
   }
-}
-
-function emptyMailbox(): Mailbox {
-  const shedder = new LoadShedder();
-  return { calls: [], weightBytes: 0, shedder, discipline: new QueueDiscipline(shedder), shares: new SenderShares() };
 }
 
 /** Why a call must not run, if its caller has stopped waiting. A cancelled stream may still save what it has produced. */

@@ -50,10 +50,10 @@ export { ClassLatency, type ClassLatencySummary, MethodCalls, type MethodLatency
 export { BackgroundCompressor, type CompressionPolicy } from './messages/payload.js';
 export { ResendableSource } from './messages/resendable-source.js';
 export { MessageSource } from './messages/source.js';
+export { CallGroup, CallGroups } from './overload/call-groups.js';
 export { expiredError, isShed, shedError } from './overload/errors.js';
 export { hasWaited, isExemptFromShedding, LoadShedder, type TimedCall } from './overload/load-shedder.js';
 export { QueueDiscipline } from './overload/queue-discipline.js';
-export { SenderShares } from './overload/sender-shares.js';
 export { isThenable, PendingAnswer } from './pending-answer.js';
 export { type BackoffOptions, backoffMs, RetryBudget } from './retry.js';
 export { RootContext } from './server/async-context.js';

@@ -19,60 +19,92 @@ interface SheddingOption {
   readonly loadShedding?: boolean | undefined;
 }
 
+/** What a queue knows about the prospects of its calls. */
+export interface OverloadEvidence {
+  /** Whether an overload threatens a call. */
+  affects(call: TimedCall, nowMs: number): boolean;
+  /** The time that a threatened call should have left when it starts. */
+  neededMs(call: TimedCall, nowMs: number): number;
+  /** Records a call that has lost its deadline by waiting, or was shed. This begins or prolongs an overload. */
+  onMiss(call: TimedCall, nowMs: number): void;
+}
+
 /**
- * Decides which waiting calls of one method cannot meet their deadline (decision 0022).
+ * Learns from the outcomes of similar calls which of them cannot meet their deadline (decision 0022).
  *
  * A long queue may be a burst, and a duration is only an estimate. So nothing is shed until a call has actually missed its
- * deadline after waiting, and then only calls whose timeout is no longer than that call's.
+ * deadline after waiting, and then only calls with less time than the fastest recent one took. A call gets this benefit of
+ * the doubt unless losses are frequent.
  */
-export class LoadShedder {
-  private durations = new RecentDurations();
+export class LoadShedder implements OverloadEvidence {
+  readonly durations = new RecentDurations();
   /** The longest timeout that was missed in this overload. */
   private missedTimeoutMs = 0;
   private overloadEndsMs = Number.NEGATIVE_INFINITY;
   private missedAtMs = Number.NEGATIVE_INFINITY;
+  private spareAtMs = Number.NEGATIVE_INFINITY;
+  /** A leaky bucket, which lost calls fill and successful calls drain. */
+  private losses = 0;
+  /** The latest start of a call that has finished in time. */
+  private successStartMs = Number.NEGATIVE_INFINITY;
   private wasLastLate = false;
 
   isOverloaded(nowMs: number): boolean {
     return nowMs < this.overloadEndsMs;
   }
 
-  /** Records a call that has left the queue at `dequeuedMs`, and has now finished or timed out. */
-  onEnd(call: TimedCall, dequeuedMs: number, nowMs: number): void {
-    if (call.isExempt) return;
-    const isLate = nowMs >= call.deadlineMs - TIMER_SLACK_MS;
-    // A late call may have been cut short, so it needed more time than it took. A single one may just have hung.
-    if (!isLate) this.durations.add(nowMs - dequeuedMs);
-    else if (this.wasLastLate) this.durations.add(2 * (nowMs - dequeuedMs));
-    this.wasLastLate = isLate;
-    if (isLate && hasWaited(call, dequeuedMs)) this.onMiss(call, nowMs);
+  /** Records a call that has left the queue at `dequeuedMs` and has now ended. Returns whether it was a miss. */
+  onEnd(call: TimedCall, dequeuedMs: number, nowMs: number): boolean {
+    if (call.isExempt) return false;
+    const ranMs = nowMs - dequeuedMs;
+    if (nowMs < call.deadlineMs - TIMER_SLACK_MS) {
+      this.durations.add(ranMs);
+      this.losses = Math.max(0, this.losses - TOLERATED_LOSS_RATE);
+      this.successStartMs = Math.max(this.successStartMs, dequeuedMs);
+      this.wasLastLate = false;
+      return false;
+    }
+    // It had most of its time, and a later call has overtaken it, so neither the queue nor the method is slow.
+    const hasHung = ranMs > dequeuedMs - call.startedAtMs && this.successStartMs > dequeuedMs;
+    if (hasHung) return false;
+    // A late call may have been cut short, so it needed more time than it took. A single one may be an outlier.
+    if (this.wasLastLate) this.durations.add(2 * ranMs);
+    this.wasLastLate = true;
+    if (!hasWaited(call, dequeuedMs)) return false;
+    this.onMiss(call, nowMs);
+    return true;
   }
 
-  /** Records a call that has lost its deadline by waiting. This begins or prolongs an overload. */
   onMiss(call: TimedCall, nowMs: number): void {
     if (call.isExempt) return;
+    if (!this.isOverloaded(nowMs)) {
+      this.missedTimeoutMs = 0;
+      this.losses = 0;
+    }
     this.missedAtMs = nowMs;
-    this.missedTimeoutMs = Math.max(timeoutOf(call), this.isOverloaded(nowMs) ? this.missedTimeoutMs : 0);
+    this.losses = Math.min(this.losses + 1, 2 * ISOLATED_LOSSES_MAX);
+    this.missedTimeoutMs = Math.max(this.missedTimeoutMs, timeoutOf(call));
     this.overloadEndsMs = Math.max(this.overloadEndsMs, nowMs + REMEMBERED_TIMEOUTS * timeoutOf(call));
   }
 
   /** Records that a call did not have to wait. This ends the overload, unless shedding has just emptied the queue. */
   onSpareCapacity(nowMs: number): void {
-    if (!this.isOverloaded(nowMs)) return;
-    // Slow handlers may have been the cause.
-    this.durations = new RecentDurations();
+    this.spareAtMs = nowMs;
+    this.losses = 0;
     if (nowMs - this.missedAtMs > SETTLE_MS) this.overloadEndsMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** Whether the overload threatens a call. One with a longer timeout outlasts those before it, and keeps its position. */
+  /** A call with a longer timeout than any that was missed outlasts those before it, and keeps its position. */
   affects(call: TimedCall, nowMs: number): boolean {
     return this.isOverloaded(nowMs) && !call.isExempt && timeoutOf(call) <= this.missedTimeoutMs * TIMEOUT_TOLERANCE;
   }
 
-  /** The time that a call should have left when it starts: the usual duration, the way back, and a margin. */
-  neededMs(call: TimedCall): number {
-    const marginMs = Math.min(MARGIN_MS_MAX, MARGIN_SHARE * timeoutOf(call));
-    return this.durations.upperQuartileMs() + (call.roundTripMs ?? 0) + marginMs;
+  neededMs(call: TimedCall, _nowMs: number, durations: RecentDurations = this.durations): number {
+    // The call belongs to a burst that found the queue idle, so the losses before it prove nothing.
+    if (call.startedAtMs <= this.spareAtMs && this.missedAtMs <= this.spareAtMs) return 0;
+    const roundTripMs = call.roundTripMs ?? 0;
+    if (this.losses <= ISOLATED_LOSSES_MAX) return durations.quantileMs(0) + roundTripMs;
+    return durations.quantileMs(0.75) + roundTripMs + Math.min(MARGIN_MS_MAX, MARGIN_SHARE * timeoutOf(call));
   }
 }
 
@@ -89,22 +121,28 @@ export function hasWaited(call: TimedCall, nowMs: number): boolean {
 class RecentDurations {
   private readonly samplesMs: number[] = [];
   private next = 0;
-  private quartileMs: number | undefined;
+  private sortedMs: Float64Array | undefined;
+
+  get isEmpty(): boolean {
+    return this.samplesMs.length === 0;
+  }
 
   add(durationMs: number): void {
     this.samplesMs[this.next] = durationMs;
     this.next = (this.next + 1) % SAMPLES;
-    this.quartileMs = undefined;
+    this.sortedMs = undefined;
   }
 
-  upperQuartileMs(): number {
-    const { samplesMs } = this;
-    this.quartileMs ??= new Float64Array(samplesMs).sort()[Math.floor(0.75 * samplesMs.length)] ?? 0;
-    return this.quartileMs;
+  quantileMs(quantile: number): number {
+    this.sortedMs ??= new Float64Array(this.samplesMs).sort();
+    return this.sortedMs[Math.floor(quantile * this.sortedMs.length)] ?? 0;
   }
 }
 
 const SAMPLES = 32;
+/** Losses are frequent when they exceed this rate per successful call by more than a few isolated ones. */
+const TOLERATED_LOSS_RATE = 0.05;
+const ISOLATED_LOSSES_MAX = 2;
 /** Both are shares of a call's timeout. */
 const WAITED_SHARE = 0.1;
 const MARGIN_SHARE = 0.1;

@@ -1,14 +1,14 @@
-import { hasWaited, type LoadShedder, type TimedCall, timeoutOf } from './load-shedder.js';
+import { hasWaited, type OverloadEvidence, type TimedCall, timeoutOf } from './load-shedder.js';
 
 /**
- * Applies a method's {@link LoadShedder} to one FIFO queue, such as the calls of a tenant. Discard it when that queue is empty.
+ * Applies {@link OverloadEvidence} to one FIFO queue, such as the calls of a tenant. Discard it when that queue is empty.
  *
  * At first, only calls with too little time left are shed. When that has gone on for a whole timeout, the overload is
  * sustained, and the queue's throughput is known. The queue then keeps only as many calls as it can serve within a timeout, so
  * that the others fail early, and serves the newest first ("Fail at Scale", Maurer 2015).
  */
 export class QueueDiscipline {
-  private readonly shedder: LoadShedder;
+  private readonly evidence: OverloadEvidence;
   /** Throughput is measured in windows of at least one timeout. Each begins and ends with a shed call. */
   private windowStartMs = Number.NEGATIVE_INFINITY;
   private startsInWindow = 0;
@@ -16,34 +16,16 @@ export class QueueDiscipline {
   private intervalMs = 0;
   private lifoEndsMs = Number.NEGATIVE_INFINITY;
 
-  constructor(shedder: LoadShedder) {
-    this.shedder = shedder;
-  }
-
-  /**
-   * Sheds what it must from a queue that is an array, the oldest first.
-   *
-   * @param shedOldest must remove the first call from `calls`, and reject it
-   */
-  shedFrom(calls: readonly TimedCall[], nowMs: number, shedOldest: () => void): void {
-    while (calls[0] !== undefined && this.sheds(calls[0], calls.length, nowMs)) shedOldest();
-  }
-
-  /** Like {@link shedFrom}, and returns the index of the call to start now; `undefined` if none is left. */
-  next(calls: readonly TimedCall[], nowMs: number, shedOldest: () => void): number | undefined {
-    this.shedFrom(calls, nowMs, shedOldest);
-    const [oldest] = calls;
-    if (oldest === undefined) return undefined;
-    this.onStart();
-    return this.prefersNewest(oldest, calls.at(-1) as TimedCall, nowMs) ? calls.length - 1 : 0;
+  constructor(evidence: OverloadEvidence) {
+    this.evidence = evidence;
   }
 
   /** Returns whether the oldest of `size` waiting calls must be rejected, and records it if so. */
   sheds(oldest: TimedCall, size: number, nowMs: number): boolean {
-    const { shedder } = this;
-    if (!shedder.affects(oldest, nowMs) || !hasWaited(oldest, nowMs)) return false;
+    const { evidence } = this;
+    if (!evidence.affects(oldest, nowMs) || !hasWaited(oldest, nowMs)) return false;
     const timeoutMs = timeoutOf(oldest);
-    const neededMs = shedder.neededMs(oldest);
+    const neededMs = evidence.neededMs(oldest, nowMs);
     const windowMs = nowMs - this.windowStartMs;
     const isSustained = windowMs < WINDOW_TIMEOUTS_MAX * timeoutMs;
     const drainMs = isSustained ? (size - 1) * this.intervalMs : 0;
@@ -56,14 +38,14 @@ export class QueueDiscipline {
       this.windowStartMs = nowMs;
       this.startsInWindow = 0;
     }
-    shedder.onMiss(oldest, nowMs);
+    evidence.onMiss(oldest, nowMs);
     return true;
   }
 
   /** Whether the newest call should start next. A queue that must keep its order need not ask. */
   prefersNewest(oldest: TimedCall, newest: TimedCall, nowMs: number): boolean {
     if (nowMs >= this.lifoEndsMs || newest.deadlineMs <= oldest.deadlineMs) return false;
-    return this.shedder.affects(oldest, nowMs) && this.shedder.affects(newest, nowMs);
+    return this.evidence.affects(oldest, nowMs) && this.evidence.affects(newest, nowMs);
   }
 
   /** Counts a call that leaves the queue to run. */

@@ -1,6 +1,6 @@
 import { Rotation, type RpcError } from '../../base/index.js';
-import type { LoadShedder, TimedCall } from '../overload/load-shedder.js';
-import { QueueDiscipline } from '../overload/queue-discipline.js';
+import type { CallGroup } from '../overload/call-groups.js';
+import type { TimedCall } from '../overload/load-shedder.js';
 
 /** The flows of one method, in round-robin order by certificate, then by connection, then by fairness key. */
 export class BacklogFlows {
@@ -8,16 +8,10 @@ export class BacklogFlows {
   private readonly byCertificate = new Rotation<Rotation<ConnectionFlows>>();
 
   /** Returns the flow to which a call must be added. */
-  flowOf({ source, flowKey: key }: BackloggedCall, shedder: LoadShedder): Flow {
+  flowOf({ source, flowKey: key }: BackloggedCall): Flow {
     const connections = this.byCertificate.get(source.peer.fingerprint) ?? new Rotation<ConnectionFlows>();
     const connection = connections.get(source.id) ?? { source, flows: new Rotation<Flow>() };
-    const flow = connection.flows.get(key) ?? {
-      source,
-      key,
-      calls: [],
-      weightBytes: 0,
-      discipline: new QueueDiscipline(shedder),
-    };
+    const flow = connection.flows.get(key) ?? { source, key, calls: [], weightBytes: 0 };
     this.byCertificate.set(source.peer.fingerprint, connections);
     connections.set(source.id, connection);
     connection.flows.set(key, flow);
@@ -59,7 +53,6 @@ export interface Flow {
   readonly source: CallSource;
   readonly key: string;
   readonly calls: BackloggedCall[];
-  readonly discipline: QueueDiscipline;
   weightBytes: number;
 }
 
@@ -70,6 +63,9 @@ export interface BackloggedCall extends TimedCall {
   readonly method: string;
   readonly source: CallSource;
   readonly flowKey: string;
+  readonly group: CallGroup;
+  /** Whether the call must not overtake others of its flow, because their handlers run one at a time. */
+  readonly keepsOrder: boolean;
   /** About the memory that the call needs. */
   readonly weightBytes: number;
   /** False when the call was cancelled or its connection has ended. */

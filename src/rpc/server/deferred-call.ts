@@ -1,4 +1,5 @@
 import { RpcError } from '../../base/index.js';
+import type { CallGroup } from '../overload/call-groups.js';
 import { isExemptFromShedding } from '../overload/load-shedder.js';
 import type { BackloggedCall } from './backlog-flows.js';
 import type { ConnectionCalls, ServerCall } from './connection-calls.js';
@@ -12,6 +13,7 @@ export class DeferredCall implements BackloggedCall {
   readonly method: string;
   readonly source: ConnectionCalls;
   readonly flowKey: string;
+  readonly group: CallGroup;
   readonly weightBytes: number;
   private readonly call: ServerCall;
   private readonly outcome: DeferredOutcome;
@@ -24,6 +26,8 @@ export class DeferredCall implements BackloggedCall {
     // A node that sheds nothing starts the calls of a connection in their order of arrival.
     const isOrdered = calls.server.limits.loadShedding === false && call.served.definition.loadShedding !== true;
     this.flowKey = isOrdered ? call.trafficClass : `${call.trafficClass} ${call.fairnessKey ?? ''}`;
+    const { groups } = call.served.backlog as MethodBacklog;
+    this.group = groups.of(call.method, calls.peer.fingerprint, `${calls.id} ${this.flowKey}`);
     this.weightBytes = CALL_BYTES + messageBytes;
     for (const [name, value] of Object.entries(call.headers))
       this.weightBytes += HEADER_BYTES + name.length + value.length;
@@ -33,6 +37,10 @@ export class DeferredCall implements BackloggedCall {
 
   get isExempt(): boolean {
     return isExemptFromShedding(this.call.served.definition, this.source.server.limits);
+  }
+
+  get keepsOrder(): boolean {
+    return this.call.served.definition.shardOf !== undefined;
   }
 
   get roundTripMs(): number {

@@ -1,6 +1,7 @@
 import { type Clock, LIMITS } from '../../base/index.js';
+import { CallGroups } from '../overload/call-groups.js';
 import { expiredError, shedError } from '../overload/errors.js';
-import { hasWaited, LoadShedder } from '../overload/load-shedder.js';
+import { hasWaited } from '../overload/load-shedder.js';
 import { StartPacer } from '../overload/start-pacer.js';
 import { BacklogFlows, type BackloggedCall, type Flow } from './backlog-flows.js';
 
@@ -10,9 +11,9 @@ export class MethodBacklog {
   /** The method's position in the division of time. It grows with the time that its handlers take. */
   shareMs = 0;
   readonly pacer = new StartPacer();
+  readonly groups = new CallGroups();
   private readonly clock: Clock;
   private readonly totals: BacklogTotals;
-  private readonly shedder = new LoadShedder();
   private readonly flows = new BacklogFlows();
   private usedMs = 0;
   private sweepDueMs = Number.NEGATIVE_INFINITY;
@@ -25,16 +26,17 @@ export class MethodBacklog {
   /** Returns whether a call that has not waited may bypass the backlog. If so, the method has spare capacity. */
   tryBypass(nowMs: number): boolean {
     if (this.size > 0 || !this.pacer.isIdle(nowMs)) return false;
-    this.shedder.onSpareCapacity(nowMs);
-    if (this.shedder.isOverloaded(nowMs)) return false;
+    this.groups.onIdle(nowMs);
+    if (this.groups.isOverloaded(nowMs)) return false;
     this.pacer.reset();
     return true;
   }
 
   add(call: BackloggedCall): void {
-    const flow = this.flows.flowOf(call, this.shedder);
+    const flow = this.flows.flowOf(call);
     const beforeBytes = flow.weightBytes;
     flow.calls.push(call);
+    call.group.enter(call);
     this.count(1, flow, call);
     if (this.isFull(flow)) this.makeSpace(flow, beforeBytes);
   }
@@ -51,7 +53,7 @@ export class MethodBacklog {
   }
 
   startNext(nowMs: number): void {
-    if (nowMs >= this.sweepDueMs && this.shedder.isOverloaded(nowMs)) this.sweep(nowMs);
+    if (nowMs >= this.sweepDueMs && this.groups.isOverloaded(nowMs)) this.sweep(nowMs);
     const flow = this.flows.next();
     // A certificate keeps its turn if all calls of that flow were shed.
     if (flow !== undefined && this.startFrom(flow)) this.flows.markServed(flow);
@@ -60,9 +62,12 @@ export class MethodBacklog {
   /** Among many flows, the calls of each would otherwise time out before its turn. */
   private sweep(nowMs: number): void {
     this.sweepDueMs = nowMs + SWEEP_MS;
-    for (const flow of this.flows) {
-      flow.discipline.shedFrom(flow.calls, nowMs, () => this.reject(this.remove(flow, 0), nowMs));
-    }
+    for (const flow of this.flows) this.shedFrom(flow, nowMs);
+  }
+
+  private shedFrom(flow: Flow, nowMs: number): void {
+    const { calls } = flow;
+    while (calls[0]?.group.sheds(calls[0], nowMs)) this.reject(this.remove(flow, 0), nowMs);
   }
 
   /** A flow may use as much memory as remains free, so there is always space for other flows. */
@@ -73,36 +78,36 @@ export class MethodBacklog {
   /** Keeps a full flow from growing by the call that was just added. */
   private makeSpace(flow: Flow, beforeBytes: number): void {
     const nowMs = this.clock.nowMs();
-    const mayShed = (call: BackloggedCall): boolean => this.shedder.affects(call, nowMs) && hasWaited(call, nowMs);
+    const mayShed = (call: BackloggedCall): boolean => call.group.affects(call, nowMs) && hasWaited(call, nowMs);
     while (this.isFull(flow) && mayShed(flow.calls[0] as BackloggedCall)) this.reject(this.remove(flow, 0), nowMs);
     // A burst must not be rejected. Running its calls now slows down reading, and flow control holds back the rest.
     const hasGrown = (): boolean => this.isFull(flow) && flow.weightBytes > beforeBytes;
-    for (let count = 0; count < FORCED_STARTS_MAX && hasGrown() && !flow.source.isCongested; count++) {
-      this.startFrom(flow);
-    }
-    if (hasGrown()) {
-      this.startUnlessEnded(this.remove(flow, flow.calls.length - 1), this.clock.nowMs());
-    }
+    for (let count = 0; hasGrown() && count < forcedStartsMax(flow); count++) this.startFrom(flow);
+    if (hasGrown()) this.startUnlessEnded(this.remove(flow, flow.calls.length - 1), this.clock.nowMs());
   }
 
   /** Rejects the calls of a flow that cannot succeed, and starts one. Returns false if none was left. */
   private startFrom(flow: Flow): boolean {
     const nowMs = this.clock.nowMs();
-    const shedOldest = (): void => this.reject(this.remove(flow, 0), nowMs);
+    const { calls } = flow;
     for (;;) {
-      const at = flow.discipline.next(flow.calls, nowMs, shedOldest);
-      if (at === undefined) return false;
-      if (this.startUnlessEnded(this.remove(flow, at), nowMs)) return true;
+      this.shedFrom(flow, nowMs);
+      const [oldest] = calls;
+      if (oldest === undefined) return false;
+      const newest = calls.at(-1) as BackloggedCall;
+      const next = !oldest.keepsOrder && oldest.group.prefersNewest(oldest, newest, nowMs) ? newest : oldest;
+      next.group.onStart(next, nowMs);
+      if (this.startUnlessEnded(this.remove(flow, next === oldest ? 0 : calls.length - 1), nowMs)) return true;
     }
   }
 
   private startUnlessEnded(call: BackloggedCall, nowMs: number): boolean {
     if (call.deadlineMs > nowMs && call.isAwaited()) {
-      this.pacer.onStart(nowMs, this.shedder.isOverloaded(nowMs));
+      this.pacer.onStart(nowMs, this.groups.isOverloaded(nowMs));
       call.start(() => this.onEnd(call, nowMs));
       return true;
     }
-    if (call.deadlineMs <= nowMs) this.shedder.onMiss(call, nowMs);
+    if (call.deadlineMs <= nowMs) call.group.onMiss(call, nowMs);
     this.reject(call, nowMs);
     return false;
   }
@@ -115,12 +120,13 @@ export class MethodBacklog {
     const nowMs = this.clock.nowMs();
     const idleMs = this.clock.idleMs?.();
     const otherMethodsMs = this.totals.usedMs - this.usedMs;
-    this.shedder.onEnd(call, dequeuedMs, nowMs);
+    call.group.onEnd(call, dequeuedMs, nowMs);
     this.pacer.onEnd(nowMs, idleMs === undefined ? 0 : nowMs - idleMs - otherMethodsMs);
   }
 
   private remove(flow: Flow, at: number): BackloggedCall {
     const call = (at === 0 ? flow.calls.shift() : flow.calls.splice(at, 1)[0]) as BackloggedCall;
+    call.group.leave(call);
     this.count(-1, flow, call);
     if (flow.calls.length === 0) this.flows.delete(flow);
     return call;
@@ -134,6 +140,12 @@ export class MethodBacklog {
   }
 }
 
+/** Limits the time that one request can cost. If it is larger than this many others together, it overtakes the rest. */
+function forcedStartsMax({ calls, source }: Flow): number {
+  if (calls[0]?.keepsOrder) return ORDERED_STARTS_MAX;
+  return source.isCongested ? 0 : FORCED_STARTS_MAX;
+}
+
 /** Sums over all methods of a server. */
 export interface BacklogTotals {
   size: number;
@@ -143,5 +155,6 @@ export interface BacklogTotals {
 }
 
 const SWEEP_MS = 50;
-/** Limits the time that one request can cost. If it is larger than this many others together, it overtakes the rest. */
 const FORCED_STARTS_MAX = 4;
+/** Makes space for the largest request of a lane. A larger one has its own stream, and so arrives in no particular order. */
+const ORDERED_STARTS_MAX = 64;

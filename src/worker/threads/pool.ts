@@ -10,16 +10,7 @@ import {
   type Timer,
   waitAtMost,
 } from '../../base/index.js';
-import {
-  asRejection,
-  expiredError,
-  LoadShedder,
-  QueueDiscipline,
-  revocationOf,
-  SenderShares,
-  shedError,
-  unreadyError,
-} from '../../rpc/index.js';
+import { asRejection, CallGroups, expiredError, revocationOf, shedError, unreadyError } from '../../rpc/index.js';
 import type { UnreadyCauses } from '../readiness/causes.js';
 import { usableCores } from './cpu-limit.js';
 import type { Death } from './death.js';
@@ -59,9 +50,7 @@ export class Pool implements RunnerHost, CallPool {
   /** Runners that are lost, but have not exited. */
   private readonly exiting = new Set<Runner>();
   private readonly waiting = new Set<PooledCall>();
-  private readonly shedder = new LoadShedder();
-  private readonly shares = new SenderShares();
-  private discipline = new QueueDiscipline(this.shedder);
+  private readonly groups = new CallGroups();
   private state: 'starting' | 'serving' | 'closed' = 'starting';
   private retry: Timer | undefined;
   /** Why the last replacement has failed, until one succeeds. */
@@ -112,16 +101,25 @@ export class Pool implements RunnerHost, CallPool {
     if (this.state === 'closed') call.fail(new Error(CLOSED));
     else if (reason !== undefined) call.fail(asRejection(unreadyError(reason)));
     else if (stuck !== undefined) call.fail(new Error(stuck));
-    else if (this.assign(call)) this.shedder.onSpareCapacity(call.startedAtMs);
-    else {
-      if (this.waiting.size === 0) this.discipline = new QueueDiscipline(this.shedder);
+    else this.startOrQueue(call);
+  }
+
+  private startOrQueue(call: PooledCall): void {
+    const { method, context, startedAtMs } = call;
+    const group = this.groups.of(method, context.peer.fingerprint, context.fairnessKey ?? '');
+    call.group = group;
+    if (this.assign(call)) {
+      call.dequeuedMs = startedAtMs;
+      group.onSpareCapacity(startedAtMs);
+      this.groups.onIdle(startedAtMs);
+    } else {
       this.waiting.add(call);
-      this.shares.count(1, call.context);
+      group.enter(call);
     }
   }
 
   remove(call: PooledCall): void {
-    if (call.dequeuedMs !== undefined) this.shedder.onEnd(call, call.dequeuedMs, this.clock.nowMs());
+    if (call.dequeuedMs !== undefined) call.group?.onEnd(call, call.dequeuedMs, this.clock.nowMs());
     this.dequeue(call);
     this.nestedStreams.delete(call);
     this.dispatch();
@@ -131,12 +129,12 @@ export class Pool implements RunnerHost, CallPool {
     for (const call of this.waiting) {
       const nowMs = this.clock.nowMs();
       const error = call.deadlineMs <= nowMs ? expiredError() : revocationOf(call.context);
-      if (error !== undefined || this.discipline.sheds(call, this.shares.sizeFor(call.context), nowMs)) {
+      if (error !== undefined || call.group?.sheds(call, nowMs)) {
         this.dequeue(call);
         call.fail(asRejection(error ?? shedError("the worker's pool is", call.method)));
       } else if (this.assign(call)) {
+        call.group?.onStart(call, nowMs);
         this.dequeue(call);
-        this.discipline.onStart();
         call.dequeuedMs = nowMs;
       } else if (!this.canLendRunner()) return;
     }
@@ -189,7 +187,7 @@ export class Pool implements RunnerHost, CallPool {
   }
 
   private dequeue(call: PooledCall): void {
-    if (this.waiting.delete(call)) this.shares.count(-1, call.context);
+    if (this.waiting.delete(call)) call.group?.leave(call);
   }
 
   private assign(call: PooledCall): boolean {

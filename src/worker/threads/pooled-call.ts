@@ -14,6 +14,7 @@ import {
   asRejection,
   type BatchContext,
   type CallContext,
+  type CallGroup,
   isExemptFromShedding,
   type JobCall,
   jobCallOf,
@@ -64,7 +65,9 @@ export class PooledCall implements RunningCall, TimedCall {
   readonly streamEnded: Deferred<void> | undefined;
   readonly startedAtMs: number;
   readonly deadlineMs: number;
-  /** When the call got a runner, if it had to wait for one. */
+  /** Set when the pool accepts the call. */
+  group: CallGroup | undefined;
+  /** When the call got a runner. */
   dequeuedMs: number | undefined;
   private readonly pool: CallPool;
   readonly method: string;

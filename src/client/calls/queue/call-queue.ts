@@ -66,7 +66,7 @@ export class CallQueue implements SlotStreamListener {
   report(): QueueReport[] {
     return [...this.methods].flatMap(([method, queue]) => {
       const reports = queue.report();
-      if (reports.length === 0 && !queue.shedder.isOverloaded(this.deps.clock.nowMs())) this.methods.delete(method);
+      if (reports.length === 0 && !queue.groups.isOverloaded(this.deps.clock.nowMs())) this.methods.delete(method);
       return reports;
     });
   }

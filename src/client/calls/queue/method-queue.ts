@@ -1,12 +1,14 @@
 import { type Clock, RpcError, Tally, type Timer } from '../../../base/index.js';
 import {
   ANY_SLOT,
+  type CallGroup,
+  CallGroups,
   fairnessKeyOf,
   hasWaited,
   isSmallMessage,
   KEYS_PER_REQUEST_MAX,
   type KeyRequest,
-  LoadShedder,
+  NO_KEY,
   SLOTS_PER_MESSAGE_MAX,
   type SlotGrant,
   type SlotRequest,
@@ -44,7 +46,7 @@ export class MethodQueue {
   size = 0;
   /** The number of attempts that run in a granted slot, by their filter. */
   private readonly busySlots = new Tally();
-  readonly shedder = new LoadShedder();
+  readonly groups = new CallGroups();
   private readonly method: string;
   private readonly deps: MethodQueueDependencies;
   private readonly subqueues: Subqueues;
@@ -99,8 +101,10 @@ export class MethodQueue {
       this.add(entry, callsMax, worker);
       return;
     }
-    this.shedder.onSpareCapacity(nowMs);
-    queued.grant(worker, this.occupySlot(worker, ANY_SLOT, call, key, nowMs));
+    this.groups.onIdle(nowMs);
+    const group = entry.groupIn(this.groups, call.options?.hashKey === undefined ? undefined : worker);
+    group.onSpareCapacity(nowMs);
+    queued.grant(worker, this.occupySlot(worker, ANY_SLOT, entry, group, nowMs));
   }
 
   /**
@@ -114,7 +118,7 @@ export class MethodQueue {
     this.size += 1;
     this.needsSlots ||= queued.needsSlot;
     const subqueue = this.subqueues.obtain(queued);
-    const list = subqueue.add(entry, this.shedder);
+    const list = subqueue.add(entry, this.groups);
     this.keys.noteGrowth(entry.priority, list);
     this.keys.countWaiting(1, entry.fairnessKey);
     if (this.size > callsMax && this.rejectSurplus(entry, callsMax) === entry) return;
@@ -152,7 +156,7 @@ export class MethodQueue {
     this.isOutdated = false;
     if (subqueues.dependOnWorkers) {
       for (const subqueue of subqueues.values()) this.refreshRequests(subqueue);
-      subqueues.regroup(this.shedder);
+      subqueues.regroup(this.groups);
     }
     for (const subqueue of subqueues.values()) this.requestFromAll(subqueue);
     this.sendWithoutSlots();
@@ -170,10 +174,12 @@ export class MethodQueue {
       }
       const { requested } = entry.subqueue;
       if (requested.has(worker)) requested.set(worker, Math.max(0, (requested.get(worker) as number) - 1));
+      const { group } = entry.subqueue.listOf(entry);
+      group.onStart(entry.call, nowMs);
       entry.subqueue.markServed(entry, worker);
       this.dequeue(entry);
-      if (entry.foundQueueEmpty && !hasWaited(entry.call, nowMs)) this.shedder.onSpareCapacity(nowMs);
-      entry.queued.grant(worker, this.occupySlot(worker, id, entry.call, entry.fairnessKey, nowMs));
+      if (entry.foundQueueEmpty && !hasWaited(entry.call, nowMs)) this.groups.onIdle(nowMs);
+      entry.queued.grant(worker, this.occupySlot(worker, id, entry, group, nowMs));
     }
     if (isFull) this.onFull(worker);
   }
@@ -183,14 +189,25 @@ export class MethodQueue {
     let oldest = this.entryFor(worker, key);
     while (oldest !== undefined && this.sheds(oldest, nowMs)) oldest = this.entryFor(worker, key);
     if (oldest?.subqueue === undefined) return undefined;
-    const { discipline, last = oldest } = oldest.subqueue.listOf(oldest);
-    return discipline.prefersNewest(oldest.call, last.call, nowMs) ? last : oldest;
+    const { group, last = oldest } = oldest.subqueue.listOf(oldest);
+    return group.prefersNewest(oldest.call, last.call, nowMs) && !this.runsOneAtATime(oldest, worker) ? last : oldest;
+  }
+
+  /** Such calls keep their order, or an older value could overwrite a newer one. A batch counts as one. */
+  private runsOneAtATime({ call, fairnessKey }: QueueEntry, worker: RemoteWorker): boolean {
+    if (this.keys.limit === 1 && fairnessKey !== NO_KEY) return true;
+    // Without a limit of its own, the method waits for those of the worker, which may be 1.
+    return (this.slotsOf(worker) ?? 1) <= (call.method.definition.batch?.sizeMax ?? 1);
+  }
+
+  private slotsOf({ record }: RemoteWorker): number | undefined {
+    return record.methods.find(({ name }) => name === this.method)?.concurrency;
   }
 
   /** Fails the first call of a list if it cannot meet its deadline, and returns whether it did. */
   private sheds(oldest: QueueEntry, nowMs: number): boolean {
-    const { discipline, size } = (oldest.subqueue as Subqueue).listOf(oldest);
-    if (!discipline.sheds(oldest.call, size, nowMs)) return false;
+    const { group } = (oldest.subqueue as Subqueue).listOf(oldest);
+    if (!group.sheds(oldest.call, nowMs)) return false;
     this.dequeue(oldest);
     oldest.queued.reject(shedError('the workers are', this.method));
     return true;
@@ -283,14 +300,15 @@ export class MethodQueue {
     this.timer = undefined;
   }
 
-  private occupySlot(worker: RemoteWorker, id: Slot['id'], call: QueuedCall['call'], key: string, nowMs: number): Slot {
+  private occupySlot(worker: RemoteWorker, id: Slot['id'], entry: QueueEntry, group: CallGroup, nowMs: number): Slot {
+    const { call, fairnessKey: key } = entry;
     const filter = call.options?.filter ?? '';
     this.vacated.take(worker, id !== ANY_SLOT);
     this.busySlots.add(filter, 1);
     this.keys.countRunning(1, key);
     const release = (hasFailed: boolean): void => {
       const endMs = this.deps.clock.nowMs();
-      this.shedder.onEnd(call, nowMs, endMs);
+      group.onEnd(call, nowMs, endMs);
       this.busySlots.add(filter, -1);
       // The last request may have been limited by this call.
       if (this.size > 0 && Number.isFinite(this.vacated.requestsMax(worker, this.method))) this.scheduleRequest(worker);
@@ -392,7 +410,7 @@ export class MethodQueue {
 
   private addKeys(request: SlotRequest, worker: RemoteWorker): void {
     // A worker cannot serve more keys at a time than it has slots, or have more at their limit.
-    const slots = worker.record.methods.find(({ name }) => name === this.method)?.concurrency ?? KEYS_PER_REQUEST_MAX;
+    const slots = this.slotsOf(worker) ?? KEYS_PER_REQUEST_MAX;
     request.keys = this.keyRequests(worker, slots + KEYS_AHEAD);
     request.count = Math.min(
       request.count,
@@ -455,7 +473,7 @@ export class MethodQueue {
       else if (subqueue.isBacklog && this.hasAdvanced) this.refreshRequests(subqueue);
     }
     this.hasAdvanced = false;
-    if (this.shedder.isOverloaded(nowMs)) for (const subqueue of subqueues) this.shedFrom(subqueue, nowMs);
+    if (this.groups.isOverloaded(nowMs)) for (const subqueue of subqueues) this.shedFrom(subqueue, nowMs);
   }
 
   /** A client among many rarely gets a slot, so it also sheds between grants. An outage is not an overload. */

@@ -1,11 +1,11 @@
 import { Rotation, type RpcError } from '../../../base/index.js';
 import {
   type ANY_SLOT,
+  type CallGroup,
+  type CallGroups,
   type ClusterCallOptions,
   fairnessKeyOf,
-  type LoadShedder,
   type MethodRef,
-  QueueDiscipline,
   type TimedCall,
 } from '../../../rpc/index.js';
 import { TRAFFIC_CLASSES, type TrafficClass } from '../../../transport/index.js';
@@ -58,6 +58,14 @@ export class QueueEntry {
     this.priority = priority === 'control' || priority === 'bulk' ? priority : 'data';
   }
 
+  /** Calls with another priority, or for other workers, wait in a different queue. */
+  groupIn(groups: CallGroups, pinned: RemoteWorker | undefined): CallGroup {
+    return groups.of(
+      `${this.priority} ${pinned?.record.id ?? ''} ${this.call.options?.filter ?? ''}`,
+      this.fairnessKey,
+    );
+  }
+
   precedes({ priority, call, queued }: QueueEntry): boolean {
     if (this.priority !== priority) return TRAFFIC_CLASSES.indexOf(this.priority) < TRAFFIC_CLASSES.indexOf(priority);
     const { startedAtMs } = this.call;
@@ -74,7 +82,7 @@ export interface KeyList {
   servedBy: RemoteWorker | undefined;
   /** The subqueue's count of turns when the list was last served, or created. */
   turn: number;
-  readonly discipline: QueueDiscipline;
+  readonly group: CallGroup;
 }
 
 /** A method's waiting calls that are eligible for the same workers: by priority, then round-robin by fairness key, then by age. */
@@ -134,7 +142,6 @@ export class Subqueue {
     const list = rotation.get(fairnessKey) as KeyList;
     this.wasServed = true;
     list.servedBy = worker;
-    list.discipline.onStart();
     list.turn = ++this.turns;
     rotation.markServed(fairnessKey);
   }
@@ -150,7 +157,7 @@ export class Subqueue {
     return this.lists[priority]?.get(fairnessKey) as KeyList;
   }
 
-  add(entry: QueueEntry, shedder: LoadShedder): KeyList {
+  add(entry: QueueEntry, groups: CallGroups): KeyList {
     const rotation = this.lists[entry.priority] ?? new Rotation();
     const list = rotation.get(entry.fairnessKey) ?? {
       first: undefined,
@@ -158,9 +165,10 @@ export class Subqueue {
       size: 0,
       servedBy: undefined,
       turn: this.turns,
-      discipline: new QueueDiscipline(shedder),
+      group: entry.groupIn(groups, this.pinned),
     };
     this.lists[entry.priority] = rotation;
+    list.group.enter(entry.call);
     if (++list.size === 1) rotation.set(entry.fairnessKey, list);
     let next: QueueEntry | undefined;
     // A requeued call belongs near the front.
@@ -182,6 +190,7 @@ export class Subqueue {
   remove(entry: QueueEntry): void {
     const rotation = this.lists[entry.priority] as Rotation<KeyList>;
     const list = rotation.get(entry.fairnessKey) as KeyList;
+    list.group.leave(entry.call);
     if (--list.size === 0) rotation.delete(entry.fairnessKey);
     const { previous, next } = entry;
     if (previous === undefined) list.first = next;

@@ -1,4 +1,4 @@
-import type { LoadShedder } from '../../../rpc/index.js';
+import type { CallGroups } from '../../../rpc/index.js';
 import { matchesRoute, type WorkerRoute } from '../../balancing/route.js';
 import type { Router } from '../../balancing/router.js';
 import { USABILITY } from '../../balancing/strategy.js';
@@ -66,7 +66,7 @@ export class Subqueues {
   }
 
   /** Replaces all subqueues by those that their calls belong to now. */
-  regroup(shedder: LoadShedder): void {
+  regroup(groups: CallGroups): void {
     const entries: QueueEntry[] = [];
     for (const subqueue of this.values()) {
       for (let entry = subqueue.first; entry !== undefined; entry = subqueue.first) {
@@ -76,7 +76,7 @@ export class Subqueues {
     }
     this.byKey.clear();
     this.byWorker.clear();
-    for (const entry of entries.sort((a, b) => (a.precedes(b) ? -1 : 1))) this.obtain(entry.queued).add(entry, shedder);
+    for (const entry of entries.sort((a, b) => (a.precedes(b) ? -1 : 1))) this.obtain(entry.queued).add(entry, groups);
   }
 
   /** The first call that a worker may serve, optionally among those of one fairness key. */
