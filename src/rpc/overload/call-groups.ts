@@ -63,7 +63,7 @@ export class CallGroups {
 /**
  * The calls of one sender for one kind of work. A sender below its share of a fair queue misses no deadlines, so it is not shed.
  *
- * An overload can also consist of many senders that each make too few calls to learn from. So a parent pools the evidence of
+ * An overload can also consist of many senders that each leave before the queue has learnt from them. So a parent pools the evidence of
  * its occasional senders, and applies it to them once several have lost calls.
  */
 export class CallGroup implements OverloadEvidence {
@@ -76,9 +76,10 @@ export class CallGroup implements OverloadEvidence {
   private waiting = 0;
   /** The waiting call that found no other call of the group before it. */
   private leader: TimedCall | undefined;
-  /** The calls that have ended since the group last paused for a whole timeout, and when that would next be the case. */
-  private streak = 0;
-  private streakEndsMs = Number.NEGATIVE_INFINITY;
+  /** A sender is steady once its calls have kept ending for some time, until it pauses. Otherwise it is occasional. */
+  private isSteady = false;
+  private activeSinceMs = 0;
+  private pausesAtMs = Number.NEGATIVE_INFINITY;
   /** The last few occasional children that have lost a call in the current overload. */
   private losers: readonly CallGroup[] = [];
 
@@ -148,7 +149,7 @@ export class CallGroup implements OverloadEvidence {
 
   /** The parent, if this sender is occasional. */
   private pool(nowMs: number): CallGroup | undefined {
-    return this.streak < OCCASIONAL_CALLS_MAX || nowMs >= this.streakEndsMs ? this.parent : undefined;
+    return this.isSteady && nowMs < this.pausesAtMs ? undefined : this.parent;
   }
 
   /** The nearest ancestor whose pooled evidence threatens a call. */
@@ -166,7 +167,7 @@ export class CallGroup implements OverloadEvidence {
     let isPooled = true;
     for (let group: CallGroup = this; group.parent !== undefined; group = group.parent) {
       const { parent } = group;
-      group.extendStreak(call, nowMs);
+      group.markActive(call, nowMs);
       isPooled &&= group.pool(nowMs) !== undefined;
       if (!isPooled) continue;
       if (isLost) parent.addLoser(group, nowMs);
@@ -174,12 +175,14 @@ export class CallGroup implements OverloadEvidence {
     }
   }
 
-  private extendStreak(call: TimedCall, nowMs: number): void {
+  private markActive(call: TimedCall, nowMs: number): void {
     const { parent } = this;
-    this.streak = nowMs < this.streakEndsMs ? this.streak + 1 : 1;
-    this.streakEndsMs = nowMs + timeoutOf(call);
-    if (parent === undefined || this.streak !== OCCASIONAL_CALLS_MAX) return;
-    parent.losers = parent.losers.filter((loser) => loser !== this);
+    const timeoutMs = timeoutOf(call);
+    if (!Number.isFinite(timeoutMs)) return;
+    if (nowMs >= this.pausesAtMs) this.activeSinceMs = nowMs;
+    this.pausesAtMs = nowMs + timeoutMs;
+    this.isSteady = nowMs - this.activeSinceMs >= STEADY_TIMEOUTS * timeoutMs;
+    if (this.isSteady && parent?.losers.includes(this)) parent.losers = parent.losers.filter((loser) => loser !== this);
   }
 
   private addLoser(child: CallGroup, nowMs: number): void {
@@ -190,5 +193,7 @@ export class CallGroup implements OverloadEvidence {
 
 /** Callers can invent any number of keys. */
 const GROUPS_MAX = 2_048;
-const OCCASIONAL_CALLS_MAX = 8;
+/** Longer than any single burst can wait. */
+const STEADY_TIMEOUTS = 2;
+/** Fewer senders than this never get another one shed. */
 const CROWD_MIN = 4;
