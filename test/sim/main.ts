@@ -1,7 +1,7 @@
 /**
- * `npm run sim -- [groups|clusters|actors|families|programs|outages|recovery] [--seeds N] [--first SEED]` simulates Raft groups,
- * whole clusters, actors, families of jobs or generated programs, one per seed, and stops at the first that violates a
- * guarantee. Without a kind it simulates all five.
+ * `npm run sim -- [groups|clusters|actors|families|tenants|programs|outages|recovery] [--seeds N] [--first SEED]` simulates Raft
+ * groups, whole clusters, actors, families of jobs, tenants in an overload or generated programs, one per seed, and stops at the
+ * first that violates a guarantee. Without a kind it simulates all six.
  *
  * The same seed always gives the same run. `clusters` and `programs` have more options: `--log` prints
  * what the nodes log, and `--all` continues after failures, which it prints. `clusters --faults 0,3` injects only these
@@ -20,7 +20,7 @@ import { simulateRecoveries } from './recovery/command.js';
 import { simulateSeeds } from './seeds-command.js';
 import { printOutages, simulateClusters } from './whole/command.js';
 
-const KINDS = ['both', 'groups', 'clusters', 'actors', 'families', 'programs', 'outages', 'recovery'];
+const KINDS = ['both', 'groups', 'clusters', 'actors', 'families', 'tenants', 'programs', 'outages', 'recovery'];
 const OUTAGES_DEFAULT = '20';
 const RECOVERIES_DEFAULT = '20';
 const GROUPS_DEFAULT = '1000';
@@ -42,7 +42,7 @@ async function main(): Promise<number> {
   const [kind = 'both'] = positionals;
   if (!KINDS.includes(kind))
     throw new Error(
-      `${JSON.stringify(kind)} cannot be simulated; choose groups, clusters, actors, families, programs, outages or recovery`,
+      `${JSON.stringify(kind)} cannot be simulated; choose groups, clusters, actors, families, tenants, programs, outages or recovery`,
     );
   const first = wholeNumber('--first', values.first);
   const faults = values.faults
@@ -65,7 +65,7 @@ async function main(): Promise<number> {
     const code = await simulatePrograms({ seeds, first, log, all, episodes: values.episodes?.split(',') });
     if (code !== 0 || kind === 'programs') return code;
   }
-  for (const each of ['actors', 'families'] as const) {
+  for (const each of ['actors', 'families', 'tenants'] as const) {
     if (kind !== each && kind !== 'both') continue;
     const code = await simulateSeeds(each, wholeNumber('--seeds', values.seeds ?? CLUSTERS_DEFAULT), first);
     if (code !== 0 || kind === each) return code;

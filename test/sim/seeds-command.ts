@@ -3,7 +3,11 @@ import { Progress } from './progress.js';
 import { runSeeds, type SeedResult } from './seeds.js';
 
 /** `npm run sim -- KIND`, which runs the `batch.ts` of that folder. Returns the exit code. */
-export async function simulateSeeds(kind: 'actors' | 'families', count: number, first: number): Promise<number> {
+export async function simulateSeeds(
+  kind: 'actors' | 'families' | 'tenants',
+  count: number,
+  first: number,
+): Promise<number> {
   const program = fileURLToPath(new URL(`./${kind}/batch.js`, import.meta.url));
   const progress = new Progress(count);
   const total = new Map<string, number>();

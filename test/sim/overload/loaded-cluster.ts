@@ -27,7 +27,16 @@ export const KINDS = [
   'computingLimited',
   'computingStream',
 ] as const;
-export type Kind = (typeof KINDS)[number] | 'cheap' | 'largeRequest' | 'largeReply' | 'actorComputing' | 'actorCheap';
+export type Kind =
+  | (typeof KINDS)[number]
+  | 'cancellable'
+  | 'serial'
+  | 'serialPerKey'
+  | 'cheap'
+  | 'largeRequest'
+  | 'largeReply'
+  | 'actorComputing'
+  | 'actorCheap';
 export const CAPACITY = 50;
 export const TIMEOUT_MS = 1_000;
 const COST_MS = 1_000 / CAPACITY;
@@ -39,6 +48,9 @@ const Loaded = defineService('loaded', {
   computingLimited: unary<number, void>({ concurrency: 100 }),
   computingStream: serverStream<number, null>(),
   limited: unary<number, void>({ concurrency: 5 }),
+  cancellable: unary<number, void>({ concurrency: 5 }),
+  serial: unary<number, void>({ concurrency: 1 }),
+  serialPerKey: unary<number, void>({ concurrencyPerKey: 1 }),
   batched: batched<number, null>({ sizeMax: 5 }),
   cheap: unary<number, void>(),
   largeRequest: unary<[number, Uint8Array], void>(),
@@ -59,6 +71,8 @@ export interface LoadedCall {
   readonly runs: { readonly worker: string; readonly atMs: number; readonly deadlineMs: number }[];
   /** Multiplies the duration of its handler. */
   size: number;
+  /** Whether a handler that computes then waits until the call is cancelled. */
+  hangs?: boolean;
   endedMs?: number;
   error?: RpcError;
 }
@@ -160,7 +174,11 @@ export class LoadedCluster {
       this.started.push(id);
       return COST_MS * call.size * (this.slowdowns.get(name) ?? 1);
     };
-    const computing = (id: number, context: CallContext): void => cpu.compute(begin(id, context));
+    const computing = (id: number, context: CallContext): Promise<void> | undefined => {
+      cpu.compute(begin(id, context));
+      return this.calls[id]!.hangs ? pause(process, 600_000, context.signal) : undefined;
+    };
+    const serial = (id: number, context: CallContext) => pause(process, begin(id, context), context.signal);
     const computingAfter = (wait: () => unknown) => async (id: number, context: CallContext) => {
       const costMs = begin(id, context);
       await wait();
@@ -172,17 +190,20 @@ export class LoadedCluster {
       computingLater: computingAfter(() => undefined),
       computingAfterQuery: computingAfter(() => pause(process, 5)),
       async *computingStream(id, context) {
-        computing(id, context);
+        await computing(id, context);
         yield null;
       },
       limited: (id, context) => pause(process, 5 * begin(id, context)),
+      cancellable: (id, context) => pause(process, 5 * begin(id, context), context.signal),
+      serial,
+      serialPerKey: serial,
       async batched(ids, { calls }) {
         await pause(process, 5 * Math.max(...ids.map((id, at) => begin(id, calls[at]!))));
         return ids.map(() => null);
       },
       largeRequest: ([id], context) => void begin(id, context),
       largeReply(id, context) {
-        computing(id, context);
+        cpu.compute(begin(id, context));
         return new Uint8Array(50_000);
       },
       cheap: (id, context) => void begin(id, context),

@@ -1,0 +1,62 @@
+import { expect } from 'chai';
+import { failures, type LoadedCall, LoadedCluster } from './loaded-cluster.js';
+
+describe('the evidence for shedding a call', () => {
+  const folders = {
+    'one expensive call': [700, 700, 7, 7, 7, 7, 7, 700],
+    'many expensive calls': [700, 700, 7, 700, 700, 700, 700, 700],
+  };
+  for (const kind of ['serial', 'actor'] as const) {
+    for (const [name, folder] of Object.entries(folders)) {
+      it(`does not include ${name} that ended the previous burst of ${kind} calls`, async () => {
+        const loaded = await LoadedCluster.start('folders', 1, { rpc: { lanes: 1 } });
+        const client = await loaded.client();
+        for (let round = 0; round < 4; round += 1) {
+          for (const costMs of folder) loaded.call(client, kind, { timeoutMs: 2_000 }).size = costMs / 20;
+          // The actor's last handler outlasts its call.
+          await loaded.finish(kind === 'actor' ? 2_200 : 0);
+        }
+        expect(failures(loaded.calls)).to.have.length.of.at.least(4);
+        expect(failures(loaded.calls.filter(({ size }) => size < 1))).to.deep.equal([]);
+      });
+    }
+  }
+
+  for (const sender of ['another certificate', 'another key', 'the same sender']) {
+    it(`does not include the hanging calls of ${sender}`, async () => {
+      const loaded = await LoadedCluster.start('hanging');
+      const client = await loaded.client();
+      const other = sender === 'another certificate' ? await loaded.client('c2') : client;
+      const fairnessKey = sender === 'another key' ? 'other' : 'own';
+      const hanging = loaded.burst(40, other, 'computing', { timeoutMs: 5_000, fairnessKey });
+      for (const call of hanging) call.hangs = true;
+      await loaded.cluster.clock.advance(4_000);
+      const burst = loaded.burst(100, client, 'computing', { timeoutMs: 5_000, fairnessKey: 'own' });
+      await loaded.finish();
+      expect(failures(hanging)).to.have.length(40);
+      expect(failures(burst)).to.deep.equal([]);
+    });
+  }
+
+  it('does not include the calls of another method of an actor', async () => {
+    const loaded = await LoadedCluster.start('methods');
+    const client = await loaded.client();
+    const slow = loaded.offer(10, 5_000, () => Object.assign(loaded.call(client, 'actor'), { size: 15 }));
+    await loaded.cluster.clock.advance(2_500);
+    const cheap = loaded.offer(10, 2_500, () => loaded.call(client, 'actorCheap'));
+    await loaded.finish(2_500);
+    expect(failures(slow).join()).to.contain('OVERLOADED');
+    expect(failures(cheap)).to.deep.equal([]);
+  });
+
+  it('does not include the calls of a lower priority', async () => {
+    const loaded = await LoadedCluster.start('priorities');
+    const client = await loaded.client();
+    const sendBulk = (): LoadedCall => Object.assign(loaded.call(client, 'serial', { priority: 'bulk' }), { size: 30 });
+    const bulk = loaded.offer(10, 6_000, sendBulk);
+    const urgent = loaded.offer(5, 6_000, () => loaded.call(client, 'serial'));
+    await loaded.finish(6_000);
+    expect(failures(bulk).join()).to.contain('OVERLOADED');
+    expect(failures(urgent)).to.deep.equal([]);
+  });
+});

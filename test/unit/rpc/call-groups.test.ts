@@ -1,0 +1,33 @@
+import { expect } from 'chai';
+import { CallGroups } from '../../../src/rpc/index.js';
+
+describe('CallGroups', () => {
+  const call = { startedAtMs: 0, deadlineMs: 1_000 };
+
+  it('pools the losses of many keys, but only within their certificate and method', () => {
+    const groups = new CallGroups();
+    for (let key = 0; key < 100; key += 1) groups.of('render', 'gateway', `${key}`).onMiss(call, 1_000);
+    expect(groups.of('render', 'gateway', 'new').affects(call, 1_000)).to.equal(true);
+    expect(groups.of('render', 'other', 'new').affects(call, 1_000)).to.equal(false);
+    expect(groups.of('count', 'gateway', 'new').affects(call, 1_000)).to.equal(false);
+  });
+
+  it('does not apply the losses of steady senders to a new one, however many they are', () => {
+    const groups = new CallGroups();
+    for (let nowMs = 1_000; nowMs <= 4_000; nowMs += 500) {
+      for (let key = 0; key < 10; key += 1) groups.of('render', `${key}`).onMiss(call, nowMs);
+    }
+    expect(groups.of('render', '0').affects(call, 4_000)).to.equal(true);
+    expect(groups.of('render', 'new').affects(call, 4_000)).to.equal(false);
+  });
+
+  it('forgets invented keys, and keeps those in use', () => {
+    const groups = new CallGroups();
+    const used = groups.of('render', 'used');
+    for (let key = 0; key < 10_000; key += 1) {
+      groups.of('render', `${key}`);
+      if (key % 100 === 0) expect(groups.of('render', 'used')).to.equal(used);
+    }
+    expect(groups.of('render').children.size).to.be.below(3_000);
+  });
+});
