@@ -90,7 +90,8 @@ export class LoadShedder implements OverloadEvidence {
   /** Records that a call did not have to wait. This ends the overload, unless shedding has just emptied the queue. */
   onSpareCapacity(nowMs: number): void {
     this.spareAtMs = nowMs;
-    this.losses = 0;
+    // Frequent losses still count: if calls need most of their timeout, shedding empties the queue again and again.
+    if (this.losses <= ISOLATED_LOSSES_MAX) this.losses = 0;
     if (nowMs - this.missedAtMs > SETTLE_MS) this.overloadEndsMs = Number.NEGATIVE_INFINITY;
   }
 

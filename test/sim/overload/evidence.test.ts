@@ -59,4 +59,16 @@ describe('the evidence for shedding a call', () => {
     expect(failures(bulk).join()).to.contain('OVERLOADED');
     expect(failures(urgent)).to.deep.equal([]);
   });
+
+  it('outlasts the moments in which shedding has emptied the queue', async () => {
+    const loaded = await LoadedCluster.start('emptied');
+    const client = await loaded.client();
+    const calls = loaded.offer(20, 8_000, () =>
+      Object.assign(loaded.call(client, 'cancellable'), { size: loaded.random.int(4) === 0 ? 0.1 : 8 }),
+    );
+    await loaded.finish(8_000);
+    const started = calls.slice(60).filter(({ runs }) => runs.length > 0);
+    expect(started.length).to.be.above(25);
+    expect(failures(started).length / started.length).to.be.below(0.15);
+  });
 });
