@@ -42,6 +42,7 @@ export class LoadShedder implements OverloadEvidence {
   private missedTimeoutMs = 0;
   private overloadEndsMs = Number.NEGATIVE_INFINITY;
   private missedAtMs = Number.NEGATIVE_INFINITY;
+  private endedAtMs = Number.NEGATIVE_INFINITY;
   private spareAtMs = Number.NEGATIVE_INFINITY;
   /** A leaky bucket, which lost calls fill and successful calls drain. */
   private losses = 0;
@@ -57,6 +58,7 @@ export class LoadShedder implements OverloadEvidence {
   onEnd(call: TimedCall, dequeuedMs: number, nowMs: number): boolean {
     if (call.isExempt) return false;
     const ranMs = nowMs - dequeuedMs;
+    this.endedAtMs = nowMs;
     if (nowMs < call.deadlineMs - TIMER_SLACK_MS) {
       this.durations.add(ranMs);
       this.losses = Math.max(0, this.losses - TOLERATED_LOSS_RATE);
@@ -81,6 +83,8 @@ export class LoadShedder implements OverloadEvidence {
       this.missedTimeoutMs = 0;
       this.losses = 0;
     }
+    // An estimate that sheds every call gets no new samples, and would otherwise confirm itself forever.
+    if (nowMs - this.endedAtMs > REMEMBERED_TIMEOUTS * timeoutOf(call)) this.durations.clear();
     this.missedAtMs = nowMs;
     this.losses = Math.min(this.losses + 1, 2 * ISOLATED_LOSSES_MAX);
     this.missedTimeoutMs = Math.max(this.missedTimeoutMs, timeoutOf(call));
@@ -131,6 +135,12 @@ class RecentDurations {
   add(durationMs: number): void {
     this.samplesMs[this.next] = durationMs;
     this.next = (this.next + 1) % SAMPLES;
+    this.sortedMs = undefined;
+  }
+
+  clear(): void {
+    this.samplesMs.length = 0;
+    this.next = 0;
     this.sortedMs = undefined;
   }
 

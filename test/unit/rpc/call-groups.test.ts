@@ -30,4 +30,17 @@ describe('CallGroups', () => {
     }
     expect(groups.of('render').children.size).to.be.below(3_000);
   });
+
+  it('forgets an estimate by which no call can run', () => {
+    const group = new CallGroups().of('render', 'key');
+    for (let count = 0; count < 3; count += 1) group.onEnd(call, 200, 1_000);
+    const verdicts: boolean[] = [];
+    for (let startedAtMs = 1_000; startedAtMs <= 12_000; startedAtMs += 1_000) {
+      const waiting = { startedAtMs, deadlineMs: startedAtMs + 1_000 };
+      group.enter(waiting);
+      verdicts.push(group.sheds(waiting, startedAtMs + 200));
+      group.leave(waiting);
+    }
+    expect([verdicts[0], verdicts.at(-1)]).to.deep.equal([true, false]);
+  });
 });
