@@ -71,4 +71,17 @@ describe('the evidence for shedding a call', () => {
     expect(started.length).to.be.above(25);
     expect(failures(started).length / started.length).to.be.below(0.15);
   });
+
+  it('does not slow down the starts of another certificate', async () => {
+    const loaded = await LoadedCluster.start('pacing');
+    const [hasty, other] = [await loaded.client(), await loaded.client('c2')];
+    for (let round = 0; round < 10; round += 1) {
+      for (const call of loaded.burst(4, hasty, 'computing', { timeoutMs: 300 })) call.size = 5;
+      await loaded.cluster.clock.advance(500);
+    }
+    const waiting = loaded.burst(100, other, 'computing');
+    for (const call of waiting) Object.assign(call, { size: 0, hangs: true });
+    await loaded.finish();
+    expect(waiting.filter(({ runs }) => runs.length > 0).length).to.equal(100);
+  });
 });
