@@ -149,14 +149,14 @@ export class Mailboxes {
     return calls.length < before;
   }
 
-  /** Removes the calls that their callers have abandoned, or else the newest of the certificate that has the most. */
+  /** Removes the calls that their callers have abandoned, or else the newest of the certificate and key with the most. */
   private shed(actor: MailboxOwner, { calls }: Mailbox, why: string): void {
     if (this.reject(actor, abortReasonOf)) return;
-    const others = calls.filter(({ weightBytes }) => weightBytes > 0);
-    const newest = others.pop() as WaitingCall;
-    const at = displacedBy(newest.context.peer.fingerprint, others, ({ context }) => context.peer.fingerprint);
+    const counted = calls.filter(({ weightBytes }) => weightBytes > 0);
+    const ofCertificate = largestShare(counted, ({ context }) => context.peer.fingerprint);
+    const surplus = largestShare(ofCertificate, ({ context }) => context.fairnessKey ?? '').at(-1) as WaitingCall;
     const error = RpcError.of('OVERLOADED', `${why}, which is waiting for ${actor.activity}`, MAILBOX_FULL);
-    this.take(actor, calls.lastIndexOf(others[at] ?? newest))?.answer.reject(asRejection(error));
+    this.take(actor, calls.lastIndexOf(surplus))?.answer.reject(asRejection(error));
   }
 
   private count(by: 1 | -1, mailbox: Mailbox, { context, weightBytes }: WaitingCall): void {
@@ -164,6 +164,13 @@ export class Mailboxes {
     this.weightBytes += by * weightBytes;
     if (weightBytes > 0) context.setWaiting?.(by === 1);
   }
+}
+
+/** The calls of the sender that has the most. In a tie, those of the newest call's sender. */
+function largestShare(calls: readonly WaitingCall[], senderOf: (call: WaitingCall) => string): WaitingCall[] {
+  const newest = calls.at(-1) as WaitingCall;
+  const sender = senderOf(calls[displacedBy(senderOf(newest), calls.slice(0, -1), senderOf)] ?? newest);
+  return calls.filter((call) => senderOf(call) === sender);
 }
 
 /** Why a call must not run, if its caller has stopped waiting. A cancelled stream may still save what it has produced. */

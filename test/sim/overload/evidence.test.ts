@@ -84,4 +84,17 @@ describe('the evidence for shedding a call', () => {
     await loaded.finish();
     expect(waiting.filter(({ runs }) => runs.length > 0).length).to.equal(100);
   });
+
+  it('does not include a mailbox that another key has filled', async () => {
+    const loaded = await LoadedCluster.start('mailbox');
+    const client = await loaded.client();
+    loaded.call(client, 'actor', { timeoutMs: 30_000 }).size = 200;
+    await loaded.cluster.until(() => loaded.started.length === 1);
+    const heavy = loaded.burst(1_000, client, 'actorCheap', { fairnessKey: 'heavy', timeoutMs: 30_000 });
+    await loaded.cluster.clock.advance(1_000);
+    const light = loaded.burst(5, client, 'actorCheap', { fairnessKey: 'light', timeoutMs: 30_000 });
+    await loaded.finish();
+    expect(failures(light)).to.deep.equal([]);
+    expect(failures(heavy)).to.have.length(5);
+  });
 });
