@@ -135,10 +135,12 @@ function drawLines(timelines: readonly Timeline[], labels: readonly string[]): C
 export function drawLoadCurves(curves: readonly LoadCurve[]): string {
   const labels = [...new Set(curves.map(({ label }) => label))];
   const groups = groupBy(curves, ({ title }) => title);
-  const widthPx = Math.floor(WIDTH_PX / groups.length);
+  const widthPx = Math.floor(WIDTH_PX / Math.min(groups.length, CURVE_COLUMNS));
+  const heightPx = Math.ceil(groups.length / CURVE_COLUMNS) * CURVES_PX;
   const charts = groups.map((group, index) => {
     const chart = drawCurves(group, labels, widthPx);
-    chart.setAttribute('x', String(index * widthPx));
+    chart.setAttribute('x', String((index % CURVE_COLUMNS) * widthPx));
+    chart.setAttribute('y', String(Math.floor(index / CURVE_COLUMNS) * CURVES_PX));
     return chart.outerHTML;
   });
   const entries = [
@@ -147,9 +149,9 @@ export function drawLoadCurves(curves: readonly LoadCurve[]): string {
   ];
   const legend = entries.map(
     (entry, index) =>
-      `<text x="${PADDING_PX + index * LEGEND_ENTRY_PX}" y="${CURVES_PX + PADDING_PX}" ${NOTE_STYLE}>${entry}</text>`,
+      `<text x="${PADDING_PX + index * LEGEND_ENTRY_PX}" y="${heightPx + PADDING_PX}" ${NOTE_STYLE}>${entry}</text>`,
   );
-  return image('Successful calls against offered load', [...charts, ...legend], CURVES_PX + NOTE_PX);
+  return image('Successful calls against offered load', [...charts, ...legend], heightPx + NOTE_PX);
 }
 
 function drawCurves(curves: readonly LoadCurve[], labels: readonly string[], widthPx: number): Chart {
@@ -218,6 +220,7 @@ function groupBy<T>(rows: readonly T[], keyOf: (row: T) => string): T[][] {
 
 const WIDTH_PX = 860;
 const COLUMNS = 2;
+const CURVE_COLUMNS = 3;
 const PADDING_PX = 12;
 const HEADING_PX = 54;
 const AXIS_PX = 18;

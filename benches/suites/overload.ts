@@ -1,5 +1,5 @@
 import { messageOf } from '../../src/base/index.js';
-import type { Latencies, StepResult } from '../../src/cli/load/index.js';
+import type { Latencies, StepPlan } from '../../src/cli/load/index.js';
 import type { BenchOptions } from '../harness/arguments.js';
 import type { Progress } from '../harness/progress.js';
 import { type Figure, findValue, type Row, summaryOf } from '../harness/row.js';
@@ -7,14 +7,20 @@ import { type LoadCurve, type Suite, selected } from '../harness/suite.js';
 import { runnableSystems } from '../systems/flotilla/engines.js';
 import { TRANSPORTS } from '../systems/flotilla/transport.js';
 import { OverloadDeployment } from '../systems/overload/deployment.js';
+import { runStep, runTenantsStep, type Step } from '../systems/overload/steps.js';
 import { TIMEOUT_MS, WORKLOADS, type WorkloadName } from '../systems/overload/workloads.js';
 import { prepareSystem } from '../systems/rpc/deployment.js';
+import { Link } from '../systems/snapshot/link.js';
 
 const CASES = Object.keys(WORKLOADS) as WorkloadName[];
+/** The cases that the grpc-go peer implements. */
+const GO_CASES: readonly WorkloadName[] = ['compute', 'limited', 'pool'];
 /** Loads are multiples of the capacity. The baseline always runs, because recovery is judged by its latency. */
 const BASELINE = '0.5';
 const OVERLOADS = ['1.5', '3', '10'];
 const LOADS = [BASELINE, ...OVERLOADS];
+/** The light tenant's part of every load. Its fair share would be 0.5. */
+const LIGHT_LOAD = '0.2';
 const STARVED_PERCENT = 80;
 
 /** Measures how many calls succeed when more are offered than a server can handle, and how soon it recovers afterwards. */
@@ -29,6 +35,7 @@ export const overloadSuite: Suite = {
     ['flotilla', ...Object.keys(TRANSPORTS)].flatMap((system) => [
       { case: step, system, metric: 'ofCapacity', atLeast: 85 },
       { case: step, system, metric: 'recoverySeconds', atMost: 2 },
+      ...(step.startsWith('tenants') ? [{ case: step, system, metric: 'lightSuccessful', atLeast: 100 }] : []),
     ]),
   ),
   curves: curvesOf,
@@ -46,13 +53,15 @@ async function runOverload(options: BenchOptions, progress: Progress): Promise<R
       progress.show(`preparing ${system}`);
       programs.set(system, await prepareSystem(system));
     } catch (error) {
-      progress.clear();
-      process.stdout.write(`skipped: ${system}, because ${messageOf(error)}\n\n`);
+      reportSkipped(system, error, progress);
     }
   }
   const samples: Row[] = [];
   for (const name of selected(CASES, options.cases) as WorkloadName[]) {
-    const deployments = [...programs].map(([system, program]) => new OverloadDeployment(system, program, name));
+    if (name === 'uploads' && !(await canEmulateLink(progress))) continue;
+    const deployments = [...programs]
+      .filter(([system]) => system !== 'grpc-go' || GO_CASES.includes(name))
+      .map(([system, program]) => new OverloadDeployment(system, program, name));
     try {
       for (let round = 1; round <= options.rounds; round += 1) {
         samples.push(...(await runRound(name, deployments, options, progress)));
@@ -62,6 +71,21 @@ async function runOverload(options: BenchOptions, progress: Progress): Promise<R
     }
   }
   return mediansOf(samples);
+}
+
+async function canEmulateLink(progress: Progress): Promise<boolean> {
+  try {
+    await Link.build();
+    return true;
+  } catch (error) {
+    reportSkipped('uploads', error, progress);
+    return false;
+  }
+}
+
+function reportSkipped(what: string, error: unknown, progress: Progress): void {
+  progress.clear();
+  process.stdout.write(`skipped: ${what}, because ${messageOf(error)}\n\n`);
 }
 
 async function runRound(
@@ -91,15 +115,20 @@ async function runRound(
       const { system } = deployment;
       const baselineMs = baselines.get(system);
       await deployment.start(settleMs);
-      const result = await deployment.offer({
+      const plan: StepPlan = {
         ratePerSecond: rateAt(load),
         warmupMs: load === BASELINE ? settleMs : 1_000 * options.warmupSeconds,
         measureMs: 1_000 * options.seconds,
         timeoutMs: TIMEOUT_MS,
         recovery: baselineMs && { ratePerSecond: rateAt(BASELINE), durationMs: recoveryMs, baselineMs },
-      });
+      };
+      const measured =
+        name === 'tenants'
+          ? await runTenantsStep(deployment, plan, rateAt(LIGHT_LOAD))
+          : await runStep(deployment, plan);
+      const result = measured.total;
       progress.show(`${step}: ${system} ${result.perSecond.successful.toFixed(1)} of ${capacity.toFixed(1)} calls/s`);
-      const figures = figuresOf(result, capacity);
+      const figures = figuresOf(measured, capacity);
       if (load === BASELINE) {
         baselines.set(system, result.latencyMs);
       } else {
@@ -130,7 +159,8 @@ function durationsOf({ smoke }: BenchOptions): { settleMs: number; capacityMs: n
   return { settleMs: 500, capacityMs: 3_000, recoveryMs: 4_000 };
 }
 
-function figuresOf({ perSecond, latencyMs, failureLatencyMs }: StepResult, capacity: number): Figure[] {
+function figuresOf({ total, light }: Step, capacity: number): Figure[] {
+  const { perSecond, latencyMs, failureLatencyMs } = total;
   const figures = [
     { metric: 'offered', value: perSecond.offered, unit: 'calls/s' },
     { metric: 'successful', value: perSecond.successful, unit: 'calls/s' },
@@ -142,6 +172,9 @@ function figuresOf({ perSecond, latencyMs, failureLatencyMs }: StepResult, capac
     { metric: 'p99Ms', value: latencyMs?.p99, unit: 'ms' },
     { metric: 'failureP50Ms', value: failureLatencyMs?.p50, unit: 'ms' },
     { metric: 'failureP99Ms', value: failureLatencyMs?.p99, unit: 'ms' },
+    { metric: 'lightSuccessful', value: light?.successPercent, unit: '%' },
+    { metric: 'lightP50Ms', value: light?.latencyMs?.p50, unit: 'ms' },
+    { metric: 'lightP99Ms', value: light?.latencyMs?.p99, unit: 'ms' },
   ];
   return figures.filter((figure): figure is Figure => figure.value !== undefined);
 }

@@ -47,12 +47,14 @@ export const ALLOWED_SKIPS: readonly AllowedSkip[] = [
     { file: 'test/integration/transport/quic/paths.slow.ts' },
     { file: 'test/integration/cluster/gossip.slow.ts', title: 'wildcard address' },
   ].map((test) => ({ ...test, when: !isLinux, reason: 'Only Linux routes all of 127.0.0.0/8 to loopback.' })),
-  {
-    file: 'test/process/benches/rpc-suite.smoke.ts',
-    title: 'lossy link',
+  ...[
+    { file: 'test/process/benches/rpc-suite.smoke.ts', title: 'lossy link' },
+    { file: 'test/process/benches/overload-suite.smoke.ts', title: 'emulated link' },
+  ].map((test) => ({
+    ...test,
     when: !isLinuxRoot,
     reason: 'Some distributions deny user namespaces or /dev/net/tun to other users.',
-  },
+  })),
   ...[
     { file: 'test/integration/director/network-datagrams.slow.ts' },
     { file: 'test/integration/transport/quic/acknowledgements.test.ts' },

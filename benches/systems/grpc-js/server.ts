@@ -17,7 +17,11 @@ export function start(tls: TlsMaterial): Promise<BenchServer> {
 }
 
 /** Like {@link start}, with other handlers. */
-export async function listen(tls: TlsMaterial, handlers: UntypedServiceImplementation): Promise<BenchServer> {
+export async function listen(
+  tls: TlsMaterial,
+  handlers: UntypedServiceImplementation,
+  host = '127.0.0.1',
+): Promise<BenchServer> {
   const server = new Server();
   server.addService(echoService().service, handlers);
   const credentials = ServerCredentials.createSsl(
@@ -26,7 +30,7 @@ export async function listen(tls: TlsMaterial, handlers: UntypedServiceImplement
     true,
   );
   const port = await new Promise<number>((resolve, reject) => {
-    server.bindAsync('127.0.0.1:0', credentials, (error, bound) => (error === null ? resolve(bound) : reject(error)));
+    server.bindAsync(`${host}:0`, credentials, (error, bound) => (error === null ? resolve(bound) : reject(error)));
   });
   return { port };
 }
@@ -35,7 +39,8 @@ function echo(call: ServerUnaryCall<Payload, Payload>, callback: sendUnaryData<P
   callback(null, { p: call.request.p });
 }
 
-function sink(call: ServerReadableStream<Payload, Payload>, callback: sendUnaryData<Payload>): void {
+/** Discards an upload, and replies at its end. */
+export function sink(call: ServerReadableStream<Payload, Payload>, callback: sendUnaryData<Payload>): void {
   call.on('data', () => {});
   call.on('end', () => callback(null, { p: Buffer.alloc(0) }));
 }

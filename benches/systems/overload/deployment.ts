@@ -1,9 +1,16 @@
 import type { EndedCall } from '../../../src/cli/load/index.js';
-import { type StepPlan, StepRecord, type StepResult } from '../../../src/cli/load/index.js';
 import { BenchCertificates } from '../../harness/certificates.js';
 import { Child, type Launcher } from '../../harness/child.js';
 import { isFlotilla } from '../rpc/deployment.js';
-import { type CapacityJob, type Member, type OfferJob, WORKLOADS, type WorkloadName } from './workloads.js';
+import { HOSTS, Link, type Side } from '../snapshot/link.js';
+import {
+  type CapacityJob,
+  type Member,
+  type OfferJob,
+  UPLOAD_PATH,
+  WORKLOADS,
+  type WorkloadName,
+} from './workloads.js';
 
 /** The processes of one system in one case of the `overload` suite. */
 export class OverloadDeployment {
@@ -12,6 +19,7 @@ export class OverloadDeployment {
   private readonly workload: WorkloadName;
   private readonly children: Child[] = [];
   private client: Child | undefined;
+  private link: Link | undefined;
 
   /** @param program the system's native program, if it has one */
   constructor(system: string, program: string | undefined, workload: WorkloadName) {
@@ -26,15 +34,20 @@ export class OverloadDeployment {
     const { workload } = this;
     const { slots, workMs } = WORKLOADS[workload];
     const certificates = new BenchCertificates();
+    this.link = workload === 'uploads' ? await startUploadLink() : undefined;
+    const host = this.link === undefined ? '127.0.0.1' : HOSTS[SERVER_SIDE];
     const director = isFlotilla(this.system) ? this.spawn('director') : undefined;
     const server = this.spawn('server', this.program !== undefined && workload !== 'pool' ? ONE_GO_THREAD : []);
+    const front = workload === 'tiers' ? this.spawn('front') : undefined;
     this.client = this.spawn('client');
     let address = '';
     const member = async (role: 'director' | 'worker' | 'client', id: string): Promise<Member> => {
-      return { workload, slots, workMs, address, tls: await certificates.issue(role, id) };
+      return { workload, slots, workMs, host, address, tls: await certificates.issue(role, id, HOSTS) };
     };
     if (director !== undefined) address = await director.request('startDirector', await member('director', 'd1'));
+    if (front !== undefined) await director?.request('allowNestedCalls', await member('client', 'operator'));
     address = await server.request('startServer', await member('worker', 'w1'));
+    if (front !== undefined) address = await front.request('startFront', await member('worker', 'w2'));
     await this.client.request('startClient', await member('client', 'c1'));
     await this.capacity(warmupMs);
   }
@@ -45,16 +58,15 @@ export class OverloadDeployment {
     return this.request('capacity', { concurrency, measureMs, timeoutMs: CLOSED_LOOP_TIMEOUT_MS });
   }
 
-  async offer(plan: StepPlan): Promise<StepResult> {
-    const record = new StepRecord(plan);
-    const calls = await this.request<EndedCall[]>('offer', { phases: record.phases, timeoutMs: plan.timeoutMs });
-    for (const call of calls) record.add(call);
-    return record.result();
+  /** Runs an open loop. The loops of several tenants can run concurrently. */
+  offer(job: OfferJob): Promise<EndedCall[]> {
+    return this.request('offer', job);
   }
 
   async stop(): Promise<void> {
     this.client = undefined;
     await Promise.all(this.children.splice(0).map((child) => child.stop()));
+    await this.link?.stop();
   }
 
   /** Stops a server whose backlog would delay its exit. */
@@ -74,12 +86,22 @@ export class OverloadDeployment {
     const { system, program } = this;
     const module = isFlotilla(system) ? './flotilla-process.js' : './grpc-js-process.js';
     const entry = program === undefined ? module : { program };
-    const child = new Child(`${system} ${role}`, entry, import.meta.url, [system], launcher);
+    const namespace = this.link?.launcher(role === 'client' ? CLIENT_SIDE : SERVER_SIDE) ?? [];
+    const child = new Child(`${system} ${role}`, entry, import.meta.url, [system], [...namespace, ...launcher]);
     this.children.push(child);
     return child;
   }
 }
 
+/** TCP gets the congestion control that Flotilla has by default, whatever the default of the machine is. */
+async function startUploadLink(): Promise<Link> {
+  const link = await Link.start(await Link.build(), UPLOAD_PATH, 'cubic');
+  for (const side of [CLIENT_SIDE, SERVER_SIDE]) link.addHost(side, HOSTS[side]);
+  return link;
+}
+
+const CLIENT_SIDE: Side = 0;
+const SERVER_SIDE: Side = 1;
 /** Without a pool, a server in Node.js has one thread too. */
 const ONE_GO_THREAD = ['env', 'GOMAXPROCS=1'];
 const CALLERS_PER_SLOT = 3;

@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events';
 import {
   systemLoadClock as clock,
   type EndedCall,
@@ -6,13 +7,15 @@ import {
   runLoad,
 } from '../../../src/cli/load/index.js';
 import type { RequestHandler } from '../../harness/child.js';
-import type { CapacityJob, OfferJob } from './workloads.js';
+import type { CapacityJob, OfferJob, Tenant } from './workloads.js';
 
-export type WorkCall = (timeoutMs: number) => Promise<unknown>;
+export type WorkCall = (timeoutMs: number, tenant?: Tenant) => Promise<unknown>;
 
 /** The requests with which a client process in Node.js generates load. */
 export function loadRequests(work: WorkCall): Record<string, RequestHandler> {
   const { signal } = new AbortController();
+  // Each caller of a closed loop can listen to it.
+  setMaxListeners(0, signal);
   return {
     capacity: async ({ concurrency, measureMs, timeoutMs }: CapacityJob) => {
       const record = new LoadRecord();
@@ -22,10 +25,10 @@ export function loadRequests(work: WorkCall): Record<string, RequestHandler> {
       if (error !== undefined) throw new Error(`a call of the closed loop failed: ${error.message}`);
       return (1_000 * record.calls) / elapsedMs;
     },
-    offer: async ({ phases, timeoutMs }: OfferJob) => {
+    offer: async ({ phases, timeoutMs, tenant }: OfferJob) => {
       const calls: EndedCall[] = [];
       await offerLoad(phases, {
-        call: () => work(timeoutMs),
+        call: () => work(timeoutMs, tenant),
         clock,
         signal,
         concurrency: Number.POSITIVE_INFINITY,
