@@ -43,6 +43,8 @@ export const overloadSuite: Suite = {
     `open loop with deadlines of ${TIMEOUT_MS} ms; each overload has ${options.warmupSeconds} s of warm-up, ${options.seconds} s ` +
     `of measurement and ${durationsOf(options).recoveryMs / 1_000} s at ${BASELINE}x, which is also the recoverySeconds of a ` +
     `system that has not recovered; systems interleaved; rounds: ${options.rounds}`,
+  datagrams: ({ datagramBytes }) =>
+    datagramBytes === undefined ? 'loopback size; in uploads, as between machines' : `at most ${datagramBytes} bytes`,
   run: runOverload,
 };
 
