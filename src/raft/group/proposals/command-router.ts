@@ -23,10 +23,15 @@ export class CommandRouter {
   /** The bytes of commands that were forwarded or wait for a leader. */
   private forwardedBytes = 0;
   private readonly forwarded = new ForwardedCommands();
+  /** In the order of their arrival, which is the order in which they are sent to a new leader. */
+  private readonly routed = new Set<RoutedCommand>();
 
   constructor(parts: RouterParts) {
     this.parts = parts;
-    parts.tracker.onChange((view) => this.forwarded.onLeadership(view));
+    parts.tracker.onChange((view) => {
+      this.forwarded.onLeadership(view);
+      for (const { wake } of this.routed) wake?.();
+    });
   }
 
   /** Proposes a command at this member only. */
@@ -64,6 +69,8 @@ export class CommandRouter {
     const cost = costOf({ bytes: command });
     this.checkCapacity(command, cost);
     this.forwardedBytes += cost;
+    const routed: RoutedCommand = { wake: undefined };
+    this.routed.add(routed);
     try {
       for (;;) {
         try {
@@ -71,10 +78,11 @@ export class CommandRouter {
         } catch (error) {
           this.assertRetryable(error, deadlineMs);
         }
-        await this.leaderChange(Math.min(RETRY_MS, deadlineMs - this.parts.clock.nowMs()));
+        await this.leaderChange(routed, Math.min(RETRY_MS, deadlineMs - this.parts.clock.nowMs()));
       }
     } finally {
       this.forwardedBytes -= cost;
+      this.routed.delete(routed);
     }
   }
 
@@ -115,18 +123,21 @@ export class CommandRouter {
   }
 
   /** Resolves when the leader has changed, or after `timeoutMs`. */
-  private leaderChange(timeoutMs: number): Promise<void> {
-    const { tracker, clock } = this.parts;
+  private leaderChange(routed: RoutedCommand, timeoutMs: number): Promise<void> {
     return new Promise((resolve) => {
-      const done = () => {
-        stopListening();
+      routed.wake = () => {
+        routed.wake = undefined;
         timer.cancel();
         resolve();
       };
-      const timer = clock.setTimer(Math.max(0, timeoutMs), done, { unref: true });
-      const stopListening = tracker.onChange(done);
+      const timer = this.parts.clock.setTimer(Math.max(0, timeoutMs), routed.wake, { unref: true });
     });
   }
+}
+
+interface RoutedCommand {
+  /** Set while the command waits for its next attempt. */
+  wake: (() => void) | undefined;
 }
 
 /**
