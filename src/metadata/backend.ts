@@ -9,6 +9,8 @@ import type { AskedConsistency } from './read-policy.js';
  * (`LocalBackend`). Each method makes one attempt; the caller decides whether to retry.
  */
 export interface MetadataBackend {
+  /** The director that receives the next command. Not implemented by backends that make no network calls. */
+  readonly leader?: string;
   /**
    * Proposes an encoded request. Resolves with the encoded reply, which may be an error reply.
    *

@@ -91,8 +91,9 @@ export class Metadata implements MetadataApi, AsyncDisposable {
       return;
     }
     const run: RunCommand = (command, timeoutMs) => this.runIdempotent(command, timeoutMs);
-    const newSessions = () => new SessionManager({ clock, logger, run });
-    const sessionless = { high: new WriteQueue(clock), normal: new WriteQueue(clock), low: new WriteQueue(clock) };
+    const newSessions = () => new SessionManager({ backend, clock, logger, run });
+    const newQueue = () => new WriteQueue(clock, backend);
+    const sessionless = { high: newQueue(), normal: newQueue(), low: newQueue() };
     this.host = {
       backend,
       clock,

@@ -3,6 +3,7 @@ import type { RpcError } from '../../../src/base/index.js';
 import type { Options } from '../../../src/config/index.js';
 import { isShed } from '../../../src/rpc/index.js';
 import { SimulatedCluster } from '../cluster/simulated-cluster.js';
+import { simulateWrites } from './metadata-writes-simulation.js';
 
 async function overloadStore(options: Options) {
   const cluster = new SimulatedCluster('shed writes', options, 2 ** 20);
@@ -28,6 +29,14 @@ describe('overload: writes to the key-value store', () => {
     const { client, errors } = await overloadStore({});
     expect(client.stats().callsShed).to.be.above(0).and.equal(errors.filter(isShed).length);
   });
+
+  const program = { severity: 0.75, clients: 1, perSecond: 20, sizeBytes: 500 };
+
+  it('succeed as often as without shedding if the disks are slow', () =>
+    simulateWrites(1, { ...program, fault: 'slowDisks', timeoutMs: 1_000 }));
+
+  it('keep their order if stalled disks leave the cluster without a leader', () =>
+    simulateWrites(1, { ...program, fault: 'stalledDisks', timeoutMs: 10_000 }));
 
   it('are all sent without rpc.loadShedding', async () => {
     const { errors } = await overloadStore({ rpc: { loadShedding: false } });

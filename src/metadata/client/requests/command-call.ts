@@ -19,7 +19,7 @@ import type { KvReply } from '../../protocol/reply.js';
 import { decodeReply, readPutReply } from '../../protocol/reply-codec.js';
 import { requiredPermissions } from '../../protocol/required-permissions.js';
 import type { AskedConsistency } from '../../read-policy.js';
-import { ANSWERS, COMMAND_RETRIES, type ReplyTo } from './command-reply.js';
+import { ANSWERS, ATTEMPT_MS, COMMAND_RETRIES, type ReplyTo } from './command-reply.js';
 import type { Admission } from './in-flight-limit.js';
 import type { ClientSession, SessionManager } from './session-manager.js';
 import type { QueuedWrite, WriteOutcome, WriteQueue } from './write-queue.js';
@@ -86,9 +86,12 @@ export function runCommand(
   });
 }
 
+let nextPosition = 0;
+
 /** An in-flight command, across all its attempts. */
 export class CommandCall implements SharedPut, QueuedWrite {
   ended = false;
+  readonly position = nextPosition++;
   readonly startedAtMs: number;
   readonly deadlineMs: number;
   readonly sizeBytes: number;
@@ -102,6 +105,7 @@ export class CommandCall implements SharedPut, QueuedWrite {
   private sequence = 0;
   private bytes: Uint8Array | undefined;
   private wasSent = false;
+  private isBackingOff = false;
   /** Created on the first failure. */
   private attempts: Attempts | undefined;
   private lastError: RpcError | undefined;
@@ -128,6 +132,14 @@ export class CommandCall implements SharedPut, QueuedWrite {
     return this.host.loadShedding === false;
   }
 
+  get timeoutMs(): number {
+    return this.request.timeoutMs;
+  }
+
+  get isReady(): boolean {
+    return !this.isBackingOff && (!this.needsSession || this.sessions.hasSlot);
+  }
+
   start(): void {
     const { signal, retry } = this.request;
     if (signal?.aborted === true) {
@@ -145,7 +157,7 @@ export class CommandCall implements SharedPut, QueuedWrite {
   admitted(admission: Admission): void {
     this.timer?.cancel();
     this.admission = admission;
-    if (this.request.retry === 'inSession') {
+    if (this.needsSession) {
       this.session = this.sessions.session;
       this.sequence = this.session.allocateSequence();
       this.bytes = undefined; // They were encoded for another session.
@@ -154,7 +166,7 @@ export class CommandCall implements SharedPut, QueuedWrite {
   }
 
   rejected(error: RpcError): void {
-    this.fail(error);
+    this.fail(error.reason === 'CLOSED' ? error : (this.lastError ?? error));
   }
 
   // Methods of SharedPut
@@ -213,9 +225,13 @@ export class CommandCall implements SharedPut, QueuedWrite {
     this.attempts.failed(error);
     const isRetried = this.attempts.retry(error, this.request.retry !== 'ifNotExecuted') === 'yes';
     const pauseMs = isRetried ? this.attempts.pauseMs(error, clock.nowMs(), random.float()) : undefined;
-    if (pauseMs !== undefined && this.admission !== undefined) this.queue.onRetry(error);
     if (pauseMs === undefined) this.fail(error);
-    else this.arm(pauseMs, () => this.attempt());
+    else if (this.request.retry === 'idempotent') this.arm(pauseMs, () => this.attempt());
+    else this.retryInOrder(error, pauseMs);
+  }
+
+  private get needsSession(): boolean {
+    return this.request.retry === 'inSession' && this.session === undefined;
   }
 
   /** Whether an attempt may have been executed. */
@@ -232,17 +248,36 @@ export class CommandCall implements SharedPut, QueuedWrite {
     const { retry, priority } = this.request;
     if (retry === 'inSession') this.sessions.enter(this, priority, nowMs);
     else this.queue.enter(this, nowMs);
-    if (this.admission !== undefined || this.ended) return;
-    this.arm(this.leftMs(), () => (this.lastError === undefined ? this.queue.expire(this) : this.fail(this.lastError)));
+    if (this.admission === undefined && !this.ended) this.armDeadline();
+  }
+
+  private armDeadline(): void {
+    this.arm(this.leftMs(), () => this.queue.expire(this));
+  }
+
+  /** The write keeps its sequence number, by which the store recognises the retry. */
+  private retryInOrder(error: RpcError, pauseMs: number): void {
+    this.isBackingOff = true;
+    this.arm(pauseMs, () => {
+      this.isBackingOff = false;
+      this.armDeadline();
+      this.queue.advance();
+    });
+    this.endAttempt('failed');
+    this.queue.retry(this, error);
+    this.queue.advance();
+  }
+
+  private endAttempt(outcome: WriteOutcome): void {
+    if (this.admission !== undefined) this.queue.leave(this, this.admission, outcome);
+    this.admission = undefined;
   }
 
   /** Frees what {@link admitted} has taken, for the next writes. */
   private release(outcome: WriteOutcome): void {
-    const { admission, session } = this;
-    if (admission === undefined) return;
-    this.admission = undefined;
+    const { session } = this;
     this.session = undefined;
-    this.queue.leave(this, admission, outcome);
+    this.endAttempt(outcome);
     if (session === undefined) this.queue.advance();
     else this.sessions.leave(session, this.sequence);
   }
@@ -259,7 +294,8 @@ export class CommandCall implements SharedPut, QueuedWrite {
       return;
     }
     try {
-      this.send(Math.min(leftMs, ATTEMPT_MS));
+      // If a director dropped a write that has time left, the retry would arrive behind the later writes that it still holds.
+      this.send(this.request.retry === 'idempotent' ? Math.min(leftMs, ATTEMPT_MS) : leftMs);
       this.wasSent = true;
     } catch (error) {
       this.fail(RpcError.from(error)); // The command cannot be encoded.
@@ -295,8 +331,10 @@ export class CommandCall implements SharedPut, QueuedWrite {
       return;
     }
     // It is certain that no earlier attempt was executed, so the command may run in another session.
+    this.armDeadline();
+    this.queue.retry(this);
     this.release('failed');
-    this.enqueue(this.host.clock.nowMs());
+    this.sessions.ensureSession();
   }
 
   private cancel({ reason: cause }: AbortSource): void {
@@ -328,7 +366,7 @@ export class CommandCall implements SharedPut, QueuedWrite {
     this.ended = true;
     this.timer?.cancel();
     if (this.onAbort !== undefined) offAbort(this.request.signal, this.onAbort);
-    this.release(outcome);
+    if (this.request.retry !== 'idempotent') this.release(outcome);
   }
 }
 
@@ -351,5 +389,3 @@ const TIMEOUTS: ReadonlySet<RpcError['reason']> = new Set(['DEADLINE', 'PROPOSAL
 const PUT = { type: 'put', previous: undefined } as const;
 /** Upper bound for the size of an encoded put, excluding key and value. */
 const STAMP_BYTES = 64;
-/** Timeout of one attempt, after which another director may be tried. */
-const ATTEMPT_MS = 5_000;

@@ -1,93 +1,76 @@
-import type { TimedCall } from '../../../rpc/index.js';
-
 /**
  * Estimates how many bytes of writes keep the store busy without a long queue. If a write took 400 ms with 1 MB in flight,
  * then 0.5 MB will take 200 ms (Little's law).
+ *
+ * Slow replies and timeouts alone are no reason to send less, because one slow fsync commits any number of writes. So until the
+ * store is congested, the limit is all that it can answer within a timeout.
  */
 export class InFlightLimit {
   /** Another write may be sent while fewer bytes are in flight. Always positive. */
-  bytes = BURST_BYTES;
+  bytes = BYTES_MAX;
   /** The expected latency of the next write. */
   latencyMs = 0;
   repliedAtMs = Number.NEGATIVE_INFINITY;
-  /** The latency that does not depend on this client's load, such as round trips and fsync. */
-  private baseMs = Number.POSITIVE_INFINITY;
-  /** The latency of the last reply. */
-  private lastReplyMs = Number.POSITIVE_INFINITY;
-  private slowSinceMs: number | undefined;
-  /** The bytes that were answered in about the last {@link RECENT_MS}, as of `repliedAtMs`. */
-  private recentBytes = 0;
-  private burstStartMs = 0;
+  /** A write has waited behind several commits, or the replies have become slow and then stopped. */
+  isCongested = false;
+  /** The latency without a queue. It rises to the longest wait for any reply, and falls to the lowest latency since then. */
+  private commitMs = 0;
+  private wasReplySlow = false;
 
-  /**
-   * Whether a write may be sent while nothing indicates an overload. This is more generous than {@link bytes}, so that neither a
-   * burst nor a sudden rise in latency costs a write an extra round trip.
-   */
-  allowsBurst({ startedAtMs, deadlineMs }: TimedCall, inFlightBytes: number, nowMs: number): boolean {
-    if (inFlightBytes < Math.max(this.bytes, SMALL_BYTES)) {
-      this.burstStartMs = nowMs;
-      return true;
-    }
-    // At the recent rate, this much is answered before the write's deadline.
-    const horizonMs = Math.min(RECENT_MS, HORIZON_SHARE * (deadlineMs - startedAtMs));
-    if (inFlightBytes < (this.recentBytes * horizonMs) / RECENT_MS) return true;
-    return inFlightBytes < BURST_BYTES && nowMs - this.burstStartMs < this.baseMs + BURST_MS;
-  }
-
-  /** Whether the replies have stopped abruptly, as in an outage. In an overload, they become slow first. */
-  isStalled({ startedAtMs, deadlineMs }: TimedCall, nowMs: number): boolean {
-    const halfMs = (deadlineMs - startedAtMs) / 2;
-    return this.lastReplyMs < halfMs && nowMs - this.repliedAtMs > halfMs;
-  }
-
-  /** Undoes the effect of the timeouts in a stall, after which the store is probably as fast as before. */
-  onStallEnd(nowMs: number): void {
-    this.bytes = Math.max(this.bytes, this.recentBytes);
-    this.latencyMs = this.baseMs;
-    this.repliedAtMs = nowMs;
-  }
-
-  onReply(
-    write: TimedCall & { readonly sizeBytes: number },
-    { atMs, inFlightBytes }: Admission,
-    nowMs: number,
-    isOverloaded: boolean,
-  ): void {
-    this.recentBytes = this.recentBytes * Math.exp((this.repliedAtMs - nowMs) / RECENT_MS) + write.sizeBytes;
-    this.repliedAtMs = nowMs;
+  onReply({ sizeBytes, timeoutMs }: SizedWrite, { atMs, inFlightBytes }: Admission, nowMs: number): void {
     const latencyMs = nowMs - atMs;
+    const silentMs = Math.min(latencyMs, nowMs - this.repliedAtMs);
+    this.repliedAtMs = nowMs;
     this.latencyMs = latencyMs;
-    this.lastReplyMs = latencyMs;
-    const wasAlone = inFlightBytes === write.sizeBytes;
-    if (latencyMs < this.baseMs || (wasAlone && !isOverloaded)) this.baseMs = latencyMs;
-    const spareMs = Math.max(0, write.deadlineMs - write.startedAtMs - this.baseMs);
-    // A write may have to wait for the previous fsync, however little is in flight.
-    const fsyncMs = isOverloaded ? Math.min(this.baseMs, spareMs / 3) : this.baseMs;
-    const queueMs = Math.max(Math.min(QUEUE_MS_MAX, QUEUE_SHARE * spareMs), fsyncMs);
-    const targetMs = this.baseMs + queueMs;
-    const isSlow = latencyMs > targetMs;
+    this.wasReplySlow = latencyMs > timeoutMs / 2;
+    // In a congestion, a silence may be caused by large commits or by the writes of other clients.
+    if (!this.isCongested) this.commitMs = Math.max(this.commitMs, silentMs);
+    this.commitMs = Math.min(this.commitMs, latencyMs);
+
+    const { commitMs } = this;
+    const queueMs = Math.min(QUEUE_MS_MAX, QUEUE_SHARE * timeoutMs);
+    // However little is in flight, a write may have to wait for the commit before its own.
+    this.isCongested ||= latencyMs > 2 * commitMs + queueMs;
+    if (!this.isCongested) {
+      // A write that has waited behind no other says nothing about the capacity.
+      this.setBytes(silentMs === latencyMs ? BYTES_MAX : (inFlightBytes * timeoutMs) / latencyMs);
+      return;
+    }
+
+    const targetMs = commitMs + Math.min(Math.max(commitMs, queueMs), (timeoutMs - commitMs) / 3);
     // One reply can be deceptively fast, because the writes before it were nearly done.
-    const bytesMax = Math.max(this.bytes, (isOverloaded ? 2 : 4) * inFlightBytes);
-    const bytes = Math.min(bytesMax, (inFlightBytes * targetMs) / Math.max(1, latencyMs));
+    const bytes = inFlightBytes * Math.min(2, targetMs / latencyMs);
     // A reduction must end below the target, although the last write may exceed the limit.
-    this.bytes = Math.max(1, isSlow && isOverloaded ? REDUCTION * bytes - write.sizeBytes : bytes);
-    this.slowSinceMs = isSlow ? (this.slowSinceMs ?? nowMs) : undefined;
-    // Sending less has not helped, so the store itself has become slower.
-    if (nowMs - (this.slowSinceMs ?? nowMs) > RECENT_MS + latencyMs) this.baseMs = latencyMs;
+    this.setBytes(latencyMs > targetMs ? bytes - sizeBytes : bytes);
+    // The client cannot send less than one write, so the store itself has become slower.
+    if (latencyMs > targetMs && inFlightBytes === sizeBytes) this.commitMs = latencyMs;
   }
 
-  /** The time for which a write should delay the next one, so that those in flight are spread over a round trip. */
-  paceMs(sizeBytes: number): number {
-    return Number.isFinite(this.baseMs) ? this.baseMs * Math.min(1, sizeBytes / this.bytes) : 0;
-  }
-
-  onTimeout({ atMs, inFlightBytes }: Admission, nowMs: number): void {
-    const inFlightMs = nowMs - atMs;
-    // A write that was sent too late says nothing about the store.
-    if (inFlightMs < this.latencyMs / 4) return;
-    this.latencyMs = Math.max(this.latencyMs, 2 * inFlightMs);
+  onTimeout({ timeoutMs }: SizedWrite, { atMs, inFlightBytes }: Admission, nowMs: number): void {
+    // A few small writes form a backlog only together with those of many other clients, and then the silence lasts.
+    const mayBeBacklog = this.repliedAtMs < (inFlightBytes > SMALL_BYTES ? atMs : atMs - timeoutMs);
+    if (!this.isCongested && !mayBeBacklog) return;
+    // Replies that stop abruptly indicate a stall, after which the store is as fast as before.
+    this.isCongested ||= this.wasReplySlow;
+    if (this.isCongested) this.latencyMs = Math.max(this.latencyMs, nowMs - atMs);
     this.bytes = Math.min(this.bytes, inFlightBytes / 4);
   }
+
+  /** Forgets an overload that has ended. */
+  lift(): void {
+    this.isCongested = false;
+    this.bytes = BYTES_MAX;
+  }
+
+  private setBytes(bytes: number): void {
+    this.bytes = Math.min(BYTES_MAX, Math.max(bytes, this.isCongested ? 1 : SMALL_BYTES));
+  }
+}
+
+export interface SizedWrite {
+  /** Approximate size in the log. */
+  readonly sizeBytes: number;
+  readonly timeoutMs: number;
 }
 
 /** The state in which a write was sent. */
@@ -98,14 +81,10 @@ export interface Admission {
 }
 
 /** By default, a director proposes no more than this for one user anyway. */
-const BURST_BYTES = 8 * 1024 * 1024;
-/** Writes that keep exceeding the limit for this long after a reply was due are not a burst. */
-const BURST_MS = 25;
+const BYTES_MAX = 8 * 1024 * 1024;
+/** A disk commits this much as quickly as a single write. */
 const SMALL_BYTES = 16 * 1024;
-const REDUCTION = 0.8;
-const RECENT_MS = 1_000;
-const HORIZON_SHARE = 0.8;
-/** A write should spend this share of its spare time behind other in-flight writes. */
+/** A write should spend this share of its timeout behind other in-flight writes. */
 const QUEUE_SHARE = 0.15;
 /** Other clients and lease renewals wait in the same log. */
 const QUEUE_MS_MAX = 250;

@@ -4,6 +4,7 @@ import {
   byteListCount,
   type Clock,
   formatAddress,
+  isRecord,
   LIMITS,
   LIST_LENGTH_BYTES,
   type Logger,
@@ -28,6 +29,7 @@ import type { WatchMessage } from '../../protocol/watch-codec.js';
 import type { AskedConsistency } from '../../read-policy.js';
 import { CONSISTENCIES, LEADER_HEADER, type LeaderReply, MetadataService } from '../../service.js';
 import { RemoteWatches } from '../watches/remote-watches.js';
+import { ATTEMPT_MS, COMMAND_RETRIES } from './command-reply.js';
 import { DirectorSelector, type KnownDirector, type PendingAttempt } from './director-selector.js';
 
 export interface RemoteBackendDependencies {
@@ -58,6 +60,8 @@ export class RemoteBackend implements MetadataBackend {
     if (leader !== undefined) this.selector.follow(leader);
   };
   private readonly watches: RemoteWatches;
+  /** The leader at the time when the batched puts were added. */
+  private batchLeader: KnownDirector;
   private checkTimer: Timer | undefined;
   private isAskingForLeader = false;
   private askedForDirectorsAtMs = Number.NEGATIVE_INFINITY;
@@ -74,7 +78,8 @@ export class RemoteBackend implements MetadataBackend {
     });
     this.knownDirectors = deps.directors();
     this.selector = new DirectorSelector(this.knownDirectors, deps.channels, deps.clock, deps.random);
-    const defaultOptions = (priority: WritePriority) => this.optionsOf(priority, DEFAULT_TIMEOUT_MS);
+    this.batchLeader = this.selector.leader;
+    const defaultOptions = (priority: WritePriority) => this.optionsOf(priority, ATTEMPT_MS);
     this.defaultOptions = {
       high: defaultOptions('high'),
       normal: defaultOptions('normal'),
@@ -94,6 +99,10 @@ export class RemoteBackend implements MetadataBackend {
   }
 
   executeShared(put: SharedPut, timeoutMs: number, priority: WritePriority): void {
+    if (this.batchLeader !== this.selector.leader) {
+      for (const batcher of Object.values(this.batchers)) batcher.send();
+      this.batchLeader = this.selector.leader;
+    }
     const batcher = this.batchers[priority];
     const isAlone = put.bytesMax > SHARED_BYTES_MAX; // A large put gains nothing from sharing a call.
     if (isAlone) batcher.send();
@@ -140,7 +149,7 @@ export class RemoteBackend implements MetadataBackend {
 
   private newBatcher(priority: WritePriority): CommandBatcher {
     const send = (method: MethodRef) => (input: Uint8Array, timeoutMs: number, settle: CommandSettle) =>
-      this.begin(this.selector.leader, method, input, timeoutMs, settle, priority);
+      this.begin(this.batchLeader, method, input, timeoutMs, settle, priority);
     return new CommandBatcher({ sendOne: send(EXECUTE), sendList: send(EXECUTE_ALL) });
   }
 
@@ -161,8 +170,7 @@ export class RemoteBackend implements MetadataBackend {
       settle.reject(RpcError.of('CLOSED', 'the metadata client was closed'));
       return;
     }
-    const options =
-      timeoutMs === DEFAULT_TIMEOUT_MS ? this.defaultOptions[priority] : this.optionsOf(priority, timeoutMs);
+    const options = timeoutMs === ATTEMPT_MS ? this.defaultOptions[priority] : this.optionsOf(priority, timeoutMs);
     const nowMs = this.deps.clock.nowMs();
     const attempt = new DirectorAttempt(this, director, nowMs, isForLeader, settle);
     director.channel.begin(method, input, options, attempt);
@@ -216,6 +224,8 @@ export class RemoteBackend implements MetadataBackend {
         // It is alive but lags behind the leader, for example because its disk is full. Retry its calls on the leader.
         const { leader } = this.selector;
         if (silent !== leader && leader.isReachable) silent.abandonLeaderCalls(`${leader.address} is used instead`);
+        // Without a leader, a retry could only wait again.
+        if (isRecord(reply) && reply.leader !== undefined) this.timeOutAttempts(silent);
       },
       reject: () => {
         silent.isProbing = false;
@@ -225,6 +235,16 @@ export class RemoteBackend implements MetadataBackend {
       },
     };
     silent.channel.begin(LEADER, {}, ALIVE_OPTIONS, settle);
+  }
+
+  /** Stops waiting for writes that may have been lost. The director keeps those that it has, and so keeps their order. */
+  private timeOutAttempts(director: KnownDirector): void {
+    const nowMs = this.deps.clock.nowMs();
+    for (const attempt of director.pending) {
+      if (nowMs - attempt.startedMs < ATTEMPT_MS) return;
+      const message = `no answer from director ${director.address} in time`;
+      attempt.reject(RpcError.of('DEADLINE', message, { maybeExecuted: true }));
+    }
   }
 
   /** Adds the directors that the rest of the client has learned of. */
@@ -363,8 +383,9 @@ export class CommandBatcher {
     const { puts, list } = this;
     if (puts.length === 0) return true;
     if (puts.length === COMMANDS_MAX || list.length + LIST_LENGTH_BYTES + bytesMax > BYTES_MAX) return false;
-    // The call has the shortest timeout. A put with a much longer one would be retried too early.
-    return Math.max(timeoutMs, this.longestMs) <= TIMEOUT_RATIO_MAX * Math.min(timeoutMs, this.timeoutMs);
+    // The call has the shortest timeout. A put with time left for a retry would then fall behind later puts.
+    const spreadMs = Math.max(timeoutMs, this.longestMs) - Math.min(timeoutMs, this.timeoutMs);
+    return spreadMs < COMMAND_RETRIES.backoff.baseMs / 2;
   }
 
   private write(put: SharedPut): void {
@@ -448,8 +469,6 @@ const LEADER = methodRef(MetadataService, 'leader');
 
 /** A larger put is sent in a separate call. */
 const SHARED_BYTES_MAX = 8 * 1024;
-/** Timeout of an attempt, unless its command has less time left. */
-const DEFAULT_TIMEOUT_MS = 5_000;
 const ASK_OPTIONS: CallOptions = { timeoutMs: 500, priority: 'control' };
 /** A director that knows of no other leader replies as soon as one is elected, or after this time. */
 const LEADER_WAIT_MS = 400;
@@ -465,4 +484,3 @@ const NAMED_MAX = 32;
 /** A larger batch would be sent as a transfer on a dedicated stream. Encoding it as a message adds up to 5 bytes. */
 const BYTES_MAX = LANE_PAYLOAD_MAX - 5;
 const COMMANDS_MAX = 256;
-const TIMEOUT_RATIO_MAX = 2;

@@ -1,10 +1,12 @@
 import { assert, type Clock, isTransient, LIMITS, type Logger, RpcError, type Timer } from '../../../base/index.js';
 import type { WritePriority } from '../../../raft/index.js';
+import type { MetadataBackend } from '../../backend.js';
 import type { SessionStamp } from '../../protocol/command.js';
 import { COMMAND_RETRIES, type RunCommand } from './command-reply.js';
 import { type QueuedWrite, WriteQueue } from './write-queue.js';
 
 export interface SessionManagerDependencies {
+  readonly backend: Pick<MetadataBackend, 'leader'>;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly run: RunCommand;
@@ -28,9 +30,13 @@ export class SessionManager {
 
   constructor(deps: SessionManagerDependencies) {
     this.deps = deps;
-    const hasSlot = () => this.current?.isFull === false;
-    this.high = new WriteQueue(deps.clock, hasSlot);
-    this.others = new WriteQueue(deps.clock, hasSlot);
+    this.high = new WriteQueue(deps.clock, deps.backend);
+    this.others = new WriteQueue(deps.clock, deps.backend);
+  }
+
+  /** Whether there is a session that accepts another write. */
+  get hasSlot(): boolean {
+    return this.current?.isFull === false;
   }
 
   /** The session of a write that is being admitted. */
@@ -50,7 +56,13 @@ export class SessionManager {
       return;
     }
     this.queueOf(priority).enter(write, nowMs);
-    if (this.current === undefined) void this.grant();
+    this.ensureSession();
+  }
+
+  /** Obtains a session for the waiting writes if there is none. */
+  ensureSession(): void {
+    if (this.closed) this.rejectAll(RpcError.of('CLOSED', 'the metadata client was closed'));
+    else if (this.current === undefined) void this.grant();
   }
 
   /** Ends a command that has received its reply or has been abandoned. */
@@ -65,6 +77,8 @@ export class SessionManager {
     this.current = undefined;
     this.timer?.cancel();
     this.deps.logger.warn({ session: session.id }, 'the metadata session has expired');
+    this.high.interrupt();
+    this.others.interrupt();
     if (this.hasWaiting) void this.grant();
   }
 
@@ -98,7 +112,6 @@ export class SessionManager {
       this.admit();
     } catch (thrown) {
       const error = RpcError.from(thrown);
-      this.admit(); // Without a session, this only drops the commands that have ended.
       // Commands with time left keep waiting. The others have already timed out.
       if (!isTransient(error, COMMAND_RETRIES.exceptions)) this.rejectAll(error);
     }

@@ -129,13 +129,17 @@ describe('metadata/client: writes to a slow store', () => {
 
   it('do not wait after a timeout that a paused client has noticed late', async () => {
     const clock = new SimulatedClock();
-    const queue = new WriteQueue(clock);
+    const queue = new WriteQueue(clock, {});
     const enter = () => {
       const startedAtMs = clock.nowMs();
       const write = {
         startedAtMs,
         deadlineMs: startedAtMs + 1_000,
         sizeBytes: 100,
+        timeoutMs: 1_000,
+        position: 0,
+        isExempt: false,
+        isReady: true,
         ended: false,
         admitted: () => undefined,
         rejected: () => undefined,
@@ -193,8 +197,8 @@ function start(roundTripMs: number, retry: 'inSession' | 'ifNotExecuted' = 'inSe
     else clock.setTimer(timeoutMs, () => settle.reject(RpcError.of('DEADLINE', 'late')));
   };
   const run = (async () => ({ answer: { lease: 1 } })) as unknown as RunCommand;
-  const sessions = new SessionManager({ clock, logger: silentLogger, run });
-  const queue = new WriteQueue(clock);
+  const sessions = new SessionManager({ backend: {}, clock, logger: silentLogger, run });
+  const queue = new WriteQueue(clock, {});
   const sessionless = { high: queue, normal: queue, low: queue };
   const backend = { execute } as MetadataBackend;
   const host = { backend, clock, random: new Prng('x'), sessions, lowSessions: sessions, sessionless };
