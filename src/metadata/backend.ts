@@ -8,9 +8,7 @@ import type { AskedConsistency } from './read-policy.js';
  * Executes the requests of `Metadata`: over the network on a client (`RemoteBackend`), in-process on a director
  * (`LocalBackend`). Each method makes one attempt; the caller decides whether to retry.
  */
-export interface MetadataBackend {
-  /** The director that receives the next command. Not implemented by backends that make no network calls. */
-  readonly leader?: string;
+export interface MetadataBackend extends LeaderView {
   /**
    * Proposes an encoded request. Resolves with the encoded reply, which may be an error reply.
    *
@@ -32,6 +30,14 @@ export interface MetadataBackend {
    */
   watch(request: MetadataWatchRequest, signal: AbortSignal): AsyncIterable<WatchMessage>;
   close(): Promise<void>;
+}
+
+/** What a backend knows about the leader. Not implemented by backends that make no network calls. */
+export interface LeaderView {
+  /** The director that receives the next command. */
+  readonly leader?: string;
+  /** Whether the last director that was asked knew of no leader. */
+  readonly isLeaderless?: boolean;
 }
 
 /** A put that may be batched with others; see `countPuts`. */

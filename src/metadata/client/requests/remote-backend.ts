@@ -4,7 +4,6 @@ import {
   byteListCount,
   type Clock,
   formatAddress,
-  isRecord,
   LIMITS,
   LIST_LENGTH_BYTES,
   type Logger,
@@ -49,6 +48,7 @@ export interface RemoteBackendDependencies {
  * instead of after their timeout.
  */
 export class RemoteBackend implements MetadataBackend {
+  isLeaderless = false;
   private readonly deps: RemoteBackendDependencies;
   private readonly selector: DirectorSelector;
   private readonly ended = new AbortController();
@@ -225,7 +225,7 @@ export class RemoteBackend implements MetadataBackend {
         const { leader } = this.selector;
         if (silent !== leader && leader.isReachable) silent.abandonLeaderCalls(`${leader.address} is used instead`);
         // Without a leader, a retry could only wait again.
-        if (isRecord(reply) && reply.leader !== undefined) this.timeOutAttempts(silent);
+        if (!this.isLeaderless) this.timeOutAttempts(silent);
       },
       reject: () => {
         silent.isProbing = false;
@@ -284,6 +284,7 @@ export class RemoteBackend implements MetadataBackend {
       const named = directors.filter((director) => typeof director === 'string');
       this.selector.learn('director', named.slice(0, NAMED_MAX));
     }
+    this.isLeaderless = typeof leader !== 'string';
     if (typeof leader !== 'string' || typeof term !== 'number') return;
     if (this.selector.follow(leader, term)) {
       this.deps.logger.debug({ leader, term, toldBy: director.address }, 'the metadata client follows another leader');

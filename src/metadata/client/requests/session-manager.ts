@@ -1,12 +1,12 @@
 import { assert, type Clock, isTransient, LIMITS, type Logger, RpcError, type Timer } from '../../../base/index.js';
 import type { WritePriority } from '../../../raft/index.js';
-import type { MetadataBackend } from '../../backend.js';
+import type { LeaderView } from '../../backend.js';
 import type { SessionStamp } from '../../protocol/command.js';
 import { COMMAND_RETRIES, type RunCommand } from './command-reply.js';
 import { type QueuedWrite, WriteQueue } from './write-queue.js';
 
 export interface SessionManagerDependencies {
-  readonly backend: Pick<MetadataBackend, 'leader'>;
+  readonly backend: LeaderView;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly run: RunCommand;

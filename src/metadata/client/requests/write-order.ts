@@ -1,5 +1,5 @@
 import { FixedQueue } from '../../../base/index.js';
-import type { MetadataBackend } from '../../backend.js';
+import type { LeaderView } from '../../backend.js';
 
 export interface OrderedWrite {
   /** Increases in the order in which writes are made. */
@@ -14,7 +14,7 @@ export interface OrderedWrite {
  * have ended too. The failed writes then go first, in their original order.
  */
 export class WriteOrder<Write extends OrderedWrite> {
-  private readonly backend: Pick<MetadataBackend, 'leader'>;
+  private readonly backend: LeaderView;
   private readonly unsent = new FixedQueue<Write>();
   /** The writes to retry. Once they are sorted, the oldest is last. */
   private readonly failed: Write[] = [];
@@ -24,7 +24,7 @@ export class WriteOrder<Write extends OrderedWrite> {
   private director: string | undefined;
   private isInterrupted = false;
 
-  constructor(backend: Pick<MetadataBackend, 'leader'>) {
+  constructor(backend: LeaderView) {
     this.backend = backend;
   }
 

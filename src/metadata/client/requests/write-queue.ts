@@ -1,6 +1,6 @@
 import { type Clock, RpcError } from '../../../base/index.js';
 import { shedError } from '../../../rpc/index.js';
-import type { MetadataBackend } from '../../backend.js';
+import type { LeaderView } from '../../backend.js';
 import { type Admission, InFlightLimit, type SizedWrite } from './in-flight-limit.js';
 import { type OrderedWrite, WriteOrder } from './write-order.js';
 
@@ -25,6 +25,7 @@ export type WriteOutcome = 'replied' | 'timedOut' | 'failed';
  */
 export class WriteQueue {
   private readonly clock: Clock;
+  private readonly backend: LeaderView;
   private readonly order: WriteOrder<QueuedWrite>;
   private readonly limit = new InFlightLimit();
   private inFlightBytes = 0;
@@ -36,8 +37,9 @@ export class WriteQueue {
   /** Why the store has not accepted writes since its last reply. */
   private outageError: RpcError | undefined;
 
-  constructor(clock: Clock, backend: Pick<MetadataBackend, 'leader'>) {
+  constructor(clock: Clock, backend: LeaderView) {
     this.clock = clock;
+    this.backend = backend;
     this.order = new WriteOrder(backend);
   }
 
@@ -63,6 +65,9 @@ export class WriteQueue {
   /** Returns a write that has left to its position. The cause is also what the later writes wait for. */
   retry(write: QueuedWrite, cause?: RpcError): void {
     if (cause?.maybeExecuted === false) this.outageError = cause;
+    // A leader change explains the silence before it.
+    const hasLostLeader = cause?.reason === 'PROPOSAL_UNKNOWN' || cause?.reason === 'NO_LEADER';
+    if (hasLostLeader && !this.limit.isCongested) this.endOverload();
     this.order.putBack(write);
   }
 
@@ -124,6 +129,11 @@ export class WriteQueue {
   }
 
   private onTimeout(write: QueuedWrite, admission: Admission): void {
+    // Without a leader, the writes that time out reach no log, and so leave no backlog.
+    if (this.backend.isLeaderless && !this.limit.isCongested) {
+      this.endOverload();
+      return;
+    }
     const nowMs = this.clock.nowMs();
     this.onMiss(write);
     this.limit.onTimeout(write, admission, nowMs);
@@ -131,7 +141,10 @@ export class WriteQueue {
   }
 
   private endOverloadIfCalm(atMs: number): void {
-    if (atMs - this.limitedAtMs <= CALM_MS || !this.isEmpty) return;
+    if (atMs - this.limitedAtMs > CALM_MS && this.isEmpty) this.endOverload();
+  }
+
+  private endOverload(): void {
     this.missedTimeoutMs = 0;
     this.limit.lift();
   }
@@ -151,7 +164,7 @@ export class WriteQueue {
     if (isCongested) return Math.min(freshMs, (timeoutMs + latencyMs) / 2);
     if (this.limitedAtMs < write.startedAtMs) return 0;
     // Old writes succeed too when a stall ends. But the longer it lasts, the likelier the store is back and too slow for them.
-    return Math.min(freshMs, (timeoutMs + nowMs - repliedAtMs) / 8);
+    return Math.min(freshMs, (nowMs - repliedAtMs) / 5);
   }
 
   private reject(write: QueuedWrite): void {
