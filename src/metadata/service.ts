@@ -44,8 +44,8 @@ export interface LeaderReply {
  * call the leader directly afterwards.
  */
 export const MetadataService = defineService('flotilla.metadata', {
-  execute: { ...unary<Uint8Array, Uint8Array>(), forUsers: true },
-  executeAll: { ...unary<Uint8Array, Uint8Array>(), forUsers: true },
+  execute: { ...unary<Uint8Array, Uint8Array>(), forUsers: true, keepsLane: true },
+  executeAll: { ...unary<Uint8Array, Uint8Array>(), forUsers: true, keepsLane: true },
   range: { ...unary<Uint8Array, Uint8Array>({ idempotent: true }), forUsers: true },
   watch: { ...serverStream<WatchStart, Uint8Array>({ idempotent: true, input: watchStartSchema }), forUsers: true },
   leader: unary<LeaderRequest, LeaderReply>({ idempotent: true }),

@@ -209,8 +209,10 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     }
     const lanes = this.lanes as ClientLanes;
     const isOnlyCall = this.calls.size === 1;
-    const lane =
-      options?.priority === 'control' ? lanes.control : (lanes.starter?.take(encoded) ?? lanes.next(isOnlyCall));
+    let lane: ClientLane;
+    if (options?.priority === 'control') lane = lanes.control;
+    else if (method.definition.keepsLane === true) lane = lanes.fixed(options?.headers !== undefined);
+    else lane = lanes.starter?.take(encoded) ?? lanes.next(isOnlyCall);
     const mark = lane.out.length;
     try {
       lanes.writeRequest(lane.out, id, method, encoded, options, deadlineMs, nowMs);

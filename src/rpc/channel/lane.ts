@@ -203,6 +203,11 @@ export class ClientLanes {
     this.sendsTimestamps = features.includes(CLOCK_FEATURE);
   }
 
+  /** The lane for requests that must arrive in order. Low-priority writes have a header, and must not delay the others. */
+  fixed(hasHeaders: boolean): ClientLane {
+    return this.data.at(hasHeaders ? -1 : 0) as ClientLane;
+  }
+
   /**
    * The data lane for the next request. All requests of one event-loop iteration use the same lane, which saves native
    * calls. The next iteration uses the next lane, so that a lost packet only delays the calls of its own iteration.

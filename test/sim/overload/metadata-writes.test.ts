@@ -1,8 +1,10 @@
 import { expect } from 'chai';
 import type { RpcError } from '../../../src/base/index.js';
 import type { Options } from '../../../src/config/index.js';
+import { ClientCall } from '../../../src/rpc/channel/call.js';
 import { isShed } from '../../../src/rpc/index.js';
 import { SimulatedCluster } from '../cluster/simulated-cluster.js';
+import { around } from '../queue/mutants.js';
 import { simulateWrites } from './metadata-writes-simulation.js';
 
 async function overloadStore(options: Options) {
@@ -37,6 +39,25 @@ describe('overload: writes to the key-value store', () => {
 
   it('keep their order if stalled disks leave the cluster without a leader', () =>
     simulateWrites(1, { ...program, fault: 'stalledDisks', timeoutMs: 10_000 }));
+
+  it('share a lane, so that a lost packet cannot reorder them', async () => {
+    const cluster = new SimulatedCluster('one lane', {}, undefined, { extraDelayMs: () => 20 });
+    await cluster.director();
+    const { metadata } = cluster.client();
+    await cluster.run(metadata.put('key', ''));
+    const lanes = new Set<unknown>();
+    const restore = around(ClientCall, 'queuedOn', ({ method }, proceed, lane) => {
+      if (method.startsWith('flotilla.metadata.execute')) lanes.add(lane);
+      return proceed();
+    });
+    const puts: Promise<unknown>[] = [];
+    for (let step = 0; step < 8; step += 1) {
+      puts.push(metadata.put('key', ''));
+      await cluster.clock.advance(2);
+    }
+    await cluster.run(Promise.all(puts)).finally(restore);
+    expect(lanes.size).to.equal(1);
+  });
 
   it('are all sent without rpc.loadShedding', async () => {
     const { errors } = await overloadStore({ rpc: { loadShedding: false } });
