@@ -27,6 +27,8 @@ export abstract class BaseStream implements Stream {
   paused = false;
   /** How many bytes of `out` are flushed, and so included in the connection's `unsentBytes`. */
   flushedBytes = 0;
+  sentBytes = 0;
+  isBlocked = false;
   /** Whether `out` has passed the high-water mark, so that the handler is waiting for `onDrained`. */
   needsDrain = false;
   /** Data that the handler has put back, for redelivery in a later event-loop iteration. */
@@ -131,6 +133,7 @@ export abstract class BaseStream implements Stream {
   consume(bytes: number): void {
     this.out.consume(bytes);
     this.flushedBytes -= bytes;
+    this.sentBytes += bytes;
     this.gate?.onSent(bytes);
   }
 

@@ -113,6 +113,10 @@ export interface Stream {
    * @internal
    */
   setGate?(gate: SendGate): void;
+  /** How many bytes the transport has accepted from `out`. @internal */
+  readonly sentBytes?: number;
+  /** Whether the last write was stopped by the stream's own flow control, and not by the link. @internal */
+  readonly isBlocked?: boolean;
   /** Frames are encoded into this buffer and sent by `flush`. */
   readonly out: SendBuffer;
   /**

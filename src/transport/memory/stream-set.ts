@@ -180,7 +180,8 @@ export class MemoryStreamSet {
       this.scheduler.sent(stream.id, bytes, stream.flushedBytes);
       if (fin) this.finish(stream);
     }
-    if (bytes === 0 || (bytes < bytesMax && stream.creditBytes === 0)) this.scheduler.blocked(stream.id);
+    stream.isBlocked = stream.creditBytes === 0;
+    if (bytes === 0 || (bytes < bytesMax && stream.isBlocked)) this.scheduler.blocked(stream.id);
     stream.notifyIfDrained();
   }
 

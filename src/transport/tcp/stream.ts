@@ -112,6 +112,8 @@ export class TcpStream extends BaseStream {
       if (size > 0) {
         link.onStreamWrite();
         this.writingBytes += size;
+        // The session reports no stream's window, but completes a write only when the window has allowed it.
+        this.isBlocked = true;
         countSent(host.counters, this.trafficClass, size);
         this.writeCopy(http2Stream, out.view(size));
         this.consume(size);
@@ -191,6 +193,7 @@ export class TcpStream extends BaseStream {
   private readonly onWritten = (): void => {
     const { writingBytes } = this;
     this.writingBytes = 0;
+    this.isBlocked = false;
     if (this.link !== undefined) this.link.pendingWrites -= 1;
     this.host.countUnsent(-writingBytes);
     if (!this.localDone && (this.flushedBytes > 0 || this.ending)) this.host.sendLater(this);

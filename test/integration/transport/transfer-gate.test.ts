@@ -47,6 +47,28 @@ for (const [name, create, close] of [
       await until('all have arrived', () => far.streams.filter(isWhole).length === 3);
       expect(Math.max(...sentWhenAllBegan!)).to.be.below(SIZE_BYTES);
     });
+
+    it('is distinguished from the flow control of a stream', async () => {
+      const [server, client] = [await create('worker', 'w1'), await create('client', 'c1')];
+      const far = new RecordingConnection();
+      server.listen(() => far);
+      const connection = client.connect({ address: server.address, role: 'worker' }, new RecordingConnection());
+      await until('the connection is open', () => connection.state === 'open');
+      write(openRecorded(connection, 'control')!.stream, 'hello');
+      const { stream } = openRecorded(connection, 'bulk')!;
+      const unanswered = new TransferGate(systemClock);
+      stream.setGate!(unanswered);
+      write(stream, Buffer.alloc(10 * SIZE_BYTES));
+      const reader = () => far.streams.find(({ sizeBytes }) => sizeBytes > 1_000);
+      await until('only the gate holds it', () => reader()?.sizeBytes === stream.sentBytes && !stream.isBlocked);
+
+      reader()!.stream!.pause();
+      unanswered.disable();
+      await until('its window is full', () => stream.sentBytes! > SIZE_BYTES && stream.isBlocked === true);
+      reader()!.stream!.resume();
+      await until('all has arrived', () => reader()!.sizeBytes === 10 * SIZE_BYTES && !stream.isBlocked);
+      expect(stream.sentBytes).to.equal(10 * SIZE_BYTES);
+    });
   });
 }
 

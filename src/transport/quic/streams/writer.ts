@@ -168,7 +168,8 @@ export class QuicStreamWriter {
       this.changeUnsent(-accepted);
     }
     this.scheduler.sent(stream.id, accepted, stream.flushedBytes);
-    if (accepted < chunk.length) this.scheduler.blocked(stream.id);
+    stream.isBlocked = accepted < chunk.length;
+    if (stream.isBlocked) this.scheduler.blocked(stream.id);
     else if (isLast) this.finish(stream);
     stream.notifyIfDrained();
     return accepted;
