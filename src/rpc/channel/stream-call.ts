@@ -30,19 +30,20 @@ import { type FrameSink, RpcFrameReader } from '../wire/frame-reader.js';
 import { Acceptance } from './acceptance.js';
 import { type InFlightCall, watchSignals } from './call.js';
 import type { ClientConnection } from './connection.js';
+import type { Transfer, UploadOutcome } from './uploads/upload.js';
 
 /**
  * The client's side of a call that has its own stream. The client writes an OPEN frame and its messages, and ends its
  * side of the stream. The server writes at most one HEADERS frame, its messages, and an END or ERROR frame.
  */
-export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink {
+export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink, Transfer {
   readonly deadlineMs: number;
   readonly replies: MessageQueue;
   readonly writer: MessageWriter;
   /** Whether the server has ended the call, with a result or an error. */
   answered = false;
-  /** Whether the call has timed out before its message was sent, while other calls were sending too. */
-  wasCrowdedOut = false;
+  /** Called once, when the call has ended. */
+  onEnd: ((outcome: UploadOutcome) => void) | undefined;
   /** Total size of all replies. */
   repliedBytes = 0;
   /** The server's load, from its END frame. */
@@ -52,6 +53,9 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
   private readonly reader: RpcFrameReader;
   private readonly onHeaders: ((headers: Headers) => void) | undefined;
   private readonly signal: AbortSource | undefined;
+  private readonly openedMs: number;
+  /** Whether the stream has begun as `data`, and may become `bulk`. */
+  private readonly isOpenEnded: boolean;
   /** Set while the input is kept for another attempt. */
   private acceptance: Acceptance | undefined;
   private id = -1;
@@ -81,6 +85,8 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
     this.connection = connection;
     this.stream = stream;
     this.deadlineMs = deadlineMs;
+    this.openedMs = connection.options.clock.nowMs();
+    this.isOpenEnded = mayBecomeBulk && trafficClass === 'data';
     this.onHeaders = options?.onHeaders;
     this.reader = new RpcFrameReader(stream, this, streamLengthMax(connection.options.messageBytesMax));
     this.replies = new MessageQueue(stream, () => this.abandon(CLOSE_CODES.CANCELLED), connection.unread);
@@ -104,13 +110,12 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
       throw RpcError.of('CALLS_EXHAUSTED', `too many calls to ${connection.name} are in flight`);
     }
     try {
-      const isOpenEnded = mayBecomeBulk && trafficClass === 'data';
       writePreamble(
         stream.out,
         STREAM_KIND.CALL,
-        isOpenEnded ? UNDECIDED_CLASS : TRAFFIC_CLASSES.indexOf(trafficClass),
+        this.isOpenEnded ? UNDECIDED_CLASS : TRAFFIC_CLASSES.indexOf(trafficClass),
       );
-      lanes.writeOpen(stream.out, this.id, method, options, deadlineMs, connection.options.clock.nowMs());
+      lanes.writeOpen(stream.out, this.id, method, options, deadlineMs, this.openedMs);
       stream.flush();
     } catch (error) {
       connection.removeCall(this.id);
@@ -125,10 +130,6 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
       this.replies.signal = eitherSignal(options?.signal, options?.context?.signal);
     }
     onAbort(this.signal, this.onAbort);
-  }
-
-  get unsentBytes(): number {
-    return this.ended ? 0 : this.stream.out.length;
   }
 
   /** Sends all messages and ends this side of the stream. If the iterable fails, the call fails with its error. */
@@ -169,6 +170,28 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
     }
     if (count === 0) throw RpcError.of('PEER_VIOLATION', 'the call ended without its reply');
     return reply;
+  }
+
+  // Members of Transfer
+
+  get sentBytes(): number {
+    return this.stream.sentBytes ?? 0;
+  }
+
+  get unsentBytes(): number {
+    return this.stream.out.length;
+  }
+
+  get isBlocked(): boolean {
+    return this.stream.isBlocked === true;
+  }
+
+  get isDemoted(): boolean {
+    return this.isOpenEnded && this.stream.trafficClass === 'bulk';
+  }
+
+  demote(): void {
+    if (this.isOpenEnded) this.stream.setClass('bulk');
   }
 
   // Methods of PendingCall
@@ -278,9 +301,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
   private end(error: RpcError | undefined): void {
     if (this.ended) return;
     const serverFinished = error === undefined;
-    if (error?.reason === 'DEADLINE' && this.unsentBytes > 0) {
-      this.wasCrowdedOut = (this.connection.connection?.unsentBytes ?? 0) > this.unsentBytes;
-    }
+    const outcome = this.outcomeOf(error);
     this.ended = true;
     this.unregister();
     const code = error?.reason === 'DEADLINE' ? CLOSE_CODES.DEADLINE_EXCEEDED : CLOSE_CODES.CANCELLED;
@@ -291,6 +312,17 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
     else this.onAccepted();
     this.writer.close();
     this.replies.finish(error);
+    this.onEnd?.(outcome);
+  }
+
+  private outcomeOf(error: RpcError | undefined): UploadOutcome {
+    if (error === undefined) return 'succeeded';
+    const { connection, unsentBytes } = this;
+    const waitsForLink = error.reason === 'DEADLINE' && unsentBytes > 0 && !this.isBlocked;
+    const sharesLink = (connection.connection?.unsentBytes ?? 0) > unsentBytes;
+    // A silent peer is an outage.
+    const isResponsive = connection.heardMs > (this.openedMs + this.deadlineMs) / 2;
+    return waitsForLink && sharesLink && isResponsive ? 'crowdedOut' : 'failed';
   }
 
   private abandon(code: number): void {
@@ -301,6 +333,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink 
     this.stream.reset(code);
     this.onAccepted();
     this.writer.close();
+    this.onEnd?.('failed');
   }
 
   private unregister(): void {

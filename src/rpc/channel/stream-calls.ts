@@ -3,14 +3,18 @@ import type { CallOptions, Messages, MethodRef } from '../caller.js';
 import { fairnessKeyOf } from '../fairness-key.js';
 import type { ClassLatency } from '../latency.js';
 import type { MessageQueue } from '../messages/queue.js';
-import { isExemptFromShedding, type TimedCall } from '../overload/load-shedder.js';
+import { ResendableSource } from '../messages/resendable-source.js';
+import { isExemptFromShedding } from '../overload/load-shedder.js';
 import { INTERNAL_PREFIX } from '../service.js';
+import { capturedBytes } from '../wire/message.js';
 import { watchSignals } from './call.js';
-import { type CallAdmission, type CallAwaitingConnection, canCarry } from './call-admission.js';
+import { type CallAdmission, canCarry } from './call-admission.js';
 import type { ClientConnection } from './connection.js';
 import type { ConnectionManager } from './connection-manager.js';
 import { ClientStreamCall } from './stream-call.js';
-import { UploadQueue, type WaitingUpload } from './upload-queue.js';
+import type { Upload, UploadOutcome } from './uploads/upload.js';
+import { UploadAdmission } from './uploads/upload-admission.js';
+import { UploadQueue } from './uploads/upload-queue.js';
 
 /**
  * Starts the calls that have their own stream. These are all streaming calls, and unary calls whose message is too
@@ -23,6 +27,7 @@ export class StreamCalls {
   private readonly admission: CallAdmission;
   private readonly latency: ClassLatency;
   private readonly uploads: UploadQueue;
+  private readonly uploadAdmission: UploadAdmission;
 
   constructor(clock: Clock, connections: ConnectionManager, admission: CallAdmission, latency: ClassLatency) {
     this.clock = clock;
@@ -30,6 +35,7 @@ export class StreamCalls {
     this.admission = admission;
     this.latency = latency;
     this.uploads = new UploadQueue(clock);
+    this.uploadAdmission = new UploadAdmission(clock, admission, this.uploads);
   }
 
   /** Starts a unary call. `main` is the connection for calls on lanes. */
@@ -41,51 +47,38 @@ export class StreamCalls {
     deadlineMs: number,
     settle: Settle,
   ): void {
-    const isExempt = isExemptFromShedding(method.definition, main.options);
-    const call = { startedAtMs: this.clock.nowMs(), deadlineMs, isExempt, method, input, options, settle };
-    if (this.uploads.mustWait(call)) this.enqueue(main, call);
-    else this.startUnary(main, call, false);
+    const upload = this.uploadOf(method, options, deadlineMs, capturedBytes(input));
+    const fail = (error: unknown): void => {
+      this.uploads.onEnd(upload, 'failed');
+      settle.reject(operationErrorFrom(error));
+    };
+    const call = { method, input, options, settle, upload, fail };
+    const start = (): void => this.startUnary(this.connections.current ?? main, call);
+    this.uploadAdmission.admit(upload, options, { start, reject: fail });
   }
 
-  /** The call also waits in `admission`, which ends it when it is cancelled or the channel closes. */
-  private enqueue(main: ClientConnection, call: LargeCall): void {
-    const { connections, admission, uploads } = this;
-    const { startedAtMs, deadlineMs, method, options } = call;
-    const waiter: CallAwaitingConnection = {
-      idempotent: false,
-      waitsForReady: false,
-      deadlineMs,
-      timeoutReason: 'DEADLINE',
-      signal: watchSignals(options),
-      proceed: () => {
-        uploads.remove(upload);
-        this.startUnary(connections.current ?? main, call, true);
-      },
-      fail: (error) => {
-        uploads.remove(upload);
-        call.settle.reject(error);
-      },
-    };
-    const upload: WaitingUpload = {
-      startedAtMs,
-      deadlineMs,
-      method: method.name,
-      fairnessKey: fairnessKeyOf(method.name, options),
-      start: () => admission.proceed(waiter),
-      reject: (error) => admission.fail(waiter, error),
-    };
-    admission.wait(waiter);
-    if (waiter.signal?.aborted !== true) uploads.add(upload);
+  private uploadOf(
+    method: MethodRef,
+    options: CallOptions | undefined,
+    deadlineMs: number,
+    knownBytes: number,
+  ): Upload {
+    const { name, definition } = method;
+    const node = this.connections.current?.options;
+    // Internal calls have their own flow control. Without a connection, a timeout says nothing about the link.
+    const isExempt = name.startsWith(INTERNAL_PREFIX) || node === undefined || isExemptFromShedding(definition, node);
+    const fairnessKey = fairnessKeyOf(name, options);
+    return { method: name, fairnessKey, startedAtMs: this.clock.nowMs(), deadlineMs, isExempt, knownBytes };
   }
 
-  private startUnary(main: ClientConnection, call: LargeCall, wasQueued: boolean): void {
-    const { connections, admission, latency, uploads } = this;
-    const { method, input, options, deadlineMs, settle } = call;
+  private startUnary(main: ClientConnection, call: LargeCall): void {
+    const { connections, admission, latency } = this;
+    const { method, input, options, settle, upload, fail } = call;
+    const { deadlineMs } = upload;
     // A queued call may start long after it was admitted.
     const carrier = main.mayHaveExpired ? connections.forNewCall() : connections.bulkConnection(main);
-    const fail = (error: unknown) => settle.reject(operationErrorFrom(error));
     if (carrier === undefined || carrier.state === 'connecting' || carrier.state === 'early') {
-      const proceed = () => this.startUnary(connections.current ?? main, call, wasQueued);
+      const proceed = () => this.startUnary(connections.current ?? main, call);
       const signal = watchSignals(options);
       admission.wait({
         idempotent: false,
@@ -99,14 +92,11 @@ export class StreamCalls {
       return;
     }
     try {
-      const upload = new ClientStreamCall(carrier, method, options, deadlineMs, 'bulk');
-      const sentMs = this.clock.nowMs();
-      if (wasQueued) uploads.onSending(upload);
-      this.sendUnary(upload, method, input, settle, (tookMs) => {
-        if (upload.answered) latency[options?.priority ?? 'bulk'].record(tookMs);
-        // A silent peer is an outage. Internal calls have their own flow control.
-        const isResponsive = carrier.heardMs > sentMs + tookMs / 2;
-        if (isResponsive && !method.name.startsWith(INTERNAL_PREFIX)) uploads.onEnd(call, sentMs, upload);
+      const opened = new ClientStreamCall(carrier, method, options, deadlineMs, 'bulk');
+      this.uploads.onOpened(upload, opened);
+      opened.onEnd = (outcome) => this.uploads.onEnd(upload, outcome);
+      this.sendUnary(opened, method, input, settle, (tookMs) => {
+        if (opened.answered) latency[options?.priority ?? 'bulk'].record(tookMs);
       });
     } catch (error) {
       fail(error);
@@ -162,32 +152,65 @@ export class StreamCalls {
   }
 
   serverStream(method: MethodRef, input: unknown, options: CallOptions): AsyncIterable<unknown> {
-    return this.replies(method, options, true, (call) => call.sendOnly(input));
+    return this.replies(method, input, options);
   }
 
   bidiStream(method: MethodRef, inputs: Messages, options: CallOptions): AsyncIterable<unknown> {
-    return this.replies(method, options, false, (call) => void call.sendAll(inputs));
+    return this.replies(method, inputs, options);
   }
 
   async clientStream(method: MethodRef, inputs: Messages, options: CallOptions): Promise<unknown> {
-    const call = await this.open(method, options, this.admission.deadlineOf(options), false);
-    void call.sendAll(inputs);
+    const call = await this.send(method, inputs, options, this.admission.deadlineOf(options), false);
     return await call.onlyReply();
   }
 
-  private replies(
-    method: MethodRef,
-    options: CallOptions,
-    mayBeEarly: boolean,
-    send: (call: ClientStreamCall) => void,
-  ): AsyncIterable<unknown> {
+  private replies(method: MethodRef, input: unknown, options: CallOptions): AsyncIterable<unknown> {
+    const mayBeEarly = method.definition.kind === 'serverStream';
     let deadlineMs: number | undefined;
     return new DeferredReplies(async (waitForHandshake) => {
       deadlineMs ??= this.admission.deadlineWithin(options, 0);
-      const call = await this.open(method, options, deadlineMs, mayBeEarly && !waitForHandshake);
-      send(call);
+      const call = await this.send(method, input, options, deadlineMs, mayBeEarly && !waitForHandshake);
       return call.replies;
     });
+  }
+
+  /** Opens the stream of a streaming call once it is admitted, and begins to send its input. */
+  private async send(
+    method: MethodRef,
+    input: unknown,
+    options: CallOptions,
+    deadlineMs: number,
+    mayBeEarly: boolean,
+  ): Promise<ClientStreamCall> {
+    const hasOneMessage = method.definition.kind === 'serverStream';
+    const upload = this.uploadOf(method, options, deadlineMs, hasOneMessage ? capturedBytes(input) : 0);
+    /** Keeps the messages that are read ahead, unless the caller does. */
+    let kept: ResendableSource | undefined;
+    const keepInput = (): ResendableSource => {
+      if (input instanceof ResendableSource) return input;
+      kept = new ResendableSource(input as Messages);
+      return kept;
+    };
+    const onEnd = (outcome: UploadOutcome): void => {
+      this.uploads.onEnd(upload, outcome);
+      kept?.endAttempts();
+    };
+    const call = await new Promise<ClientStreamCall>((resolve, reject) => {
+      const fail = (error: RpcError): void => {
+        onEnd('failed');
+        reject(error);
+      };
+      const onOpened = (opened: ClientStreamCall): void => {
+        this.uploads.onOpened(upload, opened);
+        opened.onEnd = onEnd;
+        resolve(opened);
+      };
+      const start = (): void => this.open(method, options, deadlineMs, mayBeEarly, onOpened, fail);
+      this.uploadAdmission.admit(upload, options, { start, reject: fail }, hasOneMessage ? undefined : keepInput);
+    });
+    if (hasOneMessage) call.sendOnly(input);
+    else void call.sendAll(kept ?? (input as Messages));
+    return call;
   }
 
   /**
@@ -200,37 +223,40 @@ export class StreamCalls {
     options: CallOptions,
     deadlineMs: number,
     mayBeEarly: boolean,
-  ): Promise<ClientStreamCall> {
+    resolve: (call: ClientStreamCall) => void,
+    reject: (error: RpcError) => void,
+  ): void {
     const { connections, admission } = this;
     const gated = mayBeEarly ? options : { ...options, idempotent: false };
-    return new Promise((resolve, reject) => {
-      const open = () => {
-        const rejection = admission.rejection(options, deadlineMs);
-        if (rejection !== undefined) return reject(rejection);
-        const current = connections.forNewCall();
-        if (current === undefined || !canCarry(current, method, gated)) {
-          return admission.waitOrFail(method, gated, deadlineMs, open, reject);
-        }
-        const carrier = isTransfer(options, current) ? connections.bulkConnection(current) : current;
-        if (carrier === undefined || !canCarry(carrier, method, gated)) {
-          return admission.waitOrFail(method, { ...gated, waitForReady: true }, deadlineMs, open, reject);
-        }
-        try {
-          resolve(new ClientStreamCall(carrier, method, options, deadlineMs, 'data'));
-        } catch (error) {
-          reject(operationErrorFrom(error));
-        }
-      };
-      open();
-    });
+    const open = () => {
+      const rejection = admission.rejection(options, deadlineMs);
+      if (rejection !== undefined) return reject(rejection);
+      const current = connections.forNewCall();
+      if (current === undefined || !canCarry(current, method, gated)) {
+        return admission.waitOrFail(method, gated, deadlineMs, open, reject);
+      }
+      const carrier = isTransfer(options, current) ? connections.bulkConnection(current) : current;
+      if (carrier === undefined || !canCarry(carrier, method, gated)) {
+        return admission.waitOrFail(method, { ...gated, waitForReady: true }, deadlineMs, open, reject);
+      }
+      try {
+        resolve(new ClientStreamCall(carrier, method, options, deadlineMs, 'data'));
+      } catch (error) {
+        reject(operationErrorFrom(error));
+      }
+    };
+    open();
   }
 }
 
-interface LargeCall extends TimedCall {
+interface LargeCall {
   readonly method: MethodRef;
   readonly input: unknown;
   readonly options: CallOptions | undefined;
   readonly settle: Settle;
+  readonly upload: Upload;
+  /** Ends the call before it has a stream. */
+  fail(error: unknown): void;
 }
 
 /**

@@ -1,0 +1,87 @@
+import type { RpcError } from '../../../base/index.js';
+import type { CallGroup } from '../../overload/call-groups.js';
+import { shedError } from '../../overload/errors.js';
+import type { Congestion } from './congestion.js';
+import type { Upload, UploadOutcome } from './upload.js';
+
+/** The queued calls of one method and fairness key. They are shed for their own missed deadlines and durations. */
+export class UploadFlow {
+  readonly congestion: Congestion;
+  /** The oldest first. */
+  readonly waiting: Upload[] = [];
+  private readonly calls = new Map<Upload, QueuedCall>();
+  private readonly group: CallGroup;
+
+  constructor(congestion: Congestion, group: CallGroup) {
+    this.group = group;
+    this.congestion = congestion;
+  }
+
+  /** Whether all its calls have ended. */
+  get isEmpty(): boolean {
+    return this.calls.size === 0;
+  }
+
+  add(upload: Upload, waiter: UploadWaiter): void {
+    this.group.enter(upload);
+    this.waiting.push(upload);
+    this.calls.set(upload, { waiter });
+  }
+
+  /** Rejects the calls that cannot meet their deadline, and returns the last of them. */
+  shed(nowMs: number): Upload | undefined {
+    let shed: Upload | undefined;
+    while (this.waiting[0] !== undefined && this.group.sheds(this.waiting[0], nowMs)) {
+      shed = this.waiting[0];
+      this.dequeue(shed);
+      this.calls.get(shed)?.waiter.reject(shedError('the connection is', shed.method));
+    }
+    return shed;
+  }
+
+  /** The call that should start next. */
+  next(nowMs: number): Upload | undefined {
+    const [oldest] = this.waiting;
+    const newest = this.waiting.at(-1) as Upload;
+    return oldest !== undefined && this.group.prefersNewest(oldest, newest, nowMs) ? newest : oldest;
+  }
+
+  start(upload: Upload, nowMs: number): void {
+    const call = this.calls.get(upload) as QueuedCall;
+    this.group.onStart(upload, nowMs);
+    this.dequeue(upload);
+    call.dequeuedMs = nowMs;
+    call.waiter.start();
+  }
+
+  /** Returns false if the call has bypassed the queue. */
+  onEnd(upload: Upload, outcome: UploadOutcome, nowMs: number): boolean {
+    const dequeuedMs = this.calls.get(upload)?.dequeuedMs;
+    if (!this.calls.delete(upload)) return false;
+    if (dequeuedMs === undefined) {
+      this.dequeue(upload);
+      if (nowMs >= upload.deadlineMs) this.group.onMiss(upload, nowMs);
+    } else if (upload.transfer !== undefined) {
+      this.group.onEnd(upload, dequeuedMs, nowMs);
+      if (outcome === 'succeeded') this.congestion.onSucceeded(upload.transfer);
+    }
+    return true;
+  }
+
+  private dequeue(upload: Upload): void {
+    const index = this.waiting.indexOf(upload);
+    if (index < 0) return;
+    this.waiting.splice(index, 1);
+    this.group.leave(upload);
+  }
+}
+
+export interface UploadWaiter {
+  start(): void;
+  reject(error: RpcError): void;
+}
+
+interface QueuedCall {
+  readonly waiter: UploadWaiter;
+  dequeuedMs?: number;
+}

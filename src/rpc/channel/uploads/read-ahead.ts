@@ -1,0 +1,62 @@
+import { type Clock, pause } from '../../../base/index.js';
+import type { ResendableSource } from '../../messages/resendable-source.js';
+import { timeoutOf } from '../../overload/load-shedder.js';
+import { FRAME_HEADER_BYTES } from '../../wire/frame.js';
+import { capturedBytes } from '../../wire/message.js';
+import type { Upload } from './upload.js';
+
+/**
+ * Finds out whether a stream needs more than `shareBytes` before its deadline, by reading its first messages. They stay in
+ * `source` for the call, and so does an error. A stream that ends earlier, or whose producer is too slow, is not large.
+ *
+ * @returns a function that stops reading, after which `onResult` is not called
+ */
+export function readAhead(
+  clock: Clock,
+  source: ResendableSource,
+  upload: Upload,
+  shareBytes: number,
+  onResult: (isLarge: boolean) => void,
+): () => void {
+  const messages = source.beginAttempt(() => decide(true));
+  const intervalMs = timeoutOf(upload) / PACE_CHECKS;
+  let timer = clock.setTimer(intervalMs, checkPace);
+  let checkedBytes = 0;
+  let isStopped = false;
+
+  function checkPace(): void {
+    if (upload.knownBytes - checkedBytes < shareBytes / PACE_CHECKS) decide(false);
+    else timer = clock.setTimer(intervalMs, checkPace);
+    checkedBytes = upload.knownBytes;
+  }
+
+  async function exceedsShare(): Promise<boolean> {
+    for (let count = 1; upload.knownBytes <= shareBytes; count += 1) {
+      const { done, value } = await messages.next();
+      if (done === true) return false;
+      upload.knownBytes += capturedBytes(value) + FRAME_HEADER_BYTES;
+      if (count % MESSAGES_PER_ITERATION === 0) await pause(clock, 0);
+    }
+    return true;
+  }
+
+  function decide(isLarge: boolean): void {
+    if (isStopped) return;
+    stop();
+    onResult(isLarge);
+  }
+
+  function stop(): void {
+    isStopped = true;
+    timer.cancel();
+    void messages.close();
+  }
+
+  exceedsShare().then(decide, () => decide(false));
+  return stop;
+}
+
+/** How often the producer's pace is checked within a timeout. */
+const PACE_CHECKS = 10;
+/** A producer that never waits must not block the event loop. */
+const MESSAGES_PER_ITERATION = 1_024;

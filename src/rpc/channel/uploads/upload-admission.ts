@@ -1,0 +1,86 @@
+import { type Clock, RpcError } from '../../../base/index.js';
+import type { CallOptions } from '../../caller.js';
+import type { ResendableSource } from '../../messages/resendable-source.js';
+import { watchSignals } from '../call.js';
+import type { CallAdmission, CallAwaitingConnection } from '../call-admission.js';
+import type { UploadWaiter } from './flow.js';
+import { readAhead } from './read-ahead.js';
+import type { Upload } from './upload.js';
+import type { UploadQueue } from './upload-queue.js';
+
+/** Decides whether a call of any kind opens its stream now, or first waits in the {@link UploadQueue}. */
+export class UploadAdmission {
+  private readonly clock: Clock;
+  private readonly admission: CallAdmission;
+  private readonly queue: UploadQueue;
+
+  constructor(clock: Clock, admission: CallAdmission, queue: UploadQueue) {
+    this.clock = clock;
+    this.admission = admission;
+    this.queue = queue;
+  }
+
+  /**
+   * Calls one method of `call`, perhaps before it returns.
+   *
+   * @param keepInput for a stream of requests, returns it in a form that can be read twice
+   */
+  admit(
+    upload: Upload,
+    options: CallOptions | undefined,
+    call: UploadWaiter,
+    keepInput?: () => ResendableSource,
+  ): void {
+    const congestion = this.queue.congestionFor(upload);
+    const shareBytes = congestion?.shareBytes(upload) ?? 0;
+    if (congestion === undefined || (keepInput === undefined && upload.knownBytes <= shareBytes)) {
+      call.start();
+      return;
+    }
+    let stopReading: (() => void) | undefined;
+    let hasFailed = false;
+    const waiter = this.wait(upload, options, call.start, (error) => {
+      hasFailed = true;
+      stopReading?.();
+      call.reject(error);
+    });
+    if (hasFailed) return;
+    const onSized = (isLarge: boolean): void => (isLarge ? this.queue.add(upload, congestion, waiter) : waiter.start());
+    if (keepInput === undefined) onSized(true);
+    else stopReading = readAhead(this.clock, keepInput(), upload, shareBytes, onSized);
+  }
+
+  /** The call also waits in `admission`, which ends it when it times out or is cancelled, or when the channel closes. */
+  private wait(
+    { deadlineMs }: Upload,
+    options: CallOptions | undefined,
+    start: () => void,
+    fail: (error: RpcError) => void,
+  ): UploadWaiter {
+    const { admission } = this;
+    const signal = watchSignals(options);
+    let isDue = false;
+    const call: CallAwaitingConnection = {
+      idempotent: false,
+      waitsForReady: options?.waitForReady ?? false,
+      deadlineMs,
+      timeoutReason: 'DEADLINE',
+      signal,
+      // A new connection releases all calls, but the link is no faster for it.
+      proceed: () => (isDue ? start() : admission.wait(call)),
+      fail: (error) => fail(error.reason === 'DEADLINE' && signal?.aborted !== true ? timeoutError() : error),
+    };
+    admission.wait(call);
+    return {
+      start: () => {
+        isDue = true;
+        admission.proceed(call);
+      },
+      reject: (error) => admission.fail(call, error),
+    };
+  }
+}
+
+function timeoutError(): RpcError {
+  return RpcError.of('DEADLINE', 'the call timed out behind other large requests', { maybeExecuted: false });
+}

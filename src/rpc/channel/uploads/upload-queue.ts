@@ -1,0 +1,120 @@
+import type { Clock, Timer } from '../../../base/index.js';
+import { CallGroups } from '../../overload/call-groups.js';
+import { Congestion } from './congestion.js';
+import { UploadFlow, type UploadWaiter } from './flow.js';
+import { Turns } from './turns.js';
+import type { Transfer, Upload, UploadOutcome } from './upload.js';
+
+/**
+ * The large requests of a channel that wait to be sent. Normally none does, and they share the connection equally. But when
+ * they come faster than it can carry them, each is then still incomplete at its deadline. So once that has happened to a method,
+ * its requests are sent one after another. The fairness key that has sent the fewest bytes is next, with its methods round-robin.
+ */
+export class UploadQueue {
+  private readonly clock: Clock;
+  /** By method. */
+  private readonly congestions = new Map<string, Congestion>();
+  /** The keys that have a call in a flow. */
+  private readonly tenants = new Map<string, Tenant>();
+  private readonly groups = new CallGroups();
+  private readonly turns = new Turns();
+  /** The highest `servedBytes` with which a turn has begun. A key that was idle continues from here. */
+  private servedBytes = 0;
+  /** Set while calls wait. */
+  private timer: Timer | undefined;
+
+  constructor(clock: Clock) {
+    this.clock = clock;
+  }
+
+  /** The congestion that threatens a new call. If the call is larger than its share, it must be passed to {@link add}. */
+  congestionFor(upload: Upload): Congestion | undefined {
+    const nowMs = upload.startedAtMs;
+    const congestion = this.congestions.get(upload.method);
+    if (congestion === undefined) return undefined;
+    const { shedder } = congestion;
+    if (this.timer === undefined && this.turns.isLinkIdle) shedder.onSpareCapacity(nowMs);
+    if (!shedder.isOverloaded(nowMs)) this.congestions.delete(upload.method);
+    return shedder.affects(upload, nowMs) ? congestion : undefined;
+  }
+
+  add(upload: Upload, congestion: Congestion, waiter: UploadWaiter): void {
+    const tenant = this.tenants.get(upload.fairnessKey) ?? {
+      // Otherwise keys that come and go would always be ahead of the others.
+      servedBytes: this.servedBytes + upload.knownBytes,
+      flows: new Map<string, UploadFlow>(),
+    };
+    const flow =
+      tenant.flows.get(upload.method) ?? new UploadFlow(congestion, this.groups.of(upload.method, upload.fairnessKey));
+    tenant.servedBytes = Math.max(tenant.servedBytes, this.servedBytes);
+    this.tenants.set(upload.fairnessKey, tenant);
+    tenant.flows.set(upload.method, flow);
+    flow.add(upload, waiter);
+    this.timer ??= this.clock.setTimer(0, this.advance);
+  }
+
+  /** Records that a call has opened its stream, whether it has waited or not. */
+  onOpened(upload: Upload, transfer: Transfer): void {
+    upload.transfer = transfer;
+    this.turns.onOpened(upload, transfer);
+  }
+
+  /** Records the end of any call, whether it has waited or not. */
+  onEnd(upload: Upload, outcome: UploadOutcome): void {
+    const { method, fairnessKey, transfer } = upload;
+    const nowMs = this.clock.nowMs();
+    const flows = this.tenants.get(fairnessKey)?.flows;
+    const flow = flows?.get(method);
+    this.turns.onEnd(upload, nowMs);
+    const wasQueued = flow?.onEnd(upload, outcome, nowMs) === true;
+    if (flow?.isEmpty === true) flows?.delete(method);
+    if (flows?.size === 0) this.tenants.delete(fairnessKey);
+    if (wasQueued || outcome !== 'crowdedOut' || transfer === undefined || upload.isExempt) return;
+    const congestion = this.congestions.get(method) ?? flow?.congestion ?? new Congestion();
+    this.congestions.set(method, congestion);
+    congestion.onCrowdedOut(upload, transfer, nowMs);
+  }
+
+  private readonly advance = (): void => {
+    const nowMs = this.clock.nowMs();
+    this.turns.poll();
+    for (const flow of this.flows()) {
+      const shed = flow.shed(nowMs);
+      // The queue must not prolong an overload that it may be causing itself.
+      if (shed !== undefined && !this.turns.isOutnumbered) flow.congestion.shedder.onMiss(shed, nowMs);
+    }
+    while (this.startNext(nowMs));
+    const hasWaiting = this.flows().some(({ waiting }) => waiting.length > 0);
+    this.timer = hasWaiting ? this.clock.setTimer(POLL_MS, this.advance) : undefined;
+  };
+
+  /** Returns whether a call has started. */
+  private startNext(nowMs: number): boolean {
+    for (const tenant of [...this.tenants.values()].sort((a, b) => a.servedBytes - b.servedBytes)) {
+      for (const [method, flow] of tenant.flows) {
+        const upload = flow.next(nowMs);
+        if (upload === undefined || !this.turns.isFreeFor(upload)) continue;
+        // This moves the method behind the others.
+        tenant.flows.delete(method);
+        tenant.flows.set(method, flow);
+        this.servedBytes = Math.max(this.servedBytes, tenant.servedBytes);
+        this.turns.begin(upload, flow.congestion, tenant, nowMs);
+        flow.start(upload, nowMs);
+        return true;
+      }
+    }
+    return false;
+  }
+
+  private flows(): UploadFlow[] {
+    return [...this.tenants.values()].flatMap(({ flows }) => [...flows.values()]);
+  }
+}
+
+interface Tenant {
+  servedBytes: number;
+  /** By method. */
+  readonly flows: Map<string, UploadFlow>;
+}
+
+const POLL_MS = 1;

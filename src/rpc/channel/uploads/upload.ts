@@ -1,0 +1,27 @@
+import type { TimedCall } from '../../overload/load-shedder.js';
+
+/** The request of a call that has its own stream: one message, or a stream of them. */
+export interface Upload extends TimedCall {
+  readonly method: string;
+  readonly fairnessKey: string;
+  /** The size of the messages that were available before the call started. A stream may have more. */
+  knownBytes: number;
+  /** Set once the call has opened its stream. */
+  transfer?: Transfer;
+}
+
+/** The progress of an {@link Upload}. */
+export interface Transfer {
+  readonly sentBytes: number;
+  /** What the producer has written and the transport has not accepted yet. */
+  readonly unsentBytes: number;
+  /** Whether these bytes wait for the handler to read, and not for the link. */
+  readonly isBlocked: boolean;
+  /** Whether the stream has become `bulk` by its size, and so yields to shorter ones. */
+  readonly isDemoted: boolean;
+  /** Makes the stream `bulk` now, unless the caller has chosen its class. */
+  demote(): void;
+}
+
+/** A call is `crowdedOut` if it times out while it shares a busy link. */
+export type UploadOutcome = 'succeeded' | 'crowdedOut' | 'failed';
