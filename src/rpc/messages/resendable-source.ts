@@ -75,6 +75,7 @@ export class ResendableSource extends MessageSource {
 
   /** Closes the input, unless nothing has read it: the program may then pass it to another call. */
   endAttempts(): void {
+    if (this.kept !== undefined && this.isOpened) this.markLost();
     this.hasAttempt = false;
     this.commit();
   }

@@ -82,6 +82,11 @@ export class MessageSource implements AsyncIterableIterator<unknown> {
     return this;
   }
 
+  /** Records that no handler got the messages that were read. A generator would seem empty to the retry that this invites. */
+  protected markLost(): void {
+    if (types.isGeneratorObject(this.messages)) lostGenerators.add(this.messages);
+  }
+
   private async end(last: IteratorResult<unknown>): Promise<IteratorResult<unknown>> {
     if (this.interruption === undefined) return last;
     throw this.interruption.reason ?? RpcError.of('CANCELLED_BY_CALLER', 'the call of this stream has ended');
@@ -89,6 +94,9 @@ export class MessageSource implements AsyncIterableIterator<unknown> {
 
   private open(): AsyncIterator<unknown> {
     const { messages } = this;
+    if (lostGenerators.has(messages)) {
+      throw RpcError.of('INPUT_INVALID', 'an earlier call has read this generator: create a new one for each call');
+    }
     this.iterator = iteratorOf(messages);
     // The library's own feeds replace `return` with one that interrupts them.
     this.isGenerator = types.isGeneratorObject(this.iterator) && !Object.hasOwn(this.iterator, 'return');
@@ -185,4 +193,5 @@ function hasMethod(value: unknown, name: PropertyKey): boolean {
 function ignore(): void {}
 
 const readers = new WeakMap<object, MessageSource>();
+const lostGenerators = new WeakSet<object>();
 const END: IteratorReturnResult<undefined> = Object.freeze({ done: true, value: undefined });

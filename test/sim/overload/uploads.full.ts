@@ -130,6 +130,15 @@ describe('a flood of uploads', () => {
     expect(new Set(await link.failuresOf(calls))).to.deep.equal(new Set(['DEADLINE', 'OVERLOADED']));
   });
 
+  it('does not let the generator of a shed call pass for an empty one', async () => {
+    const link = await flooded();
+    const inputs = Array.from({ length: 10 }, () => link.produce(3, 40_000));
+    const calls = inputs.map((input) => link.call('clientStream', { input }));
+    await link.failuresOf(calls);
+    const input = inputs[calls.findIndex(({ error }) => error?.reason === 'OVERLOADED')]!;
+    expect(await link.failuresOf([link.call('clientStream', { input })])).to.deep.equal(['INPUT_INVALID']);
+  });
+
   it('delays no stream once the link is idle', async () => {
     const link = await flooded();
     await link.clock.advance(3_000 + 3 * TIMEOUT_MS);
