@@ -6,9 +6,10 @@ import {
   decodeExchangeReply,
   decodeExchangeRequest,
 } from '../../src/gossip/core/codec/exchange-codec.js';
-import { decodeRequest } from '../../src/metadata/protocol/command-codec.js';
+import { decodeRequest } from '../../src/metadata/protocol/command-decoder.js';
 import { decodeReply } from '../../src/metadata/protocol/reply-codec.js';
-import { decodeWatchDeliveries, decodeWatchRequests } from '../../src/metadata/protocol/shared-watch-codec.js';
+import { decodeWatchDeliveries } from '../../src/metadata/protocol/shared-watch-codec.js';
+import { decodeWatchRequests } from '../../src/metadata/protocol/shared-watch-server-codec.js';
 import { decodeWatchMessage } from '../../src/metadata/protocol/watch-codec.js';
 import { toPlain } from '../../src/observability/index.js';
 import { decodeConfig } from '../../src/raft/core/membership/config-codec.js';

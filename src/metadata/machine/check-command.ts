@@ -7,7 +7,7 @@ import {
   type TxnOp,
   type TxnStep,
 } from '../protocol/command.js';
-import { tooManySteps } from '../protocol/command-codec.js';
+import { tooManySteps } from '../protocol/command-decoder.js';
 import { textOfKey } from '../protocol/key-text.js';
 import { contains, isSingleKey, type KeyRange, RESERVED_PREFIX } from '../protocol/key-value.js';
 import { isOwnedLease } from '../protocol/lease-id.js';

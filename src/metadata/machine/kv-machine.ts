@@ -15,12 +15,12 @@ import {
   type ReadCommand,
   type SessionStamp,
 } from '../protocol/command.js';
-import { decodeRequest } from '../protocol/command-codec.js';
+import { decodeRequest } from '../protocol/command-decoder.js';
 import { JOB_KEYS, type KeyRange, singleKey, withoutReserved } from '../protocol/key-value.js';
 import type { LeaseOwner } from '../protocol/lease-id.js';
 import { CommandRejection, rejectionOf, TooManyKeys, withRpcErrors } from '../protocol/rejection.js';
 import type { KvAnswer, RangeReply } from '../protocol/reply.js';
-import { encodePutReply, encodeReply, putReplyBytes, writePutReply } from '../protocol/reply-codec.js';
+import { encodePutReply, encodeReply, putReplyBytes, writePutReply } from '../protocol/reply-encoder.js';
 import { asBuffer } from '../protocol/request-bytes.js';
 import { checkRequest, limitsAt } from './check-command.js';
 import { LEVEL_KEY, readLevel, setsLevel } from './cluster-level.js';

@@ -1,4 +1,4 @@
-import { putReplyBytes } from '../protocol/reply-codec.js';
+import { putReplyBytes } from '../protocol/reply-encoder.js';
 
 /**
  * The stored result of an executed command: its encoded reply. For a put without a previous value, which nearly all

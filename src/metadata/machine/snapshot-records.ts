@@ -1,5 +1,5 @@
 import type { ByteWriter } from '../../base/index.js';
-import { encodePutReply } from '../protocol/reply-codec.js';
+import { encodePutReply } from '../protocol/reply-encoder.js';
 import type { Lease } from './lease-table.js';
 import { REPLY_FORGOTTEN, type StoredReply } from './reply-window.js';
 import type { KvState } from './state.js';

@@ -2,7 +2,7 @@
 import { ByteReader, ByteWriter, LIMITS, MalformedBytes, operationError, RpcError } from '../../base/index.js';
 import type { KeyRange } from './key-value.js';
 import { readReason } from './reply-codec.js';
-import { decodeWatchMessage, encodeWatchMessage, type WatchMessage } from './watch-codec.js';
+import { decodeWatchMessage, type WatchMessage } from './watch-codec.js';
 
 /** A client's request. The client chooses the ids, which are unique within a stream. */
 export type SharedWatchRequest =
@@ -39,45 +39,6 @@ export function encodeWatchRequests(requests: readonly SharedWatchRequest[]): Ui
   return messages;
 }
 
-/** @throws RpcError `INPUT_INVALID` */
-export function decodeWatchRequests(bytes: Uint8Array): SharedWatchRequest[] {
-  try {
-    if (bytes.length > LIMITS.kvWatchRequestsBytesMax) throw new MalformedBytes('the message is too large');
-    const requests = readAll(bytes, readRequest);
-    if (requests.length > LIMITS.kvWatchRequestsMax) throw new MalformedBytes('the message has too many requests');
-    return requests;
-  } catch (error) {
-    if (!(error instanceof MalformedBytes)) throw error;
-    throw RpcError.of('INPUT_INVALID', `the requests for watches are malformed: ${error.message}`);
-  }
-}
-
-/**
- * Encodes deliveries as one or more messages. Small ones share a message.
- *
- * @param bytesMax as in `encodeWatchMessage`
- */
-export function encodeWatchDeliveries(deliveries: readonly WatchDelivery[], bytesMax?: number): Uint8Array[] {
-  const messages: Uint8Array[] = [];
-  writer.clear();
-  for (const { ids, message } of deliveries) {
-    if (message.type === 'failed') {
-      const { reason, message: text, details } = message.error;
-      writeHead(DELIVERY.failed, ids);
-      for (const field of [reason, text, (details as { right?: string } | undefined)?.right ?? '']) writer.text(field);
-      if (writer.length >= SHARED_BYTES) messages.push(writer.copyOut());
-      continue;
-    }
-    for (const part of encodeWatchMessage(message, bytesMax)) {
-      writeHead(DELIVERY.message, ids);
-      writer.data(part);
-      if (writer.length >= SHARED_BYTES) messages.push(writer.copyOut());
-    }
-  }
-  if (writer.length > 0) messages.push(writer.copyOut());
-  return messages;
-}
-
 /** @throws RpcError `MESSAGE_UNDECODABLE` */
 export function decodeWatchDeliveries(bytes: Uint8Array): WatchDelivery[] {
   try {
@@ -102,22 +63,6 @@ function writeRequest(request: SharedWatchRequest): void {
   if (to !== undefined) writer.latin1(to);
 }
 
-function readRequest(reader: ByteReader): SharedWatchRequest {
-  const [code, id] = [reader.byte(), reader.uint()];
-  if (code === REQUEST.cancel) return { type: 'cancel', id };
-  if (code === REQUEST.credit) return { type: 'credit', id, creditBytes: reader.uint() };
-  if (code !== REQUEST.start) throw new MalformedBytes('the type of a request is unknown');
-  const [creditBytes, revision, withPrevious] = [reader.uint(), reader.uint(), reader.byte() === 1];
-  const range = { from: reader.latin1(), to: reader.byte() === 1 ? reader.latin1() : undefined };
-  return { type: 'start', id, range, fromRevision: revision === 0 ? undefined : revision, withPrevious, creditBytes };
-}
-
-function writeHead(code: number, ids: readonly number[]): void {
-  writer.byte(code);
-  writer.uint(ids.length);
-  for (const id of ids) writer.uint(id);
-}
-
 function readDelivery(reader: ByteReader, wholeBytes: number): WatchDelivery {
   const code = reader.byte();
   const ids = reader.list(() => reader.uint());
@@ -132,7 +77,7 @@ function readDelivery(reader: ByteReader, wholeBytes: number): WatchDelivery {
   return { ids, message: { type: 'failed', error } };
 }
 
-function readAll<Item>(bytes: Uint8Array, read: (reader: ByteReader) => Item): Item[] {
+export function readAll<Item>(bytes: Uint8Array, read: (reader: ByteReader) => Item): Item[] {
   const reader = new ByteReader(bytes);
   const items: Item[] = [];
   while (!reader.isAtEnd) items.push(read(reader));
@@ -140,7 +85,5 @@ function readAll<Item>(bytes: Uint8Array, read: (reader: ByteReader) => Item): I
 }
 
 const writer = new ByteWriter(4_096);
-const REQUEST = { start: 1, credit: 2, cancel: 3 } as const;
-const DELIVERY = { message: 1, failed: 2 } as const;
-/** A message takes no further deliveries once it reaches this size. */
-const SHARED_BYTES = 16 * 1024;
+export const REQUEST = { start: 1, credit: 2, cancel: 3 } as const;
+export const DELIVERY = { message: 1, failed: 2 } as const;

@@ -19,7 +19,8 @@ import {
   type TxnCommand,
   type TxnStep,
 } from '../protocol/command.js';
-import { decodeRequest, encodeRequest } from '../protocol/command-codec.js';
+import { encodeRequest } from '../protocol/command-codec.js';
+import { decodeRequest } from '../protocol/command-decoder.js';
 import { ALL_KEYS, isSingleKey } from '../protocol/key-value.js';
 import { drawLeaseId, isOwnedLease, type LeaseOwner, leaseOwner, mayUseLease } from '../protocol/lease-id.js';
 import { CommandRejection } from '../protocol/rejection.js';

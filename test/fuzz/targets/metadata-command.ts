@@ -1,7 +1,8 @@
 import { deepStrictEqual } from 'node:assert';
 import { PutReader } from '../../../src/metadata/machine/put-reader.js';
 import type { KvCommand } from '../../../src/metadata/protocol/command.js';
-import { decodeRequest, encodeRequest } from '../../../src/metadata/protocol/command-codec.js';
+import { encodeRequest } from '../../../src/metadata/protocol/command-codec.js';
+import { decodeRequest } from '../../../src/metadata/protocol/command-decoder.js';
 import { decoded } from '../engine/decoded.js';
 
 const put = { type: 'put', key: 'key', value: Buffer.from('value'), lease: 0, returnPrevious: false } as const;

@@ -1,7 +1,9 @@
 import { deepStrictEqual } from 'node:assert';
 import type { KvAnswer } from '../../../src/metadata/protocol/reply.js';
-import { decodeReply, encodePutReply, encodeReply, readPutReply } from '../../../src/metadata/protocol/reply-codec.js';
-import { decodeWatchMessage, encodeWatchMessage } from '../../../src/metadata/protocol/watch-codec.js';
+import { decodeReply, readPutReply } from '../../../src/metadata/protocol/reply-codec.js';
+import { encodePutReply, encodeReply } from '../../../src/metadata/protocol/reply-encoder.js';
+import { decodeWatchMessage } from '../../../src/metadata/protocol/watch-codec.js';
+import { encodeWatchMessage } from '../../../src/metadata/protocol/watch-encoder.js';
 import { decoded } from '../engine/decoded.js';
 
 const item = { key: 'key', value: Buffer.from('value'), createRevision: 1, modRevision: 300, version: 2, lease: 0 };

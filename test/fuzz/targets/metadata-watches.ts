@@ -3,11 +3,13 @@ import { RpcError } from '../../../src/base/index.js';
 import { isLongerThanKeys } from '../../../src/metadata/protocol/key-value.js';
 import {
   decodeWatchDeliveries,
-  decodeWatchRequests,
-  encodeWatchDeliveries,
   encodeWatchRequests,
   type WatchDelivery,
 } from '../../../src/metadata/protocol/shared-watch-codec.js';
+import {
+  decodeWatchRequests,
+  encodeWatchDeliveries,
+} from '../../../src/metadata/protocol/shared-watch-server-codec.js';
 import { decoded } from '../engine/decoded.js';
 
 export function seeds(): Uint8Array[] {

@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib';
 import { encodeRequest, KvMachine, singleKey } from '../../../src/metadata/index.js';
-import { decodeRequest } from '../../../src/metadata/protocol/command-codec.js';
+import { decodeRequest } from '../../../src/metadata/protocol/command-decoder.js';
 import type { LogEntry } from '../../../src/raft/index.js';
 import { type Answer, decodeBatch } from './sim-requests.js';
 

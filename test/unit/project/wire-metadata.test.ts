@@ -1,5 +1,6 @@
 import { expect } from 'chai';
-import { COMMAND_CODES, decodeRequest } from '../../../src/metadata/protocol/command-codec.js';
+import { COMMAND_CODES } from '../../../src/metadata/protocol/command-codec.js';
+import { decodeRequest } from '../../../src/metadata/protocol/command-decoder.js';
 import { TYPE } from '../../../src/raft/network/encode-messages.js';
 import { readProjectFile } from './project-root.js';
 

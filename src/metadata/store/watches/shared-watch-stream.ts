@@ -2,7 +2,8 @@ import { LIMITS, type Quota, RpcError } from '../../../base/index.js';
 import type { CallPeer } from '../../../rpc/index.js';
 import { checkWatchedRange, isSingleKey, type KeyRange, withoutReserved } from '../../protocol/key-value.js';
 import { demandRange } from '../../protocol/required-permissions.js';
-import { decodeWatchRequests, type SharedWatchRequest, type WatchDelivery } from '../../protocol/shared-watch-codec.js';
+import type { SharedWatchRequest, WatchDelivery } from '../../protocol/shared-watch-codec.js';
+import { decodeWatchRequests } from '../../protocol/shared-watch-server-codec.js';
 import { WatchSet, type WatchSetOptions } from './watch-set.js';
 
 export interface SharedWatchStreamOptions extends WatchSetOptions {

@@ -1,8 +1,9 @@
 import { type Clock, LIMITS, linkSignals, Quota, RpcError } from '../../../base/index.js';
 import type { AccessPolicy, CallContext } from '../../../rpc/index.js';
 import { demandRange } from '../../protocol/required-permissions.js';
-import { encodeWatchDeliveries, type WatchDelivery } from '../../protocol/shared-watch-codec.js';
-import { encodeWatchMessage } from '../../protocol/watch-codec.js';
+import type { WatchDelivery } from '../../protocol/shared-watch-codec.js';
+import { encodeWatchDeliveries } from '../../protocol/shared-watch-server-codec.js';
+import { encodeWatchMessage } from '../../protocol/watch-encoder.js';
 import { eventBytesOf, type WatchEvent } from '../../protocol/watch-event.js';
 import type { WatchStart } from '../../service.js';
 import { CallReader, forClients } from '../client-calls.js';

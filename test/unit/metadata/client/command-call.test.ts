@@ -3,7 +3,7 @@ import { Prng, RpcError } from '../../../../src/base/index.js';
 import type { MetadataBackend } from '../../../../src/metadata/backend.js';
 import { type CommandHost, runCommand } from '../../../../src/metadata/client/requests/command-call.js';
 import type { KvAnswer } from '../../../../src/metadata/protocol/reply.js';
-import { encodeReply } from '../../../../src/metadata/protocol/reply-codec.js';
+import { encodeReply } from '../../../../src/metadata/protocol/reply-encoder.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
 
 /** The result of a command when a director answers it with `bytes`. */

@@ -5,7 +5,7 @@ import { runCommand } from '../../../../src/metadata/client/requests/command-cal
 import type { RunCommand } from '../../../../src/metadata/client/requests/command-reply.js';
 import { SessionManager } from '../../../../src/metadata/client/requests/session-manager.js';
 import { WriteQueue } from '../../../../src/metadata/client/requests/write-queue.js';
-import { encodeReply } from '../../../../src/metadata/protocol/reply-codec.js';
+import { encodeReply } from '../../../../src/metadata/protocol/reply-encoder.js';
 import type { WritePriority } from '../../../../src/raft/index.js';
 import { isShed } from '../../../../src/rpc/index.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';

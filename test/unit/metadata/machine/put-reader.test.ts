@@ -1,7 +1,8 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { PutReader } from '../../../../src/metadata/machine/put-reader.js';
-import { decodeRequest, encodeRequest } from '../../../../src/metadata/protocol/command-codec.js';
+import { encodeRequest } from '../../../../src/metadata/protocol/command-codec.js';
+import { decodeRequest } from '../../../../src/metadata/protocol/command-decoder.js';
 
 describe('metadata/machine: PutReader', () => {
   const key = fc.oneof(fc.string({ maxLength: 300 }), fc.string({ unit: 'binary', maxLength: 8 }));

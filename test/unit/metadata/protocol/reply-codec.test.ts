@@ -1,12 +1,7 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import {
-  decodeReply,
-  encodePutReply,
-  encodeReply,
-  putReplyBytes,
-  readPutReply,
-} from '../../../../src/metadata/protocol/reply-codec.js';
+import { decodeReply, readPutReply } from '../../../../src/metadata/protocol/reply-codec.js';
+import { encodePutReply, encodeReply, putReplyBytes } from '../../../../src/metadata/protocol/reply-encoder.js';
 
 describe('metadata/protocol: the reply to a plain put', () => {
   it('has the same bytes as the general encoder makes, and the length that is counted for it', () => {

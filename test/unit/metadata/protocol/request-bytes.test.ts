@@ -2,9 +2,10 @@ import { expect } from 'chai';
 import * as fc from 'fast-check';
 import { encodeRequest, type KeyValue, type KvCommand, type WatchEvent } from '../../../../src/metadata/index.js';
 import type { KvRequest } from '../../../../src/metadata/protocol/command.js';
-import { decodeRequest } from '../../../../src/metadata/protocol/command-codec.js';
+import { decodeRequest } from '../../../../src/metadata/protocol/command-decoder.js';
 import { asUserRequest, hasTime, sessionOfPut, withTime } from '../../../../src/metadata/protocol/request-bytes.js';
-import { decodeWatchMessage, encodeWatchMessage } from '../../../../src/metadata/protocol/watch-codec.js';
+import { decodeWatchMessage } from '../../../../src/metadata/protocol/watch-codec.js';
+import { encodeWatchMessage } from '../../../../src/metadata/protocol/watch-encoder.js';
 import { bytesOf, KvHarness, put, range } from '../machine/kv-harness.js';
 
 const number = fc.maxSafeNat();
