@@ -1,6 +1,6 @@
 import { adoptError, clusterError, deferred, FlotillaError, isPermanentRejection, RpcError } from '../base/index.js';
 import type { ChainedContext } from '../client/index.js';
-import { asRejection, type CallContext, isThenable, jobCallOf } from '../rpc/index.js';
+import { asRejection, type CallContext, isThenable, jobCallOf, queueTimerOf } from '../rpc/index.js';
 import type { WorkerHost } from '../worker/index.js';
 import { ActorHandle } from './actor-handle.js';
 import type { ActorMethod, ActorSettings } from './api.js';
@@ -191,6 +191,7 @@ export class Activation {
       throw RpcError.of('ACTOR_CYCLE', `${this.title} waits for the call that calls its ${call.context.method}`);
     }
     if (chain.length > 0) deadlocks.arm();
+    queueTimerOf(call.context)?.enter('its actor');
     mailboxes.add(this, call);
     return call.answer.promise;
   }
@@ -205,6 +206,7 @@ export class Activation {
     this.memory.begin(method);
     context.holder = this;
     jobCallOf(context)?.onStart();
+    queueTimerOf(context)?.start();
     try {
       const { handler, changes } = method;
       const output = handler(this.handle, input, context);

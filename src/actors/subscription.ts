@@ -1,6 +1,6 @@
 import { deferred, offAbort, onAbort, RpcError } from '../base/index.js';
 import { CHAIN_HEADER } from '../client/index.js';
-import { type CallContext, HandlerOutput, type MessageSource, throwIfRevoked } from '../rpc/index.js';
+import { type CallContext, HandlerOutput, type MessageSource, queueTimerOf, throwIfRevoked } from '../rpc/index.js';
 import type { Activation, StateSubscriber } from './activation.js';
 import type { ActorMethod, StreamingActor } from './api.js';
 import { copyOf } from './state/index.js';
@@ -18,8 +18,10 @@ export async function* subscribe(
   context: CallContext,
   holdsShard: boolean,
 ): AsyncGenerator<unknown, void, undefined> {
+  queueTimerOf(context)?.enter('its actor');
   await actor.loading?.promise;
   throwIfRevoked(context);
+  queueTimerOf(context)?.start();
   if (!actor.confirmOwnership()) throw actor.moved(String(actor.endedBecause));
   // The shard has closed during the load.
   if (!actor.shard.isOpen && context.headers[CHAIN_HEADER] === undefined && !actor.shard.isTooUrgentToWait(context))

@@ -118,6 +118,7 @@ export {
   type RetryPolicy,
   retryTransient,
   type Wait,
+  type WaitLimit,
   type WaitOptions,
 } from './retry-policy.js';
 export { Rotation } from './rotation.js';

@@ -178,7 +178,9 @@ export class Attempts {
    * @returns `undefined` if the signal is already aborted, in which case `done` has been called
    */
   wait(clock: Clock, options: WaitOptions, done: (error: RpcError | undefined) => void): Wait | undefined {
-    const { pauseMs = Number.POSITIVE_INFINITY, signal, timeoutError } = options;
+    const { pauseMs = Number.POSITIVE_INFINITY, signal, limit } = options;
+    const isLimited = limit !== undefined && limit.endMs < this.deadlineMs;
+    const endMs = isLimited ? limit.endMs : this.deadlineMs;
     let isWaiting = true;
     const stop = (): void => {
       isWaiting = false;
@@ -194,14 +196,15 @@ export class Attempts {
     const abort = (): void => fail(abortError(signal as AbortSource, false));
     const onTimer = (): void => {
       // A timer can be late. An attempt without time left would only replace the cause with `DEADLINE`.
-      if (pauseMs >= leftMs || this.deadlineMs - clock.nowMs() < TIMER_RESOLUTION_MS) {
-        fail(timeoutError());
+      if (pauseMs >= leftMs || endMs - clock.nowMs() < TIMER_RESOLUTION_MS) {
+        const error = options.timeoutError();
+        fail(isLimited ? limit.error(error) : error);
         return;
       }
       stop();
       done(undefined);
     };
-    const leftMs = Math.max(0, this.deadlineMs - clock.nowMs());
+    const leftMs = Math.max(0, endMs - clock.nowMs());
     const delayMs = Math.min(pauseMs, leftMs);
     const timer = Number.isFinite(delayMs) ? clock.setTimer(delayMs, onTimer) : undefined;
     if (signal?.aborted === true) {
@@ -239,6 +242,14 @@ export interface WaitOptions {
   readonly signal: AbortSource | undefined;
   /** Returns the error for the deadline, which names what the operation has waited for. */
   readonly timeoutError: () => RpcError;
+  readonly limit?: WaitLimit | undefined;
+}
+
+/** Ends a wait before the operation's deadline. */
+export interface WaitLimit {
+  readonly endMs: number;
+  /** @param cause the error that the wait would have had at the deadline */
+  error(cause: RpcError): RpcError;
 }
 
 /** A running {@link Attempts.wait}. Its methods do nothing once it has ended. */

@@ -1,4 +1,4 @@
-import { abortError, eitherSignal, operationError, waitAtMost } from '../base/index.js';
+import { abortError, asOperationError, eitherSignal, operationError, waitAtMost } from '../base/index.js';
 import type { Metadata } from '../metadata/index.js';
 import {
   CALL_OPTIONS,
@@ -9,7 +9,6 @@ import {
   type ClusterCallOptions,
   failedStream,
   type Messages,
-  type MethodKind,
   type MethodRef,
   type Methods,
   ownStream,
@@ -17,6 +16,7 @@ import {
   type ServiceClient,
   serviceClient,
   watchSignals,
+  withQueueBudget,
 } from '../rpc/index.js';
 import type { WorkerResult } from './calls/broadcast.js';
 import type { ClusterClient } from './cluster-client.js';
@@ -76,7 +76,7 @@ export class ContextClient implements Caller<ClusterCallOptions> {
 
   /** Calls a unary method by its full name, as `ClusterClient.callWorker`. */
   async callWorker(method: string, input: unknown, filter?: string, options?: ClusterCallOptions): Promise<unknown> {
-    return await this.whenReady('unary', input, options, (client, captured, within) =>
+    return await this.whenReady({ name: method, definition: BY_NAME }, input, options, (client, captured, within) =>
       client.callWorker(method, captured, filter, within),
     );
   }
@@ -88,7 +88,7 @@ export class ContextClient implements Caller<ClusterCallOptions> {
     filter?: string,
     options?: ClusterCallOptions,
   ): Promise<WorkerResult[]> {
-    return await this.whenReady('unary', input, options, (client, captured, within) =>
+    return await this.whenReady({ name: method, definition: BY_NAME }, input, options, (client, captured, within) =>
       client.callAllWorkers(method, captured, filter, within),
     );
   }
@@ -100,34 +100,34 @@ export class ContextClient implements Caller<ClusterCallOptions> {
     // A poll needs no list of workers, and outlasts any failure to connect.
     if (isSharedPoll === true && !node.isReady) node.ready().catch(() => undefined);
     if (isSharedPoll === true || node.isReady) return await node.client.unary(method, input, this.within(options));
-    return await this.whenReady('unary', input, options, (client, captured, within) =>
+    return await this.whenReady(method, input, options, (client, captured, within) =>
       client.unary(method, captured, within),
     );
   }
 
   async clientStream(method: MethodRef, inputs: Messages, options: ClusterCallOptions = {}): Promise<unknown> {
     return await ownStream(this.lifetime(), { method, input: inputs, options }, (owned) =>
-      this.whenReady('clientStream', inputs, owned.options, (client, captured, within) =>
+      this.whenReady(method, inputs, owned.options, (client, captured, within) =>
         client.clientStream(method, captured as Messages, within),
       ),
     );
   }
 
   serverStream(method: MethodRef, input: unknown, options: ClusterCallOptions = {}): AsyncGenerator<unknown> {
-    return this.replies('serverStream', { method, input, options }, (client, captured, within) =>
+    return this.replies({ method, input, options }, (client, captured, within) =>
       client.serverStream(method, captured, within),
     );
   }
 
   bidiStream(method: MethodRef, inputs: Messages, options: ClusterCallOptions = {}): AsyncGenerator<unknown> {
-    return this.replies('bidiStream', { method, input: inputs, options }, (client, captured, within) =>
+    return this.replies({ method, input: inputs, options }, (client, captured, within) =>
       client.bidiStream(method, captured as Messages, within),
     );
   }
 
   /** Snapshots the input and options, and makes the call as soon as the client has its worker list. */
   private async whenReady<Result>(
-    kind: MethodKind,
+    method: MethodRef,
     input: unknown,
     options: ClusterCallOptions | undefined,
     call: ClientOperation<Promise<Result>>,
@@ -135,23 +135,22 @@ export class ContextClient implements Caller<ClusterCallOptions> {
     const { node } = this;
     const within = this.within(options);
     if (node.isReady) return await call(node.client, input, within);
-    const captured = node.client.capture(kind, input);
-    return await call(await readyClient(node, within), captured, within);
+    const captured = node.client.capture(method.definition.kind, input);
+    return await call(await readyClient(node, method, within), captured, within);
   }
 
   /** Like {@link whenReady}, for a call that begins when its first reply is read. */
   private replies(
-    kind: MethodKind,
     request: ClientRequest<ClusterCallOptions>,
     call: ClientOperation<AsyncIterable<unknown>>,
   ): AsyncGenerator<unknown> {
     const { node } = this;
     async function* read(captured: unknown, within: ClusterCallOptions): AsyncGenerator<unknown> {
-      yield* call(await readyClient(node, within), captured, within);
+      yield* call(await readyClient(node, request.method, within), captured, within);
     }
     return ownStream(this.lifetime(), request, ({ input, options }) => {
       try {
-        return read(node.client.capture(kind, input), this.within(options));
+        return read(node.client.capture(request.method.definition.kind, input), this.within(options));
       } catch (error) {
         return failedStream(error);
       }
@@ -180,22 +179,28 @@ export class ContextClient implements Caller<ClusterCallOptions> {
 }
 
 /**
- * Waits for the client's list of workers on behalf of a call, and deducts that time from the call's `timeoutMs`.
+ * Waits for the client's list of workers on behalf of a call, and deducts that time from the call's timeouts.
  *
- * @throws RpcError `DEADLINE`; the reason of the call's signal; `CONNECT_FAILED` when no director answers
+ * @throws RpcError `DEADLINE`, `OVERLOADED`; the reason of the call's signal; `CONNECT_FAILED` when no director answers
  */
-async function readyClient(node: ClientOfNode, options: ClusterCallOptions): Promise<ClusterClient> {
+async function readyClient(node: ClientOfNode, method: MethodRef, options: ClusterCallOptions): Promise<ClusterClient> {
   if (node.isReady) return await node.ready();
   const { clock } = node.client.lifetime;
   const deadlineMs = clock.nowMs() + (options.timeoutMs || Number.POSITIVE_INFINITY);
   const signal = watchSignals(options);
+  const { queueBudget } = Object.assign(options, withQueueBudget(method, options, clock));
+  const endMs = Math.min(deadlineMs, queueBudget?.endMs ?? deadlineMs);
   const ready = node.ready();
-  if (!(await waitAtMost(clock, deadlineMs - clock.nowMs(), ready, signal))) {
+  if (!(await waitAtMost(clock, endMs - clock.nowMs(), ready, signal))) {
     const message = 'the call timed out waiting for a director to list the workers';
-    throw signal?.aborted ? abortError(signal, false) : operationError('DEADLINE', message, { maybeExecuted: false });
+    if (signal?.aborted) throw abortError(signal, false);
+    if (queueBudget !== undefined && endMs < deadlineMs) throw asOperationError(queueBudget.error(message));
+    throw operationError('DEADLINE', message, { maybeExecuted: false });
   }
   if (options.timeoutMs) Object.assign(options, { timeoutMs: Math.max(deadlineMs - clock.nowMs(), Number.EPSILON) });
   return await ready;
 }
+
+const BY_NAME = { kind: 'unary' } as const;
 
 type ClientOperation<Result> = (client: ClusterClient, input: unknown, options: ClusterCallOptions) => Result;

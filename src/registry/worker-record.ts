@@ -27,6 +27,8 @@ export interface WorkerMethod {
   readonly concurrency?: number;
   /** The method's own option, if it has one. Directors before 0.6.0 drop it. */
   readonly loadShedding?: boolean;
+  /** The method's own option, if it has one. Directors before 0.6.0 drop it. */
+  readonly queueTimeoutMs?: number;
   /** Set if `name` is one of the method's `earlierNames`. Directors before 0.6.0 drop it. */
   readonly currentName?: string;
 }
@@ -36,8 +38,14 @@ export function advertisedDefinition({
   kind,
   idempotent,
   loadShedding,
+  queueTimeoutMs,
 }: WorkerMethod): Omit<WorkerMethod, 'name' | 'concurrency'> {
-  return loadShedding === undefined ? { kind, idempotent } : { kind, idempotent, loadShedding };
+  return {
+    kind,
+    idempotent,
+    ...(loadShedding !== undefined && { loadShedding }),
+    ...(queueTimeoutMs !== undefined && { queueTimeoutMs }),
+  };
 }
 
 /** A worker's description of itself. */

@@ -8,6 +8,7 @@ import {
 } from '../base/index.js';
 import type { DatagramSize, TrafficClass } from '../transport/index.js';
 import type { ClassLatency } from './latency.js';
+import type { QueueBudget } from './queue-budget.js';
 import {
   type Accepted,
   type AnyMethod,
@@ -29,6 +30,13 @@ export interface CallOptions {
   readonly signal?: AbortSignal | undefined;
   /** Timeout of the whole call with its retries, in milliseconds. Default: the client's `timeoutMs` (30,000). */
   readonly timeoutMs?: number | undefined;
+  /**
+   * The longest time that the call may wait in queues before its handler starts, in milliseconds; 0 for no limit. It then fails
+   * with `OVERLOADED`, and its handler never starts. Default: as the method is declared.
+   */
+  readonly queueTimeoutMs?: number | undefined;
+  /** What is left of `queueTimeoutMs`, once the call has begun. @internal */
+  readonly queueBudget?: QueueBudget | undefined;
   readonly headers?: Headers | undefined;
   /**
    * The traffic class. By default it is `data`, and `bulk` for large messages and high-volume streams. Streaming calls

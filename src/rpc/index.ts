@@ -25,7 +25,7 @@ export {
   serviceClient,
 } from './caller.js';
 export { watchSignals } from './channel/call.js';
-export { CALL_OPTIONS } from './channel/call-options.js';
+export { CALL_OPTIONS, withQueueBudget } from './channel/call-options.js';
 export { captureInput, capturingChain, copyInput } from './channel/capture.js';
 export { type ChannelLease, ChannelPool } from './channel/channel-pool.js';
 export type { ChannelCounters, ChannelState } from './channel/connection-manager.js';
@@ -51,10 +51,11 @@ export { BackgroundCompressor, type CompressionPolicy } from './messages/payload
 export { ResendableSource } from './messages/resendable-source.js';
 export { MessageSource } from './messages/source.js';
 export { CallGroup, CallGroups } from './overload/call-groups.js';
-export { expiredError, isShed, shedError } from './overload/errors.js';
+export { expiredError, isQueueTimeout, isShed, shedError } from './overload/errors.js';
 export { hasWaited, isExemptFromShedding, LoadShedder, type TimedCall } from './overload/load-shedder.js';
 export { QueueDiscipline } from './overload/queue-discipline.js';
 export { isThenable, PendingAnswer } from './pending-answer.js';
+export { QueueBudget } from './queue-budget.js';
 export { type BackoffOptions, backoffMs, RetryBudget } from './retry.js';
 export { RootContext } from './server/async-context.js';
 export { ServerCall } from './server/connection-calls.js';
@@ -64,6 +65,7 @@ export { type JobCall, jobCallOf } from './server/job-call.js';
 export type { LocalCall, LocalReceiver } from './server/local-call.js';
 export { LocalCalls, type LocalRequest } from './server/local-calls.js';
 export type { ServerCounters, ServerLimits, ServerOptions } from './server/options.js';
+export { type QueueTimer, queueTimerOf } from './server/queue-timer.js';
 export { revocationOf, throwIfRevoked } from './server/revocation.js';
 // The public subclass has the plain name. The package's bundle would number one of two classes with the same name.
 export { CompleteRpcServer as RpcServer } from './server/rpc-server.js';

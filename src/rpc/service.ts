@@ -38,6 +38,11 @@ export interface MethodOptions<In, Out, RawIn = unknown, RawOut = unknown> {
    */
   readonly loadShedding?: boolean;
   /**
+   * The longest time that a call may wait in queues before its handler starts, in milliseconds. It then fails with `OVERLOADED`,
+   * and its handler never starts. A call's own option overrides it, and jobs ignore it. Default 0: no limit.
+   */
+  readonly queueTimeoutMs?: number;
+  /**
    * Whether the messages of a streaming method are compressed according to the settings of both sides. With false, only
    * a call that requests it is compressed. Use that for messages that are compressed already, or that must not be
    * delayed. Default true.
@@ -206,13 +211,16 @@ export function defineService<const M extends Methods>(name: string, methods: M)
   return { name, methods };
 }
 
-function checkLimits(method: string, { kind, concurrency, concurrencyPerKey, batch }: Partial<AnyMethod>): void {
+function checkLimits(method: string, definition: Partial<AnyMethod>): void {
+  const { kind, concurrency, concurrencyPerKey, batch, queueTimeoutMs = 0 } = definition;
   const invalid = (option: string, expected: string, value: unknown) =>
     new FlotillaError('SERVICE_INVALID', `${option} of ${method} must be ${expected}, not ${String(value)}`);
   const isCount = (value: number): boolean => Number.isSafeInteger(value) && value > 0;
   for (const [option, value] of Object.entries({ concurrency, concurrencyPerKey })) {
     if (value !== undefined && !isCount(value)) throw invalid(option, 'a positive integer', value);
   }
+  if (!(Number.isFinite(queueTimeoutMs) && queueTimeoutMs >= 0))
+    throw invalid('queueTimeoutMs', 'a number of milliseconds, or 0 for no limit', queueTimeoutMs);
   if (batch === undefined) return;
   const { sizeMax, waitMs } = { ...batch };
   if (kind !== 'unary' || waitMs === undefined)

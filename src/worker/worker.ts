@@ -609,12 +609,13 @@ function serviceDefaults(settings: WorkerSettings): ServiceDefaults {
 function methodsOf({ service }: Implementation, callsMax: number): WorkerMethod[] {
   if (service.name.startsWith(INTERNAL_PREFIX)) return [];
   return Object.entries(service.methods).flatMap(([name, definition]) => {
-    const { kind, idempotent, loadShedding, batch, concurrency = batch === undefined ? callsMax : 1 } = definition;
+    const { kind, idempotent, loadShedding, queueTimeoutMs, batch } = definition;
+    const { concurrency = batch === undefined ? callsMax : 1 } = definition;
     const method = {
       name: methodName(service.name, name),
       kind,
       idempotent: idempotent ?? false,
-      ...definedOnly({ loadShedding }),
+      ...definedOnly({ loadShedding, queueTimeoutMs }),
     };
     // Clients and gauges count calls, not batches.
     const current = isLimited(definition) ? { ...method, concurrency: concurrency * (batch?.sizeMax ?? 1) } : method;

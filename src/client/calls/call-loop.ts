@@ -12,8 +12,10 @@ import {
   isExemptFromShedding,
   isIdempotent,
   isLimited,
+  isQueueTimeout,
   isShed,
   type MethodRef,
+  QueueBudget,
   SLOT_HEADER,
 } from '../../rpc/index.js';
 import type { WorkerRoute } from '../balancing/route.js';
@@ -48,6 +50,7 @@ export class CallLoop implements CallView {
   /** Set when an idempotent call cannot reach a worker. So is `interruption`, unless `retry.waitForReconnect` is off. */
   lost: LostWorkers | undefined = undefined;
   private interruption: Interruption | undefined = undefined;
+  private lazyBudget: QueueBudget | undefined = undefined;
   private readonly handler: AttemptHandler;
 
   /** @param defaultTimeoutMs the timeout of a call that has none in its options; 0 for no timeout */
@@ -78,6 +81,12 @@ export class CallLoop implements CallView {
     const { env, method } = this;
     const deciding = method.definition.loadShedding === undefined ? env.router.advertised(method.name) : method;
     return isExemptFromShedding(deciding?.definition, env);
+  }
+
+  /** All attempts share it, until one may have started. A worker that declares the limit can appear at any time. */
+  get queueBudget(): QueueBudget | undefined {
+    this.lazyBudget ??= this.options?.queueBudget ?? this.newBudget(this.startedAtMs);
+    return this.lazyBudget !== undefined && this.attempts.maybeExecuted ? QueueBudget.UNLIMITED : this.lazyBudget;
   }
 
   route(): WorkerRoute<RemoteWorker> {
@@ -133,8 +142,21 @@ export class CallLoop implements CallView {
     const given = this.options?.headers;
     const headers = slot === undefined ? given : Object.assign({}, given, { [SLOT_HEADER]: String(slot.id) });
     // The channel must not wait for its one worker: the loop waits, for any worker.
-    const own = { waitForReady: false, timeoutMs, headers };
+    const own = { waitForReady: false, timeoutMs, headers, queueBudget: this.budgetOf(kind) };
     return this.attempts.optionsFor(this.options === undefined ? own : Object.assign({}, this.options, own));
+  }
+
+  /** An attempt that has outlasted the budget has probably started, so its hedge or rescue gets a new one. */
+  private budgetOf(kind: 'main' | 'extra'): QueueBudget | undefined {
+    const { queueBudget } = this;
+    if (kind === 'main' || queueBudget === undefined) return queueBudget;
+    const nowMs = this.env.clock.nowMs();
+    return nowMs < queueBudget.endMs ? queueBudget : this.newBudget(nowMs);
+  }
+
+  private newBudget(startedAtMs: number): QueueBudget | undefined {
+    const limitMs = queueTimeoutOf(this.method, this.options, this.env.router);
+    return limitMs === undefined ? undefined : new QueueBudget(this.method.name, limitMs, startedAtMs);
   }
 
   /** The loop. Without a step, the call picks. */
@@ -183,6 +205,8 @@ export class CallLoop implements CallView {
   /** Some rows apply only under a condition that the error does not show. */
   private refine(failure: Failure, error: RpcError, worker: RemoteWorker): Failure {
     const { waiting, interrupted } = this.env;
+    // Not in `classify`, because a call does not wait for its hedge after a final error.
+    if (isQueueTimeout(error)) return 'final';
     if (failure === 'earlyData' && !this.attempts.resendsAfterHandshake(error)) return 'notStarted';
     if (failure === 'noCallId' && (!isInBurst(worker) || waiting.size >= interrupted.countMax)) return 'noStream';
     const isUnknown = error.reason === 'METHOD_UNKNOWN' && !error.maybeExecuted;
@@ -345,6 +369,15 @@ export function pickFirst(
   if (startsQueued(method, options)) return undefined;
   const route = env.router.route(method.name, options?.filter);
   return route.isLimited ? undefined : env.router.pick(route, options);
+}
+
+/** The `queueTimeoutMs` of a call, or else of the caller's definition, or else of the workers' one. */
+export function queueTimeoutOf(
+  { name, definition }: MethodRef,
+  options: ClusterCallOptions | undefined,
+  router: CallEnvironment['router'] | undefined,
+): number | undefined {
+  return options?.queueTimeoutMs ?? definition.queueTimeoutMs ?? router?.advertised(name)?.definition.queueTimeoutMs;
 }
 
 function startsQueued({ definition }: MethodRef, options: ClusterCallOptions | undefined): boolean {

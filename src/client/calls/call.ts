@@ -8,7 +8,7 @@ import {
 } from '../../rpc/index.js';
 import type { TrafficClass } from '../../transport/index.js';
 import type { RemoteWorker, UnaryAttempt } from '../workers/remote-worker.js';
-import { type AttemptHandler, CallLoop, pickFirst } from './call-loop.js';
+import { type AttemptHandler, CallLoop, pickFirst, queueTimeoutOf } from './call-loop.js';
 import type { CallEnvironment } from './environment.js';
 import { ExtraAttempts } from './extra-attempts.js';
 import { recordFailure, recordSuccess } from './outcomes.js';
@@ -110,10 +110,16 @@ export class ClusterCall implements Settle, UnaryAttempt, AttemptHandler {
       return;
     }
     if (worker === undefined) this.loop().start();
-    else if (worker.callsAwaitingPing === 0 && !env.workers.isQuiet(worker, this.startedAtMs))
-      this.send(worker, options);
+    else if (this.maySkipLoop(worker)) this.send(worker, options);
     // The channel would have given a large input the timeout of its traffic class.
     else this.loop(isSmallMessage(this.input, LANE_PAYLOAD_MAX) ? 'data' : 'bulk').start(worker);
+  }
+
+  /** The loop pings a quiet worker first, and keeps the budget of `queueTimeoutMs`. */
+  private maySkipLoop(worker: RemoteWorker): boolean {
+    const { env, method, options } = this;
+    if (worker.callsAwaitingPing > 0 || env.workers.isQuiet(worker, this.startedAtMs)) return false;
+    return queueTimeoutOf(method, options, worker.hasQueueTimeouts ? env.router : undefined) === undefined;
   }
 
   /** See "The Tail at Scale", Dean and Barroso 2013. The slower attempt is cancelled once the call has its result. */

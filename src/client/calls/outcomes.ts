@@ -1,6 +1,6 @@
 /** What the outcome of an attempt says about its worker. */
 import { REASONS, type RpcError } from '../../base/index.js';
-import { isShed, unreadyReasonOf } from '../../rpc/index.js';
+import { isQueueTimeout, isShed, unreadyReasonOf } from '../../rpc/index.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
 import { isAnswer } from '../workers/worker-probe.js';
 import type { CallEnvironment } from './environment.js';
@@ -16,6 +16,11 @@ export function recordSuccess(env: CallEnvironment, worker: RemoteWorker): void 
 
 /** Records that a call on `worker` has failed. Errors that are the worker's fault count towards its ejection. */
 export function recordFailure(env: CallEnvironment, worker: RemoteWorker, error: RpcError, picker?: Picker): void {
+  // The request has never left this client.
+  if (isQueueTimeout(error) && error.cause !== undefined) {
+    worker.countEnd();
+    return;
+  }
   const answered = isAnswer(error);
   if (answered) worker.countAnswer();
   else worker.countEnd();

@@ -1,5 +1,5 @@
 import { Attempts, backoffMs, RpcError } from '../../base/index.js';
-import { type AnyMethod, type ClusterCallOptions, RESUME_HEADER } from '../../rpc/index.js';
+import { type AnyMethod, type ClusterCallOptions, QueueBudget, RESUME_HEADER } from '../../rpc/index.js';
 import type { CallEnvironment } from './environment.js';
 import { waitTimeout } from './waiting-calls.js';
 
@@ -39,6 +39,8 @@ export async function* resumableStream(
       // The retries of an idempotent call guard against a stream that crashes its workers. Without workers the stream waits in
       // the queue, where an autoscaler sees it.
       Object.assign(options, { idempotent: true, waitForReady: waitForReady || error.reason === 'NO_WORKER' });
+      // Its handler has started, so the stream waits as long as it takes.
+      Object.assign(options, { queueBudget: QueueBudget.UNLIMITED });
     }
   }
 }

@@ -1,5 +1,5 @@
 import { type Attempts, type Clock, RpcError, type Wait as Watch } from '../../base/index.js';
-import { type CallOptions, watchSignals } from '../../rpc/index.js';
+import { type CallOptions, type QueueBudget, watchSignals } from '../../rpc/index.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
 
 /** What a call waits for: the end of a pause, or an event. */
@@ -47,7 +47,8 @@ export class WaitingCalls {
       unsubscribe?.();
       return;
     }
-    watch = call.attempts.wait(this.clock, { pauseMs: wait.pauseMs, signal, timeoutError: () => wait.explain() }, end);
+    const options = { pauseMs: wait.pauseMs, signal, limit: call.queueBudget, timeoutError: () => wait.explain() };
+    watch = call.attempts.wait(this.clock, options, end);
     if (this.isClosed) watch?.fail(closedError());
     else if (watch !== undefined) this.watches.add(watch);
   }
@@ -66,6 +67,7 @@ export class WaitingCalls {
 
 interface ParkedCall {
   readonly attempts: Attempts;
+  readonly queueBudget?: QueueBudget | undefined;
   readonly options: CallOptions | undefined;
 }
 

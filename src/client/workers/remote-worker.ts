@@ -50,6 +50,8 @@ export interface WorkerHost {
  */
 export class RemoteWorker implements Candidate {
   record: WorkerRecord;
+  /** Whether any of its methods has a `queueTimeoutMs`. If none does, a call need not look up its own. */
+  readonly hasQueueTimeouts: boolean;
   /** The channel, if the client has one. In a large cluster, most workers never need one. */
   openChannel: NodeChannel | undefined = undefined;
   readonly outlier: OutlierRecord = newOutlierRecord();
@@ -116,6 +118,7 @@ export class RemoteWorker implements Candidate {
     this.knownSinceMs = knownSinceMs;
     this.host = host;
     this.unready = readUnready(record);
+    this.hasQueueTimeouts = record.methods.some(({ queueTimeoutMs }) => queueTimeoutMs !== undefined);
     this.hash = hashId(record.id);
     this.zone = zoneOf(record);
     this.capacity = workerWeight(record.tags);

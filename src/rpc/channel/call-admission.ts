@@ -1,4 +1,12 @@
-import { type AbortSource, Attempts, abortError, RpcError, setOrigin, type Wait } from '../../base/index.js';
+import {
+  type AbortSource,
+  Attempts,
+  abortError,
+  RpcError,
+  setOrigin,
+  type Wait,
+  type WaitLimit,
+} from '../../base/index.js';
 import { type CallOptions, isIdempotent, type MethodRef } from '../caller.js';
 import { watchSignals } from './call.js';
 import { type ClientConnection, targetName } from './connection.js';
@@ -47,6 +55,7 @@ export class CallAdmission {
         deadlineMs,
         timeoutReason: 'DEADLINE',
         signal: watchSignals(options),
+        limit: options?.queueBudget,
         proceed,
         fail,
         owner,
@@ -56,9 +65,9 @@ export class CallAdmission {
 
   /** Lets a call wait until {@link release}, its deadline or its signal. */
   wait(call: CallAwaitingConnection): void {
-    const { signal, deadlineMs } = call;
+    const { signal, deadlineMs, limit } = call;
     const timeoutError = (): RpcError => this.notConnected(call.timeoutReason);
-    const wait = Attempts.single(deadlineMs).wait(this.options.clock, { signal, timeoutError }, (error) => {
+    const wait = Attempts.single(deadlineMs).wait(this.options.clock, { signal, timeoutError, limit }, (error) => {
       this.waiters.delete(call);
       call.fail(error as RpcError);
       this.onDequeued();
@@ -119,7 +128,9 @@ export class CallAdmission {
     if (deadlineMs <= this.options.clock.nowMs()) {
       return RpcError.of('DEADLINE', 'the call timed out before it was sent', { maybeExecuted: false });
     }
-    return undefined;
+    const { queueBudget } = options;
+    const isOverdue = queueBudget !== undefined && queueBudget.endMs < this.options.clock.nowMs();
+    return isOverdue ? queueBudget.error('it was waiting in the client') : undefined;
   }
 
   /**
@@ -156,6 +167,7 @@ export interface CallAwaitingConnection {
   /** The reason of the error at the deadline. */
   readonly timeoutReason: 'NOT_CONNECTED' | 'DEADLINE';
   readonly signal?: AbortSource | undefined;
+  readonly limit?: WaitLimit | undefined;
   /** Identifies the call for `withdraw`. */
   readonly owner?: object | undefined;
   proceed(): void;
@@ -164,5 +176,6 @@ export interface CallAwaitingConnection {
 
 /** Whether a call may be sent on a connection in its current state. */
 export function canCarry(connection: ClientConnection, method: MethodRef, options: CallOptions | undefined): boolean {
+  if (connection.holdsUntilHello(options)) return false;
   return connection.state === 'open' || (connection.state === 'early' && isIdempotent(method, options));
 }

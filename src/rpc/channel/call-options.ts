@@ -1,5 +1,6 @@
 import { AsyncResource } from 'node:async_hooks';
 import {
+  type Clock,
   LIMITS,
   OPTION,
   OptionReader,
@@ -10,12 +11,15 @@ import {
   typeOf,
 } from '../../base/index.js';
 import { TRAFFIC_CLASSES } from '../../transport/index.js';
-import type { ClusterCallOptions } from '../caller.js';
+import type { CallOptions, ClusterCallOptions, MethodRef } from '../caller.js';
+import { QueueBudget } from '../queue-budget.js';
 import { isPlain } from '../wire/sendable.js';
 
 /** Reads the options of a call. Its errors are `INPUT_INVALID`. */
 export const CALL_OPTIONS = new OptionReader('INPUT_INVALID', {
   timeoutMs: OPTION.duration,
+  queueTimeoutMs: { expected: `${OPTION.duration.expected}, at least 0`, parse: parseQueueTimeout },
+  queueBudget: { expected: 'a budget', parse: (value) => value },
   signal: OPTION.signal,
   headers: {
     expected: 'a plain object of strings',
@@ -41,11 +45,27 @@ export const CALL_OPTIONS = new OptionReader('INPUT_INVALID', {
   },
 } satisfies Record<keyof ClusterCallOptions, OptionRule>);
 
+/** Starts the budget of a call that has a limit, unless an outer layer has done so. */
+export function withQueueBudget<Options extends CallOptions | undefined>(
+  { name, definition }: MethodRef,
+  options: Options,
+  clock: Clock,
+): Options {
+  const limitMs = options?.queueTimeoutMs ?? definition.queueTimeoutMs;
+  if (limitMs === undefined || options?.queueBudget !== undefined) return options;
+  return Object.assign({}, options, { queueBudget: new QueueBudget(name, limitMs, clock.nowMs()) });
+}
+
 /** Binds the callback to the caller's async context. It is called from a socket's, which all calls share. */
 function parseHeadersCallback(value: unknown): unknown {
   if (typeof value !== 'function') return undefined;
   const scope = new AsyncResource('FlotillaHeaders');
   return (headers: unknown): unknown => scope.runInAsyncScope(() => value(headers));
+}
+
+function parseQueueTimeout(value: unknown): number | undefined {
+  const limitMs = OPTION.duration.parse(value);
+  return limitMs !== undefined && limitMs >= 0 ? limitMs : undefined;
 }
 
 function parseCompress(value: unknown): unknown {

@@ -7,6 +7,7 @@ import {
   operationErrorFrom,
   type RpcError,
   type Settle,
+  type Timer,
 } from '../../base/index.js';
 import type { TrafficClass } from '../../transport/index.js';
 import type { CallOptions } from '../caller.js';
@@ -36,6 +37,8 @@ export class ClientCall implements InFlightCall {
   readonly startedMs: number;
   onHeaders: ((headers: Headers) => void) | undefined = undefined;
   lane: ClientLane | undefined = undefined;
+  /** Fires at the call's `queueTimeoutMs`. */
+  unsentTimer: Timer | undefined = undefined;
   private signal: AbortSource | undefined = undefined;
   private onAbort: (() => void) | undefined = undefined;
   private laneOffset = 0;
@@ -104,6 +107,7 @@ export class ClientCall implements InFlightCall {
   }
 
   private unwatch(): void {
+    this.unsentTimer?.cancel();
     if (this.onAbort !== undefined) offAbort(this.signal, this.onAbort);
   }
 }

@@ -282,6 +282,7 @@ export class ConnectionManager implements ConnectionOwner {
       this.promote(connection);
       this.use(connection);
     }
+    if (connection === this.bulk) this.listener.onBulkSettled();
     if (connection !== this.current) return;
     // Resetting this at the handshake would remove the backoff for a peer that rejects the hello.
     this.attempt = 0;

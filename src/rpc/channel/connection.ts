@@ -32,6 +32,7 @@ import { DelayProbes } from '../messages/delay-probes.js';
 import { appendMessage } from '../messages/payload.js';
 import { UnreadStreams } from '../messages/queue.js';
 import type { MessageWriter } from '../messages/writer.js';
+import type { QueueBudget } from '../queue-budget.js';
 import { readErrorBody } from '../wire/error-body.js';
 import {
   abandonFrame,
@@ -188,6 +189,13 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     if (options?.priority === undefined && this.owner.divertsToBulk(method.name)) return 'largeReplyLikely';
     this.send(method, encoded, options, deadlineMs, settle);
     return undefined;
+  }
+
+  /** Whether a call must wait for the server's hello, because its `queueTimeoutMs` needs features. Later calls then wait too. */
+  holdsUntilHello(options: CallOptions | undefined): boolean {
+    if (this.ack !== undefined || options?.queueBudget === undefined) return false;
+    this.hasWaitingCalls = true;
+    return true;
   }
 
   private send(
@@ -423,6 +431,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
 
   private observe(call: ClientCall, id: number, options: CallOptions): void {
     call.onHeaders = options.onHeaders;
+    if (options.queueBudget !== undefined) this.limitUnsentWait(call, id, options.queueBudget);
     const signal = watchSignals(options);
     if (signal === undefined) return;
     call.watch(signal, () => {
@@ -432,6 +441,18 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
       call.fail(error);
       if (maybeExecuted) this.cancel(call, id, error.reason === 'DEADLINE');
       else this.withdrawn.add(call, id);
+      if (this.calls.size === 0) this.owner.onIdle(this);
+    });
+  }
+
+  /** A request that flow control holds back is out of reach of the server's timer. */
+  private limitUnsentWait(call: ClientCall, id: number, budget: QueueBudget): void {
+    if (budget.endMs >= call.deadlineMs || call.unsentLane() === undefined) return;
+    call.unsentTimer = this.options.clock.setTimer(Math.max(0, budget.endMs - call.startedMs), () => {
+      const maybeExecuted = call.withdraw();
+      if (maybeExecuted || this.calls.abandon(id) === undefined) return;
+      this.withdrawn.add(call, id);
+      call.fail(budget.error(`it was waiting to be sent to ${this.name}`));
       if (this.calls.size === 0) this.owner.onIdle(this);
     });
   }

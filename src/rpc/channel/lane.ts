@@ -16,6 +16,7 @@ import {
   compressionOf,
   compressMessage,
 } from '../messages/payload.js';
+import { QUEUE_HEADER } from '../queue-budget.js';
 import {
   beginFrame,
   encodeMethodName,
@@ -34,7 +35,7 @@ import {
   writeTimestamp,
 } from '../wire/frame.js';
 import { type FrameFault, type FrameSink, RpcFrameReader } from '../wire/frame-reader.js';
-import { CLOCK_FEATURE, type HelloAck } from '../wire/hello.js';
+import { CLOCK_FEATURE, type HelloAck, QUEUE_TIMEOUT_FEATURE } from '../wire/hello.js';
 import { type EncodedMessage, encodedBytes } from '../wire/message.js';
 import type { TimestampClock } from './timestamp-clock.js';
 
@@ -152,6 +153,7 @@ export class ClientLanes {
   private mayCompress = false;
   private readonly timestamps: TimestampClock;
   private sendsTimestamps = false;
+  private sendsQueueBudgets = false;
   private cursor = 0;
 
   private constructor(
@@ -201,6 +203,7 @@ export class ClientLanes {
     for (const [number, name] of methods.entries()) this.methodNumbers.set(name, number);
     this.mayCompress = features.includes(this.compression.algorithm);
     this.sendsTimestamps = features.includes(CLOCK_FEATURE);
+    this.sendsQueueBudgets = features.includes(QUEUE_TIMEOUT_FEATURE);
   }
 
   /** The lane for requests that must arrive in order. Low-priority writes have a header, and must not delay the others. */
@@ -281,7 +284,10 @@ export class ClientLanes {
     nowMs: number,
   ): number {
     const number = this.methodNumbers.get(name);
-    const headers = options === undefined ? undefined : headersWithKey(name, options);
+    let headers = options === undefined ? undefined : headersWithKey(name, options);
+    if (options?.queueBudget !== undefined && this.sendsQueueBudgets) {
+      headers = Object.assign({}, headers, { [QUEUE_HEADER]: options.queueBudget.header(nowMs) });
+    }
     let flags = payloadFlags | (number === undefined ? FLAG.NAMED : 0) | (headers === undefined ? 0 : FLAG.HEADERS);
     if (this.isOwn && options?.context !== undefined) flags |= FLAG.NESTED;
     const sentMs = this.sendsTimestamps ? this.timestamps.ofCall(nowMs) : Number.NaN;

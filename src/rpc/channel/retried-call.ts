@@ -1,5 +1,7 @@
 import { Attempts, type Clock, type Random, type RpcError, type Settle, type Wait } from '../../base/index.js';
 import { type CallOptions, isIdempotent, type MethodRef } from '../caller.js';
+import { isQueueTimeout } from '../overload/errors.js';
+import { QueueBudget } from '../queue-budget.js';
 import { watchSignals } from './call.js';
 import type { RetryOptions } from './options.js';
 
@@ -38,7 +40,7 @@ export interface RetriedCallRequest {
  */
 export class RetriedCall implements Settle {
   private readonly host: RetryHost;
-  private readonly request: RetriedCallRequest;
+  private request: RetriedCallRequest;
   /** Created at the first failure. */
   private attempts: Attempts | undefined;
 
@@ -69,7 +71,7 @@ export class RetriedCall implements Settle {
     const idempotent = isIdempotent(method, options);
     // Without `waitForReady`, the call fails fast during an outage.
     const pauseMs =
-      error.reason === 'NOT_CONNECTED' || error.reason === options?.expectedReason
+      error.reason === 'NOT_CONNECTED' || error.reason === options?.expectedReason || isQueueTimeout(error)
         ? undefined
         : this.attempts.retryDelayMs(error, idempotent, clock.nowMs(), random);
     if (pauseMs === undefined) {
@@ -77,7 +79,11 @@ export class RetriedCall implements Settle {
       return;
     }
     this.host.onRetry();
-    const pause = { pauseMs, signal: watchSignals(options), timeoutError: () => error };
+    if (error.maybeExecuted && options?.queueBudget !== undefined) {
+      this.request = { ...this.request, options: { ...options, queueBudget: QueueBudget.UNLIMITED } };
+    }
+    const limit = this.request.options?.queueBudget;
+    const pause = { pauseMs, limit, signal: watchSignals(options), timeoutError: () => error };
     const wait = this.attempts.wait(clock, pause, (finalError) => {
       backingOff.delete(this);
       if (finalError === undefined) this.start();

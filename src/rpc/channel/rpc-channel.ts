@@ -7,7 +7,7 @@ import { ClassLatency } from '../latency.js';
 import type { HelloAck } from '../wire/hello.js';
 import { beginCapture, captureMessage, endCapture } from '../wire/message.js';
 import { CallAdmission, canCarry } from './call-admission.js';
-import { CALL_OPTIONS } from './call-options.js';
+import { CALL_OPTIONS, withQueueBudget } from './call-options.js';
 import { capturingChain } from './capture.js';
 import { type ClientConnection, connectError, targetName } from './connection.js';
 import {
@@ -224,6 +224,7 @@ export class CompleteRpcChannel implements Caller {
       settle.reject(operationErrorFrom(error));
       return;
     }
+    checked = withQueueBudget(method, checked, this.options.clock);
     this.attempt(method, input, checked, this.admission.deadlineOf(checked), settle);
   }
 
@@ -342,7 +343,8 @@ export class CompleteRpcChannel implements Caller {
     }
   }
 
-  private unaryWithRetry(method: MethodRef, input: unknown, options: CallOptions | undefined): Promise<unknown> {
+  private unaryWithRetry(method: MethodRef, input: unknown, given: CallOptions | undefined): Promise<unknown> {
+    const options = withQueueBudget(method, given, this.options.clock);
     const deadlineMs = this.admission.deadlineOf(options);
     return new Promise((resolve) => {
       const settle = { resolve, reject: (error: RpcError) => resolve(rejectAtCaller(error)) };

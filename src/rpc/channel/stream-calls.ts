@@ -9,6 +9,7 @@ import { INTERNAL_PREFIX } from '../service.js';
 import { capturedBytes } from '../wire/message.js';
 import { watchSignals } from './call.js';
 import { type CallAdmission, canCarry } from './call-admission.js';
+import { withQueueBudget } from './call-options.js';
 import type { ClientConnection } from './connection.js';
 import type { ConnectionManager } from './connection-manager.js';
 import { ClientStreamCall } from './stream-call.js';
@@ -68,7 +69,15 @@ export class StreamCalls {
     // Internal calls have their own flow control. Without a connection, a timeout says nothing about the link.
     const isExempt = name.startsWith(INTERNAL_PREFIX) || node === undefined || isExemptFromShedding(definition, node);
     const fairnessKey = fairnessKeyOf(name, options);
-    return { method: name, fairnessKey, startedAtMs: this.clock.nowMs(), deadlineMs, isExempt, knownBytes };
+    return {
+      method: name,
+      fairnessKey,
+      startedAtMs: this.clock.nowMs(),
+      deadlineMs,
+      isExempt,
+      knownBytes,
+      queueBudget: options?.queueBudget,
+    };
   }
 
   private startUnary(main: ClientConnection, call: LargeCall): void {
@@ -77,7 +86,12 @@ export class StreamCalls {
     const { deadlineMs } = upload;
     // A queued call may start long after it was admitted.
     const carrier = main.mayHaveExpired ? connections.forNewCall() : connections.bulkConnection(main);
-    if (carrier === undefined || carrier.state === 'connecting' || carrier.state === 'early') {
+    if (
+      carrier === undefined ||
+      carrier.state === 'connecting' ||
+      carrier.state === 'early' ||
+      carrier.holdsUntilHello(options)
+    ) {
       const proceed = () => this.startUnary(connections.current ?? main, call);
       const signal = watchSignals(options);
       admission.wait({
@@ -86,6 +100,7 @@ export class StreamCalls {
         deadlineMs,
         timeoutReason: 'NOT_CONNECTED',
         signal,
+        limit: options?.queueBudget,
         proceed,
         fail,
       });
@@ -178,10 +193,11 @@ export class StreamCalls {
   private async send(
     method: MethodRef,
     input: unknown,
-    options: CallOptions,
+    given: CallOptions,
     deadlineMs: number,
     mayBeEarly: boolean,
   ): Promise<ClientStreamCall> {
+    const options = withQueueBudget(method, given, this.clock);
     const hasOneMessage = method.definition.kind === 'serverStream';
     const upload = this.uploadOf(method, options, deadlineMs, hasOneMessage ? capturedBytes(input) : 0);
     /** Keeps the messages that are read ahead, unless the caller does. */

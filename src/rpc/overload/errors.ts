@@ -15,9 +15,20 @@ export function shedError(subject: string, method: string): RpcError {
   return overloaded(message, SHED_RETRY_AFTER_MS, { limit: 'deadline' });
 }
 
-/** Whether an error is a {@link shedError}. With `maybeExecuted`, it may be that of a call that the handler has made. */
-export function isShed({ reason, details }: RpcError): boolean {
-  return reason === 'OVERLOADED' && isRecord(details) && details.limit === 'deadline';
+/**
+ * Whether an error is a {@link shedError} or a `queueTimeoutError`. With `maybeExecuted`, it may be that of a call that the
+ * handler has made.
+ */
+export function isShed(error: RpcError): boolean {
+  return limitOf(error) === 'deadline' || isQueueTimeout(error);
+}
+
+export function isQueueTimeout(error: RpcError): boolean {
+  return limitOf(error) === 'queueTimeout';
+}
+
+function limitOf({ reason, details }: RpcError): unknown {
+  return reason === 'OVERLOADED' && isRecord(details) ? details.limit : undefined;
 }
 
 /**

@@ -16,6 +16,7 @@ import { RootContext } from './async-context.js';
 import { asRejection } from './handler-error.js';
 import { type JobCall, jobCallOf } from './job-call.js';
 import { MethodCapacity, type SlotPool } from './method-slots.js';
+import { queueTimerOf } from './queue-timer.js';
 import { isRevocationOfBatch, markBatch, revocationOf } from './revocation.js';
 
 /**
@@ -75,7 +76,10 @@ export class Batcher extends MethodCapacity {
     const { signal } = context;
     signal.throwIfAborted();
     const arrivedMs = this.host.clock.nowMs();
-    const latestMs = arrivedMs + (context.remainingMs() ?? Number.POSITIVE_INFINITY) / 2;
+    const queueTimer = queueTimerOf(context);
+    queueTimer?.enter('a batch');
+    const remainingMs = context.remainingMs() ?? Number.POSITIVE_INFINITY;
+    const latestMs = arrivedMs + Math.min(remainingMs, queueTimer?.leftMs ?? remainingMs) / 2;
     const job = jobCallOf(context);
     if (job !== undefined) job.sharesOutcome = true;
     job?.onQueued();
@@ -193,6 +197,7 @@ export class Batcher extends MethodCapacity {
       // If the handler throws synchronously, nothing else observes it.
       abandoned?.catch(() => undefined);
       const outputs = this.handler(inputs, context);
+      stopQueueTimers(members);
       answer(members, await (abandoned === undefined ? outputs : Promise.race([outputs, abandoned])));
     } catch (error) {
       if (isRevocationOfBatch(error)) this.requeue(members);
@@ -258,6 +263,14 @@ function watchJobs(members: readonly Member[], signal: AbortSignal): Promise<nev
       job.onAbandon = () => (signal.aborted ? giveUp() : signal.addEventListener('abort', giveUp));
     }
   });
+}
+
+/** Call it after the handler was called. That of a pool has only moved the calls to its own queue. */
+function stopQueueTimers(members: readonly Member[]): void {
+  for (const { context } of members) {
+    const queueTimer = queueTimerOf(context);
+    if (queueTimer?.isWaitingFor('a batch')) queueTimer.start();
+  }
 }
 
 /** @throws RpcError `OUTPUT_INVALID` */

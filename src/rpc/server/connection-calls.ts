@@ -18,6 +18,7 @@ import type { ClassLatency } from '../latency.js';
 import { type CompressionPolicy, messageBytes, readPayload } from '../messages/payload.js';
 import type { MessageReceiver } from '../messages/writer.js';
 import { expiredError, overloaded } from '../overload/errors.js';
+import { QUEUE_HEADER } from '../queue-budget.js';
 import type { CallContext, Headers } from '../service.js';
 import { ANY_SLOT, SLOT_HEADER } from '../slot-service.js';
 import { unreadyError } from '../unready.js';
@@ -37,6 +38,7 @@ import type { JobCall } from './job-call.js';
 import type { MethodCapacity } from './method-slots.js';
 import type { MethodTable, ServedMethod } from './method-table.js';
 import type { ServerCounters, ServerOptions } from './options.js';
+import { parseQueueHeader, QueueTimer } from './queue-timer.js';
 import type { SlotGrants } from './slot-grants.js';
 
 /**
@@ -164,9 +166,12 @@ export class ConnectionCalls implements MessageReceiver {
     const usesSlotOfParent = isChild && capacity?.allowsChild(key) === true;
     if (capacity !== undefined && !usesSlotOfParent) this.requireCapacity(served, capacity, key, isGranted);
     this.requireFreeSlot(served, trafficClass);
-    const ownHeaders = slotId === undefined && key === NO_KEY ? headers : withoutQueueHeaders(headers as Headers);
+    const budget = headers?.[QUEUE_HEADER];
+    const hasQueueHeaders = slotId !== undefined || key !== NO_KEY || budget !== undefined;
+    const ownHeaders = hasQueueHeaders ? withoutQueueHeaders(headers as Headers) : headers;
     const call = new ServerCall(this, served, callId, trafficClass, timeoutMs, ownHeaders);
     if (Number.isFinite(sentMs)) this.deductWait(call, sentMs);
+    if (budget !== undefined || served.definition.queueTimeoutMs !== undefined) this.limitWait(call, budget);
     if (key !== NO_KEY) call.fairnessKey = key;
     capacity?.count(1, this.peer.fingerprint, key);
     call.capacity = capacity;
@@ -319,6 +324,7 @@ export class ConnectionCalls implements MessageReceiver {
 
   /** Frees all that a call uses. Call it when the handler has finished, or will not start. Idempotent. */
   finish(call: ServerCall): void {
+    call.queueTimer?.close();
     if (call.messageBytes > 0) this.hold(call, -call.messageBytes);
     this.stopCounting(call);
     call.capacity?.count(-1, this.peer.fingerprint, call.fairnessKey ?? NO_KEY);
@@ -374,6 +380,11 @@ export class ConnectionCalls implements MessageReceiver {
   /** Handles a CANCEL frame. */
   cancel(callId: number, hasTimedOut: boolean): void {
     this.watched.get(callId)?.stop(endedByCaller(hasTimedOut));
+  }
+
+  /** Ends a call that has not been answered. @internal */
+  stop(callId: number, error: RpcError): void {
+    this.watched.get(callId)?.stop(error);
   }
 
   /** Handles a PAUSE or CONTINUE frame. */
@@ -434,6 +445,26 @@ export class ConnectionCalls implements MessageReceiver {
     this.server.counters.callsShed++;
     this.server.grants.grantFree();
     throw expiredError();
+  }
+
+  /**
+   * Applies the caller's `queueTimeoutMs`, or else the method's.
+   *
+   * @throws RpcError `OVERLOADED` if the call has waited too long already, which is counted; `INPUT_INVALID`
+   */
+  private limitWait(call: ServerCall, header: string | undefined): void {
+    const { definition, isOfUsers } = call.served;
+    // Only jobs have the id 0. They are stored in order to wait.
+    if (call.callId === 0 || !isOfUsers) return;
+    const sent = header === undefined ? undefined : parseQueueHeader(header);
+    const limitMs = sent?.limitMs ?? definition.queueTimeoutMs ?? 0;
+    if (limitMs === 0 || limitMs === Number.POSITIVE_INFINITY) return;
+    call.queueTimer = new QueueTimer(this, call, limitMs, (sent?.waitedMs ?? 0) + call.waitedMs);
+    const error = call.queueTimer.overdueError();
+    if (error === undefined) return;
+    this.server.counters.callsShed++;
+    this.server.grants.grantFree();
+    throw error;
   }
 
   /**
@@ -567,6 +598,8 @@ export class ServerCall implements CallContext {
   /** For a job, its submitter. */
   peer: CallPeer;
   jobCall: JobCall | undefined = undefined;
+  /** Set for a call with a `queueTimeoutMs`. @internal */
+  queueTimer: QueueTimer | undefined = undefined;
   /** Set for a call whose handler returns a stream. @internal */
   handlerOutput: HandlerOutput | undefined = undefined;
   replyHeaders: Record<string, string> | undefined = undefined;
@@ -704,6 +737,7 @@ export class ServerCall implements CallContext {
     if (this.done) return;
     this.done = true;
     this.abortReason = reason;
+    this.queueTimer?.close();
     this.signalScope?.runInAsyncScope(() => this.controller?.abort(reason));
     this.abortListener?.();
   }
@@ -734,7 +768,7 @@ export class ServerCall implements CallContext {
 /** Returns the headers that a handler sees; `undefined` if there are none. */
 function withoutQueueHeaders(headers: Headers): Headers | undefined {
   if (Object.keys(headers).length === 1) return undefined;
-  const { [SLOT_HEADER]: _slot, [FAIRNESS_HEADER]: _key, ...others } = headers;
+  const { [SLOT_HEADER]: _slot, [FAIRNESS_HEADER]: _key, [QUEUE_HEADER]: _budget, ...others } = headers;
   return others;
 }
 

@@ -33,6 +33,7 @@ export class DeferredCall implements BackloggedCall {
       this.weightBytes += HEADER_BYTES + name.length + value.length;
     this.call = call;
     this.outcome = outcome;
+    call.queueTimer?.enter("the worker's event loop");
   }
 
   get isExempt(): boolean {
@@ -54,6 +55,12 @@ export class DeferredCall implements BackloggedCall {
   start(onEnd: () => void): void {
     const { source: calls, call, outcome } = this;
     call.onFinish = onEnd;
+    const overdue = call.queueTimer?.overdueError();
+    if (overdue !== undefined) {
+      this.reject(overdue);
+      return;
+    }
+    call.queueTimer?.leave();
     try {
       calls.requireAccess(call.served);
       calls.requireReady(call.served);

@@ -24,6 +24,7 @@ const COMMON_OPTIONS: Record<keyof MethodOptions<unknown, unknown>, true> = {
   concurrency: true,
   concurrencyPerKey: true,
   loadShedding: true,
+  queueTimeoutMs: true,
   compressible: true,
   earlierNames: true,
   input: true,

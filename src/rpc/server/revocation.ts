@@ -2,15 +2,19 @@ import type { RpcError } from '../../base/index.js';
 import type { BatchContext, CallContext } from '../service.js';
 import { asRejection } from './handler-error.js';
 import { jobCallOf } from './job-call.js';
+import { queueTimerOf } from './queue-timer.js';
 
 /**
- * Returns the rejection of an admitted call whose caller has lost access since. Whatever makes a call wait must ask this before
- * it starts the handler.
+ * Returns the rejection of an admitted call that may no longer start: its caller has lost access, or its `queueTimeoutMs` has
+ * passed. Whatever makes a call wait must ask this before it starts the handler.
  */
 export function revocationOf(context: CallContext): RpcError | undefined {
   const { calls, connectionCalls, served } = context as Partial<AdmittedCall & BatchContext>;
   if (calls !== undefined && batches.has(calls)) return revocationOfBatch(calls);
-  const error = connectionCalls?.accessError(served?.right) ?? jobCallOf(context)?.accessError?.();
+  const error =
+    connectionCalls?.accessError(served?.right) ??
+    jobCallOf(context)?.accessError?.() ??
+    queueTimerOf(context)?.overdueError();
   return error === undefined ? undefined : asRejection(error);
 }
 

@@ -21,7 +21,7 @@ import type { DelayProbes } from '../messages/delay-probes.js';
 import { compressionOf, messageBytes, readPayload } from '../messages/payload.js';
 import { MessageQueue } from '../messages/queue.js';
 import { MessageWriter } from '../messages/writer.js';
-import { expiredError, overloaded } from '../overload/errors.js';
+import { expiredError, isShed, overloaded } from '../overload/errors.js';
 import type { MethodKind } from '../service.js';
 import { isRedirect } from '../sharding.js';
 import { writeErrorBody } from '../wire/error-body.js';
@@ -167,13 +167,13 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     if (this.answered) return;
     const { call } = this;
     if (call !== undefined) {
-      this.calls.server.counters.callsCancelled++;
+      this.calls.server.counters[isShed(error) ? 'callsShed' : 'callsCancelled']++;
       this.calls.forget(call.callId, this);
       this.abortHandler(call, error);
     }
     if (this.discardsInputs(error)) this.inputs?.abort(error);
     else this.inputs?.finish(error);
-    if (error.reason === 'DEADLINE') this.answerError(error);
+    if (error.reason === 'DEADLINE' || isShed(error)) this.answerError(error);
     else if (error.reason === 'FORBIDDEN' || error.reason === 'DRAINING') this.rejectInput(error);
     else {
       this.answered = true;
@@ -394,8 +394,10 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
         this.measure(call, kind);
         this.finish();
         // A handler usually reacts to a cancellation by throwing, which is not a failure.
-        if (!this.answered)
-          this.answerError(handlerError(error, call.method, this.calls.server.logger, this.calls.peer));
+        if (this.answered) return;
+        const failure = handlerError(error, call.method, this.calls.server.logger, this.calls.peer);
+        if (isShed(failure) && !failure.maybeExecuted) this.calls.server.counters.callsShed++;
+        this.answerError(failure);
       },
     );
   }

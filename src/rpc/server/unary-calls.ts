@@ -58,7 +58,11 @@ export class UnaryCalls {
         if (deferred.isAwaited()) this.reject(lane, call.callId, error);
         call.done = true;
       },
-      stop: (error) => (error.reason === 'DEADLINE' ? deferred.reject(expiredError()) : waiting.reject(error)),
+      stop: (error) => {
+        if (error.reason === 'DEADLINE') deferred.reject(expiredError());
+        else if (isShed(error)) deferred.reject(error);
+        else waiting.reject(error);
+      },
     };
     const deferred = new DeferredCall(calls, call, message.length, waiting);
     calls.watch(call.callId, waiting);
@@ -231,7 +235,7 @@ export class UnaryCalls {
     this.calls.forget(call.callId, stoppable);
     if (call.done) return;
     call.abort(error);
-    this.calls.server.counters.callsCancelled++;
+    this.calls.server.counters[isShed(error) ? 'callsShed' : 'callsCancelled']++;
     call.served.calls.failed(lane.trafficClass, error, this.calls.server.clock.nowMs() - call.startedMs);
     if (!this.calls.closed) lane.error(call.callId, this.calls.server.load, error, this.calls.dialect, false);
   }

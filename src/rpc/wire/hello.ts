@@ -37,6 +37,9 @@ export const ANY_SLOT_FEATURE = 'any-slot';
 /** A server with this feature sends ACCEPTED frames. */
 export const ACCEPT_FEATURE = 'accept';
 
+/** A server with this feature reads the header `flotilla-queue`, and a client knows the limit `queueTimeout` in errors. */
+export const QUEUE_TIMEOUT_FEATURE = 'queue-timeout';
+
 /** The optional features of the protocol that this code supports. */
 export const FEATURES: readonly string[] = [
   'deflate-raw',
@@ -50,6 +53,7 @@ export const FEATURES: readonly string[] = [
   CLOCK_FEATURE,
   ANY_SLOT_FEATURE,
   ACCEPT_FEATURE,
+  QUEUE_TIMEOUT_FEATURE,
 ];
 
 export interface Hello {

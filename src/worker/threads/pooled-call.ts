@@ -18,6 +18,8 @@ import {
   isExemptFromShedding,
   type JobCall,
   jobCallOf,
+  type QueueTimer,
+  queueTimerOf,
   ServerCall,
   type TimedCall,
   unreadyError,
@@ -75,6 +77,7 @@ export class PooledCall implements RunningCall, TimedCall {
   private readonly input: unknown;
   readonly context: CallContext;
   private readonly jobs: readonly JobCall[];
+  private readonly queueTimers: readonly QueueTimer[];
   private readonly trace = activeTrace();
   /** What the handler requests runs in the `AsyncLocalStorage` context of the interceptors. */
   private readonly scope = new AsyncResource('FlotillaPooledCall');
@@ -102,6 +105,8 @@ export class PooledCall implements RunningCall, TimedCall {
       job.onParentChange = () => pool.dispatch();
       job.onQueued();
     }
+    this.queueTimers = this.calls().flatMap((call) => queueTimerOf(call) ?? []);
+    for (const timer of this.queueTimers) timer.enter("the worker's pool");
     this.streamEnded = definition.kind !== 'unary' && this.jobs.length === 0 ? deferred() : undefined;
     pool.submit(this);
   }
@@ -123,6 +128,7 @@ export class PooledCall implements RunningCall, TimedCall {
     const { context, method, trace } = this;
     const id = runner.add(this);
     for (const job of this.jobs) job.onStart();
+    for (const timer of this.queueTimers) timer.start();
     const access = () => contextAccess(context, (target, isStream) => this.lend(target, isStream));
     const channel = new CallChannel(runner.runtime, id, { output: this.output, access });
     this.running = { runner, id, channel };
@@ -214,6 +220,7 @@ export class PooledCall implements RunningCall, TimedCall {
       // The cause is code that an earlier handler has left running.
       this.rejection = asRejection(unreadyError(`a ${kind} has crashed before the handler began`));
       this.running = undefined;
+      for (const timer of this.queueTimers) timer.reenter();
       this.pool.submit(this);
     }
   }

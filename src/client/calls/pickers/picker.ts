@@ -1,5 +1,5 @@
 import type { Attempts, RpcError } from '../../../base/index.js';
-import type { ClusterCallOptions, MethodRef, TimedCall } from '../../../rpc/index.js';
+import type { ClusterCallOptions, MethodRef, QueueBudget, TimedCall } from '../../../rpc/index.js';
 import type { WorkerRoute } from '../../balancing/route.js';
 import type { RemoteWorker } from '../../workers/remote-worker.js';
 import type { CallEnvironment } from '../environment.js';
@@ -61,6 +61,7 @@ export interface CallView extends TimedCall {
   readonly method: MethodRef;
   readonly options: ClusterCallOptions | undefined;
   readonly attempts: Attempts;
+  readonly queueBudget?: QueueBudget | undefined;
   /** The workers where the call has failed since its last backoff. */
   readonly failedAt: readonly RemoteWorker[] | undefined;
   /** The encoded input of a unary call. */

@@ -187,7 +187,9 @@ export class MethodQueue {
   /** Like {@link entryFor}, but in an overload it sheds the calls that would waste the slot. */
   private viableEntryFor(worker: RemoteWorker, key: string | undefined, nowMs: number): QueueEntry | undefined {
     let oldest = this.entryFor(worker, key);
-    while (oldest !== undefined && this.sheds(oldest, nowMs)) oldest = this.entryFor(worker, key);
+    while (oldest !== undefined && (this.yieldsSlot(oldest, nowMs) || this.sheds(oldest, nowMs))) {
+      oldest = this.entryFor(worker, key);
+    }
     if (oldest?.subqueue === undefined) return undefined;
     const { group, last = oldest } = oldest.subqueue.listOf(oldest);
     return group.prefersNewest(oldest.call, last.call, nowMs) && !this.runsOneAtATime(oldest, worker) ? last : oldest;
@@ -202,6 +204,21 @@ export class MethodQueue {
 
   private slotsOf({ record }: RemoteWorker): number | undefined {
     return record.methods.find(({ name }) => name === this.method)?.concurrency;
+  }
+
+  /**
+   * In an overload, the oldest call is always about to reach its `queueTimeoutMs`, and would waste the slot if it did so at the
+   * worker. Fails such a call if a newer one can use the slot, and returns whether it did.
+   */
+  private yieldsSlot(oldest: QueueEntry, nowMs: number): boolean {
+    const { queueBudget } = oldest.call;
+    if (queueBudget?.isNearlySpent(nowMs) !== true) return false;
+    const { last = oldest } = (oldest.subqueue as Subqueue).listOf(oldest);
+    if (last.call.queueBudget?.isNearlySpent(nowMs) === true) return false;
+    const error = queueBudget.error(this.timeoutError(oldest.call));
+    this.dequeue(oldest);
+    oldest.queued.reject(error);
+    return true;
   }
 
   /** Fails the first call of a list if it cannot meet its deadline, and returns whether it did. */

@@ -6,6 +6,7 @@ import {
   type ClusterCallOptions,
   fairnessKeyOf,
   type MethodRef,
+  type QueueBudget,
   type TimedCall,
 } from '../../../rpc/index.js';
 import { TRAFFIC_CLASSES, type TrafficClass } from '../../../transport/index.js';
@@ -19,6 +20,7 @@ export interface QueuedCall {
     readonly method: MethodRef;
     readonly options: ClusterCallOptions | undefined;
     readonly input: unknown;
+    readonly queueBudget?: QueueBudget | undefined;
     /** A call that needs a slot uses these workers only as a last resort. */
     readonly failedAt: readonly RemoteWorker[] | undefined;
   };

@@ -39,6 +39,15 @@ export class UploadFlow {
     return shed;
   }
 
+  /** Rejects the calls that would reach their `queueTimeoutMs` on the way to the worker, if a newer call can take the turn. */
+  passOverNearlySpent(nowMs: number): void {
+    if (this.waiting.at(-1)?.queueBudget?.isNearlySpent(nowMs)) return;
+    for (let [oldest] = this.waiting; oldest?.queueBudget?.isNearlySpent(nowMs); [oldest] = this.waiting) {
+      this.dequeue(oldest);
+      this.calls.get(oldest)?.waiter.reject(oldest.queueBudget.error('it was waiting behind other large requests'));
+    }
+  }
+
   /** The call that should start next. */
   next(nowMs: number): Upload | undefined {
     const [oldest] = this.waiting;

@@ -19,7 +19,9 @@ export function readAhead(
   onResult: (isLarge: boolean) => void,
 ): () => void {
   const messages = source.beginAttempt(() => decide(true));
-  const intervalMs = timeoutOf(upload) / PACE_CHECKS;
+  // A slow producer must not use up the call's `queueTimeoutMs` here.
+  const queueLeftMs = (upload.queueBudget?.endMs ?? Number.POSITIVE_INFINITY) - upload.startedAtMs;
+  const intervalMs = Math.min(timeoutOf(upload), Math.max(1, queueLeftMs)) / PACE_CHECKS;
   let timer = clock.setTimer(intervalMs, checkPace);
   let checkedBytes = 0;
   let isStopped = false;

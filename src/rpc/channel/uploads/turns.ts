@@ -86,7 +86,7 @@ export class Turns {
     let sending = 0;
     let backlogBytes = 0;
     for (const [upload, turn] of this.turns) {
-      if (turn.backlogBytes === 0 || timeoutOf(upload) >= 2 * timeoutOf(next)) continue;
+      if (turn.backlogBytes === 0 || timeoutOf(upload) > 2 * timeoutOf(next)) continue;
       sending += 1;
       backlogBytes += turn.backlogBytes;
     }

@@ -1,8 +1,10 @@
 import { type Clock, RpcError } from '../../../base/index.js';
 import type { CallOptions } from '../../caller.js';
 import type { ResendableSource } from '../../messages/resendable-source.js';
+import { LANE_PAYLOAD_MAX } from '../../wire/frame.js';
 import { watchSignals } from '../call.js';
 import type { CallAdmission, CallAwaitingConnection } from '../call-admission.js';
+import { Congestion } from './congestion.js';
 import type { UploadWaiter } from './flow.js';
 import { readAhead } from './read-ahead.js';
 import type { Upload } from './upload.js';
@@ -31,8 +33,10 @@ export class UploadAdmission {
     call: UploadWaiter,
     keepInput?: () => ResendableSource,
   ): void {
-    const congestion = this.queue.congestionFor(upload);
-    const shareBytes = congestion?.shareBytes(upload) ?? 0;
+    // Sharing the link with more and more requests would be a wait that `queueTimeoutMs` cannot see.
+    const needsTurn = Number.isFinite(upload.queueBudget?.endMs) && upload.knownBytes > LANE_PAYLOAD_MAX;
+    const congestion = this.queue.congestionFor(upload) ?? (needsTurn ? new Congestion() : undefined);
+    const shareBytes = needsTurn ? 0 : (congestion?.shareBytes(upload) ?? 0);
     if (congestion === undefined || (keepInput === undefined && upload.knownBytes <= shareBytes)) {
       call.start();
       return;
@@ -52,7 +56,7 @@ export class UploadAdmission {
 
   /** The call also waits in `admission`, which ends it when it times out or is cancelled, or when the channel closes. */
   private wait(
-    { deadlineMs }: Upload,
+    { deadlineMs, queueBudget }: Upload,
     options: CallOptions | undefined,
     start: () => void,
     fail: (error: RpcError) => void,
@@ -66,6 +70,7 @@ export class UploadAdmission {
       deadlineMs,
       timeoutReason: 'DEADLINE',
       signal,
+      limit: queueBudget && { endMs: queueBudget.endMs, error: () => queueBudget.error(timeoutError()) },
       // A new connection releases all calls, but the link is no faster for it.
       proceed: () => (isDue ? start() : admission.wait(call)),
       fail: (error) => fail(error.reason === 'DEADLINE' && signal?.aborted !== true ? timeoutError() : error),

@@ -92,6 +92,7 @@ export class UploadQueue {
   private startNext(nowMs: number): boolean {
     for (const tenant of [...this.tenants.values()].sort((a, b) => a.servedBytes - b.servedBytes)) {
       for (const [method, flow] of tenant.flows) {
+        flow.passOverNearlySpent(nowMs);
         const upload = flow.next(nowMs);
         if (upload === undefined || !this.turns.isFreeFor(upload)) continue;
         // This moves the method behind the others.

@@ -1,9 +1,11 @@
 import type { TimedCall } from '../../overload/load-shedder.js';
+import type { QueueBudget } from '../../queue-budget.js';
 
 /** The request of a call that has its own stream: one message, or a stream of them. */
 export interface Upload extends TimedCall {
   readonly method: string;
   readonly fairnessKey: string;
+  readonly queueBudget?: QueueBudget | undefined;
   /** The size of the messages that were available before the call started. A stream may have more. */
   knownBytes: number;
   /** Set once the call has opened its stream. */
