@@ -102,8 +102,9 @@ export { Listeners } from './listeners.js';
 export { type Logger, silentLogger } from './logger.js';
 export { nearest } from './nearest.js';
 export { OPTION, OptionReader, type OptionRule, oneOf, rejectUnknownOptions } from './option-reader.js';
+export { Prng } from './prng.js';
 export { Quota } from './quota.js';
-export { Prng, type Random, sample } from './random.js';
+export { type Random, sample } from './random.js';
 export { type KeyAccess, type KeyInterval, parseRangePermission, rangePermission } from './range-permission.js';
 export { isDate, isError, isPromise, isRangeError, typeOf } from './realms.js';
 export {

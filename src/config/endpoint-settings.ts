@@ -1,5 +1,4 @@
 import { LIMITS } from '../base/index.js';
-import { definedOnly } from './role-options.js';
 import { CONCURRENT_CALLS_DEFAULT, type CompressionSettings } from './schema/calls.js';
 import type { Settings } from './schema/options.js';
 import type { TransportSettings } from './schema/transport.js';
@@ -118,30 +117,6 @@ export interface QueueSettings {
   readonly discardOnAbort: boolean;
 }
 
-/** The limits for a node's `RpcServer`. */
-export function serverLimits(settings: Pick<Settings, 'network' | 'rpc'>) {
-  const { concurrentCallsMax, connectionsPerPeerMax, messageBytesMax } = settings.rpc;
-  const { control, data, bulk } = settings.network;
-  return {
-    concurrentCallsMax,
-    connectionsPerPeerMax,
-    messageBytesMax,
-    classCallsMax: definedOnly({
-      control: control.concurrentCallsMax,
-      data: data.concurrentCallsMax,
-      bulk: bulk.concurrentCallsMax,
-    }),
-    classStreamsMax: definedOnly({ control: control.streamsMax, data: data.streamsMax, bulk: bulk.streamsMax }),
-    callsPerPeerMax: settings.rpc.callsPerPeerMax ?? Math.max(64, Math.floor(concurrentCallsMax / 4)),
-    serverStreamsMax: serverStreamsMaxOf(settings),
-    slotOrder: settings.rpc.slotOrder ?? 'fair',
-    abandonHandlers: settings.rpc.abandonHandlers ?? true,
-    ...queueSettings(settings),
-    retryAfterMs: 100,
-    helloTimeoutMs: 5_000,
-  };
-}
-
 /** Returns `undefined` if server streams count as calls: a lowered concurrency limit is meant for all work of the node. */
 export function serverStreamsMaxOf({ rpc }: Pick<Settings, 'rpc'>): number | undefined {
   const { concurrentCallsMax, callsPerPeerMax = concurrentCallsMax / 4 } = rpc;
@@ -149,29 +124,12 @@ export function serverStreamsMaxOf({ rpc }: Pick<Settings, 'rpc'>): number | und
   return rpc.serverStreamsMax ?? (isLowered ? undefined : Math.max(24_000, concurrentCallsMax, 2 * callsPerPeerMax));
 }
 
-/** How replies to users' calls are compressed. */
-export function replyCompression({ compression }: Pick<Settings, 'compression'>): MessageCompression {
-  return messageCompression(compression, compression.responses);
-}
-
-/** Selects the compression of a director's reply by method: user service, metadata, Raft or anything else. */
-export function directorCompression(settings: Pick<Settings, 'compression'>): (method: string) => MessageCompression {
-  const { algorithm, metadata, replication, registry } = settings.compression;
-  const users = replyCompression(settings);
-  return (method) => {
-    if (!method.startsWith('flotilla.')) return users;
-    const own = method.startsWith('flotilla.raft.') ? replication : registry;
-    const aboveBytes = method.startsWith('flotilla.metadata.') ? metadata : own;
-    return { algorithm, aboveBytes, streamsAboveBytes: aboveBytes };
-  };
-}
-
-function messageCompression(compression: CompressionSettings, aboveBytes: number): MessageCompression {
+export function messageCompression(compression: CompressionSettings, aboveBytes: number): MessageCompression {
   return { algorithm: compression.algorithm, aboveBytes, streamsAboveBytes: compression.streams };
 }
 
 /** Messages of unary calls are compressed above `aboveBytes`, those of streaming calls above `streamsAboveBytes`. */
-interface MessageCompression {
+export interface MessageCompression {
   readonly algorithm: CompressionSettings['algorithm'];
   readonly aboveBytes: number;
   readonly streamsAboveBytes: number;

@@ -13,13 +13,10 @@ export {
   bufferBytesMax,
   channelSettings,
   classTimeoutsMs,
-  directorCompression,
   endpointSettings,
   type QueueSettings,
   queueSettings,
-  replyCompression,
   schedulerSettings,
-  serverLimits,
 } from './endpoint-settings.js';
 export { mergeOptions } from './merge-options.js';
 export { OPTION_DOCS, type OptionDoc, type OptionRole } from './option-docs.js';
@@ -50,3 +47,4 @@ export type {
   WorkerGroups,
 } from './schema/options.js';
 export type { RaftSettings } from './schema/raft.js';
+export { directorCompression, replyCompression, serverLimits } from './server-settings.js';

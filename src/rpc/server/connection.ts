@@ -27,11 +27,11 @@ import {
   type FrameType,
   LANES_MAX,
   PREAMBLE_BYTES,
-  readTimestamp,
   STREAM_KIND,
   writeEmptyFrame,
 } from '../wire/frame.js';
 import type { FrameFault } from '../wire/frame-reader.js';
+import { readTimestamp } from '../wire/head-reader.js';
 import { chooseVersion, FEATURES, type Hello, parseHello } from '../wire/hello.js';
 import { decodeMessage, encodeMessage } from '../wire/message.js';
 import type { CallStopper } from './call-stopper.js';

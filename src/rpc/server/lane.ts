@@ -8,7 +8,7 @@ import {
 } from '../../transport/index.js';
 import type { DelayProbes } from '../messages/delay-probes.js';
 import { appendMessage } from '../messages/payload.js';
-import { writeErrorBody } from '../wire/error-body.js';
+import { writeErrorBody } from '../wire/error-writer.js';
 import {
   abandonFrame,
   beginFrame,

@@ -24,17 +24,10 @@ import { MessageWriter } from '../messages/writer.js';
 import { expiredError, isShed, overloaded } from '../overload/errors.js';
 import type { MethodKind } from '../service.js';
 import { isRedirect } from '../sharding.js';
-import { writeErrorBody } from '../wire/error-body.js';
-import {
-  beginFrame,
-  endFrame,
-  FRAME,
-  readCallHead,
-  streamLengthMax,
-  UNDECIDED_CLASS,
-  writeEmptyFrame,
-} from '../wire/frame.js';
+import { writeErrorBody } from '../wire/error-writer.js';
+import { beginFrame, endFrame, FRAME, streamLengthMax, UNDECIDED_CLASS, writeEmptyFrame } from '../wire/frame.js';
 import { type FrameFault, type FrameSink, RpcFrameReader } from '../wire/frame-reader.js';
+import { readCallHead } from '../wire/head-reader.js';
 import { ACCEPT_FEATURE, HEARTBEAT_FEATURE } from '../wire/hello.js';
 import type { StoppableCall } from './call-stopper.js';
 import type { ConnectionCalls, ServerCall } from './connection-calls.js';

@@ -3,7 +3,7 @@ import { type CompressionAlgorithm, compressMessage, tooLarge } from '../message
 import { expiredError, isShed } from '../overload/errors.js';
 import { isThenable, PendingAnswer } from '../pending-answer.js';
 import { isRedirect } from '../sharding.js';
-import { readCallHead } from '../wire/frame.js';
+import { readCallHead } from '../wire/head-reader.js';
 import { type EncodedMessage, encodedBytes, encodeMessage, joinedMessage } from '../wire/message.js';
 import type { StoppableCall } from './call-stopper.js';
 import type { ConnectionCalls, ServerCall } from './connection-calls.js';

@@ -141,20 +141,13 @@ export function writePreamble(out: SendBuffer, kind: number, trafficClass: numbe
   out.commit(PREAMBLE_BYTES);
 }
 
-const TIMESTAMP_BYTES = 8;
+export const TIMESTAMP_BYTES = 8;
 
 /** Appends a time in milliseconds on this node's monotonic clock. */
 export function writeTimestamp(out: SendBuffer, nowMs: number): void {
   const at = out.reserve(TIMESTAMP_BYTES);
   out.bytes.writeDoubleBE(nowMs, at);
   out.commit(TIMESTAMP_BYTES);
-}
-
-/** Returns `undefined` for a timestamp that is truncated or not finite. */
-export function readTimestamp(bytes: Buffer, start: number, end: number): number | undefined {
-  if (end - start < TIMESTAMP_BYTES) return undefined;
-  const timeMs = bytes.readDoubleBE(start);
-  return Number.isFinite(timeMs) ? timeMs : undefined;
 }
 
 /** Largest `length` of a frame on a lane. */
@@ -182,30 +175,6 @@ export function streamLengthMax(messageBytesMax: number): number {
  * the list of the server's hello.
  */
 
-/** The reused result of {@link readCallHead}. */
-export interface CallHead {
-  /** When the call was sent, on the client's clock; `NaN` without a timestamp. */
-  sentMs: number;
-  timeoutMs: number;
-  /** `undefined` when the frame contains the number of the method. */
-  methodName: string | undefined;
-  methodNumber: number;
-  headers: Readonly<Record<string, string>> | undefined;
-  /** The offset at which the payload begins. */
-  payloadStart: number;
-  isNested: boolean;
-}
-
-const head: CallHead = {
-  sentMs: Number.NaN,
-  timeoutMs: 0,
-  methodName: undefined,
-  methodNumber: -1,
-  headers: undefined,
-  payloadStart: 0,
-  isNested: false,
-};
-
 /** Appends a head, after its timestamp. `method` is the method's number, or with the flag NAMED its name in UTF-8. */
 export function writeCallHead(
   out: SendBuffer,
@@ -229,37 +198,6 @@ export function writeCallHead(
 }
 
 /**
- * Reads a head into one reused object, valid until the next call.
- *
- * @throws RpcError `MESSAGE_UNDECODABLE`
- */
-export function readCallHead(flags: number, bytes: Buffer, bodyStart: number, end: number): CallHead {
-  const hasTimestamp = (flags & FLAG.TIMESTAMP) !== 0;
-  const start = hasTimestamp ? bodyStart + TIMESTAMP_BYTES : bodyStart;
-  if (end - start < 5) throw truncatedHead();
-  head.sentMs = hasTimestamp ? bytes.readDoubleBE(bodyStart) : Number.NaN;
-  head.timeoutMs = bytes.readUInt32BE(start);
-  let at: number;
-  if ((flags & FLAG.NAMED) === 0) {
-    at = start + 6;
-    if (at > end) throw truncatedHead();
-    head.methodNumber = bytes.readUInt16BE(start + 4);
-    head.methodName = undefined;
-  } else {
-    const length = bytes[start + 4] as number;
-    at = start + 5 + length;
-    if (at > end) throw truncatedHead();
-    head.methodName = bytes.toString('utf8', start + 5, at);
-    head.methodNumber = -1;
-  }
-  head.headers = undefined;
-  head.payloadStart = at;
-  head.isNested = (flags & FLAG.NESTED) !== 0;
-  if ((flags & FLAG.HEADERS) !== 0) readHeaders(bytes, at, end, head);
-  return head;
-}
-
-/**
  * Encodes the name of a method.
  *
  * @throws RpcError `INPUT_INVALID` when it is longer than `LIMITS.methodNameBytesMax`
@@ -273,10 +211,6 @@ export function encodeMethodName(name: string): Buffer {
     );
   }
   return encoded;
-}
-
-function truncatedHead(): RpcError {
-  return RpcError.of('MESSAGE_UNDECODABLE', 'the head of the call is truncated');
 }
 
 /** The remaining time of a call as it is sent: whole milliseconds, at least 1; 0 when there is no deadline. */

@@ -2,18 +2,19 @@ import { strictEqual } from 'node:assert';
 import { inspect, isDeepStrictEqual } from 'node:util';
 import { RpcError, SendBuffer } from '../../../src/base/index.js';
 import { appendMessage, readPayload } from '../../../src/rpc/messages/payload.js';
-import { readErrorBody, writeErrorBody } from '../../../src/rpc/wire/error-body.js';
+import { readErrorBody } from '../../../src/rpc/wire/error-body.js';
+import { writeErrorBody } from '../../../src/rpc/wire/error-writer.js';
 import {
   beginFrame,
   endFrame,
   FLAG,
   FRAME,
   LANE_LENGTH_MAX,
-  readCallHead,
   writeCallHead,
   writeEmptyFrame,
 } from '../../../src/rpc/wire/frame.js';
 import { RpcFrameReader } from '../../../src/rpc/wire/frame-reader.js';
+import { readCallHead } from '../../../src/rpc/wire/head-reader.js';
 import { encodeMessage } from '../../../src/rpc/wire/message.js';
 import { decoded } from '../engine/decoded.js';
 

@@ -1,13 +1,7 @@
 import { expect } from 'chai';
-import {
-  FLAG,
-  FRAME,
-  LANE_LENGTH_MAX,
-  PREAMBLE_BYTES,
-  readCallHead,
-  STREAM_KIND,
-} from '../../../src/rpc/wire/frame.js';
+import { FLAG, FRAME, LANE_LENGTH_MAX, PREAMBLE_BYTES, STREAM_KIND } from '../../../src/rpc/wire/frame.js';
 import { RpcFrameReader } from '../../../src/rpc/wire/frame-reader.js';
+import { readCallHead } from '../../../src/rpc/wire/head-reader.js';
 import { parseHello } from '../../../src/rpc/wire/hello.js';
 import { decodeMessage } from '../../../src/rpc/wire/message.js';
 import { readProjectFile } from './project-root.js';

@@ -9,8 +9,10 @@ import {
   type RpcReason,
   SendBuffer,
 } from '../../../../src/base/index.js';
-import { readErrorBody, writeErrorBody } from '../../../../src/rpc/wire/error-body.js';
-import { encodeMethodName, FLAG, readCallHead, writeCallHead } from '../../../../src/rpc/wire/frame.js';
+import { readErrorBody } from '../../../../src/rpc/wire/error-body.js';
+import { writeErrorBody } from '../../../../src/rpc/wire/error-writer.js';
+import { encodeMethodName, FLAG, writeCallHead } from '../../../../src/rpc/wire/frame.js';
+import { readCallHead } from '../../../../src/rpc/wire/head-reader.js';
 import { chooseVersion, parseHello, parseHelloAck } from '../../../../src/rpc/wire/hello.js';
 import { decodeMessage, encodeMessage } from '../../../../src/rpc/wire/message.js';
 
