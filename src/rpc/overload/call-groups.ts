@@ -1,11 +1,11 @@
-import { hasWaited, LoadShedder, type OverloadEvidence, type TimedCall, timeoutOf } from './load-shedder.js';
-import { QueueDiscipline } from './queue-discipline.js';
+import { hasWaited, LoadShedder, type TimedCall, timeoutOf } from './load-shedder.js';
+import { type OverloadEvidence, QueueDiscipline } from './queue-discipline.js';
 
 /**
  * Divides the calls of a queue into groups, so that a call is shed only for what has happened to calls like it (decision 0022).
  *
- * The groups form trees. A root stands for a kind of work, such as a method or a filter, and shares nothing with other roots.
- * Below it are the senders: certificates, and then their fairness keys.
+ * The groups form trees. A root stands for a kind of work, such as a method, and sheds no call of another root.
+ * Below it are the senders: certificates or filters, and then their fairness keys.
  */
 export class CallGroups {
   private readonly roots = new Map<string, CallGroup>();
@@ -31,7 +31,7 @@ export class CallGroups {
     return this.overall.isOverloaded(nowMs);
   }
 
-  /** Records that the whole queue was empty, and that a call did not have to wait. */
+  /** Records that the whole queue was empty, and that a call did not have to wait. If that ends an overload, forgets all groups. */
   onIdle(nowMs: number): void {
     if (!this.isOverloaded(nowMs)) return;
     this.overall.onSpareCapacity(nowMs);
@@ -122,11 +122,12 @@ export class CallGroup implements OverloadEvidence {
   /** Records that a call did not have to wait. */
   onSpareCapacity(nowMs: number): void {
     this.shedder.onSpareCapacity(nowMs);
-    this.pool(nowMs)?.onSpareCapacity(nowMs);
+    this.poolingParent(nowMs)?.onSpareCapacity(nowMs);
   }
 
   /** Records a call that has left the queue at `dequeuedMs`, and has now finished or timed out. */
   onEnd(call: TimedCall, dequeuedMs: number, nowMs: number): void {
+    this.overall.onEnd(call, dequeuedMs, nowMs);
     this.record(call, nowMs, (shedder) => shedder.onEnd(call, dequeuedMs, nowMs));
   }
 
@@ -142,21 +143,27 @@ export class CallGroup implements OverloadEvidence {
   }
 
   neededMs(call: TimedCall, nowMs: number): number {
-    const judge = this.crowd(call, nowMs) ?? this;
-    const { durations } = this.shedder.durations.isEmpty ? judge.shedder : this.shedder;
-    return judge.shedder.neededMs(call, nowMs, durations);
+    // A sender that gets a slot immediately is not behind the others, which may be waiting for limits of their own.
+    const judge = this.shedder.hadSpareCapacityFor(call) ? this : (this.crowd(call, nowMs) ?? this);
+    const { durations, endedAtMs } = this.shedder.durations.isEmpty ? judge.shedder : this.shedder;
+    const neededMs = judge.shedder.neededMs(call, durations);
+    if (nowMs - endedAtMs < STEADY_TIMEOUTS * timeoutOf(call)) return neededMs;
+    // The estimate is old, perhaps because it has shed every call since. Other groups may show that calls are fast again.
+    return Math.min(neededMs, judge.shedder.neededMs(call, this.overall.durations));
   }
 
   /** The parent, if this sender is occasional. */
-  private pool(nowMs: number): CallGroup | undefined {
+  private poolingParent(nowMs: number): CallGroup | undefined {
     return this.isSteady && nowMs < this.pausesAtMs ? undefined : this.parent;
   }
 
   /** The nearest ancestor whose pooled evidence threatens a call. */
   private crowd(call: TimedCall, nowMs: number): CallGroup | undefined {
-    const pool = this.pool(nowMs);
-    if (pool === undefined) return undefined;
-    return pool.losers.length === CROWD_MIN && pool.shedder.affects(call, nowMs) ? pool : pool.crowd(call, nowMs);
+    const parent = this.poolingParent(nowMs);
+    if (parent === undefined) return undefined;
+    return parent.losers.length === CROWD_MIN && parent.shedder.affects(call, nowMs)
+      ? parent
+      : parent.crowd(call, nowMs);
   }
 
   /** @param tell passes the call's outcome to a shedder, and returns whether that counts as a lost call */
@@ -168,7 +175,7 @@ export class CallGroup implements OverloadEvidence {
     for (let group: CallGroup = this; group.parent !== undefined; group = group.parent) {
       const { parent } = group;
       group.markActive(call, nowMs);
-      isPooled &&= group.pool(nowMs) !== undefined;
+      isPooled &&= group.poolingParent(nowMs) !== undefined;
       if (!isPooled) continue;
       if (isLost) parent.addLoser(group, nowMs);
       tell(parent.shedder);

@@ -19,16 +19,6 @@ interface SheddingOption {
   readonly loadShedding?: boolean | undefined;
 }
 
-/** What a queue knows about the prospects of its calls. */
-export interface OverloadEvidence {
-  /** Whether an overload threatens a call. */
-  affects(call: TimedCall, nowMs: number): boolean;
-  /** The time that a threatened call should have left when it starts. */
-  neededMs(call: TimedCall, nowMs: number): number;
-  /** Records a call that has lost its deadline by waiting, or was shed. This begins or prolongs an overload. */
-  onMiss(call: TimedCall, nowMs: number): void;
-}
-
 /**
  * Learns from the outcomes of similar calls which of them cannot meet their deadline (decision 0022).
  *
@@ -36,13 +26,14 @@ export interface OverloadEvidence {
  * deadline after waiting, and then only calls with less time than the fastest recent one took. A call gets this benefit of
  * the doubt unless losses are frequent.
  */
-export class LoadShedder implements OverloadEvidence {
+export class LoadShedder {
   readonly durations = new RecentDurations();
+  /** When a call that had started has last ended. */
+  endedAtMs = Number.NEGATIVE_INFINITY;
   /** The longest timeout that was missed in this overload. */
   private missedTimeoutMs = 0;
   private overloadEndsMs = Number.NEGATIVE_INFINITY;
   private missedAtMs = Number.NEGATIVE_INFINITY;
-  private endedAtMs = Number.NEGATIVE_INFINITY;
   private spareAtMs = Number.NEGATIVE_INFINITY;
   /** A leaky bucket, which lost calls fill and successful calls drain. */
   private losses = 0;
@@ -77,6 +68,7 @@ export class LoadShedder implements OverloadEvidence {
     return true;
   }
 
+  /** Records a call that has lost its deadline by waiting, or was shed. This begins or prolongs an overload. */
   onMiss(call: TimedCall, nowMs: number): void {
     if (call.isExempt) return;
     if (!this.isOverloaded(nowMs)) {
@@ -104,9 +96,15 @@ export class LoadShedder implements OverloadEvidence {
     return this.isOverloaded(nowMs) && !call.isExempt && timeoutOf(call) <= this.missedTimeoutMs * TIMEOUT_TOLERANCE;
   }
 
-  neededMs(call: TimedCall, _nowMs: number, durations: RecentDurations = this.durations): number {
+  /** Whether a call has started without waiting since this one arrived. */
+  hadSpareCapacityFor(call: TimedCall): boolean {
+    return call.startedAtMs <= this.spareAtMs;
+  }
+
+  /** The time that a threatened call should have left when it starts, if it takes as long as the given calls. */
+  neededMs(call: TimedCall, durations: RecentDurations): number {
     // The call belongs to a burst that found the queue idle, so the losses before it prove nothing.
-    if (call.startedAtMs <= this.spareAtMs && this.missedAtMs <= this.spareAtMs) return 0;
+    if (this.hadSpareCapacityFor(call) && this.missedAtMs <= this.spareAtMs) return 0;
     const roundTripMs = call.roundTripMs ?? 0;
     if (this.losses <= ISOLATED_LOSSES_MAX) return durations.quantileMs(0) + roundTripMs;
     return durations.quantileMs(0.75) + roundTripMs + Math.min(MARGIN_MS_MAX, MARGIN_SHARE * timeoutOf(call));

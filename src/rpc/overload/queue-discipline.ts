@@ -1,4 +1,4 @@
-import { hasWaited, type OverloadEvidence, type TimedCall, timeoutOf } from './load-shedder.js';
+import { hasWaited, type TimedCall, timeoutOf } from './load-shedder.js';
 
 /**
  * Applies {@link OverloadEvidence} to one FIFO queue, such as the calls of a tenant. Discard it when that queue is empty.
@@ -52,6 +52,16 @@ export class QueueDiscipline {
   onStart(): void {
     this.startsInWindow += 1;
   }
+}
+
+/** What a queue knows about the prospects of its calls. */
+export interface OverloadEvidence {
+  /** Whether an overload threatens a call. */
+  affects(call: TimedCall, nowMs: number): boolean;
+  /** The time that a threatened call should have left when it starts. */
+  neededMs(call: TimedCall, nowMs: number): number;
+  /** Records a call that has lost its deadline by waiting, or was shed. */
+  onMiss(call: TimedCall, nowMs: number): void;
 }
 
 /** A longer window had a pause in shedding, or a stall, and says nothing about the present. */

@@ -27,7 +27,7 @@ export class DeferredCall implements BackloggedCall {
     const isOrdered = calls.server.limits.loadShedding === false && call.served.definition.loadShedding !== true;
     this.flowKey = isOrdered ? call.trafficClass : `${call.trafficClass} ${call.fairnessKey ?? ''}`;
     const { groups } = call.served.backlog as MethodBacklog;
-    this.group = groups.of(call.method, calls.peer.fingerprint, `${calls.id} ${this.flowKey}`);
+    this.group = groups.of(call.method, calls.peer.fingerprint, this.flowKey, calls.id);
     this.weightBytes = CALL_BYTES + messageBytes;
     for (const [name, value] of Object.entries(call.headers))
       this.weightBytes += HEADER_BYTES + name.length + value.length;

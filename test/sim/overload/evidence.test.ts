@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { failures, type LoadedCall, LoadedCluster } from './loaded-cluster.js';
+import { CAPACITY, failures, goodput, type LoadedCall, LoadedCluster } from './loaded-cluster.js';
 
 describe('the evidence for shedding a call', () => {
   const folders = {
@@ -47,6 +47,26 @@ describe('the evidence for shedding a call', () => {
     await loaded.finish(2_500);
     expect(failures(slow).join()).to.contain('OVERLOADED');
     expect(failures(cheap)).to.deep.equal([]);
+  });
+
+  it('does not include the calls of keys that wait for their own limits', async () => {
+    const loaded = await LoadedCluster.start('own limits');
+    const client = await loaded.client();
+    const send = (fairnessKey: string, size: number) =>
+      Object.assign(loaded.call(client, 'serialPerKey', { fairnessKey }), { size });
+    loaded.offer(16, 2_500, () => send(`key ${loaded.calls.length % 4}`, 35));
+    await loaded.cluster.clock.advance(1_600);
+    const others = [15, 15, 15].map((size) => send('other', size));
+    await loaded.finish(900);
+    expect(failures(others)).to.deep.equal([]);
+  });
+
+  it('includes the calls of many filters that match the same workers', async () => {
+    const loaded = await LoadedCluster.start('filters');
+    const client = await loaded.client();
+    loaded.offer(2 * CAPACITY, 4_000, () => loaded.call(client, 'limited', { filter: `!tag${loaded.calls.length}` }));
+    await loaded.cluster.clock.advance(4_000);
+    expect(goodput(loaded.calls, loaded.nowMs - 1_500, loaded.nowMs)).to.be.above(0.85 * CAPACITY);
   });
 
   it('does not include the calls of a lower priority', async () => {

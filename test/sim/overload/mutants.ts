@@ -1,5 +1,6 @@
 import { MethodQueue } from '../../../src/client/calls/queue/method-queue.js';
-import { CallGroup, CallGroups, QueueDiscipline, type TimedCall } from '../../../src/rpc/index.js';
+import { CallGroup, CallGroups, type TimedCall } from '../../../src/rpc/index.js';
+import { QueueDiscipline } from '../../../src/rpc/overload/queue-discipline.js';
 import { StartPacer } from '../../../src/rpc/overload/start-pacer.js';
 import { CallerClock } from '../../../src/rpc/server/caller-clock.js';
 import { DeferredCall } from '../../../src/rpc/server/deferred-call.js';
@@ -58,7 +59,7 @@ export const TENANT_MUTANTS: readonly (Mutant & { readonly program: TenantProgra
     name: 'shares evidence among filters',
     program: { ...FLOOD, kind: 'limited', boundary: 'filter', trouble: 'slow', burst: 4 },
     breaks: /light tenants lose nothing/,
-    install: () => regroup(([_work, ...sender]) => ['', ...sender]),
+    install: () => regroup((path) => ['', path.at(-1)!]),
   },
   {
     name: 'shares evidence among senders',

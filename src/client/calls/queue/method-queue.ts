@@ -2,7 +2,6 @@ import { type Clock, RpcError, Tally, type Timer } from '../../../base/index.js'
 import {
   ANY_SLOT,
   type CallGroup,
-  CallGroups,
   fairnessKeyOf,
   hasWaited,
   isSmallMessage,
@@ -21,6 +20,7 @@ import type { Router } from '../../balancing/router.js';
 import type { QueueReport } from '../../client-reporter.js';
 import type { RemoteWorker } from '../../workers/remote-worker.js';
 import { KeyShares } from './key-shares.js';
+import { QueueGroups } from './queue-groups.js';
 import type { SlotStream } from './slot-stream.js';
 import type { QueuedCall, QueueEntry, Slot, Subqueue } from './subqueue.js';
 import { Subqueues } from './subqueues.js';
@@ -46,7 +46,7 @@ export class MethodQueue {
   size = 0;
   /** The number of attempts that run in a granted slot, by their filter. */
   private readonly busySlots = new Tally();
-  readonly groups = new CallGroups();
+  readonly groups = new QueueGroups((filter) => this.route(filter).workers);
   private readonly method: string;
   private readonly deps: MethodQueueDependencies;
   private readonly subqueues: Subqueues;
@@ -102,7 +102,7 @@ export class MethodQueue {
       return;
     }
     this.groups.onIdle(nowMs);
-    const group = entry.groupIn(this.groups, call.options?.hashKey === undefined ? undefined : worker);
+    const group = this.groups.ofCall(entry, call.options?.hashKey === undefined ? undefined : worker);
     group.onSpareCapacity(nowMs);
     queued.grant(worker, this.occupySlot(worker, ANY_SLOT, entry, group, nowMs));
   }

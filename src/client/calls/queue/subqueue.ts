@@ -2,7 +2,6 @@ import { Rotation, type RpcError } from '../../../base/index.js';
 import {
   type ANY_SLOT,
   type CallGroup,
-  type CallGroups,
   type ClusterCallOptions,
   fairnessKeyOf,
   type MethodRef,
@@ -13,6 +12,7 @@ import { TRAFFIC_CLASSES, type TrafficClass } from '../../../transport/index.js'
 import type { Filter } from '../../balancing/filter.js';
 import { USABILITY } from '../../balancing/strategy.js';
 import type { RemoteWorker } from '../../workers/remote-worker.js';
+import type { QueueGroups } from './queue-groups.js';
 
 /** What the queue needs to know about a call. */
 export interface QueuedCall {
@@ -58,14 +58,6 @@ export class QueueEntry {
     this.fairnessKey = fairnessKeyOf(this.call.method.name, this.call.options);
     const priority = this.call.options?.priority;
     this.priority = priority === 'control' || priority === 'bulk' ? priority : 'data';
-  }
-
-  /** Calls with another priority, or for other workers, wait in a different queue. */
-  groupIn(groups: CallGroups, pinned: RemoteWorker | undefined): CallGroup {
-    return groups.of(
-      `${this.priority} ${pinned?.record.id ?? ''} ${this.call.options?.filter ?? ''}`,
-      this.fairnessKey,
-    );
   }
 
   precedes({ priority, call, queued }: QueueEntry): boolean {
@@ -159,7 +151,7 @@ export class Subqueue {
     return this.lists[priority]?.get(fairnessKey) as KeyList;
   }
 
-  add(entry: QueueEntry, groups: CallGroups): KeyList {
+  add(entry: QueueEntry, groups: QueueGroups): KeyList {
     const rotation = this.lists[entry.priority] ?? new Rotation();
     const list = rotation.get(entry.fairnessKey) ?? {
       first: undefined,
@@ -167,7 +159,7 @@ export class Subqueue {
       size: 0,
       servedBy: undefined,
       turn: this.turns,
-      group: entry.groupIn(groups, this.pinned),
+      group: groups.ofCall(entry, this.pinned),
     };
     this.lists[entry.priority] = rotation;
     list.group.enter(entry.call);

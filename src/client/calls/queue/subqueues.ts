@@ -1,8 +1,8 @@
-import type { CallGroups } from '../../../rpc/index.js';
 import { matchesRoute, type WorkerRoute } from '../../balancing/route.js';
 import type { Router } from '../../balancing/router.js';
 import { USABILITY } from '../../balancing/strategy.js';
 import type { RemoteWorker } from '../../workers/remote-worker.js';
+import type { QueueGroups } from './queue-groups.js';
 import { type QueuedCall, type QueueEntry, Subqueue } from './subqueue.js';
 
 /** Groups the waiting calls of a method by the workers that may serve them. */
@@ -66,7 +66,7 @@ export class Subqueues {
   }
 
   /** Replaces all subqueues by those that their calls belong to now. */
-  regroup(groups: CallGroups): void {
+  regroup(groups: QueueGroups): void {
     const entries: QueueEntry[] = [];
     for (const subqueue of this.values()) {
       for (let entry = subqueue.first; entry !== undefined; entry = subqueue.first) {
