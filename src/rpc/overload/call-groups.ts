@@ -145,10 +145,10 @@ export class CallGroup implements OverloadEvidence {
   neededMs(call: TimedCall, nowMs: number): number {
     // A sender that gets a slot immediately is not behind the others, which may be waiting for limits of their own.
     const judge = this.shedder.hadSpareCapacityFor(call) ? this : (this.crowd(call, nowMs) ?? this);
-    const { durations, endedAtMs } = this.shedder.durations.isEmpty ? judge.shedder : this.shedder;
-    const neededMs = judge.shedder.neededMs(call, durations);
-    if (nowMs - endedAtMs < STEADY_TIMEOUTS * timeoutOf(call)) return neededMs;
-    // The estimate is old, perhaps because it has shed every call since. Other groups may show that calls are fast again.
+    const source = this.shedder.durations.isEmpty ? judge.shedder : this.shedder;
+    const neededMs = judge.shedder.neededMs(call, source.durations);
+    if (!source.isStale(call, nowMs)) return neededMs;
+    // Other groups may show that calls are fast again.
     return Math.min(neededMs, judge.shedder.neededMs(call, this.overall.durations));
   }
 

@@ -29,7 +29,7 @@ interface SheddingOption {
 export class LoadShedder {
   readonly durations = new RecentDurations();
   /** When a call that had started has last ended. */
-  endedAtMs = Number.NEGATIVE_INFINITY;
+  private endedAtMs = Number.NEGATIVE_INFINITY;
   /** The longest timeout that was missed in this overload. */
   private missedTimeoutMs = 0;
   private overloadEndsMs = Number.NEGATIVE_INFINITY;
@@ -49,8 +49,10 @@ export class LoadShedder {
   onEnd(call: TimedCall, dequeuedMs: number, nowMs: number): boolean {
     if (call.isExempt) return false;
     const ranMs = nowMs - dequeuedMs;
+    const wasStale = this.isStale(call, nowMs);
     this.endedAtMs = nowMs;
     if (nowMs < call.deadlineMs - TIMER_SLACK_MS) {
+      if (wasStale) this.durations.forgetAbove(2 * ranMs);
       this.durations.add(ranMs);
       this.losses = Math.max(0, this.losses - TOLERATED_LOSS_RATE);
       this.successStartMs = Math.max(this.successStartMs, dequeuedMs);
@@ -76,7 +78,7 @@ export class LoadShedder {
       this.losses = 0;
     }
     // An estimate that sheds every call gets no new samples, and would otherwise confirm itself forever.
-    if (nowMs - this.endedAtMs > REMEMBERED_TIMEOUTS * timeoutOf(call)) this.durations.clear();
+    if (nowMs - this.endedAtMs > REMEMBERED_TIMEOUTS * timeoutOf(call)) this.durations.forgetAbove(0);
     this.missedAtMs = nowMs;
     this.losses = Math.min(this.losses + 1, 2 * ISOLATED_LOSSES_MAX);
     this.missedTimeoutMs = Math.max(this.missedTimeoutMs, timeoutOf(call));
@@ -94,6 +96,11 @@ export class LoadShedder {
   /** A call with a longer timeout than any that was missed outlasts those before it, and keeps its position. */
   affects(call: TimedCall, nowMs: number): boolean {
     return this.isOverloaded(nowMs) && !call.isExempt && timeoutOf(call) <= this.missedTimeoutMs * TIMEOUT_TOLERANCE;
+  }
+
+  /** Whether no call has run lately, perhaps because the estimate has shed them all. */
+  isStale(call: TimedCall, nowMs: number): boolean {
+    return nowMs - this.endedAtMs > FRESH_TIMEOUTS * timeoutOf(call);
   }
 
   /** Whether a call has started without waiting since this one arrived. */
@@ -122,8 +129,7 @@ export function hasWaited(call: TimedCall, nowMs: number): boolean {
 
 /** The durations of the latest calls. Unlike a mean, a quantile is not distorted by a few very slow ones. */
 class RecentDurations {
-  private readonly samplesMs: number[] = [];
-  private next = 0;
+  private samplesMs: number[] = [];
   private sortedMs: Float64Array | undefined;
 
   get isEmpty(): boolean {
@@ -131,14 +137,13 @@ class RecentDurations {
   }
 
   add(durationMs: number): void {
-    this.samplesMs[this.next] = durationMs;
-    this.next = (this.next + 1) % SAMPLES;
+    this.samplesMs.push(durationMs);
+    if (this.samplesMs.length > SAMPLES) this.samplesMs.shift();
     this.sortedMs = undefined;
   }
 
-  clear(): void {
-    this.samplesMs.length = 0;
-    this.next = 0;
+  forgetAbove(limitMs: number): void {
+    this.samplesMs = this.samplesMs.filter((sampleMs) => sampleMs <= limitMs);
     this.sortedMs = undefined;
   }
 
@@ -160,6 +165,7 @@ const MARGIN_MS_MAX = 250;
 const TIMEOUT_TOLERANCE = 1.1;
 /** An overload is remembered for this many timeouts, so that a client with few calls does not learn it anew with each. */
 const REMEMBERED_TIMEOUTS = 10;
+const FRESH_TIMEOUTS = 2;
 const SETTLE_MS = 1_000;
 /** The timer of a deadline may fire this much too early. */
 const TIMER_SLACK_MS = 2;

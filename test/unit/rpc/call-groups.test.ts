@@ -31,6 +31,15 @@ describe('CallGroups', () => {
     expect(groups.of('render').children.size).to.be.below(3_000);
   });
 
+  it('replaces an old estimate after one fast call', () => {
+    const group = new CallGroups().of('render', 'key');
+    for (let count = 0; count < 10; count += 1) group.onEnd(call, 200, 1_000);
+    const later = { startedAtMs: 5_000, deadlineMs: 6_000 };
+    expect(group.neededMs(later, 5_000)).to.be.above(800);
+    group.onEnd(later, 5_000, 5_010);
+    expect(group.neededMs(later, 5_010)).to.be.below(200);
+  });
+
   it('forgets an estimate by which no call can run', () => {
     const group = new CallGroups().of('render', 'key');
     for (let count = 0; count < 3; count += 1) group.onEnd(call, 200, 1_000);
