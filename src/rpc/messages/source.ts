@@ -1,7 +1,7 @@
 import { AsyncResource } from 'node:async_hooks';
 import type { Readable } from 'node:stream';
 import { types } from 'node:util';
-import { RpcError, typeOf } from '../../base/index.js';
+import { operationError, RpcError, typeOf } from '../../base/index.js';
 import type { Messages } from '../caller.js';
 
 /**
@@ -95,7 +95,7 @@ export class MessageSource implements AsyncIterableIterator<unknown> {
   private open(): AsyncIterator<unknown> {
     const { messages } = this;
     if (lostGenerators.has(messages)) {
-      throw RpcError.of('INPUT_INVALID', 'an earlier call has read this generator: create a new one for each call');
+      throw operationError('INPUT_INVALID', 'an earlier call has read this generator: create a new one for each call');
     }
     this.iterator = iteratorOf(messages);
     // The library's own feeds replace `return` with one that interrupts them.

@@ -19,7 +19,7 @@ const SERVERS = [
   'http/node-listener.ts',
   'jobs/broker/',
   'jobs/runner/',
-  'metadata/protocol/shared-watch-codec.ts',
+  'metadata/protocol/shared-watch-server-codec.ts',
   'metadata/store/',
   'raft/network/',
   'registry/server/',
