@@ -5,6 +5,7 @@ import {
   asOperationError,
   CLOSE_CODES,
   eitherSignal,
+  LIMITS,
   offAbort,
   onAbort,
   originOf,
@@ -186,12 +187,17 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
     return this.stream.isBlocked === true;
   }
 
-  get isDemoted(): boolean {
-    return this.isOpenEnded && this.stream.trafficClass === 'bulk';
+  get isBulk(): boolean {
+    return this.stream.trafficClass === 'bulk';
   }
 
-  demote(): void {
-    if (this.isOpenEnded) this.stream.setClass('bulk');
+  get isDemoted(): boolean {
+    return this.isOpenEnded && this.isBulk;
+  }
+
+  setBulk(isBulk: boolean): void {
+    const isShort = this.sentBytes + this.unsentBytes <= LIMITS.transferBytes;
+    if (this.isOpenEnded && isShort && isBulk !== this.isBulk) this.stream.setClass(isBulk ? 'bulk' : 'data');
   }
 
   // Methods of PendingCall

@@ -22,7 +22,6 @@ export async function simulateUploads(seed: number, given: Partial<UploadProgram
   const about = (invariant: string): string => `${invariant} (seed ${seed}, ${JSON.stringify(program)})`;
   const { goodput, calls, light, bystanders } = await run(seed, program, true);
   expect(goodput, about('goodput holds')).to.be.above(0.85);
-  expect(light.filter(hasFailed), about('a key below its share loses no call')).to.deep.equal([]);
   const denied = calls.filter(({ error, hasRun }) => error?.maybeExecuted === false && hasRun);
   expect(denied, about('a shed call has not run')).to.deep.equal([]);
   const truncated = calls.filter((call) => !hasFailed(call) && call.receivedBytes !== call.bytes);
@@ -33,6 +32,12 @@ export async function simulateUploads(seed: number, given: Partial<UploadProgram
     control.calls.map(({ error }) => error?.reason),
     about('the control sheds nothing'),
   ).not.to.include('OVERLOADED');
+  // Short streams have priority over large unary calls, whatever their keys. Their own overload then begins late, and with timeouts.
+  const hasTwoClasses = program.kinds.length > 1 && program.kinds.includes('unary');
+  const isShedNeedlessly = ({ error }: UploadCall, index: number): boolean =>
+    error?.reason === 'OVERLOADED' && !hasFailed(control.light[index]!);
+  const lost = light.filter(hasTwoClasses ? isShedNeedlessly : hasFailed);
+  expect(lost, about('a key below its share loses no call')).to.deep.equal([]);
   const viable = bystanders.filter((_, index) => !hasFailed(control.bystanders[index]!));
   expect(viable, about('the control has successes')).not.to.deep.equal([]);
   expect(viable.filter(hasFailed), about('what succeeds without shedding succeeds with it')).to.deep.equal([]);

@@ -47,9 +47,13 @@ export class Turns {
   }
 
   onOpened(upload: Upload, transfer: Transfer): void {
-    if (!this.turns.has(upload)) this.others.add(transfer);
-    // A succession of streams of the class `data` would starve all bulk transfers.
-    else if (!this.isOutnumbered) transfer.demote();
+    if (!this.turns.has(upload)) {
+      this.others.add(transfer);
+      return;
+    }
+    // A succession of streams of the class `data` starves bulk transfers. A turn must neither cause that nor suffer it.
+    const yields = !this.isOutnumbered && [...this.others].every((other) => other.isBulk || other.unsentBytes === 0);
+    for (const holder of this.turns.keys()) holder.transfer?.setBulk(yields);
   }
 
   onEnd(upload: Upload, nowMs: number): void {

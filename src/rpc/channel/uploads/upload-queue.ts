@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../../../base/index.js';
+import { type Clock, LIMITS, type Timer } from '../../../base/index.js';
 import { CallGroups } from '../../overload/call-groups.js';
 import { Congestion } from './congestion.js';
 import { UploadFlow, type UploadWaiter } from './flow.js';
@@ -63,13 +63,17 @@ export class UploadQueue {
   onEnd(upload: Upload, outcome: UploadOutcome): void {
     const { method, fairnessKey, transfer } = upload;
     const nowMs = this.clock.nowMs();
-    const flows = this.tenants.get(fairnessKey)?.flows;
+    const tenant = this.tenants.get(fairnessKey);
+    const flows = tenant?.flows;
     const flow = flows?.get(method);
     this.turns.onEnd(upload, nowMs);
     const wasQueued = flow?.onEnd(upload, outcome, nowMs) === true;
     if (flow?.isEmpty === true) flows?.delete(method);
     if (flows?.size === 0) this.tenants.delete(fairnessKey);
-    if (wasQueued || outcome !== 'crowdedOut' || transfer === undefined || upload.isExempt) return;
+    if (wasQueued || transfer === undefined) return;
+    // A call that has bypassed the queue counts towards its key's share, but a long one must not leave a lasting debt.
+    if (tenant !== undefined) tenant.servedBytes += Math.min(transfer.sentBytes, LIMITS.transferBytes);
+    if (outcome !== 'crowdedOut' || upload.isExempt) return;
     const congestion = this.congestions.get(method) ?? flow?.congestion ?? new Congestion();
     this.congestions.set(method, congestion);
     congestion.onCrowdedOut(upload, transfer, nowMs);

@@ -19,10 +19,11 @@ export interface Transfer {
   readonly unsentBytes: number;
   /** Whether these bytes wait for the handler to read, and not for the link. */
   readonly isBlocked: boolean;
+  readonly isBulk: boolean;
   /** Whether the stream has become `bulk` by its size, and so yields to shorter ones. */
   readonly isDemoted: boolean;
-  /** Makes the stream `bulk` now, unless the caller has chosen its class. */
-  demote(): void;
+  /** Makes a short stream `bulk`, or undoes that, unless the caller has chosen its class. */
+  setBulk(isBulk: boolean): void;
 }
 
 /** A call is `crowdedOut` if it times out while it shares a busy link. */
