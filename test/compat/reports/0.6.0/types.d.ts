@@ -614,6 +614,7 @@ interface CallOptions {
     readonly idempotent?: boolean | undefined;
     readonly onHeaders?: ((headers: Headers_2) => void) | undefined;
     readonly priority?: TrafficClass | undefined;
+    readonly queueTimeoutMs?: number | undefined;
     readonly signal?: AbortSignal | undefined;
     readonly timeoutMs?: number | undefined;
     readonly waitForReady?: boolean | undefined;
@@ -2932,6 +2933,11 @@ interface LeadershipView {
     readonly term: Term;
 }
 
+interface LeaderView {
+    readonly isLeaderless?: boolean;
+    readonly leader?: string;
+}
+
 interface LeaseHost {
     readonly clock: Clock;
     readonly run: RunCommand;
@@ -3288,7 +3294,7 @@ interface MetadataApi {
     watch(keys: KeySelector, options?: WatchKeysOptions): MetadataWatch;
 }
 
-interface MetadataBackend {
+interface MetadataBackend extends LeaderView {
     close(): Promise<void>;
     execute(request: Uint8Array, timeoutMs: number, settle: CommandSettle, priority: WritePriority): void;
     executeShared?(put: SharedPut, timeoutMs: number, priority: WritePriority): void;
@@ -3445,6 +3451,7 @@ interface MethodOptions<In, Out, RawIn = unknown, RawOut = unknown> {
     readonly input?: StandardSchemaV1<RawIn, In>;
     readonly loadShedding?: boolean;
     readonly output?: StandardSchemaV1<RawOut, Out>;
+    readonly queueTimeoutMs?: number;
 }
 
 interface MethodRef {
@@ -6240,7 +6247,7 @@ const RPC_REASONS: {
         readonly arrived: 'atNode';
         readonly againstPeer: false;
         readonly passing: 'yes';
-        readonly meaning: 'the node has reached its concurrency limit, or is too busy to finish the call before its deadline';
+        readonly meaning: 'the node has reached its concurrency limit, or is too busy to start or finish the call in time';
         readonly remedy: 'wait for `retryAfterMs`, add capacity, or raise the limit if the message names one';
     };
     readonly CALLS_EXHAUSTED: {
@@ -7700,6 +7707,7 @@ interface WorkerMethod {
     readonly kind: 'unary' | 'serverStream' | 'clientStream' | 'bidiStream';
     readonly loadShedding?: boolean;
     readonly name: string;
+    readonly queueTimeoutMs?: number;
 }
 
 interface WorkerOptions extends WorkerGroups {
