@@ -120,8 +120,10 @@ export class BatchProposer {
     }
     this.proposeAfter(index);
     if (this.orphans.length === 0) return found;
-    const due = this.orphans.filter((batch) => batch.index <= index);
-    this.orphans = this.orphans.filter((batch) => batch.index > index);
+    // Terms never decrease along a log, so no batch of an earlier term can follow this entry.
+    const isDue = (batch: PendingBatch): boolean => batch.index <= index || batch.term < term;
+    const due = this.orphans.filter(isDue);
+    this.orphans = this.orphans.filter((batch) => !isDue(batch));
     for (const batch of due) found = this.settleAt(batch, index, term) ?? found;
     return found;
   }
