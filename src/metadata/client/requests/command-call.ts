@@ -287,15 +287,16 @@ export class CommandCall implements SharedPut, QueuedWrite {
   }
 
   private attempt(): void {
-    const leftMs = this.leftMs();
+    const nowMs = this.host.clock.nowMs();
+    const leftMs = this.deadlineMs - nowMs;
     if (this.ended) return;
     if (leftMs <= 0) {
       this.fail(this.lastError ?? RpcError.of('DEADLINE', 'the timeout expired', { maybeExecuted: false }));
       return;
     }
     try {
-      // If a director dropped a write that has time left, the retry would arrive behind the later writes that it still holds.
-      this.send(this.request.retry === 'idempotent' ? Math.min(leftMs, ATTEMPT_MS) : leftMs);
+      const attemptMs = this.request.retry === 'inSession' ? this.queue.attemptMs(nowMs) : ATTEMPT_MS;
+      this.send(Math.min(leftMs, attemptMs));
       this.wasSent = true;
     } catch (error) {
       this.fail(RpcError.from(error)); // The command cannot be encoded.

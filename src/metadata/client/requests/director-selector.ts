@@ -16,7 +16,6 @@ export interface PendingAttempt {
   readonly isForLeader: boolean;
   /** Ends the call with an error after which its command can be retried. */
   abandon(why: string): void;
-  reject(error: RpcError): void;
 }
 
 /** One director and the attempts that are waiting for its replies. The channel is acquired lazily. */

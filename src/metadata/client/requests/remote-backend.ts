@@ -224,8 +224,6 @@ export class RemoteBackend implements MetadataBackend {
         // It is alive but lags behind the leader, for example because its disk is full. Retry its calls on the leader.
         const { leader } = this.selector;
         if (silent !== leader && leader.isReachable) silent.abandonLeaderCalls(`${leader.address} is used instead`);
-        // Without a leader, a retry could only wait again.
-        if (!this.isLeaderless) this.timeOutAttempts(silent);
       },
       reject: () => {
         silent.isProbing = false;
@@ -235,16 +233,6 @@ export class RemoteBackend implements MetadataBackend {
       },
     };
     silent.channel.begin(LEADER, {}, ALIVE_OPTIONS, settle);
-  }
-
-  /** Stops waiting for writes that may have been lost. The director keeps those that it has, and so keeps their order. */
-  private timeOutAttempts(director: KnownDirector): void {
-    const nowMs = this.deps.clock.nowMs();
-    for (const attempt of director.pending) {
-      if (nowMs - attempt.startedMs < ATTEMPT_MS) return;
-      const message = `no answer from director ${director.address} in time`;
-      attempt.reject(RpcError.of('DEADLINE', message, { maybeExecuted: true }));
-    }
   }
 
   /** Adds the directors that the rest of the client has learned of. */

@@ -1,6 +1,7 @@
 import { type Clock, RpcError } from '../../../base/index.js';
 import { shedError } from '../../../rpc/index.js';
 import type { LeaderView } from '../../backend.js';
+import { ATTEMPT_MS } from './command-reply.js';
 import { type Admission, InFlightLimit, type SizedWrite } from './in-flight-limit.js';
 import { type OrderedWrite, WriteOrder } from './write-order.js';
 
@@ -29,6 +30,8 @@ export class WriteQueue {
   private readonly order: WriteOrder<QueuedWrite>;
   private readonly limit = new InFlightLimit();
   private inFlightBytes = 0;
+  /** Since when writes have been in flight without a break. */
+  private busySinceMs = 0;
   private isAdvancing = false;
   /** When the in-flight limit last held a write back, or was too high for a congested store. */
   private limitedAtMs = Number.NEGATIVE_INFINITY;
@@ -52,6 +55,15 @@ export class WriteQueue {
     if (this.inFlightBytes === 0) this.endOverloadIfCalm(nowMs);
     this.order.push(write);
     this.advance(nowMs);
+  }
+
+  /**
+   * The timeout of an attempt that starts now. It counts from the beginning of the store's silence, so that the attempts of an
+   * outage end together. Otherwise a director would drop the oldest writes, and execute the later ones before their retries.
+   */
+  attemptMs(nowMs: number): number {
+    const silentMs = nowMs - Math.max(this.busySinceMs, this.limit.repliedAtMs);
+    return Math.max(1, ATTEMPT_MS - silentMs);
   }
 
   /** Ends an attempt. Call {@link advance} afterwards. */
@@ -118,6 +130,7 @@ export class WriteQueue {
   private start(write: QueuedWrite, nowMs: number): void {
     this.order.shift();
     this.order.onAttemptStart();
+    if (this.inFlightBytes === 0) this.busySinceMs = nowMs;
     this.inFlightBytes += write.sizeBytes;
     write.admitted({ atMs: nowMs, inFlightBytes: this.inFlightBytes });
   }
