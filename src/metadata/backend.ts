@@ -50,6 +50,8 @@ export interface SharedPut extends CommandSettle {
    * Called with the encoded request before it is sent alone, and before `reject`, so that a retry sends the same bytes.
    */
   keep(request: Uint8Array): void;
+  /** Called before the put is sent in a call that may outlast it. It must then time out by itself. */
+  watchDeadline(): void;
   /** Like `resolve`, for the reply in bytes `from` to `to` of `replies`. */
   resolveFrom(replies: Uint8Array, from: number, to: number): void;
 }

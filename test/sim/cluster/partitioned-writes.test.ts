@@ -25,6 +25,21 @@ describe('key-value writes in a partition', () => {
     expect(await cluster.run(client.metadata.get('cancelled'))).to.equal(undefined);
   });
 
+  it('keep their own timeouts if they share a call', async () => {
+    const { cluster, client, leader, followers, links } = await start();
+    links('cut', leader, followers);
+    const startMs = cluster.clock.nowMs();
+    const puts = [120, 200].map((timeoutMs) =>
+      client.metadata
+        .put('key', '', { timeoutMs })
+        .catch(({ reason, maybeExecuted }) => [reason, maybeExecuted, Math.round(cluster.clock.nowMs() - startMs)]),
+    );
+    expect(await cluster.run(Promise.all(puts))).to.deep.equal([
+      ['DEADLINE', true, 120],
+      ['DEADLINE', true, 200],
+    ]);
+  });
+
   it('of a deposed leader are retried in order as soon as it rejoins', async () => {
     const { cluster, leader, followers, links } = await start();
     await cluster.run(leader.metadata.put('key', ''));

@@ -185,6 +185,11 @@ export class CommandCall implements SharedPut, QueuedWrite {
     this.bytes = request;
   }
 
+  watchDeadline(): void {
+    if (this.ended) return;
+    this.arm(this.leftMs(), () => this.fail(RpcError.of('DEADLINE', 'the timeout expired', { maybeExecuted: true })));
+  }
+
   resolveFrom(replies: Uint8Array, from: number, to: number): void {
     if (this.ended) return;
     const revision = readPutReply(replies, from, to);

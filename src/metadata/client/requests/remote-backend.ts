@@ -348,8 +348,8 @@ export class CommandBatcher {
   private puts: SharedPut[] = [];
   /** The encoded requests (`encodeByteList`). The leading count is filled in when the batch is sent. */
   private readonly list = new ByteWriter(LIMITS.laneFrameBytesMax);
-  /** The shortest and the longest timeout of the batched puts. The call gets the shortest. */
-  private timeoutMs = 0;
+  /** The shortest and the longest timeout of the batched puts. */
+  private shortestMs = 0;
   private longestMs = 0;
 
   constructor(owner: BatcherOwner) {
@@ -361,10 +361,10 @@ export class CommandBatcher {
     if (!this.fits(put, timeoutMs)) this.send();
     this.write(put);
     if (this.puts.push(put) === 1) {
-      this.timeoutMs = timeoutMs;
+      this.shortestMs = timeoutMs;
       this.longestMs = timeoutMs;
       queueMicrotask(this.send);
-    } else if (timeoutMs < this.timeoutMs) this.timeoutMs = timeoutMs;
+    } else if (timeoutMs < this.shortestMs) this.shortestMs = timeoutMs;
     else if (timeoutMs > this.longestMs) this.longestMs = timeoutMs;
   }
 
@@ -372,9 +372,8 @@ export class CommandBatcher {
     const { puts, list } = this;
     if (puts.length === 0) return true;
     if (puts.length === COMMANDS_MAX || list.length + LIST_LENGTH_BYTES + bytesMax > BYTES_MAX) return false;
-    // The call has the shortest timeout. A put with time left for a retry would then fall behind later puts.
-    const spreadMs = Math.max(timeoutMs, this.longestMs) - Math.min(timeoutMs, this.timeoutMs);
-    return spreadMs < COMMAND_RETRIES.backoff.baseMs / 2;
+    // A director keeps all puts until the call ends, and should not execute one long after its timeout.
+    return Math.max(timeoutMs, this.longestMs) <= TIMEOUT_RATIO_MAX * Math.min(timeoutMs, this.shortestMs);
   }
 
   private write(put: SharedPut): void {
@@ -396,19 +395,22 @@ export class CommandBatcher {
 
   /** Sends the current batch. */
   readonly send = (): void => {
-    const { puts, timeoutMs, list } = this;
+    const { puts, shortestMs, longestMs, list } = this;
     const [first] = puts;
     if (first === undefined) return;
     this.puts = [];
     list.setUint32LE(0, puts.length);
     const requests = list.copyOut();
     if (puts.length > 1) {
-      this.owner.sendList(requests, timeoutMs, new ListSettle(puts, requests));
+      // If the call ended while a put has time left for a retry, that put would fall behind later ones.
+      const isUneven = longestMs - shortestMs >= COMMAND_RETRIES.backoff.baseMs / 2;
+      if (isUneven) for (const put of puts) put.watchDeadline();
+      this.owner.sendList(requests, isUneven ? longestMs : shortestMs, new ListSettle(puts, requests));
       return;
     }
     const request = requests.subarray(BYTE_LIST_HEAD_BYTES + LIST_LENGTH_BYTES);
     first.keep(request);
-    this.owner.sendOne(request, timeoutMs, first);
+    this.owner.sendOne(request, shortestMs, first);
   };
 }
 
@@ -473,3 +475,4 @@ const NAMED_MAX = 32;
 /** A larger batch would be sent as a transfer on a dedicated stream. Encoding it as a message adds up to 5 bytes. */
 const BYTES_MAX = LANE_PAYLOAD_MAX - 5;
 const COMMANDS_MAX = 256;
+const TIMEOUT_RATIO_MAX = 2;

@@ -38,6 +38,7 @@ class Gathering {
         to.append(Buffer.from(name));
         if (name === UNENCODABLE) throw RpcError.of('KV_INVALID', 'no encoding');
       },
+      watchDeadline: () => undefined,
       keep: (request) => this.kept.push(textOf(request)),
       resolve: (reply) => this.received.push(`${name}: ${textOf(reply)}`),
       resolveFrom: (replies, from, to) => this.received.push(`${name}: ${textOf(replies.subarray(from, to))}`),
@@ -92,22 +93,22 @@ describe('metadata/client: commands of one event-loop iteration', () => {
     expect(long.sent.flatMap(({ commands }) => commands).length).to.equal(10);
   });
 
-  it('share the shortest timeout, unless theirs would leave time for a retry', async () => {
+  it('share the longest timeout, unless theirs is much shorter', async () => {
     const { sent } = await gathered((given) => {
       given.add('a', 1_000);
-      given.add('b', 998);
+      given.add('b', 800);
       given.add('c', 10_000);
     });
     expect(sent.map(({ commands, timeoutMs }) => [commands, timeoutMs])).to.deep.equal([
-      [['a', 'b'], 998],
+      [['a', 'b'], 1_000],
       [['c'], 10_000],
     ]);
     const falling = await gathered((given) => {
-      for (const timeoutMs of [1_000, 997, 994, 991]) given.add('x', timeoutMs);
+      for (const timeoutMs of [4_000, 2_000, 1_000, 500]) given.add('x', timeoutMs);
     });
     expect(falling.sent.map(({ commands, timeoutMs }) => [commands.length, timeoutMs])).to.deep.equal([
-      [2, 997],
-      [2, 991],
+      [2, 4_000],
+      [2, 1_000],
     ]);
   });
 
