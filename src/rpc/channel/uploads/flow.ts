@@ -1,20 +1,26 @@
-import type { RpcError } from '../../../base/index.js';
+import type { RpcError, Tally } from '../../../base/index.js';
 import type { CallGroup } from '../../overload/call-groups.js';
 import { shedError } from '../../overload/errors.js';
 import type { Congestion } from './congestion.js';
 import type { Upload, UploadOutcome } from './upload.js';
 
-/** The queued calls of one method and fairness key. They are shed for their own missed deadlines and durations. */
+/**
+ * The queued calls of one method and fairness key. They are shed for their own missed deadlines and durations. They always start
+ * in order, because a channel does not know whether they run one at a time, as those of an actor do.
+ */
 export class UploadFlow {
   readonly congestion: Congestion;
   /** The oldest first. */
   readonly waiting: Upload[] = [];
   private readonly calls = new Map<Upload, QueuedCall>();
   private readonly group: CallGroup;
+  /** Shared by all flows of the queue. */
+  private readonly waitingByMethod: Tally;
 
-  constructor(congestion: Congestion, group: CallGroup) {
+  constructor(congestion: Congestion, group: CallGroup, waitingByMethod: Tally) {
     this.group = group;
     this.congestion = congestion;
+    this.waitingByMethod = waitingByMethod;
   }
 
   /** Whether all its calls have ended. */
@@ -25,6 +31,7 @@ export class UploadFlow {
   add(upload: Upload, waiter: UploadWaiter): void {
     this.group.enter(upload);
     this.waiting.push(upload);
+    this.waitingByMethod.add(upload.method, 1);
     this.calls.set(upload, { waiter });
   }
 
@@ -39,20 +46,18 @@ export class UploadFlow {
     return shed;
   }
 
-  /** Rejects the calls that would reach their `queueTimeoutMs` on the way to the worker, if a newer call can take the turn. */
+  /** Whether the newest call could reach the worker within its `queueTimeoutMs`. */
+  canUseTurn(nowMs: number): boolean {
+    const newest = this.waiting.at(-1);
+    return newest !== undefined && newest.queueBudget?.isNearlySpent(nowMs) !== true;
+  }
+
+  /** Rejects the calls that would reach their `queueTimeoutMs` on the way to the worker. */
   passOverNearlySpent(nowMs: number): void {
-    if (this.waiting.at(-1)?.queueBudget?.isNearlySpent(nowMs)) return;
     for (let [oldest] = this.waiting; oldest?.queueBudget?.isNearlySpent(nowMs); [oldest] = this.waiting) {
       this.dequeue(oldest);
       this.calls.get(oldest)?.waiter.reject(oldest.queueBudget.error('it was waiting behind other large requests'));
     }
-  }
-
-  /** The call that should start next. */
-  next(nowMs: number): Upload | undefined {
-    const [oldest] = this.waiting;
-    const newest = this.waiting.at(-1) as Upload;
-    return oldest !== undefined && this.group.prefersNewest(oldest, newest, nowMs) ? newest : oldest;
   }
 
   start(upload: Upload, nowMs: number): void {
@@ -81,6 +86,7 @@ export class UploadFlow {
     const index = this.waiting.indexOf(upload);
     if (index < 0) return;
     this.waiting.splice(index, 1);
+    this.waitingByMethod.add(upload.method, -1);
     this.group.leave(upload);
   }
 }

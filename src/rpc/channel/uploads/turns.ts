@@ -86,11 +86,11 @@ export class Turns {
   }
 
   /** Whether a request may start. It does not wait for those with a much longer timeout, whose turn could outlast it. */
-  isFreeFor(next: Upload): boolean {
+  isFreeFor(timeoutMs: number): boolean {
     let sending = 0;
     let backlogBytes = 0;
     for (const [upload, turn] of this.turns) {
-      if (turn.backlogBytes === 0 || timeoutOf(upload) > 2 * timeoutOf(next)) continue;
+      if (turn.backlogBytes === 0 || timeoutOf(upload) > 2 * timeoutMs) continue;
       sending += 1;
       backlogBytes += turn.backlogBytes;
     }

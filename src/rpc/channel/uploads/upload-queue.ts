@@ -1,5 +1,6 @@
-import { type Clock, LIMITS, type Timer } from '../../../base/index.js';
+import { type Clock, LIMITS, Tally, type Timer } from '../../../base/index.js';
 import { CallGroups } from '../../overload/call-groups.js';
+import { timeoutOf } from '../../overload/load-shedder.js';
 import { Congestion } from './congestion.js';
 import { UploadFlow, type UploadWaiter } from './flow.js';
 import { Turns } from './turns.js';
@@ -20,6 +21,12 @@ export class UploadQueue {
   private readonly turns = new Turns();
   /** The highest `servedBytes` with which a turn has begun. A key that was idle continues from here. */
   private servedBytes = 0;
+  private readonly waitingByMethod = new Tally();
+  /** The flow of the call that was added last. */
+  private latestFlow: UploadFlow | undefined;
+  /** If a call with this timeout cannot start, no flow's next call can, so a poll need not visit them. */
+  private shortestTimeoutMs = Number.POSITIVE_INFINITY;
+  private sweptAtMs = Number.NEGATIVE_INFINITY;
   /** Set while calls wait. */
   private timer: Timer | undefined;
 
@@ -38,6 +45,10 @@ export class UploadQueue {
     return shedder.affects(upload, nowMs) ? congestion : undefined;
   }
 
+  hasWaiting(method: string): boolean {
+    return this.waitingByMethod.of(method) > 0;
+  }
+
   add(upload: Upload, congestion: Congestion, waiter: UploadWaiter): void {
     const tenant = this.tenants.get(upload.fairnessKey) ?? {
       // Otherwise keys that come and go would always be ahead of the others.
@@ -45,11 +56,14 @@ export class UploadQueue {
       flows: new Map<string, UploadFlow>(),
     };
     const flow =
-      tenant.flows.get(upload.method) ?? new UploadFlow(congestion, this.groups.of(upload.method, upload.fairnessKey));
+      tenant.flows.get(upload.method) ??
+      new UploadFlow(congestion, this.groups.of(upload.method, upload.fairnessKey), this.waitingByMethod);
     tenant.servedBytes = Math.max(tenant.servedBytes, this.servedBytes);
     this.tenants.set(upload.fairnessKey, tenant);
     tenant.flows.set(upload.method, flow);
     flow.add(upload, waiter);
+    this.latestFlow = flow;
+    this.shortestTimeoutMs = Math.min(this.shortestTimeoutMs, timeoutOf(upload));
     this.timer ??= this.clock.setTimer(0, this.advance);
   }
 
@@ -82,37 +96,54 @@ export class UploadQueue {
   private readonly advance = (): void => {
     const nowMs = this.clock.nowMs();
     this.turns.poll();
-    for (const flow of this.flows()) {
-      const shed = flow.shed(nowMs);
-      // The queue must not prolong an overload that it may be causing itself.
-      if (shed !== undefined && !this.turns.isOutnumbered) flow.congestion.shedder.onMiss(shed, nowMs);
-    }
-    while (this.startNext(nowMs));
-    const hasWaiting = this.flows().some(({ waiting }) => waiting.length > 0);
-    this.timer = hasWaiting ? this.clock.setTimer(POLL_MS, this.advance) : undefined;
+    if (nowMs - this.sweptAtMs >= SWEEP_MS) this.sweep(nowMs);
+    if (this.turns.isFreeFor(this.shortestTimeoutMs)) this.startTurns(nowMs);
+    this.timer = this.waitingByMethod.size > 0 ? this.clock.setTimer(POLL_MS, this.advance) : undefined;
   };
 
-  /** Returns whether a call has started. */
-  private startNext(nowMs: number): boolean {
-    for (const tenant of [...this.tenants.values()].sort((a, b) => a.servedBytes - b.servedBytes)) {
-      for (const [method, flow] of tenant.flows) {
-        flow.passOverNearlySpent(nowMs);
-        const upload = flow.next(nowMs);
-        if (upload === undefined || !this.turns.isFreeFor(upload)) continue;
-        // This moves the method behind the others.
-        tenant.flows.delete(method);
-        tenant.flows.set(method, flow);
-        this.servedBytes = Math.max(this.servedBytes, tenant.servedBytes);
-        this.turns.begin(upload, flow.congestion, tenant, nowMs);
-        flow.start(upload, nowMs);
-        return true;
+  /** Sheds from the flows that get no turn. With thousands of keys, that is too costly for each poll. */
+  private sweep(nowMs: number): void {
+    this.sweptAtMs = nowMs;
+    this.shortestTimeoutMs = Number.POSITIVE_INFINITY;
+    for (const { flows } of this.tenants.values()) {
+      for (const flow of flows.values()) {
+        const next = this.nextOf(flow, nowMs);
+        if (next !== undefined) this.shortestTimeoutMs = Math.min(this.shortestTimeoutMs, timeoutOf(next));
       }
+    }
+  }
+
+  private startTurns(nowMs: number): void {
+    for (const tenant of [...this.tenants.values()].sort((a, b) => a.servedBytes - b.servedBytes)) {
+      while (this.startNext(tenant, nowMs)) {
+        if (!this.turns.isFreeFor(this.shortestTimeoutMs)) return;
+      }
+    }
+  }
+
+  /** Returns whether a call has started. */
+  private startNext(tenant: Tenant, nowMs: number): boolean {
+    for (const [method, flow] of tenant.flows) {
+      if (flow.canUseTurn(nowMs) || this.latestFlow?.canUseTurn(nowMs)) flow.passOverNearlySpent(nowMs);
+      const upload = this.nextOf(flow, nowMs);
+      if (upload === undefined || !this.turns.isFreeFor(timeoutOf(upload))) continue;
+      // This moves the method behind the others.
+      tenant.flows.delete(method);
+      tenant.flows.set(method, flow);
+      this.servedBytes = Math.max(this.servedBytes, tenant.servedBytes);
+      this.turns.begin(upload, flow.congestion, tenant, nowMs);
+      flow.start(upload, nowMs);
+      return true;
     }
     return false;
   }
 
-  private flows(): UploadFlow[] {
-    return [...this.tenants.values()].flatMap(({ flows }) => [...flows.values()]);
+  /** Returns a flow's oldest call that can meet its deadline, and sheds those before it. */
+  private nextOf(flow: UploadFlow, nowMs: number): Upload | undefined {
+    const shed = flow.shed(nowMs);
+    // The queue must not prolong an overload that it may be causing itself.
+    if (shed !== undefined && !this.turns.isOutnumbered) flow.congestion.shedder.onMiss(shed, nowMs);
+    return flow.waiting[0];
   }
 }
 
@@ -123,3 +154,4 @@ interface Tenant {
 }
 
 const POLL_MS = 1;
+const SWEEP_MS = 20;
