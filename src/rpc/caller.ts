@@ -172,6 +172,8 @@ export interface NodeChannel extends Caller {
   readonly hello?: object | undefined;
   /** Whether the hello of the peer has arrived, and lists a feature. @internal */
   supports?(feature: string): boolean;
+  /** Whether calls of a method wait behind other large requests. @internal */
+  hasQueuedUploads?(method: string): boolean;
   /** Whether the connection was resumed with a session ticket. */
   readonly resumed: boolean;
   /** Whether the connection offered 0-RTT data. */

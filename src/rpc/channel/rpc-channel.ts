@@ -125,6 +125,11 @@ export class CompleteRpcChannel implements Caller {
     return this.hello?.features.includes(feature) === true;
   }
 
+  /** Whether calls of a method wait behind other large requests. @internal */
+  hasQueuedUploads(method: string): boolean {
+    return this.streams.uploads.hasWaiting(method);
+  }
+
   rttMs(): number {
     return this.connections.current?.connection?.rttMs() ?? 0;
   }

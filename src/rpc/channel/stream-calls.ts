@@ -27,7 +27,7 @@ export class StreamCalls {
   private readonly connections: ConnectionManager;
   private readonly admission: CallAdmission;
   private readonly latency: ClassLatency;
-  private readonly uploads: UploadQueue;
+  readonly uploads: UploadQueue;
   private readonly uploadAdmission: UploadAdmission;
 
   constructor(clock: Clock, connections: ConnectionManager, admission: CallAdmission, latency: ClassLatency) {

@@ -62,6 +62,26 @@ describe(`queueTimeoutMs at 3 times the capacity (SEED=${SEED})`, () => {
     });
   }
 
+  it('keeps the goodput of a link if each call has its own key', async () => {
+    const link = await SaturatedLink.start({ seed: SEED });
+    const options = { timeoutMs: 30_000, queueTimeoutMs: 500 };
+    link.offer(3 * LINK_CAPACITY, 2_000, (index) => link.call('unary', { ...options, fairnessKey: `key ${index}` }));
+    await link.clock.advance(1_000);
+    expect(await link.goodputDuring(1_000)).to.be.at.least(0.85);
+  });
+
+  it('wastes no slots if each call has its own key', async () => {
+    const random = new Prng(SEED);
+    const loaded = await LoadedCluster.start(SEED, 1, {}, { extraDelayMs: () => 15 * random.float() });
+    const client = await loaded.client();
+    const calls = loaded.offer(3 * CAPACITY, 1_500, () =>
+      loaded.call(client, 'serial', { queueTimeoutMs: 500, fairnessKey: `key ${loaded.calls.length}` }),
+    );
+    await loaded.cluster.clock.advance(1_500);
+    expect(failures(calls)).not.to.deep.equal([]);
+    expect(failures(calls).filter((failure) => !failure.includes('a free slot'))).to.deep.equal([]);
+  });
+
   for (const mutant of MUTANTS) {
     it(`detects a mutant that ${mutant.name}`, async () => {
       expect(await violationOf(mutant, () => simulate('1', mutant.kind))).to.match(mutant.breaks);

@@ -58,7 +58,7 @@ export class MethodQueue {
   private needsSlots = false;
   /** The workers whose request is sent in the next microtask, with the slots to return to each. */
   private pendingRequests = new Map<RemoteWorker, number[]>();
-  /** Whether the head of a subqueue has changed since the last update to all workers. */
+  /** Whether the requests may have changed since the last update to all workers, as with a new head of a subqueue. */
   private hasAdvanced = false;
   /** Whether the workers have changed since the last {@link reassign}. */
   private isOutdated = false;
@@ -213,8 +213,12 @@ export class MethodQueue {
   private yieldsSlot(oldest: QueueEntry, nowMs: number): boolean {
     const { queueBudget } = oldest.call;
     if (queueBudget?.isNearlySpent(nowMs) !== true) return false;
-    const { last = oldest } = (oldest.subqueue as Subqueue).listOf(oldest);
-    if (last.call.queueBudget?.isNearlySpent(nowMs) === true) return false;
+    const subqueue = oldest.subqueue as Subqueue;
+    const canUseSlot = (entry: QueueEntry | undefined): boolean =>
+      entry !== undefined &&
+      entry.call.queueBudget?.isNearlySpent(nowMs) !== true &&
+      this.keys.allowance(entry.fairnessKey) > 0;
+    if (!canUseSlot(subqueue.listOf(oldest).last) && !canUseSlot(subqueue.latest)) return false;
     const error = queueBudget.error(this.timeoutError(oldest.call));
     this.dequeue(oldest);
     oldest.queued.reject(error);
@@ -407,6 +411,8 @@ export class MethodQueue {
       count += Math.min(requested, subqueue.size);
       isProbe ||= requested > 0 && requested !== ALL;
     }
+    // No event reports that the uploads have left their queue, and no longer limit the request.
+    if (worker.openChannel?.hasQueuedUploads?.(this.method)) this.hasAdvanced = true;
     count = Math.min(count, this.vacated.requestsMax(worker, this.method));
     const request: SlotRequest = {
       method: this.method,

@@ -93,6 +93,8 @@ export class Subqueue {
   isBacklog = false;
   /** Whether a call has been sent since the queue's last update. */
   wasServed = false;
+  /** The call that was added last, while it waits. */
+  latest: QueueEntry | undefined = undefined;
   /** No list is empty. */
   readonly lists: Record<TrafficClass, Rotation<KeyList> | undefined> = {
     control: undefined,
@@ -177,6 +179,7 @@ export class Subqueue {
     else entry.previous.next = entry;
     if (next === undefined) list.last = entry;
     else next.previous = entry;
+    this.latest = entry;
     this.size += 1;
     return list;
   }
@@ -194,6 +197,7 @@ export class Subqueue {
     entry.subqueue = undefined;
     entry.previous = undefined;
     entry.next = undefined;
+    if (this.latest === entry) this.latest = undefined;
     this.size -= 1;
   }
 

@@ -53,11 +53,12 @@ export class VacatedSlots {
 
   /**
    * How many slots the client may request from a worker. A request can overtake a call without a reservation, and must
-   * then not take its slot for a later call.
+   * then not take its slot for a later call. The same holds for a queued upload, whose reservation can expire.
    */
   requestsMax(worker: RemoteWorker, method: string): number {
     const calls = this.inFlight.get(worker);
-    if (calls === undefined || calls.unreserved === 0) return Number.POSITIVE_INFINITY;
+    if (calls === undefined) return Number.POSITIVE_INFINITY;
+    if (calls.unreserved === 0 && !worker.openChannel?.hasQueuedUploads?.(method)) return Number.POSITIVE_INFINITY;
     const slots = worker.record.methods.find(({ name }) => name === method)?.concurrency;
     return slots === undefined ? Number.POSITIVE_INFINITY : Math.max(0, slots - calls.all);
   }
