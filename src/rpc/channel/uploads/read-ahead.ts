@@ -21,13 +21,14 @@ export function readAhead(
   const messages = source.beginAttempt(() => decide(true));
   // A slow producer must not use up the call's `queueTimeoutMs` here.
   const queueLeftMs = (upload.queueBudget?.endMs ?? Number.POSITIVE_INFINITY) - upload.startedAtMs;
-  const intervalMs = Math.min(timeoutOf(upload), Math.max(1, queueLeftMs)) / PACE_CHECKS;
+  const availableMs = Math.min(timeoutOf(upload), Math.max(1, queueLeftMs));
+  const intervalMs = Math.min(availableMs / PACE_CHECKS, INTERVAL_MS_MAX);
   let timer = clock.setTimer(intervalMs, checkPace);
   let checkedBytes = 0;
   let isStopped = false;
 
   function checkPace(): void {
-    if (upload.knownBytes - checkedBytes < shareBytes / PACE_CHECKS) decide(false);
+    if (upload.knownBytes - checkedBytes < (shareBytes * intervalMs) / availableMs) decide(false);
     else timer = clock.setTimer(intervalMs, checkPace);
     checkedBytes = upload.knownBytes;
   }
@@ -60,5 +61,7 @@ export function readAhead(
 
 /** How often the producer's pace is checked within a timeout. */
 const PACE_CHECKS = 10;
+/** An interactive stream, whose producer waits for a reply, is delayed by two checks at most. Its slot is reserved for 2 s. */
+const INTERVAL_MS_MAX = 250;
 /** A producer that never waits must not block the event loop. */
 const MESSAGES_PER_ITERATION = 1_024;
