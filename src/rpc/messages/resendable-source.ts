@@ -15,6 +15,8 @@ export class ResendableSource extends MessageSource {
   /** Continues the attempt that waits at the limit of kept bytes. */
   private proceed: (() => void) | undefined;
   private hasAttempt = false;
+  /** Whether the input has ended without a message. */
+  private isEmpty = false;
 
   /** Whether another attempt would get all messages, and no handler has used any of them. */
   get isResendable(): boolean {
@@ -75,7 +77,7 @@ export class ResendableSource extends MessageSource {
 
   /** Closes the input, unless nothing has read it: the program may then pass it to another call. */
   endAttempts(): void {
-    if (this.kept !== undefined && this.isOpened) this.markLost();
+    if (this.kept !== undefined && this.isOpened && !this.isEmpty) this.markLost();
     this.hasAttempt = false;
     this.commit();
   }
@@ -97,6 +99,7 @@ export class ResendableSource extends MessageSource {
 
   private readInto(kept: unknown[]): Promise<IteratorResult<unknown>> {
     return super.next().then((result) => {
+      this.isEmpty = result.done === true && kept.length === 0;
       if (result.done === true) return result;
       // The producer may reuse its buffer for the next message.
       const value = captureMessage(result.value);

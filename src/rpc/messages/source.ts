@@ -82,9 +82,12 @@ export class MessageSource implements AsyncIterableIterator<unknown> {
     return this;
   }
 
-  /** Records that no handler got the messages that were read. A generator would seem empty to the retry that this invites. */
+  /** Records that no handler got the messages that were read. An iterator would seem complete to the retry that this invites. */
   protected markLost(): void {
-    if (types.isGeneratorObject(this.messages)) lostGenerators.add(this.messages);
+    // A hand-written iterator may start again, unlike a built-in one such as `array.values()`.
+    if (types.isGeneratorObject(this.messages) || BUILT_IN_ITERATOR.test(typeOf(this.messages))) {
+      lostIterators.add(this.messages);
+    }
   }
 
   private async end(last: IteratorResult<unknown>): Promise<IteratorResult<unknown>> {
@@ -94,8 +97,8 @@ export class MessageSource implements AsyncIterableIterator<unknown> {
 
   private open(): AsyncIterator<unknown> {
     const { messages } = this;
-    if (lostGenerators.has(messages)) {
-      throw operationError('INPUT_INVALID', 'an earlier call has read this generator: create a new one for each call');
+    if (lostIterators.has(messages)) {
+      throw operationError('INPUT_INVALID', 'an earlier call has read this iterator: create a new one for each call');
     }
     this.iterator = iteratorOf(messages);
     // The library's own feeds replace `return` with one that interrupts them.
@@ -193,5 +196,6 @@ function hasMethod(value: unknown, name: PropertyKey): boolean {
 function ignore(): void {}
 
 const readers = new WeakMap<object, MessageSource>();
-const lostGenerators = new WeakSet<object>();
+const BUILT_IN_ITERATOR = /^((Array|Map|Set) Iterator|Iterator Helper)$/;
+const lostIterators = new WeakSet<object>();
 const END: IteratorReturnResult<undefined> = Object.freeze({ done: true, value: undefined });
