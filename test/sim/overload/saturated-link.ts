@@ -12,6 +12,7 @@ import {
   unary,
 } from '../../../src/rpc/index.js';
 import { SimulatedClock } from '../../../src/testing/index.js';
+import type { Worker } from '../../../src/worker/index.js';
 import { Bottleneck } from '../bottleneck/bottleneck.js';
 import { SimulatedCluster } from '../cluster/simulated-cluster.js';
 
@@ -23,12 +24,20 @@ export const REQUEST_BYTES = 120_000;
 export const TIMEOUT_MS = 1_000;
 
 /** Each method answers with the number of bytes that it has received. */
-const Sink = defineService('sink', {
-  unary: unary<Uint8Array, number>(),
-  clientStream: clientStream<Uint8Array, number>(),
-  bidiStream: bidiStream<Uint8Array, number>(),
-  serverStream: serverStream<Uint8Array, number>(),
-});
+function defineSink(limits: Limits) {
+  return defineService('sink', {
+    unary: unary<Uint8Array, number>(limits),
+    clientStream: clientStream<Uint8Array, number>(limits),
+    bidiStream: bidiStream<Uint8Array, number>(limits),
+    serverStream: serverStream<Uint8Array, number>(limits),
+  });
+}
+
+type Sink = ReturnType<typeof defineSink>;
+
+interface Limits {
+  readonly concurrency?: number;
+}
 
 export interface UploadOptions extends ClusterCallOptions {
   readonly bytes?: number;
@@ -50,7 +59,10 @@ export class SaturatedLink {
   readonly clock = new SimulatedClock();
   readonly cluster: SimulatedCluster;
   readonly calls: UploadCall[] = [];
-  private api!: ServiceClient<typeof Sink.methods, ClusterCallOptions>;
+  /** The positions in `calls`, in the order in which their handlers have started. */
+  readonly started: number[] = [];
+  readonly workers: Worker[] = [];
+  private api!: ServiceClient<Sink['methods'], ClusterCallOptions>;
   private readonly random: Prng;
   private readonly workerAddresses = new Set<string>();
 
@@ -71,21 +83,24 @@ export class SaturatedLink {
     workers = 1,
     loadShedding = true,
     isDirect = false,
+    limits = {} as Limits,
   } = {}): Promise<SaturatedLink> {
     const link = new SaturatedLink(seed, loadShedding);
     const { cluster } = link;
+    const sink = defineSink(limits);
     await cluster.director();
-    const started = Array.from({ length: workers }, (_, index) => cluster.worker(`w${index}`, [link.service()]));
+    const started = Array.from({ length: workers }, (_, index) => cluster.worker(`w${index}`, [link.service(sink)]));
+    link.workers.push(...started);
     await cluster.until(() => started.every(({ registered }) => registered));
     const addresses = started.map((worker) => cluster.endpoint(worker).address);
     for (const address of addresses) link.workerAddresses.add(formatAddress(address));
     if (isDirect) {
       const { channel } = cluster.channels().acquire({ address: addresses[0]!, role: 'worker', id: undefined });
-      link.api = serviceClient(Sink, channel);
+      link.api = serviceClient(sink, channel);
     } else {
       const client = cluster.client();
       await cluster.run(client.begin(10_000));
-      link.api = client.service(Sink);
+      link.api = client.service(sink);
     }
     await link.clock.advance(200);
     return link;
@@ -147,16 +162,17 @@ export class SaturatedLink {
     );
   }
 
-  private service() {
+  private service(sink: Sink) {
     const read = async (messages: AsyncIterable<Uint8Array> | Uint8Array[], context: CallContext): Promise<number> => {
       const { id, handler } = context.headers;
       const call = this.calls[Number(id)]!;
       call.hasRun = true;
+      this.started.push(Number(id));
       if (handler !== 'neverReads') for await (const { length } of messages) call.receivedBytes += length;
       if (handler !== 'answers') await new Promise((resolve) => context.signal.addEventListener('abort', resolve));
       return call.receivedBytes;
     };
-    return implement(Sink, {
+    return implement(sink, {
       unary: (message, context) => read([message], context),
       clientStream: read,
       async *bidiStream(messages, context) {

@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import { Congestion } from '../../../src/rpc/channel/uploads/congestion.js';
+import { UploadFlow } from '../../../src/rpc/channel/uploads/flow.js';
 import { Turns } from '../../../src/rpc/channel/uploads/turns.js';
 import type { Upload } from '../../../src/rpc/channel/uploads/upload.js';
 import { UploadQueue } from '../../../src/rpc/channel/uploads/upload-queue.js';
@@ -138,6 +139,65 @@ describe('a flood of uploads', () => {
     const input = inputs[calls.findIndex(({ error }) => error?.reason === 'OVERLOADED')]!;
     expect(await link.failuresOf([link.call('clientStream', { input })])).to.deep.equal(['INPUT_INVALID']);
   });
+
+  it("starts a key's calls in order", async () => {
+    const link = await flooded();
+    const before = link.started.length;
+    await link.clock.advance(2_000);
+    const started = link.started.slice(before);
+    expect(started.length).to.be.above(CAPACITY);
+    expect(started).to.deep.equal(started.toSorted((a, b) => a - b));
+  });
+
+  it('does not visit each key at each poll', async () => {
+    const [keys, polls] = [200, 200];
+    const link = await SaturatedLink.start();
+    for (let key = 0; key < keys; key += 1) link.call('unary', { queueTimeoutMs: 900, fairnessKey: `key ${key}` });
+    let visits = 0;
+    const restore = around(UploadFlow, 'shed', (_flow, proceed) => {
+      visits += 1;
+      return proceed();
+    });
+    await link.clock.advance(polls).finally(restore);
+    expect(visits).to.be.within(keys, (keys * polls) / 10);
+  });
+
+  it('keeps its goodput if calls wait for longer than their slots are reserved', async () => {
+    const link = await SaturatedLink.start({ limits: { concurrency: 100 } });
+    link.offer(3 * CAPACITY, 8_000, () => link.call('unary', { timeoutMs: 30_000, queueTimeoutMs: 5_000 }));
+    await link.clock.advance(3_000);
+    expect(await link.goodputDuring(5_000)).to.be.above(0.9);
+  });
+
+  it('soon opens a stream whose input pauses, however long its timeout is', async () => {
+    const link = await SaturatedLink.start();
+    const options = { timeoutMs: 8_000 };
+    link.offer(10, 10_000, () => link.call('bidiStream', { ...options, bytes: 900_000 }));
+    await link.clock.advance(9_000);
+    const call = link.call('bidiStream', { ...options, input: link.produce(2, 10, 2_000) });
+    await link.clock.advance(200);
+    expect(call.hasRun, 'its input is read ahead').to.equal(false);
+    await link.clock.advance(400);
+    expect(call.receivedBytes).to.equal(10);
+  });
+
+  for (const [fault, lostMax, apply] of [
+    ['drains', 0, (link: SaturatedLink) => void link.workers[0]!.drain()],
+    ['dies', 10, (link: SaturatedLink) => link.cluster.kill(link.workers[0]!)],
+  ] as const) {
+    it(`keeps its goodput and delivers each message once if a worker ${fault}`, async () => {
+      const link = await SaturatedLink.start({ workers: 2 });
+      const calls = link.offer(3 * CAPACITY, 6_000, () => link.call('clientStream'));
+      await link.clock.advance(4_000);
+      const waiting = calls.filter(({ endedMs }) => endedMs === undefined);
+      apply(link);
+      expect(await link.goodputDuring(2_000)).to.be.above(0.85);
+      expect(await link.failuresOf(calls)).not.to.include('truncated');
+      expect(new Set(link.started).size).to.equal(link.started.length);
+      expect(calls.filter(({ error, hasRun }) => hasRun && error?.maybeExecuted === false)).to.deep.equal([]);
+      expect(waiting.filter(({ error }) => error?.maybeExecuted).length).to.be.at.most(lostMax);
+    });
+  }
 
   it('delays no stream once the link is idle', async () => {
     const link = await flooded();
