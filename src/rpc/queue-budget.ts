@@ -38,7 +38,7 @@ export class QueueBudget implements WaitLimit {
 }
 
 /** Tells a server with the feature `queue-timeout` how long a call has waited, and its limit, as in `250/1000`. */
-export const QUEUE_HEADER = 'flotilla-queue';
+export const QUEUE_HEADER = 'flotilla-queue-budget';
 
 /** The error of a call that has waited for longer than its `queueTimeoutMs`. */
 export function queueTimeoutError(method: string, limitMs: number, why: string, cause?: unknown): RpcError {

@@ -121,5 +121,5 @@ export function queueTimerOf(
 export function parseQueueHeader(header: string): { readonly waitedMs: number; readonly limitMs: number } {
   const [waitedMs = Number.NaN, limitMs = Number.NaN] = header.split('/', 2).map(Number);
   if (waitedMs >= 0 && limitMs >= 0) return { waitedMs, limitMs };
-  throw RpcError.of('INPUT_INVALID', 'the header flotilla-queue is reserved for the option queueTimeoutMs');
+  throw RpcError.of('INPUT_INVALID', 'the header flotilla-queue-budget is reserved for the option queueTimeoutMs');
 }

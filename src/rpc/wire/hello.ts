@@ -37,7 +37,7 @@ export const ANY_SLOT_FEATURE = 'any-slot';
 /** A server with this feature sends ACCEPTED frames. */
 export const ACCEPT_FEATURE = 'accept';
 
-/** A server with this feature reads the header `flotilla-queue`, and a client knows the limit `queueTimeout` in errors. */
+/** A server with this feature reads the header `flotilla-queue-budget`, and a client knows the limit `queueTimeout` in errors. */
 export const QUEUE_TIMEOUT_FEATURE = 'queue-timeout';
 
 /** The optional features of the protocol that this code supports. */

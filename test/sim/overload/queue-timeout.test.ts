@@ -226,6 +226,6 @@ describe('the option queueTimeoutMs', () => {
       expect(() => define({ queueTimeoutMs })).to.throw('queueTimeoutMs of studio.render must be a number');
       expect(await errorOf({ queueTimeoutMs })).to.include('queueTimeoutMs must be');
     }
-    expect(await errorOf({ headers: { 'flotilla-queue': 'x' } })).to.include('is reserved');
+    expect(await errorOf({ headers: { 'flotilla-queue-budget': 'x' } })).to.include('is reserved');
   });
 });
