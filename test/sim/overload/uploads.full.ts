@@ -141,9 +141,11 @@ describe('a flood of uploads', () => {
   });
 
   it("starts a key's calls in order", async () => {
-    const link = await flooded();
+    const link = await SaturatedLink.start();
+    link.offer(3 * CAPACITY, 7_000, () => link.call('clientStream'));
+    await link.clock.advance(3_500);
     const before = link.started.length;
-    await link.clock.advance(2_000);
+    await link.clock.advance(4_500);
     const started = link.started.slice(before);
     expect(started.length).to.be.above(CAPACITY);
     expect(started).to.deep.equal(started.toSorted((a, b) => a - b));
