@@ -61,6 +61,19 @@ describe('the evidence for shedding a call', () => {
     expect(failures(others)).to.deep.equal([]);
   });
 
+  it('does not let a flood take the slot of a light key that is about to reach its queueTimeoutMs', async () => {
+    const loaded = await LoadedCluster.start('nearly spent');
+    const client = await loaded.client();
+    const send = (fairnessKey: string) => loaded.call(client, 'serial', { fairnessKey, queueTimeoutMs: 800 });
+    send('heavy').size = 38;
+    await loaded.cluster.clock.advance(20);
+    const light = send('light');
+    loaded.offer(100, 1_000, () => send('heavy'));
+    await loaded.finish(1_000);
+    expect(failures([light])).to.deep.equal([]);
+    expect(light.runs[0]!.atMs - light.sentMs).to.be.above(0.9 * 800);
+  });
+
   it('includes the calls of many filters that match the same workers', async () => {
     const loaded = await LoadedCluster.start('filters');
     const client = await loaded.client();

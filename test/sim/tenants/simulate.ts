@@ -2,7 +2,14 @@
 import { Prng } from '../../../src/base/index.js';
 import type { ClusterClient } from '../../../src/client/index.js';
 import type { ClusterCallOptions } from '../../../src/rpc/index.js';
-import { CAPACITY, goodput, type Kind, type LoadedCall, LoadedCluster, TIMEOUT_MS } from '../overload/loaded-cluster.js';
+import {
+  CAPACITY,
+  goodput,
+  type Kind,
+  type LoadedCall,
+  LoadedCluster,
+  TIMEOUT_MS,
+} from '../overload/loaded-cluster.js';
 
 export interface TenantProgram {
   readonly kind: Kind;

@@ -208,18 +208,20 @@ export class MethodQueue {
 
   /**
    * In an overload, the oldest call is always about to reach its `queueTimeoutMs`, and would waste the slot if it did so at the
-   * worker. Fails such a call if a newer one can use the slot, and returns whether it did.
+   * worker. Fails such a call if a newer one can use the slot, but never for a key with more calls. Returns whether it did.
    */
   private yieldsSlot(oldest: QueueEntry, nowMs: number): boolean {
     const { queueBudget } = oldest.call;
     if (queueBudget?.isNearlySpent(nowMs) !== true) return false;
     const subqueue = oldest.subqueue as Subqueue;
+    const { last, size } = subqueue.listOf(oldest);
     const canUseSlot = (entry: QueueEntry | undefined): boolean =>
       entry !== undefined &&
       entry.call.queueBudget?.isNearlySpent(nowMs) !== true &&
+      subqueue.listOf(entry).size <= size &&
       this.keys.allowance(entry.fairnessKey) > 0;
-    if (!canUseSlot(subqueue.listOf(oldest).last) && !canUseSlot(subqueue.latest)) return false;
-    const error = queueBudget.error(this.timeoutError(oldest.call));
+    if (!canUseSlot(last) && !canUseSlot(subqueue.latest)) return false;
+    const error = queueBudget.error(`it was waiting for ${this.awaitedBy(oldest.call)}`);
     this.dequeue(oldest);
     oldest.queued.reject(error);
     return true;
@@ -506,7 +508,13 @@ export class MethodQueue {
     while (oldest !== undefined && this.sheds(oldest, nowMs)) oldest = subqueue.first;
   }
 
-  timeoutError({ options, startedAtMs }: QueuedCall['call']): RpcError {
+  timeoutError(call: QueuedCall['call']): RpcError {
+    const waitedMs = Math.round(this.deps.clock.nowMs() - call.startedAtMs);
+    const message = `the call timed out after ${waitedMs} ms waiting for ${this.awaitedBy(call)}`;
+    return RpcError.of('DEADLINE', message, { maybeExecuted: false });
+  }
+
+  private awaitedBy({ options }: QueuedCall['call']): string {
     const filter = options?.filter;
     const { workers } = this.route(filter);
     const { length } = workers;
@@ -517,8 +525,7 @@ export class MethodQueue {
       length > 0 && (this.needsSlots || this.route(filter).isLimited)
         ? `a free slot of ${this.method} (workers: ${length}, waiting calls: ${this.size}${limit})`
         : `a worker that serves ${this.method}${matching}`;
-    const message = `the call timed out after ${Math.round(this.deps.clock.nowMs() - startedAtMs)} ms waiting for ${what}`;
-    return RpcError.of('DEADLINE', message + unreadyNote(workers), { maybeExecuted: false });
+    return what + unreadyNote(workers);
   }
 }
 

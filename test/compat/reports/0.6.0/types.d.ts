@@ -6772,6 +6772,7 @@ interface SharedPut extends CommandSettle {
     readonly bytesMax: number;
     keep(request: Uint8Array): void;
     resolveFrom(replies: Uint8Array, from: number, to: number): void;
+    watchDeadline(): void;
     write(to: ByteWriter): void;
 }
 
