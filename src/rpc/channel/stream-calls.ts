@@ -75,6 +75,7 @@ export class StreamCalls {
       startedAtMs: this.clock.nowMs(),
       deadlineMs,
       isExempt,
+      isBidirectional: definition.kind === 'bidiStream',
       knownBytes,
       queueBudget: options?.queueBudget,
     };

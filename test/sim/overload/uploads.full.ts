@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { pause } from '../../../src/base/index.js';
 import { Congestion } from '../../../src/rpc/channel/uploads/congestion.js';
 import { UploadFlow } from '../../../src/rpc/channel/uploads/flow.js';
 import { Turns } from '../../../src/rpc/channel/uploads/turns.js';
@@ -221,4 +222,17 @@ describe('a flood of uploads', () => {
       expect(await link.failuresOf(later)).to.deep.equal([]);
     });
   }
+});
+
+describe('uploads whose producer first runs a query', () => {
+  it('still fill the link with calls that succeed', async () => {
+    const link = await SaturatedLink.start({ isDirect: true });
+    async function* produce() {
+      await pause(link.clock, 300);
+      yield* link.produce(6, 100_000);
+    }
+    link.offer(15, 20_000, () => link.call('clientStream', { timeoutMs: 5_000, bytes: 600_000, input: produce() }));
+    await link.clock.advance(15_000);
+    expect(await link.goodputDuring(5_000)).to.be.above(0.85);
+  });
 });

@@ -22,7 +22,10 @@ export function readAhead(
   // A slow producer must not use up the call's `queueTimeoutMs` here.
   const queueLeftMs = (upload.queueBudget?.endMs ?? Number.POSITIVE_INFINITY) - upload.startedAtMs;
   const availableMs = Math.min(timeoutOf(upload), Math.max(1, queueLeftMs));
-  const intervalMs = Math.min(availableMs / PACE_CHECKS, INTERVAL_MS_MAX);
+  const intervalMs = Math.min(
+    availableMs / PACE_CHECKS,
+    upload.isBidirectional ? BIDI_INTERVAL_MS_MAX : INTERVAL_MS_MAX,
+  );
   let timer = clock.setTimer(intervalMs, checkPace);
   let checkedBytes = 0;
   let isStopped = false;
@@ -61,7 +64,9 @@ export function readAhead(
 
 /** How often the producer's pace is checked within a timeout. */
 const PACE_CHECKS = 10;
-/** An interactive stream, whose producer waits for a reply, is delayed by two checks at most. Its slot is reserved for 2 s. */
-const INTERVAL_MS_MAX = 250;
+/** A producer that pauses is detected after two checks, and its slot is reserved for 2 s. */
+const INTERVAL_MS_MAX = 750;
+/** The producer of a bidirectional stream may be waiting for a reply. */
+const BIDI_INTERVAL_MS_MAX = 250;
 /** A producer that never waits must not block the event loop. */
 const MESSAGES_PER_ITERATION = 1_024;

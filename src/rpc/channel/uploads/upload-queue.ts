@@ -124,7 +124,10 @@ export class UploadQueue {
   /** Returns whether a call has started. */
   private startNext(tenant: Tenant, nowMs: number): boolean {
     for (const [method, flow] of tenant.flows) {
-      if (flow.canUseTurn(nowMs) || this.latestFlow?.canUseTurn(nowMs)) flow.passOverNearlySpent(nowMs);
+      const { latestFlow = flow } = this;
+      // A key never gives up its turn for one with more calls.
+      const hasTaker = latestFlow.waiting.length <= flow.waiting.length && latestFlow.canUseTurn(nowMs);
+      if (flow.canUseTurn(nowMs) || hasTaker) flow.passOverNearlySpent(nowMs);
       const upload = this.nextOf(flow, nowMs);
       if (upload === undefined || !this.turns.isFreeFor(timeoutOf(upload))) continue;
       // This moves the method behind the others.

@@ -5,6 +5,7 @@ import type { QueueBudget } from '../../queue-budget.js';
 export interface Upload extends TimedCall {
   readonly method: string;
   readonly fairnessKey: string;
+  readonly isBidirectional: boolean;
   readonly queueBudget?: QueueBudget | undefined;
   /** The size of the messages that were available before the call started. A stream may have more. */
   knownBytes: number;
