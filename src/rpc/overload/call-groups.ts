@@ -74,6 +74,7 @@ export class CallGroup implements OverloadEvidence {
   private readonly shedder = new LoadShedder();
   private discipline = new QueueDiscipline(this);
   private waiting = 0;
+  private hasLost = false;
   /** The waiting call that found no other call of the group before it. */
   private leader: TimedCall | undefined;
   /** A sender is steady once its calls have kept ending for some time, until it pauses. Otherwise it is occasional. */
@@ -142,6 +143,11 @@ export class CallGroup implements OverloadEvidence {
     return this.shedder.affects(call, nowMs) || this.crowd(call, nowMs) !== undefined;
   }
 
+  /** Unlike {@link affects}, this lasts until the whole queue has recovered. A sender may lose no calls only because it is paced. */
+  isPartOfOverload(call: TimedCall, nowMs: number): boolean {
+    return this.affects(call, nowMs) || (this.hasLost && this.overall.affects(call, nowMs));
+  }
+
   neededMs(call: TimedCall, nowMs: number): number {
     // A sender that gets a slot immediately is not behind the others, which may be waiting for limits of their own.
     const judge = this.shedder.hadSpareCapacityFor(call) ? this : (this.crowd(call, nowMs) ?? this);
@@ -170,6 +176,7 @@ export class CallGroup implements OverloadEvidence {
   private record(call: TimedCall, nowMs: number, tell: (shedder: LoadShedder) => boolean): void {
     if (call.isExempt) return;
     const isLost = tell(this.shedder);
+    this.hasLost ||= isLost;
     if (isLost) this.overall.onMiss(call, nowMs);
     let isPooled = true;
     for (let group: CallGroup = this; group.parent !== undefined; group = group.parent) {

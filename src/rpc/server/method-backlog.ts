@@ -103,7 +103,7 @@ export class MethodBacklog {
 
   private startUnlessEnded(call: BackloggedCall, nowMs: number): boolean {
     if (call.deadlineMs > nowMs && call.isAwaited()) {
-      this.pacer.onStart(nowMs, call.group.affects(call, nowMs));
+      this.pacer.onStart(nowMs, call.group.isPartOfOverload(call, nowMs));
       call.start(() => this.onEnd(call, nowMs));
       return true;
     }
