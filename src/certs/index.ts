@@ -5,13 +5,11 @@ export {
   type UsageProblems,
   usageProblems,
 } from './credentials.js';
+export { addToDenyList, readDenyList, removeFromDenyList } from './deny-file.js';
 export {
-  addToDenyList,
   DENY_LIST_FORMAT,
   parseDenyList,
   parseFingerprint,
-  readDenyList,
-  removeFromDenyList,
 } from './deny-list.js';
 export { DevelopmentCa } from './development-ca.js';
 export {

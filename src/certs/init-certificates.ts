@@ -1,6 +1,6 @@
 import { basename } from 'node:path';
 import { FlotillaError, type NodeRole } from '../base/index.js';
-import { DENY_LIST_HEADER, denyFileOf } from './deny-list.js';
+import { DENY_LIST_HEADER, denyFileOf } from './deny-file.js';
 import { caFiles, DevelopmentCa } from './development-ca.js';
 import { CERTIFICATE_MODE, readIfPresent, writeOnce } from './files.js';
 import {

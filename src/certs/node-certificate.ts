@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { FlotillaError, identityUri, type NodeRole } from '../base/index.js';
 import { chainProblem, parseCredentials } from './credentials.js';
-import { denyFileOf } from './deny-list.js';
+import { denyFileOf } from './deny-file.js';
 import { caFiles, certifiableId, DAY_MS, DevelopmentCa, newKeyPem } from './development-ca.js';
 import { CERTIFICATE_MODE, KEY_MODE, readIfPresent, readRequired, replaceFile, writeOnce } from './files.js';
 import { parseKey } from './pem.js';
