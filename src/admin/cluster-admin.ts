@@ -11,6 +11,7 @@ import {
   type CallOptions,
   captureMessage,
   failedStream,
+  formatOf,
   type MethodRef,
   methodRef,
 } from '../rpc/index.js';
@@ -200,7 +201,11 @@ export class ClusterAdmin {
 
   private async ask(method: MethodRef, request: unknown, options: RequestOptions = {}): Promise<unknown> {
     const { timeoutMs = TIMEOUT_MS, signal } = OPTIONS.read(options);
-    return await this.director.repeatable(method, captureMessage(request), { priority: 'control', timeoutMs, signal });
+    return await this.director.repeatable(method, captureMessage(request, formatOf(method)), {
+      priority: 'control',
+      timeoutMs,
+      signal,
+    });
   }
 
   private async change(request: MembershipRequest, options: AdminOptions = {}): Promise<MembershipChange> {

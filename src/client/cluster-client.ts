@@ -17,8 +17,8 @@ import {
   copyInput,
   endCapture,
   failedStream,
+  formatOf,
   type Messages,
-  type MethodKind,
   type MethodRef,
   type Methods,
   methodRef,
@@ -231,7 +231,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
       let checked = options === undefined ? undefined : CALL_OPTIONS.read(options);
       if (shardOf !== undefined) checked = withShard(shardOf, input, checked);
       if (isIntercepted) return this.invoke({ method, input, options: checked ?? {} }) as Promise<unknown>;
-      const message = beginCapture(input);
+      const message = beginCapture(input, formatOf(method));
       const result = new ClusterCall(this.env, method, message, checked).start();
       endCapture(message);
       return result;
@@ -317,8 +317,8 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
    *
    * @internal
    */
-  capture(kind: MethodKind, input: unknown): unknown {
-    return this.deps.interceptors.length > 0 ? copyInput(kind, input) : captureInput(kind, input);
+  capture(method: MethodRef, input: unknown): unknown {
+    return this.deps.interceptors.length > 0 ? copyInput(method.definition.kind, input) : captureInput(method, input);
   }
 
   /** The timeout of a call without options. @internal */

@@ -135,7 +135,7 @@ export class ContextClient implements Caller<ClusterCallOptions> {
     const { node } = this;
     const within = this.within(options);
     if (node.isReady) return await call(node.client, input, within);
-    const captured = node.client.capture(method.definition.kind, input);
+    const captured = node.client.capture(method, input);
     return await call(await readyClient(node, method, within), captured, within);
   }
 
@@ -150,7 +150,7 @@ export class ContextClient implements Caller<ClusterCallOptions> {
     }
     return ownStream(this.lifetime(), request, ({ input, options }) => {
       try {
-        return read(node.client.capture(request.method.definition.kind, input), this.within(options));
+        return read(node.client.capture(request.method, input), this.within(options));
       } catch (error) {
         return failedStream(error);
       }

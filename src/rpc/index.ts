@@ -111,17 +111,10 @@ export {
   SlotService,
 } from './slot-service.js';
 export { printableReason, readUnready, unreadyError, unreadyReasonOf } from './unready.js';
+export { beginCapture, captureMessage, endCapture, formatOf, isSmallMessage } from './wire/call-message.js';
 export { LANE_PAYLOAD_MAX } from './wire/frame.js';
 export { ANY_SLOT_FEATURE } from './wire/hello.js';
 export { DIALECT } from './wire/marks.js';
-export {
-  beginCapture,
-  captureMessage,
-  decodeMessage,
-  encodeMessage,
-  endCapture,
-  isSmallMessage,
-  joinedMessage,
-} from './wire/message.js';
-export { CAPACITY } from './wire/message-guard.js';
+export { decodeMessage, encodeMessage, joinedMessage } from './wire/message.js';
 export { isBytes } from './wire/sendable.js';
+export { CAPACITY } from './wire/weights.js';

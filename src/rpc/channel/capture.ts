@@ -3,7 +3,7 @@
  * retried. Every entry point captures them with the functions of this file.
  */
 import { isDate, isPromise, LIMITS, operationErrorFrom, typeOf } from '../../base/index.js';
-import type { CallOptions } from '../caller.js';
+import type { CallOptions, MethodRef } from '../caller.js';
 import {
   type ClientInterceptor,
   type ClientInvoke,
@@ -12,8 +12,8 @@ import {
   hasStreamResult,
 } from '../interceptor.js';
 import type { MethodKind } from '../service.js';
+import { captureMessage, formatOf } from '../wire/call-message.js';
 import { isTypedArray, setOwn } from '../wire/marks.js';
-import { captureMessage } from '../wire/message.js';
 import { CALL_OPTIONS } from './call-options.js';
 import { errorForCaller, failedStream, ownStream } from './owned-stream.js';
 import type { CallerLifetime } from './retry-wait.js';
@@ -30,7 +30,11 @@ export function capturingChain<Options extends CallOptions>(
   const innermost = withPreparedInput(caller, captureInput, start);
   return interceptors.length === 0
     ? innermost
-    : withPreparedInput(caller, copyInput, withOperationErrors(chainClient(interceptors, innermost)));
+    : withPreparedInput(
+        caller,
+        (method, input) => copyInput(method.definition.kind, input),
+        withOperationErrors(chainClient(interceptors, innermost)),
+      );
 }
 
 /** An error that an interceptor throws describes the intercepted call. `ownStream` marks those of a stream of replies. */
@@ -51,14 +55,14 @@ function throwOperationError(error: unknown): never {
 
 function withPreparedInput<Options extends CallOptions>(
   caller: CallerLifetime,
-  prepare: (kind: MethodKind, input: unknown) => unknown,
+  prepare: (method: MethodRef, input: unknown) => unknown,
   next: ClientInvoke<Options>,
 ): ClientInvoke<Options> {
   const start: ClientInvoke<Options> = ({ method, input, options }) => {
     const { kind } = method.definition;
     let request: Parameters<typeof next>[0];
     try {
-      request = { method, options: CALL_OPTIONS.read(options), input: prepare(kind, input) };
+      request = { method, options: CALL_OPTIONS.read(options), input: prepare(method, input) };
     } catch (error) {
       return hasStreamResult(kind) ? failedStream(error) : Promise.reject(operationErrorFrom(error));
     }
@@ -73,14 +77,15 @@ function withPreparedInput<Options extends CallOptions>(
  *
  * @throws RpcError `INPUT_INVALID`, `MESSAGE_TOO_LARGE`
  */
-export function captureInput(kind: MethodKind, input: unknown): unknown {
-  if (!hasStreamInput(kind)) return captureMessage(input);
+export function captureInput(method: MethodRef, input: unknown): unknown {
+  const format = formatOf(method);
+  if (!hasStreamInput(method.definition.kind)) return captureMessage(input, format);
   if (!isCollection(input)) return input;
   // An array may contain the same large chunk many times.
   const captured = new Map<unknown, unknown>();
   return Array.from(input, (message) => {
     if (typeof message !== 'object') return message;
-    if (!captured.has(message)) captured.set(message, captureMessage(message));
+    if (!captured.has(message)) captured.set(message, captureMessage(message, format));
     return captured.get(message);
   });
 }

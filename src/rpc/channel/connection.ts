@@ -33,6 +33,7 @@ import { appendMessage } from '../messages/payload.js';
 import { UnreadStreams } from '../messages/queue.js';
 import type { MessageWriter } from '../messages/writer.js';
 import type { QueueBudget } from '../queue-budget.js';
+import { encodeFor, formatOf } from '../wire/call-message.js';
 import { readErrorBody } from '../wire/error-body.js';
 import {
   abandonFrame,
@@ -175,7 +176,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
   ): 'needsStream' | 'largeReplyLikely' | 'needsHello' | undefined {
     let encoded: EncodedMessage;
     try {
-      encoded = encodeMessage(input, 'input', this.dialect);
+      encoded = encodeFor(this, input, formatOf(method), 'input');
     } catch (error) {
       settle.reject(operationErrorFrom(error));
       return undefined;

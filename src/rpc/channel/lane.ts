@@ -241,11 +241,11 @@ export class ClientLanes {
   ): void {
     const { algorithm, aboveBytes } = this.compression;
     const isCompressed = this.mayCompress && encodedBytes(encoded) > compressAboveBytes(options, aboveBytes);
-    const packed = isCompressed ? compressMessage(encoded, algorithm) : undefined;
-    const flags = packed === undefined ? 0 : FLAG.COMPRESSED;
+    const compressed = isCompressed ? compressMessage(encoded, algorithm) : undefined;
+    const flags = compressed === undefined ? 0 : FLAG.COMPRESSED;
     const mark = this.begin(out, FRAME.REQUEST, flags, id, method, options, deadlineMs, nowMs);
-    if (packed === undefined) appendMessage(out, encoded);
-    else out.append(packed);
+    if (compressed === undefined) appendMessage(out, encoded);
+    else out.append(compressed);
     endFrame(out, mark);
   }
 

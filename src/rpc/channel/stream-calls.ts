@@ -6,7 +6,7 @@ import type { MessageQueue } from '../messages/queue.js';
 import { ResendableSource } from '../messages/resendable-source.js';
 import { isExemptFromShedding } from '../overload/load-shedder.js';
 import { INTERNAL_PREFIX } from '../service.js';
-import { capturedBytes } from '../wire/message.js';
+import { capturedBytes, formatOf } from '../wire/call-message.js';
 import { watchSignals } from './call.js';
 import { type CallAdmission, canCarry } from './call-admission.js';
 import { withQueueBudget } from './call-options.js';
@@ -205,7 +205,7 @@ export class StreamCalls {
     let kept: ResendableSource | undefined;
     const keepInput = (): ResendableSource => {
       if (input instanceof ResendableSource) return input;
-      kept = new ResendableSource(input as Messages);
+      kept = new ResendableSource(input as Messages, formatOf(method));
       return kept;
     };
     const onEnd = (outcome: UploadOutcome): void => {

@@ -1,12 +1,14 @@
 /**
  * The payload of a frame is an encoded message. It is compressed when both sides support that and it becomes smaller. A
- * compressed payload is `| algorithm u8 | decompressed size u32 | bytes |`, and its frame has the flag COMPRESSED.
+ * compressed payload is `| algorithm u8 | size of the message u32 | bytes |`, and its frame has the flag COMPRESSED.
  */
 import { constants, deflateRaw, deflateRawSync, gunzipSync, gzip, gzipSync, inflateRawSync } from 'node:zlib';
 import { copyBytes, RpcError, type SendBuffer } from '../../base/index.js';
 import type { MethodDefinition } from '../service.js';
+import { undecodable } from '../wire/faults.js';
 import { FLAG } from '../wire/frame.js';
 import { decodeMessage, type EncodedMessage, encodedBytes, joinedMessage } from '../wire/message.js';
+import { decodePacked, isPacked, messageSize } from '../wire/packed/index.js';
 
 export type CompressionAlgorithm = 'deflate-raw' | 'gzip';
 
@@ -43,17 +45,17 @@ const LEVEL = { level: constants.Z_BEST_SPEED };
 export function compressMessage(encoded: EncodedMessage, algorithm: CompressionAlgorithm): Buffer | undefined {
   const plain = joinedMessage(encoded);
   if (plain.length > LARGE_BYTES && !compressesWell(plain)) return undefined;
-  const packed = algorithm === 'gzip' ? gzipSync(plain, LEVEL) : deflateRawSync(plain, LEVEL);
-  return compressedPayload(plain.length, packed, algorithm);
+  const compressed = algorithm === 'gzip' ? gzipSync(plain, LEVEL) : deflateRawSync(plain, LEVEL);
+  return compressedPayload(plain, compressed, algorithm);
 }
 
 /** Adds the prefix to compressed bytes. Returns `undefined` if the payload would not be smaller than the message. */
-function compressedPayload(plainBytes: number, packed: Buffer, algorithm: CompressionAlgorithm): Buffer | undefined {
-  if (packed.length + PREFIX_BYTES >= plainBytes) return undefined;
-  const framed = Buffer.allocUnsafe(PREFIX_BYTES + packed.length);
+function compressedPayload(plain: Buffer, compressed: Buffer, algorithm: CompressionAlgorithm): Buffer | undefined {
+  if (compressed.length + PREFIX_BYTES >= plain.length) return undefined;
+  const framed = Buffer.allocUnsafe(PREFIX_BYTES + compressed.length);
   framed[0] = ALGORITHM_NUMBER[algorithm];
-  framed.writeUInt32BE(plainBytes, 1);
-  packed.copy(framed, PREFIX_BYTES);
+  framed.writeUInt32BE(messageSize(plain, 0, plain.length), 1);
+  compressed.copy(framed, PREFIX_BYTES);
   return framed;
 }
 
@@ -85,7 +87,7 @@ export function appendMessage(out: SendBuffer, encoded: EncodedMessage): void {
 /** The declared size of the message in a payload, after decompression. {@link readPayload} rejects larger ones. */
 export function messageBytes(flags: number, bytes: Buffer, start: number, end: number): number {
   const isPlain = (flags & FLAG.COMPRESSED) === 0 || end - start < PREFIX_BYTES;
-  return isPlain ? end - start : bytes.readUInt32BE(start + 1);
+  return isPlain ? messageSize(bytes, start, end) : bytes.readUInt32BE(start + 1);
 }
 
 /**
@@ -94,23 +96,29 @@ export function messageBytes(flags: number, bytes: Buffer, start: number, end: n
  * @throws RpcError `MESSAGE_UNDECODABLE`, `MESSAGE_TOO_LARGE`
  */
 export function readPayload(flags: number, bytes: Buffer, start: number, end: number, bytesMax: number): unknown {
-  if ((flags & FLAG.COMPRESSED) === 0) {
-    if (end - start > bytesMax) throw tooLarge(end - start, bytesMax);
-    return decodeMessage(bytes, start, end);
+  const isCompressed = (flags & FLAG.COMPRESSED) !== 0;
+  if (isCompressed && end - start < PREFIX_BYTES) {
+    throw RpcError.of('MESSAGE_UNDECODABLE', 'the compressed payload is truncated');
   }
-  if (end - start < PREFIX_BYTES) throw RpcError.of('MESSAGE_UNDECODABLE', 'the compressed payload is truncated');
-  const size = bytes.readUInt32BE(start + 1);
+  const size = messageBytes(flags, bytes, start, end);
   if (size > bytesMax) throw tooLarge(size, bytesMax);
+  if (!isCompressed) return decodeEitherFormat(bytes, start, end);
   const plain = decompress(bytes[start] ?? 0, bytes.subarray(start + PREFIX_BYTES, end), size);
-  return decodeMessage(plain, 0, plain.length);
+  if (messageSize(plain, 0, plain.length) > size)
+    throw undecodable('it is larger than its compressed payload declares');
+  return decodeEitherFormat(plain, 0, plain.length);
 }
 
-function decompress(algorithm: number, packed: Buffer, size: number): Buffer {
+function decodeEitherFormat(bytes: Buffer, start: number, end: number): unknown {
+  return isPacked(bytes, start, end) ? decodePacked(bytes, start, end) : decodeMessage(bytes, start, end);
+}
+
+function decompress(algorithm: number, compressed: Buffer, size: number): Buffer {
   // The declared size bounds the output, which guards against decompression bombs.
   const options = { maxOutputLength: Math.max(size, 1) };
   try {
-    if (algorithm === ALGORITHM_NUMBER.gzip) return gunzipSync(packed, options);
-    if (algorithm === ALGORITHM_NUMBER['deflate-raw']) return inflateRawSync(packed, options);
+    if (algorithm === ALGORITHM_NUMBER.gzip) return gunzipSync(compressed, options);
+    if (algorithm === ALGORITHM_NUMBER['deflate-raw']) return inflateRawSync(compressed, options);
   } catch (error) {
     throw RpcError.of('MESSAGE_UNDECODABLE', 'the payload cannot be decompressed', { cause: error });
   }
@@ -145,10 +153,10 @@ export class BackgroundCompressor {
   async compress(plain: Buffer, algorithm: CompressionAlgorithm): Promise<Buffer | undefined> {
     if (!compressesWell(plain)) return undefined;
     this.waitingBytes += plain.length;
-    const packing = this.last.then(() => compressInThread(plain, algorithm));
-    this.last = packing.catch(() => undefined);
+    const compressing = this.last.then(() => compressInThread(plain, algorithm));
+    this.last = compressing.catch(() => undefined);
     try {
-      return compressedPayload(plain.length, await packing, algorithm);
+      return compressedPayload(plain, await compressing, algorithm);
     } finally {
       this.waitingBytes -= plain.length;
     }

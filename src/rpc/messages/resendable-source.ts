@@ -1,5 +1,6 @@
 import { LIMITS } from '../../base/index.js';
-import { capturedBytes, captureMessage } from '../wire/message.js';
+import type { Messages } from '../caller.js';
+import { capturedBytes, captureMessage, type MessageFormat } from '../wire/call-message.js';
 import { MessageSource } from './source.js';
 
 /**
@@ -17,6 +18,12 @@ export class ResendableSource extends MessageSource {
   private hasAttempt = false;
   /** Whether the input has ended without a message. */
   private isEmpty = false;
+  private readonly format: MessageFormat;
+
+  constructor(messages: Messages, format: MessageFormat) {
+    super(messages);
+    this.format = format;
+  }
 
   /** Whether another attempt would get all messages, and no handler has used any of them. */
   get isResendable(): boolean {
@@ -102,7 +109,7 @@ export class ResendableSource extends MessageSource {
       this.isEmpty = result.done === true && kept.length === 0;
       if (result.done === true) return result;
       // The producer may reuse its buffer for the next message.
-      const value = captureMessage(result.value);
+      const value = captureMessage(result.value, this.format);
       kept.push(value);
       if (this.kept !== undefined) this.countKept(capturedBytes(value) + ENTRY_BYTES);
       this.reading = undefined;

@@ -1,8 +1,9 @@
 import { type Clock, LIMITS } from '../../base/index.js';
 import type { Stream } from '../../transport/index.js';
+import { captureMessage, encodeFor, type MessageFormat, type MessageReceiver } from '../wire/call-message.js';
 import { beginFrame, endFrame, FLAG, FRAME } from '../wire/frame.js';
-import { DIALECT, type Dialect } from '../wire/marks.js';
-import { captureMessage, encodedBytes, encodeMessage } from '../wire/message.js';
+import { DIALECT } from '../wire/marks.js';
+import { encodedBytes } from '../wire/message.js';
 import { appendMessage, type Compression, compressMessage, tooLarge } from './payload.js';
 import { AttemptMessages } from './resendable-source.js';
 import { MessageSource } from './source.js';
@@ -12,17 +13,10 @@ const CLOCK_CHECK_MESSAGES = 64;
 /** A writer that never has to wait yields to the event loop after this time. */
 const YIELD_AFTER_MS = 10;
 
-/** The receiver of a stream's messages. */
-export interface MessageReceiver {
-  /** The maximum size of a message that it accepts. */
-  readonly messageBytesMax: number;
-  /** Which marks it decodes; `undefined` until its hello has arrived. */
-  readonly dialect: Dialect | undefined;
-}
-
 /** Writes MESSAGE frames to a stream, and applies backpressure to their producer. */
 export class MessageWriter {
   private readonly name: 'input' | 'output';
+  private readonly format: MessageFormat;
   private readonly stream: Stream;
   private readonly callId: number;
   private readonly receiver: MessageReceiver;
@@ -43,6 +37,7 @@ export class MessageWriter {
    */
   constructor(
     name: 'input' | 'output',
+    format: MessageFormat,
     stream: Stream,
     callId: number,
     receiver: MessageReceiver,
@@ -52,6 +47,7 @@ export class MessageWriter {
   ) {
     this.untilBulkBytes = mayBecomeBulk ? LIMITS.transferBytes : Number.POSITIVE_INFINITY;
     this.name = name;
+    this.format = format;
     this.clock = clock;
     this.yieldedMs = clock.nowMs();
     this.stream = stream;
@@ -68,20 +64,20 @@ export class MessageWriter {
    */
   write(value: unknown): boolean {
     const { dialect } = this.receiver;
-    const encoded = encodeMessage(value, this.name, dialect);
+    const encoded = encodeFor(this.receiver, value, this.format, this.name);
     if (dialect === undefined && encoded.needs !== DIALECT.PLAIN) return false;
     const size = encodedBytes(encoded);
     if (size > this.bytesMax) throw tooLarge(size, this.bytesMax);
-    const packed =
+    const compressed =
       this.compression !== undefined && size > this.compression.aboveBytes
         ? compressMessage(encoded, this.compression.algorithm)
         : undefined;
     const out = this.stream.out;
     // All earlier messages have been sent, so the event loop has run since the last one.
     if (out.length === 0) this.messagesSinceCheck = 0;
-    const mark = beginFrame(out, FRAME.MESSAGE, packed === undefined ? 0 : FLAG.COMPRESSED, this.callId);
-    if (packed === undefined) appendMessage(out, encoded);
-    else out.append(packed);
+    const mark = beginFrame(out, FRAME.MESSAGE, compressed === undefined ? 0 : FLAG.COMPRESSED, this.callId);
+    if (compressed === undefined) appendMessage(out, encoded);
+    else out.append(compressed);
     endFrame(out, mark);
     this.untilBulkBytes -= out.length - mark;
     if (this.untilBulkBytes < 0) {
@@ -150,7 +146,7 @@ export class MessageWriter {
     for await (const message of this.source) {
       if (this.closed) return;
       for (let unsent = message; !this.write(unsent); ) {
-        unsent = captureMessage(unsent, this.name);
+        unsent = captureMessage(unsent, this.format, this.name);
         await this.drained();
         if (this.closed) return;
       }

@@ -24,6 +24,7 @@ import {
   type UntypedHandler,
 } from '../service.js';
 import { SlotService } from '../slot-service.js';
+import { formatOf, type MessageFormat } from '../wire/call-message.js';
 import type { Backlog } from './backlog.js';
 import { Batcher, type BatchHost } from './batcher.js';
 import { HandlerOutput } from './handler-output.js';
@@ -49,6 +50,7 @@ export interface ServedMethod {
    * The permission that callers need; `undefined` for the framework's own methods, whose handlers check it themselves.
    */
   readonly right: string | undefined;
+  readonly format: MessageFormat;
   /** How its replies are compressed, for clients that support it. */
   readonly compression: CompressionPolicy;
   /** The slots of a method with `concurrency`. */
@@ -113,6 +115,7 @@ export class MethodTable {
           timer: new HandlerTimer(),
           running: runningOf?.(fullName),
           compression: policy,
+          format: formatOf(ref),
           isOfUsers: !isInternal || definition.forUsers === true,
           right: isInternal ? undefined : `call:${fullName}`,
           handler: isInternal ? handler : intercepted(interceptors, handler, ref),

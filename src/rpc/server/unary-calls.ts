@@ -3,8 +3,9 @@ import { type CompressionAlgorithm, compressMessage, tooLarge } from '../message
 import { expiredError, isShed } from '../overload/errors.js';
 import { isThenable, PendingAnswer } from '../pending-answer.js';
 import { isRedirect } from '../sharding.js';
+import { encodeFor } from '../wire/call-message.js';
 import { readCallHead } from '../wire/head-reader.js';
-import { type EncodedMessage, encodedBytes, encodeMessage, joinedMessage } from '../wire/message.js';
+import { type EncodedMessage, encodedBytes, joinedMessage } from '../wire/message.js';
 import type { StoppableCall } from './call-stopper.js';
 import type { ConnectionCalls, ServerCall } from './connection-calls.js';
 import { backlogFor, DeferredCall, type DeferredOutcome } from './deferred-call.js';
@@ -154,7 +155,7 @@ export class UnaryCalls {
     let body: EncodedMessage | Buffer;
     let isCompressed = false;
     try {
-      const encoded = encodeMessage(output, 'output', calls.dialect);
+      const encoded = encodeFor(calls, output, call.served.format, 'output');
       const size = encodedBytes(encoded);
       if (size > calls.messageBytesMax) throw tooLarge(size, calls.messageBytesMax);
       const policy = calls.compression(call.served);
@@ -164,9 +165,9 @@ export class UnaryCalls {
           this.compressAndReply(lane, call, encoded, policy.algorithm);
           return;
         }
-        const packed = compressMessage(encoded, policy.algorithm);
-        isCompressed = packed !== undefined;
-        body = packed ?? encoded;
+        const compressed = compressMessage(encoded, policy.algorithm);
+        isCompressed = compressed !== undefined;
+        body = compressed ?? encoded;
       }
     } catch (thrown) {
       calls.finish(call);
@@ -189,11 +190,11 @@ export class UnaryCalls {
     const waiting = new AsyncUnaryCall(this, lane, call);
     calls.watch(call.callId, waiting);
     peerCalls.compressedBytes += plain.length;
-    const finish = (packed: Buffer | undefined): void => {
+    const finish = (compressed: Buffer | undefined): void => {
       peerCalls.compressedBytes -= plain.length;
       calls.forget(call.callId, waiting);
       if (call.done || calls.closed) calls.finish(call);
-      else this.reply(lane, call, packed ?? plain, packed !== undefined);
+      else this.reply(lane, call, compressed ?? plain, compressed !== undefined);
     };
     calls.server.compressor?.compress(plain, algorithm).then(finish, () => finish(undefined));
   }

@@ -13,6 +13,8 @@ export interface EncodedMessage {
   readonly tail: Uint8Array | undefined;
   /** The lowest dialect in which the message is sent without loss. Unless it is `PLAIN`, the encoding depends on the peer. */
   readonly needs: Dialect;
+  /** Whether `isPlain` holds for the value. As MessagePack, the objects of other messages have shorter headers. */
+  readonly isPlain: boolean;
 }
 
 /** An encoded message that can replace its value wherever a message is sent, any number of times. */
@@ -26,8 +28,11 @@ export class CapturedMessage implements EncodedMessage {
    */
   tail: Uint8Array | undefined;
   readonly needs: Dialect;
+  readonly isPlain: boolean;
+  /** A packed message as MessagePack, once a receiver has needed that. */
+  unpacked: CapturedMessage | undefined;
 
-  constructor({ bytes, start, end, tail, needs }: EncodedMessage) {
+  constructor({ bytes, start, end, tail, needs, isPlain }: EncodedMessage) {
     const size = end - start + (tail === undefined ? 0 : tail.length);
     if (size > SHARED_BYTES_MAX) {
       this.bytes = Buffer.allocUnsafeSlow(size);
@@ -44,6 +49,7 @@ export class CapturedMessage implements EncodedMessage {
     this.end = this.start + end - start;
     this.tail = tail;
     this.needs = needs;
+    this.isPlain = isPlain;
     copyBytes(bytes, start, end, this.bytes, this.start);
   }
 

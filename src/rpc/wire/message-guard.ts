@@ -4,22 +4,13 @@
  * allocate an array of the announced length.
  *
  * The check neither recurses nor allocates. It accepts a single value that fills the bytes exactly, is nested no deeper
- * than `LIMITS.messageDepthMax`, contains at most `LIMITS.messageElementsMax` values, has only strings and integers as
- * map keys, and no extension type but -1 (timestamp), 0 (undefined) and the marks before their kind of value. Values
- * that the decoder builds slowly count several times, so that no message blocks the event loop for long.
+ * than `LIMITS.messageDepthMax`, weighs at most `LIMITS.messageElementsMax`, has only strings and integers as
+ * map keys, and no extension type but -1 (timestamp), 0 (undefined) and the marks before their kind of value.
  */
 import { LIMITS } from '../../base/index.js';
+import type { MessageFault } from './faults.js';
 import { isTypedArrayMark, MARK } from './marks.js';
-
-export type MessageFault =
-  | 'truncated'
-  | 'trailing'
-  | 'tooDeep'
-  | 'tooMany'
-  | 'extension'
-  | 'reserved'
-  | 'key'
-  | 'numbers';
+import { collectionWeight, numberKeyWeight, objectWeight, WEIGHT } from './weights.js';
 
 const SCALAR = 0;
 const BYTES = 1;
@@ -37,34 +28,6 @@ const widths = new Uint8Array(256);
 const inlineLengths = new Uint8Array(256);
 const mayBeKey = new Uint8Array(256);
 fillTables();
-
-/**
- * How many values a slow one counts as. Measured on one core: a message of nothing but 1-character strings decodes in
- * 0.03 us per value, of empty maps in 0.3, of dates in 0.4, of empty binaries in 0.6 to 1.5; a key of a map with
- * 249,000 distinct keys takes 0.9.
- */
-const MAP_COST = 3;
-const DATE_COST = 4;
-const BINARY_COST = 10;
-const LARGE_MAP_KEYS = 1_024;
-const LARGE_MAP_KEY_COST = 8;
-
-/** How many values of one kind fill a message. */
-export const CAPACITY = {
-  objectKeys: LIMITS.messageElementsMax / (LARGE_MAP_KEY_COST + 2),
-  mapEntries: LIMITS.messageElementsMax / 4,
-  byteArrays: LIMITS.messageElementsMax / BINARY_COST,
-  dates: LIMITS.messageElementsMax / DATE_COST,
-} as const;
-
-/** In a message without marks. An empty binary has two bytes, and so has the shortest pair of a large map. */
-export const WEIGHT_PER_BYTE_MAX = Math.max(BINARY_COST, LARGE_MAP_KEY_COST + 2) / 2;
-
-/**
- * A number in a `Set`, or as the key of a `Map`, takes up to 5 ns per other number, because a sender can force hash
- * collisions. So each costs one extra value per this many others.
- */
-const NUMBERS_PER_COST = 32;
 
 /** For each level of nesting: how many values are still to come (a pair of a map is two), and what it is. */
 const remaining = new Float64Array(LIMITS.messageDepthMax + 1);
@@ -113,7 +76,7 @@ export function checkMessage(bytes: Uint8Array, start: number, end: number): Mes
       if ((container === IN_SET || (container === IN_MAP && (left & 1) === 0)) && (token < 0xc0 || token > 0xc3)) {
         const others = entries[depth] as number;
         if (others > LIMITS.messageNumberKeysMax) return 'numbers';
-        budget -= Math.floor(others / NUMBERS_PER_COST);
+        budget -= numberKeyWeight(others);
       }
     } else if (shape >= EXTENSION) {
       if (shape === RESERVED) return 'reserved';
@@ -126,32 +89,30 @@ export function checkMessage(bytes: Uint8Array, start: number, end: number): Mes
       }
       const size = extensionBytes(token, bytes, at);
       if (size < 0) return 'extension';
-      budget -= DATE_COST - 1;
+      budget -= WEIGHT.EXTENSION;
       at += size;
     } else {
       const size = width === 0 ? (inlineLengths[token] as number) : lengthField(bytes, at, width);
       at += width;
       if (shape === BYTES) {
-        if (mayBeKey[token] === 0) budget -= BINARY_COST - 1;
+        if (mayBeKey[token] === 0) budget -= WEIGHT.BINARY;
         at += size;
       } else if (size === 0) {
-        budget -= shape === MAP || next !== IN_ARRAY ? MAP_COST - 1 : 0;
+        budget -= shape === MAP || next !== IN_ARRAY ? WEIGHT.OBJECT : 0;
         next = IN_ARRAY;
       } else {
         const values = shape === MAP ? 2 * size : size;
         // Each value takes at least one byte, so a count above the number of remaining bytes is invalid.
         if (values > end - at) return 'truncated';
         if (depth === LIMITS.messageDepthMax) return 'tooDeep';
-        if (shape === MAP || next === IN_OBJECT) {
-          budget -= values > 2 * LARGE_MAP_KEYS ? (LARGE_MAP_KEY_COST * values) / 2 : MAP_COST - 1;
-        }
+        if (shape === MAP || next === IN_OBJECT) budget -= objectWeight(values / 2);
         depth++;
         remaining[depth] = values;
         containers[depth] = shape === MAP ? IN_OBJECT : next;
         if (next !== IN_ARRAY) {
           if ((next === IN_MAP || next === IN_OBJECT) && values % 2 === 1) return 'extension';
           entries[depth] = next === IN_MAP ? values / 2 : values;
-          if (next !== IN_OBJECT) budget -= MAP_COST - 1 + values;
+          if (next !== IN_OBJECT) budget -= collectionWeight(values);
           next = IN_ARRAY;
         }
       }

@@ -43,7 +43,16 @@ function isPlainObject(value: object, depth: number): boolean {
   return value instanceof Uint8Array || (isDate(value) && isOfThisRealm(value) && !Number.isNaN(value.getTime()));
 }
 
-function isPlainString(text: string): boolean {
+/** Whether an object is certain to be sent as its own enumerable fields, whether or not its message is translated. */
+export function isSentAsFields(value: object): boolean {
+  if (Object.prototype.toString.call(value) !== '[object Object]' || value instanceof Error) return false;
+  const iterable = value as Partial<Iterable<unknown> & AsyncIterable<unknown>>;
+  return (
+    !('toJSON' in value) && iterable[Symbol.iterator] === undefined && iterable[Symbol.asyncIterator] === undefined
+  );
+}
+
+export function isPlainString(text: string): boolean {
   return text === '' || (text.charCodeAt(0) !== 0xfeff && (text as string & WellFormed).isWellFormed());
 }
 

@@ -3,10 +3,10 @@ import { ResendableSource } from '../../../src/rpc/index.js';
 
 describe('the input of a call that was rejected after one read', () => {
   async function retried(input: Iterable<number>): Promise<ResendableSource> {
-    const source = new ResendableSource(input);
+    const source = new ResendableSource(input, 'packed');
     await source.beginAttempt(() => undefined).next();
     source.endAttempts();
-    return new ResendableSource(input);
+    return new ResendableSource(input, 'packed');
   }
 
   function* generate(messages: number[]): Generator<number> {

@@ -9,6 +9,7 @@ async function readToLimit(): Promise<{ source: ResendableSource; count: number 
     (function* () {
       for (;;) yield Buffer.alloc(MiB);
     })(),
+    'packed',
   );
   let isAtLimit = false;
   const messages = source.beginAttempt(() => {

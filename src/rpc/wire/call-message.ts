@@ -1,0 +1,85 @@
+/** Chooses the format of a call's inputs and outputs, and keeps them encoded until they are sent. */
+import { INTERNAL_PREFIX } from '../service.js';
+import { CapturedMessage, type EncodedMessage } from './captured-message.js';
+import { DIALECT, type Dialect } from './marks.js';
+import { encodedBytes, encodeMessage } from './message.js';
+import { encodePacked, messageSize, packedSizeMax } from './packed/index.js';
+
+/** The preferred format. MessagePack is the fallback for any value or receiver. */
+export type MessageFormat = 'packed' | 'messagePack';
+
+/** Flotilla's own methods use MessagePack only. */
+export function formatOf(method: { readonly name: string }): MessageFormat {
+  return method.name.startsWith(INTERNAL_PREFIX) ? 'messagePack' : 'packed';
+}
+
+export interface MessageReceiver {
+  /** The maximum size of a message that it accepts. */
+  readonly messageBytesMax: number;
+  /** What it decodes; `undefined` until its hello has arrived. */
+  readonly dialect: Dialect | undefined;
+}
+
+/**
+ * Encodes a value, or a result of {@link captureMessage}, for a receiver. The result is valid until the next encoding.
+ *
+ * The size limit applies to a message as MessagePack, so that it does not depend on the receiver's release. A message is
+ * therefore packed only if it is certain to be within the limit.
+ *
+ * @throws RpcError as {@link encodeMessage}
+ */
+export function encodeFor(
+  receiver: MessageReceiver,
+  value: unknown,
+  format: MessageFormat,
+  name: string,
+): EncodedMessage {
+  const { dialect } = receiver;
+  const packed = format === 'packed' && dialect === DIALECT.PACKED ? tryPacking(value) : undefined;
+  const fits =
+    packed !== undefined &&
+    messageSize(packed.bytes, packed.start, packed.end) <= packedSizeMax(receiver.messageBytesMax);
+  return fits ? packed : encodeMessage(value, name, dialect);
+}
+
+function tryPacking(value: unknown): EncodedMessage | undefined {
+  if (value instanceof CapturedMessage) return value.needs === DIALECT.PACKED ? value : undefined;
+  // These have neither keys nor several strings.
+  if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return undefined;
+  return encodePacked(value);
+}
+
+/**
+ * Snapshots a message until it is sent. Returns its encoding, or the value itself if that cannot change.
+ *
+ * @throws RpcError as {@link encodeMessage}
+ */
+export function captureMessage(value: unknown, format: MessageFormat, name = 'input'): unknown {
+  const message = beginCapture(value, format, name);
+  // A message that was already captured is ended by whoever began its capture.
+  if (message !== value) endCapture(message);
+  return message;
+}
+
+/** The approximate size of a result of {@link captureMessage}. A string counts by its length, and other primitives as 0. */
+export function capturedBytes(message: unknown): number {
+  if (message instanceof CapturedMessage) return encodedBytes(message);
+  return typeof message === 'string' ? message.length : 0;
+}
+
+/** Whether a result of {@link captureMessage} has at most about `bytesMax` bytes. */
+export function isSmallMessage(message: unknown, bytesMax: number): boolean {
+  return capturedBytes(message) <= bytesMax;
+}
+
+/** The first half of {@link captureMessage}, for the hot path. The message may be sent before {@link endCapture}. */
+export function beginCapture(value: unknown, format: MessageFormat, name = 'input'): unknown {
+  if (typeof value !== 'object' || value === null || value instanceof CapturedMessage) return value;
+  const packed = format === 'packed' ? tryPacking(value) : undefined;
+  return new CapturedMessage(packed ?? encodeMessage(value, name));
+}
+
+/** Must follow {@link beginCapture} synchronously. */
+export function endCapture(message: unknown): void {
+  if (message instanceof CapturedMessage) message.detach();
+}

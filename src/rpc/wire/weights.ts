@@ -1,0 +1,47 @@
+/**
+ * A message may weigh at most `LIMITS.messageElementsMax`, in every format. Each key and value weighs 1. Those that a
+ * decoder builds slowly weigh more, so that no message blocks the event loop for long. This file has that extra weight.
+ *
+ * Measured on one core: a message of nothing but 1-character strings decodes in 0.03 us per value, of empty maps in 0.3,
+ * of dates in 0.4, of empty binaries in 0.6 to 1.5; a key of a map with 249,000 distinct keys takes 0.9.
+ */
+import { LIMITS } from '../../base/index.js';
+
+export const WEIGHT = {
+  MARK: 1,
+  OBJECT: 2,
+  /** A timestamp or `undefined`. */
+  EXTENSION: 3,
+  BINARY: 9,
+} as const;
+
+const LARGE_OBJECT_KEYS = 1_024;
+const LARGE_OBJECT_KEY_WEIGHT = 8;
+
+export function objectWeight(keys: number): number {
+  return keys > LARGE_OBJECT_KEYS ? LARGE_OBJECT_KEY_WEIGHT * keys : WEIGHT.OBJECT;
+}
+
+/** @param items the number of keys and values in a `Set` or `Map` */
+export function collectionWeight(items: number): number {
+  return WEIGHT.OBJECT + items;
+}
+
+/**
+ * A number in a `Set`, or as the key of a `Map`, takes up to 5 ns per other entry, because a sender can force hash
+ * collisions.
+ */
+export function numberKeyWeight(entries: number): number {
+  return Math.floor(entries / 32);
+}
+
+/** How many values of one kind fill a message. */
+export const CAPACITY = {
+  objectKeys: LIMITS.messageElementsMax / (2 + LARGE_OBJECT_KEY_WEIGHT),
+  mapEntries: LIMITS.messageElementsMax / 4,
+  byteArrays: LIMITS.messageElementsMax / (1 + WEIGHT.BINARY),
+  dates: LIMITS.messageElementsMax / (1 + WEIGHT.EXTENSION),
+} as const;
+
+/** In MessagePack without marks. An empty binary has two bytes, and so has the shortest pair of a large map. */
+export const WEIGHT_PER_BYTE_MAX = Math.max(1 + WEIGHT.BINARY, 2 + LARGE_OBJECT_KEY_WEIGHT) / 2;
