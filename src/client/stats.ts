@@ -36,6 +36,11 @@ export interface WorkerStats {
   readonly resumed: boolean;
   /** Whether the connection offered its first calls as 0-RTT data. */
   readonly earlyData: boolean;
+  /**
+   * Whether the main connection has negotiated long packets, which by default it does only while it is busy. A
+   * `ClusterClient` always sets it.
+   */
+  readonly longPackets?: boolean;
 }
 
 /** Returns a snapshot of a client's counters and of each worker's state. */
@@ -67,6 +72,7 @@ function statsOf(worker: RemoteWorker): WorkerStats {
     suspected: worker.suspected || worker.standing.isDemoted || liveness !== 'alive',
     resumed: openChannel?.resumed ?? false,
     earlyData: openChannel?.earlyData ?? false,
+    longPackets: openChannel?.longPackets ?? false,
   };
 }
 

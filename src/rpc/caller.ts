@@ -178,6 +178,8 @@ export interface NodeChannel extends Caller {
   readonly resumed: boolean;
   /** Whether the connection offered 0-RTT data. */
   readonly earlyData: boolean;
+  /** Whether the connection has negotiated long packets. @internal */
+  readonly longPackets?: boolean;
   /** Makes a unary call. `settle` gets its outcome exactly once, perhaps before this returns. */
   begin(method: MethodRef, input: unknown, options: CallOptions | undefined, settle: Settle): void;
   onState(listener: (state: NodeChannelState) => void): () => void;

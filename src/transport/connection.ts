@@ -76,6 +76,8 @@ export interface Connection {
   streamsLeft?(): StreamsLeft;
   /** The size of datagrams sent to the peer, once the handshake is complete. Network transports only. */
   readonly datagramSize?: DatagramSize | undefined;
+  /** Whether both sides have agreed on long packets. QUIC only. */
+  readonly longPackets?: boolean | undefined;
   /** Describes the likely reason why the handshake has not completed after `waitedMs`. */
   whyNotOpen?(waitedMs: number): string;
   /** Closes with an application error code (0: none) and a short reason. Both reach the peer. Idempotent. */

@@ -110,6 +110,11 @@ export class CompleteRpcChannel implements Caller {
     return this.connections.current?.connection?.earlyData ?? false;
   }
 
+  /** Whether the current connection has negotiated long packets. @internal */
+  get longPackets(): boolean {
+    return this.connections.current?.connection?.longPackets ?? false;
+  }
+
   /** The hello of the peer; `undefined` until it arrives. */
   get hello(): HelloAck | undefined {
     return this.connections.current?.ack;

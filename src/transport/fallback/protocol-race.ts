@@ -119,6 +119,10 @@ export class ProtocolRace implements Connection {
     return this.chosen?.unsentBytes ?? 0;
   }
 
+  get longPackets(): boolean | undefined {
+    return this.chosen?.longPackets;
+  }
+
   get datagramSize(): DatagramSize | undefined {
     return this.chosen?.datagramSize;
   }

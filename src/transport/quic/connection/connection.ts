@@ -127,6 +127,11 @@ export class QuicConnection implements Connection, QuicStreamCarrier, PacketSour
     return this.sender.size;
   }
 
+  /** @internal */
+  get longPackets(): boolean {
+    return this.sender.hasLongPackets;
+  }
+
   get state(): ConnectionState {
     return this.phase;
   }

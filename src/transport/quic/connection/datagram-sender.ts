@@ -86,6 +86,11 @@ export class DatagramSender {
     return this.burst > this.context.burstBytes * CARRY_OVER_SHARE;
   }
 
+  /** Whether both sides requested long packets, even if losses have paused them. */
+  get hasLongPackets(): boolean {
+    return this.long !== undefined;
+  }
+
   /** A quiche timer has fired. */
   onTimeout(): void {
     this.long?.packets.onTimeout();

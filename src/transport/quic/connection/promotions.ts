@@ -7,7 +7,7 @@ import { supportsFragments } from '../socket/connection-id.js';
  * Gives a client long packets to a worker while their connection is busy and loses little.
  *
  * With long packets the congestion window never falls below 32 KB, so hundreds of such connections would overrun a
- * bottleneck. But only a few can each move megabytes per second through it, and only those save much CPU time. quiche
+ * bottleneck. But only a few can each move a megabyte per second through it, and only those save much CPU time. quiche
  * fixes the packet size when it creates a connection, so a change replaces the connection.
  */
 export class Promotions {
@@ -103,8 +103,8 @@ interface Verdict {
   readonly untilMs: number;
 }
 
-/** 4 MB/s in both directions together. */
-const BUSY_BYTES_PER_MS = 4_000;
+/** 1 MB/s in both directions together. */
+const BUSY_BYTES_PER_MS = 1_000;
 /** A shorter interval would take one burst for a rate. */
 const INTERVAL_MS_MIN = 500;
 /** A connection returns to ordinary packets when it has not been busy for this long. */

@@ -63,7 +63,9 @@ describe('a busy connection', () => {
 
   it('from a client to a worker gets long packets in both directions, and no call fails', async () => {
     const { client, server } = await open();
+    expect(channel.longPackets).to.equal(false);
     await callUntil(() => client.counters.fragmentsReceived > 0 && server.counters.fragmentsReceived > 0);
+    expect(channel.longPackets).to.equal(true);
   });
 
   it('returns to ordinary packets behind a firewall that drops fragments, and no call fails', async () => {
@@ -71,6 +73,7 @@ describe('a busy connection', () => {
     proxy.toServer = (datagram) => (datagram[0] === FRAGMENT ? [] : [datagram]);
     proxy.toClient = proxy.toServer;
     await callUntil(() => channel.counters.connects === 3);
+    await callUntil(() => !channel.longPackets);
   });
 
   const UNCHANGED: readonly Pair[] = [

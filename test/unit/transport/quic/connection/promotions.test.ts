@@ -4,7 +4,7 @@ import { type PromotedConnection, Promotions } from '../../../../../src/transpor
 import type { NativeStats } from '../../../../../src/transport/quic/native.js';
 import { newConnectionId } from '../../../../../src/transport/quic/socket/connection-id.js';
 
-const BUSY = 4_000_000;
+const BUSY = 1_000_000;
 
 describe('Promotions', () => {
   let connections: Set<PromotedConnection>;
