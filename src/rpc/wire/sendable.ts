@@ -25,10 +25,7 @@ export function isPlain(value: unknown, depth = 0): boolean {
 }
 
 function isPlainObject(value: object, depth: number): boolean {
-  // msgpackr chooses by this property, even if it is a key of the data.
-  const type = value.constructor;
-  // Iterators inherit the constructor of plain objects, but have a tag.
-  if (type === Object && (value as { [Symbol.toStringTag]?: string })[Symbol.toStringTag] === undefined) {
+  if (isLiteral(value)) {
     let count = 0;
     for (const key in value) {
       if (key === '__proto__' || !isPlainString(key) || ++count > MAP_16_KEYS_MAX) return false;
@@ -36,20 +33,23 @@ function isPlainObject(value: object, depth: number): boolean {
     }
     return true;
   }
-  if (type === Array && Array.isArray(value)) {
+  if (Array.isArray(value) && value.constructor === Array) {
     for (let i = 0; i < value.length; i++) if (!isPlain(value[i], depth)) return false;
     return true;
   }
   return value instanceof Uint8Array || (isDate(value) && isOfThisRealm(value) && !Number.isNaN(value.getTime()));
 }
 
-/** Whether an object is certain to be sent as its own enumerable fields, whether or not its message is translated. */
-export function isSentAsFields(value: object): boolean {
+/** Whether msgpackr treats an object as if it came from an object literal. */
+export function isLiteral(value: object): boolean {
+  // msgpackr chooses by `constructor`, even if that is a key of the data. Iterators inherit the same one, but have a tag.
+  return value.constructor === Object && (value as { [Symbol.toStringTag]?: string })[Symbol.toStringTag] === undefined;
+}
+
+/** Whether a {@link Translation} is certain to copy the fields of an object. */
+export function isCopiedAsFields(value: object): boolean {
   if (Object.prototype.toString.call(value) !== '[object Object]' || value instanceof Error) return false;
-  const iterable = value as Partial<Iterable<unknown> & AsyncIterable<unknown>>;
-  return (
-    !('toJSON' in value) && iterable[Symbol.iterator] === undefined && iterable[Symbol.asyncIterator] === undefined
-  );
+  return !('toJSON' in value || Symbol.iterator in value || Symbol.asyncIterator in value);
 }
 
 export function isPlainString(text: string): boolean {

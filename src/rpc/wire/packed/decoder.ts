@@ -52,18 +52,21 @@ class PackedDecoder {
     return value;
   }
 
+  /** It handles only the most common values itself, so that V8 inlines it into the loops. */
   private value(depth: number): unknown {
     const token = this.uint8();
     if (token < 0x80) return token;
-    if (isFixText(token)) return this.copyOfText(token - TOKEN.FIX_TEXT);
+    if (isTextToken(token)) return this.copyOfText(this.textLength(token));
+    if (token === TOKEN.FLOAT_64) return this.view.getFloat64(this.take(8));
+    if (token === TOKEN.SAME_SHAPE) return this.fields(this.earlierKeys(), depth + 1);
+    return this.otherValue(token, depth);
+  }
+
+  private otherValue(token: number, depth: number): unknown {
     if (token >= TOKEN.NEGATIVE_FIX_INT) return token - 0x100;
     switch (token) {
-      case TOKEN.SAME_SHAPE:
-        return this.fields(this.earlierKeys(), depth + 1);
       case TOKEN.NEW_SHAPE:
         return this.fields(this.newKeys(), depth + 1);
-      case TOKEN.TEXT_8:
-        return this.copyOfText(this.uint8());
       case TOKEN.STR_32:
         return this.longString();
       case TOKEN.NIL:
@@ -72,8 +75,6 @@ class PackedDecoder {
         return false;
       case TOKEN.TRUE:
         return true;
-      case TOKEN.FLOAT_64:
-        return this.view.getFloat64(this.take(8));
       case TOKEN.UINT_8:
         return this.uint8();
       case TOKEN.UINT_16:
@@ -138,9 +139,13 @@ class PackedDecoder {
   private key(): string {
     const token = this.uint8();
     if (token === TOKEN.STR_32) return this.longString();
-    if (token !== TOKEN.TEXT_8 && !isFixText(token)) throw undecodable('a key of a packed object is not a string');
-    const start = this.takeText(token === TOKEN.TEXT_8 ? this.uint8() : token - TOKEN.FIX_TEXT);
+    if (!isTextToken(token)) throw undecodable('a key of a packed object is not a string');
+    const start = this.takeText(this.textLength(token));
     return this.text.substring(start, this.textAt);
+  }
+
+  private textLength(token: number): number {
+    return token === TOKEN.TEXT_8 ? this.uint8() : token - TOKEN.FIX_TEXT;
   }
 
   private arrayLength(token: number): number {
@@ -257,8 +262,8 @@ class PackedDecoder {
   }
 }
 
-function isFixText(token: number): boolean {
-  return (token & 0xe0) === TOKEN.FIX_TEXT;
+function isTextToken(token: number): boolean {
+  return (token & 0xe0) === TOKEN.FIX_TEXT || token === TOKEN.TEXT_8;
 }
 
 function dateOf(seconds: number, nanoseconds: number): Date {

@@ -2,7 +2,7 @@
 import { isDate, LIMITS, typeOf } from '../../../base/index.js';
 import type { EncodedMessage } from '../captured-message.js';
 import { DIALECT, MARK } from '../marks.js';
-import { isPlainString, isSentAsFields } from '../sendable.js';
+import { isCopiedAsFields, isLiteral, isPlainString } from '../sendable.js';
 import { collectionWeight, numberKeyWeight, objectWeight, WEIGHT } from '../weights.js';
 import { EXTENSION_TYPE, OFFSET, SHAPE_SLOTS, Shape, TIMESTAMP_TYPE, TOKEN, UNDEFINED_TYPE } from './format.js';
 
@@ -57,6 +57,7 @@ class PackedEncoder {
   /** A container adds 1 for each of its items, and an item adds the rest of its weight. */
   private weight = 1;
   private isPlain = true;
+  private readonly literals: object[] = [];
 
   constructor(scratch: Scratch) {
     this.scratch = scratch;
@@ -64,6 +65,8 @@ class PackedEncoder {
 
   encode(value: object): EncodedMessage | undefined {
     if (!this.value(value, 0) || this.weight > LIMITS.messageElementsMax) return undefined;
+    // A translation would also honour a hidden `toJSON` of a literal.
+    if (!isPlainString(this.text) || !(this.isPlain || this.literals.every(isCopiedAsFields))) return undefined;
     const textOffset = this.at;
     if (this.text !== '') this.utf8(this.text);
     const { bytes, view } = this.scratch;
@@ -78,25 +81,35 @@ class PackedEncoder {
     return { bytes, start: 0, end, tail: undefined, needs: DIALECT.PACKED, isPlain: this.isPlain };
   }
 
+  /** It handles only the most common values itself, so that V8 inlines it into the loops. */
   private value(value: unknown, depth: number): boolean {
     this.reserve(HEAD_BYTES_MAX);
     if (typeof value === 'string') return this.string(value);
-    if (typeof value === 'number') this.number(value);
-    else if (typeof value === 'boolean') this.byte(value ? TOKEN.TRUE : TOKEN.FALSE);
-    else if (value === null) this.byte(TOKEN.NIL);
+    if (typeof value !== 'number') return this.otherValue(value, depth);
+    if (value > 0 && (value & 0x7f) === value) this.byte(value);
+    else this.number(value);
+    return true;
+  }
+
+  private otherValue(value: unknown, depth: number): boolean {
+    if (value === null) this.byte(TOKEN.NIL);
     else if (typeof value === 'object') return depth < LIMITS.messageDepthMax && this.object(value, depth + 1);
+    else if (typeof value === 'boolean') this.byte(value ? TOKEN.TRUE : TOKEN.FALSE);
     else if (value === undefined) this.undefined();
     else return typeof value === 'bigint' && this.bigint(value);
     return true;
   }
 
   private object(value: object, depth: number): boolean {
+    if (Array.isArray(value)) return value.constructor === Array && this.array(value, depth);
+    if (isLiteral(value)) this.literals.push(value);
+    else if (isCopiedAsFields(value)) this.isPlain = false;
+    else return this.builtIn(value, depth);
+    return this.fields(value as Fields, depth);
+  }
+
+  private builtIn(value: object, depth: number): boolean {
     const type = value.constructor;
-    if (Array.isArray(value)) return type === Array && this.array(value, depth);
-    if (isSentAsFields(value)) {
-      if (type !== Object) this.isPlain = false;
-      return this.fields(value as Fields, depth);
-    }
     if (type === Buffer || type === Uint8Array) return value instanceof Uint8Array && this.binary(value);
     if (type === Date) return isDate(value) && this.date(value.getTime());
     if (type === Set) return typeOf(value) === 'Set' && this.set(value as ReadonlySet<unknown>, depth);
@@ -168,17 +181,16 @@ class PackedEncoder {
   }
 
   private string(value: string): boolean {
-    if (!isPlainString(value)) return false;
     const { length } = value;
     if (length > 0xff) return this.longString(value);
     if (length < 0x20) this.byte(TOKEN.FIX_TEXT + length);
     else this.head(TOKEN.TEXT_8, length, 1);
     this.text += value;
-    return true;
+    return length === 0 || mayBeJoined(value.charCodeAt(0));
   }
 
   private longString(value: string): boolean {
-    if (this.at + value.length > LIMITS.messageBytesMax) return false;
+    if (this.at + value.length > LIMITS.messageBytesMax || !isPlainString(value)) return false;
     this.head(TOKEN.STR_32, 0, 4);
     const start = this.at;
     this.utf8(value);
@@ -300,6 +312,14 @@ class PackedEncoder {
     this.scratch.bytes.copy(grown.bytes, 0, 0, this.at);
     this.scratch = grown;
   }
+}
+
+/**
+ * Whether a check of the text covers a string with this first code unit. It would overlook a byte order mark, and a low
+ * surrogate that completes a lone one at the end of the previous string.
+ */
+function mayBeJoined(unit: number): boolean {
+  return unit < 0xdc00 || (unit > 0xdfff && unit !== 0xfeff);
 }
 
 /** Compares from the end, because many objects begin with the same keys. */
