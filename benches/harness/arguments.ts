@@ -155,7 +155,8 @@ options
   --warmup N     seconds of load before each measurement (default 1, or half of --seconds); V8 needs 10 to 20 to optimise
   --settle N     seconds of load for new Node.js processes in the application, rpc and raft suites (default 20)
   --idle N       seconds before the raft suite measures idle members (default 300)
-  --rounds N     number of rounds; the result is the median (default 3)
+  --rounds N     number of rounds; the result is the median (default 3); the application suite runs a third as many for
+                 sustained loads, and measures those for 3 times --seconds after at least 2 s of warm-up
   --spread N     let a case end before --rounds, after at least 12, once the spread of each system's main figure is below
                  N %; the spread is the width of the median's 95 % confidence interval, or the range of up to 8 rounds;
                  backup, fleet, loss, overload, resumption, snapshot and cases that start new clusters run all rounds

@@ -59,6 +59,7 @@ const LABELS: Readonly<Record<string, string>> = {
   floor: 'Node.js floor',
   'grpc-go-tuned': 'grpc-go, tuned',
   http2: 'node:http2',
+  https: 'node:https',
   rpcnet: 'RpcNet',
   nats: 'NATS',
   jetstream: 'JetStream, no fsync',

@@ -2,11 +2,15 @@ import { existsSync } from 'node:fs';
 import { messageOf } from '../../src/base/index.js';
 import { type BenchOptions, UsageError } from '../harness/arguments.js';
 import { CertificateFiles } from '../harness/certificates.js';
+import type { Goal } from '../harness/goal.js';
 import { natsServer } from '../harness/programs.js';
 import type { Progress } from '../harness/progress.js';
 import type { Row } from '../harness/row.js';
 import { needsRound } from '../harness/spread.js';
-import { type ChartedFigure, type Suite, selected } from '../harness/suite.js';
+import { type Suite, selected } from '../harness/suite.js';
+import { formatValue } from '../harness/table.js';
+import { type ApplicationCase, CASES, STREAM_BYTES } from '../systems/application/cases.js';
+import { CALL_PEERS, compareSystems } from '../systems/application/comparison.js';
 import { Deployment } from '../systems/application/deployment.js';
 import type { Load } from '../systems/application/node-process.js';
 import { ORDER_ITEMS } from '../systems/application/order.js';
@@ -14,35 +18,35 @@ import { Rounds } from '../systems/application/rounds.js';
 import { runnableSystems } from '../systems/flotilla/engines.js';
 import { baselineEntries, ownEntries } from '../systems/flotilla/entries.js';
 import { TRANSPORTS, useTransport } from '../systems/flotilla/transport.js';
+import type { TlsMaterial } from '../systems/types.js';
 
-/** A case with its main metric. */
-interface ApplicationCase extends ChartedFigure {
-  /** Without it, the case measures a process that makes one call. */
-  readonly load?: Load;
-}
-
-const CPU = { metric: 'cpuUsPerCall', unit: 'CPU time per call in µs', better: 'lower' } as const;
-const LATENCY = { metric: 'p99Ms', unit: 'p99 latency in ms', better: 'lower' } as const;
-const RATE = { metric: 'rps', unit: 'Calls per second', better: 'higher' } as const;
-const RUN_TIME = { metric: 'wallMs', unit: 'Time from start to exit in ms', better: 'lower' } as const;
-
-/** Heavy loads come last, because the long packets that they turn on would outlast them and favour a lighter case. */
-const CASES: readonly ApplicationCase[] = [
-  ...Object.entries(ORDER_ITEMS)
-    .flatMap(([size, items]) => [
-      { case: `${size}-c64`, title: `${size}, 64 callers`, load: { items, callers: 64 }, ...RATE },
-      { case: `${size}-r1000`, title: `${size}, 1,000 calls/s`, load: { items, ratePerSecond: 1_000 }, ...CPU },
-      { case: `${size}-r5000`, title: `${size}, 5,000 calls/s`, load: { items, ratePerSecond: 5_000 }, ...LATENCY },
-    ])
-    .sort((a, b) => itemsPerSecond(a.load) - itemsPerSecond(b.load)),
-  { case: 'one-call', title: 'A process that makes one call', ...RUN_TIME },
-];
-const PEERS = ['grpc-js', 'connect', 'fastify', 'nats'];
 const WORKERS = 3;
 const DATAGRAM_BYTES = 1_350;
 /** The warm-up ends with a light load, which outlasts any long packets that it has turned on. */
 const LIGHT_LOAD_MS = 30_000;
 const SETTLE_PASSES = 4;
+/**
+ * A connection checks its rate once a second, so it may need two to switch to long packets. Every round needs this
+ * lead-in, because the connection switches back while the other systems are measured.
+ */
+const LEAD_IN_SECONDS = 2;
+/** A sustained load has this many times longer and fewer rounds, which saves lead-ins. */
+const LONG_ROUND_FACTOR = 3;
+const SMOKE_STREAM_BYTES = 1_000_000;
+
+const GOALS: readonly Goal[] = [
+  { case: '1KB-c64', metric: 'rps/bestPeer', system: 'matrixai', atLeast: 2 },
+  { case: '10KB-c64', metric: 'rps/bestPeer', system: 'matrixai', atLeast: 1.5 },
+  { case: '1KB-r1000', metric: 'cpuUsPerCall/fastify', system: 'matrixai', atMost: 1.1 },
+  { case: '10KB-r300', metric: 'cpuUsPerCall/fastify', system: 'matrixai', atMost: 1 },
+  ...['100KB-c16', '100KB-c64'].flatMap((name) => [
+    { case: name, metric: 'rps/fastify', system: 'matrixai', atLeast: 0.7 },
+    { case: name, metric: 'rps/fastify', system: 'addon', atLeast: 1 },
+  ]),
+  { case: 'upload-100MB', metric: 'throughput/https', system: 'matrixai', atLeast: 0.65 },
+  { case: 'download-100MB', metric: 'throughput/https', system: 'matrixai', atLeast: 0.65 },
+  { case: 'one-call', metric: 'wallMs/nats', system: 'matrixai', atMost: 1.2 },
+];
 
 /**
  * Measures Flotilla's package as an application uses it, alongside what a Node.js team would use instead. All systems
@@ -50,22 +54,14 @@ const SETTLE_PASSES = 4;
  */
 export const applicationSuite: Suite = {
   cases: CASES.map((each) => each.case),
-  systems: ['matrixai', 'addon', ...PEERS],
+  systems: ['matrixai', 'addon', ...CALL_PEERS, 'https'],
   onRequest: ['tcp'],
   acceptsBaseline: true,
   collectAfterBytes: 0,
   defaults: { seconds: 0.25, warmupSeconds: 0.03, rounds: 12 },
   charts: CASES,
-  goals: [
-    ...['1KB-r1000', '2KB-r1000'].flatMap((name) =>
-      PEERS.map((system) => ({ case: name, metric: CPU.metric, system: 'matrixai', against: { system }, atMost: 1 })),
-    ),
-    { case: 'one-call', metric: RUN_TIME.metric, system: 'matrixai', against: { system: 'nats' }, atMost: 1.2 },
-  ],
-  describe: ({ rounds, seconds, warmupSeconds, settleSeconds, baselineDir }) =>
-    `one client, ${WORKERS} workers, mutual TLS 1.3; ${settleSeconds} s of load, then ${rounds} interleaved rounds of ` +
-    `${seconds} s after ${warmupSeconds} s of warm-up; cN: N callers, rN: open loop at N calls/s` +
-    (baselineDir === undefined ? '' : `; baseline ${baselineDir}`),
+  goals: GOALS,
+  describe: describeRun,
   datagrams: ({ datagramBytes = DATAGRAM_BYTES }) =>
     `at most ${datagramBytes} bytes; TCP keeps the segments of loopback`,
   run: runApplication,
@@ -74,7 +70,29 @@ export const applicationSuite: Suite = {
 interface Run {
   readonly options: BenchOptions;
   readonly progress: Progress;
-  readonly certificates: CertificateFiles;
+  readonly oneCallFiles: TlsMaterial;
+}
+
+type Timing = Pick<BenchOptions, 'rounds' | 'seconds' | 'warmupSeconds' | 'spreadPercent'>;
+
+function timingOf(kind: ApplicationCase['kind'], options: BenchOptions): Timing {
+  if (options.smoke || kind !== 'sustained') return options;
+  return {
+    rounds: Math.ceil(options.rounds / LONG_ROUND_FACTOR),
+    seconds: options.seconds * LONG_ROUND_FACTOR,
+    warmupSeconds: Math.max(options.warmupSeconds, LEAD_IN_SECONDS),
+    spreadPercent: options.spreadPercent,
+  };
+}
+
+function describeRun(options: BenchOptions): string {
+  const describe = ({ rounds, seconds, warmupSeconds }: Timing): string =>
+    `${rounds} interleaved rounds of ${formatValue(seconds)} s after ${warmupSeconds} s of warm-up`;
+  return (
+    `one client, ${WORKERS} workers, mutual TLS 1.3; ${options.settleSeconds} s of load, then ${describe(options)}; ` +
+    `cN: N callers, rN: open loop at N calls/s; cN and r300 are sustained: ${describe(timingOf('sustained', options))}` +
+    (options.baselineDir === undefined ? '' : `; baseline ${options.baselineDir}`)
+  );
 }
 
 async function runApplication(options: BenchOptions, progress: Progress): Promise<Row[]> {
@@ -94,11 +112,13 @@ async function runApplication(options: BenchOptions, progress: Progress): Promis
       progress.show(`starting ${deployment.name}`);
       await deployment.start(certificates, options.smoke ? 1 : WORKERS);
     }
+    const { files: oneCallFiles } = await certificates.issue('client', 'one-call');
     progress.show('warming up');
-    if (!options.smoke) await settle(deployments, cases, options.settleSeconds * 1_000);
+    const withOrders = deployments.filter((deployment) => deployment.hasOrders);
+    if (!options.smoke) await settle(withOrders, cases, options.settleSeconds * 1_000);
     for (const each of cases) {
       const able = deployments.filter((deployment) => takesPart(deployment, each));
-      rows.push(...(await runCase(each, able, { options, progress, certificates })));
+      rows.push(...(await runCase(each, able, { options, progress, oneCallFiles })));
     }
   } finally {
     await Promise.all(deployments.map((deployment) => deployment.stop()));
@@ -136,7 +156,7 @@ async function settle(
   cases: readonly ApplicationCase[],
   totalMs: number,
 ): Promise<void> {
-  const loads = cases.flatMap(({ load }) => load ?? []);
+  const loads = cases.flatMap((each) => ('load' in each ? each.load : []));
   if (loads.length === 0 || totalMs === 0) return;
   const items = ORDER_ITEMS['1KB'];
   const runAll = async (load: Load, durationMs: number): Promise<void> => {
@@ -147,49 +167,48 @@ async function settle(
   await runAll({ items, ratePerSecond: 1_000 }, LIGHT_LOAD_MS / deployments.length);
 }
 
-async function runCase(
-  { case: name, metric, load }: ApplicationCase,
-  deployments: readonly Deployment[],
-  { options, progress, certificates }: Run,
-): Promise<Row[]> {
-  const { files } = await certificates.issue('client', 'one-call');
+async function runCase(each: ApplicationCase, deployments: readonly Deployment[], run: Run): Promise<Row[]> {
+  const { case: name, metric } = each;
+  const { options, progress } = run;
+  const timing = timingOf(each.kind, options);
+  if (each.kind === 'stream' && !options.smoke) {
+    progress.show(`${name}: warming up`);
+    for (const deployment of deployments) await deployment.transfer(each.direction, STREAM_BYTES);
+  }
   const results = deployments.map((deployment) => ({ deployment, rounds: new Rounds(name, deployment.name) }));
   const reported = () => results.filter(({ rounds }) => !rounds.isOverloaded).map(({ rounds }) => rounds.figures);
-  for (let round = 1; needsRound(round, options, reported(), [metric]); round++) {
-    progress.show(`${name}: round ${round} of ${options.rounds}`);
+  for (let round = 1; needsRound(round, timing, reported(), [metric]); round++) {
+    progress.show(`${name}: round ${round} of ${timing.rounds}`);
     // The order alternates, so that no system always follows the same one.
     for (const { deployment, rounds } of round % 2 === 0 ? results.toReversed() : results) {
-      if (load === undefined) {
-        rounds.add(await deployment.runOneCall(files));
-      } else if (!rounds.isFarBehind) {
-        await deployment.run(load, options.warmupSeconds * 1_000);
-        rounds.addBurst(await deployment.run(load, options.seconds * 1_000));
-      }
+      if (!rounds.isFarBehind) await measureRound(each, deployment, rounds, run);
     }
   }
 
   const overloaded = results.filter(({ rounds }) => rounds.isOverloaded).map(({ deployment }) => deployment.name);
   progress.clear();
   if (overloaded.length > 0) process.stdout.write(`overloaded in ${name}: ${overloaded.join(', ')}\n\n`);
-  return rowsOf(new Map(results.map(({ deployment, rounds }) => [deployment.name, rounds])), metric);
+  return compareSystems(new Map(results.map(({ deployment, rounds }) => [deployment.name, rounds])), each);
 }
 
-/** The medians of all systems, and Flotilla's ratios to its baseline and to its closest peer. */
-function rowsOf(bySystem: ReadonlyMap<string, Rounds>, metric: string): Row[] {
-  const rows = [...bySystem.values()].flatMap((rounds) => rounds.rows());
-  for (const [system, rounds] of bySystem) {
-    if (!(system in TRANSPORTS)) continue;
-    rows.push(...rounds.ratioRows(metric, bySystem.get(`${system}-baseline`), 'baseline'));
-    rows.push(...rounds.ratioRows(metric, bySystem.get('nats'), 'nats'));
+async function measureRound(
+  each: ApplicationCase,
+  deployment: Deployment,
+  rounds: Rounds,
+  { options, oneCallFiles }: Run,
+): Promise<void> {
+  if (each.kind === 'one-call') {
+    rounds.add(await deployment.runOneCall(oneCallFiles));
+  } else if (each.kind === 'stream') {
+    rounds.add(await deployment.transfer(each.direction, options.smoke ? SMOKE_STREAM_BYTES : STREAM_BYTES));
+  } else {
+    const { warmupSeconds, seconds } = timingOf(each.kind, options);
+    await deployment.run(each.load, warmupSeconds * 1_000);
+    rounds.addBurst(await deployment.run(each.load, seconds * 1_000));
   }
-  return rows;
 }
 
-/** A closed loop counts as faster than any fixed rate. */
-function itemsPerSecond(load: Load): number {
-  return load.items * ('ratePerSecond' in load ? load.ratePerSecond : 1e6);
-}
-
-function takesPart(deployment: Deployment, { load }: ApplicationCase): boolean {
-  return load !== undefined || deployment.hasHub;
+function takesPart(deployment: Deployment, { kind }: ApplicationCase): boolean {
+  if (kind === 'one-call') return deployment.hasHub;
+  return kind === 'stream' ? deployment.hasStreams : deployment.hasOrders;
 }

@@ -34,7 +34,7 @@ export const stack: Stack = {
       });
       return createClient(Orders, transport).echo;
     });
-    return roundRobin(workers);
+    return { echo: roundRobin(workers) };
   },
 };
 

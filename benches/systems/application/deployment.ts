@@ -8,7 +8,7 @@ import { threadsCpuUs } from '../raft/process-cpu.js';
 import { measureOneCall } from '../rpc/one-call.js';
 import type { TlsMaterial } from '../types.js';
 import type { Load } from './node-process.js';
-import { HOST, type Hub, type Member } from './stack.js';
+import { type Direction, HOST, type Hub, type Member } from './stack.js';
 
 export interface MeasuredBurst extends Burst {
   /** Of all processes. */
@@ -37,6 +37,14 @@ export class Deployment {
     return this.system in TRANSPORTS || this.system === 'nats';
   }
 
+  get hasOrders(): boolean {
+    return this.system !== 'https';
+  }
+
+  get hasStreams(): boolean {
+    return this.system in TRANSPORTS || this.system === 'https';
+  }
+
   async start(certificates: CertificateFiles, workers: number): Promise<void> {
     const workerPorts: number[] = [];
     const member = async (role: 'director' | 'worker' | 'client', id: string): Promise<Member> => {
@@ -59,15 +67,19 @@ export class Deployment {
     await this.client.request('startClient', await member('client', 'client'));
   }
 
-  async run(load: Load, durationMs: number): Promise<MeasuredBurst> {
-    const { client } = this;
-    if (client?.pid === undefined) throw new Error(`${this.name} has not started`);
-    const serversBeforeUs = this.serversCpuUs();
-    const clientBeforeUs = threadsCpuUs(client.pid);
-    await client.request('run', { load, durationMs });
-    const cpuOfServersUs = this.serversCpuUs() - serversBeforeUs;
-    const clientCpuUs = threadsCpuUs(client.pid) - clientBeforeUs;
-    return { cpuUs: clientCpuUs + cpuOfServersUs, clientCpuUs, ...(await client.request<Burst>('result')) };
+  run(load: Load, durationMs: number): Promise<MeasuredBurst> {
+    return this.measure('run', { load, durationMs });
+  }
+
+  /** Measures one stream. Rejects unless the receiver has counted exactly `sizeBytes`. */
+  async transfer(direction: Direction, sizeBytes: number): Promise<Figure[]> {
+    const { elapsedMs, cpuUs, clientCpuUs } = await this.measure('transfer', { direction, sizeBytes });
+    const megabytes = sizeBytes / 1e6;
+    return [
+      { metric: 'throughput', value: (1_000 * megabytes) / elapsedMs, unit: 'MB/s' },
+      { metric: 'cpuUsPerMB', value: cpuUs / megabytes, unit: 'us' },
+      { metric: 'clientCpuUsPerMB', value: clientCpuUs / megabytes, unit: 'us' },
+    ];
   }
 
   /** Measures a new process that makes one call. Only for a system with a hub. */
@@ -77,6 +89,17 @@ export class Deployment {
 
   async stop(): Promise<void> {
     await Promise.all(this.children.map((child) => child.stop()));
+  }
+
+  private async measure(method: 'run' | 'transfer', args: object): Promise<MeasuredBurst> {
+    const { client } = this;
+    if (client?.pid === undefined) throw new Error(`${this.name} has not started`);
+    const serversBeforeUs = this.serversCpuUs();
+    const clientBeforeUs = threadsCpuUs(client.pid);
+    await client.request(method, args);
+    const cpuOfServersUs = this.serversCpuUs() - serversBeforeUs;
+    const clientCpuUs = threadsCpuUs(client.pid) - clientBeforeUs;
+    return { cpuUs: clientCpuUs + cpuOfServersUs, clientCpuUs, ...(await client.request<Burst>('result')) };
   }
 
   private serversCpuUs(): number {

@@ -2,7 +2,7 @@ import type { AddressInfo } from 'node:net';
 import { fastify } from 'fastify';
 import { Pool } from 'undici';
 import { handleOrder, type Order } from './order.js';
-import { type Echo, HOST, roundRobin, type Stack } from './stack.js';
+import { type Echo, HOST, KEEP_ALIVE_MS, roundRobin, type Stack } from './stack.js';
 
 /** JSON over HTTP/1.1 with keep-alive, without logging or validation. The client uses `request`, not the slower `fetch`. */
 export const stack: Stack = {
@@ -18,7 +18,7 @@ export const stack: Stack = {
   async startClient({ tls, workerPorts }) {
     // Enough connections for 64 callers. Without a limit, a backlog would start a TLS handshake for each call.
     const pools = workerPorts.map((port) => new Pool(`https://${HOST}:${port}`, { connections: 32, connect: tls }));
-    return roundRobin(pools.map(echoThrough));
+    return { echo: roundRobin(pools.map(echoThrough)) };
   },
 };
 
@@ -29,9 +29,6 @@ function echoThrough(pool: Pool): Echo {
     return (await body.json()) as Order;
   };
 }
-
-/** HTTP connections stay open while other systems are measured. */
-const KEEP_ALIVE_MS = 600_000;
 
 const STRING = { type: 'string' };
 const INTEGER = { type: 'integer' };

@@ -1,4 +1,5 @@
 import { benchTransport } from '../flotilla/transport.js';
+import { chunksOf, countBytes } from './chunks.js';
 import { handleOrder, type Order } from './order.js';
 import { HOST, type Stack } from './stack.js';
 
@@ -11,8 +12,11 @@ export const stack: Stack = {
   },
 
   async startWorker({ id, tls, entry, hubPort }) {
-    const { Worker, implement, Orders } = await load(entry);
-    const services = [implement(Orders, { echo: handleOrder })];
+    const { Worker, implement, Orders, Files } = await load(entry);
+    const orders = implement(Orders, { echo: handleOrder });
+    const files = implement(Files, { upload: countBytes, download: chunksOf });
+    // One worker serves all streams, so that a single transfer warms up every process that is measured.
+    const services = id === 'worker-1' ? [orders, files] : [orders];
     await Worker.start({
       id,
       listen: `${HOST}:0`,
@@ -25,10 +29,15 @@ export const stack: Stack = {
   },
 
   async startClient({ tls, entry, hubPort }) {
-    const { ClusterClient, Orders } = await load(entry);
+    const { ClusterClient, Orders, Files } = await load(entry);
     const client = await ClusterClient.connect({ directors: [`${HOST}:${hubPort}`], tls, transport: benchTransport() });
     const orders = client.service(Orders);
-    return (order) => orders.echo(order);
+    const files = client.service(Files);
+    return {
+      echo: (order) => orders.echo(order),
+      upload: (sizeBytes) => files.upload(chunksOf(sizeBytes)),
+      download: (sizeBytes) => countBytes(files.download(sizeBytes)),
+    };
   },
 };
 
@@ -36,5 +45,9 @@ async function load(entry: string) {
   const flotilla: typeof import('../../../src/index.js') = await import(entry);
   // The one-call process calls this method too.
   const Orders = flotilla.defineService('bench', { echo: flotilla.unary<Order, Order>({ idempotent: true }) });
-  return { Orders, ...flotilla };
+  const Files = flotilla.defineService('files', {
+    upload: flotilla.clientStream<Uint8Array, number>(),
+    download: flotilla.serverStream<number, Uint8Array>(),
+  });
+  return { Orders, Files, ...flotilla };
 }

@@ -42,10 +42,12 @@ export const stack: Stack = {
       },
     );
     const echo = (client.Echo as (order: Order, callback: requestCallback<Order>) => void).bind(client);
-    return (order) =>
-      new Promise((resolve, reject) => {
-        echo(order, (error, reply) => (reply === undefined ? reject(error) : resolve(reply)));
-      });
+    return {
+      echo: (order) =>
+        new Promise((resolve, reject) => {
+          echo(order, (error, reply) => (reply === undefined ? reject(error) : resolve(reply)));
+        }),
+    };
   },
 };
 

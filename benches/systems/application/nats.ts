@@ -2,7 +2,7 @@ import type { Msg } from '@nats-io/transport-node';
 import { natsConnection } from '../nats/client.js';
 import { startBroker } from '../nats/server.js';
 import { handleOrder, type Order } from './order.js';
-import type { Stack } from './stack.js';
+import type { Echo, Stack } from './stack.js';
 
 /** Request and reply with JSON and a queue group. Subscriptions use callbacks, which spares them an iterator. */
 export const stack: Stack = {
@@ -22,10 +22,11 @@ export const stack: Stack = {
 
   async startClient({ tls, hubPort }) {
     const connection = await natsConnection(hubPort, tls);
-    return async (order) => {
+    const echo: Echo = async (order) => {
       const reply = await connection.request('orders', JSON.stringify(order), { timeout: 30_000 });
       return reply.json<Order>();
     };
+    return { echo };
   },
 };
 

@@ -4,24 +4,26 @@ import { type Burst, closedBurst, openBurst } from '../../harness/burst.js';
 import { serveRequests } from '../../harness/child.js';
 import { TRANSPORTS, useTransportOf } from '../flotilla/transport.js';
 import { makeOrder } from './order.js';
-import type { Echo, Member, Stack } from './stack.js';
+import type { Client, Direction, Echo, Member, Stack } from './stack.js';
 
 export type Load = { readonly items: number } & ({ readonly callers: number } | { readonly ratePerSecond: number });
 
 const [system = ''] = process.argv.slice(2);
 useTransportOf(system);
 const { stack }: { stack: Stack } = await import(`./${system in TRANSPORTS ? 'flotilla' : system}.js`);
-let echo: Echo;
+let client: Client;
 let burst: Burst;
 
 serveRequests({
   startHub: (member: Member) => stack.startHub?.(member),
   startWorker: (member: Member) => stack.startWorker(member),
   startClient: async (member: Member) => {
-    echo = await stack.startClient(member);
-    await checkEcho();
+    client = await stack.startClient(member);
+    if (client.echo !== undefined) await checkEcho(client.echo);
   },
   run: async ({ load, durationMs }: { load: Load; durationMs: number }) => {
+    const { echo } = client;
+    if (echo === undefined) throw new Error(`${system} cannot send orders`);
     const order = makeOrder(load.items);
     const call = async () => {
       const reply = await echo(order);
@@ -31,12 +33,20 @@ serveRequests({
       ? closedBurst(call, load.callers, durationMs)
       : openBurst(call, load.ratePerSecond, durationMs));
   },
+  transfer: async ({ direction, sizeBytes }: { direction: Direction; sizeBytes: number }) => {
+    const transfer = client[direction];
+    if (transfer === undefined) throw new Error(`${system} has no ${direction}`);
+    const startMs = performance.now();
+    const receivedBytes = await transfer(sizeBytes);
+    burst = { calls: 1, elapsedMs: performance.now() - startMs };
+    if (receivedBytes !== sizeBytes) throw new Error(`the ${direction} moved ${receivedBytes} of ${sizeBytes} bytes`);
+  },
   // A separate request, so that sending the latencies does not count as CPU time of the calls.
   result: () => burst,
 });
 
 /** A schema that omits a field would save its system work. Connect adds `$typeName` to its messages. */
-async function checkEcho(): Promise<void> {
+async function checkEcho(echo: Echo): Promise<void> {
   const order = makeOrder(3);
   const reply = JSON.stringify(await echo(order), (key, value) => (key === '$typeName' ? undefined : value));
   deepStrictEqual(JSON.parse(reply), order);

@@ -20,7 +20,7 @@ export function makeOrder(items: number) {
 export type Order = ReturnType<typeof makeOrder>;
 
 /** The number of items for each size. */
-export const ORDER_ITEMS = { '1KB': 8, '2KB': 20, '10KB': 110 } as const;
+export const ORDER_ITEMS = { '1KB': 8, '2KB': 20, '10KB': 110, '100KB': 1_110 } as const;
 
 /** The handler of every system. */
 export async function handleOrder(order: Order): Promise<Order> {

@@ -7,7 +7,14 @@ export interface Stack {
   startHub?(member: Member): Promise<Hub>;
   /** Resolves to the port, if the client needs it. */
   startWorker(member: Member): Promise<number | undefined>;
-  startClient(member: Member): Promise<Echo>;
+  startClient(member: Member): Promise<Client>;
+}
+
+/** A system has only the methods that its cases need. */
+export interface Client {
+  readonly echo?: Echo;
+  readonly upload?: Transfer;
+  readonly download?: Transfer;
 }
 
 export interface Hub {
@@ -26,6 +33,13 @@ export interface Member {
 }
 
 export type Echo = (order: Order) => Promise<Order>;
+
+/** Streams to or from a worker, always the same one. Resolves to the number of bytes that the receiver has counted. */
+export type Transfer = (sizeBytes: number) => Promise<number>;
+export type Direction = 'upload' | 'download';
+
+/** HTTP connections stay open while other systems are measured. */
+export const KEEP_ALIVE_MS = 600_000;
 
 export const HOST = '127.0.0.1';
 

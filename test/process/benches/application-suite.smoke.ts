@@ -12,12 +12,20 @@ describe('npm run bench -- application', function () {
   it('the smoke size yields each kind of case for Flotilla and its peers', async function () {
     if (process.env.NATS_SERVER === undefined) skip(this, 'NATS_SERVER is not set: export $(.ci/tool nats)');
     const systems = ['matrixai', 'grpc-js', 'connect', 'fastify', 'nats'];
-    const { rows } = await smokeRows('application', '--case=1KB-r1000,2KB-c64,one-call', `--system=${systems.join()}`);
+    const streams = ['upload-100MB', 'download-100MB'];
+    const { rows } = await smokeRows(
+      'application',
+      `--case=1KB-r1000,2KB-c64,one-call,${streams.join()}`,
+      `--system=https,${systems.join()}`,
+      '--seconds=0.1',
+    );
     for (const system of systems) {
       expect(findValue(rows, '1KB-r1000', system, 'answered'), system).to.be.within(0, 100);
       expect(findValue(rows, '2KB-c64', system, 'rps'), system).to.be.above(0);
       expect(findValue(rows, '2KB-c64', system, 'cpuUsPerCall'), system).to.be.above(0);
     }
+    expect(findValue(rows, '2KB-c64', 'matrixai', 'rps/bestPeer')).to.be.above(0);
+    for (const name of streams) expect(findValue(rows, name, 'matrixai', 'throughput/https'), name).to.be.above(0);
     expect(findValue(rows, 'one-call', 'matrixai', 'wallMs/nats')).to.be.above(0);
   });
 

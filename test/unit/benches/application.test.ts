@@ -1,5 +1,7 @@
 import { expect } from 'chai';
 import { openBurst } from '../../../benches/harness/burst.js';
+import { findValue } from '../../../benches/harness/row.js';
+import { compareSystems } from '../../../benches/systems/application/comparison.js';
 import { makeOrder, ORDER_ITEMS } from '../../../benches/systems/application/order.js';
 import { Rounds } from '../../../benches/systems/application/rounds.js';
 
@@ -34,6 +36,20 @@ describe('the application benchmark', () => {
     const ours = roundsOf({ cpuUs: 10 }, { cpuUs: 30 }, { cpuUs: 40 });
     const theirs = roundsOf({ cpuUs: 20 }, { cpuUs: 60 }, { cpuUs: 10 });
     expect(ours.ratioRows('cpuUsPerCall', theirs, 'peer')[0]).to.include({ metric: 'cpuUsPerCall/peer', value: 0.5 });
+  });
+
+  it('takes the peer with the best median as the best peer, and never a build of Flotilla', () => {
+    const values = { matrixai: [8, 8, 8], 'matrixai-baseline': [9, 9, 9], nats: [4, 1, 4], fastify: [2, 16, 2] };
+    const bySystem = new Map<string, Rounds>();
+    for (const [system, samples] of Object.entries(values)) {
+      const rounds = new Rounds('case', system);
+      for (const value of samples) rounds.add([{ metric: 'score', value, unit: '' }]);
+      bySystem.set(system, rounds);
+    }
+    const ratioIf = (better: 'higher' | 'lower') =>
+      findValue(compareSystems(bySystem, { metric: 'score', better }), 'case', 'matrixai', 'score/bestPeer');
+    expect(ratioIf('higher')).to.equal(2);
+    expect(ratioIf('lower')).to.equal(4);
   });
 
   it('counts the calls that an open loop could not start as unanswered', async () => {

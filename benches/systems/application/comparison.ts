@@ -1,0 +1,29 @@
+import type { Row } from '../../harness/row.js';
+import type { ChartedFigure } from '../../harness/suite.js';
+import { TRANSPORTS } from '../flotilla/transport.js';
+import type { Rounds } from './rounds.js';
+
+/** The peers in the cases that send orders. */
+export const CALL_PEERS: readonly string[] = ['grpc-js', 'connect', 'fastify', 'nats'];
+
+/**
+ * The rows of a case: the medians of all systems, and the paired ratios of Flotilla's main metric to its baseline, its
+ * closest peers and the best peer. That is the peer with the best median, because the best of each round would be the
+ * luckiest.
+ */
+export function compareSystems(
+  bySystem: ReadonlyMap<string, Rounds>,
+  { metric, better }: Pick<ChartedFigure, 'metric' | 'better'>,
+): Row[] {
+  const rows = [...bySystem.values()].flatMap((rounds) => rounds.rows());
+  const [best] = rows
+    .filter((row) => row.metric === metric && CALL_PEERS.includes(row.system))
+    .sort((a, b) => (better === 'higher' ? b.value - a.value : a.value - b.value));
+  for (const [system, rounds] of bySystem) {
+    if (!(system in TRANSPORTS)) continue;
+    rows.push(...rounds.ratioRows(metric, bySystem.get(`${system}-baseline`), 'baseline'));
+    for (const peer of ['nats', 'fastify', 'https']) rows.push(...rounds.ratioRows(metric, bySystem.get(peer), peer));
+    if (best !== undefined) rows.push(...rounds.ratioRows(metric, bySystem.get(best.system), 'bestPeer'));
+  }
+  return rows;
+}
