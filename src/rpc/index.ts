@@ -111,7 +111,7 @@ export {
   SlotService,
 } from './slot-service.js';
 export { printableReason, readUnready, unreadyError, unreadyReasonOf } from './unready.js';
-export { beginCapture, captureMessage, endCapture, formatOf, isSmallMessage } from './wire/call-message.js';
+export { beginCapture, captureMessage, endCapture, formatOf, isSmallMessage } from './messages/encoding.js';
 export { LANE_PAYLOAD_MAX } from './wire/frame.js';
 export { ANY_SLOT_FEATURE } from './wire/hello.js';
 export { DIALECT } from './wire/marks.js';

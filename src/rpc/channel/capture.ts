@@ -12,7 +12,7 @@ import {
   hasStreamResult,
 } from '../interceptor.js';
 import type { MethodKind } from '../service.js';
-import { captureMessage, formatOf } from '../wire/call-message.js';
+import { captureMessage, formatOf } from '../messages/encoding.js';
 import { isTypedArray, setOwn } from '../wire/marks.js';
 import { CALL_OPTIONS } from './call-options.js';
 import { errorForCaller, failedStream, ownStream } from './owned-stream.js';

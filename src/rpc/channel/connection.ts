@@ -33,7 +33,7 @@ import { appendMessage } from '../messages/payload.js';
 import { UnreadStreams } from '../messages/queue.js';
 import type { MessageWriter } from '../messages/writer.js';
 import type { QueueBudget } from '../queue-budget.js';
-import { encodeFor, formatOf } from '../wire/call-message.js';
+import { encodeFor, formatOf } from '../messages/encoding.js';
 import { readErrorBody } from '../wire/error-body.js';
 import {
   abandonFrame,

@@ -4,7 +4,7 @@ import type { Caller, CallOptions, Messages, MethodRef } from '../caller.js';
 import { IdleWaiters } from '../idle-waiters.js';
 import type { ClientInvoke, ClientRequest } from '../interceptor.js';
 import { ClassLatency } from '../latency.js';
-import { beginCapture, captureMessage, endCapture, formatOf } from '../wire/call-message.js';
+import { beginCapture, captureMessage, endCapture, formatOf } from '../messages/encoding.js';
 import type { HelloAck } from '../wire/hello.js';
 import { CallAdmission, canCarry } from './call-admission.js';
 import { CALL_OPTIONS, withQueueBudget } from './call-options.js';

@@ -6,7 +6,7 @@ import type { MessageQueue } from '../messages/queue.js';
 import { ResendableSource } from '../messages/resendable-source.js';
 import { isExemptFromShedding } from '../overload/load-shedder.js';
 import { INTERNAL_PREFIX } from '../service.js';
-import { capturedBytes, formatOf } from '../wire/call-message.js';
+import { capturedBytes, formatOf } from '../messages/encoding.js';
 import { watchSignals } from './call.js';
 import { type CallAdmission, canCarry } from './call-admission.js';
 import { withQueueBudget } from './call-options.js';

@@ -1,6 +1,6 @@
 import { LIMITS } from '../../base/index.js';
 import type { Messages } from '../caller.js';
-import { capturedBytes, captureMessage, type MessageFormat } from '../wire/call-message.js';
+import { capturedBytes, captureMessage, type MessageFormat } from './encoding.js';
 import { MessageSource } from './source.js';
 
 /**

@@ -21,7 +21,7 @@ import { QUEUE_HEADER } from '../queue-budget.js';
 import type { CallContext, Headers } from '../service.js';
 import { ANY_SLOT, SLOT_HEADER } from '../slot-service.js';
 import { unreadyError } from '../unready.js';
-import type { MessageReceiver } from '../wire/call-message.js';
+import type { MessageReceiver } from '../messages/encoding.js';
 import type { CallHead } from '../wire/head-reader.js';
 import { dialectOf, type Hello, isSameWorker } from '../wire/hello.js';
 import type { Dialect } from '../wire/marks.js';

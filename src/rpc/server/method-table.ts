@@ -24,7 +24,7 @@ import {
   type UntypedHandler,
 } from '../service.js';
 import { SlotService } from '../slot-service.js';
-import { formatOf, type MessageFormat } from '../wire/call-message.js';
+import { formatOf, type MessageFormat } from '../messages/encoding.js';
 import type { Backlog } from './backlog.js';
 import { Batcher, type BatchHost } from './batcher.js';
 import { HandlerOutput } from './handler-output.js';
@@ -50,6 +50,7 @@ export interface ServedMethod {
    * The permission that callers need; `undefined` for the framework's own methods, whose handlers check it themselves.
    */
   readonly right: string | undefined;
+  /** @internal */
   readonly format: MessageFormat;
   /** How its replies are compressed, for clients that support it. */
   readonly compression: CompressionPolicy;

@@ -3,7 +3,7 @@ import { type CompressionAlgorithm, compressMessage, tooLarge } from '../message
 import { expiredError, isShed } from '../overload/errors.js';
 import { isThenable, PendingAnswer } from '../pending-answer.js';
 import { isRedirect } from '../sharding.js';
-import { encodeFor } from '../wire/call-message.js';
+import { encodeFor } from '../messages/encoding.js';
 import { readCallHead } from '../wire/head-reader.js';
 import { type EncodedMessage, encodedBytes, joinedMessage } from '../wire/message.js';
 import type { StoppableCall } from './call-stopper.js';

@@ -48,7 +48,8 @@ export function isLiteral(value: object): boolean {
 
 /** Whether a {@link Translation} is certain to copy the fields of an object. */
 export function isCopiedAsFields(value: object): boolean {
-  if (Object.prototype.toString.call(value) !== '[object Object]' || value instanceof Error) return false;
+  // An error of any realm has another type, but an object may also inherit from `Error.prototype`.
+  if (Object.prototype.toString.call(value) !== '[object Object]' || ('message' in value && isError(value))) return false;
   return !('toJSON' in value || Symbol.iterator in value || Symbol.asyncIterator in value);
 }
 

@@ -1,9 +1,9 @@
 /** Chooses the format of a call's inputs and outputs, and keeps them encoded until they are sent. */
 import { INTERNAL_PREFIX } from '../service.js';
-import { CapturedMessage, type EncodedMessage } from './captured-message.js';
-import { DIALECT, type Dialect } from './marks.js';
-import { encodedBytes, encodeMessage } from './message.js';
-import { encodePacked, messageSize, packedSizeMax } from './packed/index.js';
+import { CapturedMessage, type EncodedMessage } from '../wire/captured-message.js';
+import { DIALECT, type Dialect } from '../wire/marks.js';
+import { encodedBytes, encodeMessage } from '../wire/message.js';
+import { encodePacked, messageSize, packedSizeMax } from '../wire/packed/index.js';
 
 /** The preferred format. MessagePack is the fallback for any value or receiver. */
 export type MessageFormat = 'packed' | 'messagePack';
