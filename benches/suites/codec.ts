@@ -1,6 +1,10 @@
 import v8 from 'node:v8';
 import { Packr } from 'msgpackr';
-import { decodeMessage, encodeMessage, joinedMessage } from '../../src/rpc/index.js';
+import { LIMITS } from '../../src/base/index.js';
+import { DIALECT, joinedMessage } from '../../src/rpc/index.js';
+import { encodeFor, type MessageFormat } from '../../src/rpc/messages/encoding.js';
+import { readPayload } from '../../src/rpc/messages/payload.js';
+import { Packr as SafePackr } from '../../src/rpc/wire/msgpackr.js';
 import type { BenchOptions } from '../harness/arguments.js';
 import type { Progress } from '../harness/progress.js';
 import { type Figure, medianRows, type Row } from '../harness/row.js';
@@ -10,12 +14,12 @@ import { type Suite, selected } from '../harness/suite.js';
 /** Measures message formats: the time to encode and decode an object of about 10 KB, and its encoded size. */
 export const codecSuite: Suite = {
   cases: ['records', 'texts', 'bytes'],
-  systems: ['flotilla', 'records', 'json', 'v8'],
+  systems: ['flotilla', 'messagepack', 'bundled', 'records', 'json', 'v8'],
   plotted: ['encodeUs', 'decodeUs', 'sizeBytes'],
   goals: [],
   describe: ({ rounds, seconds }) =>
-    `${rounds} rounds of ${seconds} s, formats interleaved; one process. flotilla is MessagePack as messages are sent, records is ` +
-    'msgpackr with shared structures',
+    `${rounds} rounds of ${seconds} s, formats interleaved; one process. flotilla is the packed format, messagepack its fallback; ` +
+    'bundled is msgpackr with records and bundleStrings, records is msgpackr with shared structures, both without checks',
   datagrams: () => 'none are sent, so --datagram has no effect',
   run: runCodec,
 };
@@ -26,12 +30,21 @@ interface Codec {
 }
 
 const records = new Packr({ structures: [] });
+/** From the build that generates no code from a peer's keys. */
+const bundled = new SafePackr({ bundleStrings: true });
+
+function flotillaCodec(format: MessageFormat): Codec {
+  const receiver = { dialect: DIALECT.PACKED, messageBytesMax: LIMITS.messageBytesDefault };
+  return {
+    encode: (value) => joinedMessage(encodeFor(receiver, value, format, 'input')),
+    decode: (bytes) => readPayload(0, bytes, 0, bytes.length, receiver.messageBytesMax),
+  };
+}
 
 const CODECS: Readonly<Record<string, Codec>> = {
-  flotilla: {
-    encode: (value) => joinedMessage(encodeMessage(value)),
-    decode: (bytes) => decodeMessage(bytes, 0, bytes.length),
-  },
+  flotilla: flotillaCodec('packed'),
+  messagepack: flotillaCodec('messagePack'),
+  bundled: { encode: (value) => bundled.pack(value), decode: (bytes) => bundled.unpack(bytes) },
   records: { encode: (value) => records.pack(value), decode: (bytes) => records.unpack(bytes) },
   json: { encode: (value) => Buffer.from(JSON.stringify(value)), decode: (bytes) => JSON.parse(String(bytes)) },
   v8: { encode: (value) => v8.serialize(value), decode: (bytes) => v8.deserialize(bytes) },
