@@ -19,6 +19,7 @@ import { decodeProposal } from '../../src/raft/network/proposal-codec.js';
 import { decodeProgress, decodeTransfer } from '../../src/raft/network/snapshots/frames.js';
 import { parseHello, parseHelloAck } from '../../src/rpc/wire/hello.js';
 import { decodeMessage } from '../../src/rpc/wire/message.js';
+import { decodePacked } from '../../src/rpc/wire/packed/index.js';
 import * as gossipDatagram from '../fuzz/targets/gossip-datagram.js';
 import * as gossipExchange from '../fuzz/targets/gossip-exchange.js';
 import * as metadataCommand from '../fuzz/targets/metadata-command.js';
@@ -31,6 +32,7 @@ import * as raftTransfer from '../fuzz/targets/raft-transfer.js';
 import * as rpcFrames from '../fuzz/targets/rpc-frames.js';
 import * as rpcHello from '../fuzz/targets/rpc-hello.js';
 import * as rpcMessage from '../fuzz/targets/rpc-message.js';
+import * as rpcPacked from '../fuzz/targets/rpc-packed.js';
 
 interface WireFormat {
   readonly examples: () => Iterable<Uint8Array>;
@@ -59,6 +61,7 @@ const FORMATS: Readonly<Record<string, WireFormat>> = {
     decoders: [(bytes) => parseHello(message(bytes)), (bytes) => parseHelloAck(message(bytes))],
   },
   'rpc-message': { examples: rpcMessage.seeds, decoders: [message] },
+  'rpc-packed': { examples: rpcPacked.seeds, decoders: [(bytes) => decodePacked(bytes, 0, bytes.length)] },
 };
 
 /** A message encoded by a release, and the values that this release decoded from it. */

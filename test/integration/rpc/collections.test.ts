@@ -12,9 +12,9 @@ import {
 import { readErrorBody } from '../../../src/rpc/wire/error-body.js';
 import { FRAME, STREAM_KIND } from '../../../src/rpc/wire/frame.js';
 import { decodeMessage } from '../../../src/rpc/wire/message.js';
-import { RecordingConnection, write } from '../../../src/testing/index.js';
+import { LateServer } from './late-server.js';
 import { frame, framesOf, hello, message, open, preamble, RawClient, type RawStream, request } from './raw-peer.js';
-import { collect, failureOf, onBothTransports, type World } from './world.js';
+import { collect, failureOf, onBothTransports } from './world.js';
 
 const Shelf = defineService('shelf', {
   ask: unary<unknown, unknown>({ idempotent: true }),
@@ -127,27 +127,6 @@ onBothTransports('values with marks from a server', (world) => {
     });
   }
 });
-
-/** Records the messages of a client, and answers its hello only when the test calls `greet`. */
-class LateServer extends RecordingConnection {
-  constructor(world: World) {
-    super();
-    world.serverEndpoint.listen(() => this);
-  }
-
-  greet(features: readonly string[]): void {
-    const ack = { version: 1, features, id: 'w1', role: 'worker', messageBytesMax: 4_000_000, methods: [] };
-    const control = this.streams.find(({ stream }) => stream?.id === 0);
-    write(control?.stream, frame(FRAME.HELLO_ACK, 0, 0, message(ack)));
-  }
-
-  messages(): unknown[] {
-    const frames = this.streams.flatMap(({ data }) => framesOf(data.subarray(2)));
-    return frames
-      .filter(({ type }) => type === FRAME.REQUEST || type === FRAME.MESSAGE)
-      .map(({ type, body }) => decodeMessage(body, type === FRAME.REQUEST ? 5 + body.readUInt8(4) : 0, body.length));
-  }
-}
 
 /** The values of replies and messages, and the details of errors. */
 function answers({ data }: RawStream): unknown[] {
