@@ -20,8 +20,8 @@ const { bin, dependencies } = JSON.parse(readFileSync(join(root, 'package.json')
 // npm runs `prepare` twice for an installation from git, and for `npm ci && npm pack`.
 const stamp = join(root, 'dist/lib.sha256');
 const stamped = ['dist/src', 'scripts/package', 'package.json', 'package-lock.json', 'src/index.ts', 'lib'];
-// The installed versions of the bundled addon loaders may lag behind the lockfile.
-stamped.push('node_modules/koffi/package.json', 'node_modules/@matrixai/quic/package.json');
+// The installed versions of the bundled packages may lag behind the lockfile.
+stamped.push(...['koffi', '@matrixai/quic', 'valibot'].map((name) => `node_modules/${name}/package.json`));
 // The commit is read at run time, so a new one needs no new bundles.
 const state = () => `${process.version} ${fingerprint(root, stamped, 'commit.txt')}`;
 if (existsSync(stamp) && readFileSync(stamp, 'utf8') === state()) {

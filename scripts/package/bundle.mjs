@@ -1,5 +1,6 @@
 import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { transform } from 'esbuild';
 import { rollup } from 'rollup';
 import { ENTRIES } from './entries.mjs';
@@ -9,7 +10,7 @@ import { ENTRIES } from './entries.mjs';
  * files that they share. A package of single modules would have more files than most whole applications, and the command
  * would start in twice the time.
  *
- * @param dependencies the packages that stay external
+ * @param dependencies the packages that stay external, except for Valibot
  * @returns Rollup's descriptions of the files
  */
 export async function bundle(root, dependencies) {
@@ -21,9 +22,10 @@ export async function bundle(root, dependencies) {
     'handler-main': 'src/worker/threads/handler-main',
   };
   const input = Object.fromEntries(Object.entries(entries).map(([name, path]) => [name, compiled(path)]));
+  const external = dependencies.filter((name) => name !== 'valibot');
   const options = {
-    external: (id) => id.startsWith('node:') || dependencies.some((name) => id === name || id.startsWith(`${name}/`)),
-    plugins: [koffiLoader(root), readSourceMaps, compact],
+    external: (id) => id.startsWith('node:') || external.some((name) => id === name || id.startsWith(`${name}/`)),
+    plugins: [koffiLoader(root), valibot, readSourceMaps, compact],
     // Importing a folder's index must not load the modules whose exports are unused.
     treeshake: { moduleSideEffects: (id) => !id.startsWith(join(root, 'dist')) },
     onwarn: (warning) => {
@@ -116,6 +118,15 @@ function koffiLoader(root) {
   const file = realpathSync(join(root, 'node_modules/koffi/index.js'));
   return { name: 'koffi-loader', resolveId: (id) => (id === 'koffi' ? file : null) };
 }
+
+/**
+ * Valibot is one large file that is made for tree shaking, so the package includes the few functions that it uses. It remains a
+ * dependency, because the type declarations import it.
+ */
+const valibot = {
+  name: 'valibot',
+  resolveId: (id) => (id === 'valibot' ? fileURLToPath(import.meta.resolve(id)) : null),
+};
 
 const readSourceMaps = {
   name: 'source-maps',

@@ -127,7 +127,7 @@ describe('the npm package', () => {
       .filter(([path]) => path.endsWith('.js.map'))
       .flatMap(([, map]) => (JSON.parse(`${map}`) as { sources: string[] }).sources)
       .flatMap((source) => /.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(source)?.[1] ?? []);
-    expect([...new Set(mapped)], 'bundled packages').to.deep.equal(['koffi']);
+    expect([...new Set(mapped)], 'bundled packages').to.have.members(['koffi', 'valibot']);
     const imported = readdirSync(join(ROOT, PAGE), { recursive: true, encoding: 'utf8' })
       .filter((file) => /\.tsx?$/.test(file))
       .flatMap((file) => [...read(join(PAGE, file)).matchAll(/^import (?!type )[^;]*?'((?:@[\w-]+\/)?\w[\w-]*)/gm)])
@@ -295,7 +295,6 @@ describe('the npm package', () => {
       'flotilla-rpc/lib/preamble.js',
       'flotilla-rpc/lib/msgpackr.cjs',
       'msgpackr/dist/index-no-eval.cjs',
-      'valibot/dist/index.mjs',
       ...['index', 'quiche', 'types'].map((name) => `@matrixai/quic/dist/native/${name}.js`),
       ...(process.platform === 'linux' ? koffi : []),
     ]);
