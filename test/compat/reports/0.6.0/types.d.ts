@@ -1244,6 +1244,7 @@ interface Connection {
     readonly initiator: boolean;
     keepOpen?(untilMs: number): void;
     readonly local: SocketAddress;
+    readonly longPackets?: boolean | undefined;
     openStream(trafficClass: TrafficClass, handler: StreamHandler, options?: {
         readonly unidirectional?: boolean;
         readonly mayBecomeBulk?: boolean;
@@ -7800,6 +7801,7 @@ interface WorkerStats {
     readonly ejected: boolean;
     readonly id: string;
     readonly latencyMs: number;
+    readonly longPackets?: boolean;
     readonly outstanding: number;
     readonly resumed: boolean;
     readonly suspected: boolean;
