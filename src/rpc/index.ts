@@ -47,6 +47,7 @@ export {
 } from './interceptor.js';
 export { lateImplementation } from './late-implementation.js';
 export { ClassLatency, type ClassLatencySummary, MethodCalls, type MethodLatency } from './latency.js';
+export { beginCapture, captureMessage, endCapture, formatOf, isSmallMessage } from './messages/encoding.js';
 export { BackgroundCompressor, type CompressionPolicy } from './messages/payload.js';
 export { ResendableSource } from './messages/resendable-source.js';
 export { MessageSource } from './messages/source.js';
@@ -111,7 +112,6 @@ export {
   SlotService,
 } from './slot-service.js';
 export { printableReason, readUnready, unreadyError, unreadyReasonOf } from './unready.js';
-export { beginCapture, captureMessage, endCapture, formatOf, isSmallMessage } from './messages/encoding.js';
 export { LANE_PAYLOAD_MAX } from './wire/frame.js';
 export { ANY_SLOT_FEATURE } from './wire/hello.js';
 export { DIALECT } from './wire/marks.js';

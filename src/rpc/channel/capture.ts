@@ -11,8 +11,8 @@ import {
   hasStreamInput,
   hasStreamResult,
 } from '../interceptor.js';
-import type { MethodKind } from '../service.js';
 import { captureMessage, formatOf } from '../messages/encoding.js';
+import type { MethodKind } from '../service.js';
 import { isTypedArray, setOwn } from '../wire/marks.js';
 import { CALL_OPTIONS } from './call-options.js';
 import { errorForCaller, failedStream, ownStream } from './owned-stream.js';

@@ -29,11 +29,11 @@ import type {
 } from '../../transport/index.js';
 import type { CallOptions, MethodRef } from '../caller.js';
 import { DelayProbes } from '../messages/delay-probes.js';
+import { encodeFor, formatOf } from '../messages/encoding.js';
 import { appendMessage } from '../messages/payload.js';
 import { UnreadStreams } from '../messages/queue.js';
 import type { MessageWriter } from '../messages/writer.js';
 import type { QueueBudget } from '../queue-budget.js';
-import { encodeFor, formatOf } from '../messages/encoding.js';
 import { readErrorBody } from '../wire/error-body.js';
 import {
   abandonFrame,

@@ -20,12 +20,12 @@ import {
   type TrafficClass,
 } from '../../transport/index.js';
 import type { CallOptions, MethodRef } from '../caller.js';
+import { formatOf } from '../messages/encoding.js';
 import { messageBytes, readPayload } from '../messages/payload.js';
 import { MessageQueue } from '../messages/queue.js';
 import { ResendableSource } from '../messages/resendable-source.js';
 import { MessageWriter } from '../messages/writer.js';
 import type { Headers } from '../service.js';
-import { formatOf } from '../messages/encoding.js';
 import { readErrorBody } from '../wire/error-body.js';
 import { FRAME, readHeaders, STREAM_KIND, streamLengthMax, UNDECIDED_CLASS, writePreamble } from '../wire/frame.js';
 import { type FrameSink, RpcFrameReader } from '../wire/frame-reader.js';

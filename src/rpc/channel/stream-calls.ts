@@ -2,11 +2,11 @@ import { type Clock, LIMITS, operationErrorFrom, RpcError, type Settle } from '.
 import type { CallOptions, Messages, MethodRef } from '../caller.js';
 import { fairnessKeyOf } from '../fairness-key.js';
 import type { ClassLatency } from '../latency.js';
+import { capturedBytes, formatOf } from '../messages/encoding.js';
 import type { MessageQueue } from '../messages/queue.js';
 import { ResendableSource } from '../messages/resendable-source.js';
 import { isExemptFromShedding } from '../overload/load-shedder.js';
 import { INTERNAL_PREFIX } from '../service.js';
-import { capturedBytes, formatOf } from '../messages/encoding.js';
 import { watchSignals } from './call.js';
 import { type CallAdmission, canCarry } from './call-admission.js';
 import { withQueueBudget } from './call-options.js';

@@ -1,9 +1,9 @@
 import { type Clock, LIMITS } from '../../base/index.js';
 import type { Stream } from '../../transport/index.js';
-import { captureMessage, encodeFor, type MessageFormat, type MessageReceiver } from './encoding.js';
 import { beginFrame, endFrame, FLAG, FRAME } from '../wire/frame.js';
 import { DIALECT } from '../wire/marks.js';
 import { encodedBytes } from '../wire/message.js';
+import { captureMessage, encodeFor, type MessageFormat, type MessageReceiver } from './encoding.js';
 import { appendMessage, type Compression, compressMessage, tooLarge } from './payload.js';
 import { AttemptMessages } from './resendable-source.js';
 import { MessageSource } from './source.js';

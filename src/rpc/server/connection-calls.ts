@@ -15,13 +15,13 @@ import { type AccessPolicy, CallingPeer, type CallPeer, forbidden } from '../acc
 import { FAIRNESS_HEADER, NO_KEY } from '../fairness-key.js';
 import { setReplyHeader } from '../headers.js';
 import type { ClassLatency } from '../latency.js';
+import type { MessageReceiver } from '../messages/encoding.js';
 import { type CompressionPolicy, messageBytes, readPayload } from '../messages/payload.js';
 import { expiredError, overloaded } from '../overload/errors.js';
 import { QUEUE_HEADER } from '../queue-budget.js';
 import type { CallContext, Headers } from '../service.js';
 import { ANY_SLOT, SLOT_HEADER } from '../slot-service.js';
 import { unreadyError } from '../unready.js';
-import type { MessageReceiver } from '../messages/encoding.js';
 import type { CallHead } from '../wire/head-reader.js';
 import { dialectOf, type Hello, isSameWorker } from '../wire/hello.js';
 import type { Dialect } from '../wire/marks.js';

@@ -11,6 +11,7 @@ import type { MethodRef } from '../caller.js';
 import { earlierNamesOf } from '../earlier-names.js';
 import { chainServer, type ServerInterceptor } from '../interceptor.js';
 import { HandlerTimer, MethodCalls, type MethodLatency } from '../latency.js';
+import { formatOf, type MessageFormat } from '../messages/encoding.js';
 import type { CompressionPolicy } from '../messages/payload.js';
 import { expiredError } from '../overload/errors.js';
 import { isExemptFromShedding } from '../overload/load-shedder.js';
@@ -24,7 +25,6 @@ import {
   type UntypedHandler,
 } from '../service.js';
 import { SlotService } from '../slot-service.js';
-import { formatOf, type MessageFormat } from '../messages/encoding.js';
 import type { Backlog } from './backlog.js';
 import { Batcher, type BatchHost } from './batcher.js';
 import { HandlerOutput } from './handler-output.js';

@@ -1,9 +1,9 @@
 import { isPromise, RpcError, type Settle } from '../../base/index.js';
+import { encodeFor } from '../messages/encoding.js';
 import { type CompressionAlgorithm, compressMessage, tooLarge } from '../messages/payload.js';
 import { expiredError, isShed } from '../overload/errors.js';
 import { isThenable, PendingAnswer } from '../pending-answer.js';
 import { isRedirect } from '../sharding.js';
-import { encodeFor } from '../messages/encoding.js';
 import { readCallHead } from '../wire/head-reader.js';
 import { type EncodedMessage, encodedBytes, joinedMessage } from '../wire/message.js';
 import type { StoppableCall } from './call-stopper.js';

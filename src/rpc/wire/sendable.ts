@@ -49,7 +49,8 @@ export function isLiteral(value: object): boolean {
 /** Whether a {@link Translation} is certain to copy the fields of an object. */
 export function isCopiedAsFields(value: object): boolean {
   // An error of any realm has another type, but an object may also inherit from `Error.prototype`.
-  if (Object.prototype.toString.call(value) !== '[object Object]' || ('message' in value && isError(value))) return false;
+  if (Object.prototype.toString.call(value) !== '[object Object]' || ('message' in value && isError(value)))
+    return false;
   return !('toJSON' in value || Symbol.iterator in value || Symbol.asyncIterator in value);
 }
 

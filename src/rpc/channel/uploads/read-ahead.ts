@@ -1,7 +1,7 @@
 import { type Clock, pause } from '../../../base/index.js';
+import { capturedBytes } from '../../messages/encoding.js';
 import type { ResendableSource } from '../../messages/resendable-source.js';
 import { timeoutOf } from '../../overload/load-shedder.js';
-import { capturedBytes } from '../../messages/encoding.js';
 import { FRAME_HEADER_BYTES } from '../../wire/frame.js';
 import type { Upload } from './upload.js';
 

@@ -1,8 +1,8 @@
 import { deepStrictEqual, ok } from 'node:assert';
 import { inspect } from 'node:util';
 import { LIMITS } from '../../../../../src/base/index.js';
-import { readPayload } from '../../../../../src/rpc/messages/payload.js';
 import { encodeFor } from '../../../../../src/rpc/messages/encoding.js';
+import { readPayload } from '../../../../../src/rpc/messages/payload.js';
 import { DIALECT, type Dialect } from '../../../../../src/rpc/wire/marks.js';
 import { joinedMessage } from '../../../../../src/rpc/wire/message.js';
 import { isPacked } from '../../../../../src/rpc/wire/packed/index.js';

@@ -137,7 +137,10 @@ describe('a message in the packed format, compared with MessagePack,', () => {
         expect(actual).to.deep.equal(expected);
       }
     };
-    fc.assert(fc.property(anyMessages, check), { numRuns: 300, examples: UNUSUAL.map((value): [unknown] => [{ value }]) });
+    fc.assert(fc.property(anyMessages, check), {
+      numRuns: 300,
+      examples: UNUSUAL.map((value): [unknown] => [{ value }]),
+    });
   });
 
   it('has the same size limit, to the byte', () => {

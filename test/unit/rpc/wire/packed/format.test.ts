@@ -3,8 +3,8 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect } from 'chai';
 import { RpcError } from '../../../../../src/base/index.js';
-import { compressMessage, messageBytes, readPayload } from '../../../../../src/rpc/messages/payload.js';
 import { captureMessage } from '../../../../../src/rpc/messages/encoding.js';
+import { compressMessage, messageBytes, readPayload } from '../../../../../src/rpc/messages/payload.js';
 import { FLAG } from '../../../../../src/rpc/wire/frame.js';
 import { DIALECT } from '../../../../../src/rpc/wire/marks.js';
 import {
