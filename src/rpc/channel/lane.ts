@@ -15,6 +15,7 @@ import {
   type CompressionPolicy,
   compressionOf,
   compressMessage,
+  isAboveThreshold,
 } from '../messages/payload.js';
 import { QUEUE_HEADER } from '../queue-budget.js';
 import {
@@ -240,7 +241,7 @@ export class ClientLanes {
     nowMs: number,
   ): void {
     const { algorithm, aboveBytes } = this.compression;
-    const isCompressed = this.mayCompress && encodedBytes(encoded) > compressAboveBytes(options, aboveBytes);
+    const isCompressed = this.mayCompress && isAboveThreshold(encoded, compressAboveBytes(options, aboveBytes));
     const compressed = isCompressed ? compressMessage(encoded, algorithm) : undefined;
     const flags = compressed === undefined ? 0 : FLAG.COMPRESSED;
     const mark = this.begin(out, FRAME.REQUEST, flags, id, method, options, deadlineMs, nowMs);

@@ -41,6 +41,11 @@ const PREFIX_BYTES = 5;
 /** On a fast network, a higher level costs more time than it saves. */
 const LEVEL = { level: constants.Z_BEST_SPEED };
 
+/** Whether a message exceeds a threshold for compression. The keys that packing omits count, because compression saves more. */
+export function isAboveThreshold({ bytes, start, end, tail }: EncodedMessage, aboveBytes: number): boolean {
+  return messageSize(bytes, start, end) + (tail?.length ?? 0) > aboveBytes;
+}
+
 /** Returns the compressed payload, or `undefined` if compression saves little or nothing. */
 export function compressMessage(encoded: EncodedMessage, algorithm: CompressionAlgorithm): Buffer | undefined {
   const plain = joinedMessage(encoded);

@@ -4,7 +4,7 @@ import { beginFrame, endFrame, FLAG, FRAME } from '../wire/frame.js';
 import { DIALECT } from '../wire/marks.js';
 import { encodedBytes } from '../wire/message.js';
 import { captureMessage, encodeFor, type MessageFormat, type MessageReceiver } from './encoding.js';
-import { appendMessage, type Compression, compressMessage, tooLarge } from './payload.js';
+import { appendMessage, type Compression, compressMessage, isAboveThreshold, tooLarge } from './payload.js';
 import { AttemptMessages } from './resendable-source.js';
 import { MessageSource } from './source.js';
 
@@ -69,7 +69,7 @@ export class MessageWriter {
     const size = encodedBytes(encoded);
     if (size > this.bytesMax) throw tooLarge(size, this.bytesMax);
     const compressed =
-      this.compression !== undefined && size > this.compression.aboveBytes
+      this.compression !== undefined && isAboveThreshold(encoded, this.compression.aboveBytes)
         ? compressMessage(encoded, this.compression.algorithm)
         : undefined;
     const out = this.stream.out;

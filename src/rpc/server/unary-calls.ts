@@ -1,6 +1,6 @@
 import { isPromise, RpcError, type Settle } from '../../base/index.js';
 import { encodeFor } from '../messages/encoding.js';
-import { type CompressionAlgorithm, compressMessage, tooLarge } from '../messages/payload.js';
+import { type CompressionAlgorithm, compressMessage, isAboveThreshold, tooLarge } from '../messages/payload.js';
 import { expiredError, isShed } from '../overload/errors.js';
 import { isThenable, PendingAnswer } from '../pending-answer.js';
 import { isRedirect } from '../sharding.js';
@@ -160,7 +160,7 @@ export class UnaryCalls {
       if (size > calls.messageBytesMax) throw tooLarge(size, calls.messageBytesMax);
       const policy = calls.compression(call.served);
       body = encoded;
-      if (policy !== undefined && size > policy.aboveBytes) {
+      if (policy !== undefined && isAboveThreshold(encoded, policy.aboveBytes)) {
         if (calls.server.compressor?.accepts(size)) {
           this.compressAndReply(lane, call, encoded, policy.algorithm);
           return;

@@ -89,6 +89,20 @@ onBothTransports('compression', (world) => {
     }
   });
 
+  it('counts the keys that a packed message omits towards the threshold', async () => {
+    const Rows = defineService('rows', { echo: unary<object, object>(), chat: bidiStream<object, object>() });
+    const compression = { aboveBytes: 16_000 };
+    world().serve(implement(Rows, { echo: (input) => input, chat: (inputs) => inputs }), { compression });
+    const channel = world().channel({ compression });
+    const client = serviceClient(Rows, channel);
+    await world().run(client.echo({}));
+    await world().until('the hello', () => channel.hello !== undefined);
+    // They have 23 kB as MessagePack, and 10 kB when packed.
+    const rows = Array(1_000).fill({ orderStatus: 'shipped' });
+    for (const bytes of await sentBy(() => client.echo(rows))) expect(bytes).to.be.below(5_000);
+    for (const bytes of await sentBy(() => collect(client.chat([rows])))) expect(bytes).to.be.below(5_000);
+  });
+
   it('is skipped in both directions for a streaming method that is not compressible', async () => {
     serve({ aboveBytes: 100 });
     const channel = world().channel({ compression: { aboveBytes: 100 } });
