@@ -142,7 +142,8 @@ class PackedEncoder {
     this.head(TOKEN.NEW_SHAPE, keys.length, 2);
     for (const key of keys) {
       this.reserve(HEAD_BYTES_MAX);
-      if (key === '__proto__' || !this.string(key)) return false;
+      // The decoder assigns the keys, which fails for those of a frozen `Object.prototype`.
+      if (key === '__proto__' || Object.hasOwn(Object.prototype, key) || !this.string(key)) return false;
     }
     return true;
   }

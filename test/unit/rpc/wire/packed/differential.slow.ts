@@ -20,7 +20,7 @@ const strings = fc.oneof(
     .tuple(fc.constantFrom('a', 'ä', '山', '🚚'), fc.constantFrom(...around(12, 16, 32, 86, 128, 256)))
     .map(([unit, count]) => unit.repeat(count)),
 );
-const keys = fc.oneof(fc.constantFrom('id', 'name', '', '0', '7', 'constructor', 'next', 'length'), strings);
+const keys = fc.oneof(fc.constantFrom('id', 'name', '', '0', '7', 'next', 'length'), strings);
 
 const commonLeaves = fc.oneof(
   strings,
@@ -42,6 +42,8 @@ const UNUSUAL: readonly unknown[] = [
   '\ud83d'.repeat(300),
   { '\ud83d': 1 },
   { ['__proto__']: 1 },
+  { constructor: 1 },
+  { valueOf: 1 },
   2n ** 63n,
   2n ** 64n,
   () => 1,

@@ -57,6 +57,18 @@ describe('the packed format', () => {
     expect(() => decodeMessage(bytes, 0, bytes.length)).to.throw(RpcError, 'unsupported extension');
   });
 
+  it('leaves a key to MessagePack if a frozen Object.prototype forbids its assignment', () => {
+    const value = { valueOf: 1 };
+    const expected = sent(value, DIALECT.TYPED_ARRAYS);
+    Object.defineProperty(Object.prototype, 'valueOf', { writable: false });
+    try {
+      expect(sent(captureMessage(value, 'packed'), DIALECT.TYPED_ARRAYS)).to.deep.equal(expected);
+      expect(() => received(sent(value))).to.throw(RpcError, 'cannot be decoded');
+    } finally {
+      Object.defineProperty(Object.prototype, 'valueOf', { writable: true });
+    }
+  });
+
   it('counts the keys that it omits against the size limit', () => {
     const bytes = packed(ROWS);
     expect(bytes.length).to.be.below(4_000);
