@@ -151,7 +151,7 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
     this.followUps = this.identity.role === 'director' ? followUps : undefined;
     this.batch = new DatagramBatch(socket, this.counters);
     this.burstBytes = Math.min(Math.max(this.socket.buffers.receiveBytes >>> 2, BURST_BYTES_MIN), BURST_BYTES_MAX);
-    this.inbox = new DatagramInbox(this.clock, this.budget, this.deliver);
+    this.inbox = new DatagramInbox(this.clock, this.budget, this.deliver, this.isBulk);
     this.addressSockets = new AddressSockets(socket, this, (added) =>
       this.receiveAt({ socket: added, batch: new DatagramBatch(added, this.counters) }),
     );

@@ -1,7 +1,6 @@
 import dgram from 'node:dgram';
 import dns from 'node:dns/promises';
 import net from 'node:net';
-import { MessageChannel, type MessagePort } from 'node:worker_threads';
 import {
   FlotillaError,
   formatAddress,
@@ -387,30 +386,6 @@ const SEGMENTS_MAX = 64;
 const BATCH_BYTES_MAX = 65_507;
 
 /**
- * Frees the memory of a large socket message immediately. Otherwise it is left to the garbage collector, which a
- * transfer then triggers 10 times a second, with pauses of up to 10 ms.
- *
- * JavaScript cannot free memory, only transfer it: here to a port whose other end is closed. That takes 1 us.
- *
- * @param last the message's last datagram; the others must be unused too. Node.js allocates each message separately
- */
-export function freeMemory({ buffer, byteOffset, length }: Buffer): void {
-  const isEnd = byteOffset + length === buffer.byteLength;
-  if (buffer.byteLength < FREED_BYTES_MIN || !isEnd || !(buffer instanceof ArrayBuffer)) return;
-  discardPort ??= openDiscardPort();
-  discardPort.postMessage(null, [buffer]);
-}
-
-let discardPort: MessagePort | undefined;
-
-function openDiscardPort(): MessagePort {
-  const { port1, port2 } = new MessageChannel();
-  port1.unref();
-  port2.close();
-  return port1;
-}
-
-/**
  * Limits how long a socket receives per event-loop iteration. Node.js reads up to 32 messages in a row, each with up to
  * 48 datagrams. During a transfer that takes 10 ms or more, and delays small calls on other sockets. After the slice,
  * the rest stays in the socket buffer until the next iteration.
@@ -476,9 +451,6 @@ export class TransferSlice {
     return nowMs >= this.endMs;
   }
 }
-
-/** Smaller messages are left to the garbage collector. */
-const FREED_BYTES_MIN = 16_384;
 
 const LARGE_BYTES = 4_096;
 

@@ -1,6 +1,6 @@
 import { type Clock, FixedQueue, type LoopBudget } from '../../../base/index.js';
 import { DatagramBacklog, SOCKET_BATCH } from './backlog.js';
-import { freeMemory } from './datagram-socket.js';
+import { MessageMemory } from './message-memory.js';
 
 /**
  * Shares the CPU time for received datagrams fairly among peers. All connections with one certificate count as one
@@ -26,6 +26,7 @@ export class DatagramInbox<Connection extends { readonly peerQueue: PeerQueue }>
   private readonly clock: Clock;
   private readonly budget: LoopBudget;
   private readonly handle: DatagramHandler<Connection>;
+  private readonly memory: MessageMemory;
   private readonly queues = new Map<string, PeerQueue>();
   /** The peers with queued datagrams, in round-robin order. */
   private readonly waiting: PeerQueue[] = [];
@@ -42,10 +43,11 @@ export class DatagramInbox<Connection extends { readonly peerQueue: PeerQueue }>
   private messageBytes = 0;
 
   /** @param handle must not throw */
-  constructor(clock: Clock, budget: LoopBudget, handle: DatagramHandler<Connection>) {
+  constructor(clock: Clock, budget: LoopBudget, handle: DatagramHandler<Connection>, isBulk = false) {
     this.clock = clock;
     this.budget = budget;
     this.handle = handle;
+    this.memory = new MessageMemory(isBulk);
     this.backlog = new DatagramBacklog(clock);
   }
 
@@ -141,7 +143,7 @@ export class DatagramInbox<Connection extends { readonly peerQueue: PeerQueue }>
   private run(queue: PeerQueue, { connection, datagram, segmentBytes, isLast, isWhole }: QueuedDatagram): void {
     const startMs = this.clock.nowMs();
     this.handle(connection as Connection, datagram, isLast, segmentBytes);
-    if (isWhole) freeMemory(datagram);
+    if (isWhole) this.memory.release(datagram, startMs);
     const tookMs = this.clock.nowMs() - startMs;
     queue.spentMs += tookMs;
     this.budget.spend('peerDatagrams', tookMs);

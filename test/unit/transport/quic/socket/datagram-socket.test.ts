@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { EndpointCounters } from '../../../../../src/transport/endpoint-counters.js';
-import { DatagramBatch, freeMemory } from '../../../../../src/transport/quic/socket/datagram-socket.js';
+import { DatagramBatch } from '../../../../../src/transport/quic/socket/datagram-socket.js';
 
 describe('DatagramBatch', () => {
   function setUp(segmentation = 'on') {
@@ -78,17 +78,5 @@ describe('DatagramBatch', () => {
       [20_000, 0],
       [20_000, 0],
     ]);
-  });
-});
-
-describe('freeMemory', () => {
-  it('frees the memory of a large message with its last datagram', () => {
-    const own = Buffer.allocUnsafeSlow(50_000);
-    const [first, last] = [own.subarray(0, 30_000), own.subarray(30_000)];
-    const short = Buffer.allocUnsafeSlow(1_000);
-    freeMemory(first);
-    expect(own.length).to.equal(50_000);
-    for (const datagram of [last, short]) freeMemory(datagram);
-    expect([own.length, short.length]).to.deep.equal([0, 1_000]);
   });
 });

@@ -18,10 +18,11 @@ describe('the inbox of a socket', () => {
     handled = [];
     costMs = 0.4;
     clock.nowMs = () => nowMs;
-    inbox = new DatagramInbox(clock, loopBudget(clock, 'data'), (_connection, datagram) => {
+    const handle = (_connection: QuicConnection, datagram: Buffer): void => {
       nowMs += costMs;
       handled.push(datagram.toString());
-    });
+    };
+    inbox = new DatagramInbox(clock, loopBudget(clock, 'bulk'), handle, true);
   });
 
   /** A connection of a certificate holder, which sends numbered datagrams. */
