@@ -50,6 +50,7 @@ export class FakeChannel implements NodeChannel {
   readonly latency = new ClassLatency();
   resumed = false;
   earlyData = false;
+  longPackets = false;
   silent = false;
   /** What streams do; by default they return their inputs. */
   stream: (inputs: Inputs, options?: CallOptions) => AsyncIterable<unknown> = async function* (inputs) {
