@@ -1,5 +1,5 @@
 // biome-ignore-all lint/style/noRestrictedGlobals: a Date is data here, and never the current time
-import { LIMITS } from '../../../base/index.js';
+import { LIMITS, messageOf, RpcError } from '../../../base/index.js';
 import { FAULT_TEXT, undecodable } from '../faults.js';
 import { MARK, mapOf } from '../marks.js';
 import { collectionWeight, numberKeyWeight, objectWeight, WEIGHT } from '../weights.js';
@@ -18,7 +18,12 @@ export function decodePacked(bytes: Buffer, start: number, end: number): unknown
   if (declaredEnd < end) throw undecodable(FAULT_TEXT.trailing);
   const savedBytes = bytes.readUInt32BE(start + OFFSET.SIZE) - (end - start);
   const text = bytes.toString(undefined, textStart, end);
-  return new PackedDecoder(bytes, start + OFFSET.VALUE, textStart, text, savedBytes).decode();
+  try {
+    return new PackedDecoder(bytes, start + OFFSET.VALUE, textStart, text, savedBytes).decode();
+  } catch (error) {
+    // Assigning a key such as `valueOf` throws if `Object.prototype` is frozen.
+    throw error instanceof RpcError ? error : undecodable(messageOf(error));
+  }
 }
 
 /** Reads one message in one pass. Every value is charged to the limits before it is allocated. */
