@@ -1,10 +1,9 @@
 import v8 from 'node:v8';
 import { Packr } from 'msgpackr';
+// @ts-expect-error: this build has no type declarations
+import noEvalBuild from 'msgpackr/index-no-eval';
 import { LIMITS } from '../../src/base/index.js';
-import { DIALECT, joinedMessage } from '../../src/rpc/index.js';
-import { encodeFor, type MessageFormat } from '../../src/rpc/messages/encoding.js';
-import { readPayload } from '../../src/rpc/messages/payload.js';
-import { Packr as SafePackr } from '../../src/rpc/wire/msgpackr.js';
+import { DIALECT, encodeFor, joinedMessage, type MessageFormat, readPayload } from '../../src/rpc/index.js';
 import type { BenchOptions } from '../harness/arguments.js';
 import type { Progress } from '../harness/progress.js';
 import { type Figure, medianRows, type Row } from '../harness/row.js';
@@ -31,7 +30,7 @@ interface Codec {
 
 const records = new Packr({ structures: [] });
 /** From the build that generates no code from a peer's keys. */
-const bundled = new SafePackr({ bundleStrings: true });
+const bundled: Packr = new noEvalBuild.Packr({ bundleStrings: true });
 
 function flotillaCodec(format: MessageFormat): Codec {
   const receiver = { dialect: DIALECT.PACKED, messageBytesMax: LIMITS.messageBytesDefault };

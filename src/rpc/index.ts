@@ -47,8 +47,16 @@ export {
 } from './interceptor.js';
 export { lateImplementation } from './late-implementation.js';
 export { ClassLatency, type ClassLatencySummary, MethodCalls, type MethodLatency } from './latency.js';
-export { beginCapture, captureMessage, endCapture, formatOf, isSmallMessage } from './messages/encoding.js';
-export { BackgroundCompressor, type CompressionPolicy } from './messages/payload.js';
+export {
+  beginCapture,
+  captureMessage,
+  encodeFor,
+  endCapture,
+  formatOf,
+  isSmallMessage,
+  type MessageFormat,
+} from './messages/encoding.js';
+export { BackgroundCompressor, type CompressionPolicy, readPayload } from './messages/payload.js';
 export { ResendableSource } from './messages/resendable-source.js';
 export { MessageSource } from './messages/source.js';
 export { CallGroup, CallGroups } from './overload/call-groups.js';
