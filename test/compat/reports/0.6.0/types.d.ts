@@ -1358,7 +1358,7 @@ type DatagramHandler<Connection> = (connection: Connection, datagram: Buffer, is
 class DatagramInbox<Connection extends {
     readonly peerQueue: PeerQueue;
 }> {
-    constructor(clock: Clock, budget: LoopBudget, handle: DatagramHandler<Connection>);
+    constructor(clock: Clock, budget: LoopBudget, handle: DatagramHandler<Connection>, isBulk?: boolean);
     add(connection: Connection, datagram: Buffer, isLast: boolean, segmentBytes?: number): boolean;
     isShortIteration: boolean;
     queueOf(fingerprint: string): PeerQueue;
