@@ -30,7 +30,7 @@ import type {
 import type { CallOptions, MethodRef } from '../caller.js';
 import { DelayProbes } from '../messages/delay-probes.js';
 import { encodeFor, formatOf } from '../messages/encoding.js';
-import { appendMessage } from '../messages/payload.js';
+import { appendMessage, isAboveThreshold } from '../messages/payload.js';
 import { UnreadStreams } from '../messages/queue.js';
 import type { MessageWriter } from '../messages/writer.js';
 import type { QueueBudget } from '../queue-budget.js';
@@ -56,7 +56,7 @@ import {
   parseHelloAck,
 } from '../wire/hello.js';
 import { DIALECT, type Dialect } from '../wire/marks.js';
-import { decodeMessage, type EncodedMessage, encodedBytes, encodeMessage } from '../wire/message.js';
+import { decodeMessage, type EncodedMessage, encodeMessage } from '../wire/message.js';
 import { CallTable, ClientCall, type InFlightCall, watchSignals } from './call.js';
 import { Dial, type StartHandshake } from './dial.js';
 import type { Dialer } from './dialer.js';
@@ -186,7 +186,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
       this.hasWaitingCalls ||= encoded.needs !== DIALECT.PLAIN;
       if (this.hasWaitingCalls) return 'needsHello';
     }
-    if (encodedBytes(encoded) > LANE_PAYLOAD_MAX) return 'needsStream';
+    if (isAboveThreshold(encoded, LANE_PAYLOAD_MAX)) return 'needsStream';
     if (options?.priority === undefined && this.owner.divertsToBulk(method.name)) return 'largeReplyLikely';
     this.send(method, encoded, options, deadlineMs, settle);
     return undefined;

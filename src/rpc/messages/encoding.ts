@@ -4,6 +4,7 @@ import { CapturedMessage, type EncodedMessage } from '../wire/captured-message.j
 import { DIALECT, type Dialect } from '../wire/marks.js';
 import { encodedBytes, encodeMessage } from '../wire/message.js';
 import { encodePacked, messageSize, packedSizeMax } from '../wire/packed/index.js';
+import { isAboveThreshold } from './payload.js';
 
 /** The preferred format. MessagePack is the fallback for any value or receiver. */
 export type MessageFormat = 'packed' | 'messagePack';
@@ -67,8 +68,9 @@ export function capturedBytes(message: unknown): number {
   return typeof message === 'string' ? message.length : 0;
 }
 
-/** Whether a result of {@link captureMessage} has at most about `bytesMax` bytes. */
+/** Whether a result of {@link captureMessage} has at most about `bytesMax` bytes, including any omitted keys. */
 export function isSmallMessage(message: unknown, bytesMax: number): boolean {
+  if (message instanceof CapturedMessage) return !isAboveThreshold(message, bytesMax);
   return capturedBytes(message) <= bytesMax;
 }
 

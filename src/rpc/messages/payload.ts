@@ -41,7 +41,7 @@ const PREFIX_BYTES = 5;
 /** On a fast network, a higher level costs more time than it saves. */
 const LEVEL = { level: constants.Z_BEST_SPEED };
 
-/** Whether a message exceeds a threshold for compression. The keys that packing omits count, because compression saves more. */
+/** The keys that packing omits count, so that a message's compression and traffic class do not depend on its format. */
 export function isAboveThreshold({ bytes, start, end, tail }: EncodedMessage, aboveBytes: number): boolean {
   return messageSize(bytes, start, end) + (tail?.length ?? 0) > aboveBytes;
 }

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { LIMITS } from '../../../src/base/index.js';
+import { LIMITS, pause } from '../../../src/base/index.js';
 import {
   type CallOptions,
   defineService,
@@ -109,6 +109,17 @@ describe('the default timeout of a call', () => {
     await world.pass(30_000);
     gate.open();
     expect(await world.run(long)).to.equal(LIMITS.transferBytes);
+    await world.close();
+  });
+
+  it('is that of bulk for a large message that would fit on a lane when packed', async () => {
+    const Rows = defineService('rows', { count: unary<object[], number>() });
+    const world = new MemoryWorld();
+    world.serve(implement(Rows, { count: (rows) => pause(world.clock, 2_000).then(() => rows.length) }));
+    const client = serviceClient(Rows, world.channel({ classTimeoutsMs: { data: 1_000, bulk: 60_000 } }));
+    // Messages are packed only after the hello.
+    expect(await world.run(failureOf(client.count([])))).to.include({ reason: 'DEADLINE' });
+    expect(await world.run(client.count(Array(5_000).fill({ quantityOrdered: 1 })))).to.equal(5_000);
     await world.close();
   });
 });

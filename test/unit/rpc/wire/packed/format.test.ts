@@ -3,7 +3,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect } from 'chai';
 import { RpcError } from '../../../../../src/base/index.js';
-import { captureMessage } from '../../../../../src/rpc/messages/encoding.js';
+import { captureMessage, isSmallMessage } from '../../../../../src/rpc/messages/encoding.js';
 import { compressMessage, messageBytes, readPayload } from '../../../../../src/rpc/messages/payload.js';
 import { FLAG } from '../../../../../src/rpc/wire/frame.js';
 import { DIALECT } from '../../../../../src/rpc/wire/marks.js';
@@ -67,6 +67,12 @@ describe('the packed format', () => {
     } finally {
       Object.defineProperty(Object.prototype, 'valueOf', { writable: true });
     }
+  });
+
+  it('does not make a large input count as small', () => {
+    const input = captureMessage(ROWS, 'packed');
+    expect(isSmallMessage(input, 20_000)).to.equal(false);
+    expect(isSmallMessage(input, 23_000)).to.equal(true);
   });
 
   it('counts the keys that it omits against the size limit', () => {
