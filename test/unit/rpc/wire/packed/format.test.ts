@@ -69,6 +69,19 @@ describe('the packed format', () => {
     }
   });
 
+  it('reports a message as undecodable if a frozen Object.prototype forbids one of its keys', () => {
+    const bytes = envelope('de 0001 a7 01', 'valueOf');
+    assertIdentical(received(bytes), { valueOf: 1 });
+    Object.defineProperty(Object.prototype, 'valueOf', { writable: false });
+    try {
+      expect(() => received(bytes))
+        .to.throw(RpcError, 'valueOf')
+        .with.property('reason', 'MESSAGE_UNDECODABLE');
+    } finally {
+      Object.defineProperty(Object.prototype, 'valueOf', { writable: true });
+    }
+  });
+
   it('does not make a large input count as small', () => {
     const input = captureMessage(ROWS, 'packed');
     expect(isSmallMessage(input, 20_000)).to.equal(false);
