@@ -122,4 +122,6 @@ export interface ConnectTarget {
   readonly patienceMs?: number | undefined;
   /** Asked periodically after the handshake timeout. The handshake continues while it returns true. @internal */
   readonly isWorthWaiting?: (() => boolean) | undefined;
+  /** Whether the connection must not be replaced for speed, because data on the new one could overtake older data. @internal */
+  readonly keepsOrder?: boolean | undefined;
 }

@@ -376,8 +376,9 @@ export class ConnectionManager implements ConnectionOwner {
       target,
       endpoint === this.options.endpoint ? 'main' : 'bulk',
     );
+    const keepsOrder = this.options.lanes === 1;
     connection.connect(target.address, (pace) =>
-      connectToHost(this.options, endpoint, { ...pace, ...target }, connection, this.lastPeer?.host),
+      connectToHost(this.options, endpoint, { ...pace, ...target, keepsOrder }, connection, this.lastPeer?.host),
     );
     return connection;
   }

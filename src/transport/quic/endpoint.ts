@@ -408,7 +408,8 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
       if (connection.state === 'closed') return;
       const remote = { host, port: address.port };
       const mayPromote = this.identity.role === 'client' && role === 'worker' && this.allowsPromotion(host);
-      const isPromoted = mayPromote && this.promotions.add(connection, remote, this.clock.nowMs());
+      const isPromoted =
+        mayPromote && target.keepsOrder !== true && this.promotions.add(connection, remote, this.clock.nowMs());
       const ownId = newConnectionId(this.random, isPromoted || this.allowsLongPackets(host, role));
       const { config, fragmentBytes } = this.configFor(host, supportsFragments(ownId), target);
       connection.start(config.connect(serverNameOf(role), ownId), remote, true, fragmentBytes);

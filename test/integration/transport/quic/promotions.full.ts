@@ -16,6 +16,7 @@ const TRANSPORT = { engine: 'matrixai', datagramBytesMax: 1_350 } as const;
 
 interface Pair {
   readonly from?: NodeRole;
+  readonly ofChannel?: { readonly lanes: number };
   readonly to?: NodeRole;
   readonly ofClient?: Partial<TransportOptions>;
   readonly ofServer?: Partial<TransportOptions>;
@@ -34,7 +35,7 @@ describe('a busy connection', () => {
     await closeEndpoints();
   });
 
-  async function open({ from = 'client', to = 'worker', ofClient, ofServer }: Pair = {}) {
+  async function open({ from = 'client', to = 'worker', ofClient, ofServer, ofChannel }: Pair = {}) {
     const server = await endpoint(to, 'b', { transport: { ...TRANSPORT, ...ofServer } });
     const services = [implement(Echo, { echo: (bytes) => bytes })];
     const rpc = new RpcServer({ ...PARTS, identity: server.identity, services });
@@ -42,7 +43,7 @@ describe('a busy connection', () => {
     proxy = await RawProxy.open(server.address);
     const client = await endpoint(from, 'a', { transport: { ...TRANSPORT, ...ofClient } });
     const target = { address: proxy.address, role: to };
-    channel = new RpcChannel({ ...PARTS, endpoint: client, identity: client.identity, target });
+    channel = new RpcChannel({ ...PARTS, endpoint: client, identity: client.identity, target, ...ofChannel });
     await channel.ready(60_000);
     // The first connection counts as busy however slow this machine is.
     const [first] = client.connections();
@@ -80,6 +81,7 @@ describe('a busy connection', () => {
     { ofClient: { longPackets: 'bulk' } },
     { ofServer: { longPackets: 'bulk' } },
     { ofClient: { datagramBytesMax: 'auto' } },
+    { ofChannel: { lanes: 1 } },
     { from: 'director' },
     { from: 'worker', to: 'director' },
     { to: 'director', ofServer: { longPackets: 'all' } },
