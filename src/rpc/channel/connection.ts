@@ -30,7 +30,7 @@ import type {
 import type { CallOptions, MethodRef } from '../caller.js';
 import { DelayProbes } from '../messages/delay-probes.js';
 import { encodeFor, formatOf } from '../messages/encoding.js';
-import { appendMessage, isAboveThreshold } from '../messages/payload.js';
+import { appendMessage } from '../messages/payload.js';
 import { UnreadStreams } from '../messages/queue.js';
 import type { MessageWriter } from '../messages/writer.js';
 import type { QueueBudget } from '../queue-budget.js';
@@ -56,7 +56,8 @@ import {
   parseHelloAck,
 } from '../wire/hello.js';
 import { DIALECT, type Dialect } from '../wire/marks.js';
-import { decodeMessage, type EncodedMessage, encodeMessage } from '../wire/message.js';
+import { countedBytes, decodeMessage, type EncodedMessage, encodeMessage } from '../wire/message.js';
+import { messageSize } from '../wire/packed/index.js';
 import { CallTable, ClientCall, type InFlightCall, watchSignals } from './call.js';
 import { Dial, type StartHandshake } from './dial.js';
 import type { Dialer } from './dialer.js';
@@ -186,7 +187,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
       this.hasWaitingCalls ||= encoded.needs !== DIALECT.PLAIN;
       if (this.hasWaitingCalls) return 'needsHello';
     }
-    if (isAboveThreshold(encoded, LANE_PAYLOAD_MAX)) return 'needsStream';
+    if (countedBytes(encoded) > LANE_PAYLOAD_MAX) return 'needsStream';
     if (options?.priority === undefined && this.owner.divertsToBulk(method.name)) return 'largeReplyLikely';
     this.send(method, encoded, options, deadlineMs, settle);
     return undefined;
@@ -358,7 +359,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
       call.fail(RpcError.of('PEER_VIOLATION', 'a reply arrived on a lane for a call with a dedicated stream'));
       return this.violation('a reply on a lane for a call with a dedicated stream');
     }
-    if (end - start > LIMITS.laneFrameBytesMax) this.owner.onLargeReply(call.method);
+    if (replyBytes(flags, bytes, start, end) > LIMITS.laneFrameBytesMax) this.owner.onLargeReply(call.method);
     const load = bytes.readUInt16BE(start);
     this.owner.onAnswer(load, this.readMs - call.startedMs, call.trafficClass);
     call.onReply(flags, bytes, start + 2, end, this.options.messageBytesMax);
@@ -598,3 +599,10 @@ const CLOSE_DESCRIPTIONS: Readonly<Record<CloseReason['by'], string>> = {
   timeout: 'timed out',
   transport: 'broke',
 };
+
+/** The size of a reply's body, including the keys that a packed payload omits. */
+function replyBytes(flags: number, bytes: Buffer, start: number, end: number): number {
+  let payloadStart = start + 2;
+  if ((flags & FLAG.HEADERS) !== 0 && payloadStart + 2 <= end) payloadStart += 2 + bytes.readUInt16BE(payloadStart);
+  return payloadStart - start + messageSize(bytes, payloadStart, end);
+}

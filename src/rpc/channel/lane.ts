@@ -15,7 +15,6 @@ import {
   type CompressionPolicy,
   compressionOf,
   compressMessage,
-  isAboveThreshold,
 } from '../messages/payload.js';
 import { QUEUE_HEADER } from '../queue-budget.js';
 import {
@@ -37,7 +36,7 @@ import {
 } from '../wire/frame.js';
 import { type FrameFault, type FrameSink, RpcFrameReader } from '../wire/frame-reader.js';
 import { CLOCK_FEATURE, type HelloAck, QUEUE_TIMEOUT_FEATURE } from '../wire/hello.js';
-import { type EncodedMessage, encodedBytes } from '../wire/message.js';
+import { countedBytes, type EncodedMessage, encodedBytes } from '../wire/message.js';
 import type { TimestampClock } from './timestamp-clock.js';
 
 /** The client's side of a lane: a stream that stays open and carries the frames of many calls. */
@@ -241,7 +240,7 @@ export class ClientLanes {
     nowMs: number,
   ): void {
     const { algorithm, aboveBytes } = this.compression;
-    const isCompressed = this.mayCompress && isAboveThreshold(encoded, compressAboveBytes(options, aboveBytes));
+    const isCompressed = this.mayCompress && countedBytes(encoded) > compressAboveBytes(options, aboveBytes);
     const compressed = isCompressed ? compressMessage(encoded, algorithm) : undefined;
     const flags = compressed === undefined ? 0 : FLAG.COMPRESSED;
     const mark = this.begin(out, FRAME.REQUEST, flags, id, method, options, deadlineMs, nowMs);

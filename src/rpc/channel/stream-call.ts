@@ -29,6 +29,7 @@ import type { Headers } from '../service.js';
 import { readErrorBody } from '../wire/error-body.js';
 import { FRAME, readHeaders, STREAM_KIND, streamLengthMax, UNDECIDED_CLASS, writePreamble } from '../wire/frame.js';
 import { type FrameSink, RpcFrameReader } from '../wire/frame-reader.js';
+import { messageSize } from '../wire/packed/index.js';
 import { Acceptance } from './acceptance.js';
 import { type InFlightCall, watchSignals } from './call.js';
 import type { ClientConnection } from './connection.js';
@@ -253,7 +254,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
           return true;
         case FRAME.MESSAGE:
           this.onAccepted();
-          this.repliedBytes += end - start;
+          this.repliedBytes += messageSize(bytes, start, end);
           this.replies.push(
             readPayload(flags, bytes, start, end, this.connection.options.messageBytesMax),
             messageBytes(flags, bytes, start, end),

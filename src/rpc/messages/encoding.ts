@@ -2,9 +2,8 @@
 import { INTERNAL_PREFIX } from '../service.js';
 import { CapturedMessage, type EncodedMessage } from '../wire/captured-message.js';
 import { DIALECT, type Dialect } from '../wire/marks.js';
-import { encodedBytes, encodeMessage } from '../wire/message.js';
-import { encodePacked, messageSize, packedSizeMax } from '../wire/packed/index.js';
-import { isAboveThreshold } from './payload.js';
+import { countedBytes, encodeMessage } from '../wire/message.js';
+import { encodePacked, packedSizeMax } from '../wire/packed/index.js';
 
 /** The preferred format. MessagePack is the fallback for any value or receiver. */
 export type MessageFormat = 'packed' | 'messagePack';
@@ -37,9 +36,7 @@ export function encodeFor(
 ): EncodedMessage {
   const { dialect } = receiver;
   const packed = format === 'packed' && dialect === DIALECT.PACKED ? tryPacking(value) : undefined;
-  const fits =
-    packed !== undefined &&
-    messageSize(packed.bytes, packed.start, packed.end) <= packedSizeMax(receiver.messageBytesMax);
+  const fits = packed !== undefined && countedBytes(packed) <= packedSizeMax(receiver.messageBytesMax);
   return fits ? packed : encodeMessage(value, name, dialect);
 }
 
@@ -64,13 +61,12 @@ export function captureMessage(value: unknown, format: MessageFormat, name = 'in
 
 /** The approximate size of a result of {@link captureMessage}. A string counts by its length, and other primitives as 0. */
 export function capturedBytes(message: unknown): number {
-  if (message instanceof CapturedMessage) return encodedBytes(message);
+  if (message instanceof CapturedMessage) return countedBytes(message);
   return typeof message === 'string' ? message.length : 0;
 }
 
-/** Whether a result of {@link captureMessage} has at most about `bytesMax` bytes, including any omitted keys. */
+/** Whether a result of {@link captureMessage} has at most about `bytesMax` bytes. */
 export function isSmallMessage(message: unknown, bytesMax: number): boolean {
-  if (message instanceof CapturedMessage) return !isAboveThreshold(message, bytesMax);
   return capturedBytes(message) <= bytesMax;
 }
 

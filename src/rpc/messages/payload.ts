@@ -41,11 +41,6 @@ const PREFIX_BYTES = 5;
 /** On a fast network, a higher level costs more time than it saves. */
 const LEVEL = { level: constants.Z_BEST_SPEED };
 
-/** The keys that packing omits count, so that a message's compression and traffic class do not depend on its format. */
-export function isAboveThreshold({ bytes, start, end, tail }: EncodedMessage, aboveBytes: number): boolean {
-  return messageSize(bytes, start, end) + (tail?.length ?? 0) > aboveBytes;
-}
-
 /** Returns the compressed payload, or `undefined` if compression saves little or nothing. */
 export function compressMessage(encoded: EncodedMessage, algorithm: CompressionAlgorithm): Buffer | undefined {
   const plain = joinedMessage(encoded);

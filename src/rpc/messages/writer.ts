@@ -2,9 +2,9 @@ import { type Clock, LIMITS } from '../../base/index.js';
 import type { Stream } from '../../transport/index.js';
 import { beginFrame, endFrame, FLAG, FRAME } from '../wire/frame.js';
 import { DIALECT } from '../wire/marks.js';
-import { encodedBytes } from '../wire/message.js';
+import { countedBytes } from '../wire/message.js';
 import { captureMessage, encodeFor, type MessageFormat, type MessageReceiver } from './encoding.js';
-import { appendMessage, type Compression, compressMessage, isAboveThreshold, tooLarge } from './payload.js';
+import { appendMessage, type Compression, compressMessage, tooLarge } from './payload.js';
 import { AttemptMessages } from './resendable-source.js';
 import { MessageSource } from './source.js';
 
@@ -66,10 +66,10 @@ export class MessageWriter {
     const { dialect } = this.receiver;
     const encoded = encodeFor(this.receiver, value, this.format, this.name);
     if (dialect === undefined && encoded.needs !== DIALECT.PLAIN) return false;
-    const size = encodedBytes(encoded);
+    const size = countedBytes(encoded);
     if (size > this.bytesMax) throw tooLarge(size, this.bytesMax);
     const compressed =
-      this.compression !== undefined && isAboveThreshold(encoded, this.compression.aboveBytes)
+      this.compression !== undefined && size > this.compression.aboveBytes
         ? compressMessage(encoded, this.compression.algorithm)
         : undefined;
     const out = this.stream.out;

@@ -22,7 +22,7 @@ import {
 } from '../wire/frame.js';
 import { type FrameFault, type FrameSink, RpcFrameReader } from '../wire/frame-reader.js';
 import type { Dialect } from '../wire/marks.js';
-import { type EncodedMessage, encodedBytes } from '../wire/message.js';
+import { countedBytes, type EncodedMessage } from '../wire/message.js';
 
 /** When this many bytes of replies are waiting, they are batched until the end of the event-loop iteration. */
 const IMMEDIATE_FLUSH_BYTES_MAX = 32 * 1024;
@@ -159,9 +159,9 @@ export interface ServerLaneOwner {
   onLaneFault(fault: FrameFault | 'ended' | 'reset'): void;
 }
 
-/** The length of a reply's payload, which is a buffer if it is compressed or joined. */
+/** The size of a reply's payload, which is a buffer if it is compressed or joined. */
 function bodyBytes(body: EncodedMessage | Buffer): number {
-  return body instanceof Uint8Array ? body.length : encodedBytes(body);
+  return body instanceof Uint8Array ? body.length : countedBytes(body);
 }
 
 /**

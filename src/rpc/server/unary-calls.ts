@@ -1,11 +1,11 @@
 import { isPromise, RpcError, type Settle } from '../../base/index.js';
 import { encodeFor } from '../messages/encoding.js';
-import { type CompressionAlgorithm, compressMessage, isAboveThreshold, tooLarge } from '../messages/payload.js';
+import { type CompressionAlgorithm, compressMessage, tooLarge } from '../messages/payload.js';
 import { expiredError, isShed } from '../overload/errors.js';
 import { isThenable, PendingAnswer } from '../pending-answer.js';
 import { isRedirect } from '../sharding.js';
 import { readCallHead } from '../wire/head-reader.js';
-import { type EncodedMessage, encodedBytes, joinedMessage } from '../wire/message.js';
+import { countedBytes, type EncodedMessage, joinedMessage } from '../wire/message.js';
 import type { StoppableCall } from './call-stopper.js';
 import type { ConnectionCalls, ServerCall } from './connection-calls.js';
 import { backlogFor, DeferredCall, type DeferredOutcome } from './deferred-call.js';
@@ -156,11 +156,11 @@ export class UnaryCalls {
     let isCompressed = false;
     try {
       const encoded = encodeFor(calls, output, call.served.format, 'output');
-      const size = encodedBytes(encoded);
+      const size = countedBytes(encoded);
       if (size > calls.messageBytesMax) throw tooLarge(size, calls.messageBytesMax);
       const policy = calls.compression(call.served);
       body = encoded;
-      if (policy !== undefined && isAboveThreshold(encoded, policy.aboveBytes)) {
+      if (policy !== undefined && size > policy.aboveBytes) {
         if (calls.server.compressor?.accepts(size)) {
           this.compressAndReply(lane, call, encoded, policy.algorithm);
           return;

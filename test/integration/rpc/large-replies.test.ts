@@ -8,13 +8,21 @@ import type { Endpoint } from '../../../src/transport/index.js';
 import { framesOf, hello, preamble, RawClient, request } from './raw-peer.js';
 import { MemoryWorld, onBothTransports } from './world.js';
 
-const Files = defineService('files', { read: unary<number, Uint8Array>(), peek: unary<number, Uint8Array>() });
+const Files = defineService('files', {
+  read: unary<number, Uint8Array>(),
+  peek: unary<number, Uint8Array>(),
+  list: unary<number, object[]>(),
+});
 const files = implement(Files, {
   read: (size, context) => {
     context.setHeader('size', String(size));
     return contentOf(size);
   },
   peek: contentOf,
+  list: (count, context) => {
+    context.setHeader('count', String(count));
+    return Array(count).fill({ numberOfHardLinks: 1 });
+  },
 });
 const LARGE = 100_000;
 
@@ -56,12 +64,16 @@ describe('large replies of a server with a bulk port', () => {
   });
 
   /** Makes sequential calls. Returns `b` for each that used the bulk connection, and `m` for the others. */
-  async function routes(sizes: readonly number[], read = client.read, priority?: 'data'): Promise<string> {
+  async function routes(
+    sizes: readonly number[],
+    read: (typeof client)['read' | 'list'] = client.read,
+    priority?: 'data',
+  ): Promise<string> {
     let taken = '';
     for (const size of sizes) {
       let port: number | undefined;
       const reply = read(size, { priority, onCarrier: ({ remote }) => (port = remote?.port) });
-      expect(await world.run(reply, 50)).to.have.length(size);
+      expect(await world.run<unknown>(reply, 50)).to.have.length(size);
       taken += port === bulk.address.port ? 'b' : 'm';
       await world.pass(20);
     }
@@ -74,6 +86,10 @@ describe('large replies of a server with a bulk port', () => {
 
   it('keep a method there while they alternate with small ones', async () => {
     expect(await routes(Array(20).fill([LARGE, 10]).flat())).to.equal(`m${'b'.repeat(39)}`);
+  });
+
+  it('include those that would fit on a lane when packed', async () => {
+    expect(await routes([10, ...Array(20).fill(5_000)], client.list)).to.equal(`mm${'b'.repeat(19)}`);
   });
 
   it('move neither other methods nor calls with a priority', async () => {
