@@ -3,7 +3,7 @@ import { Packr } from 'msgpackr';
 // @ts-expect-error: this build has no type declarations
 import noEvalBuild from 'msgpackr/index-no-eval';
 import { LIMITS } from '../../src/base/index.js';
-import { DIALECT, encodeFor, joinedMessage, type MessageFormat, readPayload } from '../../src/rpc/index.js';
+import { DIALECT, encodeFor, joinedMessage, readPayload } from '../../src/rpc/index.js';
 import type { BenchOptions } from '../harness/arguments.js';
 import type { Progress } from '../harness/progress.js';
 import { type Figure, medianRows, type Row } from '../harness/row.js';
@@ -32,17 +32,18 @@ const records = new Packr({ structures: [] });
 /** From the build that generates no code from a peer's keys. */
 const bundled: Packr = new noEvalBuild.Packr({ bundleStrings: true });
 
-function flotillaCodec(format: MessageFormat): Codec {
-  const receiver = { dialect: DIALECT.PACKED, messageBytesMax: LIMITS.messageBytesDefault };
+function flotillaCodec(dialect: typeof DIALECT.PACKED | typeof DIALECT.TYPED_ARRAYS): Codec {
+  const method = { name: 'bench.echo' };
+  const receiver = { dialect, messageBytesMax: LIMITS.messageBytesDefault };
   return {
-    encode: (value) => joinedMessage(encodeFor(receiver, value, format, 'input')),
+    encode: (value) => joinedMessage(encodeFor(receiver, value, method, 'input')),
     decode: (bytes) => readPayload(0, bytes, 0, bytes.length, receiver.messageBytesMax),
   };
 }
 
 const CODECS: Readonly<Record<string, Codec>> = {
-  flotilla: flotillaCodec('packed'),
-  messagepack: flotillaCodec('messagePack'),
+  flotilla: flotillaCodec(DIALECT.PACKED),
+  messagepack: flotillaCodec(DIALECT.TYPED_ARRAYS),
   bundled: { encode: (value) => bundled.pack(value), decode: (bytes) => bundled.unpack(bytes) },
   records: { encode: (value) => records.pack(value), decode: (bytes) => records.unpack(bytes) },
   json: { encode: (value) => Buffer.from(JSON.stringify(value)), decode: (bytes) => JSON.parse(String(bytes)) },

@@ -11,7 +11,6 @@ import {
   type CallOptions,
   captureMessage,
   failedStream,
-  formatOf,
   type MethodRef,
   methodRef,
 } from '../rpc/index.js';
@@ -201,7 +200,7 @@ export class ClusterAdmin {
 
   private async ask(method: MethodRef, request: unknown, options: RequestOptions = {}): Promise<unknown> {
     const { timeoutMs = TIMEOUT_MS, signal } = OPTIONS.read(options);
-    return await this.director.repeatable(method, captureMessage(request, formatOf(method)), {
+    return await this.director.repeatable(method, captureMessage(request, method), {
       priority: 'control',
       timeoutMs,
       signal,

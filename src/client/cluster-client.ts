@@ -17,7 +17,6 @@ import {
   copyInput,
   endCapture,
   failedStream,
-  formatOf,
   type Messages,
   type MethodRef,
   type Methods,
@@ -231,7 +230,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
       let checked = options === undefined ? undefined : CALL_OPTIONS.read(options);
       if (shardOf !== undefined) checked = withShard(shardOf, input, checked);
       if (isIntercepted) return this.invoke({ method, input, options: checked ?? {} }) as Promise<unknown>;
-      const message = beginCapture(input, formatOf(method));
+      const message = beginCapture(input, method);
       const result = new ClusterCall(this.env, method, message, checked).start();
       endCapture(message);
       return result;

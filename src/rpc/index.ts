@@ -52,9 +52,7 @@ export {
   captureMessage,
   encodeFor,
   endCapture,
-  formatOf,
   isSmallMessage,
-  type MessageFormat,
 } from './messages/encoding.js';
 export { BackgroundCompressor, type CompressionPolicy, readPayload } from './messages/payload.js';
 export { ResendableSource } from './messages/resendable-source.js';

@@ -6,7 +6,6 @@ import {
   type ClusterCallOptions,
   captureMessage,
   capturingChain,
-  formatOf,
 } from '../../rpc/index.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
 import type { CallEnvironment } from './environment.js';
@@ -71,7 +70,7 @@ function isMissing({ standing }: RemoteWorker): boolean {
 
 function encodedOnce(request: ClientRequest<ClusterCallOptions>): ClientRequest<ClusterCallOptions> {
   try {
-    return { ...request, input: captureMessage(request.input, formatOf(request.method)) };
+    return { ...request, input: captureMessage(request.input, request.method) };
   } catch {
     // Each call then fails with this error, which is reported in that worker's result.
     return request;

@@ -10,7 +10,6 @@ import {
 import {
   type ClientRequest,
   type ClusterCallOptions,
-  formatOf,
   type Messages,
   RESUME_HEADER,
   ResendableSource,
@@ -24,7 +23,7 @@ type StreamRequest = ClientRequest<ClusterCallOptions>;
 
 /** Calls a client stream. It may be retried as long as no handler may have read its input. */
 export async function streamReply(env: CallEnvironment, request: StreamRequest): Promise<unknown> {
-  const inputs = new ResendableSource(request.input as Messages, formatOf(request.method));
+  const inputs = new ResendableSource(request.input as Messages, request.method);
   const stream = new StreamAttempts(env, request, inputs, env.classTimeoutsMs[request.options.priority ?? 'data']);
   for (;;) {
     const worker = await stream.next;
@@ -49,8 +48,7 @@ export async function* streamReplies(
 ): AsyncGenerator<unknown, void, undefined> {
   const { method, input } = request;
   const signal = eitherSignal(request.options.signal, request.options.context?.signal);
-  const inputs =
-    method.definition.kind === 'bidiStream' ? new ResendableSource(input as Messages, formatOf(method)) : undefined;
+  const inputs = method.definition.kind === 'bidiStream' ? new ResendableSource(input as Messages, method) : undefined;
   const stream = new StreamAttempts(env, request, inputs, 0);
   for (;;) {
     const worker = await stream.next;

@@ -11,7 +11,7 @@ import {
   hasStreamInput,
   hasStreamResult,
 } from '../interceptor.js';
-import { captureMessage, formatOf } from '../messages/encoding.js';
+import { captureMessage } from '../messages/encoding.js';
 import type { MethodKind } from '../service.js';
 import { isTypedArray, setOwn } from '../wire/marks.js';
 import { CALL_OPTIONS } from './call-options.js';
@@ -78,14 +78,13 @@ function withPreparedInput<Options extends CallOptions>(
  * @throws RpcError `INPUT_INVALID`, `MESSAGE_TOO_LARGE`
  */
 export function captureInput(method: MethodRef, input: unknown): unknown {
-  const format = formatOf(method);
-  if (!hasStreamInput(method.definition.kind)) return captureMessage(input, format);
+  if (!hasStreamInput(method.definition.kind)) return captureMessage(input, method);
   if (!isCollection(input)) return input;
   // An array may contain the same large chunk many times.
   const captured = new Map<unknown, unknown>();
   return Array.from(input, (message) => {
     if (typeof message !== 'object') return message;
-    if (!captured.has(message)) captured.set(message, captureMessage(message, format));
+    if (!captured.has(message)) captured.set(message, captureMessage(message, method));
     return captured.get(message);
   });
 }

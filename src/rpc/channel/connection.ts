@@ -29,7 +29,7 @@ import type {
 } from '../../transport/index.js';
 import type { CallOptions, MethodRef } from '../caller.js';
 import { DelayProbes } from '../messages/delay-probes.js';
-import { encodeFor, formatOf } from '../messages/encoding.js';
+import { encodeFor } from '../messages/encoding.js';
 import { appendMessage } from '../messages/payload.js';
 import { UnreadStreams } from '../messages/queue.js';
 import type { MessageWriter } from '../messages/writer.js';
@@ -177,7 +177,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
   ): 'needsStream' | 'largeReplyLikely' | 'needsHello' | undefined {
     let encoded: EncodedMessage;
     try {
-      encoded = encodeFor(this, input, formatOf(method), 'input');
+      encoded = encodeFor(this, input, method, 'input');
     } catch (error) {
       settle.reject(operationErrorFrom(error));
       return undefined;

@@ -4,7 +4,7 @@ import type { Caller, CallOptions, Messages, MethodRef } from '../caller.js';
 import { IdleWaiters } from '../idle-waiters.js';
 import type { ClientInvoke, ClientRequest } from '../interceptor.js';
 import { ClassLatency } from '../latency.js';
-import { beginCapture, captureMessage, endCapture, formatOf } from '../messages/encoding.js';
+import { beginCapture, captureMessage, endCapture } from '../messages/encoding.js';
 import type { HelloAck } from '../wire/hello.js';
 import { CallAdmission, canCarry } from './call-admission.js';
 import { CALL_OPTIONS, withQueueBudget } from './call-options.js';
@@ -252,7 +252,7 @@ export class CompleteRpcChannel implements Caller {
     if (this.hasInterceptors) return this.invoke({ method, input, options: options ?? {} }) as Promise<unknown>;
     try {
       const checked = options === undefined ? undefined : CALL_OPTIONS.read(options);
-      const message = beginCapture(input, formatOf(method));
+      const message = beginCapture(input, method);
       const result = this.unaryWithRetry(method, message, checked);
       endCapture(message);
       return result;
@@ -393,7 +393,7 @@ export class CompleteRpcChannel implements Caller {
     // The call may have to wait, and `begin` has not captured its input.
     let input: unknown;
     try {
-      input = captureMessage(given, formatOf(method));
+      input = captureMessage(given, method);
     } catch (error) {
       settle.reject(operationErrorFrom(error));
       return;

@@ -20,7 +20,6 @@ import {
   type TrafficClass,
 } from '../../transport/index.js';
 import type { CallOptions, MethodRef } from '../caller.js';
-import { formatOf } from '../messages/encoding.js';
 import { messageBytes, readPayload } from '../messages/payload.js';
 import { MessageQueue } from '../messages/queue.js';
 import { ResendableSource } from '../messages/resendable-source.js';
@@ -101,7 +100,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
     this.id = connection.addCall(this);
     this.writer = new MessageWriter(
       'input',
-      formatOf(method),
+      method,
       stream,
       this.id,
       connection,

@@ -2,7 +2,7 @@ import { type Clock, LIMITS, operationErrorFrom, RpcError, type Settle } from '.
 import type { CallOptions, Messages, MethodRef } from '../caller.js';
 import { fairnessKeyOf } from '../fairness-key.js';
 import type { ClassLatency } from '../latency.js';
-import { capturedBytes, formatOf } from '../messages/encoding.js';
+import { capturedBytes } from '../messages/encoding.js';
 import type { MessageQueue } from '../messages/queue.js';
 import { ResendableSource } from '../messages/resendable-source.js';
 import { isExemptFromShedding } from '../overload/load-shedder.js';
@@ -205,7 +205,7 @@ export class StreamCalls {
     let kept: ResendableSource | undefined;
     const keepInput = (): ResendableSource => {
       if (input instanceof ResendableSource) return input;
-      kept = new ResendableSource(input as Messages, formatOf(method));
+      kept = new ResendableSource(input as Messages, method);
       return kept;
     };
     const onEnd = (outcome: UploadOutcome): void => {

@@ -5,12 +5,9 @@ import { DIALECT, type Dialect } from '../wire/marks.js';
 import { countedBytes, encodeMessage } from '../wire/message.js';
 import { encodePacked, packedSizeMax } from '../wire/packed/index.js';
 
-/** The preferred format. MessagePack is the fallback for any value or receiver. */
-export type MessageFormat = 'packed' | 'messagePack';
-
-/** Flotilla's own methods use MessagePack only. */
-export function formatOf(method: { readonly name: string }): MessageFormat {
-  return method.name.startsWith(INTERNAL_PREFIX) ? 'messagePack' : 'packed';
+/** The method to which a message belongs. Flotilla's own methods use MessagePack only. */
+export interface NamedMethod {
+  readonly name: string;
 }
 
 export interface MessageReceiver {
@@ -31,20 +28,20 @@ export interface MessageReceiver {
 export function encodeFor(
   receiver: MessageReceiver,
   value: unknown,
-  format: MessageFormat,
+  method: NamedMethod,
   name: string,
 ): EncodedMessage {
   const { dialect } = receiver;
-  const packed = format === 'packed' && dialect === DIALECT.PACKED ? tryPacking(value) : undefined;
+  const packed = dialect === DIALECT.PACKED ? tryPacking(value, method) : undefined;
   const fits = packed !== undefined && countedBytes(packed) <= packedSizeMax(receiver.messageBytesMax);
   return fits ? packed : encodeMessage(value, name, dialect);
 }
 
-function tryPacking(value: unknown): EncodedMessage | undefined {
-  if (value instanceof CapturedMessage) return value.needs === DIALECT.PACKED ? value : undefined;
+function tryPacking(value: unknown, method: NamedMethod): EncodedMessage | undefined {
   // These have neither keys nor several strings.
-  if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return undefined;
-  return encodePacked(value);
+  if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) return undefined;
+  if (value instanceof CapturedMessage) return value.needs === DIALECT.PACKED ? value : undefined;
+  return method.name.startsWith(INTERNAL_PREFIX) ? undefined : encodePacked(value);
 }
 
 /**
@@ -52,8 +49,8 @@ function tryPacking(value: unknown): EncodedMessage | undefined {
  *
  * @throws RpcError as {@link encodeMessage}
  */
-export function captureMessage(value: unknown, format: MessageFormat, name = 'input'): unknown {
-  const message = beginCapture(value, format, name);
+export function captureMessage(value: unknown, method: NamedMethod, name = 'input'): unknown {
+  const message = beginCapture(value, method, name);
   // A message that was already captured is ended by whoever began its capture.
   if (message !== value) endCapture(message);
   return message;
@@ -71,10 +68,9 @@ export function isSmallMessage(message: unknown, bytesMax: number): boolean {
 }
 
 /** The first half of {@link captureMessage}, for the hot path. The message may be sent before {@link endCapture}. */
-export function beginCapture(value: unknown, format: MessageFormat, name = 'input'): unknown {
+export function beginCapture(value: unknown, method: NamedMethod, name = 'input'): unknown {
   if (typeof value !== 'object' || value === null || value instanceof CapturedMessage) return value;
-  const packed = format === 'packed' ? tryPacking(value) : undefined;
-  return new CapturedMessage(packed ?? encodeMessage(value, name));
+  return new CapturedMessage(tryPacking(value, method) ?? encodeMessage(value, name));
 }
 
 /** Must follow {@link beginCapture} synchronously. */

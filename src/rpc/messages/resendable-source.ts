@@ -1,6 +1,6 @@
 import { LIMITS } from '../../base/index.js';
 import type { Messages } from '../caller.js';
-import { capturedBytes, captureMessage, type MessageFormat } from './encoding.js';
+import { capturedBytes, captureMessage, type NamedMethod } from './encoding.js';
 import { MessageSource } from './source.js';
 
 /**
@@ -18,11 +18,11 @@ export class ResendableSource extends MessageSource {
   private hasAttempt = false;
   /** Whether the input has ended without a message. */
   private isEmpty = false;
-  private readonly format: MessageFormat;
+  private readonly method: NamedMethod;
 
-  constructor(messages: Messages, format: MessageFormat) {
+  constructor(messages: Messages, method: NamedMethod) {
     super(messages);
-    this.format = format;
+    this.method = method;
   }
 
   /** Whether another attempt would get all messages, and no handler has used any of them. */
@@ -109,7 +109,7 @@ export class ResendableSource extends MessageSource {
       this.isEmpty = result.done === true && kept.length === 0;
       if (result.done === true) return result;
       // The producer may reuse its buffer for the next message.
-      const value = captureMessage(result.value, this.format);
+      const value = captureMessage(result.value, this.method);
       kept.push(value);
       if (this.kept !== undefined) this.countKept(capturedBytes(value) + ENTRY_BYTES);
       this.reading = undefined;

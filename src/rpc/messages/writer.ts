@@ -3,7 +3,7 @@ import type { Stream } from '../../transport/index.js';
 import { beginFrame, endFrame, FLAG, FRAME } from '../wire/frame.js';
 import { DIALECT } from '../wire/marks.js';
 import { countedBytes } from '../wire/message.js';
-import { captureMessage, encodeFor, type MessageFormat, type MessageReceiver } from './encoding.js';
+import { captureMessage, encodeFor, type MessageReceiver, type NamedMethod } from './encoding.js';
 import { appendMessage, type Compression, compressMessage, tooLarge } from './payload.js';
 import { AttemptMessages } from './resendable-source.js';
 import { MessageSource } from './source.js';
@@ -16,7 +16,7 @@ const YIELD_AFTER_MS = 10;
 /** Writes MESSAGE frames to a stream, and applies backpressure to their producer. */
 export class MessageWriter {
   private readonly name: 'input' | 'output';
-  private readonly format: MessageFormat;
+  private readonly method: NamedMethod;
   private readonly stream: Stream;
   private readonly callId: number;
   private readonly receiver: MessageReceiver;
@@ -37,7 +37,7 @@ export class MessageWriter {
    */
   constructor(
     name: 'input' | 'output',
-    format: MessageFormat,
+    method: NamedMethod,
     stream: Stream,
     callId: number,
     receiver: MessageReceiver,
@@ -47,7 +47,7 @@ export class MessageWriter {
   ) {
     this.untilBulkBytes = mayBecomeBulk ? LIMITS.transferBytes : Number.POSITIVE_INFINITY;
     this.name = name;
-    this.format = format;
+    this.method = method;
     this.clock = clock;
     this.yieldedMs = clock.nowMs();
     this.stream = stream;
@@ -64,7 +64,7 @@ export class MessageWriter {
    */
   write(value: unknown): boolean {
     const { dialect } = this.receiver;
-    const encoded = encodeFor(this.receiver, value, this.format, this.name);
+    const encoded = encodeFor(this.receiver, value, this.method, this.name);
     if (dialect === undefined && encoded.needs !== DIALECT.PLAIN) return false;
     const size = countedBytes(encoded);
     if (size > this.bytesMax) throw tooLarge(size, this.bytesMax);
@@ -146,7 +146,7 @@ export class MessageWriter {
     for await (const message of this.source) {
       if (this.closed) return;
       for (let unsent = message; !this.write(unsent); ) {
-        unsent = captureMessage(unsent, this.format, this.name);
+        unsent = captureMessage(unsent, this.method, this.name);
         await this.drained();
         if (this.closed) return;
       }

@@ -11,7 +11,6 @@ import type { MethodRef } from '../caller.js';
 import { earlierNamesOf } from '../earlier-names.js';
 import { chainServer, type ServerInterceptor } from '../interceptor.js';
 import { HandlerTimer, MethodCalls, type MethodLatency } from '../latency.js';
-import { formatOf, type MessageFormat } from '../messages/encoding.js';
 import type { CompressionPolicy } from '../messages/payload.js';
 import { expiredError } from '../overload/errors.js';
 import { isExemptFromShedding } from '../overload/load-shedder.js';
@@ -50,8 +49,6 @@ export interface ServedMethod {
    * The permission that callers need; `undefined` for the framework's own methods, whose handlers check it themselves.
    */
   readonly right: string | undefined;
-  /** @internal */
-  readonly format: MessageFormat;
   /** How its replies are compressed, for clients that support it. */
   readonly compression: CompressionPolicy;
   /** The slots of a method with `concurrency`. */
@@ -116,7 +113,6 @@ export class MethodTable {
           timer: new HandlerTimer(),
           running: runningOf?.(fullName),
           compression: policy,
-          format: formatOf(ref),
           isOfUsers: !isInternal || definition.forUsers === true,
           right: isInternal ? undefined : `call:${fullName}`,
           handler: isInternal ? handler : intercepted(interceptors, handler, ref),

@@ -224,7 +224,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     const compression = policy && compressionOf(policy, served.definition);
     this.writer = new MessageWriter(
       'output',
-      served.format,
+      served,
       this.stream,
       callId,
       this.calls,

@@ -155,7 +155,7 @@ export class UnaryCalls {
     let body: EncodedMessage | Buffer;
     let isCompressed = false;
     try {
-      const encoded = encodeFor(calls, output, call.served.format, 'output');
+      const encoded = encodeFor(calls, output, call.served, 'output');
       const size = countedBytes(encoded);
       if (size > calls.messageBytesMax) throw tooLarge(size, calls.messageBytesMax);
       const policy = calls.compression(call.served);

@@ -3,10 +3,10 @@ import { ResendableSource } from '../../../src/rpc/index.js';
 
 describe('the input of a call that was rejected after one read', () => {
   async function retried(input: Iterable<number>): Promise<ResendableSource> {
-    const source = new ResendableSource(input, 'packed');
+    const source = new ResendableSource(input, { name: 'shop.order' });
     await source.beginAttempt(() => undefined).next();
     source.endAttempts();
-    return new ResendableSource(input, 'packed');
+    return new ResendableSource(input, { name: 'shop.order' });
   }
 
   function* generate(messages: number[]): Generator<number> {

@@ -9,7 +9,7 @@ async function readToLimit(): Promise<{ source: ResendableSource; count: number 
     (function* () {
       for (;;) yield Buffer.alloc(MiB);
     })(),
-    'packed',
+    { name: 'shop.order' },
   );
   let isAtLimit = false;
   const messages = source.beginAttempt(() => {

@@ -31,7 +31,7 @@ function fakeClock(): Clock & { now: number; fire: (() => void)[] } {
 describe('a message writer', () => {
   it('pauses a producer that never waits once it has blocked the event loop for too long', () => {
     const clock = fakeClock();
-    const writer = new MessageWriter('output', 'packed', fakeStream(), 1, RECEIVER, undefined, clock);
+    const writer = new MessageWriter('output', { name: 'shop.order' }, fakeStream(), 1, RECEIVER, undefined, clock);
     const pauses: number[] = [];
     for (let message = 0; message < 1_000; message++) {
       clock.now += 0.1;
@@ -44,7 +44,15 @@ describe('a message writer', () => {
   });
 
   it('does not pause a producer that is fast', () => {
-    const writer = new MessageWriter('output', 'packed', fakeStream(), 1, RECEIVER, undefined, fakeClock());
+    const writer = new MessageWriter(
+      'output',
+      { name: 'shop.order' },
+      fakeStream(),
+      1,
+      RECEIVER,
+      undefined,
+      fakeClock(),
+    );
     for (let message = 0; message < 10_000; message++) {
       writer.write(message);
       expect(writer.pause()).to.equal(undefined);
@@ -54,7 +62,7 @@ describe('a message writer', () => {
   it('does not pause one that writes a message per event-loop iteration, however long it continues', () => {
     const clock = fakeClock();
     const stream = fakeStream();
-    const writer = new MessageWriter('output', 'packed', stream, 1, RECEIVER, undefined, clock);
+    const writer = new MessageWriter('output', { name: 'shop.order' }, stream, 1, RECEIVER, undefined, clock);
     for (let message = 0; message < 1_000; message++) {
       clock.now += 1;
       writer.write(message);
@@ -64,7 +72,15 @@ describe('a message writer', () => {
   });
 
   it('waits for a peer that reads more slowly than the writer, until it has read enough', async () => {
-    const writer = new MessageWriter('output', 'packed', fakeStream(), 1, RECEIVER, undefined, fakeClock());
+    const writer = new MessageWriter(
+      'output',
+      { name: 'shop.order' },
+      fakeStream(),
+      1,
+      RECEIVER,
+      undefined,
+      fakeClock(),
+    );
     writer.write('x'.repeat(2_000_000));
     const pause = writer.pause();
     expect(pause).to.be.instanceOf(Promise);

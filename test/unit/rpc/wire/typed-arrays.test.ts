@@ -47,9 +47,9 @@ describe('typed arrays in messages', () => {
 
   it('are not sent to a peer without the feature', () => {
     const dialect = dialectOf({ features: FEATURES.filter((name) => name !== 'typed-arrays') });
-    expect(() => encodeMessage(captureMessage({ vector: new Float32Array(1) }, 'packed'), 'input', dialect)).to.throw(
-      'input.vector is a Float32Array, which a node before 0.4.0 cannot decode',
-    );
+    expect(() =>
+      encodeMessage(captureMessage({ vector: new Float32Array(1) }, { name: 'shop.order' }), 'input', dialect),
+    ).to.throw('input.vector is a Float32Array, which a node before 0.4.0 cannot decode');
   });
 
   it('are rejected with a partial element, without a bin, with an unknown type, or as a key', () => {

@@ -13,7 +13,7 @@ export function sent(
   dialect: Dialect = DIALECT.PACKED,
   messageBytesMax = LIMITS.messageBytesMax,
 ): Buffer {
-  return Buffer.from(joinedMessage(encodeFor({ dialect, messageBytesMax }, value, 'packed', 'input')));
+  return Buffer.from(joinedMessage(encodeFor({ dialect, messageBytesMax }, value, { name: 'shop.order' }, 'input')));
 }
 
 export function isPackedMessage(bytes: Buffer): boolean {

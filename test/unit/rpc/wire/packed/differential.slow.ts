@@ -107,7 +107,7 @@ function outcomeOf(run: () => unknown): { value?: unknown; reason?: unknown; mes
 
 function assertSameOutcome(value: unknown, bytesMax: number = LIMITS.messageBytesMax): void {
   const expected = outcomeOf(() => received(sent(value, DIALECT.TYPED_ARRAYS), bytesMax));
-  for (const input of [() => value, () => captureMessage(value, 'packed')]) {
+  for (const input of [() => value, () => captureMessage(value, { name: 'shop.order' })]) {
     assertIdentical(
       outcomeOf(() => received(sent(input(), DIALECT.PACKED, bytesMax), bytesMax)),
       expected,
@@ -133,8 +133,8 @@ describe('a message in the packed format, compared with MessagePack,', () => {
   it('reaches a peer without the format as the same bytes', () => {
     const check = (value: unknown): void => {
       for (const dialect of [DIALECT.PLAIN, DIALECT.COLLECTIONS, DIALECT.EXACT, DIALECT.TYPED_ARRAYS]) {
-        const [actual, expected] = (['packed', 'messagePack'] as const).map((format) =>
-          outcomeOf(() => sent(captureMessage(value, format), dialect).toString('hex')),
+        const [actual, expected] = ([{ name: 'shop.order' }, { name: 'flotilla.node.status' }] as const).map((method) =>
+          outcomeOf(() => sent(captureMessage(value, method), dialect).toString('hex')),
         );
         expect(actual).to.deep.equal(expected);
       }

@@ -51,7 +51,7 @@ describe('the packed format', () => {
   });
 
   it('is neither written nor read where messages are stored', () => {
-    const stored = joinedMessage(encodeMessage(captureMessage(ROWS, 'packed')));
+    const stored = joinedMessage(encodeMessage(captureMessage(ROWS, { name: 'shop.order' })));
     expect(stored.equals(sent(ROWS, DIALECT.TYPED_ARRAYS))).to.equal(true);
     const bytes = packed(ROWS);
     expect(() => decodeMessage(bytes, 0, bytes.length)).to.throw(RpcError, 'unsupported extension');
@@ -62,7 +62,7 @@ describe('the packed format', () => {
     const expected = sent(value, DIALECT.TYPED_ARRAYS);
     Object.defineProperty(Object.prototype, 'valueOf', { writable: false });
     try {
-      expect(sent(captureMessage(value, 'packed'), DIALECT.TYPED_ARRAYS)).to.deep.equal(expected);
+      expect(sent(captureMessage(value, { name: 'shop.order' }), DIALECT.TYPED_ARRAYS)).to.deep.equal(expected);
       expect(() => received(sent(value))).to.throw(RpcError, 'cannot be decoded');
     } finally {
       Object.defineProperty(Object.prototype, 'valueOf', { writable: true });
@@ -83,7 +83,7 @@ describe('the packed format', () => {
   });
 
   it('does not make a large input count as small', () => {
-    const input = captureMessage(ROWS, 'packed');
+    const input = captureMessage(ROWS, { name: 'shop.order' });
     expect(isSmallMessage(input, 20_000)).to.equal(false);
     expect(isSmallMessage(input, 23_000)).to.equal(true);
   });
@@ -96,7 +96,7 @@ describe('the packed format', () => {
   });
 
   it('counts them in a compressed payload too', () => {
-    const payload = compressMessage(captureMessage(ROWS, 'packed') as EncodedMessage, 'gzip') as Buffer;
+    const payload = compressMessage(captureMessage(ROWS, { name: 'shop.order' }) as EncodedMessage, 'gzip') as Buffer;
     const read = (bytesMax: number) => readPayload(FLAG.COMPRESSED, payload, 0, payload.length, bytesMax);
     expect(read(30_000)).to.deep.equal(ROWS);
     expect(() => read(20_000)).to.throw(RpcError, 'larger than the 20000 bytes allowed');
