@@ -23,6 +23,7 @@ import {
 import { type FrameFault, type FrameSink, RpcFrameReader } from '../wire/frame-reader.js';
 import type { Dialect } from '../wire/marks.js';
 import { countedBytes, type EncodedMessage } from '../wire/message.js';
+import { messageSize } from '../wire/packed/index.js';
 
 /** When this many bytes of replies are waiting, they are batched until the end of the event-loop iteration. */
 const IMMEDIATE_FLUSH_BYTES_MAX = 32 * 1024;
@@ -161,7 +162,7 @@ export interface ServerLaneOwner {
 
 /** The size of a reply's payload, which is a buffer if it is compressed or joined. */
 function bodyBytes(body: EncodedMessage | Buffer): number {
-  return body instanceof Uint8Array ? body.length : countedBytes(body);
+  return body instanceof Uint8Array ? messageSize(body, 0, body.length) : countedBytes(body);
 }
 
 /**
