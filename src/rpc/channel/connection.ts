@@ -57,7 +57,7 @@ import {
 } from '../wire/hello.js';
 import { DIALECT, type Dialect } from '../wire/marks.js';
 import { countedBytes, decodeMessage, type EncodedMessage, encodeMessage } from '../wire/message.js';
-import { messageSize } from '../wire/packed/index.js';
+import { messageSize } from '../wire/packed-format.js';
 import { CallTable, ClientCall, type InFlightCall, watchSignals } from './call.js';
 import { Dial, type StartHandshake } from './dial.js';
 import type { Dialer } from './dialer.js';

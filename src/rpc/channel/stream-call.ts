@@ -28,7 +28,7 @@ import type { Headers } from '../service.js';
 import { readErrorBody } from '../wire/error-body.js';
 import { FRAME, readHeaders, STREAM_KIND, streamLengthMax, UNDECIDED_CLASS, writePreamble } from '../wire/frame.js';
 import { type FrameSink, RpcFrameReader } from '../wire/frame-reader.js';
-import { messageSize } from '../wire/packed/index.js';
+import { messageSize } from '../wire/packed-format.js';
 import { Acceptance } from './acceptance.js';
 import { type InFlightCall, watchSignals } from './call.js';
 import type { ClientConnection } from './connection.js';

@@ -2,8 +2,10 @@
 import { INTERNAL_PREFIX } from '../service.js';
 import { CapturedMessage, type EncodedMessage } from '../wire/captured-message.js';
 import { DIALECT, type Dialect } from '../wire/marks.js';
-import { countedBytes, encodeMessage } from '../wire/message.js';
-import { encodePacked, packedSizeMax } from '../wire/packed/index.js';
+import { countedBytes, encodeMessage, encodeTranslated } from '../wire/message.js';
+import { packedSizeMax } from '../wire/packed-format.js';
+import { decodePacked } from './packed-decoder.js';
+import { encodePacked } from './packed-encoder.js';
 
 /** The method to which a message belongs. Flotilla's own methods use MessagePack only. */
 export interface NamedMethod {
@@ -34,7 +36,20 @@ export function encodeFor(
   const { dialect } = receiver;
   const packed = dialect === DIALECT.PACKED ? tryPacking(value, method) : undefined;
   const fits = packed !== undefined && countedBytes(packed) <= packedSizeMax(receiver.messageBytesMax);
-  return fits ? packed : encodeMessage(value, name, dialect);
+  if (fits) return packed;
+  return encodeMessage(value instanceof CapturedMessage ? asMessagePack(value, name) : value, name, dialect);
+}
+
+/** Returns the bytes that a captured message would have had without packing. */
+export function asMessagePack(message: CapturedMessage, name: string): CapturedMessage {
+  if (message.needs !== DIALECT.PACKED) return message;
+  if (message.unpacked === undefined) {
+    const value = decodePacked(message.bytes, message.start, message.end);
+    message.unpacked = new CapturedMessage(
+      message.isPlain ? encodeMessage(value, name) : encodeTranslated(value, name),
+    );
+  }
+  return message.unpacked;
 }
 
 function tryPacking(value: unknown, method: NamedMethod): EncodedMessage | undefined {

@@ -8,7 +8,8 @@ import type { MethodDefinition } from '../service.js';
 import { undecodable } from '../wire/faults.js';
 import { FLAG } from '../wire/frame.js';
 import { decodeMessage, type EncodedMessage, encodedBytes, joinedMessage } from '../wire/message.js';
-import { decodePacked, isPacked, messageSize } from '../wire/packed/index.js';
+import { isPacked, messageSize } from '../wire/packed-format.js';
+import { decodePacked } from './packed-decoder.js';
 
 export type CompressionAlgorithm = 'deflate-raw' | 'gzip';
 

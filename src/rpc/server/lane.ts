@@ -23,7 +23,7 @@ import {
 import { type FrameFault, type FrameSink, RpcFrameReader } from '../wire/frame-reader.js';
 import type { Dialect } from '../wire/marks.js';
 import { countedBytes, type EncodedMessage } from '../wire/message.js';
-import { messageSize } from '../wire/packed/index.js';
+import { messageSize } from '../wire/packed-format.js';
 
 /** When this many bytes of replies are waiting, they are batched until the end of the event-loop iteration. */
 const IMMEDIATE_FLUSH_BYTES_MAX = 32 * 1024;

@@ -1,6 +1,8 @@
 import { ok } from 'node:assert';
+import { decodePacked } from '../../../src/rpc/messages/packed-decoder.js';
+import { encodePacked } from '../../../src/rpc/messages/packed-encoder.js';
 import { decodeMessage, encodeMessage, joinedMessage } from '../../../src/rpc/wire/message.js';
-import { decodePacked, encodePacked, isPacked } from '../../../src/rpc/wire/packed/index.js';
+import { isPacked } from '../../../src/rpc/wire/packed-format.js';
 import { decoded } from '../engine/decoded.js';
 
 const VALUES = [

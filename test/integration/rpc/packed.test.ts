@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { bidiStream, defineService, implement, serverStream, serviceClient, unary } from '../../../src/rpc/index.js';
 import { FRAME, STREAM_KIND } from '../../../src/rpc/wire/frame.js';
-import { isPackedMessage, packed, received } from '../../unit/rpc/wire/packed/codec.js';
+import { isPackedMessage, packed, received } from '../../unit/rpc/messages/packed/codec.js';
 import { LateServer } from './late-server.js';
 import { frame, framesOf, hello, message, open, preamble, RawClient, request } from './raw-peer.js';
 import { collect, failureOf, onBothTransports } from './world.js';

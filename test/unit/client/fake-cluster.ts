@@ -15,6 +15,7 @@ import {
   type ClusterCallOptions,
   type MethodRef,
 } from '../../../src/rpc/index.js';
+import { asMessagePack } from '../../../src/rpc/messages/encoding.js';
 import { CapturedMessage } from '../../../src/rpc/wire/captured-message.js';
 import { decodeCaptured } from '../../../src/rpc/wire/message.js';
 import { SimulatedClock } from '../../../src/testing/index.js';
@@ -22,7 +23,7 @@ import { seededRandom } from './workers/candidate.js';
 
 /** What the worker would get. A client passes on its inputs encoded. */
 function received(input: unknown): unknown {
-  return input instanceof CapturedMessage ? decodeCaptured(input) : input;
+  return input instanceof CapturedMessage ? decodeCaptured(asMessagePack(input, 'input')) : input;
 }
 
 type Inputs = AsyncIterable<unknown> | Iterable<unknown>;

@@ -51,7 +51,7 @@ describe('the packed format', () => {
   });
 
   it('is neither written nor read where messages are stored', () => {
-    const stored = joinedMessage(encodeMessage(captureMessage(ROWS, { name: 'shop.order' })));
+    const stored = Buffer.from(joinedMessage(encodeMessage(ROWS)));
     expect(stored.equals(sent(ROWS, DIALECT.TYPED_ARRAYS))).to.equal(true);
     const bytes = packed(ROWS);
     expect(() => decodeMessage(bytes, 0, bytes.length)).to.throw(RpcError, 'unsupported extension');

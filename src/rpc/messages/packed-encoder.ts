@@ -1,10 +1,17 @@
-// biome-ignore-all lint/style/noRestrictedGlobals: a Date is data here, and never the current time
-import { isDate, LIMITS, typeOf } from '../../../base/index.js';
-import type { EncodedMessage } from '../captured-message.js';
-import { DIALECT, MARK } from '../marks.js';
-import { isCopiedAsFields, isLiteral, isPlainString } from '../sendable.js';
-import { collectionWeight, numberKeyWeight, objectWeight, WEIGHT } from '../weights.js';
-import { EXTENSION_TYPE, OFFSET, SHAPE_SLOTS, Shape, TIMESTAMP_TYPE, TOKEN, UNDEFINED_TYPE } from './format.js';
+import { isDate, LIMITS, typeOf } from '../../base/index.js';
+import type { EncodedMessage } from '../wire/captured-message.js';
+import { DIALECT, MARK } from '../wire/marks.js';
+import {
+  EXTENSION_TYPE,
+  OFFSET,
+  SHAPE_SLOTS,
+  Shape,
+  TIMESTAMP_TYPE,
+  TOKEN,
+  UNDEFINED_TYPE,
+} from '../wire/packed-format.js';
+import { isCopiedAsFields, isLiteral, isPlainString } from '../wire/sendable.js';
+import { collectionWeight, numberKeyWeight, objectWeight, WEIGHT } from '../wire/weights.js';
 
 /**
  * Encodes a message in the packed format. The result is valid until the next call.

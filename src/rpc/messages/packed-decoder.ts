@@ -1,9 +1,8 @@
-// biome-ignore-all lint/style/noRestrictedGlobals: a Date is data here, and never the current time
-import { LIMITS, messageOf, RpcError } from '../../../base/index.js';
-import { FAULT_TEXT, undecodable } from '../faults.js';
-import { MARK, mapOf } from '../marks.js';
-import { collectionWeight, numberKeyWeight, objectWeight, WEIGHT } from '../weights.js';
-import { OFFSET, SHAPE_SLOTS, Shape, TIMESTAMP_TYPE, TOKEN, UNDEFINED_TYPE } from './format.js';
+import { LIMITS, messageOf, RpcError } from '../../base/index.js';
+import { FAULT_TEXT, undecodable } from '../wire/faults.js';
+import { MARK, mapOf } from '../wire/marks.js';
+import { OFFSET, SHAPE_SLOTS, Shape, TIMESTAMP_TYPE, TOKEN, UNDEFINED_TYPE } from '../wire/packed-format.js';
+import { collectionWeight, numberKeyWeight, objectWeight, WEIGHT } from '../wire/weights.js';
 
 /**
  * Decodes the message in `bytes[start, end)`, for which `isPacked` holds, within the limits of `checkMessage`. No part of

@@ -5,7 +5,7 @@ import { encodeFor } from '../../../../../src/rpc/messages/encoding.js';
 import { readPayload } from '../../../../../src/rpc/messages/payload.js';
 import { DIALECT, type Dialect } from '../../../../../src/rpc/wire/marks.js';
 import { joinedMessage } from '../../../../../src/rpc/wire/message.js';
-import { isPacked } from '../../../../../src/rpc/wire/packed/index.js';
+import { isPacked } from '../../../../../src/rpc/wire/packed-format.js';
 
 /** The bytes that a receiver gets for an input of an application's method. */
 export function sent(
