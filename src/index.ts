@@ -32,6 +32,9 @@ export {
   unary,
 } from './rpc/index.js';
 
+// Errors that a method declares.
+export { declaredError, type ErrorOf, isDeclaredError, type MethodErrors, withErrors } from './rpc/index.js';
+
 // The roles, and a whole cluster in one process.
 export { Cluster, type LocalClusterOptions } from './local-cluster.js';
 export { Director, type DirectorOptions, type Peers, type UserGroup } from './director/index.js';

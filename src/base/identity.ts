@@ -1,5 +1,5 @@
 import type { Brand } from './brand.js';
-import { FlotillaError } from './errors/errors.js';
+import { FlotillaError } from './errors/flotilla-error.js';
 
 /** The name of one node (one process with one certificate): 1-64 characters of `A-Z a-z 0-9 . _ -`. */
 export type NodeId = Brand<string, 'NodeId'>;
@@ -22,6 +22,10 @@ export interface PeerIdentity {
 }
 
 const NODE_ID = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
+
+export function isNodeId(value: unknown): value is NodeId {
+  return typeof value === 'string' && NODE_ID.test(value);
+}
 
 /** @throws FlotillaError `ID_INVALID` */
 export function nodeId(value: string): NodeId {

@@ -43,7 +43,6 @@ export {
   asOperationError,
   atCaller,
   clusterError,
-  type ErrorOrigin,
   type FailedAttempt,
   FlotillaError,
   isInternalError,
@@ -54,7 +53,6 @@ export {
   messageOf,
   operationError,
   operationErrorFrom,
-  originOf,
   originOfThrown,
   originOfUnmarked,
   RpcError,
@@ -62,11 +60,12 @@ export {
   rejectAtCaller,
   rowOf,
   schemaMismatch,
-  setOrigin,
   unsupportedFormat,
   withOrigin,
   withoutInternalDetails,
 } from './errors/errors.js';
+export { isFailureId, type LoggedFailure, loggedFailureOf, newFailureId } from './errors/failure-id.js';
+export { type ErrorOrigin, originOf, setOrigin } from './errors/origin.js';
 export { RPC_CODES, type RpcCode } from './errors/reason-row.js';
 export { SETUP_REASONS } from './errors/setup-reasons.js';
 export { SLOW_TCP_PEER, showsSlowPeer } from './errors/slow-peer.js';
@@ -81,6 +80,7 @@ export { HASHES, hashId, mixBits } from './hash-id.js';
 export {
   certifies,
   identityUri,
+  isNodeId,
   NODE_ROLES,
   type NodeId,
   type NodeRole,

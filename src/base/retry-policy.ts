@@ -7,12 +7,11 @@ import {
   type FailedAttempt,
   isPublicReason,
   operationErrorFrom,
-  originOf,
   originOfThrown,
   RpcError,
   rowOf,
-  setOrigin,
 } from './errors/errors.js';
+import { originOf, setOrigin } from './errors/origin.js';
 import { type AbortSource, offAbort, onAbort } from './linked-signals.js';
 import type { Random } from './random.js';
 import type { Clock } from './time/clock.js';

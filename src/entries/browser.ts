@@ -9,4 +9,5 @@ export {
   parseMessage,
   stringifyMessage,
 } from '../http/browser/index.js';
+export { type ErrorOf, isDeclaredError, withErrors } from '../rpc/declared-errors.js';
 export { batched, bidiStream, clientStream, defineService, serverStream, unary } from '../rpc/service.js';

@@ -10,9 +10,12 @@ export {
   type ClusterCallOptions,
   clientStream,
   defineService,
+  type ErrorOf,
   type InputOf,
+  isDeclaredError,
   type OutputOf,
   type ServiceClient,
   serverStream,
   unary,
+  withErrors,
 } from '../rpc/index.js';

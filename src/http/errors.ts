@@ -58,11 +58,11 @@ export function publicError(thrown: unknown, method: string | undefined): RpcErr
 }
 
 export function errorJson(error: RpcError): ErrorJson {
-  const { code, message, reason, retryable, maybeExecuted, retryAfterMs } = error;
+  const { code, message, reason, retryable, maybeExecuted, retryAfterMs, failureId } = error;
   return {
     code: code === 'CANCELLED' ? 'canceled' : code.toLowerCase(),
     message,
-    flotilla: { reason, retryable, maybeExecuted, retryAfterMs, details: detailsJson(error.details) },
+    flotilla: { reason, retryable, maybeExecuted, retryAfterMs, details: detailsJson(error.details), failureId },
   };
 }
 

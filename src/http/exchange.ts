@@ -1,12 +1,20 @@
 import { createHash } from 'node:crypto';
-import { isInternalError, LIMITS, RpcError, stallTolerantTimer, type Timer } from '../base/index.js';
+import {
+  isInternalError,
+  LIMITS,
+  loggedFailureOf,
+  newFailureId,
+  RpcError,
+  stallTolerantTimer,
+  type Timer,
+} from '../base/index.js';
 import {
   type ClusterCallOptions,
   type Headers as ReplyHeaders,
   replyHeaderEntries,
   USER_HEADER,
 } from '../rpc/index.js';
-import { systemClock } from '../system/index.js';
+import { systemClock, systemRandom } from '../system/index.js';
 import { publicError, Rejection } from './errors.js';
 import { headerValue } from './header-value.js';
 import type { GatewaySettings } from './options.js';
@@ -145,15 +153,17 @@ export class HttpExchange {
     if (this.isPastDeadline(thrown)) this.expire();
     const original = this.cause ?? thrown;
     const error = publicError(original, this.method);
-    if (error !== original && error.reason !== 'CLOSED') {
-      const { logger } = this.settings;
-      const fields = { path: new URL(this.request.url).pathname, reason: error.reason, err: original };
-      // The reason of a transient failure explains it. That of an internal error does not.
-      const isExplained = original instanceof RpcError && error.retryable && !isInternalError(original);
-      if (isExplained) logger.debug(fields, 'a gateway call failed');
-      else logger.warn(fields, 'a gateway call failed');
+    if (error === original || error.reason === 'CLOSED') return error;
+    const { logger } = this.settings;
+    const fields = { path: new URL(this.request.url).pathname, reason: error.reason, err: original };
+    // The reason of a transient failure explains it. That of an internal error does not.
+    if (original instanceof RpcError && error.retryable && !isInternalError(original)) {
+      logger.debug(fields, 'a gateway call failed');
+      return error;
     }
-    return error;
+    const logged = { failureId: newFailureId(systemRandom), ...loggedFailureOf(error) };
+    logger.warn({ ...fields, ...logged }, 'a gateway call failed');
+    return error.copy(logged);
   }
 
   private startDeadline(header: string): void {

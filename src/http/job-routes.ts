@@ -133,9 +133,12 @@ function digest(...parts: (string | undefined)[]): string {
   return createHash('sha256').update(JSON.stringify(parts)).digest('base64url').slice(0, 32);
 }
 
-function shownError({ code, message, reason, details, maybeExecuted, isInternal }: JobError, method: string): unknown {
+function shownError(
+  { code, message, reason, details, maybeExecuted, failureId, isInternal }: JobError,
+  method: string,
+): unknown {
   const known = Object.hasOwn(REASONS, reason) ? reason : 'HANDLER_FAILED';
-  const error = new RpcError(code, message, { reason: known, details, maybeExecuted, retryable: false });
+  const error = new RpcError(code, message, { reason: known, details, maybeExecuted, failureId, retryable: false });
   return errorJson(publicError(isInternal === true ? setOrigin(error, 'cluster') : error, method));
 }
 

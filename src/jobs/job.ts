@@ -196,9 +196,17 @@ export class JobHandle<Out> implements Job<Out> {
     if (update.output !== undefined) return update.output;
     // A job that has news but no output has ended with an error.
     const error = this.statusOf(update).error as JobError;
-    const { code, message, details, maybeExecuted, cause } = error;
+    const { code, message, details, maybeExecuted, cause, failureId, failedNode } = error;
     const reason = Object.hasOwn(REASONS, error.reason) ? error.reason : 'APPLICATION';
-    const failure = new RpcError(code, message, { reason, details, maybeExecuted, retryable: false, cause });
+    const failure = new RpcError(code, message, {
+      reason,
+      details,
+      maybeExecuted,
+      retryable: false,
+      cause,
+      failureId,
+      failedNode,
+    });
     // The message is the handler's own. The stack tells which of a parent's many children has failed.
     const frames = (error.child === undefined ? '' : jobFrame(error.child)) + jobFrame(this);
     failure.stack = String(failure.stack).replace(/(?=\n {4}at )|$/, () => frames);

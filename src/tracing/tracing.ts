@@ -10,6 +10,7 @@ import {
   type ClusterCallOptions,
   HandlerOutput,
   isRedirect,
+  LogScope,
   MessageSource,
   type MethodRef,
   type UntypedHandler,
@@ -106,6 +107,9 @@ function traceServer(api: OpenTelemetry, next: UntypedHandler, method: MethodRef
     };
     const span = new CallSpan(api, parent, method, api.SpanKind.SERVER, attributes, isServerFault);
     call.values.set(HANDLER_CONTEXT, span.context);
+    const scope = LogScope.of(call);
+    const { traceId } = span.span.spanContext();
+    if (scope !== undefined && api.isValidTraceId(traceId)) scope.traceId = traceId;
     return span;
   };
   const { kind } = method.definition;
@@ -195,9 +199,10 @@ class CallSpan {
     const { span } = this;
     const isOwn = !(thrown instanceof RpcError);
     const error = isOwn ? RpcError.of('HANDLER_FAILED', String(thrown)) : thrown;
-    const { code, reason, message } = error;
+    const { code, reason, message, failureId } = error;
     if (isOwn) span.recordException(isError(thrown) ? thrown : String(thrown));
     span.setAttribute('flotilla.reason', reason);
+    if (failureId !== undefined) span.setAttribute('flotilla.failure_id', failureId);
     if (this.isFault(error)) {
       span.setAttribute('error.type', code);
       span.setStatus({ code: this.api.SpanStatusCode.ERROR, message });

@@ -1,7 +1,7 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec';
 import { FlotillaError } from '../../base/errors/flotilla-error.js';
 import { isPromise } from '../../base/realms.js';
-import type { ClusterCallOptions, ServiceClient } from '../../rpc/index.js';
+import type { ClusterCallOptions, MethodErrors, ServiceClient } from '../../rpc/index.js';
 import {
   type Accepted,
   defineService,
@@ -94,10 +94,11 @@ export interface KeyedInput<In = unknown> {
 
 export type KeyedMethods<M extends ActorMethods> = {
   readonly [Name in keyof M]: M[Name] extends MethodDefinition<infer Kind, infer _In, infer Out>
-    ? MethodDefinition<Kind, KeyedInput<SentInput<M[Name]>>, Out>
+    ? MethodDefinition<Kind, KeyedInput<SentInput<M[Name]>>, Out> & ErrorsOf<M[Name]>
     : never;
 };
 
+type ErrorsOf<D> = D extends MethodErrors<infer Schemas> ? MethodErrors<Schemas> : unknown;
 type SentInput<D> =
   D extends MethodDefinition<infer _Kind, infer _In, infer _Out, infer Raw> ? Accepted<Raw, InputOf<D>> : never;
 type UntypedMethod = (input: unknown, options: unknown) => unknown;

@@ -1,12 +1,14 @@
 import { brandClass } from '../brand-class.js';
 import { isError } from '../realms.js';
 import { REASONS, type RpcReason } from './error-table.js';
+import { type LoggedFailure, loggedFailureOf } from './failure-id.js';
 import { FlotillaError } from './flotilla-error.js';
+import { type ErrorOrigin, isInternalOrigin, originOf, setOrigin } from './origin.js';
 import type { RpcCode } from './reason-row.js';
 
 export { FlotillaError };
 
-export interface RpcErrorOptions {
+export interface RpcErrorOptions extends LoggedFailure {
   /** The precise cause. Its row in the error table has the defaults of `retryable` and `maybeExecuted`. */
   readonly reason?: RpcReason;
   /** Data for the caller. It must be serialisable. */
@@ -50,6 +52,13 @@ export class RpcError extends Error {
   readonly retryAfterMs: number | undefined;
   /** The failed attempts in order, at most 10, if the call had more than one. */
   declare readonly attempts?: readonly FailedAttempt[];
+  /**
+   * If a handler's exception was logged instead of sent: the field `failureId` of that log entry. It is random, so anyone may see it.
+   * An error inherits it from an `RpcError` that is its `cause`.
+   */
+  declare readonly failureId?: string | undefined;
+  /** The id of the node that has written that entry. After a nested call, it is the node whose handler threw. */
+  declare readonly failedNode?: string | undefined;
 
   constructor(code: RpcCode, message: string, options: RpcErrorOptions = {}) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
@@ -61,6 +70,8 @@ export class RpcError extends Error {
     this.maybeExecuted = options.maybeExecuted ?? row.maybeExecuted;
     this.retryAfterMs = options.retryAfterMs;
     if (options.attempts !== undefined) this.attempts = options.attempts;
+    const logged = options.failureId === undefined && options.cause instanceof RpcError ? options.cause : options;
+    Object.assign(this, loggedFailureOf(logged));
   }
 
   /** Creates an error whose code and flags come from the row of the reason in the error table. */
@@ -88,6 +99,7 @@ export class RpcError extends Error {
       maybeExecuted,
       cause,
       ...(retryAfterMs === undefined ? {} : { retryAfterMs }),
+      ...loggedFailureOf(this),
       ...changes,
     });
     if (isOperationError(this) && changes.maybeExecuted !== false) asOperationError(copy);
@@ -154,28 +166,6 @@ export function isOperationError(error: Error): boolean {
 /** A registered symbol, because a handler's client and its server may come from different copies of the package. */
 const OPERATION = Symbol.for('flotilla-rpc.operation');
 
-/**
- * Where the message and details of an error come from. The reason cannot tell, because most reasons become `APPLICATION` when a
- * handler passes an error on.
- *
- * - `handler`: application code wrote them for its callers
- * - `reworded`: application code wrote the message, but the details are still those of an internal error
- * - `schema`: they describe a message of the call itself, so they are meant only for its direct caller
- * - `cluster`: Flotilla wrote them, and they may name nodes or quote the messages of nested calls
- * - `exception`: `RpcError.from` took them from another error, so they may contain anything
- */
-export type ErrorOrigin = 'handler' | 'reworded' | 'schema' | 'cluster' | 'exception';
-
-/** `undefined` if the reason is all that is known. */
-export function originOf(error: Error): ErrorOrigin | undefined {
-  return Reflect.get(error, ORIGIN);
-}
-
-/** Records the origin of a newly created error. Its copies keep it. */
-export function setOrigin<Created extends Error>(error: Created, origin: ErrorOrigin | undefined): Created {
-  return origin === undefined ? error : Object.defineProperty(error, ORIGIN, { value: origin, configurable: true });
-}
-
 /** Decides the origin of an error that application code has thrown: it has either created the error, or passed it on. */
 export function originOfThrown(thrown: RpcError): ErrorOrigin | undefined {
   const origin = originOf(thrown);
@@ -191,7 +181,7 @@ export function originOfThrown(thrown: RpcError): ErrorOrigin | undefined {
 /** The parts of an internal error stay internal until a copy replaces them. */
 function originOfCopy(original: RpcError, copy: RpcError): ErrorOrigin | undefined {
   const origin = originOfThrown(original);
-  const isInternal = origin === 'cluster' || origin === 'exception';
+  const isInternal = isInternalOrigin(origin);
   const isQuoted = copy.message.includes(original.message) || original.message.startsWith(copy.message);
   if (origin === 'reworded' || (isInternal && !isQuoted)) {
     return copy.details !== undefined && copy.details === original.details ? 'reworded' : 'handler';
@@ -239,11 +229,8 @@ export function isPublicReason(reason: RpcReason): boolean {
 
 /** Whether the message and details must stay inside the cluster, although the reason is public. */
 export function isInternalError(error: RpcError): boolean {
-  const origin = originOf(error);
-  return isPublicReason(error.reason) && (origin === 'cluster' || origin === 'exception');
+  return isPublicReason(error.reason) && isInternalOrigin(originOf(error));
 }
-
-const ORIGIN = Symbol.for('flotilla-rpc.origin');
 
 /**
  * Whether the request was rejected permanently: it fails until it, a certificate, an option or a version is changed.

@@ -15,6 +15,7 @@ export interface ErrorFields {
   readonly maybeExecuted: boolean;
   readonly retryAfterMs?: number | undefined;
   readonly details?: unknown;
+  readonly failureId?: string | undefined;
 }
 
 /** The error with which the calls of a browser fail. Its fields mean the same as those of `RpcError`. */
@@ -30,6 +31,8 @@ export class GatewayError extends Error {
   declare readonly maybeExecuted: boolean;
   declare readonly retryAfterMs?: number | undefined;
   declare readonly details?: unknown;
+  /** The field `failureId` of the log entry, of a worker or of the gateway, that has the cause. */
+  declare readonly failureId?: string | undefined;
 
   constructor(code: RpcCode, message: string, fields: ErrorFields, options?: ErrorOptions) {
     super(message, options);

@@ -2,7 +2,7 @@
  * What a client that may call a method may see of its jobs, and do with them. A job gives no client what its direct call
  * would be refused, so the permissions that the handler has checked also protect the job.
  */
-import { isPublicReason, Tally } from '../../base/index.js';
+import { isPublicReason, loggedFailureOf, Tally } from '../../base/index.js';
 import { type CallPeer, USER_HEADER } from '../../rpc/index.js';
 import { type JobRef, toSubmitter } from '../protocol/messages.js';
 import { ADMINISTER, UNLISTED_PERMISSIONS } from '../protocol/permissions.js';
@@ -56,7 +56,12 @@ export function summaryFor(
 export function attemptsFor(peer: CallPeer, record: JobRecord): JobAttempt[] | undefined {
   if (!mayInvestigate(record, peer)) return undefined;
   return record.attempts.map(({ startedAtMs, endedAtMs, worker, outcome, error }) => {
-    const publicError = error && { code: error.code, reason: error.reason, message: error.message };
+    const publicError = error && {
+      code: error.code,
+      reason: error.reason,
+      message: error.message,
+      ...loggedFailureOf(error),
+    };
     return { startedAtMs, endedAtMs, worker, outcome, error: peer.may(ADMINISTER) ? error : publicError };
   });
 }

@@ -150,13 +150,14 @@ function withoutStack(attempt: StoredAttempt, stack: string | undefined): Stored
 }
 
 function attemptError(error: JobError, stack?: string): JobAttemptError {
-  const { code, reason, message, cause } = withoutInput(error);
+  const { code, reason, message, cause, failureId } = withoutInput(error);
   return {
     code,
     reason,
     message: clip(message, LIMITS.jobAttemptErrorCharsMax),
     cause: cause && clip(cause, LIMITS.jobAttemptErrorCharsMax),
     stack,
+    ...(failureId === undefined ? {} : { failureId }),
   };
 }
 

@@ -1,5 +1,5 @@
 import * as v from 'valibot';
-import { LIMITS, RPC_CODES, RpcError } from '../../base/index.js';
+import { isFailureId, isNodeId, LIMITS, RPC_CODES, RpcError } from '../../base/index.js';
 import type { InputOf } from '../../rpc/index.js';
 import { type JobOperation, type JobService, toBytes } from '../protocol/messages.js';
 import { JOB_PRIORITIES, JOB_STATES } from '../protocol/status.js';
@@ -81,6 +81,8 @@ const error = v.object({
   maybeExecuted: v.boolean(),
   details: v.optional(v.custom((details) => toBytes([[details]], 'details').length <= LIMITS.jobDetailsBytesMax)),
   cause: v.optional(text(LIMITS.jobErrorCharsMax)),
+  failureId: v.optional(v.custom<string>(isFailureId)),
+  failedNode: v.optional(v.custom<string>(isNodeId)),
 });
 
 const permissions = v.optional(list(text(LIMITS.jobPermissionCharsMax), LIMITS.jobPermissionsMax));

@@ -1,4 +1,11 @@
-import { type ErrorOrigin, isPublicReason, originOfUnmarked, type RpcCode, type RpcReason } from '../../base/index.js';
+import {
+  type ErrorOrigin,
+  isPublicReason,
+  type LoggedFailure,
+  originOfUnmarked,
+  type RpcCode,
+  type RpcReason,
+} from '../../base/index.js';
 
 /** The states of a job. The last four are outcomes. The order is part of the stored format. */
 export const JOB_STATES = ['waiting', 'delayed', 'running', 'succeeded', 'failed', 'interrupted', 'cancelled'] as const;
@@ -60,12 +67,12 @@ export interface JobAttempt {
   readonly error?: JobAttemptError | undefined;
 }
 
-export interface JobAttemptError extends Pick<JobError, 'code' | 'reason' | 'message' | 'cause'> {
+export interface JobAttemptError extends Pick<JobError, 'code' | 'reason' | 'message' | 'cause' | 'failureId'> {
   /** Where the handler threw. Only administrators receive it. Omitted if a later attempt has the same stack. */
   readonly stack?: string | undefined;
 }
 
-export interface JobError {
+export interface JobError extends LoggedFailure {
   readonly code: RpcCode;
   readonly reason: RpcReason;
   readonly message: string;

@@ -4,6 +4,7 @@ import {
   isInternalError,
   isSchemaMismatch,
   LIMITS,
+  loggedFailureOf,
   messageOf,
   RPC_CODES,
   RpcError,
@@ -27,6 +28,7 @@ export function failureReport(token: string, error: RpcError, call: LocalCall | 
     error: {
       code: RPC_CODES.includes(code) ? code : 'UNKNOWN',
       reason,
+      ...loggedFailureOf(error),
       message: clip(message, LIMITS.jobErrorCharsMax),
       maybeExecuted: error.maybeExecuted !== false,
       details: smallCopy(details),

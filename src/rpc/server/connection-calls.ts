@@ -31,6 +31,7 @@ import type { Backlog } from './backlog.js';
 import type { CallKind, CallSlots, PeerCalls } from './call-slots.js';
 import type { CallStopper, StoppableCall } from './call-stopper.js';
 import type { CallerClock } from './caller-clock.js';
+import { type FailureLog, LogScope } from './failure-log.js';
 import { asRejection, endedByCaller } from './handler-error.js';
 import type { HandlerOutput } from './handler-output.js';
 import type { Heartbeats } from './heartbeats.js';
@@ -547,6 +548,8 @@ export interface CallServer
   extends Pick<ServerOptions, 'identity' | 'clock' | 'logger' | 'limits' | 'compressor' | 'requestMemory'> {
   /** @internal */
   readonly limitLog: LimitLog;
+  /** @internal */
+  readonly failureLog: FailureLog;
   readonly access: AccessPolicy;
   readonly methods: MethodTable;
   readonly slots: CallSlots;
@@ -602,6 +605,8 @@ export class ServerCall implements CallContext {
   queueTimer: QueueTimer | undefined = undefined;
   /** Set for a call whose handler returns a stream. @internal */
   handlerOutput: HandlerOutput | undefined = undefined;
+  /** Set for a call that passes interceptors. @internal */
+  readonly logScope: LogScope | undefined;
   replyHeaders: Record<string, string> | undefined = undefined;
   /**
    * Bytes of its messages that the handler holds or has not read yet. `countedBytes` of them count against the node's
@@ -656,6 +661,7 @@ export class ServerCall implements CallContext {
     this.peer = calls.peer;
     this.startedMs = nowMs;
     this.earlyData = calls.origin.earlyData;
+    this.logScope = served.isIntercepted ? new LogScope() : undefined;
   }
 
   get method(): string {

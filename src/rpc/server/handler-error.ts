@@ -2,9 +2,8 @@ import {
   CONSENSUS_REASONS,
   isOperationError,
   isPublicReason,
-  type Logger,
+  loggedFailureOf,
   originOfThrown,
-  type PeerIdentity,
   REASONS,
   RpcError,
   type RpcReason,
@@ -12,6 +11,7 @@ import {
   withOrigin,
 } from '../../base/index.js';
 import { INTERNAL_PREFIX } from '../service.js';
+import type { FailedCall, FailureLog } from './failure-log.js';
 
 /** Returns the error for the caller when the output or the headers of a handler cannot be sent. */
 export function outputError(thrown: unknown): RpcError {
@@ -22,16 +22,17 @@ export function outputError(thrown: unknown): RpcError {
 
 /**
  * Returns the error for the caller when a handler has failed. An `RpcError` is passed on. For any other error the caller learns
- * only that the handler failed, and the log contains the details. The origin of the result tells a gateway whether to show its text.
+ * only that the handler failed, and the id under which the log has the details.
+ * The origin of the result tells a gateway whether to show its text.
  *
  * The result has `maybeExecuted: false` only if a layer has rejected the call before the handler (see {@link asRejection}), or if
  * the handler has created such an error itself. The error of an operation says nothing about what the handler did before it.
  */
-export function handlerError(thrown: unknown, method: string, logger: Logger, peer?: Caller): RpcError {
-  if (!(thrown instanceof RpcError)) return RpcError.of('HANDLER_FAILED', logException(thrown, method, logger, peer));
+export function handlerError(thrown: unknown, call: FailedCall, log: FailureLog): RpcError {
+  if (!(thrown instanceof RpcError)) return logException(thrown, call, log);
   if (Object.hasOwn(thrown, REJECTION)) return thrown;
   // The framework's handlers forward requests, and track their own effects.
-  if (method.startsWith(INTERNAL_PREFIX)) {
+  if (call.method.startsWith(INTERNAL_PREFIX)) {
     const error = isOfDirector(thrown) ? thrown : withOuterReason(thrown);
     return error.reason === 'APPLICATION' ? withOrigin(error, originOfThrown(thrown)) : error;
   }
@@ -39,21 +40,19 @@ export function handlerError(thrown: unknown, method: string, logger: Logger, pe
   const origin = originOfThrown(thrown);
   // An operation has wrapped the exception, as an upload does with that of its source.
   if (origin === 'exception') {
-    return setOrigin(thrown.copy({ maybeExecuted: true }, logException(thrown, method, logger, peer)), origin);
+    const { message, failureId, failedNode } = logException(thrown, call, log);
+    return setOrigin(thrown.copy({ maybeExecuted: true, failureId, failedNode }, message), origin);
   }
   const outer = withOuterReason(thrown);
   const error = isOperationError(outer) ? outer.asMaybeExecuted() : outer;
   return isPublicReason(error.reason) ? withOrigin(error, origin) : error;
 }
 
-type Caller = Pick<PeerIdentity, 'role' | 'id'>;
-
-/** Returns the message that the caller gets instead of the exception's. */
-function logException(thrown: unknown, method: string, logger: Logger, peer: Caller | undefined): string {
+/** Returns the error that the caller gets instead of the exception. */
+function logException(thrown: unknown, call: FailedCall, log: FailureLog): RpcError {
   const detail = publicDetails.get(thrown as object);
-  const fields = { method, caller: peer && `${peer.role}:${peer.id}`, err: thrown };
-  logger.error(detail === undefined ? fields : { detail, ...fields }, 'handler failed');
-  return `the handler of ${method} failed${detail === undefined ? '' : `: ${detail}`}`;
+  const message = `the handler of ${call.method} failed${detail === undefined ? '' : `: ${detail}`}`;
+  return RpcError.of('HANDLER_FAILED', message, log.write(call, thrown, detail));
 }
 
 /** Only directors raise these reasons, so no application handler rejects a call with one. */
@@ -70,7 +69,14 @@ function withOuterReason(thrown: RpcError): RpcError {
   if (!isOfNestedCall(reason)) return thrown;
   if (AMBIGUOUS_REASONS.has(reason)) return thrown.asMaybeExecuted();
   const retryAfter = retryAfterMs === undefined ? {} : { retryAfterMs };
-  return new RpcError(code, message, { reason: 'APPLICATION', details, retryable, maybeExecuted: true, ...retryAfter });
+  return new RpcError(code, message, {
+    reason: 'APPLICATION',
+    details,
+    retryable,
+    maybeExecuted: true,
+    ...retryAfter,
+    ...loggedFailureOf(thrown),
+  });
 }
 
 /**

@@ -71,9 +71,7 @@ export class LocalCall {
       call.served.calls.succeeded('data', server.clock.nowMs() - call.startedMs);
     } catch (thrown) {
       this.thrown = thrown;
-      const error = call.done
-        ? RpcError.from(call.signal.reason)
-        : handlerError(thrown, call.method, server.logger, call.peer);
+      const error = call.done ? RpcError.from(call.signal.reason) : handlerError(thrown, call, server.failureLog);
       if (call.done) server.counters.callsCancelled++;
       else if (!isRedirect(error)) server.countFailure('data');
       if (!isRedirect(error)) call.served.calls.failed('data', error, server.clock.nowMs() - call.startedMs);

@@ -14,6 +14,7 @@ import { HandlerTimer, MethodCalls, type MethodLatency } from '../latency.js';
 import type { CompressionPolicy } from '../messages/payload.js';
 import { expiredError } from '../overload/errors.js';
 import { isExemptFromShedding } from '../overload/load-shedder.js';
+import { describeIssue, plainIssue } from '../schema-issues.js';
 import {
   type AnyMethod,
   type CallContext,
@@ -26,6 +27,7 @@ import {
 import { SlotService } from '../slot-service.js';
 import type { Backlog } from './backlog.js';
 import { Batcher, type BatchHost } from './batcher.js';
+import { capturingScope } from './failure-log.js';
 import { HandlerOutput } from './handler-output.js';
 import type { MethodBacklog } from './method-backlog.js';
 import { MethodCapacity, type MethodSlots, SlotPool } from './method-slots.js';
@@ -66,6 +68,8 @@ export interface ServedMethod {
   readonly running: { count(by: 1 | -1): void } | undefined;
   /** The handler. For application services it is wrapped in all interceptors. */
   readonly handler: UntypedHandler;
+  /** @internal */
+  readonly isIntercepted: boolean;
 }
 
 export type MethodTableOptions = Pick<ServerOptions, 'services' | 'interceptors' | 'compression' | 'runningOf'>;
@@ -115,7 +119,7 @@ export class MethodTable {
           compression: policy,
           isOfUsers: !isInternal || definition.forUsers === true,
           right: isInternal ? undefined : `call:${fullName}`,
-          handler: isInternal ? handler : intercepted(interceptors, handler, ref),
+          ...intercepted(isInternal ? [] : interceptors, handler, ref),
         });
       }
     }
@@ -188,8 +192,10 @@ function intercepted(
   interceptors: readonly ServerInterceptor[],
   handler: UntypedHandler,
   ref: MethodRef,
-): UntypedHandler {
-  return interceptors.length === 0 ? handler : chainServer(interceptors, unlessAbandoned(handler), ref, adoptStream);
+): Pick<ServedMethod, 'handler' | 'isIntercepted'> {
+  if (interceptors.length === 0) return { handler, isIntercepted: false };
+  const layers = interceptors.map(capturingScope);
+  return { handler: chainServer(layers, unlessAbandoned(handler), ref, adoptStream), isIntercepted: true };
 }
 
 function adoptStream(result: unknown, context: CallContext): unknown {
@@ -245,12 +251,8 @@ export function validateMessage(
 
 function unwrapSchemaResult(result: SchemaResult, which: 'input' | 'output', number?: number): unknown {
   if (result.issues === undefined) return result.value;
-  const issues = result.issues.slice(0, ISSUES_MAX).map(({ message, path }) => ({
-    message,
-    path: (path ?? []).map((part) => String(typeof part === 'object' ? part.key : part)).join('.'),
-  }));
-  const first = issues[0];
-  const problem = first === undefined ? '' : `${first.path === '' ? '' : `${first.path}: `}${first.message}`;
+  const issues = result.issues.slice(0, ISSUES_MAX).map(plainIssue);
+  const problem = describeIssue(issues[0]);
   const error = RpcError.of(
     which === 'input' ? 'INPUT_INVALID' : 'OUTPUT_INVALID',
     `${schemaMismatch(which)}: ${problem}${number === undefined ? '' : ` (in message ${number})`}`,

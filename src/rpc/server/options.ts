@@ -54,7 +54,7 @@ export interface ServerOptions {
   readonly identity: { readonly id: NodeId; readonly role: NodeRole };
   readonly services: readonly Implementation[];
   readonly clock: Clock;
-  /** @deprecated The server needs no random numbers. */
+  /** For the ids of failures. Default: the operating system's generator. */
   readonly random?: Random | undefined;
   readonly logger: Logger;
   readonly limits: ServerLimits;

@@ -11,6 +11,7 @@ import { Backlog } from './backlog.js';
 import { CallSlots } from './call-slots.js';
 import { CallStopper } from './call-stopper.js';
 import { ServerConnection } from './connection.js';
+import { FailureLog } from './failure-log.js';
 import { asRejection } from './handler-error.js';
 import { MethodTable } from './method-table.js';
 import { misspeltOptions } from './misspelt-options.js';
@@ -82,6 +83,8 @@ export class CompleteRpcServer {
   readonly abandoned: AbandonedHandlers;
   /** @internal */
   readonly limitLog: LimitLog;
+  /** @internal */
+  readonly failureLog: FailureLog;
   /** @deprecated Internal. @hidden */
   readonly stopper: CallStopper;
   /** @deprecated The server sends every reply immediately, so there is none to send later. @hidden */
@@ -107,6 +110,7 @@ export class CompleteRpcServer {
     this.stopper = new CallStopper(options.clock);
     this.abandoned = new AbandonedHandlers(options.clock, options.logger, options.limits.abandonHandlers);
     this.limitLog = new LimitLog(options.clock, options.logger);
+    this.failureLog = new FailureLog(options);
     this.access = options.access ?? ALLOW_ALL;
     this.access.onChange?.(() => {
       for (const connection of this.open) connection.stopForbidden();

@@ -389,7 +389,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
         this.finish();
         // A handler usually reacts to a cancellation by throwing, which is not a failure.
         if (this.answered) return;
-        const failure = handlerError(error, call.method, this.calls.server.logger, this.calls.peer);
+        const failure = handlerError(error, call, this.calls.server.failureLog);
         if (isShed(failure) && !failure.maybeExecuted) this.calls.server.counters.callsShed++;
         this.answerError(failure);
       },

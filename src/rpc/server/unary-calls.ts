@@ -216,7 +216,7 @@ export class UnaryCalls {
   private fail(lane: ServerLane, call: ServerCall, thrown: unknown): void {
     this.calls.finish(call);
     if (call.done || this.calls.closed) return;
-    this.answerError(lane, call, handlerError(thrown, call.method, this.calls.server.logger, this.calls.peer));
+    this.answerError(lane, call, handlerError(thrown, call, this.calls.server.failureLog));
   }
 
   private answerError(lane: ServerLane, call: ServerCall, error: RpcError): void {

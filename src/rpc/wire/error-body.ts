@@ -1,13 +1,14 @@
 /**
  * The body of an ERROR frame: `| load u16 | code u8 | map |` with the gRPC number of the code (1-16) and a MessagePack
- * map `{ reason?, message?, details?, retryable?, maybeExecuted?, retryAfterMs?, headers?, origin? }`. The receiver
- * trusts none of it: an unknown code becomes UNKNOWN, and an unknown reason APPLICATION.
+ * map `{ reason?, message?, details?, retryable?, maybeExecuted?, retryAfterMs?, headers?, origin?, failureId?, failedNode? }`.
+ * The receiver trusts none of it: an unknown code becomes UNKNOWN, and an unknown reason APPLICATION.
  */
 import {
   asOperationError,
   type ErrorOrigin,
   isRecord,
   LIMITS,
+  loggedFailureOf,
   originOfUnmarked,
   RPC_CODES,
   RPC_REASONS,
@@ -43,6 +44,7 @@ export function readErrorBody(
       ...(typeof retryAfterMs === 'number' && retryAfterMs >= 0
         ? { retryAfterMs: Math.min(retryAfterMs, LIMITS.retryAfterMsMax) }
         : {}),
+      ...loggedFailureOf(fields),
     });
     return asOperationError(setOrigin(error, wireOrigin(origin) ?? originOfUnmarked(error)));
   } catch {

@@ -1,4 +1,4 @@
-import { LIMITS, originOf, RPC_CODES, RpcError, type SendBuffer } from '../../base/index.js';
+import { LIMITS, loggedFailureOf, originOf, RPC_CODES, RpcError, type SendBuffer } from '../../base/index.js';
 import { type Headers, wireOrigin } from './error-body.js';
 import { isStringMap } from './frame.js';
 import { DIALECT, type Dialect } from './marks.js';
@@ -38,6 +38,7 @@ function encodeError(error: RpcError, dialect: Dialect, headers: Headers | undef
     ...(error.retryAfterMs === undefined ? {} : { retryAfterMs: error.retryAfterMs }),
     ...(headers !== undefined && canSend(headers) ? { headers } : {}),
     ...(origin === undefined ? {} : { origin }),
+    ...loggedFailureOf(error),
   };
   if (details === undefined) return encodeMessage(fields, 'error', dialect);
   let why: string;

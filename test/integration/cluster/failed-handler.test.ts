@@ -28,7 +28,9 @@ describe('a handler that fails, in a program without a logger', () => {
       process.stderr.write = write;
       process.env.FLOTILLA_LOG = FLOTILLA_LOG;
     }
-    expect(written).to.match(/ error flotilla worker w1: handler failed \(method=shop\.buy, caller=client:[\w-]+\)\n/);
+    expect(written).to.match(
+      / error flotilla worker w1: handler failed \(method=shop\.buy, caller=client:[\w-]+, failureId=\w+\)\n/,
+    );
     expect(written).to.match(/^ {2}TypeError: no row for rope\n +at .*failed-handler\.test/m);
   });
 });

@@ -81,10 +81,13 @@ describe('tracing()', () => {
   const exporter = new InMemorySpanExporter();
   let cluster: Cluster;
   let client: ClusterClient;
+  const logged: object[] = [];
+  const error = (fields: object) =>
+    void logged.push({ ...fields, spanId: trace.getActiveSpan()?.spanContext().spanId });
 
   before(async () => {
     new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }).register();
-    cluster = await Cluster.local({ workers: 0, services: [prices, shop], logger: silentLogger });
+    cluster = await Cluster.local({ workers: 0, services: [prices, shop], logger: { ...silentLogger, error } });
     const admin = await cluster.client();
     await admin.admin.setAccess('worker:*', ['call:*']);
     await cluster.addWorker({ interceptors: [tracing()] });
@@ -118,6 +121,19 @@ describe('tracing()', () => {
     if (span === undefined) throw new Error('there is no such span');
     return span;
   }
+
+  it("logs an exception within the handler's span, and with its trace id if the caller has no trace", async () => {
+    await using untraced = await cluster.client();
+    const { failureId } = await errorOf(untraced.service(Shop).fail(null, { waitForReady: true }));
+    const { traceId, spanId } = (await finished(1))[0]!.spanContext();
+    expect(logged.at(-1)).to.include({ failureId, traceId, spanId });
+  });
+
+  it("records the id of a failure in the caller's span", async () => {
+    const { failureId } = await errorOf(client.service(Shop).fail(null));
+    const span = (await finished(2)).find(({ kind }) => kind === SpanKind.CLIENT);
+    expect(span?.attributes).to.include({ 'flotilla.failure_id': failureId });
+  });
 
   it('produces one trace from an HTTP request through client, worker and nested calls', async () => {
     const server = createServer(async (request, response) => {

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import * as v from 'valibot';
 import { defineActor, implementActor } from '../../../src/actors/index.js';
-import { deferred, isInternalError, silentLogger } from '../../../src/base/index.js';
+import { deferred, isInternalError } from '../../../src/base/index.js';
 import {
   batched,
   type CallContext,
@@ -14,8 +14,8 @@ import {
 } from '../../../src/index.js';
 import { jobs } from '../../../src/jobs/index.js';
 import { revocationOf, throwIfRevoked } from '../../../src/rpc/index.js';
-import { handlerError } from '../../../src/rpc/server/handler-error.js';
 import { testIdentity } from '../../../src/testing/index.js';
+import { errorOfHandler } from '../../support/handler-error.js';
 import { jobCluster, Work } from '../jobs/job-cluster.js';
 import { LoadedCluster } from '../overload/loaded-cluster.js';
 import { directorOf } from './simulated-cluster.js';
@@ -159,7 +159,7 @@ describe('a denied worker', () => {
     const { error } = (await run(client.callAllWorkers('vault.write', '')))[0] as { error: RpcError };
     expect(error.reason).to.equal('UNAUTHENTICATED');
     for (const thrown of [error, error.copy({}, error.message.slice(0, 30))]) {
-      expect(isInternalError(handlerError(thrown, 'shop.order', silentLogger))).to.equal(true);
+      expect(isInternalError(errorOfHandler(thrown))).to.equal(true);
     }
   });
 

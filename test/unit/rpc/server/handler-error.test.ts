@@ -6,16 +6,11 @@ import {
   operationError,
   operationErrorFrom,
   RpcError,
-  silentLogger,
 } from '../../../../src/base/index.js';
 import { errorForCaller } from '../../../../src/rpc/channel/owned-stream.js';
-import { handlerError } from '../../../../src/rpc/server/handler-error.js';
 import { readErrorBody } from '../../../../src/rpc/wire/error-body.js';
 import { encodeMessage } from '../../../../src/rpc/wire/message.js';
-
-function told(thrown: unknown, method = 'demo.run'): RpcError {
-  return handlerError(thrown, method, silentLogger);
-}
+import { errorOfHandler as told } from '../../../support/handler-error.js';
 
 describe('the error of a handler', () => {
   it('does not expose the message of an error that is not an RpcError', () => {

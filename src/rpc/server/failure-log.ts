@@ -1,0 +1,79 @@
+import { AsyncResource } from 'node:async_hooks';
+import { randomBytes } from 'node:crypto';
+import { type LoggedFailure, newFailureId } from '../../base/index.js';
+import type { ServerInterceptor } from '../interceptor.js';
+import type { CallContext } from '../service.js';
+import type { ServerOptions } from './options.js';
+
+/** Logs the exceptions of a server's handlers, each under an id that the caller gets too. */
+export class FailureLog {
+  private readonly server: Pick<ServerOptions, 'identity' | 'logger' | 'random'>;
+
+  constructor(server: Pick<ServerOptions, 'identity' | 'logger' | 'random'>) {
+    this.server = server;
+  }
+
+  /** @param detail what the caller learns about the exception, if anything */
+  write({ method, peer, headers, logScope }: FailedCall, err: unknown, detail: string | undefined): LoggedFailure {
+    const { identity, logger, random = { bytes: randomBytes } } = this.server;
+    const failureId = newFailureId(random);
+    const traceId = logScope?.traceId ?? TRACEPARENT.exec(headers.traceparent ?? '')?.[1];
+    const fields = {
+      ...(detail === undefined ? {} : { detail }),
+      method,
+      caller: `${peer.role}:${peer.id}`,
+      failureId,
+      ...(traceId === undefined ? {} : { traceId }),
+      err,
+    };
+    const log = (): void => logger.error(fields, 'handler failed');
+    if (logScope?.resource === undefined) log();
+    else logScope.resource.runInAsyncScope(log);
+    return { failureId, failedNode: identity.id };
+  }
+}
+
+export interface FailedCall extends Pick<CallContext, 'method' | 'headers'> {
+  readonly peer: Pick<CallContext['peer'], 'role' | 'id'>;
+  readonly logScope?: LogScope | undefined;
+}
+
+/**
+ * What the interceptors of a call contribute to its log entry. An exception is logged only after it has passed all of them, because
+ * each may handle it, and by then it has left the async contexts that they have set. Copies of a call's context share this object.
+ */
+export class LogScope {
+  /** Set by `tracing()`, whose span may begin a new trace. */
+  traceId: string | undefined = undefined;
+  /** The async context in which the innermost interceptor so far has called `next`. */
+  resource: AsyncResource | undefined = undefined;
+  private depth = 0;
+
+  /** `undefined` for a context that an interceptor or a test has built. */
+  static of(context: (CallContext & Pick<FailedCall, 'logScope'>) | undefined): LogScope | undefined {
+    return context?.logScope;
+  }
+
+  /** Synchronous interceptors return from the inside out, so only one of them pays for a capture. */
+  capture(depth: number): void {
+    if (depth < this.depth) return;
+    this.depth = depth;
+    this.resource = new AsyncResource('FlotillaHandler');
+  }
+}
+
+/** Wraps the interceptor at position `depth`, so that the {@link LogScope} gets the async context in which it calls `next`. */
+export function capturingScope(interceptor: ServerInterceptor, depth: number): ServerInterceptor {
+  return (next, method) =>
+    interceptor((input, context) => {
+      try {
+        return next(input, context);
+      } finally {
+        // Afterwards, to include what the handler has stored with `enterWith`.
+        LogScope.of(context)?.capture(depth);
+      }
+    }, method);
+}
+
+/** https://www.w3.org/TR/trace-context/#traceparent-header */
+const TRACEPARENT = /^[0-9a-f]{2}-(?!0{32})([0-9a-f]{32})-[0-9a-f]{16}-/;

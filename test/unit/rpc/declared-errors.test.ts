@@ -1,0 +1,95 @@
+import { expect } from 'chai';
+import * as v from 'valibot';
+import { defineActor } from '../../../src/actors/index.js';
+import { clusterError } from '../../../src/base/index.js';
+import {
+  batched,
+  declaredError,
+  defineService,
+  FlotillaError,
+  implement,
+  isDeclaredError,
+  RpcError,
+  unary,
+  withErrors,
+} from '../../../src/index.js';
+
+const ERRORS = { NOT_FOUND: v.object({ item: v.string() }), OUT_OF_RANGE: v.object({ stock: v.number() }) };
+const Shop = defineService('shop', {
+  buy: withErrors(unary<string, number>(), ERRORS),
+  rate: withErrors(batched<string, number>({ sizeMax: 2 }), ERRORS),
+});
+const { buy } = Shop.methods;
+const details = { item: 'sail' };
+
+describe('declared errors', () => {
+  it('are ordinary errors', () => {
+    const options = { details, retryable: true };
+    const error = declaredError(buy, 'NOT_FOUND', 'none', options);
+    expect(error)
+      .to.be.instanceOf(RpcError)
+      .and.include({ ...new RpcError('NOT_FOUND', '', options), message: 'none' });
+  });
+
+  it('narrow the details by the code, also for actors', () => {
+    const Cart = defineActor('cart', { buy });
+    const explain = (error: unknown): string => {
+      if (!isDeclaredError(Cart.methods.buy, error)) return 'other';
+      // @ts-expect-error only one of the errors has it
+      error.details.stock;
+      return error.code === 'NOT_FOUND' ? error.details.item.toUpperCase() : error.details.stock.toFixed(1);
+    };
+    expect(explain(new RpcError('NOT_FOUND', '', { details }))).to.equal('SAIL');
+    expect(explain(new RpcError('OUT_OF_RANGE', '', { details: { stock: 2 } }))).to.equal('2.0');
+  });
+
+  it('keep the types of handlers and of an RpcError', () => {
+    implement(Shop, { buy: (item) => item.length, rate: (items) => items.map((item) => item.length) });
+    const error = new RpcError('NOT_FOUND', '', { details });
+    const found = isDeclaredError(buy, error) && error.code === 'NOT_FOUND' && [error.details.item, error.retryable];
+    expect(found).to.deep.equal(['sail', false]);
+  });
+
+  const others: Record<string, unknown> = {
+    'another code': new RpcError('ABORTED', '', { details }),
+    'the details of another code': new RpcError('OUT_OF_RANGE', '', { details }),
+    'no details': new RpcError('NOT_FOUND', ''),
+    'a reason of Flotilla': new RpcError('NOT_FOUND', '', { details, reason: 'METHOD_UNKNOWN' }),
+    'an internal error': clusterError('NOT_FOUND', '', { details }),
+    "a job's internal error": { code: 'NOT_FOUND', reason: 'APPLICATION', details, isInternal: true },
+    'an inherited property as the code': { code: 'constructor', reason: 'APPLICATION', details },
+    null: null,
+    'a string': 'NOT_FOUND',
+  };
+  for (const [name, error] of Object.entries(others)) {
+    it(`do not include ${name}`, () => expect(isDeclaredError(buy, error)).to.equal(false));
+  }
+
+  it('cannot be created against the declaration', () => {
+    // @ts-expect-error the code is not declared
+    expect(() => declaredError(buy, 'ABORTED', '', { details })).to.throw(
+      FlotillaError,
+      /not declare the error ABORTED/,
+    );
+    // @ts-expect-error the details are those of another code
+    expect(() => declaredError(buy, 'OUT_OF_RANGE', '', { details })).to.throw(FlotillaError, /their schema: stock: /);
+    // @ts-expect-error the details are missing
+    expect(() => declaredError(buy, 'NOT_FOUND', '')).to.throw(FlotillaError, /needs the option details/);
+  });
+
+  it('can be added to, but not declared twice', () => {
+    expect(withErrors(buy, { ABORTED: v.null() }).declaredErrors).to.have.keys('NOT_FOUND', 'OUT_OF_RANGE', 'ABORTED');
+    expect(() => withErrors(buy, ERRORS)).to.throw(FlotillaError, /NOT_FOUND is declared twice/);
+  });
+
+  it('reject a wrong declaration', () => {
+    // @ts-expect-error it is not a code
+    expect(() => withErrors(unary(), { ...ERRORS, SOLD: v.null() })).to.throw(/SOLD must be one of the codes/);
+    // @ts-expect-error it is not a schema
+    expect(() => withErrors(unary(), { ABORTED: {} })).to.throw(/ABORTED is not a Standard Schema/);
+    // @ts-expect-error the method declares no errors
+    expect(() => isDeclaredError(unary(), null)).to.throw(/defined with withErrors/);
+    const slow = withErrors(unary(), { ABORTED: v.objectAsync({}) });
+    expect(() => declaredError(slow, 'ABORTED', '', { details: {} })).to.throw(/must be synchronous/);
+  });
+});
