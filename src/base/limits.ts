@@ -27,6 +27,10 @@ export const LIMITS = {
   methodNameBytesMax: 255,
   /** Size of the encoded headers of a call. */
   headersBytesMax: 16 * KiB,
+  /** Number of names in `rpc.propagateHeaders`. */
+  propagatedHeadersMax: 32,
+  /** Length of a name in `rpc.propagateHeaders`. */
+  propagatedHeaderNameCharsMax: 128,
   /** Length of a fairness key. */
   fairnessKeyCharsMax: 256,
   /** Calls in one batch of a `batched` method. */

@@ -49,6 +49,7 @@ const READERS: Readonly<Record<string, readonly OptionRole[]>> = {
   'rpc.serverStreamsMax': SERVERS,
   'rpc.slotOrder': SERVERS,
   'rpc.abandonHandlers': SERVERS,
+  'rpc.propagateHeaders': SERVERS,
   'rpc.alwaysReserveSlots': ['director', 'client'],
   'rpc.connectionsPerPeerMax': SERVERS,
   retry: ALL,

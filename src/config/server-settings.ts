@@ -20,6 +20,7 @@ export function serverLimits(settings: Pick<Settings, 'network' | 'rpc'>) {
     serverStreamsMax: serverStreamsMaxOf(settings),
     slotOrder: settings.rpc.slotOrder ?? 'fair',
     abandonHandlers: settings.rpc.abandonHandlers ?? true,
+    ...definedOnly({ propagateHeaders: settings.rpc.propagateHeaders }),
     ...queueSettings(settings),
     retryAfterMs: 100,
     helloTimeoutMs: 5_000,

@@ -10,7 +10,9 @@ import {
   type Methods,
   methodRef,
   type OutputOf,
+  propagatedNames,
   type Service,
+  withPropagatedHeaders,
 } from '../rpc/index.js';
 import { directorsOf } from './directors.js';
 import { IdConflicts } from './id-conflicts.js';
@@ -168,7 +170,8 @@ function jobMethod(
     if (definition.kind !== 'unary' && definition.kind !== 'serverStream') {
       throw RpcError.of('KIND_MISMATCH', `${method} takes a stream of messages, which a job cannot store`);
     }
-    const { headers, signal, parent, transaction: given, ...defaults } = readOptions('submit', options);
+    const { headers: explicit, signal, parent, transaction: given, ...defaults } = readOptions('submit', options);
+    const headers = withPropagatedHeaders(parent, explicit);
     const all = items.map(({ input, ...own }) =>
       submissionOf(ref, input, Object.assign({}, defaults, readOptions('job', own)), parent),
     );
@@ -183,6 +186,7 @@ function jobMethod(
       requestId,
       parent: parentRefOf(parent),
       withStamps: parent !== undefined,
+      propagated: propagatedNames(parent, explicit),
     };
     // Only the id of a job tells the leader that it has applied a transaction already.
     const idempotent = all.length === 0 && transaction !== undefined ? false : undefined;

@@ -57,8 +57,8 @@ export interface SubmitOptions extends JobOptions {
   /** Committed together with the jobs, unless all of their ids exist. */
   readonly transaction?: JobTransaction | undefined;
   /**
-   * The context of the handler that submits the jobs and waits for them. They inherit its fairness key, can use its slot, and
-   * are kept, protected and cancelled with its job. In a direct call, they only inherit the key.
+   * The context of the handler that submits the jobs and waits for them. They inherit its fairness key and its propagated
+   * headers. If the handler runs a job, they can also use its slot, and are kept, protected and cancelled with that job.
    */
   readonly parent?: JobParent | undefined;
   /** Ends the wait for the acknowledgement. It does not cancel the job. */

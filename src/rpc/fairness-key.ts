@@ -1,5 +1,6 @@
 import type { ClusterCallOptions } from './caller.js';
 import { USER_HEADER } from './headers.js';
+import { withPropagatedHeaders } from './propagation.js';
 import type { CallContext } from './service.js';
 
 /** The header that carries the fairness key of a call. Handlers see it as `context.fairnessKey`. */
@@ -23,10 +24,11 @@ interface ServedContext extends CallContext {
   readonly served?: { readonly earlierNames?: readonly string[] };
 }
 
-/** The headers of a call as they are sent: with its key, and the user of the call whose handler makes it. */
+/** The headers of a call as they are sent: with its key, and those that it inherits from its context. */
 export function headersWithKey(method: string, options: ClusterCallOptions): ClusterCallOptions['headers'] {
   const key = fairnessKeyOf(method, options);
   const user = options.context?.headers?.[USER_HEADER];
-  const headers = user === undefined ? options.headers : { [USER_HEADER]: user, ...options.headers };
+  const given = withPropagatedHeaders(options.context, options.headers);
+  const headers = user === undefined ? given : { [USER_HEADER]: user, ...given };
   return key === NO_KEY ? headers : Object.assign({}, headers, { [FAIRNESS_HEADER]: key });
 }

@@ -3,7 +3,7 @@
 import * as v from 'valibot';
 import { LIMITS } from '../../base/index.js';
 import { CONNECTIONS_PER_PEER } from '../connection-limits.js';
-import { choice, duration, flag, integer, ratio, size, sizeOr, word } from './field.js';
+import { choice, duration, flag, headerNames, integer, ratio, size, sizeOr, word } from './field.js';
 
 const KiB = 2 ** 10;
 const MINUTE_MS = 60_000;
@@ -123,6 +123,12 @@ export const rpcSchema = v.strictObject({
       },
     ),
     4,
+  ),
+  propagateHeaders: v.optional(
+    headerNames({
+      what: "Headers, such as `x-request-id`, that follow a call into the calls and jobs that are made with its handler's context.",
+      defaultText: 'none',
+    }),
   ),
 });
 

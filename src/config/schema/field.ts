@@ -8,6 +8,7 @@ import {
   DURATION_FORMS,
   type Duration,
   FlotillaError,
+  LIMITS,
   parseDuration,
   parseNumber,
   parseSize,
@@ -125,6 +126,22 @@ export function text(lengthMax: number, documentation: FieldText) {
       return typeof input === 'string' && input.length <= lengthMax && !/\p{Cc}/u.test(input);
     }, allowed),
     v.metadata({ ...documentation, kind: 'text', allowed } satisfies FieldMetadata),
+  );
+}
+
+/** A list of names of application headers. The output is in lower case, as handlers receive them. */
+export function headerNames(text: FieldText) {
+  const { propagatedHeadersMax: countMax, propagatedHeaderNameCharsMax: lengthMax } = LIMITS;
+  const allowed = `a list of up to ${countMax} header names that do not begin with flotilla-`;
+  const isName = (name: unknown): boolean =>
+    typeof name === 'string' && name.length <= lengthMax && /^(?!flotilla-)[a-z\d][\w.-]*$/i.test(name);
+  return v.pipe(
+    v.custom<readonly string[]>(
+      (input) => Array.isArray(input) && input.length <= countMax && [...input].every(isName),
+      `${allowed}, such as ["x-request-id"], each of up to ${lengthMax} letters, digits, "-", "_" and "."`,
+    ),
+    v.transform((names): readonly string[] => names.map((name) => name.toLowerCase())),
+    v.metadata({ ...text, kind: 'text', allowed } satisfies FieldMetadata),
   );
 }
 

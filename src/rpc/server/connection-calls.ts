@@ -686,6 +686,11 @@ export class ServerCall implements CallContext {
     return origin.unsentBytes + peerCalls.compressedBytes;
   }
 
+  /** Makes it a `PropagatingContext`. @internal */
+  get propagateHeaders(): readonly string[] | undefined {
+    return this.connectionCalls.server.limits.propagateHeaders;
+  }
+
   get client(): CallContext['client'] {
     return this.connectionCalls.server.clientFor(this);
   }

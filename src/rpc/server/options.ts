@@ -30,6 +30,8 @@ export interface ServerLimits {
   readonly discardOnAbort?: boolean | undefined;
   /** Whether the handler of a stream or job stops counting as in flight 5 s after its signal was aborted. Default true. */
   readonly abandonHandlers?: boolean | undefined;
+  /** The option `rpc.propagateHeaders`. @internal */
+  readonly propagateHeaders?: readonly string[] | undefined;
   /**
    * Maximum number of in-flight application calls on one connection. Default: no limit.
    *

@@ -1,20 +1,22 @@
 /** The worker's side of the context of a pooled handler. */
 import type { ContextClient } from '../../client/index.js';
-import type { BatchContext, CallContext, CallPeer, MethodRef } from '../../rpc/index.js';
+import type { BatchContext, CallContext, CallPeer, MethodRef, PropagatingContext } from '../../rpc/index.js';
 import { ByReference } from './references.js';
 
 /** The members that a handler can read without waiting for the worker. */
 export interface ContextFacts
-  extends Pick<CallContext, 'method' | 'headers' | 'remote' | 'protocol' | 'earlyData' | 'fairnessKey'> {
+  extends PropagatingContext,
+    Pick<CallContext, 'method' | 'remote' | 'protocol' | 'earlyData' | 'fairnessKey'> {
   readonly peer: Omit<CallPeer, 'may' | 'demand'>;
 }
 
 /** Returns {@link ContextFacts} as JSON, which is cheaper to send, and which most handlers never parse. */
-export function contextFacts(context: CallContext): string {
-  const { method, headers, remote, protocol, earlyData, fairnessKey } = context;
+export function contextFacts(context: CallContext & PropagatingContext): string {
+  const { method, headers, remote, protocol, earlyData, fairnessKey, propagateHeaders } = context;
   const { id, role, organizations = [], notAfterMs, fingerprint } = context.peer;
   const peer = { id, role, organizations, notAfterMs, fingerprint };
-  return JSON.stringify({ method, headers, remote, protocol, earlyData, fairnessKey, peer } satisfies ContextFacts);
+  const facts: ContextFacts = { method, headers, remote, protocol, earlyData, fairnessKey, propagateHeaders, peer };
+  return JSON.stringify(facts);
 }
 
 export type ContextPart = 'context' | 'values' | 'peer' | 'signal' | 'client' | 'calls';

@@ -151,5 +151,14 @@ async function* asStream(inputs: Messages): AsyncGenerator<unknown> {
   yield* inputs;
 }
 
-const FACTS: (keyof ContextFacts)[] = ['method', 'headers', 'remote', 'protocol', 'earlyData', 'fairnessKey', 'peer'];
+const FACTS: (keyof ContextFacts)[] = [
+  'method',
+  'headers',
+  'remote',
+  'protocol',
+  'earlyData',
+  'fairnessKey',
+  'propagateHeaders',
+  'peer',
+];
 const MEMBERS = new Set<string | symbol>([...FACTS, 'signal', 'remainingMs', 'client', 'values']);

@@ -3,6 +3,7 @@ import { type CallContext, defineService, implement, unary } from '../../../src/
 import { childrenOf, jobs } from '../../../src/jobs/index.js';
 import { rejects } from '../../support/rejects.js';
 import { Books, bookCluster } from './book-cluster.js';
+import { jobCluster } from './job-cluster.js';
 
 describe('a child whose id exists', () => {
   it('is replaced at each level after its root was removed, but only if its input differs', async () => {
@@ -95,6 +96,23 @@ describe('a child whose id exists', () => {
     expect(await isReused({ b: 1, a: 1 }, 'en')).to.equal(false);
     expect(await isReused({ b: 1, a: 1 }, 'de')).to.equal(false);
     expect(await isReused({ b: 1, a: 1 }, 'de')).to.equal(true);
+  });
+
+  it('is reused although its propagated headers differ, unless the submit sets them itself', async () => {
+    const { work, run, advance, runs, start } = await jobCluster('jobs', 1, { rpc: { propagateHeaders: ['request'] } });
+    start();
+    async function isReused(ofParent: Record<string, string>, headers?: Record<string, string>) {
+      const parent = await run(work.safe({ ms: 1e9 }, { id: 'a', headers: ofParent }));
+      await advance(2_000);
+      const child = await run(work.safe({}, { id: 'x', headers, parent: runs.at(-1)!.context }));
+      await run(child.result().then(() => parent.remove()));
+      return child.isDuplicate;
+    }
+    await isReused({ request: '1' });
+    expect(await isReused({ request: '2' })).to.equal(true);
+    expect(await isReused({})).to.equal(true);
+    expect(await isReused({ request: '3' }, { request: '4' })).to.equal(false);
+    expect(runs.filter(({ id }) => id === 'x').map(({ context }) => context.headers.request)).to.deep.equal(['1', '4']);
   });
 
   it('is only a duplicate for a parent that does not read the result of another input', async () => {

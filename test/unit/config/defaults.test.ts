@@ -49,7 +49,7 @@ describe('the documented default of an option reaches the component that uses it
     const rpc = { ...serverLimits(settings), ...channel, queuedCallsMax, timeoutMs: classTimeoutsMs.data };
     expectDefaults('reconnect', reconnect);
     // The client applies the defaults of the two exceptions itself.
-    expectDefaults('rpc', rpc, ['alwaysReserveSlots']);
+    expectDefaults('rpc', rpc, ['alwaysReserveSlots', 'propagateHeaders']);
     expectDefaults('retry', settings.retry, ['waitForReconnect']);
     expectDefaults('outlier', settings.outlier);
   });

@@ -78,7 +78,7 @@ function candidates({ allowed, default: normal }: OptionDoc): unknown[] {
   const ends = min === undefined ? [] : [Number(min), Number(max), Math.ceil((Number(min) + Number(max)) / 2)];
   const words = allowed.split(/,\s*| or /).filter((word) => /^[a-zA-Z-]+$|^\d\.\d$/.test(word) && word !== normal);
   const flags = normal === 'true' ? [false, true] : [true, false];
-  return [...numbers, ...ends, ...words, ...flags, 'zone-b'];
+  return [...numbers, ...ends, ...words, ...flags, 'zone-b', ['x-request-id']];
 }
 
 describe('every option', () => {

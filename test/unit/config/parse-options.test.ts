@@ -103,7 +103,7 @@ describe('parseOptions', () => {
       [{ retry: { baseMs: 5 } }, 'unknown option retry.baseMs; did you mean retry.backoff.baseMs or reconnect.baseMs?'],
       [
         { rpc: { toString: 5 } },
-        'unknown option rpc.toString; known here: timeoutMs, silenceMs, concurrentCallsMax, callsPerPeerMax, serverStreamsMax, slotOrder, loadShedding, discardOnAbort, closeUnreadInput, abandonHandlers, alwaysReserveSlots, queuedCallsMax, connectionsPerPeerMax, messageBytesMax, lanes',
+        'unknown option rpc.toString; known here: timeoutMs, silenceMs, concurrentCallsMax, callsPerPeerMax, serverStreamsMax, slotOrder, loadShedding, discardOnAbort, closeUnreadInput, abandonHandlers, alwaysReserveSlots, queuedCallsMax, connectionsPerPeerMax, messageBytesMax, lanes, propagateHeaders',
       ],
       [
         { 'a\nb': 5 },
