@@ -23,5 +23,6 @@ export {
 } from './threads/in-threads.js';
 export { addLocation } from './threads/load-error.js';
 export { killTree } from './threads/process-tree.js';
+export { importSetup, shareSetupWithRunners } from './threads/setup-module.js';
 export { onRunnerExit } from './threads/teardown.js';
 export { Worker, type WorkerCounters } from './worker.js';

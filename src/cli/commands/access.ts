@@ -15,6 +15,11 @@ interface SetFlags extends ConnectFlags {
   readonly reset: boolean;
 }
 
+interface NeedsFlags extends ConnectFlags {
+  readonly setup?: string;
+  readonly toParent?: boolean;
+}
+
 interface LimitFlags extends ConnectFlags {
   readonly bytes?: number;
   readonly keys?: number;
@@ -59,10 +64,9 @@ export function addAccess(program: Command, finish: Finish): void {
     .description(
       'Print the commands that grant the workers and callers of a module their permissions. Needs no cluster.',
     )
-    .addOption(new Option('--to-parent', 'send the result over IPC').hideHelp())
-    .action((file: string, flags: ConnectFlags & { readonly toParent?: boolean }) =>
-      finish(flags.toParent ? sendNeeds(file) : needs(file, flags.json)),
-    );
+    .option('--setup <FILE>', 'the module that you give to --setup, which is loaded first (default: none)')
+    .addOption(new Option('--to-parent', 'take a JSON request as FILE, and send the result over IPC').hideHelp())
+    .action((file: string, flags: NeedsFlags) => finish(flags.toParent ? sendNeeds(file) : needs(file, flags)));
   addConnect(access.command('limit'))
     .argument('[PREFIX]', 'the key prefix; without it, all limits are printed')
     .description('Set a quota for the keys that begin with PREFIX.')
@@ -150,15 +154,15 @@ async function test(who: string, permission: string, flags: ConnectFlags): Promi
   return allowed ? EXIT_OK : EXIT_FAILED;
 }
 
-async function sendNeeds(file: string): Promise<number> {
+async function sendNeeds(request: string): Promise<number> {
   const { sendRules } = await import('../serving/needed-rules.js');
-  await sendRules(file);
+  await sendRules(JSON.parse(request));
   return EXIT_OK;
 }
 
-async function needs(file: string, json: boolean): Promise<number> {
+async function needs(file: string, { json, setup }: NeedsFlags): Promise<number> {
   const { askRules } = await import('../supervise/ask-rules.js');
-  const { rules } = await askRules(file);
+  const { rules } = await askRules({ service: file, setup });
   const quoted = (word: string) => `'${escapeText(word).replaceAll("'", `'\\''`)}'`;
   if (json) printJson(rules);
   else for (const { who, rights } of rules) print(`flotilla access grant ${[who, ...rights].map(quoted).join(' ')}`);

@@ -136,8 +136,11 @@ async function runCluster(flags: UpFlags, data: ClusterData, permissions: readon
 
 /** Loads the module in a child process, so that none of its code, memory or programs remain in this one. */
 async function currentPermissions(flags: UpFlags): Promise<readonly string[]> {
-  if (flags.service === undefined) return requiredPermissions(await loadServices(flags));
-  const { required } = await askRules(flags.service);
+  if (flags.service === undefined) {
+    if (flags.setup !== undefined) await askRules(flags);
+    return requiredPermissions(await loadServices(flags));
+  }
+  const { required } = await askRules(flags);
   const mayCallAll = releaseDefaults(optionsOf(flags).compatibility).developmentClusters?.workersMayCall ?? true;
   return mayCallAll ? required.filter((right) => !right.startsWith('call:')) : required;
 }

@@ -18,6 +18,7 @@ import {
   servingOptionsOf,
 } from '../input/shared-options.js';
 import { loadServices } from '../serving/load-services.js';
+import { loadSetup, tearDown } from '../serving/load-setup.js';
 import { auditFile, createLogger } from '../serving/logging.js';
 import { serveNode } from '../serving/serve-node.js';
 import { parentRequest } from '../serving/stop-request.js';
@@ -67,16 +68,26 @@ async function runWorker(flags: WorkerFlags): Promise<number> {
   const certificate = () =>
     ensureNodeCertificate({ dir: certs, role: 'worker', id: workerCertificateId(certs, chosen) });
   const probes = new Probes();
-  probes.loading = () => flags.service && `loading ${basename(flags.service)}`;
+  let loadingFile = flags.setup ?? flags.service;
+  probes.loading = () => loadingFile && `loading ${basename(loadingFile)}`;
   if (http !== undefined) await probes.open(http, await certificate(), logger);
-  const services = await Promise.race([loadServices(flags), ...(parent === undefined ? [] : [parent])]);
-  if (typeof services === 'string') return EXIT_OK;
-  const tls = await certificate();
-  const tags = { role: 'worker', ...flags.tags };
-  const audit = flags.audit === undefined ? undefined : auditFile(flags.audit, logger);
-  const own = { id, listen, bulkPort, advertiseBulkPort, advertise, join, tls, tags, services, logger, audit, http };
-  const start = () => Worker.startWith({ ...options, ...own }, probes);
-  return await serveNode({ role: 'worker', flags, logger, parent, start });
+  const stopRequests = parent === undefined ? [] : [parent];
+  const setup = await Promise.race([loadSetup(flags.setup), ...stopRequests]);
+  if (typeof setup === 'string') return EXIT_OK;
+  if (setup.logger !== undefined) logger.redirect(setup.logger);
+  try {
+    loadingFile = flags.service;
+    const services = await Promise.race([loadServices(flags), ...stopRequests]);
+    if (typeof services === 'string') return EXIT_OK;
+    const tls = await certificate();
+    const tags = { role: 'worker', ...flags.tags };
+    const audit = flags.audit === undefined ? undefined : auditFile(flags.audit, logger);
+    const own = { id, listen, bulkPort, advertiseBulkPort, advertise, join, tls, tags, services, logger, audit, http };
+    const start = () => Worker.startWith({ ...options, ...own, interceptors: setup.interceptors }, probes);
+    return await serveNode({ role: 'worker', flags, logger, parent, start });
+  } finally {
+    await tearDown(setup, logger);
+  }
 }
 
 /**

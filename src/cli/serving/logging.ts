@@ -14,24 +14,41 @@ export interface LogOptions {
 
 /** A logger whose level can be changed at run time. */
 export interface SwitchableLogger extends Logger {
-  /** Toggles between `debug` and the `--log-level` setting. Returns the new level. */
-  switchLevel(): string;
+  /** Toggles between `debug` and the `--log-level` setting. Returns the new level, or `undefined` after `redirect`. */
+  switchLevel(): string | undefined;
+  /** Passes all further entries to the application's logger, which has its own level. */
+  redirect(target: Logger): void;
 }
 
 /** Creates a logger that writes to stderr: readable lines on a terminal, one JSON object per line elsewhere. */
 export function createLogger(options: LogOptions): SwitchableLogger {
   const usual = loggerAt(options);
   let current = usual;
+  let isRedirected = false;
   return {
     debug: (fields, message) => current.debug(fields, message),
     info: (fields, message) => current.info(fields, message),
     warn: (fields, message) => current.warn(fields, message),
     error: (fields, message) => current.error(fields, message),
+    redirect: (target) => {
+      current = withFields(target, options.base);
+      isRedirected = true;
+    },
     switchLevel: () => {
+      if (isRedirected) return undefined;
       const level = current === usual ? 'debug' : options.level;
       current = current === usual ? loggerAt({ ...options, level }) : usual;
       return level;
     },
+  };
+}
+
+function withFields(target: Logger, base: LogOptions['base']): Logger {
+  return {
+    debug: (fields, message) => target.debug({ ...base, ...fields }, message),
+    info: (fields, message) => target.info({ ...base, ...fields }, message),
+    warn: (fields, message) => target.warn({ ...base, ...fields }, message),
+    error: (fields, message) => target.error({ ...base, ...fields }, message),
   };
 }
 

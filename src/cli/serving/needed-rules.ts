@@ -3,6 +3,13 @@ import { messageOf } from '../../base/index.js';
 import { INTERNAL_PREFIX } from '../../rpc/index.js';
 import { importModule, isThreaded, killTree, requiredPermissions } from '../../worker/index.js';
 import { loadServices } from './load-services.js';
+import { loadSetup } from './load-setup.js';
+
+/** The modules to load, as given on the command line. */
+export interface RulesRequest {
+  readonly service?: string | undefined;
+  readonly setup?: string | undefined;
+}
 
 export interface ModuleNeeds {
   readonly rules: AccessRule[];
@@ -11,9 +18,9 @@ export interface ModuleNeeds {
 }
 
 /** The child process of `askRules`. */
-export async function sendRules(file: string): Promise<void> {
+export async function sendRules(request: RulesRequest): Promise<void> {
   process.once('disconnect', () => killTree(process.pid));
-  const result = await neededRules(file).then(
+  const result = await neededRules(request).then(
     (needs) => ({ needs }),
     (error: unknown) => ({ failure: messageOf(error) }),
   );
@@ -25,13 +32,14 @@ export async function sendRules(file: string): Promise<void> {
  * The permissions that the workers and the callers of a module's services need. Which calls a handler makes is known only
  * when it runs, so workers may call every service whose definition the module imports.
  *
- * @throws CommandFailure as `loadServices`
+ * @throws CommandFailure as `loadSetup` and `loadServices`
  */
-async function neededRules(file: string): Promise<ModuleNeeds> {
+async function neededRules(request: RulesRequest): Promise<ModuleNeeds> {
   const defined = new Set<string>();
   // `defineService` fills it, in any copy of the package.
   Reflect.set(globalThis, Symbol.for('flotilla-rpc.defined'), defined);
-  const services = await loadServices({ service: file });
+  await loadSetup(request.setup);
+  const services = await loadServices(request);
   for (const { inThreads } of services.filter(isThreaded)) await importModule(inThreads.module);
   const served = services
     .filter(({ service }) => Object.keys(service.methods).length > 0)

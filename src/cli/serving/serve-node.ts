@@ -78,7 +78,8 @@ function switchLevelOnSignal(logger: SwitchableLogger): void {
   if (process.platform === 'win32') return;
   process.on('SIGUSR2', () => {
     const level = logger.switchLevel();
-    logger.warn({}, `the log level is now ${level}`);
+    if (level === undefined) logger.warn({}, 'SIGUSR2 is ignored: the logger of --setup has its own level');
+    else logger.warn({}, `the log level is now ${level}`);
   });
 }
 

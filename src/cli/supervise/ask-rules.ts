@@ -1,7 +1,7 @@
 import { fork } from 'node:child_process';
 import { killTree } from '../../worker/index.js';
 import { CommandFailure } from '../failure.js';
-import type { ModuleNeeds } from '../serving/needed-rules.js';
+import type { ModuleNeeds, RulesRequest } from '../serving/needed-rules.js';
 
 /**
  * Returns the rules that a service module needs. A child process loads it, because a module can be imported only once, and
@@ -10,11 +10,13 @@ import type { ModuleNeeds } from '../serving/needed-rules.js';
  *
  * @throws CommandFailure when the module does not load
  */
-export function askRules(file: string): Promise<ModuleNeeds> {
+export function askRules({ service, setup }: RulesRequest): Promise<ModuleNeeds> {
+  const request: RulesRequest = { service, setup };
+  const names = [setup, service].filter((file) => file !== undefined).join(' and ');
   if (stopLast === undefined) process.once('exit', () => stopLast?.());
   stopLast?.();
   return new Promise((resolve, reject) => {
-    const child = fork(process.argv[1] ?? '', ['access', 'needs', '--to-parent', '--', file], {
+    const child = fork(process.argv[1] ?? '', ['access', 'needs', '--to-parent', '--', JSON.stringify(request)], {
       stdio: ['ignore', 2, 2, 'ipc'],
       // A process group holds all that the module starts.
       detached: process.platform !== 'win32',
@@ -33,7 +35,7 @@ export function askRules(file: string): Promise<ModuleNeeds> {
       .on('error', reject)
       .on('exit', stop)
       .on('close', (code, signal) =>
-        reject(new CommandFailure(`loading ${file} ended with ${signal ?? `exit code ${code}`}`)),
+        reject(new CommandFailure(`loading ${names} ended with ${signal ?? `exit code ${code}`}`)),
       );
   });
 }

@@ -23,6 +23,7 @@ import { exportedImplementations, isThreaded, RUNNER_MODULE } from './in-threads
 import { type CallStart, handlerKind, type Implemented, type ToRunner, type Uncaught } from './messages.js';
 import { makeOutputSynchronous, outputWritten } from './output.js';
 import type { KillScope } from './process-tree.js';
+import { setUpRunner } from './setup-module.js';
 import { hasTeardowns, runTeardowns } from './teardown.js';
 import { prepareThreadExit } from './thread-exit.js';
 import { withinTrace } from './trace.js';
@@ -55,6 +56,7 @@ load(isMainThread ? process.argv[2] : workerData.module).then((implemented) => {
 
 async function load(module: string): Promise<Implemented> {
   Reflect.set(globalThis, RUNNER_MODULE, module);
+  await setUpRunner();
   const implemented = new Map<string, Map<string, string>>();
   const exported = exportedImplementations(await importModule(module));
   for (const found of exported) {

@@ -34,6 +34,8 @@ function sourceOf(url: string): string | undefined {
 }
 
 async function registerTsx(url: string): Promise<boolean> {
+  // With a second set of hooks, each file would be compiled twice.
+  if (hasTsx) return true;
   const require = createRequire(url);
   let api: string;
   try {
@@ -44,6 +46,7 @@ async function registerTsx(url: string): Promise<boolean> {
   require('tsx/cjs/api').register();
   // The CommonJS build of this API does not find its hooks.
   (await import(pathToFileURL(api.replace(/\.cjs$/, '.mjs')).href)).register();
+  hasTsx = true;
   return true;
 }
 
@@ -84,6 +87,8 @@ function lacksExtension(url: string | undefined): boolean {
   const stem = url.replace(/\.js$/, '');
   return ['.ts', '.tsx', '.js', '.jsx', '.json'].some((extension) => existsSync(new URL(stem + extension)));
 }
+
+let hasTsx = false;
 
 const INSTALL_TSX = `if Node.js ${process.versions.node} cannot run this TypeScript, run \`npm install --save-dev tsx\`, and Flotilla will use it`;
 /** The usual prefixes of `paths` in tsconfig.json, which no package has. */
