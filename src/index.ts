@@ -14,6 +14,8 @@ export {
   type CallPeer,
   type ClientMethod,
   clientStream,
+  unchecked,
+  withRequest,
   defineService,
   type Handler,
   type Handlers,

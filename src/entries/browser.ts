@@ -11,3 +11,4 @@ export {
 } from '../http/browser/index.js';
 export { type ErrorOf, isDeclaredError, withErrors } from '../rpc/declared-errors.js';
 export { batched, bidiStream, clientStream, defineService, serverStream, unary } from '../rpc/service.js';
+export { unchecked, withRequest } from '../rpc/with-request.js';

@@ -18,4 +18,6 @@ export {
   serverStream,
   unary,
   withErrors,
+  unchecked,
+  withRequest,
 } from '../rpc/index.js';

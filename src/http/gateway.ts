@@ -1,7 +1,7 @@
 import { AsyncResource } from 'node:async_hooks';
 import { isPublicReason, originOfThrown, RpcError, withOrigin } from '../base/index.js';
 import type { ClusterClient } from '../client/index.js';
-import { type CallContext, type MethodRef, RESUME_HEADER, USER_HEADER } from '../rpc/index.js';
+import { type CallContext, type Messages, type MethodRef, RESUME_HEADER, USER_HEADER } from '../rpc/index.js';
 import { ENVELOPES_TYPE } from './browser/envelope.js';
 import { stringifyMessage } from './browser/json-form.js';
 import { errorResponse, Rejection, statusOf } from './errors.js';
@@ -13,16 +13,9 @@ import { JobRoutes } from './job-routes.js';
 import { type GatewayOptions, type GatewaySettings, readSettings } from './options.js';
 import { admitOrigin } from './origin.js';
 import { endedResponse, streamResponse } from './reply-stream.js';
-import {
-  acceptsEvents,
-  type Format,
-  formatOf,
-  isGetOrHead,
-  mediaTypeOf,
-  readInput,
-  readInputs,
-} from './request-body.js';
+import { acceptsEvents, type Format, formatOf, isGetOrHead, mediaTypeOf, readInput } from './request-body.js';
 import { wholeResponse, withoutBody } from './response-body.js';
+import { readUpload } from './upload.js';
 
 export type FetchHandler = (request: Request) => Promise<Response>;
 
@@ -48,7 +41,7 @@ export function createGateway(client: ClusterClient, options: GatewayOptions): F
       exchange.method = method.name;
       const currentName = exposure.currentName(method.name);
       const call = { client, method, currentName, format: formatOf(request, method.definition), exchange };
-      if (method.definition.kind !== 'serverStream') return await respond(call);
+      if (method.definition.kind !== 'serverStream') return await respond(call, exposure.isDefined(method.name));
       return await respondWithStream(call, exposure.isDefined(method.name));
     } catch (thrown) {
       const error = exchange.failure(thrown);
@@ -91,14 +84,17 @@ interface GatewayCall {
 }
 
 /** Serves a unary call or a client stream. */
-async function respond({ client, method, currentName, format, exchange }: GatewayCall): Promise<Response> {
+async function respond(
+  { client, method, currentName, format, exchange }: GatewayCall,
+  isDefined: boolean,
+): Promise<Response> {
   const isUpload = method.definition.kind === 'clientStream';
   const { headers, input } = await exchange.prepare(async () => ({
     headers: await callHeaders(exchange.request, currentName, exchange.settings),
-    input: isUpload ? undefined : await readInput(exchange, format),
+    input: isUpload ? await readUpload(exchange, format, method, isDefined) : await readInput(exchange, format),
   }));
   const reply = isUpload
-    ? await client.clientStream(method, uploadOf(exchange, format), exchange.uploadOptions(headers, client.timeoutMs))
+    ? await client.clientStream(method, input as Messages, exchange.uploadOptions(headers, client.timeoutMs))
     : await client.unary(method, input, exchange.callOptions(headers));
   exchange.release();
   if (format === 'connect') return endedResponse(exchange, [reply]);
@@ -197,17 +193,6 @@ async function callHeaders(
   if (typeof user !== 'string') throw new TypeError(`authenticate must return a string, not a ${typeof user}`);
   headers[USER_HEADER] = user;
   return headers;
-}
-
-/** A truncated body cancels the call, so that the handler does not mistake partial input for complete input. */
-async function* uploadOf(exchange: HttpExchange, format: Format): AsyncGenerator<unknown> {
-  try {
-    yield* readInputs(exchange, format);
-  } catch (thrown) {
-    const { reason, message, status } = thrown as Rejection;
-    exchange.abort(new Rejection(reason, message, status, true));
-    throw thrown;
-  }
 }
 
 const PATH = /^\/([\w.]+)\/(\w+)$/;

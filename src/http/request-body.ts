@@ -79,7 +79,7 @@ function checkEncoding(headers: Headers): void {
 export async function readInput(exchange: HttpExchange, format: Format): Promise<unknown> {
   const { settings } = exchange;
   try {
-    if (format === 'query') return queryInput(new URL(exchange.request.url), settings);
+    if (format === 'query') return queryInput(new URL(exchange.request.url), 'message', settings);
     if (format === 'json') {
       const chunks: Uint8Array[] = [];
       for await (const chunk of readUpToLimit(exchange, settings.messageBytesMax, 'message')) chunks.push(chunk);
@@ -110,13 +110,18 @@ export async function* readInputs(exchange: HttpExchange, format: Format): Async
   }
 }
 
-function queryInput({ search, searchParams }: URL, settings: GatewaySettings): unknown {
-  const text = searchParams.get('message') || '{}';
+/** Reads the message in a parameter of the query. */
+export function queryInput({ search, searchParams }: URL, parameter: string, settings: GatewaySettings): unknown {
+  const text = searchParams.get(parameter) || '{}';
   checkSize(Buffer.byteLength(text), settings.messageBytesMax, 'message');
   // `URLSearchParams` replaces invalid bytes.
   const isReplaced = text.includes('\ufffd') && !/%ef%bf%bd/i.test(search);
-  if (isReplaced && settings.strictJson) throw new TypeError('the query is not valid UTF-8');
-  return parseRequestJson(text, settings.strictJson);
+  try {
+    if (isReplaced && settings.strictJson) throw new TypeError('the query is not valid UTF-8');
+    return parseRequestJson(text, settings.strictJson);
+  } catch (error) {
+    throw undecodable(error, 'the request');
+  }
 }
 
 async function* readUpToLimit(exchange: HttpExchange, bytesMax: number, what: Limited): AsyncGenerator<Uint8Array> {

@@ -1,3 +1,4 @@
+import type { StandardSchemaV1 } from '@standard-schema/spec';
 import {
   type AbortSource,
   type NodeId,
@@ -20,6 +21,7 @@ import {
   methodNames,
   type Service,
 } from './service.js';
+import { hasRequest, isMessages, type Messages } from './stream-input.js';
 
 /**
  * The options of a call. They are read when the call is made. An invalid value or a misspelt name fails the call with
@@ -134,9 +136,6 @@ export function methodRef<Name extends string>(service: Service<Record<Name, Any
   return { name: methodName(service.name, method), definition: service.methods[method] };
 }
 
-/** The messages that a caller sends on a stream. */
-export type Messages = AsyncIterable<unknown> | Iterable<unknown>;
-
 /** Whether a call is safe to retry. The call's option takes precedence over the method's definition. */
 export function isIdempotent(method: MethodRef, options: CallOptions | undefined): boolean {
   return options?.idempotent ?? method.definition.idempotent ?? false;
@@ -224,10 +223,17 @@ export type ClientMethod<D, Options> =
     : D extends MethodDefinition<'serverStream', infer In, infer Out, infer RawIn>
       ? (input: Accepted<RawIn, In>, options?: Options) => AsyncIterable<Out>
       : D extends MethodDefinition<'clientStream', infer In, infer Out, infer RawIn>
-        ? (inputs: Inputs<Accepted<RawIn, In>>, options?: Options) => Promise<Out>
+        ? (inputs: SentStream<D, Accepted<RawIn, In>>, options?: Options) => Promise<Out>
         : D extends MethodDefinition<'bidiStream', infer In, infer Out, infer RawIn>
-          ? (inputs: Inputs<Accepted<RawIn, In>>, options?: Options) => AsyncIterable<Out>
+          ? (inputs: SentStream<D, Accepted<RawIn, In>>, options?: Options) => AsyncIterable<Out>
           : never;
+
+type SentStream<D, Message> = D extends { readonly streamRequest: infer Schema extends StandardSchemaV1 }
+  ? {
+      readonly request: Accepted<StandardSchemaV1.InferInput<Schema>, StandardSchemaV1.InferOutput<Schema>>;
+      readonly messages: Inputs<Message>;
+    }
+  : Inputs<Message>;
 
 type Inputs<Message> = AsyncIterable<Message> | Iterable<Message>;
 
@@ -251,17 +257,23 @@ function clientMethod<Options extends CallOptions>(ref: MethodRef, caller: Calle
       return (input: unknown, options?: Options) => caller.serverStream(ref, input, options);
     case 'clientStream':
       return async (inputs: unknown, options?: Options) =>
-        await caller.clientStream(ref, requireIterable(inputs, ref), options);
+        await caller.clientStream(ref, requireStream(inputs, ref), options);
     case 'bidiStream':
-      return (inputs: unknown, options?: Options) => caller.bidiStream(ref, requireIterable(inputs, ref), options);
+      return (inputs: unknown, options?: Options) => caller.bidiStream(ref, requireStream(inputs, ref), options);
   }
 }
 
-/** @throws RpcError `INPUT_INVALID` */
-function requireIterable(inputs: unknown, { name }: MethodRef): Messages {
-  const isObject = typeof inputs === 'object' && inputs !== null;
-  if (isObject && (Symbol.asyncIterator in inputs || Symbol.iterator in inputs)) {
-    return inputs as Messages;
-  }
-  throw operationError('INPUT_INVALID', `${name} takes an iterable or async iterable of messages`);
+/**
+ * The library's callers also take `{ request, messages }`. {@link Caller} does not declare that, because programs implement it.
+ *
+ * @throws RpcError `INPUT_INVALID`
+ */
+function requireStream(input: unknown, { name, definition }: MethodRef): Messages {
+  const needsRequest = definition.streamRequest !== undefined;
+  const isValid = needsRequest
+    ? hasRequest(input) && 'request' in input && isMessages(input.messages)
+    : isMessages(input);
+  if (isValid) return input as Messages;
+  const form = needsRequest ? '{ request, messages }, with ' : '';
+  throw operationError('INPUT_INVALID', `${name} takes ${form}an iterable or async iterable of messages`);
 }

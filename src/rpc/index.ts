@@ -15,7 +15,6 @@ export {
   type ClientMethod,
   type ClusterCallOptions,
   isIdempotent,
-  type Messages,
   type MethodRef,
   methodRef,
   type NodeChannel,
@@ -121,6 +120,7 @@ export {
   type SlotRequest,
   SlotService,
 } from './slot-service.js';
+export { type Messages, messagesOf, type RequestAndMessages, withMessages } from './stream-input.js';
 export { printableReason, readUnready, unreadyError, unreadyReasonOf } from './unready.js';
 export { LANE_PAYLOAD_MAX } from './wire/frame.js';
 export { ANY_SLOT_FEATURE } from './wire/hello.js';
@@ -128,3 +128,4 @@ export { DIALECT } from './wire/marks.js';
 export { decodeMessage, encodeMessage, joinedMessage } from './wire/message.js';
 export { isBytes } from './wire/sendable.js';
 export { CAPACITY } from './wire/weights.js';
+export { unchecked, withRequest } from './with-request.js';

@@ -6,8 +6,8 @@ import type { CallContext, MethodKind, UntypedHandler } from './service.js';
 export interface ClientRequest<Options extends CallOptions = CallOptions> {
   readonly method: MethodRef;
   /**
-   * The message. For `clientStream` and `bidiStream`, the iterable of messages. Plain data is a copy that was made at the call;
-   * class instances in it are the caller's.
+   * The message. For `clientStream` and `bidiStream`, the iterable of messages, or `{ request, messages }` if the method has a
+   * request. Plain data is a copy that was made at the call; class instances in it are the caller's.
    */
   readonly input: unknown;
   readonly options: Options;

@@ -95,6 +95,8 @@ export interface MethodDefinition<
   readonly shardOf?: (input: unknown) => number;
   /** Set if a draining or unready server admits its calls, because no other server could answer them. @internal */
   readonly isServedWhileDraining?: boolean;
+  /** Set by `withRequest`: the schema of the stream's first message. @internal */
+  readonly streamRequest?: StandardSchemaV1;
   /** The option of {@link serverStream}, without its types. @internal */
   readonly resume?: (input: unknown, last: unknown) => unknown;
   /** The types of the messages. This field never has a value. */
@@ -355,10 +357,17 @@ export type Handler<D> =
     : D extends MethodDefinition<'serverStream', infer In, infer Out, unknown, infer RawOut>
       ? (input: In, context: CallContext) => AsyncIterable<Accepted<RawOut, Out>> | Iterable<Accepted<RawOut, Out>>
       : D extends MethodDefinition<'clientStream', infer In, infer Out, unknown, infer RawOut>
-        ? (inputs: AsyncIterable<In>, context: CallContext) => Accepted<RawOut, Out> | Promise<Accepted<RawOut, Out>>
+        ? (
+            inputs: ReceivedStream<D, In>,
+            context: CallContext,
+          ) => Accepted<RawOut, Out> | Promise<Accepted<RawOut, Out>>
         : D extends MethodDefinition<'bidiStream', infer In, infer Out, unknown, infer RawOut>
-          ? (inputs: AsyncIterable<In>, context: CallContext) => AsyncIterable<Accepted<RawOut, Out>>
+          ? (inputs: ReceivedStream<D, In>, context: CallContext) => AsyncIterable<Accepted<RawOut, Out>>
           : never;
+
+type ReceivedStream<D, Message> = D extends { readonly streamRequest: infer Schema extends StandardSchemaV1 }
+  ? { readonly request: StandardSchemaV1.InferOutput<Schema>; readonly messages: AsyncIterable<Message> }
+  : AsyncIterable<Message>;
 
 export type Handlers<M extends Methods> = { readonly [Name in keyof M]: Handler<M[Name]> };
 

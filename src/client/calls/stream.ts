@@ -7,13 +7,7 @@ import {
   operationErrorFrom,
   type RpcError,
 } from '../../base/index.js';
-import {
-  type ClientRequest,
-  type ClusterCallOptions,
-  type Messages,
-  RESUME_HEADER,
-  ResendableSource,
-} from '../../rpc/index.js';
+import { type ClientRequest, type ClusterCallOptions, RESUME_HEADER, ResendableSource } from '../../rpc/index.js';
 import { RemoteWorker } from '../workers/remote-worker.js';
 import { type AttemptHandler, CallLoop } from './call-loop.js';
 import type { CallEnvironment } from './environment.js';
@@ -23,7 +17,7 @@ type StreamRequest = ClientRequest<ClusterCallOptions>;
 
 /** Calls a client stream. It may be retried as long as no handler may have read its input. */
 export async function streamReply(env: CallEnvironment, request: StreamRequest): Promise<unknown> {
-  const inputs = new ResendableSource(request.input as Messages, request.method);
+  const inputs = new ResendableSource(request.input, request.method);
   const stream = new StreamAttempts(env, request, inputs, env.classTimeoutsMs[request.options.priority ?? 'data']);
   for (;;) {
     const worker = await stream.next;
@@ -48,7 +42,7 @@ export async function* streamReplies(
 ): AsyncGenerator<unknown, void, undefined> {
   const { method, input } = request;
   const signal = eitherSignal(request.options.signal, request.options.context?.signal);
-  const inputs = method.definition.kind === 'bidiStream' ? new ResendableSource(input as Messages, method) : undefined;
+  const inputs = method.definition.kind === 'bidiStream' ? new ResendableSource(input, method) : undefined;
   const stream = new StreamAttempts(env, request, inputs, 0);
   for (;;) {
     const worker = await stream.next;

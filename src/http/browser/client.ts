@@ -1,7 +1,7 @@
 import type { RpcCode, RpcReason } from '../../base/index.js';
 import { interruptible } from '../../base/interruptible.js';
 import { linkSignals } from '../../base/linked-signals.js';
-import type { AnyMethod, Methods, Service, ServiceClient } from '../../rpc/index.js';
+import type { AnyMethod, Methods, RequestAndMessages, Service, ServiceClient } from '../../rpc/index.js';
 import { chunksOf, END_STREAM, ENVELOPES_TYPE, encodeEnvelope, KEEP_ALIVE, readEnvelopes } from './envelope.js';
 import { type ErrorJson, errorFromJson, GatewayError, isTransient } from './gateway-error.js';
 import { type Inputs, openInputs } from './inputs.js';
@@ -135,7 +135,8 @@ async function* call(
     inputs = inputsOf(method, input);
     signal?.throwIfAborted();
     const all = headersOf(method, headers, hasTimeout ? timeoutMs : undefined);
-    const body = inputs === undefined ? stringifyMessage(input) : await bodyOf(inputs, controller.signal);
+    const prefix = method.streamRequest ? [(input as RequestAndMessages).request] : [];
+    const body = inputs === undefined ? stringifyMessage(input) : await bodyOf(prefix, inputs, controller.signal);
     signal?.throwIfAborted();
     isSent = true;
     const init = { method: 'POST', headers: all, body, signal: controller.signal };
@@ -173,13 +174,14 @@ function headersOf(
 }
 
 /** The messages of a request with envelopes. A unary call has none. */
-function inputsOf({ kind }: AnyMethod, input: unknown): Inputs | undefined {
+function inputsOf({ kind, streamRequest }: AnyMethod, input: unknown): Inputs | undefined {
   if (kind === 'unary') return undefined;
+  if (streamRequest) return openInputs((input as RequestAndMessages).messages);
   return openInputs(kind === 'serverStream' ? [input] : input);
 }
 
-async function bodyOf(inputs: Inputs, signal: AbortSignal): Promise<Blob> {
-  const parts: Uint8Array<ArrayBuffer>[] = [];
+async function bodyOf(prefix: unknown[], inputs: Inputs, signal: AbortSignal): Promise<Blob> {
+  const parts = prefix.map((message) => encodeEnvelope(0, stringifyMessage(message)));
   const collect = async (): Promise<void> => {
     for (let next = await inputs.next(); !next.done; next = await inputs.next()) {
       signal.throwIfAborted();

@@ -13,6 +13,7 @@ import {
 } from '../interceptor.js';
 import { captureMessage } from '../messages/encoding.js';
 import type { MethodKind } from '../service.js';
+import { hasRequest } from '../stream-input.js';
 import { isTypedArray, setOwn } from '../wire/marks.js';
 import { CALL_OPTIONS } from './call-options.js';
 import { errorForCaller, failedStream, ownStream } from './owned-stream.js';
@@ -79,6 +80,12 @@ function withPreparedInput<Options extends CallOptions>(
  */
 export function captureInput(method: MethodRef, input: unknown): unknown {
   if (!hasStreamInput(method.definition.kind)) return captureMessage(input, method);
+  if (hasRequest(input)) {
+    return {
+      request: captureMessage(input.request, method, 'request'),
+      messages: captureInput(method, input.messages),
+    };
+  }
   if (!isCollection(input)) return input;
   // An array may contain the same large chunk many times.
   const captured = new Map<unknown, unknown>();
@@ -91,6 +98,9 @@ export function captureInput(method: MethodRef, input: unknown): unknown {
 
 /** Copies the input of a call for interceptors, which need a value and may read it after an `await`. */
 export function copyInput(kind: MethodKind, input: unknown): unknown {
+  if (hasStreamInput(kind) && hasRequest(input)) {
+    return { request: copyData(input.request, new Map(), 0), messages: copyInput(kind, input.messages) };
+  }
   return hasStreamInput(kind) && !isCollection(input) ? input : copyData(input, new Map(), 0);
 }
 

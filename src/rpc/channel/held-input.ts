@@ -1,8 +1,8 @@
 import { finished, Readable } from 'node:stream';
 import { adoptError, asOperationError, operationError, originOf, type RpcError, setOrigin } from '../../base/index.js';
-import type { Messages } from '../caller.js';
 import { MessageQueue } from '../messages/queue.js';
 import { isIterator, isNodeStream, isOpenBeforeRead, isWebStream, MessageSource } from '../messages/source.js';
+import type { Messages } from '../stream-input.js';
 import { type CallerLifetime, RetryWait } from './retry-wait.js';
 
 /**

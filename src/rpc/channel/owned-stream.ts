@@ -8,10 +8,11 @@ import {
   operationErrorFrom,
   RpcError,
 } from '../../base/index.js';
-import type { CallOptions, Messages } from '../caller.js';
+import type { CallOptions } from '../caller.js';
 import { type ClientInvoke, type ClientRequest, hasStreamInput, hasStreamResult } from '../interceptor.js';
 import { iteratorOf } from '../messages/source.js';
 import { INTERNAL_PREFIX } from '../service.js';
+import { messagesOf } from '../stream-input.js';
 import { watchSignals } from './call.js';
 import { CALL_OPTIONS } from './call-options.js';
 import { HeldInput } from './held-input.js';
@@ -29,7 +30,7 @@ export function ownStream<Options extends CallOptions>(
   const { method, input } = request;
   const { kind } = method.definition;
   if (kind === 'unary' || method.name.startsWith(INTERNAL_PREFIX)) return start(request);
-  const held = hasStreamInput(kind) ? HeldInput.of(input as Messages) : undefined;
+  const held = hasStreamInput(kind) ? HeldInput.of(messagesOf(input)) : undefined;
   const hasOwner = request.options?.ownerSignal !== undefined;
   if (held === undefined && (hasOwner || kind === 'clientStream')) return start(request);
   const owner = new StreamOwner(caller, held);

@@ -1,10 +1,11 @@
 import { Listeners, operationErrorFrom, type RpcError, rejectAtCaller, type Settle } from '../../base/index.js';
 import type { CloseReason } from '../../transport/index.js';
-import type { Caller, CallOptions, Messages, MethodRef } from '../caller.js';
+import type { Caller, CallOptions, MethodRef } from '../caller.js';
 import { IdleWaiters } from '../idle-waiters.js';
 import type { ClientInvoke, ClientRequest } from '../interceptor.js';
 import { ClassLatency } from '../latency.js';
 import { beginCapture, captureMessage, endCapture } from '../messages/encoding.js';
+import type { Messages } from '../stream-input.js';
 import type { HelloAck } from '../wire/hello.js';
 import { CallAdmission, canCarry } from './call-admission.js';
 import { CALL_OPTIONS, withQueueBudget } from './call-options.js';

@@ -1,5 +1,5 @@
 import { type Clock, LIMITS, operationErrorFrom, RpcError, type Settle } from '../../base/index.js';
-import type { CallOptions, Messages, MethodRef } from '../caller.js';
+import type { CallOptions, MethodRef } from '../caller.js';
 import { fairnessKeyOf } from '../fairness-key.js';
 import type { ClassLatency } from '../latency.js';
 import { capturedBytes } from '../messages/encoding.js';
@@ -7,6 +7,7 @@ import type { MessageQueue } from '../messages/queue.js';
 import { ResendableSource } from '../messages/resendable-source.js';
 import { isExemptFromShedding } from '../overload/load-shedder.js';
 import { INTERNAL_PREFIX } from '../service.js';
+import { hasRequest, type Messages } from '../stream-input.js';
 import { watchSignals } from './call.js';
 import { type CallAdmission, canCarry } from './call-admission.js';
 import { withQueueBudget } from './call-options.js';
@@ -201,13 +202,14 @@ export class StreamCalls {
     const options = withQueueBudget(method, given, this.clock);
     const hasOneMessage = method.definition.kind === 'serverStream';
     const upload = this.uploadOf(method, options, deadlineMs, hasOneMessage ? capturedBytes(input) : 0);
-    /** Keeps the messages that are read ahead, unless the caller does. */
+    /** Keeps the request and the messages that are read ahead, unless the caller does. */
     let kept: ResendableSource | undefined;
     const keepInput = (): ResendableSource => {
       if (input instanceof ResendableSource) return input;
-      kept = new ResendableSource(input as Messages, method);
+      kept ??= new ResendableSource(input, method);
       return kept;
     };
+    if (!hasOneMessage && hasRequest(input)) keepInput();
     const onEnd = (outcome: UploadOutcome): void => {
       this.uploads.onEnd(upload, outcome);
       kept?.endAttempts();

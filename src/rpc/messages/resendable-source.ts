@@ -1,5 +1,5 @@
 import { LIMITS } from '../../base/index.js';
-import type { Messages } from '../caller.js';
+import { hasRequest, messagesOf } from '../stream-input.js';
 import { capturedBytes, captureMessage, type NamedMethod } from './encoding.js';
 import { MessageSource } from './source.js';
 
@@ -19,9 +19,13 @@ export class ResendableSource extends MessageSource {
   /** Whether the input has ended without a message. */
   private isEmpty = false;
   private readonly method: NamedMethod;
+  /** What each attempt sends before the messages: the request, if the call has one. */
+  private readonly prefix: readonly unknown[];
 
-  constructor(messages: Messages, method: NamedMethod) {
-    super(messages);
+  /** @param input a result of `captureInput` */
+  constructor(input: unknown, method: NamedMethod) {
+    super(messagesOf(input));
+    this.prefix = hasRequest(input) ? [input.request] : [];
     this.method = method;
   }
 
@@ -43,11 +47,13 @@ export class ResendableSource extends MessageSource {
    */
   beginAttempt(onLimit: () => void): AttemptMessages {
     let { kept } = this;
+    const prefix = [...this.prefix];
     let position = 0;
     let isClosed = false;
     this.hasAttempt = true;
     const next = (): Promise<IteratorResult<unknown>> => {
       if (isClosed) return Promise.resolve(END);
+      if (prefix.length > 0) return Promise.resolve({ done: false, value: prefix.shift() });
       if (kept === undefined) return this.next();
       if (position < kept.length) return Promise.resolve({ done: false, value: kept[position++] });
       if (this.reading === undefined && this.kept === undefined) {

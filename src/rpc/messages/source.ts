@@ -2,7 +2,7 @@ import { AsyncResource } from 'node:async_hooks';
 import type { Readable } from 'node:stream';
 import { types } from 'node:util';
 import { operationError, RpcError, typeOf } from '../../base/index.js';
-import type { Messages } from '../caller.js';
+import type { Messages } from '../stream-input.js';
 
 /**
  * Reads the messages that an application provides: the input of a call, or the output of a handler. Unlike a `for await` loop,

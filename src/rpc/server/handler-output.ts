@@ -1,8 +1,8 @@
 import { isPromise } from '../../base/index.js';
-import type { Messages } from '../caller.js';
 import { streamOf } from '../interceptor.js';
 import { isIterator, isWebStream, MessageSource } from '../messages/source.js';
 import type { CallContext } from '../service.js';
+import type { Messages } from '../stream-input.js';
 
 /**
  * The stream that the handler of a call has returned, and those in which interceptors have wrapped it. It needs to know all of

@@ -22,7 +22,7 @@ import { compressionOf, messageBytes, readPayload } from '../messages/payload.js
 import { MessageQueue } from '../messages/queue.js';
 import { MessageWriter } from '../messages/writer.js';
 import { expiredError, isShed, overloaded } from '../overload/errors.js';
-import type { MethodKind } from '../service.js';
+import type { AnyMethod, MethodKind } from '../service.js';
 import { isRedirect } from '../sharding.js';
 import { writeErrorBody } from '../wire/error-writer.js';
 import { beginFrame, endFrame, FRAME, streamLengthMax, UNDECIDED_CLASS, writeEmptyFrame } from '../wire/frame.js';
@@ -44,9 +44,9 @@ import { throwIfRevoked } from './revocation.js';
  * a lane.
  *
  * The call takes its slot with its first message, so that calls without one cannot starve others. Until then it counts
- * against its certificate's limit of calls that await a message. The handler of a method that reads a stream starts
- * earlier; if it replies before the first message has arrived, the call takes its slot then. A slot that was reserved
- * for the call is taken immediately.
+ * against its certificate's limit of calls that await a message. The handler of a method that reads a stream without
+ * a request starts earlier; if it replies before the first message has arrived, the call takes its slot then. A slot that was
+ * reserved for the call is taken immediately.
  */
 export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall {
   deadlineMs = Number.POSITIVE_INFINITY;
@@ -241,7 +241,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
       if (call.hasSlot) this.calls.hold(call, -freed);
     });
     if (this.calls.supports(ACCEPT_FEATURE)) this.inputs.onFirstRead = () => this.sendAccepted(call);
-    this.start(call, kind, this.inputs);
+    if (served.definition.streamRequest === undefined) this.start(call, kind, this.inputs);
   }
 
   /** Lets the client free the input that it keeps for a retry. Before this, an interceptor or a pool may still reject the call. */
@@ -268,32 +268,44 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     const message = this.calls.readMessage(call, flags, bytes, start, end);
     if (this.positions !== undefined)
       this.positions.input = readPayload(flags, bytes, start, end, this.calls.server.limits.messageBytesMax);
-    const number = this.inputs === undefined ? undefined : ++this.receivedMessages;
-    const checked =
-      definition.input === undefined
-        ? message
-        : this.calls.server.rootContext.run(() => validateMessage(definition.input, message, 'input', number));
-    if (this.inputs !== undefined) {
-      // With an asynchronous schema, a message could overtake an earlier one.
-      if (isPromise(checked))
-        throw RpcError.of('INPUT_INVALID', 'an asynchronous schema cannot validate the messages of a stream');
-      this.inputs.push(checked, messageBytes(flags, bytes, start, end));
-    } else if (!this.started) {
-      if (isPromise(checked)) {
-        this.started = true;
-        checked.then(
-          (input) => {
-            if (this.answered) this.finish();
-            else this.startOrDefer(call, input);
-          },
-          (error: unknown) => this.rejectUnstarted(RpcError.from(error)),
-        );
-      } else this.startOrDefer(call, checked);
-    } else throw RpcError.of('KIND_MISMATCH', `${call.method} takes one message`);
+    if (!this.started) {
+      this.onRequest(call, message);
+      return;
+    }
+    if (this.inputs === undefined) throw RpcError.of('KIND_MISMATCH', `${call.method} takes one message`);
+    const checked = this.validate(definition.input, message, ++this.receivedMessages);
+    // With an asynchronous schema, a message could overtake an earlier one.
+    if (isPromise(checked))
+      throw RpcError.of('INPUT_INVALID', 'an asynchronous schema cannot validate the messages of a stream');
+    this.inputs.push(checked, messageBytes(flags, bytes, start, end));
   }
 
-  /** Starts the handler of a method that takes one message, now or from the backlog. */
-  private startOrDefer(call: ServerCall, input: unknown): void {
+  /** Handles the message that the handler needs in order to start: the only one, or the request that precedes a stream. */
+  private onRequest(call: ServerCall, message: unknown): void {
+    const { streamRequest, input } = call.served.definition;
+    const checked = this.validate(streamRequest ?? input, message);
+    if (!isPromise(checked)) {
+      this.startOrDefer(call, checked);
+      return;
+    }
+    this.started = true;
+    checked.then(
+      (request) => {
+        if (this.answered) this.finish();
+        else this.startOrDefer(call, request);
+      },
+      (error: unknown) => this.rejectUnstarted(RpcError.from(error)),
+    );
+  }
+
+  private validate(schema: AnyMethod['input'], message: unknown, number?: number): unknown {
+    if (schema === undefined) return message;
+    return this.calls.server.rootContext.run(() => validateMessage(schema, message, 'input', number));
+  }
+
+  /** Starts the handler with its request, now or from the backlog. */
+  private startOrDefer(call: ServerCall, request: unknown): void {
+    const input = this.inputs === undefined ? request : { request, messages: this.inputs };
     const { calls } = this;
     const { server } = calls;
     const start = (): void => {
@@ -334,9 +346,9 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     this.isWaiting = false;
   }
 
-  /** Whether the call has no message yet, but should have: its method takes only one, or a part of the first has arrived. */
+  /** Whether the call has no message yet, but should have: its handler needs a request, or a part of the first has arrived. */
   private awaitsMessage(): boolean {
-    return this.isWaiting && (this.inputs === undefined || this.reader.pendingBytes > 0);
+    return this.isWaiting && (!this.started || this.reader.pendingBytes > 0);
   }
 
   /** Rejects the call when its first message stalls, or has taken too long since `startMs`. */
@@ -366,9 +378,10 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   }
 
   private onInputsEnd(): void {
-    if (this.inputs !== undefined) this.inputs.finish();
-    else if (!this.started && !this.answered) {
-      this.answerError(RpcError.of('MESSAGE_UNDECODABLE', 'the call’s stream ended without its message'));
+    this.inputs?.finish();
+    if (!this.started && !this.answered) {
+      const missing = this.inputs === undefined ? 'message' : 'request';
+      this.answerError(RpcError.of('MESSAGE_UNDECODABLE', `the call’s stream ended without its ${missing}`));
     }
   }
 

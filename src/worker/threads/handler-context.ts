@@ -10,9 +10,11 @@ import {
   MessageSource,
   type Messages,
   type MethodRef,
+  messagesOf,
   ownStream,
   type Service,
   serviceClient,
+  withMessages,
 } from '../../rpc/index.js';
 import { systemClock } from '../../system/index.js';
 import type { CallChannel } from './call-channel.js';
@@ -123,7 +125,14 @@ function threadClient(client: ContextClient, lifetime: CallerLifetime): ContextC
 
 /** The functions of an actor method cannot be passed either, so its calls find their owner like calls by name. */
 function withoutSchemas({ name, definition: given }: MethodRef): MethodRef {
-  const { input: _input, output: _output, shardOf: _shardOf, resume: _resume, ...definition } = given;
+  const {
+    input: _input,
+    output: _output,
+    shardOf: _shardOf,
+    resume: _resume,
+    streamRequest: _request,
+    ...definition
+  } = given;
   return { name, definition };
 }
 
@@ -143,8 +152,9 @@ function replies(
 }
 
 /** An array is copied as it is now; other inputs are read as the call proceeds. */
-function forMainThread(inputs: Messages): Messages {
-  return Array.isArray(inputs) ? inputs : new MessageSource(inputs);
+function forMainThread(input: Messages): Messages {
+  const messages = messagesOf(input);
+  return withMessages(input, Array.isArray(messages) ? messages : new MessageSource(messages)) as Messages;
 }
 
 async function* asStream(inputs: Messages): AsyncGenerator<unknown> {

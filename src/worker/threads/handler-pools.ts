@@ -5,9 +5,11 @@ import {
   earlierNamesOf,
   type Implementation,
   type MethodDefinition,
+  messagesOf,
   methodName,
   type Service,
   type UntypedHandler,
+  withMessages,
 } from '../../rpc/index.js';
 import type { ServiceDefaults } from '../attachment.js';
 import { UnreadyCauses } from '../readiness/causes.js';
@@ -130,7 +132,9 @@ function pooledHandler(pool: Pool, method: string, definition: MethodDefinition)
   const { kind } = definition;
   const hasOneInput = kind === 'unary' || kind === 'serverStream';
   const submit = (input: unknown, context: CallContext): PooledCall => {
-    const wrapped = hasOneInput ? new Transferred(input) : Transferred.each(input as AsyncIterable<unknown>);
+    const wrapped = hasOneInput
+      ? new Transferred(input)
+      : withMessages(input, Transferred.each(messagesOf(input) as AsyncIterable<unknown>));
     return new PooledCall(pool, method, definition, wrapped, context);
   };
   if (kind === 'unary' || kind === 'clientStream') {

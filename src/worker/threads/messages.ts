@@ -52,7 +52,8 @@ export type CallMessage = readonly [
 /** The {@link handlerKind} of each method that a module implements, by service and method. */
 export type Implemented = ReadonlyMap<string, ReadonlyMap<string, string>>;
 
-export function handlerKind({ kind, batch }: MethodDefinition): string {
+export function handlerKind({ kind, batch, streamRequest }: MethodDefinition): string {
+  if (streamRequest !== undefined) return `withRequest(${kind})`;
   return batch === undefined ? kind : 'batched';
 }
 

@@ -1,0 +1,32 @@
+// Browsers load this file, so it imports single files of `base` instead of all of it.
+import type { StandardSchemaV1 } from '@standard-schema/spec';
+import { FlotillaError } from '../base/errors/flotilla-error.js';
+import type { MethodDefinition } from './service.js';
+
+/**
+ * Adds a request to a client stream or a bidirectional stream. Callers then pass `{ request, messages }`, and interceptors and
+ * the handler receive the same. The handler starts only when the request has passed `schema`.
+ *
+ * ```ts
+ * const upload = withRequest(clientStream<Uint8Array, Photo>(), z.object({ album: z.string() }));
+ * ```
+ *
+ * On the wire, the request is the first message of the stream.
+ *
+ * @param schema any Standard Schema, or {@link unchecked}
+ * @throws FlotillaError `SERVICE_INVALID` for another kind of method, or without a schema
+ */
+export function withRequest<D extends MethodDefinition<'clientStream' | 'bidiStream'>, Raw, Parsed>(
+  method: D,
+  schema: StandardSchemaV1<Raw, Parsed>,
+): D & { readonly streamRequest: StandardSchemaV1<Raw, Parsed> } {
+  if (!['clientStream', 'bidiStream'].includes(method?.kind) || schema?.['~standard'] === undefined) {
+    throw new FlotillaError('SERVICE_INVALID', 'withRequest needs a clientStream or bidiStream, and a Standard Schema');
+  }
+  return { ...method, streamRequest: schema };
+}
+
+/** Returns a schema that only declares a type, and accepts every value. */
+export function unchecked<Value>(): StandardSchemaV1<Value, Value> {
+  return { '~standard': { version: 1, vendor: 'flotilla', validate: (value) => ({ value: value as Value }) } };
+}
