@@ -64,6 +64,7 @@ function typescriptFiles(root, area) {
   return readdirSync(join(root, area), { recursive: true })
     .filter((file) => file.endsWith('.ts'))
     .map((file) => join(area, file).replaceAll(sep, '/'))
+    .filter((file) => !file.includes('/node_modules/')) // an example may have been installed
     .filter((file) => !new RegExp(options.exclude.path).test(file));
 }
 

@@ -28,7 +28,7 @@ export const RPC_REASONS = {
     againstPeer: true,
     passing: 'unknown',
     meaning: 'the handler threw an error that is not an RpcError, or its thread or process crashed',
-    remedy: 'see the server log; the error text is not sent to callers',
+    remedy: "search the server log for the error's failureId; the error text is not sent to callers",
   },
   CANCELLED_BY_CALLER: {
     code: 'CANCELLED',

@@ -17,6 +17,12 @@ describe('the typed-service example', () => {
     expect(program.output).to.equal('total: 10\n');
   });
 
+  it('shows a declared error', async () => {
+    const program = new Program('examples/typed-service/errors', []);
+    expect(await program.ended, program.output).to.deep.equal({ code: 0, signal: null });
+    expect(program.output).to.equal('only 2 left\n');
+  });
+
   it('shows calls, headers, errors and a deadline between a server and a client', async () => {
     const cwd = temporaryDirectory();
     const server = new Program('examples/typed-service/server', ['127.0.0.1:0'], { cwd });
