@@ -1,4 +1,12 @@
-import { adoptError, clusterError, deferred, FlotillaError, isPermanentRejection, RpcError } from '../base/index.js';
+import {
+  adoptError,
+  clusterError,
+  deferred,
+  errorFields,
+  FlotillaError,
+  isPermanentRejection,
+  RpcError,
+} from '../base/index.js';
 import type { ChainedContext } from '../client/index.js';
 import { asRejection, type CallContext, isThenable, jobCallOf, queueTimerOf } from '../rpc/index.js';
 import type { WorkerHost } from '../worker/index.js';
@@ -318,7 +326,10 @@ export class Activation {
       if (migrated === undefined && state !== undefined) throw new TypeError('migrate returned no state');
       return decodeState(encodeState(migrated)).state;
     } catch (err) {
-      worker.logger.error({ actor: this.title, storedVersion, err }, 'the state of an actor could not be migrated');
+      worker.logger.error(
+        { actor: this.title, storedVersion, ...errorFields(err) },
+        'the state of an actor could not be migrated',
+      );
       throw failure('migrate failed, see the log of the worker');
     }
   }
@@ -330,7 +341,10 @@ export class Activation {
       if (!isPermanentRejection(error)) return this.moved(`${why}: ${error.message}`);
       return asRejection(error.copy({ maybeExecuted: false }, `${this.title}: ${why}: ${error.message}`));
     }
-    this.shard.host.worker.logger.error({ actor: this.title, err: error }, 'the state of an actor could not be loaded');
+    this.shard.host.worker.logger.error(
+      { actor: this.title, ...errorFields(error) },
+      'the state of an actor could not be loaded',
+    );
     const isFinal = error instanceof FlotillaError;
     const message = `${this.title}: ${why}: ${isFinal ? error.message : 'see the log of the worker'}`;
     const options = { retryable: !isFinal, maybeExecuted: false };
@@ -361,7 +375,7 @@ export class Activation {
         this.shard.drop('the store has rejected its fencing token');
     } catch (err) {
       if (err instanceof RpcError && !err.maybeExecuted) throw adoptError(err);
-      host.worker.logger.warn({ actor: this.title, err }, 'the outcome of a save is unknown');
+      host.worker.logger.warn({ actor: this.title, ...errorFields(err) }, 'the outcome of a save is unknown');
       this.deactivate('the outcome of its save is unknown');
       this.shard.taint();
     }

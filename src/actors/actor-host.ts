@@ -3,7 +3,7 @@ import {
   deferred,
   FlotillaError,
   isPermanentRejection,
-  messageOf,
+  messageOrCause,
   pause,
   RpcError,
   type Timer,
@@ -244,7 +244,7 @@ export class ActorHost implements Attachment, ShardHost {
    */
   private report(error: unknown): void {
     const { name, permissions } = this.settings;
-    let message = messageOf(error);
+    let message = messageOrCause(error);
     let rejection: RpcError | undefined;
     const isDenied = error instanceof RpcError && error.reason === 'FORBIDDEN';
     if (isDenied) {

@@ -1,4 +1,4 @@
-import { messageOf, RpcError, unsupportedFormat } from '../base/index.js';
+import { messageOrCause, RpcError, unsupportedFormat } from '../base/index.js';
 import type { Metadata } from '../metadata/index.js';
 import { DIALECT, decodeMessage, encodeMessage, joinedMessage } from '../rpc/index.js';
 import { shardOfKey } from './definition/index.js';
@@ -51,7 +51,7 @@ export function encodeState(state: unknown, version = 1): Uint8Array {
     if (isVersioned) head.writeUInt32BE(version, 1);
     return Buffer.concat([head, joinedMessage(message)]);
   } catch (cause) {
-    throw RpcError.of('OUTPUT_INVALID', `the state cannot be saved: ${messageOf(cause)}`, { cause });
+    throw RpcError.of('OUTPUT_INVALID', `the state cannot be saved: ${messageOrCause(cause)}`, { cause });
   }
 }
 

@@ -33,6 +33,7 @@ export { ByteWriter, copyBytes, uintBytes } from './bytes/byte-writer.js';
 export { CRC_FRAME_BYTES, type Crc32, combineCrc32 } from './bytes/crc32.js';
 export { SendBuffer } from './bytes/send-buffer.js';
 export { type Deferred, deferred, type Settle } from './deferred.js';
+export { causesOf, describeThrown, errorFields, fieldOf, messageOrCause, ownMessage } from './errors/causes.js';
 export { CLOSE_CODES } from './errors/close-codes.js';
 export { connectionLimitMessage, showsConnectionLimit } from './errors/connection-limit.js';
 export { CONSENSUS_REASONS } from './errors/consensus-reasons.js';

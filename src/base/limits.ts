@@ -96,6 +96,8 @@ export const LIMITS = {
   reassemblyBytesMax: 128 * MiB,
   /** Length of an error message. Longer ones are truncated with `…`. */
   errorMessageCharsMax: 1_024,
+  /** Number of direct and indirect causes of an exception that are described, or passed on from a pool. */
+  errorCausesMax: 16,
   /** Size of an encoded error at which its `details` are replaced by `{ omitted }`. */
   errorBytesMax: 32 * KiB,
   /** Cap on a `retryAfterMs` received from a peer. */

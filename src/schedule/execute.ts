@@ -1,4 +1,4 @@
-import { linkSignals, messageOf, RpcError, waitAtMost } from '../base/index.js';
+import { errorFields, linkSignals, messageOrCause, RpcError, waitAtMost } from '../base/index.js';
 import type { WorkerHost } from '../worker/index.js';
 import type { JobContext, ScheduleDefinition } from './definition.js';
 
@@ -43,8 +43,8 @@ export async function execute(
     return { outcome: 'succeeded' };
   } catch (err) {
     const outcome = isInterrupted() ? 'interrupted' : 'failed';
-    logger.error({ err, ...fields, outcome }, 'a scheduled run did not succeed');
-    return { outcome, error: messageOf(signal.aborted ? signal.reason : err).slice(0, ERROR_CHARS_MAX) };
+    logger.error({ ...errorFields(err), ...fields, outcome }, 'a scheduled run did not succeed');
+    return { outcome, error: messageOrCause(signal.aborted ? signal.reason : err).slice(0, ERROR_CHARS_MAX) };
   } finally {
     overdue.cancel();
     unlink();

@@ -1,5 +1,14 @@
-import { inspect } from 'node:util';
-import { escapeLines, escapeText, isError, type Logger, Quota } from '../base/index.js';
+import { type InspectOptions, inspect } from 'node:util';
+import {
+  causesOf,
+  describeThrown,
+  escapeLines,
+  escapeText,
+  isError,
+  type Logger,
+  messageOrCause,
+  Quota,
+} from '../base/index.js';
 
 /** The lowest level that is logged. */
 export type LogLevel = (typeof LOG_LEVELS)[number];
@@ -40,13 +49,30 @@ function logLine(level: LogLevel, who: string, fields: object, message: string):
   const errors: string[] = [];
   const rest: string[] = [];
   for (const [key, value] of Object.entries(fields)) {
-    if (isError(value)) errors.push(`${escapeLines(inspect(value)).replace(/^/gm, '  ')}\n`);
-    else if (value !== undefined) rest.push(`${key}=${typeof value === 'string' ? value : inspect(value, ONE_LINE)}`);
+    if (isError(value)) errors.push(`${escapeLines(errorText(value)).replace(/^/gm, '  ')}\n`);
+    else if (value !== undefined)
+      rest.push(`${key}=${typeof value === 'string' ? value : inspectSafely(value, ONE_LINE)}`);
   }
   const time = new Date().toISOString().slice(11, 23);
   const node = who === '' ? 'flotilla' : `flotilla ${who}`;
   const details = rest.length === 0 ? '' : ` (${rest.join(', ')})`;
   return `${time} ${level.padEnd(5)} ${escapeText(`${node}: ${message}${details}`)}\n${errors.join('')}`;
+}
+
+/** `inspect` omits deeply nested causes. A greater depth would also print the requests and sockets that errors refer to. */
+function errorText(error: Error): string {
+  const text = inspectSafely(error, {});
+  const isShown = (cause: unknown): boolean => text.includes(messageOrCause(cause).split('\n', 1)[0] ?? '');
+  const rootCauses = causesOf(error).filter((cause) => causesOf(cause).length === 0);
+  return rootCauses.every(isShown) ? text : `${text}\nwith all causes: ${describeThrown(error)}`;
+}
+
+function inspectSafely(value: unknown, options: InspectOptions): string {
+  try {
+    return inspect(value, options);
+  } catch {
+    return describeThrown(value);
+  }
 }
 
 function sourceOf(fields: object, message: string): string {

@@ -1,4 +1,4 @@
-import { pause } from '../base/index.js';
+import { errorFields, pause } from '../base/index.js';
 import type { Metric } from '../observability/index.js';
 import type { Implementation } from '../rpc/index.js';
 import { type Attachment, isAttached, type WorkerHost } from './attachment.js';
@@ -48,7 +48,7 @@ export class Attachments {
 
   /** Begins to drain all attachments. Resolves when the worker may stop accepting calls. */
   async beginDrain(timeoutMs: number): Promise<void> {
-    const report = (err: unknown): void => this.host.logger.error({ err }, 'draining a service failed');
+    const report = (err: unknown): void => this.host.logger.error(errorFields(err), 'draining a service failed');
     this.draining ??= this.all.map((attachment) => attachment.drain(timeoutMs).catch(report));
     const serving = this.draining.filter((_, index) => this.all[index]?.servesWhileDraining === true);
     await this.settle(serving, timeoutMs / 2);

@@ -60,7 +60,7 @@ import { advertisedAddress, type CheckedWorkerOptions, checkOptions, type Worker
 import { Probes } from './probes.js';
 import { ReadinessAnnouncer } from './readiness/announcer.js';
 import { UnreadyCauses } from './readiness/causes.js';
-import { ReadinessMonitor } from './readiness/monitor.js';
+import { logCause, ReadinessMonitor } from './readiness/monitor.js';
 import { RulesExpiry } from './rules-expiry.js';
 import { StarvedStart } from './starved-start.js';
 import { HandlerPools } from './threads/handler-pools.js';
@@ -170,7 +170,8 @@ export class Worker implements AsyncDisposable {
       server: () => this.server,
       paths: (countMax) => pathsOf(this.gossip?.node, countMax),
     });
-    this.readiness = assembly.readiness ?? new ReadinessMonitor(services, this.causes, clock);
+    this.readiness =
+      assembly.readiness ?? new ReadinessMonitor(services, this.causes, clock, logCause(this.runtime.logger));
     this.begin();
   }
 
@@ -199,7 +200,7 @@ export class Worker implements AsyncDisposable {
       probes.notLive = () => pools.stuck();
       await probes.open(options.http, options.tls, runtime.logger);
       const services = await pools.start(options.services);
-      readiness = new ReadinessMonitor(services, causes, runtime.clock);
+      readiness = new ReadinessMonitor(services, causes, runtime.clock, logCause(runtime.logger));
       await readiness.checked;
       worker = new Worker({ ...checked, given: { ...options, services } }, runtime, {
         watch: watchHandlers,

@@ -245,9 +245,13 @@ export function rowOf(reason: RpcReason): (typeof REASONS)[RpcReason] {
   return REASONS[reason] ?? REASONS.APPLICATION;
 }
 
-/** Returns the message of any thrown value. */
+/** Returns the message of any thrown value. For those of application code, see `describeThrown`. */
 export function messageOf(thrown: unknown): string {
-  return isError(thrown) ? thrown.message : String(thrown);
+  try {
+    return isError(thrown) ? thrown.message : String(thrown);
+  } catch {
+    return 'a value that cannot be converted to text';
+  }
 }
 
 /**

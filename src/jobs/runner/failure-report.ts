@@ -1,11 +1,14 @@
 /** Describes the error of an attempt within the limits that the leader accepts. */
 import {
-  isError,
+  causesOf,
+  describeThrown,
+  fieldOf,
   isInternalError,
   isSchemaMismatch,
   LIMITS,
   loggedFailureOf,
-  messageOf,
+  messageOrCause,
+  ownMessage,
   RPC_CODES,
   RpcError,
   withoutInternalDetails,
@@ -52,30 +55,37 @@ export function unstartedReport(token: string, error: RpcError, call: LocalCall 
 
 function causeOf(thrown: unknown): string | undefined {
   if (thrown instanceof RpcError && isSchemaMismatch(thrown)) return REJECTED_INPUT_MESSAGE;
-  try {
-    return thrown === undefined ? undefined : clip(messageOf(thrown), LIMITS.jobErrorCharsMax);
-  } catch {
-    return 'a value that cannot be converted to text';
-  }
+  if (thrown === undefined) return undefined;
+  return clip(ownMessage(thrown) || describeThrown(thrown, messageWithoutInput), LIMITS.jobErrorCharsMax);
 }
 
 /** The error's class, its causes and its frames. Its own message is stored separately. */
 function stackOf(thrown: unknown): string | undefined {
-  if (!isError(thrown) || typeof thrown.stack !== 'string') return undefined;
-  const frames = thrown.stack.split('\n').filter((line) => line.startsWith('    at '));
-  const lines = [thrown.name, ...causesOf(thrown), ...frames.map((line) => line.trim())];
+  const stack = fieldOf(thrown, 'stack');
+  const causes = causeLines(thrown);
+  if (typeof stack !== 'string' && causes.length === 0) return undefined;
+  const frames = typeof stack === 'string' ? stack.split('\n').filter((line) => line.startsWith('    at ')) : [];
+  const lines = [nameOf(thrown), ...causes, ...frames.map((line) => line.trim())];
   return clip(lines.join('\n'), LIMITS.jobStackCharsMax);
 }
 
-/** For example, the message of a failed `fetch` says nothing without them. */
-function causesOf(error: Error): string[] {
-  const lines: string[] = [];
-  for (let { cause } = error; isError(cause) && lines.length < CAUSES_MAX; cause = cause.cause) {
-    const isRejection = cause instanceof RpcError && cause.reason === 'INPUT_INVALID';
-    const message = isRejection ? REJECTED_INPUT_MESSAGE : clip(cause.message, LIMITS.jobAttemptErrorCharsMax);
-    lines.push(`caused by ${cause.name}: ${message}`);
-  }
-  return lines;
+/** For example, the message of a failed `fetch` says nothing without them. A long chain keeps its end, the root cause. */
+function causeLines(thrown: unknown): string[] {
+  const causes = causesOf(thrown);
+  const kept = causes.filter((_cause, at) => at < FIRST_CAUSES_MAX || at === causes.length - 1);
+  return kept.map((cause) => {
+    const message = clip(messageOrCause(cause, messageWithoutInput), LIMITS.jobAttemptErrorCharsMax);
+    return `caused by ${nameOf(cause)}: ${message}`;
+  });
+}
+
+function messageWithoutInput(cause: unknown): string {
+  return fieldOf(cause, 'reason') === 'INPUT_INVALID' ? REJECTED_INPUT_MESSAGE : ownMessage(cause);
+}
+
+function nameOf(thrown: unknown): string {
+  const name = fieldOf(thrown, 'name');
+  return typeof name === 'string' ? name : typeof thrown;
 }
 
 /** Details that the leader would reject are dropped. */
@@ -89,5 +99,5 @@ function smallCopy(details: unknown): unknown {
   }
 }
 
-const CAUSES_MAX = 3;
+const FIRST_CAUSES_MAX = 3;
 const RETRY_AFTER_MS_MAX = 365 * 86_400_000;

@@ -1,4 +1,14 @@
-import { type Clock, deferred, formatDuration, isError, messageOf, pause, waitAtMost } from '../../base/index.js';
+import {
+  type Clock,
+  deferred,
+  describeThrown,
+  formatDuration,
+  isError,
+  type Logger,
+  messageOrCause,
+  pause,
+  waitAtMost,
+} from '../../base/index.js';
 import type { Implementation } from '../../rpc/index.js';
 import type { UnreadyCauses } from './causes.js';
 import { type HealthCheck, isReadiness, type ReadinessSource } from './readiness.js';
@@ -9,12 +19,14 @@ export class ReadinessMonitor {
   /** Resolves when every check has its first result. Until then, each counts as failed. */
   readonly checked: Promise<unknown>;
   private readonly clock: Clock;
+  private readonly onCause: OnCause | undefined;
   private readonly closing = new AbortController();
   private readonly onClose = new Set<() => void>();
 
-  constructor(services: readonly Implementation[], causes: UnreadyCauses, clock: Clock) {
+  constructor(services: readonly Implementation[], causes: UnreadyCauses, clock: Clock, onCause?: OnCause) {
     this.causes = causes;
     this.clock = clock;
+    this.onCause = onCause;
     const sources = new Set(services.filter(isReadiness).map(({ readinessSource }) => readinessSource));
     this.checked = Promise.all([...sources].map((source) => this.follow(source)));
   }
@@ -29,21 +41,36 @@ export class ReadinessMonitor {
   /** Resolves with the first result of its check. */
   private async follow(source: ReadinessSource): Promise<void> {
     const { name, healthCheck } = source;
-    const report = (owner: object, reason: string | undefined): void =>
-      this.causes.set(owner, reason === undefined ? undefined : `${name}: ${reason}`);
-    this.onClose.add(source.onDeclared(() => report(source, source.declared)));
-    report(source, source.declared);
+    const reportDeclared = this.reporter(name, source);
+    const onDeclared = (): void => {
+      const { declared: reason, declaredCause: cause } = source;
+      reportDeclared(reason === undefined ? undefined : { reason, cause });
+    };
+    this.onClose.add(source.onDeclared(onDeclared));
+    onDeclared();
     if (healthCheck === undefined) return;
     const first = deferred<void>();
-    report(healthCheck, 'the first health check has not ended');
+    const report = this.reporter(name, healthCheck);
+    report({ reason: 'the first health check has not ended' });
     void this.checkRepeatedly(healthCheck, (failure) => {
-      report(healthCheck, failure);
+      report(failure);
       first.resolve();
     });
     await first.promise;
   }
 
-  private async checkRepeatedly(health: HealthCheck, onResult: (failure: string | undefined) => void): Promise<void> {
+  /** A cause is passed on only when it changes, not after every check. */
+  private reporter(name: string, owner: object): (failure: Failure | undefined) => void {
+    let lastCause: string | undefined;
+    return (failure) => {
+      this.causes.set(owner, failure && `${name}: ${failure.reason}`);
+      const cause = failure?.cause;
+      if (cause && cause !== lastCause && !failure?.reason.includes(cause)) this.onCause?.(name, cause);
+      lastCause = cause;
+    };
+  }
+
+  private async checkRepeatedly(health: HealthCheck, onResult: (failure: Failure | undefined) => void): Promise<void> {
     const { signal } = this.closing;
     while (!signal.aborted) {
       const running = new AbortController();
@@ -51,10 +78,12 @@ export class ReadinessMonitor {
       this.onClose.add(abort);
       const outcome = failureOf(health, running.signal);
       const isInTime = await this.endsInTime(outcome, health.timeoutMs);
-      const failure = isInTime ? await outcome : `the health check took more than ${formatDuration(health.timeoutMs)}`;
+      const failure = isInTime
+        ? await outcome
+        : { reason: `the health check took more than ${formatDuration(health.timeoutMs)}` };
       if (signal.aborted) return;
       onResult(failure);
-      if (!isInTime) running.abort(new Error(failure));
+      if (!isInTime) running.abort(new Error(failure?.reason));
       // More checks would only add load to whatever this one is waiting for.
       await outcome;
       this.onClose.delete(abort);
@@ -71,24 +100,37 @@ export class ReadinessMonitor {
   }
 }
 
+/** Logs the causes that a reason leaves out. Anyone can read a reason, and programs compare it. */
+export function logCause(logger: Logger): OnCause {
+  return (name, cause) => logger.warn({ readiness: name, cause }, 'the reason of an unready worker has further causes');
+}
+
+type OnCause = (name: string, cause: string) => void;
+
+interface Failure {
+  readonly reason: string;
+  /** The description of the error with all its causes. */
+  readonly cause?: string | undefined;
+}
+
 /** Runs a check. Never rejects. */
-async function failureOf({ check }: HealthCheck, signal: AbortSignal): Promise<string | undefined> {
+async function failureOf({ check }: HealthCheck, signal: AbortSignal): Promise<Failure | undefined> {
   try {
-    return (await check({ signal })) === false ? FAILED : undefined;
+    return (await check({ signal })) === false ? { reason: FAILED } : undefined;
   } catch (thrown) {
-    return describe(thrown);
+    return { reason: reasonOf(thrown ?? ''), cause: describeThrown(thrown ?? '') };
   }
 }
 
-function describe(thrown: unknown): string {
+function reasonOf(thrown: unknown): string {
+  const message = messageOrCause(thrown) || FAILED;
   try {
-    const message = String(messageOf(thrown ?? '')) || FAILED;
     // The message of a failed `fetch` says nothing without its cause.
-    const cause = isError(thrown) && isError(thrown.cause) ? thrown.cause.message : '';
+    const cause = isError(thrown) && isError(thrown.cause) ? messageOrCause(thrown.cause) : '';
     return message.includes(cause) ? message : `${message}: ${cause}`;
   } catch {
-    // An object without a prototype has no text.
-    return FAILED;
+    // A getter has thrown.
+    return message;
   }
 }
 

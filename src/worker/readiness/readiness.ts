@@ -1,9 +1,10 @@
 import {
   type Duration,
+  describeThrown,
   FlotillaError,
   isRecord,
   Listeners,
-  messageOf,
+  messageOrCause,
   OPTION,
   OptionReader,
   type OptionRule,
@@ -45,8 +46,9 @@ export function readiness(name: string, options: ReadinessOptions = {}): Readine
     declared: undefined,
     onDeclared: (listener) => changes.add(listener),
   };
-  const declare = (reason: string | undefined): void => {
+  const declare = (reason: string | undefined, cause?: string): void => {
     source.declared = reason;
+    source.declaredCause = cause;
     changes.emit();
   };
   const result: SourcedReadiness = {
@@ -54,7 +56,8 @@ export function readiness(name: string, options: ReadinessOptions = {}): Readine
     service: { name: 'readiness', methods: {} },
     handlers: {},
     readinessSource: source,
-    setUnready: (reason) => declare(messageOf(reason ?? '') || 'no reason was given'),
+    setUnready: (reason) =>
+      declare(messageOrCause(reason ?? '') || 'no reason was given', describeThrown(reason ?? '')),
     setReady: () => declare(undefined),
   };
   return result;
@@ -86,6 +89,8 @@ export interface ReadinessSource {
   readonly healthCheck: HealthCheck | undefined;
   /** The reason that was passed to `setUnready`. */
   declared: string | undefined;
+  /** The same with all its causes. @internal */
+  declaredCause?: string | undefined;
   /** Returns a function that removes the listener. */
   onDeclared(listener: () => void): () => void;
 }

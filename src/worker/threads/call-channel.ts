@@ -1,4 +1,4 @@
-import { deferred, RpcError } from '../../base/index.js';
+import { deferred, describeThrown, RpcError } from '../../base/index.js';
 import type { CallMessage, CallStart, Link } from './messages.js';
 import { isPlainValue, type OtherThread, type ProxyOperation, type Reference, References } from './references.js';
 import { activeTrace, withinTrace } from './trace.js';
@@ -213,7 +213,9 @@ export class CallChannel implements OtherThread {
     try {
       this.post(type, id, value);
     } catch (thrown) {
-      this.post(type === 'abort' ? type : 'reject', id, asOutputError(thrown));
+      // What was thrown matters more than why it cannot be sent.
+      const error = type === 'reject' ? new Error(describeThrown(value)) : asOutputError(thrown);
+      this.post(type === 'abort' ? type : 'reject', id, error);
     }
   }
 

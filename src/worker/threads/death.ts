@@ -17,6 +17,13 @@ export function deathBySignal(signal: NodeJS.Signals): Death {
   return { summary: `was killed by ${signal}${hint === undefined ? '' : `, ${hint}`}`, cause: new Error(signal) };
 }
 
+/** Programs may look for the signal, so both texts begin like those of {@link deathBySignal}. */
+export function deathAtHeapLimit(signal: NodeJS.Signals): Death {
+  const why =
+    'reached the heap limit: use less memory, or raise --max-old-space-size in the NODE_OPTIONS of the worker';
+  return { summary: `was killed by ${signal}, because it ${why}`, cause: new Error(`${signal}, because it ${why}`) };
+}
+
 export function deathByError(cause: unknown, origin: NodeJS.UncaughtExceptionOrigin): Death {
   const what = origin === 'unhandledRejection' ? 'an unhandled promise rejection' : 'an uncaught exception';
   return { summary: `crashed with ${what}`, cause };
@@ -29,8 +36,8 @@ export function deathOfThread(cause: unknown): Death {
 }
 
 const NATIVE_CRASH = 'probably after a crash in native code';
-/** V8 reports its heap limit only on stderr, which a process inherits from its worker. */
-const FATAL_ERROR = 'probably at the heap limit or after a fatal error in native code';
+/** Not every process can write a `FatalReport`, so the lack of one proves nothing. */
+const FATAL_ERROR = 'after an abort or a fatal error: see the stderr of the worker';
 const SIGNAL_HINTS: Partial<Record<NodeJS.Signals, string>> = {
   SIGKILL: 'possibly by the OOM killer',
   SIGABRT: FATAL_ERROR,

@@ -2,7 +2,7 @@
 import type { ChildProcess, SpawnOptions } from 'node:child_process';
 import { subscribe } from 'node:diagnostics_channel';
 import { isMainThread, workerData } from 'node:worker_threads';
-import { FlotillaError, isError, messageOf, offAbort, onAbort } from '../../base/index.js';
+import { FlotillaError, isError, messageOrCause, offAbort, onAbort } from '../../base/index.js';
 import {
   type Implementation,
   implement,
@@ -17,6 +17,7 @@ import { UnreadyCauses } from '../readiness/causes.js';
 import { ReadinessMonitor } from '../readiness/monitor.js';
 import { isReadiness } from '../readiness/readiness.js';
 import { CallChannel } from './call-channel.js';
+import { reportFatalErrorsTo } from './fatal-report.js';
 import { handlerContext } from './handler-context.js';
 import { importModule } from './import-module.js';
 import { exportedImplementations, isThreaded, RUNNER_MODULE } from './in-threads.js';
@@ -43,6 +44,7 @@ let isExiting = false;
 let readiness: ReadinessMonitor | undefined;
 const exit = isMainThread ? exitProcess : prepareThreadExit(workerData, () => tasks > 0);
 
+if (isMainThread && process.argv[4] !== undefined) reportFatalErrorsTo(process.argv[4]);
 process.on('uncaughtException', (error, origin) => {
   // The module may have its own listener.
   if (process.listenerCount('uncaughtException') === 1) crash(error, origin);
@@ -76,7 +78,9 @@ async function load(module: string): Promise<Implemented> {
 /** Reports nothing before the first checks have ended, or every replacement would make the worker unready. */
 async function reportReadiness(exported: readonly Implementation[]): Promise<void> {
   const causes = new UnreadyCauses();
-  readiness = new ReadinessMonitor(exported, causes, systemClock);
+  readiness = new ReadinessMonitor(exported, causes, systemClock, (name, cause) =>
+    link.post(['unreadyCause', name, cause]),
+  );
   await readiness.checked;
   const report = (): void => link.post(['unready', causes.reason]);
   causes.onChange(report);
@@ -181,7 +185,7 @@ function reportExit(code: number | string): void {
 }
 
 function packThrown(thrown: unknown): PackedError {
-  return packError(isError(thrown) ? thrown : new Error(messageOf(thrown)));
+  return packError(isError(thrown) ? thrown : new Error(messageOrCause(thrown)));
 }
 
 /** Node.js announces a child before it calls `spawn`, so the child has neither an id nor options yet. */

@@ -12,6 +12,7 @@ export type FromRunner =
   | CallMessage
   | readonly [type: 'loaded', implemented: Implemented]
   | readonly [type: 'unready', reason: string | undefined]
+  | readonly [type: 'unreadyCause', name: string, cause: string]
   | readonly [type: 'spawned', pid: number, isDetached: boolean]
   | readonly [type: 'reaped', pid: number]
   | readonly [type: 'step', step: ShutdownStep]

@@ -1,4 +1,5 @@
 import { type Deferred, deferred, type Timer, waitAtMost } from '../../base/index.js';
+import { logCause } from '../readiness/monitor.js';
 import { type Death, deathByError } from './death.js';
 import type { CallMessage, FromRunner, Implemented } from './messages.js';
 import { isInScope, killTree } from './process-tree.js';
@@ -111,6 +112,9 @@ export class Runner {
       case 'loaded':
         if (this.state === 'loading') this.state = 'ready';
         this.loaded.resolve(message[1]);
+        break;
+      case 'unreadyCause':
+        logCause(this.host.logger)(message[1], message[2]);
         break;
       case 'unready':
         if (this.state === 'loading' || this.state === 'ready') this.host.onUnready(this, message[1]);

@@ -1,11 +1,12 @@
 /** The two ways to start a runner. */
-import { spawn } from 'node:child_process';
+import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_threads';
 import { releaseFlagLock } from './addon-stack.js';
-import { type Death, deathByExit, deathBySignal, deathOfThread } from './death.js';
+import { type Death, deathAtHeapLimit, deathByExit, deathBySignal, deathOfThread } from './death.js';
+import { FatalReport } from './fatal-report.js';
 import type { PoolSettings } from './in-threads.js';
 import { encodeFrame, FrameReader, type FromRunner, type Link, postToPort, SHARED, type ToRunner } from './messages.js';
 import { inheritedEnvironment, inheritedFlags, threadEntry } from './node-flags.js';
@@ -96,15 +97,8 @@ export function startProcess(
   { onMessage, onEnding, onExit }: RuntimeEvents,
   reaper: Reaper,
 ): Runtime {
-  const args = [...inheritedFlags(process.execArgv), fileURLToPath(entryPoint()), module, killPrograms];
-  const child = spawn(process.execPath, args, {
-    // Not Node's IPC channel, which works only while the event loop runs.
-    stdio: ['ignore', 'inherit', 'inherit', 'pipe', 'pipe'],
-    // A process group holds all that the handlers start, and does not receive the worker's Ctrl-C.
-    detached: process.platform !== 'win32',
-    windowsHide: true,
-    env: inheritedEnvironment(process.env),
-  });
+  const report = FatalReport.open();
+  const child = spawnRunner([module, killPrograms], report);
   const { pid } = child;
   // Without free file descriptors, there is no `stdio`.
   const [input, output] = (child.stdio?.slice(3) ?? []) as Socket[];
@@ -146,7 +140,9 @@ export function startProcess(
   child.on('exit', onEnding).on('exit', stop);
   child.on('close', (code, signal) => {
     clearTimeout(exitTimer);
-    onExit(failure ?? (signal === null ? deathByExit(Number(code)) : deathBySignal(signal)));
+    const bySignal = report?.showsHeapLimit() ? deathAtHeapLimit : deathBySignal;
+    report?.close();
+    onExit(failure ?? (signal === null ? deathByExit(Number(code)) : bySignal(signal)));
   });
   return {
     sharesMemory: false,
@@ -163,6 +159,29 @@ export function startProcess(
     },
     stop,
   };
+}
+
+/** Closes `report` if it throws. */
+function spawnRunner(runnerArgs: readonly string[], report: FatalReport | undefined): ChildProcess {
+  const args = [...inheritedFlags(process.execArgv), fileURLToPath(entryPoint()), ...runnerArgs];
+  // Not Node's IPC channel, which works only while the event loop runs.
+  const stdio: StdioOptions = ['ignore', 'inherit', 'inherit', 'pipe', 'pipe'];
+  if (report !== undefined) {
+    args.push(`/dev/fd/${stdio.length}`);
+    stdio.push(report.fd);
+  }
+  try {
+    return spawn(process.execPath, args, {
+      stdio,
+      // A process group holds all that the handlers start, and does not receive the worker's Ctrl-C.
+      detached: process.platform !== 'win32',
+      windowsHide: true,
+      env: inheritedEnvironment(process.env),
+    });
+  } catch (error) {
+    report?.close();
+    throw error;
+  }
 }
 
 /** The CommonJS build uses this file too: runners use the Node.js loader, which loads the ES modules. */

@@ -1,4 +1,4 @@
-import { type Clock, deferred, type Logger, stallTolerantTimer, type Timer } from '../../base/index.js';
+import { type Clock, deferred, errorFields, type Logger, stallTolerantTimer, type Timer } from '../../base/index.js';
 import type { Death } from './death.js';
 import type { PoolSettings } from './in-threads.js';
 import type { ShutdownStep } from './messages.js';
@@ -51,14 +51,14 @@ export class Shutdown {
 
   onTeardownFailed(err: Error): void {
     const { module, kind } = this.host.settings;
-    this.host.logger.error({ module, err }, `the teardown of a ${kind} has failed`);
+    this.host.logger.error({ module, ...errorFields(err) }, `the teardown of a ${kind} has failed`);
   }
 
   onExit({ exitCode, summary, cause }: Death): void {
     const { module, kind } = this.host.settings;
     if (this.step !== 'ended' && exitCode !== 0) {
       this.host.logger.error(
-        { module, err: cause, detail: `it ${summary}` },
+        { module, ...errorFields(cause), detail: `it ${summary}` },
         `a ${kind} has crashed during its shutdown`,
       );
     }

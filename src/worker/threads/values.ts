@@ -5,12 +5,16 @@
 import { types } from 'node:util';
 import {
   asOperationError,
+  causesOf,
+  describeThrown,
   type ErrorOrigin,
   FlotillaError,
+  fieldOf,
   isError,
   isOperationError,
   LIMITS,
   originOf,
+  ownMessage,
   RpcError,
   setOrigin,
 } from '../../base/index.js';
@@ -158,40 +162,68 @@ export function fromWire(bytes: Uint8Array): unknown {
   return decodeMessage(asBuffer(bytes), 0, bytes.length);
 }
 
+/** A cause that is not an error is sent as its description. */
+type PackedCause = PackedError | string;
+
 export interface PackedError {
   /** The index of its class in `ERROR_CLASSES`; -1 for other classes. */
   readonly type: number;
   readonly message: string;
   /** The name, the stack, and those properties that can be sent. */
   readonly fields: ReadonlyMap<string, Uint8Array>;
-  readonly cause: PackedError | undefined;
+  /** By property, such as `cause` or the `errors` of an `AggregateError`. */
+  readonly causes: ReadonlyMap<string, PackedCause | PackedCause[]>;
   readonly isOfOperation: boolean;
   readonly origin: ErrorOrigin | undefined;
 }
 
-export function packError(error: Error, depth = 0): PackedError {
-  const { name, message, stack, cause } = error;
+/** @param pending the causes that are still to be packed, which ends cycles and limits the size */
+export function packError(error: Error, pending = new Set(causesOf(error))): PackedError {
+  const causes = new Map<string, PackedCause | PackedCause[]>();
+  for (const key of ['cause', 'error', 'suppressed']) {
+    const [cause] = packCauses([fieldOf(error, key)], pending);
+    if (cause !== undefined) causes.set(key, cause);
+  }
+  const errors = fieldOf(error, 'errors');
+  const members = Array.isArray(errors) ? packCauses(errors, pending) : [];
+  if (members.length > 0) causes.set('errors', members);
+
   const fields = new Map<string, Uint8Array>();
-  for (const [key, value] of Object.entries({ ...error, name, stack })) {
+  for (const key of new Set([...Object.keys(error), 'name', 'stack'])) {
     try {
-      fields.set(key, toWire(value, key));
+      fields.set(key, toWire(Reflect.get(error, key), key));
     } catch {
       // Library errors may reference sockets and requests. Skip those fields and keep the rest.
     }
   }
   return {
     type: ERROR_CLASSES.findIndex((type) => error instanceof type),
-    message: String(message),
+    message: ownMessage(error),
     fields,
-    cause: isError(cause) && depth < CAUSES_MAX ? packError(cause, depth + 1) : undefined,
+    causes,
     isOfOperation: isOperationError(error),
     origin: originOf(error),
   };
 }
 
-export function unpackError({ type, message, fields, cause, isOfOperation, origin }: PackedError): Error {
-  const options = cause === undefined ? {} : { cause: unpackError(cause) };
-  const error = Reflect.construct(Error, [message, options], ERROR_CLASSES[type] ?? Error);
+function packCauses(values: readonly unknown[], pending: Set<unknown>): PackedCause[] {
+  const packed: PackedCause[] = [];
+  for (const value of values) {
+    if (pending.delete(value)) packed.push(isError(value) ? packError(value, pending) : describeThrown(value));
+  }
+  return packed;
+}
+
+function unpackCause(cause: PackedCause): unknown {
+  return typeof cause === 'string' ? cause : unpackError(cause);
+}
+
+export function unpackError({ type, message, fields, causes, isOfOperation, origin }: PackedError): Error {
+  const error = Reflect.construct(Error, [message], ERROR_CLASSES[type] ?? Error);
+  for (const [key, packed] of causes) {
+    const value = Array.isArray(packed) ? packed.map(unpackCause) : unpackCause(packed);
+    Object.defineProperty(error, key, { value, writable: true, configurable: true, enumerable: fields.has(key) });
+  }
   for (const [key, bytes] of fields) Reflect.set(error, key, fromWire(bytes));
   setOrigin(error, origin);
   return isOfOperation ? asOperationError(error) : error;
@@ -204,5 +236,4 @@ const DEPTH_MAX = LIMITS.messageDepthMax + 4;
 const ERROR_CLASSES = [RpcError, FlotillaError, TypeError, RangeError, SyntaxError] as const;
 const JSON_CHARS_MAX = 2_048;
 const ITEM_CHARS = 32;
-const CAUSES_MAX = 4;
 const transferred = new WeakSet<ArrayBuffer>();

@@ -1,0 +1,122 @@
+/**
+ * Describes what application code has thrown. A message alone often says nothing: that of a refused connection is empty if the
+ * host has two addresses, and that of `fetch` is "fetch failed". Nothing here throws, whatever the value.
+ *
+ * These texts may contain anything, so they must not become the message of an error that a gateway shows.
+ */
+import { LIMITS } from '../limits.js';
+import { isError } from '../realms.js';
+
+/**
+ * The message followed by those of all causes, as in `fetch failed: connect ECONNREFUSED ::1:80; connect ECONNREFUSED 127.0.0.1:80`.
+ * It is empty for a value that says nothing, such as `new Error()`.
+ *
+ * @param readMessage can replace messages that must not be shown
+ */
+export function describeThrown(thrown: unknown, readMessage: MessageReader = ownMessage): string {
+  const describe = ({ value, causes }: CauseTree, outerMessage: string): string => {
+    const message = readMessage(value).slice(0, LIMITS.errorMessageCharsMax);
+    const texts = new Set(causes.map((cause) => describe(cause, message || outerMessage)));
+    const inner = [...texts].filter(Boolean).join('; ');
+    const own = message || labelOf(value, causes.length > 0);
+    const isRepeated = outerMessage.includes(own) || (message === '' && inner.includes(own));
+    if (isRepeated) return inner;
+    return inner === '' ? own : `${own}: ${inner}`;
+  };
+  return describe(treeOf(thrown), '').slice(0, DESCRIPTION_CHARS_MAX);
+}
+
+/** For texts that programs may compare: the unchanged message, or {@link describeThrown} if there is none. */
+export function messageOrCause(thrown: unknown, readMessage: MessageReader = ownMessage): string {
+  return readMessage(thrown) || describeThrown(thrown, readMessage);
+}
+
+/** The fields of a log entry. `cause` is there if it adds to the message, because loggers omit deeply nested errors. */
+export function errorFields(err: unknown): { readonly err: unknown; readonly cause?: string } {
+  const cause = describeThrown(err);
+  return ownMessage(err).startsWith(cause) ? { err } : { err, cause };
+}
+
+/** All direct and indirect causes, each before its own. */
+export function causesOf(thrown: unknown): unknown[] {
+  const flatten = ({ causes }: CauseTree): unknown[] => causes.flatMap((cause) => [cause.value, ...flatten(cause)]);
+  return flatten(treeOf(thrown));
+}
+
+/** The message of an error, or any other value as text; empty if it has none. */
+export function ownMessage(thrown: unknown): string {
+  try {
+    if (isError(thrown)) return String(thrown.message ?? '');
+    const text = String(thrown);
+    if (!text.startsWith('[object ') || typeof thrown === 'string') return text;
+  } catch {
+    // A getter has thrown, or the object has no prototype.
+  }
+  return textField(thrown, 'message');
+}
+
+/** A property of a thrown value; `undefined` if its getter throws. */
+export function fieldOf(thrown: unknown, name: string): unknown {
+  try {
+    return (thrown as Record<string, unknown> | undefined)?.[name];
+  } catch {
+    return undefined;
+  }
+}
+
+type MessageReader = (thrown: unknown) => string;
+
+interface CauseTree {
+  readonly value: unknown;
+  readonly causes: readonly CauseTree[];
+}
+
+function treeOf(value: unknown, seen = new Set<unknown>()): CauseTree {
+  seen.add(value);
+  const causes: CauseTree[] = [];
+  for (const cause of directCauses(value)) {
+    if (cause === undefined || cause === null || seen.has(cause)) continue;
+    if (seen.size <= LIMITS.errorCausesMax) causes.push(treeOf(cause, seen));
+  }
+  return { value, causes };
+}
+
+function directCauses(value: unknown): unknown[] {
+  const causes = [fieldOf(value, 'cause')];
+  const name = fieldOf(value, 'name');
+  if (name === 'SuppressedError') causes.push(fieldOf(value, 'error'), fieldOf(value, 'suppressed'));
+  try {
+    const errors = fieldOf(value, 'errors');
+    const members: unknown[] = Array.isArray(errors) ? errors.slice(0, LIMITS.errorCausesMax) : [];
+    // The `errors` of a validation library are data, and may quote the input.
+    return [...causes, ...(name === 'AggregateError' ? members : members.filter(isError))];
+  } catch {
+    return causes;
+  }
+}
+
+/** What identifies a value without a message. Its other values are left out: those of an HTTP client's error include credentials. */
+function labelOf(value: unknown, hasCauses: boolean): string {
+  const name = textField(value, 'name');
+  const isGeneric = name === 'Error' || (name === 'AggregateError' && hasCauses);
+  const status = textField(value, 'status') || textField(value, 'statusCode');
+  const label = [isGeneric ? '' : name, textField(value, 'code'), status && `status ${status}`]
+    .filter(Boolean)
+    .join(' ');
+  if (label !== '' || isGeneric || hasCauses || typeof value !== 'object') return label;
+  try {
+    const keys = Object.keys(value ?? {}).slice(0, KEYS_MAX);
+    return keys.length === 0 ? '' : `an object with the keys ${keys.join(', ')}`;
+  } catch {
+    return '';
+  }
+}
+
+function textField(value: unknown, name: string): string {
+  const field = fieldOf(value, name);
+  return typeof field === 'string' || typeof field === 'number' ? String(field) : '';
+}
+
+/** Leaves space for the causes after a long message. */
+const DESCRIPTION_CHARS_MAX = 4_096;
+const KEYS_MAX = 8;
