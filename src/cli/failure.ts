@@ -1,5 +1,5 @@
 import { CommanderError } from 'commander';
-import { deniedIn, escapeText, FlotillaError, messageOf, RpcError } from '../base/index.js';
+import { deniedIn, describeThrown, escapeText, FlotillaError, messageOrCause, RpcError } from '../base/index.js';
 
 export const EXIT_OK = 0;
 export const EXIT_FAILED = 1;
@@ -56,6 +56,9 @@ export function systemCode(error: unknown): string {
 
 function errorText(error: unknown): string {
   if (error instanceof RpcError) return `${error.code} (${error.reason}): ${error.message}${hintFor(error)}`;
+  // The cause is what a pool's module has thrown.
+  if (error instanceof FlotillaError && error.code === 'SERVICE_INVALID')
+    return `${error.code}: ${describeThrown(error)}`;
   if (error instanceof FlotillaError) return `${error.code}: ${error.message}`;
   if (error instanceof CommandFailure && error.code !== undefined) return `${error.code}: ${error.message}`;
   return plainMessage(error);
@@ -69,7 +72,7 @@ function hintFor({ reason, message }: RpcError): string {
 }
 
 function plainMessage(error: unknown): string {
-  return error instanceof CommanderError ? error.message.replace(/^error: /, '') : messageOf(error);
+  return error instanceof CommanderError ? error.message.replace(/^error: /, '') : messageOrCause(error);
 }
 
 function oneLine(text: string): string {

@@ -5,10 +5,10 @@ import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Command } from 'commander';
 import {
+  describeThrown,
   formatAddress,
   isLoopback,
   isRecord,
-  messageOf,
   parseAddress,
   stallTolerantTimer,
   waitAtMost,
@@ -112,7 +112,7 @@ async function loadOptions(file: string | undefined, client: ClusterClient): Pro
     if (isRecord(options)) return options;
   } catch (error) {
     addLocation(error);
-    throw new CommandFailure(`--options ${file} cannot be loaded: ${messageOf(error)}`);
+    throw new CommandFailure(`--options ${file} cannot be loaded: ${describeThrown(error)}`);
   }
   throw new CommandFailure(
     `--options ${file} must have a default export that is an object, or a function that returns one`,

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { messageOf } from '../../base/index.js';
+import { describeThrown } from '../../base/index.js';
 import { type Implementation, implement } from '../../rpc/index.js';
 import {
   addLocation,
@@ -72,6 +72,6 @@ async function load(file: string, url: URL): Promise<Readonly<Record<string, unk
     return await importModule(url.href);
   } catch (error) {
     addLocation(error);
-    throw new CommandFailure(`--service ${file} cannot be loaded: ${messageOf(error)}`);
+    throw new CommandFailure(`--service ${file} cannot be loaded: ${describeThrown(error)}`);
   }
 }

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
-import { type Logger, messageOf } from '../../base/index.js';
+import { describeThrown, type Logger } from '../../base/index.js';
 import type { ServerInterceptor } from '../../rpc/index.js';
 import { addLocation, importSetup, shareSetupWithRunners } from '../../worker/index.js';
 import { CommandFailure } from '../failure.js';
@@ -25,7 +25,7 @@ export async function loadSetup(file: string | undefined): Promise<Setup> {
   const url = pathToFileURL(resolve(file)).href;
   const exports = await importSetup(url).catch((error: unknown) => {
     addLocation(error);
-    throw new CommandFailure(`--setup ${file} cannot be loaded: ${messageOf(error)}`);
+    throw new CommandFailure(`--setup ${file} cannot be loaded: ${describeThrown(error)}`);
   });
   const problem = problemOf(exports);
   if (problem !== undefined) throw new CommandFailure(`--setup ${file} ${problem}`);

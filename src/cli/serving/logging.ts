@@ -1,6 +1,6 @@
 import { appendFile } from 'node:fs/promises';
 import { type LoggerOptions, pino, stdSerializers, stdTimeFunctions } from 'pino';
-import { escapeLines, type Logger } from '../../base/index.js';
+import { describeThrown, escapeLines, fieldOf, type Logger } from '../../base/index.js';
 import type { AuditEntry } from '../../node/index.js';
 import { type LogLevel, standardLogger } from '../../system/index.js';
 
@@ -60,7 +60,7 @@ function loggerAt({ level, base }: LogOptions): Logger {
     formatters: { level: (label) => ({ level: label }) },
     // JSON escapes only ASCII control characters.
     hooks: { streamWrite: escapeLines },
-    serializers: { error: stdSerializers.err, err: stdSerializers.err },
+    serializers: { error: serializeError, err: serializeError },
   };
   if (process.stderr.isTTY) {
     const who = [base.role, base.id].filter((part) => part !== undefined).join(' ');
@@ -68,6 +68,15 @@ function loggerAt({ level, base }: LogOptions): Logger {
   }
   // Synchronous writes, so that the last lines before the process ends are not lost.
   return pino(options, pino.destination({ fd: 2, sync: true }));
+}
+
+/** pino's serializer throws for a frozen error, a getter that throws, and an `AggregateError` that contains itself. */
+function serializeError(error: Error): unknown {
+  try {
+    return stdSerializers.err(error);
+  } catch {
+    return { message: describeThrown(error), stack: fieldOf(error, 'stack') };
+  }
 }
 
 /**

@@ -1,6 +1,6 @@
 import { AsyncResource } from 'node:async_hooks';
 import { randomBytes } from 'node:crypto';
-import { type LoggedFailure, newFailureId } from '../../base/index.js';
+import { errorFields, type LoggedFailure, newFailureId } from '../../base/index.js';
 import type { ServerInterceptor } from '../interceptor.js';
 import type { CallContext } from '../service.js';
 import type { ServerOptions } from './options.js';
@@ -24,7 +24,7 @@ export class FailureLog {
       caller: `${peer.role}:${peer.id}`,
       failureId,
       ...(traceId === undefined ? {} : { traceId }),
-      err,
+      ...errorFields(err),
     };
     const log = (): void => logger.error(fields, 'handler failed');
     if (logScope?.resource === undefined) log();

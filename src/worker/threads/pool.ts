@@ -2,10 +2,11 @@ import { basename } from 'node:path';
 import {
   type Clock,
   deferred,
+  errorFields,
   FlotillaError,
   formatDuration,
   type Logger,
-  messageOf,
+  messageOrCause,
   stallTolerantTimer,
   type Timer,
   waitAtMost,
@@ -153,7 +154,10 @@ export class Pool implements RunnerHost, CallPool {
       this.causes.set(runner, undefined);
     }
     if (crash !== undefined) {
-      this.logger.error({ module, err: crash.cause, detail: `it ${crash.summary}` }, `an idle ${kind} has crashed`);
+      this.logger.error(
+        { module, ...errorFields(crash.cause), detail: `it ${crash.summary}` },
+        `an idle ${kind} has crashed`,
+      );
     }
     void runner.exited.promise.then(() => {
       this.exiting.delete(runner);
@@ -245,7 +249,7 @@ export class Pool implements RunnerHost, CallPool {
     try {
       void this.observeReplacement(await this.addRunner());
     } catch (error) {
-      this.onNotReplaced(error, `${subject}: ${messageOf((error as Error).cause)}`);
+      this.onNotReplaced(error, `${subject}: ${messageOrCause((error as Error).cause)}`);
     } finally {
       overdue.cancel();
     }
@@ -280,7 +284,7 @@ export class Pool implements RunnerHost, CallPool {
     } catch (cause) {
       const { module, kind } = this.settings;
       this.retry ??= this.clock.setTimer(RETRY_MS, this.onRetry, { unref: true });
-      const message = `${module} cannot be loaded in a ${kind}: ${messageOf(cause)}`;
+      const message = `${module} cannot be loaded in a ${kind}: ${messageOrCause(cause)}`;
       throw new FlotillaError('SERVICE_INVALID', message, { cause });
     }
   }
@@ -297,7 +301,7 @@ export class Pool implements RunnerHost, CallPool {
 
   private recordFailure(err: unknown, failure: string): void {
     if (this.state === 'closed') return;
-    this.logger.error({ err }, `a ${this.settings.kind} cannot be replaced yet`);
+    this.logger.error(errorFields(err), `a ${this.settings.kind} cannot be replaced yet`);
     this.failure = failure;
     this.reportFailure();
   }

@@ -5,7 +5,7 @@ import {
   deferred,
   isError,
   type Logger,
-  messageOf,
+  messageOrCause,
   stallTolerantTimer,
   type Timer,
 } from '../../base/index.js';
@@ -211,7 +211,7 @@ export class PooledCall implements RunningCall, TimedCall {
     else if (mayHaveBegun) {
       const hasWorkingCall = [...(this.runner?.calls.values() ?? [])].some(({ isParent }) => !isParent);
       for (const job of this.jobs) job.isBystander = job.isParent && hasWorkingCall;
-      const error = new Error(`the ${kind} that ran ${this.method} has crashed: ${messageOf(cause)}`, { cause });
+      const error = new Error(`the ${kind} that ran ${this.method} has crashed: ${messageOrCause(cause)}`, { cause });
       // A job stores the frames of this error, and only those of the cause show the application's code.
       if (isError(cause)) error.stack = [String(error), ...(String(cause.stack).match(STACK_FRAMES) ?? [])].join('\n');
       this.fail(withPublicDetail(error, `its ${kind} ${summary}`));
