@@ -2,6 +2,7 @@ import {
   isInternalError,
   isPublicReason,
   isRecord,
+  loggedFailureOf,
   REASONS,
   type RpcCode,
   RpcError,
@@ -58,7 +59,9 @@ export function publicError(thrown: unknown, method: string | undefined): RpcErr
 }
 
 export function errorJson(error: RpcError): ErrorJson {
-  const { code, message, reason, retryable, maybeExecuted, retryAfterMs, failureId } = error;
+  const { code, message, reason, retryable, maybeExecuted, retryAfterMs } = error;
+  // An application's subclass may have its own field with this name.
+  const { failureId } = loggedFailureOf(error);
   return {
     code: code === 'CANCELLED' ? 'canceled' : code.toLowerCase(),
     message,

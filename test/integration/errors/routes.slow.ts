@@ -149,6 +149,14 @@ for (const protocol of ['quic', 'tcp'] as const) {
       expect(JSON.stringify(error)).to.not.match(/w1|hunter2/);
     });
 
+    it("does not show a browser the application's own field with the name of the id", async () => {
+      const err = Object.assign(new RpcError('UNAUTHENTICATED', 'sign in'), { failureId: 'row 7 of logins' });
+      const shop = browser({ authenticate: () => Promise.reject(err) }).service(Shop);
+      expect(await failure(shop.run('declared')))
+        .to.include({ message: 'sign in' })
+        .and.to.not.have.property('failureId');
+    });
+
     it('gives a failure of the gateway itself an id', async () => {
       const err = new Error('the session store is down');
       const shop = browser({ authenticate: () => Promise.reject(err) }).service(Shop);
