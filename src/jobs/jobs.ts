@@ -10,7 +10,6 @@ import {
   type Methods,
   methodRef,
   type OutputOf,
-  propagatedNames,
   type Service,
   withPropagatedHeaders,
 } from '../rpc/index.js';
@@ -186,7 +185,6 @@ function jobMethod(
       requestId,
       parent: parentRefOf(parent),
       withStamps: parent !== undefined,
-      propagated: propagatedNames(parent, explicit),
     };
     // Only the id of a job tells the leader that it has applied a transaction already.
     const idempotent = all.length === 0 && transaction !== undefined ? false : undefined;

@@ -26,14 +26,6 @@ export function withPropagatedHeaders(
   return propagated === undefined ? explicit : Object.assign(propagated, explicit);
 }
 
-/** The names that {@link withPropagatedHeaders} takes from the context, whether or not it has such a header. */
-export function propagatedNames(
-  context: PropagatingContext | undefined,
-  explicit: Headers | undefined,
-): readonly string[] | undefined {
-  return context?.propagateHeaders?.filter((name) => !hasHeader(explicit, name));
-}
-
 function hasHeader(headers: Headers | undefined, name: string): boolean {
   return headers !== undefined && Object.keys(headers).some((given) => given.toLowerCase() === name);
 }

@@ -38,14 +38,8 @@ export class Duplicates {
     this.guard = guard;
   }
 
-  /** Changes nothing. @param headers those of the submit @param propagated the names of those that it has inherited */
-  decide(
-    { job, input }: Duplicate,
-    attempt: ParentAttempt,
-    peer: CallPeer,
-    headers: Headers | undefined,
-    propagated: readonly string[],
-  ): Decision {
+  /** Changes nothing. @param headers those of the submit */
+  decide({ job, input }: Duplicate, attempt: ParentAttempt, peer: CallPeer, headers: Headers | undefined): Decision {
     const record = this.claims.recordOf(job);
     const match = this.matchInput(job, record, input);
     if (!hasParentWithId(job, record, attempt)) {
@@ -58,7 +52,7 @@ export class Duplicates {
       return 'use';
     }
     // An earlier submission with the parent's id has left the job.
-    if (match === 'identical' && haveSameHeaders(record.headers, headers, propagated)) return 'use';
+    if (match === 'identical' && haveSameHeaders(record.headers, headers)) return 'use';
     if (this.isReplaceable(job, record, match) && mayChange(job, record, peer)) return 'replace';
     return isSameInput(match) ? 'use' : this.conflict(job, attempt);
   }
@@ -211,10 +205,10 @@ function isOrphan({ asChild }: JobEntry): boolean {
   return asChild?.parent?.job === undefined;
 }
 
-/** Ignores the trace context and the propagated headers, which differ for each request. */
-function haveSameHeaders(a: Headers | undefined, b: Headers | undefined, propagated: readonly string[]): boolean {
-  const ignored = Object.fromEntries(['traceparent', 'tracestate', ...propagated].map((name) => [name, '']));
-  return isDeepStrictEqual({ ...a, ...ignored }, { ...b, ...ignored });
+/** Ignores the trace context, which differs for each submit. */
+function haveSameHeaders(a: Headers | undefined, b: Headers | undefined): boolean {
+  const trace = { traceparent: '', tracestate: '' };
+  return isDeepStrictEqual({ ...a, ...trace }, { ...b, ...trace });
 }
 
 const CHANGED_INPUT_WARNING =

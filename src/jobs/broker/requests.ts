@@ -117,7 +117,6 @@ const SCHEMAS: Record<JobOperation, v.GenericSchema> = {
     requestId: v.optional(count),
     parent: v.optional(v.object({ method, id, token })),
     withStamps: v.optional(v.boolean()),
-    propagated: v.optional(list(text(LIMITS.propagatedHeaderNameCharsMax), LIMITS.propagatedHeadersMax)),
   }),
   wait: v.object({
     isBrief: v.optional(v.boolean()),

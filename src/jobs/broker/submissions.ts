@@ -62,7 +62,7 @@ export class Submissions {
     const origin = this.originOf(request, peer, headers, attempt);
     const account = accountOf(origin);
     const queue = this.queueOf(method, peer);
-    const sorted = this.sortOut(queue, request, origin, attempt, peer);
+    const sorted = this.sortOut(queue, jobs, origin, attempt, peer);
     const { areNew, fresh } = sorted;
     const { use: existing, replace: replaced, conflict: conflicts } = sorted.duplicates;
     // A 0.5.0 worker would read the result.
@@ -130,7 +130,7 @@ export class Submissions {
   /** Separates the jobs that have to be stored from those whose id exists. */
   private sortOut(
     queue: JobQueue,
-    { jobs, propagated = [] }: SubmitRequest,
+    jobs: readonly JobSubmission[],
     origin: Origin,
     attempt: ParentAttempt | undefined,
     peer: CallPeer,
@@ -148,7 +148,7 @@ export class Submissions {
       }
       inputs.set(id, input);
       const job = queue.entries.get(id);
-      const decision = job && attempt && duplicates.decide({ job, input }, attempt, peer, origin.headers, propagated);
+      const decision = job && attempt && duplicates.decide({ job, input }, attempt, peer, origin.headers);
       if (job === undefined || decision === 'replace') {
         sorted.areNew.push(true);
         sorted.fresh.push(this.prepare(queue, submission, origin));

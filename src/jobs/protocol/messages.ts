@@ -80,8 +80,6 @@ export interface SubmitRequest {
   readonly parent?: ParentRef | undefined;
   /** Asks for the stamps of a parent's children. A 0.5.0 leader ignores it. */
   readonly withStamps?: boolean | undefined;
-  /** The headers that children merely inherit, and that therefore do not identify them. A 0.5.0 leader ignores it. */
-  readonly propagated?: readonly string[] | undefined;
 }
 
 /** Says whether each job is new. A job that has a child's id and another input has no stamp. */

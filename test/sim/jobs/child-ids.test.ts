@@ -98,7 +98,7 @@ describe('a child whose id exists', () => {
     expect(await isReused({ b: 1, a: 1 }, 'de')).to.equal(true);
   });
 
-  it('is reused although its propagated headers differ, unless the submit sets them itself', async () => {
+  it('is not reused if a propagated header differs, because the result may depend on it', async () => {
     const { work, run, advance, runs, start } = await jobCluster('jobs', 1, { rpc: { propagateHeaders: ['request'] } });
     start();
     async function isReused(ofParent: Record<string, string>, headers?: Record<string, string>) {
@@ -109,10 +109,14 @@ describe('a child whose id exists', () => {
       return child.isDuplicate;
     }
     await isReused({ request: '1' });
-    expect(await isReused({ request: '2' })).to.equal(true);
-    expect(await isReused({})).to.equal(true);
+    expect(await isReused({ request: '1' })).to.equal(true);
+    expect(await isReused({ request: '2' })).to.equal(false);
     expect(await isReused({ request: '3' }, { request: '4' })).to.equal(false);
-    expect(runs.filter(({ id }) => id === 'x').map(({ context }) => context.headers.request)).to.deep.equal(['1', '4']);
+    expect(runs.filter(({ id }) => id === 'x').map(({ context }) => context.headers.request)).to.deep.equal([
+      '1',
+      '2',
+      '4',
+    ]);
   });
 
   it('is only a duplicate for a parent that does not read the result of another input', async () => {
