@@ -5,6 +5,8 @@ import {
   errorFields,
   FlotillaError,
   isPermanentRejection,
+  type LoggedFailure,
+  newFailureId,
   RpcError,
 } from '../base/index.js';
 import type { ChainedContext } from '../client/index.js';
@@ -84,6 +86,7 @@ export class Activation {
   private isUnsaved = false;
   /** Whether a failure of the running call must stop its remaining work from saving. */
   private revokesOnFailure = false;
+  private failedSave: LoggedFailure | undefined;
   private saving: Promise<void> | undefined = undefined;
 
   constructor(shard: ActivationShard, key: string, activatedBy: string) {
@@ -181,7 +184,7 @@ export class Activation {
   }
 
   lost(): RpcError {
-    return RpcError.of('ACTOR_LOST', `${this.title} was deactivated: ${this.endedBecause}`);
+    return RpcError.of('ACTOR_LOST', `${this.title} was deactivated: ${this.endedBecause}`, this.failedSave);
   }
 
   moved(why: string): RpcError {
@@ -313,9 +316,10 @@ export class Activation {
     const { settings, worker } = this.shard.host;
     const { version, migrate } = settings;
     const versions = `its state has version ${storedVersion}, and worker ${worker.id} has version ${version}`;
-    const failure = (why: string): RpcError =>
+    const failure = (why: string, logged?: LoggedFailure): RpcError =>
       clusterError('FAILED_PRECONDITION', `${this.title}: ${versions}; ${why}`, {
         details: { storedVersion, version },
+        ...logged,
       });
     if (storedVersion > version) {
       if (this.shard.require({ version: storedVersion })) throw RpcError.of('ACTOR_MOVED', versions);
@@ -326,11 +330,8 @@ export class Activation {
       if (migrated === undefined && state !== undefined) throw new TypeError('migrate returned no state');
       return decodeState(encodeState(migrated)).state;
     } catch (err) {
-      worker.logger.error(
-        { actor: this.title, storedVersion, ...errorFields(err) },
-        'the state of an actor could not be migrated',
-      );
-      throw failure('migrate failed, see the log of the worker');
+      const logged = this.logFailure('error', 'the state of an actor could not be migrated', err, { storedVersion });
+      throw failure('migrate failed, see the log of the worker', logged);
     }
   }
 
@@ -341,14 +342,18 @@ export class Activation {
       if (!isPermanentRejection(error)) return this.moved(`${why}: ${error.message}`);
       return asRejection(error.copy({ maybeExecuted: false }, `${this.title}: ${why}: ${error.message}`));
     }
-    this.shard.host.worker.logger.error(
-      { actor: this.title, ...errorFields(error) },
-      'the state of an actor could not be loaded',
-    );
+    const logged = this.logFailure('error', 'the state of an actor could not be loaded', error);
     const isFinal = error instanceof FlotillaError;
     const message = `${this.title}: ${why}: ${isFinal ? error.message : 'see the log of the worker'}`;
-    const options = { retryable: !isFinal, maybeExecuted: false };
+    const options = { retryable: !isFinal, maybeExecuted: false, ...logged };
     return asRejection(clusterError(isFinal ? 'FAILED_PRECONDITION' : 'UNAVAILABLE', message, options));
+  }
+
+  private logFailure(level: 'warn' | 'error', message: string, thrown: unknown, fields?: object): LoggedFailure {
+    const { id, logger, random } = this.shard.host.worker;
+    const failureId = newFailureId(random);
+    logger[level]({ actor: this.title, ...fields, failureId, ...errorFields(thrown) }, message);
+    return { failureId, failedNode: id };
   }
 
   private beginSave(prepare: () => NextState): Promise<void> {
@@ -366,7 +371,7 @@ export class Activation {
   }
 
   private async write(prepare: () => NextState): Promise<void> {
-    const { store, token, host } = this.shard;
+    const { store, token } = this.shard;
     if (this.endedBecause !== undefined) throw this.lost();
     this.isUnsaved = true;
     const next = prepare();
@@ -375,7 +380,7 @@ export class Activation {
         this.shard.drop('the store has rejected its fencing token');
     } catch (err) {
       if (err instanceof RpcError && !err.maybeExecuted) throw adoptError(err);
-      host.worker.logger.warn({ actor: this.title, ...errorFields(err) }, 'the outcome of a save is unknown');
+      this.failedSave = this.logFailure('warn', 'the outcome of a save is unknown', err);
       this.deactivate('the outcome of its save is unknown');
       this.shard.taint();
     }

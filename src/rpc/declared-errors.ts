@@ -23,6 +23,7 @@ export function withErrors<D extends AnyMethod, Schemas extends ErrorSchemas>(
   schemas: Schemas & Record<Exclude<keyof Schemas, RpcCode>, never>,
 ): D & MethodErrors<Schemas> {
   const earlier = (method as Partial<MethodErrors> | undefined)?.declaredErrors;
+  if (typeof method?.kind !== 'string') throw invalid('withErrors needs a method, such as unary()');
   if (typeof schemas !== 'object' || schemas === null) throw invalid('withErrors needs a schema for each error code');
   for (const [code, schema] of Object.entries(schemas) as [RpcCode, StandardSchemaV1 | undefined][]) {
     if (!RPC_CODES.includes(code)) throw invalid(`error ${code} must be one of the codes ${RPC_CODES.join(', ')}`);

@@ -406,7 +406,7 @@ export function implement<M extends Methods>(service: Service<M>, handlers: Hand
 
 /** Awaits the promises among the results of a batch in the handler's own thread, which they cannot leave. */
 function withSettledResults(handler: UntypedHandler): UntypedHandler {
-  const asError = (thrown: unknown): Error => (isError(thrown) ? thrown : new Error(String(thrown)));
+  const asError = (thrown: unknown): Error => (isError(thrown) ? thrown : new Error(String(thrown), { cause: thrown }));
   return async (inputs, context) => {
     const results = await handler(inputs, context);
     if (!Array.isArray(results) || !results.some(isThenable)) return results;

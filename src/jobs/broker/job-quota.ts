@@ -1,4 +1,4 @@
-import { isPublicReason, LIMITS, RpcError } from '../../base/index.js';
+import { isPublicReason, LIMITS, loggedFailureOf, RpcError } from '../../base/index.js';
 import { clip, type FailureReport } from '../protocol/messages.js';
 import type { FullShare } from '../protocol/obstacles.js';
 import type { BrokerDependencies } from './dependencies.js';
@@ -66,8 +66,14 @@ export class JobQuota {
     if (this.excessOf(submitter, LIMITS.jobDetailsBytesMax, ACCEPTED_WORK_SHARE) === undefined) {
       return { ...report, stack: undefined };
     }
-    const { code, reason, message, maybeExecuted, cause } = report.error;
-    const short = { code, reason, message: clip(message, SHORT_ERROR_CHARS), maybeExecuted };
+    const { code, reason, message, maybeExecuted, cause, failureId } = report.error;
+    const short = {
+      code,
+      reason,
+      message: clip(message, SHORT_ERROR_CHARS),
+      maybeExecuted,
+      ...loggedFailureOf({ failureId }),
+    };
     // Without any cause, an internal error would pass for the handler's own.
     const error = cause !== undefined && isPublicReason(reason) ? { ...short, cause: 'internal error' } : short;
     return { ...report, error, stack: undefined };

@@ -3,6 +3,7 @@ import {
   deferred,
   LIMITS,
   type Logger,
+  loggedFailureOf,
   messageOf,
   type NodeId,
   RpcError,
@@ -98,7 +99,8 @@ export class Attempt {
     this.timer?.cancel();
     if (report.type === 'failed') {
       const { cause, message } = withoutInput(report.error);
-      this.deps.logger.warn({ method, job, attempt, error: cause ?? message }, 'an attempt of a job failed');
+      const fields = { method, job, attempt, error: cause ?? message, ...loggedFailureOf(report.error) };
+      this.deps.logger.warn(fields, 'an attempt of a job failed');
     }
     const permissions = this.peer?.granted;
     return permissions === undefined ? report : { ...report, permissions };

@@ -9,6 +9,7 @@ import {
   failedStream,
   MessageSource,
   type Messages,
+  type MethodErrors,
   type MethodRef,
   messagesOf,
   ownStream,
@@ -131,8 +132,9 @@ function withoutSchemas({ name, definition: given }: MethodRef): MethodRef {
     shardOf: _shardOf,
     resume: _resume,
     streamRequest: _request,
+    declaredErrors: _errors,
     ...definition
-  } = given;
+  } = given as MethodRef['definition'] & Partial<MethodErrors>;
   return { name, definition };
 }
 

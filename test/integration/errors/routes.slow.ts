@@ -109,6 +109,7 @@ for (const protocol of ['quic', 'tcp'] as const) {
       const ids = logged().map(({ failureId }) => failureId);
       expect(new Set(ids).size).to.equal(2);
       expect(attempts?.map((attempt) => attempt.error?.failureId)).to.deep.equal(ids);
+      expect(logged('an attempt of a job failed').at(-1)).to.include({ job: job.id, failureId: ids[1] });
       expect(error).to.include({ failureId: ids[1], failedNode: 'w1' });
     });
 

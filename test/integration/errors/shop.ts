@@ -4,6 +4,7 @@ import { defineActor, implementActor } from '../../../src/actors/index.js';
 import {
   batched,
   bidiStream,
+  type CallContext,
   type ClusterCallOptions,
   type ClusterClient,
   clientStream,
@@ -34,19 +35,23 @@ export const Shop = defineService('shop', {
 });
 export const Front = defineService('front', { run, parent: run });
 export const Cart = defineActor('cart', { run });
-const Threaded = defineService('threaded', { run });
-const Forked = defineService('forked', { run });
+const Threaded = defineService('threaded', { run, nested: run });
+const Forked = defineService('forked', { run, nested: run });
 
 function fail(how: How): never {
   if (how === 'declared') throw declaredError(run, 'NOT_FOUND', 'there is no sail', { details: DETAILS });
   throw new Error('the password is hunter2');
 }
 
-export const threaded = implement(Threaded, { run: fail });
-export const forked = implement(Forked, { run: fail });
+function nested(how: How, { client }: CallContext): Promise<never> {
+  return client.service(Shop).run(how);
+}
+
+export const threaded = implement(Threaded, { run: fail, nested });
+export const forked = implement(Forked, { run: fail, nested });
 
 export const front = implement(Front, {
-  run: (how, { client }) => client.service(Shop).run(how),
+  run: nested,
   async parent(how, context) {
     const child = await jobs(context.client).service(Shop).run(how, { parent: context, id: how, attempts: 1 });
     return await child.result();
@@ -87,6 +92,8 @@ export const ROUTES: Record<string, Route> = {
   'a process': (client, how, options) => client.service(Forked).run(how, options),
   'an actor': (client, how, options) => Cart.at(client, 'a').run(how, options),
   'a nested call': (client, how, options) => client.service(Front).run(how, options),
+  'a nested call from a thread': (client, how, options) => client.service(Threaded).nested(how, options),
+  'a nested call from a process': (client, how, options) => client.service(Forked).nested(how, options),
   'a job': async (client, how, options) =>
     (
       await jobs(client)

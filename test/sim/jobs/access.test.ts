@@ -102,6 +102,7 @@ describe('a failed job', () => {
         code: 'INTERNAL',
         reason: 'HANDLER_FAILED',
         message: 'the handler of work.safe failed',
+        failureId: error?.failureId,
       });
     }
     const [admin, other] = [operator, cluster.client('other')].map((each) => jobs(each).service(Work).safe.get('a'));

@@ -83,6 +83,8 @@ describe('declared errors', () => {
   });
 
   it('reject a wrong declaration', () => {
+    // @ts-expect-error it is not a method
+    expect(() => withErrors(Shop, ERRORS)).to.throw(/needs a method/);
     // @ts-expect-error it is not a code
     expect(() => withErrors(unary(), { ...ERRORS, SOLD: v.null() })).to.throw(/SOLD must be one of the codes/);
     // @ts-expect-error it is not a schema
