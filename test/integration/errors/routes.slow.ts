@@ -15,7 +15,7 @@ import { jobs } from '../../../src/jobs/index.js';
 import { requiredPermissions } from '../../../src/worker/index.js';
 import { errorOf, until } from '../cluster/support.js';
 import { all, failure } from '../http/support.js';
-import { DETAILS, Front, front, ROUTES, Shop, shopServices } from './shop.js';
+import { DETAILS, Front, front, Ledger, ROUTES, Shop, shopServices } from './shop.js';
 
 const TRACE_ID = '4bf92f3577b34da6a3ce929d0e0e4736';
 const requestIds = new AsyncLocalStorage<string | undefined>();
@@ -100,6 +100,14 @@ for (const protocol of ['quic', 'tcp'] as const) {
     it('does not log an exception that an interceptor handles', async () => {
       const error = await errorOf(client.service(Shop).run('exception', { headers: { guard: 'handles' } }));
       expect([error.code, error.failureId, logged()]).to.deep.equal(['ABORTED', undefined, []]);
+    });
+
+    it("gives the exceptions of an actor's store an id", async () => {
+      for (const key of ['load', 'save']) {
+        const error = await errorOf(Ledger.at(client, key).save());
+        expect(error.failedNode, key).to.equal('w1');
+        expect(String(entries.find(({ failureId }) => failureId === error.failureId)?.err)).to.include('hunter2');
+      }
     });
 
     it('records the id of each attempt of a job', async () => {

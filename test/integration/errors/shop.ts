@@ -35,6 +35,8 @@ export const Shop = defineService('shop', {
 });
 export const Front = defineService('front', { run, parent: run });
 export const Cart = defineActor('cart', { run });
+/** Its store cannot save, nor load the key `load`. */
+export const Ledger = defineActor('ledger', { save: unary<void, void>() });
 const Threaded = defineService('threaded', { run, nested: run });
 const Forked = defineService('forked', { run, nested: run });
 
@@ -76,7 +78,21 @@ export function shopServices() {
     },
   });
   const cart = implementActor(Cart, { state: () => 0, handlers: { run: (_, how) => fail(how) } });
-  return [shop, cart, inThreads(Threaded, module, { threads: 1 }), inProcesses(Forked, module, { processes: 1 })];
+  const ledger = implementActor(Ledger, {
+    state: () => 0,
+    store: {
+      load: async (key) => (key === 'load' ? fail('exception') : undefined),
+      save: async () => fail('exception'),
+    },
+    handlers: { save: (actor) => actor.save(1) },
+  });
+  return [
+    shop,
+    cart,
+    ledger,
+    inThreads(Threaded, module, { threads: 1 }),
+    inProcesses(Forked, module, { processes: 1 }),
+  ];
 }
 
 type Route = (client: ClusterClient, how: How, options?: Pick<ClusterCallOptions, 'headers'>) => Promise<unknown>;

@@ -31,7 +31,7 @@ describe('the photo example', () => {
     await project.run('npm', 'install');
     symlinkSync(ROOT, join(cwd, 'node_modules/flotilla-rpc'), 'junction');
 
-    const args = [...scripts.cluster.split(' ').slice(1), '--listen', '127.0.0.1:0', '--http', '127.0.0.1:0'];
+    const args = [...scripts.start.split(' ').slice(1), '--listen', '127.0.0.1:0', '--http', '127.0.0.1:0'];
     cluster = new Program(join(ROOT, 'lib/flotilla'), args, { cwd });
     const [, DIRECTORS] = await cluster.until(/role=director id=d1 address=(\S+)[\s\S]*role=cluster/);
     project.write('start.js', "import('./api/server.ts');");
@@ -45,7 +45,7 @@ describe('the photo example', () => {
 
   it('has no type errors, and the command that the book shows', async () => {
     expect(await project.run('npm', 'run', '-s', 'check')).to.equal('');
-    expect(read('book/src/guide/photo-service.md')).to.include(`npx ${scripts.cluster}\n`);
+    expect(read('book/src/guide/photo-service.md')).to.include(`npx ${scripts.start}\n`);
   });
 
   it('stores a smaller copy of a photo', async () => {

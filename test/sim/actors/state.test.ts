@@ -318,6 +318,7 @@ describe('the stored state of an actor', () => {
     for (const [version, migrate, message] of cases) {
       const { cluster, isUnchanged } = await start(2, version, migrate);
       const error = await cluster.failure(cluster.call('a', (actor) => actor.clear()));
+      expect(error.failedNode).to.equal(version === 4 ? 'w1' : undefined);
       expect(error).to.deep.include({
         code: 'FAILED_PRECONDITION',
         maybeExecuted: false,
