@@ -27,7 +27,7 @@ import { parentRequest, StopRequest } from '../serving/stop-request.js';
 import { askRules } from '../supervise/ask-rules.js';
 import { ClusterData } from '../supervise/cluster-data.js';
 import { EndedEarly, LocalCluster, type ProcessSpec } from '../supervise/local-cluster.js';
-import { watchSources } from '../supervise/watch-sources.js';
+import { SourceWatcher } from '../supervise/watch-sources.js';
 
 interface UpFlags extends ServingFlags, ServiceFlags, DashboardFlags {
   readonly directors: number;
@@ -58,7 +58,7 @@ export function addUp(program: Command, finish: Finish): void {
     )
     .option(
       '--watch',
-      'replace the workers, without failing a call, when a source file in the package of --service changes',
+      'replace the workers, without failing a call, when a source file changes in the package of --service or --setup, or in a workspace package that they import',
       false,
     )
     .option(
@@ -81,26 +81,36 @@ export function addUp(program: Command, finish: Finish): void {
 
 async function runUp(flags: UpFlags): Promise<number> {
   checkPorts(flags);
-  if (flags.watch && flags.service === undefined) throw new UsageError('--watch needs --service FILE');
+  const modules = [flags.service, flags.setup].filter((file) => file !== undefined);
+  if (flags.watch && modules.length === 0) throw new UsageError('--watch needs --service FILE');
+  const watcher = flags.watch ? new SourceWatcher(modules) : undefined;
   serveWithoutReader();
   // Mistakes in the options or the service file are reported here once, instead of by every process.
   exportCompatibility(optionsOf(flags));
   directorHttpOption(flags);
-  const permissions = await currentPermissions(flags);
+  const permissions = await currentPermissions(flags, watcher);
   await makeCertificates(flags);
   const { directors, listen, data: dir } = flags;
   const data = await ClusterData.open({ dir, directors, listen, isListenGiven: listen !== DEFAULT_LISTEN });
   try {
-    return await runCluster(flags, data, permissions);
+    return await runCluster(flags, { data, permissions, watcher });
   } finally {
     data.remove();
   }
 }
 
-async function runCluster(flags: UpFlags, data: ClusterData, permissions: readonly string[]): Promise<number> {
+/** What is prepared before the first node starts. */
+interface Prepared {
+  readonly data: ClusterData;
+  readonly permissions: readonly string[];
+  readonly watcher: SourceWatcher | undefined;
+}
+
+async function runCluster(flags: UpFlags, { data, permissions, watcher }: Prepared): Promise<number> {
   const cluster = new LocalCluster({
     directors: [...data.addresses.keys()].map((id, index) => directorSpec(flags, data, id, index)),
-    prepare: async (ready, isReload) => grant(flags, ready, isReload ? await currentPermissions(flags) : permissions),
+    prepare: async (ready, isReload) =>
+      grant(flags, ready, isReload ? await currentPermissions(flags, watcher) : permissions),
     workers: (ready, isReload) =>
       // Old and new workers overlap, so the new ones get a random suffix.
       Array.from({ length: flags.workers }, (_, index) =>
@@ -113,7 +123,7 @@ async function runCluster(flags: UpFlags, data: ClusterData, permissions: readon
     data.remove();
   };
   const stop = new StopRequest({ parent: parentRequest(flags), onForce });
-  const unwatch = flags.watch ? watchSources(flags.service as string, () => cluster.reload()) : undefined;
+  watcher?.start(cluster);
   try {
     const starting = cluster.start();
     const first = await Promise.race([starting, stop.requested]);
@@ -130,17 +140,18 @@ async function runCluster(flags: UpFlags, data: ClusterData, permissions: readon
     printError(errorLine(error));
     return error.exitCode === EXIT_USAGE ? EXIT_USAGE : EXIT_FAILED;
   } finally {
-    unwatch?.();
+    watcher?.close();
   }
 }
 
 /** Loads the module in a child process, so that none of its code, memory or programs remain in this one. */
-async function currentPermissions(flags: UpFlags): Promise<readonly string[]> {
+async function currentPermissions(flags: UpFlags, watcher: SourceWatcher | undefined): Promise<readonly string[]> {
+  const onFiles = watcher?.follow.bind(watcher);
   if (flags.service === undefined) {
-    if (flags.setup !== undefined) await askRules(flags);
+    if (flags.setup !== undefined) await askRules(flags, onFiles);
     return requiredPermissions(await loadServices(flags));
   }
-  const { required } = await askRules(flags);
+  const { required } = await askRules(flags, onFiles);
   const mayCallAll = releaseDefaults(optionsOf(flags).compatibility).developmentClusters?.workersMayCall ?? true;
   return mayCallAll ? required.filter((right) => !right.startsWith('call:')) : required;
 }

@@ -4,11 +4,20 @@ import { INTERNAL_PREFIX } from '../../rpc/index.js';
 import { importModule, isThreaded, killTree, requiredPermissions } from '../../worker/index.js';
 import { loadServices } from './load-services.js';
 import { loadSetup } from './load-setup.js';
+import { filesNamedIn, loadedFiles } from './loaded-files.js';
 
 /** The modules to load, as given on the command line. */
 export interface RulesRequest {
   readonly service?: string | undefined;
   readonly setup?: string | undefined;
+  readonly listsFiles?: boolean;
+}
+
+export interface RulesReply {
+  readonly needs?: ModuleNeeds;
+  readonly failure?: string;
+  /** With `listsFiles`: what the modules and their pools import, also after a failure. */
+  readonly files?: readonly string[];
 }
 
 export interface ModuleNeeds {
@@ -20,11 +29,12 @@ export interface ModuleNeeds {
 /** The child process of `askRules`. */
 export async function sendRules(request: RulesRequest): Promise<void> {
   process.once('disconnect', () => killTree(process.pid));
-  const result = await neededRules(request).then(
+  const result: RulesReply = await neededRules(request).then(
     (needs) => ({ needs }),
     (error: unknown) => ({ failure: messageOf(error) }),
   );
-  await new Promise((resolve) => process.send?.(result, resolve));
+  const files = request.listsFiles ? [...loadedFiles(), ...filesNamedIn(result.failure ?? '')] : [];
+  await new Promise((resolve) => process.send?.({ ...result, files }, resolve));
   killTree(process.pid);
 }
 

@@ -30,10 +30,17 @@ export class LocalCluster {
   private readonly started = deferred<readonly Ready[]>();
   /** The number of the latest reload. Earlier ones that are still starting give way to it. */
   private generation = 0;
+  /** The number of the latest reload that has ended; 0 for the start. */
+  private endedGeneration: number | undefined;
   private isStopping = false;
 
   constructor(spec: LocalClusterSpec) {
     this.spec = spec;
+  }
+
+  /** Whether the start or a reload is in progress. */
+  get isLoading(): boolean {
+    return this.endedGeneration !== this.generation;
   }
 
   /**
@@ -47,6 +54,7 @@ export class LocalCluster {
     if (!this.isStopping) await this.spec.prepare?.(ready, false);
     if (this.isStopping) throw new CommandFailure('stopped while starting');
     this.serving = await this.startWorkers(ready, false);
+    this.endedGeneration = 0;
     this.started.resolve(ready);
     return ready;
   }
@@ -69,6 +77,7 @@ export class LocalCluster {
       if (!isLatest()) return;
       printError(`flotilla: ${messageOf(error)}; the previous workers keep serving`);
     }
+    this.endedGeneration = generation;
     this.drainOthers();
   }
 
