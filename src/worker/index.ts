@@ -21,6 +21,7 @@ export {
   THREADS_MAX,
   type ThreadOptions,
 } from './threads/in-threads.js';
+export { inspectWorker, parseInspectorLine } from './threads/inspector-line.js';
 export { addLocation } from './threads/load-error.js';
 export { killTree } from './threads/process-tree.js';
 export { importSetup, shareSetupWithRunners } from './threads/setup-module.js';

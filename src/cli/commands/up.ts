@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { formatAddress, messageOf, parseAddress } from '../../base/index.js';
 import { initCertificates } from '../../certs/index.js';
 import { releaseDefaults } from '../../config/index.js';
@@ -26,6 +26,7 @@ import { type Ready, readyLine } from '../serving/ready-line.js';
 import { parentRequest, StopRequest } from '../serving/stop-request.js';
 import { askRules } from '../supervise/ask-rules.js';
 import { ClusterData } from '../supervise/cluster-data.js';
+import { DebugPorts } from '../supervise/debug-ports.js';
 import { EndedEarly, LocalCluster, type ProcessSpec } from '../supervise/local-cluster.js';
 import { SourceWatcher } from '../supervise/watch-sources.js';
 
@@ -35,6 +36,7 @@ interface UpFlags extends ServingFlags, ServiceFlags, DashboardFlags {
   readonly listen: string;
   readonly data?: string;
   readonly watch?: boolean;
+  readonly inspect?: string;
   readonly http: string;
   readonly etcd?: string | true;
   readonly etcdHttpWrites?: boolean;
@@ -61,6 +63,15 @@ export function addUp(program: Command, finish: Finish): void {
       'replace the workers, without failing a call, when a source file changes in the package of --service or --setup, or in a workspace package that they import',
       false,
     )
+    .addOption(
+      new Option(
+        '--inspect [HOST:PORT]',
+        'accept a debugger for w1 at this address, and for other workers and pools of processes on the following ports; a port alone means 127.0.0.1; --workers then defaults to 1 (default: off)',
+      )
+        .preset(DEFAULT_INSPECT)
+        .argParser(httpAddress)
+        .implies({ workers: 1 }),
+    )
     .option(
       '--http <HOST:PORT>',
       'serve the dashboard, /livez, /readyz, /metrics and /status of d1 at this address, and those of the other directors on the following ports; a port alone means 127.0.0.1, and port 0 picks free ports',
@@ -83,17 +94,19 @@ async function runUp(flags: UpFlags): Promise<number> {
   checkPorts(flags);
   const modules = [flags.service, flags.setup].filter((file) => file !== undefined);
   if (flags.watch && modules.length === 0) throw new UsageError('--watch needs --service FILE');
+  if (flags.inspect !== undefined && flags.workers === 0) throw new UsageError('--inspect needs at least 1 worker');
   const watcher = flags.watch ? new SourceWatcher(modules) : undefined;
   serveWithoutReader();
   // Mistakes in the options or the service file are reported here once, instead of by every process.
   exportCompatibility(optionsOf(flags));
   directorHttpOption(flags);
   const permissions = await currentPermissions(flags, watcher);
+  const debugPorts = flags.inspect === undefined ? undefined : await DebugPorts.open(flags.inspect, workerIds(flags));
   await makeCertificates(flags);
   const { directors, listen, data: dir } = flags;
   const data = await ClusterData.open({ dir, directors, listen, isListenGiven: listen !== DEFAULT_LISTEN });
   try {
-    return await runCluster(flags, { data, permissions, watcher });
+    return await runCluster(flags, { data, permissions, watcher, debugPorts });
   } finally {
     data.remove();
   }
@@ -104,18 +117,20 @@ interface Prepared {
   readonly data: ClusterData;
   readonly permissions: readonly string[];
   readonly watcher: SourceWatcher | undefined;
+  readonly debugPorts: DebugPorts | undefined;
 }
 
-async function runCluster(flags: UpFlags, { data, permissions, watcher }: Prepared): Promise<number> {
+async function runCluster(flags: UpFlags, { data, permissions, watcher, debugPorts }: Prepared): Promise<number> {
   const cluster = new LocalCluster({
     directors: [...data.addresses.keys()].map((id, index) => directorSpec(flags, data, id, index)),
     prepare: async (ready, isReload) =>
       grant(flags, ready, isReload ? await currentPermissions(flags, watcher) : permissions),
     workers: (ready, isReload) =>
       // Old and new workers overlap, so the new ones get a random suffix.
-      Array.from({ length: flags.workers }, (_, index) =>
-        workerSpec(flags, ready, `w${index + 1}`, isReload ? '-*' : ''),
-      ),
+      workerIds(flags).map((id) => ({
+        ...workerSpec(flags, ready, id, isReload ? '-*' : ''),
+        debugging: debugPorts?.forWorker(id),
+      })),
     stopTimeoutMs: flags.drainTimeout + STOP_GRACE_MS,
   });
   const onForce = (): void => {
@@ -216,6 +231,10 @@ function directorSpec(flags: UpFlags, data: ClusterData, id: string, index: numb
   };
 }
 
+function workerIds({ workers }: UpFlags): string[] {
+  return Array.from({ length: workers }, (_, index) => `w${index + 1}`);
+}
+
 function workerSpec(flags: UpFlags, directors: readonly Ready[], id: string, suffix: string): ProcessSpec {
   const { host } = parseAddress(flags.listen);
   const anyPort = formatAddress({ host, port: 0 });
@@ -255,7 +274,7 @@ function localAddressOf(listening: string): string {
   return listening.replace(/^0\.0\.0\.0:/, '127.0.0.1:').replace(/^\[::\]:/, '[::1]:');
 }
 
-function servingArgs({ certs, config, logLevel, watchdog, drainTimeout, audit }: UpFlags): string[] {
+function servingArgs({ certs, config, logLevel, watchdog, drainTimeout, audit, inspect }: UpFlags): string[] {
   return [
     ...['--certs', certs],
     ...(config === undefined ? [] : ['--config', config]),
@@ -263,6 +282,7 @@ function servingArgs({ certs, config, logLevel, watchdog, drainTimeout, audit }:
     ...['--watchdog', String(watchdog)],
     ...['--drain-timeout', String(drainTimeout)],
     ...(audit === undefined ? [] : ['--audit', audit]),
+    ...(inspect === undefined ? [] : ['--debugged']),
   ];
 }
 
@@ -272,5 +292,7 @@ const PORT_MAX = 65_535;
 const SCHEME = /^https?:\/\//;
 const DEFAULT_LISTEN = '127.0.0.1:7401';
 const DEFAULT_HTTP = '127.0.0.1:0';
+/** Where debuggers look for Node.js. */
+const DEFAULT_INSPECT = '127.0.0.1:9229';
 /** etcd's standard client port. */
 const DEFAULT_ETCD = '127.0.0.1:2379';

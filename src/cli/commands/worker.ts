@@ -3,7 +3,7 @@ import { basename } from 'node:path';
 import type { Command } from 'commander';
 import { parseAddress } from '../../base/index.js';
 import { ensureNodeCertificate, workerCertificateId } from '../../certs/index.js';
-import { Probes, Worker } from '../../worker/index.js';
+import { inspectWorker, isThreaded, Probes, Worker } from '../../worker/index.js';
 import { EXIT_OK, type Finish } from '../failure.js';
 import { address, addressList, httpAddress, reachableAddress, workerIdentifier } from '../input/flags.js';
 import { addServiceFlags, type ServiceFlags } from '../input/service-flags.js';
@@ -17,6 +17,7 @@ import {
   type NodeServingFlags,
   servingOptionsOf,
 } from '../input/shared-options.js';
+import { resumeThreads, withDebuggedPools } from '../serving/debugged-pools.js';
 import { loadServices } from '../serving/load-services.js';
 import { loadSetup, tearDown } from '../serving/load-setup.js';
 import { auditFile, createLogger } from '../serving/logging.js';
@@ -57,6 +58,7 @@ export function addWorker(program: Command, finish: Finish): void {
 
 async function runWorker(flags: WorkerFlags): Promise<number> {
   const { listen, join, certs, advertise, bulkPort, advertiseBulkPort } = flags;
+  if (flags.debugged) inspectWorker();
   const chosen = flags.id ?? idFor(listen);
   const id = chosen.replace(/-\*$/, () => `-${randomBytes(4).toString('hex')}`);
   const options = servingOptionsOf(flags);
@@ -77,8 +79,10 @@ async function runWorker(flags: WorkerFlags): Promise<number> {
   if (setup.logger !== undefined) logger.redirect(setup.logger);
   try {
     loadingFile = flags.service;
-    const services = await Promise.race([loadServices(flags), ...stopRequests]);
-    if (typeof services === 'string') return EXIT_OK;
+    const loaded = await Promise.race([loadServices(flags), ...stopRequests]);
+    if (typeof loaded === 'string') return EXIT_OK;
+    const services = flags.debugged ? withDebuggedPools(loaded) : loaded;
+    if (flags.debugged && services.some(isThreaded)) void parent?.then(resumeThreads);
     const tls = await certificate();
     const tags = { role: 'worker', ...flags.tags };
     const audit = flags.audit === undefined ? undefined : auditFile(flags.audit, logger);

@@ -111,11 +111,13 @@ export function drainTimeoutFlag(): Option {
 export interface NodeServingFlags extends ServingFlags {
   readonly bulkPort?: number;
   readonly advertiseBulkPort?: number;
+  readonly debugged?: boolean;
 }
 
 /** Adds the flags of commands that run one node. */
 export function addServingNode(command: Command): Command {
   return addServing(command)
+    .addOption(new Option('--debugged', 'run as a node of `up --inspect`').hideHelp())
     .option(
       '--bulk-port <PORT>',
       'second UDP port, for snapshots and large messages; firewalls must allow both ports (default: a free port)',
@@ -164,8 +166,15 @@ export function exportCompatibility({ compatibility }: Options): void {
  * The options of a director or worker that owns its process. Unlike the library, it may set V8 flags, so it forces
  * garbage collections during large transfers unless the file overrides that.
  */
-export function servingOptionsOf(flags: NodeFlags): Options {
-  return mergeOptions(undefined, { transport: { collectAfterBytes: 6 * 1024 * 1024 } }, optionsOf(flags));
+export function servingOptionsOf(flags: NodeServingFlags): Options {
+  const options = mergeOptions(undefined, { transport: { collectAfterBytes: 6 * 1024 * 1024 } }, optionsOf(flags));
+  return flags.debugged ? mergeOptions(undefined, options, breakpointTimeouts()) : options;
+}
+
+/** The timeouts of the `development` preset. Raft keeps its own, because no director pauses and elections would be slow. */
+function breakpointTimeouts(): Options {
+  const { raft: _raft, network: _network, reconnect: _reconnect, ...timeouts } = mergeOptions('development', {});
+  return timeouts;
 }
 
 /** The description of the flag `--http-token`. */

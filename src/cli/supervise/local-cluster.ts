@@ -119,6 +119,17 @@ export interface ProcessSpec {
    * Returns the arguments for `flotilla` at each start. `last` is the ready line of the previous run, if it had one.
    */
   readonly args: (last: Ready | undefined) => readonly string[];
+  readonly debugging?: ProcessDebugging | undefined;
+}
+
+/** The link between a process and its debuggers. */
+export interface ProcessDebugging {
+  /** Added to `NODE_OPTIONS`, which runners inherit. */
+  readonly nodeOptions: string;
+  /** Receives each line of standard output. Returns whether it announces an inspector, and so is not for the user. */
+  takeLine(line: string): boolean;
+  /** Disconnects the debuggers, which resumes a paused process. */
+  detach(): void;
 }
 
 /**
@@ -148,6 +159,7 @@ class ManagedProcess {
   async stop(timeoutMs: number): Promise<void> {
     this.isStopping = true;
     clearTimeout(this.restart);
+    this.spec.debugging?.detach();
     // Sending fails only when the channel is closed, and then the process is ending anyway.
     if (this.child?.connected === true) this.child.send(SHUTDOWN, () => undefined);
     const timer = setTimeout(() => this.kill(), timeoutMs);
@@ -170,9 +182,14 @@ class ManagedProcess {
     let ready = false;
     const { last } = this;
     this.last = undefined;
-    const child = spawnFlotilla(this.spec.args(last));
+    const { debugging } = this.spec;
+    const child = spawnFlotilla(this.spec.args(last), debugging?.nodeOptions);
     this.child = child;
     createInterface({ input: child.stdout }).on('line', (line) => {
+      if (debugging?.takeLine(line)) {
+        if (this.isStopping) debugging.detach();
+        return;
+      }
       const parsed = parseReadyLine(line);
       if (parsed === undefined) {
         print(`[${this.spec.name}] ${line}`);
@@ -187,6 +204,7 @@ class ManagedProcess {
       const onEnd = (ending: ProcessExit, exitCode: number | null): void => {
         if (this.child !== child) return;
         this.child = undefined;
+        debugging?.detach();
         resolve();
         if (this.isStopping) return;
         if (onEarlyEnd !== undefined && !ready) onEarlyEnd(ending, exitCode);
@@ -228,8 +246,10 @@ export class EndedEarly extends Error {
 
 const OUTPUT_TIMEOUT_MS = 1_000;
 
-function spawnFlotilla(args: readonly string[]): ChildProcess & { readonly stdout: Readable } {
+function spawnFlotilla(args: readonly string[], nodeOptions?: string): ChildProcess & { readonly stdout: Readable } {
   const [, main = ''] = process.argv; // this command
+  const env = { ...process.env };
+  if (nodeOptions !== undefined) env.NODE_OPTIONS = `${env.NODE_OPTIONS ?? ''} ${nodeOptions}`;
   return spawn(process.execPath, [...process.execArgv, main, ...args, '--exit-with-parent'], {
     // The IPC channel closes when this process ends for any reason. The child then stops, because of
     // --exit-with-parent.
@@ -238,6 +258,7 @@ function spawnFlotilla(args: readonly string[]): ChildProcess & { readonly stdou
     // Windows a detached child would lose the console, and with it its log, so there it ignores Ctrl-C instead.
     detached: process.platform !== 'win32',
     windowsHide: true,
+    env,
   }) as ChildProcess & { readonly stdout: Readable };
 }
 

@@ -21,6 +21,7 @@ import { reportFatalErrorsTo } from './fatal-report.js';
 import { handlerContext } from './handler-context.js';
 import { importModule } from './import-module.js';
 import { exportedImplementations, isThreaded, RUNNER_MODULE } from './in-threads.js';
+import { inspectRunner } from './inspector-line.js';
 import { type CallStart, handlerKind, type Implemented, type ToRunner, type Uncaught } from './messages.js';
 import { makeOutputSynchronous, outputWritten } from './output.js';
 import type { KillScope } from './process-tree.js';
@@ -58,6 +59,7 @@ load(isMainThread ? process.argv[2] : workerData.module).then((implemented) => {
 
 async function load(module: string): Promise<Implemented> {
   Reflect.set(globalThis, RUNNER_MODULE, module);
+  inspectRunner(module);
   await setUpRunner();
   const implemented = new Map<string, Map<string, string>>();
   const exported = exportedImplementations(await importModule(module));
