@@ -62,6 +62,10 @@ function problemOf(exports: Readonly<Record<string, unknown>>): string | undefin
   if (interceptors !== undefined && !(Array.isArray(interceptors) && interceptors.every(isFunction))) {
     return 'must export interceptors as an array of functions, such as [tracing()]';
   }
+  // Without its parentheses, it would pass for an interceptor and replace every handler.
+  if (Array.isArray(interceptors) && interceptors.some(({ name, length }) => name === 'tracing' && length === 0)) {
+    return 'has tracing in its interceptors; did you mean tracing()?';
+  }
   if (logger !== undefined && !LOG_METHODS.every((method) => isFunction(Object(logger)[method]))) {
     return 'must export logger as an object with the methods debug, info, warn and error, such as pino()';
   }

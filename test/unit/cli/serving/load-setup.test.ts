@@ -30,6 +30,7 @@ describe('the module of --setup', () => {
     ['export const interceptors = (next) => next;', 'an array of functions'],
     ['export const interceptors = [false];', 'an array of functions'],
     ['export const logger = { warn() {} };', 'debug, info, warn and error'],
+    ['function tracing() {} export const interceptors = [tracing];', 'did you mean tracing()?'],
     ['export const logger = null;', 'debug, info, warn and error'],
     ['export const teardown = Promise.resolve();', 'teardown as a function'],
     ['export const logger = console, tearDown = () => {};', 'did you mean teardown?'],
