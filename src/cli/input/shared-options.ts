@@ -166,7 +166,7 @@ export function exportCompatibility({ compatibility }: Options): void {
  * The options of a director or worker that owns its process. Unlike the library, it may set V8 flags, so it forces
  * garbage collections during large transfers unless the file overrides that.
  */
-export function servingOptionsOf(flags: NodeServingFlags): Options {
+export function servingOptionsOf(flags: NodeFlags & Pick<NodeServingFlags, 'debugged'>): Options {
   const options = mergeOptions(undefined, { transport: { collectAfterBytes: 6 * 1024 * 1024 } }, optionsOf(flags));
   return flags.debugged ? mergeOptions(undefined, options, breakpointTimeouts()) : options;
 }
