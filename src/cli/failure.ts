@@ -1,5 +1,13 @@
 import { CommanderError } from 'commander';
-import { deniedIn, describeThrown, escapeText, FlotillaError, messageOrCause, RpcError } from '../base/index.js';
+import {
+  deniedIn,
+  describeThrown,
+  escapeText,
+  FlotillaError,
+  loggedFailureOf,
+  messageOrCause,
+  RpcError,
+} from '../base/index.js';
 
 export const EXIT_OK = 0;
 export const EXIT_FAILED = 1;
@@ -41,7 +49,15 @@ export function errorJson(error: unknown): { readonly error: Readonly<Record<str
   if (error instanceof RpcError) {
     const { code, reason, details, retryable, maybeExecuted } = error;
     return {
-      error: { code, reason, message, retryable, maybeExecuted, ...(details === undefined ? {} : { details }) },
+      error: {
+        code,
+        reason,
+        message,
+        retryable,
+        maybeExecuted,
+        ...(details === undefined ? {} : { details }),
+        ...loggedFailureOf(error),
+      },
     };
   }
   if (error instanceof FlotillaError) return { error: { code: error.code, message } };
@@ -64,7 +80,8 @@ function errorText(error: unknown): string {
   return plainMessage(error);
 }
 
-function hintFor({ reason, message }: RpcError): string {
+function hintFor({ reason, message, failureId, failedNode }: RpcError): string {
+  if (failedNode !== undefined) return `; search the log of ${failedNode} for ${failureId}`;
   if (reason === 'UNAUTHENTICATED' && deniedIn(message) !== undefined) return DENIED_HINT;
   // A handler propagated the error of its own call, so a different caller certificate would not help.
   if (reason === 'FORBIDDEN' && message.startsWith('worker ')) return '';
