@@ -14,6 +14,7 @@ export {
   type CallPeer,
   type ClientMethod,
   clientStream,
+  reopenable,
   unchecked,
   withRequest,
   defineService,

@@ -14,6 +14,7 @@ export {
   type InputOf,
   isDeclaredError,
   type OutputOf,
+  reopenable,
   type ServiceClient,
   serverStream,
   unary,

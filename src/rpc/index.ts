@@ -43,6 +43,7 @@ export {
   type ClientInvoke,
   type ClientRequest,
   chainClient,
+  hasStreamInput,
   type ServerInterceptor,
 } from './interceptor.js';
 export { lateImplementation } from './late-implementation.js';
@@ -55,6 +56,7 @@ export {
   isSmallMessage,
 } from './messages/encoding.js';
 export { BackgroundCompressor, type CompressionPolicy, readPayload } from './messages/payload.js';
+export { isReopenable, reopenable } from './messages/reopenable.js';
 export { ResendableSource } from './messages/resendable-source.js';
 export { MessageSource } from './messages/source.js';
 export { CallGroup, CallGroups } from './overload/call-groups.js';

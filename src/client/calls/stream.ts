@@ -7,7 +7,17 @@ import {
   operationErrorFrom,
   type RpcError,
 } from '../../base/index.js';
-import { type ClientRequest, type ClusterCallOptions, RESUME_HEADER, ResendableSource } from '../../rpc/index.js';
+import {
+  type ClientRequest,
+  type ClusterCallOptions,
+  hasStreamInput,
+  isIdempotent,
+  isReopenable,
+  type Messages,
+  messagesOf,
+  RESUME_HEADER,
+  ResendableSource,
+} from '../../rpc/index.js';
 import { RemoteWorker } from '../workers/remote-worker.js';
 import { type AttemptHandler, CallLoop } from './call-loop.js';
 import type { CallEnvironment } from './environment.js';
@@ -15,14 +25,14 @@ import { recordFailure, recordSuccess } from './outcomes.js';
 
 type StreamRequest = ClientRequest<ClusterCallOptions>;
 
-/** Calls a client stream. It may be retried as long as no handler may have read its input. */
+/** Calls a client stream. It may be retried as long as its input can be sent again. */
 export async function streamReply(env: CallEnvironment, request: StreamRequest): Promise<unknown> {
-  const inputs = new ResendableSource(request.input, request.method);
-  const stream = new StreamAttempts(env, request, inputs, env.classTimeoutsMs[request.options.priority ?? 'data']);
+  const stream = new StreamAttempts(env, request, env.classTimeoutsMs[request.options.priority ?? 'data']);
   for (;;) {
     const worker = await stream.next;
     if (!(worker instanceof RemoteWorker)) throw atCaller(worker, streamReply);
     try {
+      const inputs = stream.inputs as Messages;
       const value = await worker.channel.clientStream(request.method, inputs, stream.loop.attemptOptions('main'));
       stream.succeeded(worker);
       return value;
@@ -33,8 +43,8 @@ export async function streamReply(env: CallEnvironment, request: StreamRequest):
 }
 
 /**
- * Calls a server stream or a bidirectional stream. It may be retried as long as no reply has been delivered and no handler
- * may have read its input.
+ * Calls a server stream or a bidirectional stream. It may be retried as long as no reply has been delivered and its input
+ * can be sent again.
  */
 export async function* streamReplies(
   env: CallEnvironment,
@@ -42,8 +52,7 @@ export async function* streamReplies(
 ): AsyncGenerator<unknown, void, undefined> {
   const { method, input } = request;
   const signal = eitherSignal(request.options.signal, request.options.context?.signal);
-  const inputs = method.definition.kind === 'bidiStream' ? new ResendableSource(input, method) : undefined;
-  const stream = new StreamAttempts(env, request, inputs, 0);
+  const stream = new StreamAttempts(env, request, 0);
   for (;;) {
     const worker = await stream.next;
     if (!(worker instanceof RemoteWorker)) throw atCaller(worker, streamReplies);
@@ -53,6 +62,7 @@ export async function* streamReplies(
     // A reader that has aborted the call may never ask for another reply.
     const abandon = (): void => stream.abandoned(worker);
     try {
+      const { inputs } = stream;
       const options = stream.loop.attemptOptions('main');
       const replies =
         inputs === undefined
@@ -87,19 +97,18 @@ class StreamAttempts implements AttemptHandler {
   /** Resolves to the worker for the next attempt, or to the call's error when none follows. */
   next: Promise<Decision>;
   readonly loop: CallLoop;
-  private readonly inputs: ResendableSource | undefined;
+  /** What the next attempt sends; `undefined` for a server stream. */
+  inputs: ResendableSource | undefined;
+  private readonly request: StreamRequest;
   private decide: (decision: Decision) => void = () => undefined;
   private isOpen = false;
 
   /** @param defaultTimeoutMs the timeout of a call that has none in its options; 0 for no timeout */
-  constructor(
-    env: CallEnvironment,
-    request: StreamRequest,
-    inputs: ResendableSource | undefined,
-    defaultTimeoutMs: number,
-  ) {
+  constructor(env: CallEnvironment, request: StreamRequest, defaultTimeoutMs: number) {
     this.loop = new CallLoop(env, request.method, request.options, env.clock.nowMs(), defaultTimeoutMs, this);
-    this.inputs = inputs;
+    this.request = request;
+    if (hasStreamInput(request.method.definition.kind))
+      this.inputs = new ResendableSource(request.input, request.method);
     this.next = this.newDecision();
     this.loop.start();
   }
@@ -122,12 +131,25 @@ class StreamAttempts implements AttemptHandler {
   failed(worker: RemoteWorker, error: RpcError, hasDelivered: boolean): void {
     if (this.close(worker, error)) recordFailure(this.loop.env, worker, error, this.loop.picker);
     this.next = this.newDecision();
+    this.rewindInput();
     this.loop.onFailure(error, worker, !hasDelivered && this.inputs?.isResendable !== false);
   }
 
   /** The consumer has stopped reading before the end of the stream. */
   abandoned(worker: RemoteWorker): void {
     if (this.close(worker)) worker.countEnd();
+  }
+
+  /**
+   * Replaces an input that a handler may have read, if it can be opened again. Only an attempt opens it. Idempotency matters
+   * whatever the error says: a handler may read its input and then claim that it has not run.
+   */
+  private rewindInput(): void {
+    const { method, input, options } = this.request;
+    if (this.inputs?.isResendable !== false || !isReopenable(messagesOf(input)) || !isIdempotent(method, options))
+      return;
+    this.inputs.endAttempts();
+    this.inputs = new ResendableSource(input, method);
   }
 
   /** Returns whether the attempt was still open. */

@@ -37,6 +37,11 @@ export class MessageSource implements AsyncIterableIterator<unknown> {
     return this.closing !== undefined && !this.hasEnded;
   }
 
+  /** Whether a stream or an iterator has ended or was closed. */
+  get isFinished(): boolean {
+    return this.closing !== undefined || this.hasEnded;
+  }
+
   /** Whether reading has begun. The messages cannot be read twice. */
   get isOpened(): boolean {
     return this.iterator !== undefined;

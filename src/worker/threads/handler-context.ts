@@ -7,6 +7,7 @@ import {
   type ClientRequest,
   type ClusterCallOptions,
   failedStream,
+  isReopenable,
   MessageSource,
   type Messages,
   type MethodErrors,
@@ -156,7 +157,8 @@ function replies(
 /** An array is copied as it is now; other inputs are read as the call proceeds. */
 function forMainThread(input: Messages): Messages {
   const messages = messagesOf(input);
-  return withMessages(input, Array.isArray(messages) ? messages : new MessageSource(messages)) as Messages;
+  if (Array.isArray(messages) || isReopenable(messages)) return input;
+  return withMessages(input, new MessageSource(messages)) as Messages;
 }
 
 async function* asStream(inputs: Messages): AsyncGenerator<unknown> {

@@ -1,6 +1,7 @@
 import { types } from 'node:util';
 import { isError, offAbort, onAbort, operationError, RpcError, typeOf } from '../../base/index.js';
 import { MetadataEntry, MetadataLeadership, MetadataLease, MetadataLock, MetadataWatch } from '../../metadata/index.js';
+import { isReopenable, MessageSource, type Messages, reopenable } from '../../rpc/index.js';
 import { fromWire, isData, type PackedError, packError, toWire, unpackError } from './values.js';
 
 /** Marks an object that stays in the main thread although it could be copied. */
@@ -26,7 +27,7 @@ export type Reference =
   | { readonly kind: 'wire' | 'entry'; readonly bytes: Uint8Array }
   | { readonly kind: 'symbol'; readonly key: string }
   /** `own` is a value of the receiver, whose proxy the sender has passed back. */
-  | { readonly kind: 'own' | 'function' | 'promise' | 'stream'; readonly id: number }
+  | { readonly kind: 'own' | 'function' | 'promise' | 'stream' | 'reopenable'; readonly id: number }
   | { readonly kind: 'signal'; readonly id: number; readonly reason: PackedError | undefined }
   | {
       readonly kind: 'object';
@@ -74,6 +75,8 @@ export class References {
   private readonly unreachable = new FinalizationRegistry<number>((id) => this.other.drop(id));
   private readonly exposedSignals = new Map<AbortSignal, { readonly id: number; readonly listener: () => void }>();
   private readonly mirrors = new Map<number, AbortController>();
+  /** The inputs that the main thread has opened and not finished. It cannot close them once the channel is closed. */
+  private readonly openedInputs = new Set<MessageSource>();
 
   constructor(other: OtherThread) {
     this.other = other;
@@ -93,6 +96,7 @@ export class References {
     if (typeof value === 'function') return { kind: 'function', id: this.expose(value) };
     if (types.isPromise(value)) return this.exposePromise(value);
     if (this.other.isMain) return this.share(value);
+    if (isReopenable(value)) return { kind: 'reopenable', id: this.expose(() => this.openInput(value)) };
     if (Symbol.asyncIterator in value) {
       return { kind: 'stream', id: this.expose((value as AsyncIterable<unknown>)[Symbol.asyncIterator]()) };
     }
@@ -120,6 +124,8 @@ export class References {
         const target: object = (...args: unknown[]) => this.other.use({ target, args });
         return this.register(target, reference.id);
       }
+      case 'reopenable':
+        return reopenable(this.restore({ kind: 'function', id: reference.id }) as () => Promise<Messages>);
       case 'stream':
         return Object.assign(this.proxy(reference.id, ITERATOR), GENERATOR_TAG, { [Symbol.asyncIterator]: returnThis });
       case 'object':
@@ -164,6 +170,7 @@ export class References {
     for (const [signal, { listener }] of this.exposedSignals) offAbort(signal, listener);
     for (const value of this.exposed.values()) this.discard(value);
     this.exposed.clear();
+    for (const input of this.openedInputs) void input.close();
   }
 
   /** Ends a lease, watch or stream that the handler cannot reach any more. A lock would otherwise be renewed forever. */
@@ -177,6 +184,13 @@ export class References {
     const id = this.other.newId();
     this.exposed.set(id, value);
     return id;
+  }
+
+  private openInput(input: Messages): MessageSource {
+    for (const earlier of this.openedInputs) if (earlier.isFinished) this.openedInputs.delete(earlier);
+    const source = new MessageSource(input);
+    this.openedInputs.add(source);
+    return source;
   }
 
   private share(object: object): Reference {

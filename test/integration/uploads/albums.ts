@@ -6,6 +6,8 @@ import {
   clientStream,
   defineService,
   implement,
+  RpcError,
+  reopenable,
   unary,
   unchecked,
   withRequest,
@@ -25,6 +27,10 @@ export const Albums = defineService('albums', {
   forward: withRequest(clientStream<Uint8Array, string>(), target),
   /** Uploads a stream of its own to `store`. */
   create: unary<string, string>(),
+  /** Fails after the first chunk if that is `!`. */
+  fragile: clientStream<Uint8Array, string>({ idempotent: true }),
+  /** Uploads to `fragile`, which fails once. */
+  retry: unary<null, { reply: string; areClosed: boolean[] }>(),
   plain: clientStream<Uint8Array, string>(),
 });
 
@@ -40,6 +46,22 @@ export const albums = implement(Albums, {
   },
   forward: (input, { client }) => client.service(Albums).store(input),
   create: (album, { client }) => client.service(Albums).store({ request: { album }, messages: photo() }),
+  async fragile(chunks) {
+    let text = '';
+    for await (const chunk of chunks) {
+      text += Buffer.from(chunk).toString();
+      if (text === '!') throw new RpcError('UNAVAILABLE', 'as requested', { retryable: true });
+    }
+    return text;
+  },
+  async retry(_, { client }) {
+    const stalled = new Readable({ read: () => undefined });
+    stalled.push('!');
+    const streams = [stalled, photo()];
+    const unopened = [...streams];
+    const reply = await client.service(Albums).fragile(reopenable(async () => unopened.shift()!));
+    return { reply, areClosed: streams.map(({ destroyed }) => destroyed) };
+  },
   plain: textOf,
 });
 

@@ -10,6 +10,7 @@ import {
   clientStream,
   inProcesses,
   inThreads,
+  reopenable,
   silentLogger,
   unary,
   unchecked,
@@ -78,6 +79,15 @@ for (const [place, implementation] of Object.entries(PLACES)) {
       expect(await errorOf(service().store({ request: { album: '' }, messages }))).to.include(rejection);
       await closed;
       expect(await errorOf(service().sum({ request: 'unknown', messages: [1] }))).to.include(rejection);
+    });
+
+    it('reopens the input of a nested call, and closes the abandoned one', async () => {
+      expect(await service().retry(null)).to.deep.equal({ reply: 'abc', areClosed: [true, true] });
+    });
+
+    it('fails with the error of a file that cannot be opened', async () => {
+      const messages = reopenable(() => createReadStream(new URL('./missing', import.meta.url)));
+      expect((await errorOf(service().fragile(messages))).cause).to.include({ code: 'ENOENT' });
     });
 
     it('names what is wrong with an input', async () => {

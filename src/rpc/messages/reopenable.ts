@@ -1,0 +1,73 @@
+import { AsyncResource } from 'node:async_hooks';
+import { operationError } from '../../base/index.js';
+import { isMessages, type Messages } from '../stream-input.js';
+import { isOpenBeforeRead, MessageSource } from './source.js';
+
+/**
+ * Returns an input that a call can read again from its start. A `ClusterClient` can then retry an idempotent upload even after a
+ * handler has begun to read it, for example when its worker dies.
+ *
+ * ```ts
+ * await archive.digest(reopenable(() => createReadStream('video.mp4')));
+ * ```
+ *
+ * @param open returns all the messages each time. It runs when the call needs them, and the call closes each result.
+ * @throws RpcError `INPUT_INVALID` if `open` is not a function
+ */
+export function reopenable<Message>(
+  open: () => AsyncIterable<Message> | Iterable<Message> | PromiseLike<AsyncIterable<Message> | Iterable<Message>>,
+): AsyncIterable<Message> {
+  if (typeof open !== 'function') {
+    throw operationError('INPUT_INVALID', 'reopenable needs a function that opens the messages');
+  }
+  const openSource = AsyncResource.bind(async () => new MessageSource(requireUnread(await open())));
+  const input = { [REOPENABLE]: true, [Symbol.asyncIterator]: () => new Reading(openSource) };
+  return input as AsyncIterable<Message>;
+}
+
+export function isReopenable(input: unknown): input is AsyncIterable<unknown> {
+  return typeof input === 'object' && input !== null && REOPENABLE in input;
+}
+
+/** One pass over the messages. Unlike a generator, it can be closed while it waits for one. */
+class Reading implements AsyncIterator<unknown> {
+  private readonly open: () => Promise<MessageSource>;
+  private opening: Promise<MessageSource> | undefined;
+  private source: MessageSource | undefined;
+
+  constructor(open: () => Promise<MessageSource>) {
+    this.open = open;
+  }
+
+  next(): Promise<IteratorResult<unknown>> {
+    return this.source?.next() ?? this.first();
+  }
+
+  async return(): Promise<IteratorResult<unknown>> {
+    const source = await this.opening;
+    await source?.return();
+    return { done: true, value: undefined };
+  }
+
+  private async first(): Promise<IteratorResult<unknown>> {
+    this.opening ??= this.open();
+    this.source = await this.opening;
+    return await this.source.next();
+  }
+}
+
+/** A stream that an earlier attempt has read would seem complete, although it lacks its first messages. */
+function requireUnread(messages: unknown): Messages {
+  if (!isMessages(messages)) {
+    throw operationError('INPUT_INVALID', 'the function of reopenable must return an iterable or async iterable');
+  }
+  if (usedStreams.has(messages)) {
+    throw operationError('INPUT_INVALID', 'the function of reopenable must return a new stream or iterator each time');
+  }
+  if (isOpenBeforeRead(messages) || 'next' in messages) usedStreams.add(messages);
+  return messages;
+}
+
+const usedStreams = new WeakSet<object>();
+/** A registered symbol, because the input and the client may come from different copies of the package. */
+const REOPENABLE = Symbol.for('flotilla-rpc.reopenable');
