@@ -23,6 +23,10 @@ export const LIMITS = {
   resendBytesMax: 8 * MiB,
   /** The same for all streaming calls of a process together. Beyond this, each keeps only `transferBytes`. */
   allResendBytesMax: 32 * MiB,
+  /** The largest `bufferBytesMax` of a client stream. */
+  bufferedUploadBytesMax: 64 * MiB,
+  /** Memory of all uploads that a client has buffered. A fairness key may use half of what the others leave. */
+  allBufferedUploadBytesMax: 256 * MiB,
   /** Size of a method name in UTF-8. */
   methodNameBytesMax: 255,
   /** Size of the encoded headers of a call. */

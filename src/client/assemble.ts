@@ -32,6 +32,7 @@ import { createStrategy } from './balancing/strategy.js';
 import type { SubsetOptions } from './balancing/subset/policy.js';
 import type { CallEnvironment } from './calls/environment.js';
 import { CallQueue } from './calls/queue/call-queue.js';
+import { UploadMemory } from './calls/upload-memory.js';
 import { WaitingCalls } from './calls/waiting-calls.js';
 import { ClientReporter } from './client-reporter.js';
 import type { CheckedClientOptions } from './options.js';
@@ -134,6 +135,7 @@ export function assembleClient(
     silenceMs: settings.rpc.silenceMs,
     waiting,
     queue,
+    uploadMemory: new UploadMemory(),
     interrupted: { count: 0, countMax: settings.rpc.queuedCallsMax },
     budget: new RetryBudget(settings.retry.budget),
     clock,

@@ -29,6 +29,8 @@ export interface WorkerMethod {
   readonly loadShedding?: boolean;
   /** The method's own option, if it has one. Directors before 0.6.0 drop it. */
   readonly queueTimeoutMs?: number;
+  /** The method's own option, if it has one. Directors before 0.6.0 drop it. */
+  readonly bufferBytesMax?: number;
   /** Set if `name` is one of the method's `earlierNames`. Directors before 0.6.0 drop it. */
   readonly currentName?: string;
 }
@@ -39,12 +41,14 @@ export function advertisedDefinition({
   idempotent,
   loadShedding,
   queueTimeoutMs,
+  bufferBytesMax,
 }: WorkerMethod): Omit<WorkerMethod, 'name' | 'concurrency'> {
   return {
     kind,
     idempotent,
     ...(loadShedding !== undefined && { loadShedding }),
     ...(queueTimeoutMs !== undefined && { queueTimeoutMs }),
+    ...(bufferBytesMax !== undefined && { bufferBytesMax }),
   };
 }
 

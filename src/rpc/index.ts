@@ -50,7 +50,9 @@ export { lateImplementation } from './late-implementation.js';
 export { ClassLatency, type ClassLatencySummary, MethodCalls, type MethodLatency } from './latency.js';
 export {
   beginCapture,
+  capturedBytes,
   captureMessage,
+  captureUnshared,
   encodeFor,
   endCapture,
   isSmallMessage,

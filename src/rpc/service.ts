@@ -95,6 +95,8 @@ export interface MethodDefinition<
   readonly shardOf?: (input: unknown) => number;
   /** Set if a draining or unready server admits its calls, because no other server could answer them. @internal */
   readonly isServedWhileDraining?: boolean;
+  /** The option of {@link clientStream}. @internal */
+  readonly bufferBytesMax?: number;
   /** Set by `withRequest`: the schema of the stream's first message. @internal */
   readonly streamRequest?: StandardSchemaV1;
   /** The option of {@link serverStream}, without its types. @internal */
@@ -158,7 +160,14 @@ export function serverStream<In, Out, RawIn = unknown, RawOut = unknown>(
 
 /** Defines a method with a stream of requests and one reply. */
 export function clientStream<In, Out, RawIn = unknown, RawOut = unknown>(
-  options: MethodOptions<In, Out, RawIn, RawOut> = {},
+  options: MethodOptions<In, Out, RawIn, RawOut> & {
+    /**
+     * Makes a `ClusterClient` read the whole input before it picks a worker, so that a slow sender occupies no slot and no runner
+     * of a pool. An input of more bytes than this, at most 64 MiB, fails with `MESSAGE_TOO_LARGE`. Default: messages are sent
+     * as they are produced.
+     */
+    readonly bufferBytesMax?: number;
+  } = {},
 ): MethodDefinition<'clientStream', In, Out, RawIn, RawOut> {
   return { ...options, kind: 'clientStream' };
 }

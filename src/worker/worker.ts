@@ -610,13 +610,13 @@ function serviceDefaults(settings: WorkerSettings): ServiceDefaults {
 function methodsOf({ service }: Implementation, callsMax: number): WorkerMethod[] {
   if (service.name.startsWith(INTERNAL_PREFIX)) return [];
   return Object.entries(service.methods).flatMap(([name, definition]) => {
-    const { kind, idempotent, loadShedding, queueTimeoutMs, batch } = definition;
+    const { kind, idempotent, loadShedding, queueTimeoutMs, bufferBytesMax, batch } = definition;
     const { concurrency = batch === undefined ? callsMax : 1 } = definition;
     const method = {
       name: methodName(service.name, name),
       kind,
       idempotent: idempotent ?? false,
-      ...definedOnly({ loadShedding, queueTimeoutMs }),
+      ...definedOnly({ loadShedding, queueTimeoutMs, bufferBytesMax }),
     };
     // Clients and gauges count calls, not batches.
     const current = isLimited(definition) ? { ...method, concurrency: concurrency * (batch?.sizeMax ?? 1) } : method;

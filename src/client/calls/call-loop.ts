@@ -21,6 +21,7 @@ import {
 import type { WorkerRoute } from '../balancing/route.js';
 import { RemoteWorker } from '../workers/remote-worker.js';
 import { callIdWait, isInBurst } from './call-id-wait.js';
+import { deadlineOf, timeoutUntil } from './deadline.js';
 import type { CallEnvironment } from './environment.js';
 import { Interruption } from './interruption.js';
 import { LostWorkers } from './lost-workers.js';
@@ -68,9 +69,7 @@ export class CallLoop implements CallView {
     this.handler = handler;
     this.input = handler.input;
     this.startedAtMs = startedAtMs;
-    const timeoutMs = options?.timeoutMs ?? defaultTimeoutMs;
-    const ownDeadlineMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : startedAtMs + timeoutMs;
-    this.deadlineMs = Math.min(ownDeadlineMs, options?.context?.deadline ?? Number.POSITIVE_INFINITY);
+    this.deadlineMs = deadlineOf(options, startedAtMs, defaultTimeoutMs);
     this.attempts = new Attempts(env, this.deadlineMs);
     if (method.definition.shardOf !== undefined) this.picker = new OwnerPicker(this);
     else this.picker = startsQueued(method, options) ? new QueuedPicker(this) : new BalancedPicker(this);
@@ -100,6 +99,11 @@ export class CallLoop implements CallView {
    */
   start(picked?: RemoteWorker): void {
     this.take(this.env.draining ? closedError() : picked);
+  }
+
+  /** Like {@link start}, for a call that the client has accepted earlier, and that a drain therefore waits for. */
+  proceed(): void {
+    this.take(undefined);
   }
 
   /**
@@ -136,9 +140,7 @@ export class CallLoop implements CallView {
   /** Returns the caller's options for an attempt that is made now, with the time that the call has left. */
   attemptOptions(kind: 'main' | 'extra'): ClusterCallOptions {
     const slot = kind === 'main' ? this.picker.slot : undefined;
-    const leftMs = this.deadlineMs - this.env.clock.nowMs();
-    // A timeout of 0 would mean no deadline, so a call without time left gets the smallest positive number.
-    const timeoutMs = leftMs === Number.POSITIVE_INFINITY ? 0 : Math.max(leftMs, Number.EPSILON);
+    const timeoutMs = timeoutUntil(this.deadlineMs, this.env.clock.nowMs());
     const given = this.options?.headers;
     const headers = slot === undefined ? given : Object.assign({}, given, { [SLOT_HEADER]: String(slot.id) });
     // The channel must not wait for its one worker: the loop waits, for any worker.

@@ -6,6 +6,7 @@ import type { ClientReporter } from '../client-reporter.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
 import type { WorkerSet } from '../workers/worker-set.js';
 import type { CallQueue } from './queue/call-queue.js';
+import type { UploadMemory } from './upload-memory.js';
 import type { WaitingCalls } from './waiting-calls.js';
 
 /** Dependencies and settings shared by all calls of one client. */
@@ -16,6 +17,8 @@ export interface CallEnvironment {
   readonly silenceMs: number;
   readonly waiting: WaitingCalls;
   readonly queue: CallQueue;
+  /** @internal */
+  readonly uploadMemory: UploadMemory;
   /** The idempotent calls that wait for a connection, and their limit. */
   readonly interrupted: { count: number; readonly countMax: number };
   readonly budget: RetryBudget;

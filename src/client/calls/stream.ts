@@ -1,4 +1,5 @@
 import {
+  asOperationError,
   atCaller,
   eitherSignal,
   type FlotillaError,
@@ -19,18 +20,31 @@ import {
   ResendableSource,
 } from '../../rpc/index.js';
 import { RemoteWorker } from '../workers/remote-worker.js';
+import { BufferedUpload, bufferLimitOf } from './buffered-upload.js';
 import { type AttemptHandler, CallLoop } from './call-loop.js';
 import type { CallEnvironment } from './environment.js';
 import { recordFailure, recordSuccess } from './outcomes.js';
+import { closedError } from './waiting-calls.js';
 
 type StreamRequest = ClientRequest<ClusterCallOptions>;
 
 /** Calls a client stream. It may be retried as long as its input can be sent again. */
 export async function streamReply(env: CallEnvironment, request: StreamRequest): Promise<unknown> {
-  const stream = new StreamAttempts(env, request, env.classTimeoutsMs[request.options.priority ?? 'data']);
+  if (env.draining) throw asOperationError(closedError());
+  const timeoutMs = env.classTimeoutsMs[request.options.priority ?? 'data'];
+  const bytesMax = bufferLimitOf(env, request.method);
+  if (bytesMax === undefined) return await upload(env, request, timeoutMs);
+  return await new BufferedUpload(env, request, bytesMax).run(timeoutMs, (buffered) =>
+    upload(env, buffered, timeoutMs),
+  );
+}
+
+async function upload(env: CallEnvironment, request: StreamRequest, defaultTimeoutMs: number): Promise<unknown> {
+  const stream = new StreamAttempts(env, request, defaultTimeoutMs);
+  stream.loop.proceed();
   for (;;) {
     const worker = await stream.next;
-    if (!(worker instanceof RemoteWorker)) throw atCaller(worker, streamReply);
+    if (!(worker instanceof RemoteWorker)) throw atCaller(worker, upload);
     try {
       const inputs = stream.inputs as Messages;
       const value = await worker.channel.clientStream(request.method, inputs, stream.loop.attemptOptions('main'));
@@ -53,6 +67,7 @@ export async function* streamReplies(
   const { method, input } = request;
   const signal = eitherSignal(request.options.signal, request.options.context?.signal);
   const stream = new StreamAttempts(env, request, 0);
+  stream.loop.start();
   for (;;) {
     const worker = await stream.next;
     if (!(worker instanceof RemoteWorker)) throw atCaller(worker, streamReplies);
@@ -110,7 +125,6 @@ class StreamAttempts implements AttemptHandler {
     if (hasStreamInput(request.method.definition.kind))
       this.inputs = new ResendableSource(request.input, request.method);
     this.next = this.newDecision();
-    this.loop.start();
   }
 
   attempt(worker: RemoteWorker): void {

@@ -71,6 +71,14 @@ export function captureMessage(value: unknown, method: NamedMethod, name = 'inpu
   return message;
 }
 
+/** Like {@link captureMessage}, for many messages that arrive slowly. Each small one would otherwise keep another slab alive. */
+export function captureUnshared(value: unknown, method: NamedMethod): unknown {
+  if (typeof value !== 'object' || value === null || value instanceof CapturedMessage) return value;
+  const message = new CapturedMessage(tryPacking(value, method) ?? encodeMessage(value, 'input'), false);
+  message.detach();
+  return message;
+}
+
 /** The approximate size of a result of {@link captureMessage}. A string counts by its length, and other primitives as 0. */
 export function capturedBytes(message: unknown): number {
   if (message instanceof CapturedMessage) return countedBytes(message);

@@ -88,11 +88,12 @@ export class MessageSource implements AsyncIterableIterator<unknown> {
   }
 
   /** Records that no handler got the messages that were read. An iterator would seem complete to the retry that this invites. */
-  protected markLost(): void {
+  markLost(): void {
+    const { messages } = this;
     // A hand-written iterator may start again, unlike a built-in one such as `array.values()`.
-    if (types.isGeneratorObject(this.messages) || BUILT_IN_ITERATOR.test(typeOf(this.messages))) {
-      lostIterators.add(this.messages);
-    }
+    const isOneShot = types.isGeneratorObject(messages) || BUILT_IN_ITERATOR.test(typeOf(messages));
+    const isSpent = isNodeStream(messages) ? this.hasEnded || isHttpRequest(messages) : isWebStream(messages);
+    if (isOneShot || isSpent) lostIterators.add(messages);
   }
 
   private async end(last: IteratorResult<unknown>): Promise<IteratorResult<unknown>> {

@@ -2,6 +2,7 @@ import {
   FlotillaError,
   isPromise,
   type LatencyHistogram,
+  LIMITS,
   RpcError,
   schemaMismatch,
   setOrigin,
@@ -98,6 +99,7 @@ export class MethodTable {
       for (const [name, definition] of Object.entries(service.methods)) {
         const fullName = methodName(service.name, name);
         if (byName.has(fullName)) throw new FlotillaError('SERVICE_INVALID', `method ${fullName} is served twice`);
+        checkBufferLimit(fullName, definition);
         const own = handlers[name] ?? missing(fullName);
         const capacity = capacityOf(definition, slotGroups, own, host);
         const handler = capacity instanceof Batcher ? capacity.add : own;
@@ -176,6 +178,14 @@ export class MethodTable {
       for (const permission of permissions) this.equivalents.set(permission, permissions);
     }
   }
+}
+
+/** Servers check it instead of `defineService`, so that browsers do not load this code. */
+function checkBufferLimit(method: string, { kind, bufferBytesMax: bytes }: AnyMethod): void {
+  if (bytes === undefined) return;
+  if (kind === 'clientStream' && Number.isInteger(bytes) && bytes > 0 && bytes <= LIMITS.bufferedUploadBytesMax) return;
+  const expected = `a client stream and an integer from 1 to ${LIMITS.bufferedUploadBytesMax}`;
+  throw new FlotillaError('SERVICE_INVALID', `bufferBytesMax of ${method} needs ${expected}`);
 }
 
 /** To keep their calls in order, the methods of an actor type share a part, and so do all methods without load shedding. */

@@ -10,6 +10,7 @@ export function misspeltOptions({ name, methods }: Service): string[] {
   return Object.entries(methods).flatMap(([method, { kind, batch, ...options }]) => {
     const known = Object.keys(COMMON_OPTIONS);
     if (kind === 'serverStream') known.push('resume');
+    if (kind === 'clientStream') known.push('bufferBytesMax');
     if (batch !== undefined) known.push(...Object.keys(batch));
     return Object.keys(options).flatMap((option) => {
       const meant = known.includes(option) ? undefined : nearest(option, known);

@@ -32,9 +32,9 @@ export class CapturedMessage implements EncodedMessage {
   /** A packed message as MessagePack, once a receiver has needed that. */
   unpacked: CapturedMessage | undefined;
 
-  constructor({ bytes, start, end, tail, needs, isPlain }: EncodedMessage) {
+  constructor({ bytes, start, end, tail, needs, isPlain }: EncodedMessage, mayShareSlab = true) {
     const size = end - start + (tail === undefined ? 0 : tail.length);
-    if (size > SHARED_BYTES_MAX) {
+    if (size > SHARED_BYTES_MAX || !mayShareSlab) {
       this.bytes = Buffer.allocUnsafeSlow(size);
       this.start = 0;
     } else {

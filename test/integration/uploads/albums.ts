@@ -31,6 +31,7 @@ export const Albums = defineService('albums', {
   fragile: clientStream<Uint8Array, string>({ idempotent: true }),
   /** Uploads to `fragile`, which fails once. */
   retry: unary<null, { reply: string; areClosed: boolean[] }>(),
+  buffered: clientStream<Uint8Array, string>({ bufferBytesMax: 8 }),
   plain: clientStream<Uint8Array, string>(),
 });
 
@@ -62,6 +63,7 @@ export const albums = implement(Albums, {
     const reply = await client.service(Albums).fragile(reopenable(async () => unopened.shift()!));
     return { reply, areClosed: streams.map(({ destroyed }) => destroyed) };
   },
+  buffered: textOf,
   plain: textOf,
 });
 

@@ -40,8 +40,13 @@ for (const [place, implementation] of Object.entries(PLACES)) {
     const gateway = (services: GatewayOptions['services'] = [Albums]) =>
       createGateway(client, { services, logger: silentLogger });
 
-    async function post(path: string, type: string, body: string, serve = gateway()): Promise<[number, string]> {
-      const init = { method: 'POST', body, headers: { 'content-type': type } };
+    async function post(
+      path: string,
+      type: string,
+      body: string | PassThrough,
+      serve = gateway(),
+    ): Promise<[number, string]> {
+      const init = { method: 'POST', body, headers: { 'content-type': type }, duplex: 'half' } as RequestInit;
       const response = await serve(new Request(`http://localhost/albums/${path}`, init));
       const json = await response.json();
       return [response.status, response.ok ? (json as string) : (json as Error).message];
@@ -117,6 +122,17 @@ for (const [place, implementation] of Object.entries(PLACES)) {
         const browser = createClient({ url: 'http://localhost', fetch: (url, init) => serve(new Request(url, init)) });
         expect(await browser.service(Albums).store({ request, messages: photo() })).to.equal('été: abc');
       }
+    });
+
+    it('passes more stalled HTTP senders than there are runners, if it is buffered', async () => {
+      const serve = gateway(['albums.*']);
+      const senders = [1, 2, 3].map(() => new PassThrough());
+      const slow = senders.map((sender) => post('buffered', BYTES, sender, serve));
+      for (const sender of senders) sender.write('a');
+      expect(await post('buffered', BYTES, 'quick', serve)).to.deep.equal([200, 'quick']);
+      for (const sender of senders) sender.end('b');
+      expect(await Promise.all(slow)).to.deep.equal(senders.map(() => [200, 'ab']));
+      expect((await post('buffered', BYTES, 'far too large', serve))[0]).to.equal(400);
     });
 
     it('rejects a missing, unreadable, invalid or unexpected request over HTTP', async () => {

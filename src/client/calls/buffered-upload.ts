@@ -1,0 +1,132 @@
+import { Attempts, adoptError, atCaller, LIMITS, operationError, pause, RpcError } from '../../base/index.js';
+import {
+  type ClientRequest,
+  type ClusterCallOptions,
+  capturedBytes,
+  captureUnshared,
+  fairnessKeyOf,
+  MessageSource,
+  type MethodRef,
+  messagesOf,
+  reopenable,
+  withMessages,
+} from '../../rpc/index.js';
+import { deadlineOf, timeoutUntil } from './deadline.js';
+import type { CallEnvironment } from './environment.js';
+
+type StreamRequest = ClientRequest<ClusterCallOptions>;
+
+/**
+ * The input of a client stream with `bufferBytesMax`, which is read to its end before the call picks a worker. A slow sender then
+ * holds no slot, no runner and no place in the queue, and no worker's drain waits for it.
+ */
+export class BufferedUpload {
+  private readonly env: CallEnvironment;
+  private readonly request: StreamRequest;
+  private readonly bytesMax: number;
+  private readonly key: string;
+  private readonly source: MessageSource;
+  private messages: unknown[] = [];
+  private inputBytes = 0;
+  private heldBytes = 0;
+  private hasRead = false;
+  private isReleased = false;
+
+  constructor(env: CallEnvironment, request: StreamRequest, bytesMax: number) {
+    this.env = env;
+    this.request = request;
+    this.bytesMax = Math.min(bytesMax, LIMITS.bufferedUploadBytesMax);
+    this.key = fairnessKeyOf(request.method.name, request.options);
+    this.source = new MessageSource(messagesOf(request.input));
+  }
+
+  /** Reads the input, and then calls `send` with the buffered messages and the remaining time. */
+  async run(defaultTimeoutMs: number, send: (request: StreamRequest) => Promise<unknown>): Promise<unknown> {
+    const { method, input, options } = this.request;
+    const { clock } = this.env;
+    const deadlineMs = deadlineOf(options, clock.nowMs(), defaultTimeoutMs);
+    try {
+      await this.fill(deadlineMs);
+      // The sender has decided how much time is left, so a timeout says nothing about the worker.
+      const remaining = { timeoutMs: timeoutUntil(deadlineMs, clock.nowMs()), isTimeoutUntrusted: true };
+      const buffered = reopenable(() => this.messages);
+      return await send({
+        method,
+        input: withMessages(input, buffered),
+        options: Object.assign({}, options, remaining),
+      });
+    } catch (error) {
+      if (this.hasRead) this.source.markLost();
+      throw error;
+    } finally {
+      this.release();
+    }
+  }
+
+  /** @throws RpcError at the deadline, on cancellation, when the client closes, and as {@link add} or the input does */
+  private async fill(deadlineMs: number): Promise<void> {
+    const call = { attempts: new Attempts(this.env, deadlineMs), options: this.request.options };
+    const error = await this.env.waiting.pause(call, {
+      subscribe: (wake) => {
+        this.readAll().then(
+          () => wake(),
+          (thrown: unknown) => wake(adoptError(thrown)),
+        );
+        return () => void this.source.close();
+      },
+      explain: () => {
+        const message = `the call timed out waiting for the end of its input, after ${this.inputBytes} bytes`;
+        return RpcError.of('DEADLINE', message, { maybeExecuted: false });
+      },
+    });
+    if (error !== undefined) throw atCaller(error, this.fill);
+  }
+
+  private async readAll(): Promise<void> {
+    for await (const message of this.source) {
+      // A generator delivers one more message after it was closed.
+      if (this.isReleased) return;
+      this.hasRead = true;
+      this.add(message);
+      if (this.messages.length % MESSAGES_PER_ITERATION === 0) await pause(this.env.clock, 0);
+    }
+  }
+
+  /** @throws RpcError `MESSAGE_TOO_LARGE`, `OVERLOADED`, `INPUT_INVALID` */
+  private add(value: unknown): void {
+    const { method } = this.request;
+    const message = captureUnshared(value, method);
+    const bytes = typeof message === 'string' ? Buffer.byteLength(message) : capturedBytes(message);
+    // A file of exactly the limit fits, however its stream divides it.
+    this.inputBytes += ArrayBuffer.isView(value) ? value.byteLength : bytes;
+    if (this.inputBytes > this.bytesMax) {
+      throw operationError(
+        'MESSAGE_TOO_LARGE',
+        `the input of ${method.name} exceeds its bufferBytesMax of ${this.bytesMax}`,
+      );
+    }
+    if (!this.env.uploadMemory.take(this.key, bytes + ENTRY_BYTES, this.heldBytes)) {
+      const why = `the client has no memory left to buffer the input of ${method.name}, see allBufferedUploadBytesMax`;
+      throw operationError('OVERLOADED', why, { retryAfterMs: RETRY_AFTER_MS });
+    }
+    this.heldBytes += bytes + ENTRY_BYTES;
+    this.messages.push(message);
+  }
+
+  private release(): void {
+    this.isReleased = true;
+    this.messages = [];
+    this.env.uploadMemory.give(this.key, this.heldBytes);
+  }
+}
+
+/** The `bufferBytesMax` of the caller's definition, or else of the workers' one. */
+export function bufferLimitOf({ router }: CallEnvironment, { name, definition }: MethodRef): number | undefined {
+  return definition.bufferBytesMax ?? router.advertised(name)?.definition.bufferBytesMax;
+}
+
+/** The approximate memory that a message with its own `Buffer` needs in addition to its bytes. */
+const ENTRY_BYTES = 512;
+/** A producer that never waits must not block the event loop. */
+const MESSAGES_PER_ITERATION = 256;
+const RETRY_AFTER_MS = 1_000;
