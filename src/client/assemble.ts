@@ -147,6 +147,7 @@ export function assembleClient(
     closeUnreadInput: settings.rpc.closeUnreadInput,
     loadShedding: settings.rpc.loadShedding,
     methodCalls: new Map(),
+    streamCalls: new Map(),
     shardOwners: new WeakMap(),
     reporter,
     counters: { retries: 0, rescues: 0, hedges: 0, retriesDenied: 0, callsShed: 0 },

@@ -76,14 +76,16 @@ function statsOf(worker: RemoteWorker): WorkerStats {
   };
 }
 
-/** Returns a client's metrics: unary calls, including all attempts, and known workers. */
+/** Returns a client's metrics: calls, including all attempts, and known workers. */
 export function clientMetrics(env: CallEnvironment, stats: ClientStats): Metric[] {
   const { counters } = env;
   const lapsed = env.workers.lapsed();
   const calls = [...env.methodCalls.values()].flatMap((method) => method.latencies());
+  const streams = [...env.streamCalls.values()].flatMap((method) => method.latencies());
   const workers = (matches: (worker: WorkerStats) => boolean): number => stats.workers.filter(matches).length;
   return [
     callDurations('client_call_duration_seconds', 'Duration of unary calls, including all attempts.', calls),
+    callDurations('client_stream_duration_seconds', 'Duration of streaming calls, including all attempts.', streams),
     ...countersOf(counters, 'client_'),
     single('gauge', 'client_waiting_calls', 'Calls waiting for a worker or their next attempt.', stats.waiting),
     single('gauge', 'client_director_connected', '1 while a director updates the registry.', +stats.directorConnected),

@@ -38,6 +38,8 @@ export interface CallEnvironment {
   readonly counters: CallCounters;
   /** The statistics of unary calls, by method name. */
   readonly methodCalls: Map<string, MethodCalls>;
+  /** The same for streaming calls. @internal */
+  readonly streamCalls: Map<string, MethodCalls>;
   /** The workers that were last known to own each shard, by the `shardOf` function of the methods. */
   readonly shardOwners: WeakMap<object, (NodeId | undefined)[]>;
   /** Reports failures that only this client can observe to the director. */

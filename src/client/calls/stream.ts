@@ -6,7 +6,7 @@ import {
   offAbort,
   onAbort,
   operationErrorFrom,
-  type RpcError,
+  RpcError,
 } from '../../base/index.js';
 import {
   type ClientRequest,
@@ -24,12 +24,25 @@ import { BufferedUpload, bufferLimitOf } from './buffered-upload.js';
 import { type AttemptHandler, CallLoop } from './call-loop.js';
 import type { CallEnvironment } from './environment.js';
 import { recordFailure, recordSuccess } from './outcomes.js';
+import { StreamDuration } from './stream-duration.js';
 import { closedError } from './waiting-calls.js';
 
 type StreamRequest = ClientRequest<ClusterCallOptions>;
 
 /** Calls a client stream. It may be retried as long as its input can be sent again. */
 export async function streamReply(env: CallEnvironment, request: StreamRequest): Promise<unknown> {
+  const duration = new StreamDuration(env, request);
+  try {
+    const reply = await startUpload(env, request);
+    duration.end();
+    return reply;
+  } catch (error) {
+    duration.end(RpcError.from(error));
+    throw error;
+  }
+}
+
+async function startUpload(env: CallEnvironment, request: StreamRequest): Promise<unknown> {
   if (env.draining) throw asOperationError(closedError());
   const timeoutMs = env.classTimeoutsMs[request.options.priority ?? 'data'];
   const bytesMax = bufferLimitOf(env, request.method);
@@ -67,15 +80,22 @@ export async function* streamReplies(
   const { method, input } = request;
   const signal = eitherSignal(request.options.signal, request.options.context?.signal);
   const stream = new StreamAttempts(env, request, 0);
+  const duration = new StreamDuration(env, request);
   stream.loop.start();
   for (;;) {
     const worker = await stream.next;
-    if (!(worker instanceof RemoteWorker)) throw atCaller(worker, streamReplies);
+    if (!(worker instanceof RemoteWorker)) {
+      duration.end(RpcError.from(worker));
+      throw atCaller(worker, streamReplies);
+    }
     let delivered = false;
     let failure: RpcError | undefined;
     const openedMs = env.clock.nowMs();
     // A reader that has aborted the call may never ask for another reply.
-    const abandon = (): void => stream.abandoned(worker);
+    const abandon = (): void => {
+      stream.abandoned(worker);
+      duration.end({ code: 'CANCELLED' });
+    };
     try {
       const { inputs } = stream;
       const options = stream.loop.attemptOptions('main');
@@ -89,6 +109,7 @@ export async function* streamReplies(
         yield message;
       }
       stream.succeeded(worker);
+      duration.end();
       return;
     } catch (error) {
       failure = operationErrorFrom(error);
