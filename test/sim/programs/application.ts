@@ -1,7 +1,7 @@
 import type { Clock, RpcError } from '../../../src/base/index.js';
 import type { ClusterClient } from '../../../src/client/index.js';
 import type { FetchHandler } from '../../../src/http/gateway.js';
-import type { Service } from '../../../src/rpc/index.js';
+import { reopenable, type Service } from '../../../src/rpc/index.js';
 import type { Machine } from '../whole/machine.js';
 import type { World } from '../whole/world.js';
 import { define } from './definitions.js';
@@ -51,7 +51,7 @@ export class Application {
     const gateway = script.prefersGateway ? origin.gateway : undefined;
     const call = this.begin(script, origin, gateway !== undefined);
     const headers = { [CALL_HEADER]: String(call.id) };
-    const input = inputOf(script, origin.machine.process);
+    const input = inputOf(call, origin.machine.process);
     try {
       const replies =
         gateway === undefined
@@ -80,6 +80,7 @@ export class Application {
       startedMs: world.nowMs,
       barred: this.revocation?.barredFor(machine),
       runs: [],
+      openedInputs: [],
       replies: [],
       httpReply: [],
     };
@@ -105,9 +106,38 @@ export function sleep(clock: Clock, ms: number): Promise<void> {
   return new Promise((resolve) => void clock.setTimer(ms, resolve));
 }
 
-function inputOf({ method, key, inputs, pauseMs }: Script, clock: Clock): unknown {
-  if (isUpload(method)) return pauseMs === 0 ? inputs : paced(inputs, pauseMs, clock);
+function inputOf(call: Call, clock: Clock): unknown {
+  const { method, key, inputs } = call.script;
+  if (method.hasRequest) return { request: call.id, messages: messagesOf(call, clock) };
+  if (isUpload(method)) return messagesOf(call, clock);
   return isActor(method) ? { key, input: inputs[0] } : inputs[0];
+}
+
+function messagesOf(call: Call, clock: Clock): Messages {
+  const { method, inputs, pauseMs } = call.script;
+  if (method.isReopenable && !call.isThroughGateway) return reopenable(() => openInput(call, clock));
+  return pauseMs === 0 ? inputs : paced(inputs, pauseMs, clock);
+}
+
+/** Like a file, it is open until it has been read to its end or closed. */
+function openInput({ script, openedInputs }: Call, clock: Clock): AsyncIterableIterator<number> {
+  const state = { isClosed: false };
+  openedInputs.push(state);
+  const messages = paced(script.inputs, script.pauseMs, clock);
+  return {
+    async next() {
+      const result = await messages.next();
+      if (result.done === true) state.isClosed = true;
+      return result;
+    },
+    return() {
+      state.isClosed = true;
+      return messages.return(undefined);
+    },
+    [Symbol.asyncIterator]() {
+      return this;
+    },
+  };
 }
 
 export async function* paced(messages: readonly number[], pauseMs: number, clock: Clock): AsyncGenerator<number> {

@@ -1,3 +1,4 @@
+import { uploadTraitsOf } from './describe.js';
 import type { Call, History } from './history.js';
 import { INVARIANTS } from './invariants.js';
 import { accidentsBehindGateway } from './secrets.js';
@@ -20,6 +21,8 @@ function traitsOfCall(call: Call): string[] {
     return error?.reason === 'FORBIDDEN' || error?.reason === 'INPUT_INVALID' ? [error.reason] : [];
   return [
     method.kind,
+    ...uploadTraitsOf(method),
+    ...(call.openedInputs.length > 1 ? ['reopened'] : []),
     method.isIdempotent ? 'idempotent' : 'not idempotent',
     ...(method.concurrency === undefined ? [] : ['queued']),
     ...(script.waitsForReady && !call.isThroughGateway ? ['waitForReady'] : []),

@@ -6,9 +6,11 @@ import {
   bidiStream,
   clientStream,
   defineService,
+  type MethodDefinition,
   type Service,
   serverStream,
   unary,
+  withRequest,
 } from '../../../src/rpc/index.js';
 import type { Kind, MethodPlan, ServicePlan } from './program.js';
 
@@ -18,12 +20,14 @@ export function define({ name, isActor, methods }: ServicePlan): Service {
   return isActor ? defineActor(name, definitions as never) : defineService(name, definitions);
 }
 
-function defineMethod({ kind, isIdempotent, hasSchema, concurrency }: MethodPlan): AnyMethod {
-  return DEFINERS[kind]({
+function defineMethod({ kind, isIdempotent, hasSchema, concurrency, hasRequest, isBuffered }: MethodPlan): AnyMethod {
+  const method = DEFINERS[kind]({
     idempotent: isIdempotent,
     ...(hasSchema && { input: POSITIVE, output: POSITIVE }),
     ...(concurrency !== undefined && { concurrency }),
+    ...(isBuffered && { bufferBytesMax: 1_024 }),
   });
+  return hasRequest ? withRequest(method as MethodDefinition<'clientStream' | 'bidiStream'>, POSITIVE) : method;
 }
 
 const POSITIVE = v.pipe(v.number(), v.minValue(0));

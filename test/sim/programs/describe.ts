@@ -29,14 +29,20 @@ export function describeCall(call: Call, indent = '  '): string {
   ].join('\n');
 }
 
-function traitsOf({ kind, isIdempotent, hasSchema, concurrency, failsTogether }: MethodPlan): string[] {
+function traitsOf(method: MethodPlan): string[] {
+  const { kind, isIdempotent, hasSchema, concurrency, failsTogether } = method;
   return present([
     kind,
     isIdempotent && 'idempotent',
     hasSchema && 'schema',
     concurrency !== undefined && `concurrency ${concurrency}`,
     failsTogether && 'fails together',
+    ...uploadTraitsOf(method),
   ]);
+}
+
+export function uploadTraitsOf({ hasRequest, isBuffered, isReopenable }: MethodPlan): string[] {
+  return present([hasRequest && 'request', isBuffered && 'buffered', isReopenable && 'reopenable']);
 }
 
 function describeResult({ endedMs, error }: Call): string {

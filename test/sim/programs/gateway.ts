@@ -9,6 +9,7 @@ import {
 } from '../../../src/http/browser/envelope.js';
 import { type ErrorJson, errorFromJson } from '../../../src/http/browser/gateway-error.js';
 import type { FetchHandler } from '../../../src/http/gateway.js';
+import { hasRequest, messagesOf } from '../../../src/rpc/stream-input.js';
 import { systemClock } from '../../../src/system/index.js';
 import { hasReplyStream, isUpload, type Script, timeoutMsOf } from './program.js';
 
@@ -25,7 +26,7 @@ export async function* fetchReplies(
 ): AsyncGenerator<unknown> {
   const { method } = script;
   const isStream = isUpload(method) || hasReplyStream(method);
-  const messages = isUpload(method) ? (input as AsyncIterable<unknown>) : [input];
+  const sent = isUpload(method) ? input : [input];
   const request = new Request(`http://localhost/${method.service}/${method.name}`, {
     method: 'POST',
     headers: {
@@ -33,7 +34,7 @@ export async function* fetchReplies(
       'content-type': isStream ? ENVELOPES_TYPE : 'application/json',
       'connect-timeout-ms': String(timeoutMsOf(script)),
     },
-    body: isStream ? envelopesOf(messages) : JSON.stringify(input),
+    body: isStream ? envelopesOf(sent) : JSON.stringify(input),
     duplex: 'half',
   } as RequestInit);
   const response = await gateway(request);
@@ -58,6 +59,7 @@ export function useAsSystemClock(clock: Clock): () => void {
   return () => void Object.assign(systemClock, { nowMs, setTimer });
 }
 
-async function* envelopesOf(messages: AsyncIterable<unknown> | Iterable<unknown>): AsyncGenerator<Uint8Array> {
-  for await (const message of messages) yield encodeEnvelope(0, JSON.stringify(message));
+async function* envelopesOf(input: unknown): AsyncGenerator<Uint8Array> {
+  if (hasRequest(input)) yield encodeEnvelope(0, JSON.stringify(input.request));
+  for await (const message of messagesOf(input)) yield encodeEnvelope(0, JSON.stringify(message));
 }

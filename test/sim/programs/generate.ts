@@ -35,6 +35,7 @@ function drawService(random: Prng, service: string): ServicePlan {
   const isActor = random.chance(0.25);
   const methods = METHOD_NAMES.map((name): MethodPlan => {
     const kind = isActor ? pick(random, ACTOR_KINDS) : pick(random, SERVICE_KINDS);
+    const uploads = random.fork(`upload ${service}.${name}`);
     return {
       service,
       name,
@@ -43,6 +44,9 @@ function drawService(random: Prng, service: string): ServicePlan {
       hasSchema: random.chance(0.5),
       concurrency: !isActor && random.chance(0.35) ? 1 + random.int(3) : undefined,
       failsTogether: kind === 'batched' && random.chance(0.5),
+      hasRequest: isUpload({ kind }) && uploads.chance(0.5),
+      isBuffered: kind === 'clientStream' && uploads.chance(0.5),
+      isReopenable: isUpload({ kind }) && uploads.chance(0.6),
     };
   });
   return { name: service, isActor, methods };

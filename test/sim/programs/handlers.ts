@@ -1,6 +1,7 @@
 import { type Actor, implementActor, type StreamingActor } from '../../../src/actors/index.js';
 import { RpcError } from '../../../src/base/index.js';
 import { type BatchContext, type CallContext, type Implementation, implement } from '../../../src/rpc/index.js';
+import { hasRequest, messagesOf } from '../../../src/rpc/stream-input.js';
 import type { Machine } from '../whole/machine.js';
 import { type Application, CALL_HEADER, type Messages, paced, sleep } from './application.js';
 import type { Call, Run } from './history.js';
@@ -91,7 +92,8 @@ export class Handlers {
   private async work(run: Run, inputs: Messages, { client, signal }: Context, write?: Write): Promise<void> {
     const { machine, application } = this;
     const { script, episode } = run.call;
-    for await (const input of inputs) run.inputs.push(input);
+    if (hasRequest(inputs)) run.request = inputs.request;
+    for await (const input of messagesOf(inputs)) run.inputs.push(input);
     await sleep(machine.process, script.workMs);
     if (script.writes) await (write?.() ?? client.metadata.put(`${WRITTEN_PREFIX}${script.key}`, 'written'));
     for (const nested of script.nested) {

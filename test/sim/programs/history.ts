@@ -27,6 +27,8 @@ export interface Call {
   readonly barred: { readonly worker: Machine; readonly duty: string } | undefined;
   /** Each start of its handler. */
   readonly runs: Run[];
+  /** Each time that its reopenable input was opened. */
+  readonly openedInputs: { isClosed: boolean }[];
   readonly replies: unknown[];
   /** The headers and the parts of the body that the gateway has sent. */
   readonly httpReply: string[];
@@ -38,13 +40,15 @@ export interface Call {
 }
 
 /** What an `RpcError` and an error of the gateway have in common. */
-export type CallError = Pick<RpcError, 'reason' | 'message' | 'maybeExecuted'>;
+export type CallError = Pick<RpcError, 'reason' | 'message' | 'maybeExecuted'> & Partial<Pick<RpcError, 'attempts'>>;
 
 /** One start of a handler. */
 export interface Run {
   readonly call: Call;
   readonly worker: Machine;
   readonly startedMs: number;
+  /** The request of an upload. */
+  request?: unknown;
   readonly inputs: unknown[];
   readonly nested: Call[];
   readonly breach: Breach | undefined;

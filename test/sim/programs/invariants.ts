@@ -3,7 +3,7 @@ import { DEATH_NOTICED_MS } from './episodes.js';
 import { isExplained } from './explanations.js';
 import { rejectionOf } from './handlers.js';
 import { type Call, type History, rootOf } from './history.js';
-import { hasReplyStream, REPLIES } from './program.js';
+import { hasReplyStream, isUpload, REPLIES } from './program.js';
 import { NO_HANDLER_FOR_REVOKED, NO_INPUT_FOR_DENIED } from './revocation.js';
 import { NO_SECRET_IN_REPLIES } from './secrets.js';
 
@@ -50,8 +50,30 @@ export const INVARIANTS: readonly Invariant[] = [
     check({ id, script, runs, replies }) {
       const hasRun = runs.some((run) => run.outcome === 'returned' && isDeepStrictEqual(run.inputs, script.inputs));
       if (!hasRun) return 'no handler has read its whole input and returned';
+      if (script.method.hasRequest && runs.some(({ request }) => request !== id)) return 'a handler lacked its request';
       const expected = hasReplyStream(script.method) ? REPLIES : [id];
       return isDeepStrictEqual(replies, expected) ? undefined : `its replies are [${replies}], not [${expected}]`;
+    },
+  },
+  {
+    name: 'a call closes each input that it opens',
+    covers: ({ endedMs, openedInputs }) => endedMs !== undefined && openedInputs.length > 0,
+    check({ openedInputs }) {
+      const index = openedInputs.findIndex(({ isClosed }) => !isClosed);
+      return index < 0 ? undefined : `input ${index + 1} of ${openedInputs.length} is still open`;
+    },
+  },
+  {
+    name: 'an idempotent call outlives its first connection',
+    covers({ script: { method, nested, writes }, isThroughGateway, isAbandoned }) {
+      const isRepeatable = !isUpload(method) || method.isReopenable || method.isBuffered;
+      // Otherwise the error may concern another connection, or lack its attempts.
+      const isOwnError = nested.length === 0 && !writes && !isThroughGateway && isAbandoned === false;
+      return method.isIdempotent && isRepeatable && isOwnError;
+    },
+    check({ error, replies }) {
+      const wasNotRetried = error?.reason === 'CONNECTION_LOST' && (error.attempts?.length ?? 0) < 2;
+      return wasNotRetried && replies.length === 0 ? 'it was not retried' : undefined;
     },
   },
   NO_HANDLER_FOR_REVOKED,

@@ -1,8 +1,9 @@
 import { AccessControl, AccessFollower } from '../../../src/access/index.js';
 import { RpcError } from '../../../src/base/index.js';
+import { CallLoop } from '../../../src/client/calls/call-loop.js';
 import { WorkerSet } from '../../../src/client/workers/worker-set.js';
 import { HttpExchange } from '../../../src/http/exchange.js';
-import { ResendableSource } from '../../../src/rpc/index.js';
+import { hasStreamInput, MessageSource, ResendableSource } from '../../../src/rpc/index.js';
 import { MessageQueue } from '../../../src/rpc/messages/queue.js';
 import { ConnectionCalls } from '../../../src/rpc/server/connection-calls.js';
 import { ClientHandshake } from '../../../src/transport/memory/handshake.js';
@@ -40,6 +41,28 @@ export const MUTANTS: readonly ProgramMutant[] = [
       replaceGetter(ResendableSource.prototype, 'isResendable', function isUnread(this: ResendableSource) {
         return !this.isOpened;
       }),
+  },
+  {
+    name: 'leaves the input of a failed attempt open',
+    breaks: violationOf('a call closes each input that it opens'),
+    kinds: ['deploy'],
+    install: () => replace(MessageSource.prototype, 'release', async () => undefined),
+  },
+  {
+    name: 'does not reopen an upload that has lost its worker',
+    breaks: violationOf('an idempotent call outlives its first connection'),
+    kinds: ['death', 'death'],
+    install: () => {
+      const { onFailure } = CallLoop.prototype;
+      return replace(
+        CallLoop.prototype,
+        'onFailure',
+        function giveUp(this: CallLoop, ...[error, worker, isReusable, isRecorded]: Parameters<typeof onFailure>) {
+          const isSpent = hasStreamInput(this.method.definition.kind) && error.maybeExecuted;
+          onFailure.call(this, error, worker, isReusable && !isSpent, isRecorded);
+        },
+      );
+    },
   },
   {
     name: 'sends calls into quiet connections without a ping',

@@ -26,6 +26,12 @@ export interface MethodPlan {
   readonly concurrency: number | undefined;
   /** Whether a batch throws when one of its calls fails, instead of returning an error for that call. */
   readonly failsTogether: boolean;
+  /** Whether an upload has a request, which is the id of its call. */
+  readonly hasRequest: boolean;
+  /** Whether a client stream has `bufferBytesMax`. */
+  readonly isBuffered: boolean;
+  /** Whether callers pass the messages of an upload as `reopenable`. */
+  readonly isReopenable: boolean;
 }
 
 /** One call, and what its handler does: it works, writes, makes its nested calls in order, and ends. */
@@ -77,7 +83,7 @@ export function fullName({ service, name }: MethodPlan): string {
   return `${service}.${name}`;
 }
 
-export function isUpload({ kind }: MethodPlan): boolean {
+export function isUpload({ kind }: Pick<MethodPlan, 'kind'>): boolean {
   return kind === 'clientStream' || kind === 'bidiStream';
 }
 

@@ -14,6 +14,7 @@ const TRAITS = [
   ...ACCIDENT_NAMES.map((accident) => `${accident} behind the gateway`),
   ...TENANTS.map((tenant) => `tenant ${tenant}`),
   ...[1, 2, 3].map((depth) => `nested ${depth} deep`),
+  ...['request', 'buffered', 'reopenable'],
   ...['queued', 'waitForReady', 'gateway', 'idempotent', 'not idempotent', 'passes on', 'FORBIDDEN', 'INPUT_INVALID'],
 ];
 
