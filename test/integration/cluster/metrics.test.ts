@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { Cluster, defineService, formatMetrics, implement, RpcError, unary } from '../../../src/index.js';
+import { Cluster, clientStream, defineService, formatMetrics, implement, RpcError, unary } from '../../../src/index.js';
 import { jobs } from '../../../src/jobs/index.js';
 import { schedule } from '../../../src/schedule/index.js';
 import { temporaryDirectory } from '../../support/certs.js';
@@ -7,7 +7,10 @@ import { promtool } from '../../support/promtool.js';
 import { readProjectFile } from '../../unit/project/project-root.js';
 import { until } from './support.js';
 
-const Text = defineService('text', { count: unary<string, number>({ idempotent: true }) });
+const Text = defineService('text', {
+  count: unary<string, number>({ idempotent: true }),
+  discard: clientStream<string, void>(),
+});
 
 /** Metrics that only a director with peers and a disk reports. */
 const OF_OTHERS = ['flotilla_raft_member_lag_entries', 'flotilla_disk_free_bytes', 'flotilla_disk_size_bytes'];
@@ -32,7 +35,7 @@ describe('the metrics of a cluster', () => {
     };
     const backup = { folder: temporaryDirectory() };
     const services = [
-      implement(Text, { count }),
+      implement(Text, { count, discard: () => undefined }),
       schedule('report', { cron: '0 0 1 1 *', timeZone: 'UTC' }, () => undefined),
     ];
     await using cluster = await Cluster.local({ directors: 1, workers: 1, services, backup });
@@ -43,6 +46,7 @@ describe('the metrics of a cluster', () => {
     const text = client.service(Text);
     for (let at = 0; at < 20; at += 1) await text.count('abc');
     await text.count('').catch(() => undefined);
+    await text.discard(['abc']);
     await client.metadata.put('key', 'value');
 
     const served = await formatMetrics(worker);
