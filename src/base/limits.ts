@@ -3,6 +3,7 @@
  * cannot change them; the options in `src/config` stay within them. Each is a maximum unless its comment says
  * otherwise. The limits reference is generated from these comments.
  */
+import { BROWSER_LIMITS } from './browser-limits.js';
 import { FlotillaError } from './errors/flotilla-error.js';
 
 const KiB = 1024;
@@ -28,7 +29,7 @@ export const LIMITS = {
   /** Memory of all uploads that a client has buffered. A fairness key may use half of what the others leave. */
   allBufferedUploadBytesMax: 256 * MiB,
   /** Size of a method name in UTF-8. */
-  methodNameBytesMax: 255,
+  methodNameBytesMax: BROWSER_LIMITS.methodNameBytesMax,
   /** Size of the encoded headers of a call. */
   headersBytesMax: 16 * KiB,
   /** Number of names in `rpc.propagateHeaders`. */
@@ -38,13 +39,13 @@ export const LIMITS = {
   /** Length of a fairness key. */
   fairnessKeyCharsMax: 256,
   /** Calls in one batch of a `batched` method. */
-  batchCallsMax: 1_024,
+  batchCallsMax: BROWSER_LIMITS.batchCallsMax,
   /** Nesting depth of a message. */
-  messageDepthMax: 64,
+  messageDepthMax: BROWSER_LIMITS.messageDepthMax,
   /** Values in a message. This bounds the memory needed to decode it. */
   messageElementsMax: 500_000,
   /** Numeric keys in one `Set` or `Map` of a message. This prevents hash flooding. */
-  messageNumberKeysMax: 2_048,
+  messageNumberKeysMax: BROWSER_LIMITS.messageNumberKeysMax,
   /** In-flight calls per connection. A call id has a 16-bit slot. */
   outstandingCallsMax: 65_536,
   /**

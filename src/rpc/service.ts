@@ -1,8 +1,8 @@
 // Browsers load this file, so it imports single files of `base` instead of all of it.
 import type { StandardSchemaV1 } from '@standard-schema/spec';
+import { BROWSER_LIMITS } from '../base/browser-limits.js';
 import { FlotillaError } from '../base/errors/flotilla-error.js';
 import type { SocketAddress } from '../base/index.js';
-import { LIMITS } from '../base/limits.js';
 import { isError } from '../base/realms.js';
 import type { CallPeer } from './access-policy.js';
 import { isThenable } from './pending-answer.js';
@@ -204,7 +204,7 @@ export function defineService<const M extends Methods>(name: string, methods: M)
     throw new FlotillaError('SERVICE_INVALID', `service ${name} needs its methods, such as { run: unary() }`);
   }
   for (const method of Object.keys(methods)) {
-    if (!METHOD_NAME.test(method) || methodName(name, method).length > LIMITS.methodNameBytesMax) {
+    if (!METHOD_NAME.test(method) || methodName(name, method).length > BROWSER_LIMITS.methodNameBytesMax) {
       throw new FlotillaError(
         'SERVICE_INVALID',
         `method name ${JSON.stringify(method)} of service ${name} is not an identifier`,
@@ -236,8 +236,8 @@ function checkLimits(method: string, definition: Partial<AnyMethod>): void {
   const { sizeMax, waitMs } = { ...batch };
   if (kind !== 'unary' || waitMs === undefined)
     throw invalid('batching', 'declared with batched({ sizeMax })', 'as an option');
-  if (!isCount(sizeMax) || sizeMax > LIMITS.batchCallsMax)
-    throw invalid('sizeMax', `an integer from 1 to ${LIMITS.batchCallsMax}`, sizeMax);
+  if (!isCount(sizeMax) || sizeMax > BROWSER_LIMITS.batchCallsMax)
+    throw invalid('sizeMax', `an integer from 1 to ${BROWSER_LIMITS.batchCallsMax}`, sizeMax);
   if (!(Number.isFinite(waitMs) && waitMs >= 0)) throw invalid('waitMs', 'a number from 0', waitMs);
 }
 

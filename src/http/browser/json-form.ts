@@ -3,7 +3,7 @@
  * tag, such as `{ "$bigint": "1" }`. A user's object that looks like that is wrapped in `$object`, so no key is
  * reserved.
  */
-import { LIMITS } from '../../base/limits.js';
+import { BROWSER_LIMITS } from '../../base/browser-limits.js';
 
 /** @throws TypeError for a value that no message can hold, such as a function */
 export function stringifyMessage(message: unknown): string {
@@ -142,7 +142,7 @@ function rejectConflicts(keys: readonly unknown[], entries: readonly (readonly u
 
 /** The hash of a number has no secret seed, so a sender could choose keys that all collide. */
 function checkKeys(keys: unknown[]): unknown[] {
-  const keysMax = LIMITS.messageNumberKeysMax;
+  const keysMax = BROWSER_LIMITS.messageNumberKeysMax;
   if (keys.length > keysMax && keys.some((key) => typeof key === 'number' || typeof key === 'bigint')) {
     throw new TypeError(`a Set or Map has more than ${keysMax} numeric keys`);
   }
@@ -150,7 +150,8 @@ function checkKeys(keys: unknown[]): unknown[] {
 }
 
 function checkDepth(depth: number): void {
-  if (depth >= LIMITS.messageDepthMax) throw new TypeError(`it is nested deeper than ${LIMITS.messageDepthMax}`);
+  if (depth >= BROWSER_LIMITS.messageDepthMax)
+    throw new TypeError(`it is nested deeper than ${BROWSER_LIMITS.messageDepthMax}`);
 }
 
 function tagOf(entries: Entries): string | undefined {
