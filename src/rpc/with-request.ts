@@ -19,14 +19,17 @@ import type { MethodDefinition } from './service.js';
 export function withRequest<D extends MethodDefinition<'clientStream' | 'bidiStream'>, Raw, Parsed>(
   method: D,
   schema: StandardSchemaV1<Raw, Parsed>,
-): D & { readonly streamRequest: StandardSchemaV1<Raw, Parsed> } {
+): D & { readonly streamRequest: MessageSchema<Raw, Parsed> } {
   if (!['clientStream', 'bidiStream'].includes(method?.kind) || schema?.['~standard'] === undefined) {
     throw new FlotillaError('SERVICE_INVALID', 'withRequest needs a clientStream or bidiStream, and a Standard Schema');
   }
   return { ...method, streamRequest: schema };
 }
 
+/** A Standard Schema under a name of this package. With pnpm, the declarations of a program cannot refer to our dependencies. */
+export interface MessageSchema<Raw, Parsed> extends StandardSchemaV1<Raw, Parsed> {}
+
 /** Returns a schema that only declares a type, and accepts every value. */
-export function unchecked<Value>(): StandardSchemaV1<Value, Value> {
+export function unchecked<Value>(): MessageSchema<Value, Value> {
   return { '~standard': { version: 1, vendor: 'flotilla', validate: (value) => ({ value: value as Value }) } };
 }
