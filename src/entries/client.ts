@@ -18,7 +18,7 @@ export {
   type ServiceClient,
   serverStream,
   unary,
-  withErrors,
   unchecked,
+  withErrors,
   withRequest,
 } from '../rpc/index.js';

@@ -4,7 +4,7 @@ import { z } from 'zod';
 
 export type Photo = { file: string; width: number; height: number };
 
-const upload = clientStream<Uint8Array, Photo>();
+const upload = clientStream<Uint8Array, Photo>({ bufferBytesMax: 20_000_000 });
 
 export const Photos = defineService('photos', {
   add: withErrors(withRequest(upload, z.object({ album: z.string() })), {

@@ -20,6 +20,8 @@ export function formatJob(status: JobSnapshot, input: unknown): string {
   const fields = {
     'failed child': error?.child && `${error.child.method} ${error.child.id}`,
     details: error?.details,
+    'failure id': error?.failureId,
+    'failed node': error?.failedNode,
     submitter,
     submitted: formatTime(submittedAtMs),
     user,

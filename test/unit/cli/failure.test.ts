@@ -26,6 +26,13 @@ describe('a failed command', () => {
     expect(errorLine(undefined)).to.equal('flotilla: undefined');
   });
 
+  it("says where a handler's exception is logged", () => {
+    const logged = { failureId: '0123456789abcdef', failedNode: 'w1' };
+    const error = RpcError.of('HANDLER_FAILED', 'it failed', logged);
+    expect(errorLine(error)).to.match(/it failed; search the log of w1 for 0123456789abcdef$/);
+    expect(errorJson(error).error).to.include(logged);
+  });
+
   it('prints the same as JSON', () => {
     expect(errorJson(RpcError.of('INPUT_INVALID', 'bad', { details: { at: 1 } }))).to.deep.equal({
       error: {
