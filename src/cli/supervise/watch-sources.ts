@@ -1,10 +1,10 @@
-import { createHash } from 'node:crypto';
-import { existsSync, type FSWatcher, readdirSync, readFileSync, watch } from 'node:fs';
+import { existsSync, type FSWatcher, readdirSync, statSync, watch } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { messageOf } from '../../base/index.js';
 import { systemCode } from '../failure.js';
 import { printError } from '../output/print.js';
-import { nearestPackage, workspacePackages } from './workspace-packages.js';
+import { SourceChanges } from './source-changes.js';
+import { isPackage, nearestPackage, workspacePackages } from './workspace-packages.js';
 
 export interface Reloadable {
   /** Whether the application's modules are being loaded. */
@@ -17,37 +17,47 @@ export interface Reloadable {
  * save by replacing a file, and one by one, to leave out `node_modules`.
  */
 export class SourceWatcher {
-  private readonly roots = new Set<string>();
+  /** The folders and packages of the modules on the command line. */
+  private readonly ownRoots = new Set<string>();
+  /** Those, followed by the imported packages. */
+  private readonly roots: Set<string>;
+  private readonly createdMs = Date.now();
   private target: Reloadable | undefined;
   private watchers: FSWatcher[] = [];
   private folders = new Set<string>();
   private sources: string[] = [];
-  /** The files with an event since the last reload. */
-  private readonly written = new Set<string>();
-  /** The content of each file after its last event. */
-  private readonly digests = new Map<string, string>();
-  /** Whether an event has come while nothing was loading, so that loading cannot be its cause. */
-  private isEdited = false;
+  private readonly changes = new SourceChanges();
   private timer: NodeJS.Timeout | undefined;
 
   /** @param entries the modules on the command line */
   constructor(entries: readonly string[]) {
     for (const entry of entries) {
       const folder = dirname(resolve(entry));
-      this.roots.add(folder).add(nearestPackage(folder) ?? folder);
+      this.ownRoots.add(folder).add(nearestPackage(folder) ?? folder);
     }
+    this.roots = new Set(this.ownRoots);
   }
 
   /** Adds the workspace packages of these imported files. None is removed, because a failed load imports only some. */
   follow(files: readonly string[]): void {
     const added = workspacePackages(files).filter((folder) => !this.roots.has(folder));
     for (const folder of added) this.roots.add(folder);
-    if (added.length > 0 && this.target !== undefined) this.scan();
+    if (added.length === 0 || this.target === undefined) return;
+    const before = new Set(this.sources);
+    this.scan();
+    for (const file of this.sources) if (!before.has(file)) this.changes.addExisting(file, false);
   }
 
+  /** Call it after the modules have been loaded once. */
   start(target: Reloadable): void {
     this.target = target;
     this.scan();
+    const ownPrefixes = [...this.ownRoots].map((root) => join(root, '/'));
+    for (const file of this.sources) {
+      // In the service's own package, an early edit must never pass for generated code.
+      const isOwn = ownPrefixes.some((prefix) => file.startsWith(prefix));
+      this.changes.addExisting(file, !isOwn && modifiedMs(file) > this.createdMs);
+    }
   }
 
   close(): void {
@@ -71,23 +81,15 @@ export class SourceWatcher {
   }
 
   private onWritten(file: string): void {
-    this.written.add(file);
-    this.isEdited ||= this.target?.isLoading === false;
+    this.changes.onWritten(file, this.target?.isLoading === true);
     clearTimeout(this.timer);
     this.timer = setTimeout(() => this.onSettled(), SETTLE_MS);
   }
 
-  /** A module may generate code whenever it is loaded. Reloading for the same content would then never end. */
   private onSettled(): void {
-    let hasChanged = this.isEdited;
-    for (const file of this.written) {
-      const digest = digestOf(file);
-      hasChanged ||= digest !== this.digests.get(file);
-      this.digests.set(file, digest);
-    }
-    this.written.clear();
-    this.isEdited = false;
-    this.scan();
+    const hasChanged = this.changes.take(this.target?.isLoading === true);
+    if (this.changes.isPending) this.timer = setTimeout(() => this.onSettled(), SETTLE_MS);
+    if (hasChanged || !this.changes.isPending) this.scan();
     if (hasChanged) this.target?.reload();
   }
 
@@ -108,7 +110,9 @@ export class SourceWatcher {
       if (this.folders.has(folder)) continue;
       this.folders.add(folder);
       try {
-        queue.push(...this.watchFolder(folder));
+        const subfolders = this.watchFolder(folder);
+        // One import from the root of a workspace must not add all its packages.
+        queue.push(...subfolders.filter((inner) => this.ownRoots.has(root) || !isPackage(inner)));
       } catch (error) {
         if (['ENOENT', 'EACCES'].includes(systemCode(error))) continue;
         printError(`flotilla: ${folder} and further folders are not watched: ${messageOf(error)}`);
@@ -133,11 +137,11 @@ export class SourceWatcher {
   }
 }
 
-function digestOf(file: string): string {
+function modifiedMs(file: string): number {
   try {
-    return createHash('sha256').update(readFileSync(file)).digest('hex');
-  } catch (error) {
-    return systemCode(error);
+    return statSync(file).mtimeMs;
+  } catch {
+    return 0;
   }
 }
 

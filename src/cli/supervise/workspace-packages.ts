@@ -33,6 +33,10 @@ export function nearestPackage(folder: string): string | undefined {
   return ancestorsOf(folder).find(hasManifest);
 }
 
+export function isPackage(folder: string): boolean {
+  return hasManifest(folder) && packageOf(folder) === folder;
+}
+
 /** Skips a package.json that only sets the module type of a build, as in `dist/cjs`: the next build deletes that folder. */
 function packageOf(folder: string): string | undefined {
   const candidates = ancestorsOf(folder).filter(hasManifest);

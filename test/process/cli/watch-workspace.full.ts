@@ -40,7 +40,7 @@ describe('flotilla up --watch in a workspace', () => {
       'index.ts',
       `import { writeFileSync } from 'node:fs';
       import { defineService, unary } from '${PUBLIC_API}';
-      writeFileSync(new URL('generated.js', import.meta.url), '// Must not cause a reload loop.');
+      writeFileSync(new URL('generated.js', import.meta.url), '// Must not cause a reload loop: ' + Math.random());
       export { built } from 'built';
       export const App = defineService('app', { versions: unary<null, object>() });`,
       'app',

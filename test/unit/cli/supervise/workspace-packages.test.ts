@@ -3,7 +3,7 @@ import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect } from 'chai';
 import { filesNamedIn } from '../../../../src/cli/serving/loaded-files.js';
-import { workspacePackages } from '../../../../src/cli/supervise/workspace-packages.js';
+import { isPackage, workspacePackages } from '../../../../src/cli/supervise/workspace-packages.js';
 import { temporaryDirectory } from '../../../support/certs.js';
 
 describe('the workspace packages of imported files', () => {
@@ -36,6 +36,11 @@ describe('the workspace packages of imported files', () => {
   it('are found from their build output, even if it is missing', () => {
     expect(namesFor('web/dist/cjs/index.js')).to.deep.equal(['web']);
     expect(namesFor('node_modules/web/lib/index.js')).to.deep.equal(['web']);
+  });
+
+  it('end at a nested package, but not at their build output', () => {
+    const folders = ['app', 'web', 'web/dist', 'web/dist/cjs'];
+    expect(folders.filter((folder) => isPackage(join(root, folder)))).to.deep.equal(['app', 'web']);
   });
 
   it('do not include Flotilla', () => {
