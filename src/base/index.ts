@@ -77,6 +77,7 @@ export { displacedBy, FairTable, roundRobin } from './fair-table.js';
 export { FixedQueue } from './fixed-queue.js';
 export { forEachConcurrently } from './for-each-concurrently.js';
 export { formatDuration } from './format-duration.js';
+export { guardedLogger } from './guarded-logger.js';
 export { HASHES, hashId, mixBits } from './hash-id.js';
 export {
   certifies,

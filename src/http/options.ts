@@ -1,6 +1,7 @@
 import {
   DURATION_FORMS,
   type Duration,
+  guardedLogger,
   type Logger,
   OPTION,
   OptionReader,
@@ -83,7 +84,7 @@ export function readSettings(given: GatewayOptions, defaults: Pick<GatewayOption
     keepAliveMs: Number(options.keepAliveMs ?? 15_000),
     stallTimeoutMs: Number(options.stallTimeoutMs ?? 60_000),
     drainSignal: options.drainSignal,
-    logger: options.logger ?? standardLogger(),
+    logger: guardedLogger(options.logger ?? standardLogger()),
   };
 }
 

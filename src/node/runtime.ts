@@ -2,6 +2,7 @@ import {
   type Clock,
   certifies,
   FlotillaError,
+  guardedLogger,
   isIp,
   type Logger,
   type LoopMeter,
@@ -115,7 +116,7 @@ export async function openNode(options: NodeOptions): Promise<NodeRuntime> {
   if (options.role !== 'client') await checkUsage(tls, options.role);
   // The certificate names the node, and is read later.
   let id = options.id ?? '';
-  const logger = options.logger ?? standardLogger({ who: () => `${options.role} ${id}`.trimEnd() });
+  const logger = guardedLogger(options.logger ?? standardLogger({ who: () => `${options.role} ${id}`.trimEnd() }));
   logCompatibility(settings, logger);
   const transport = endpointSettings(settings);
   const scheduling = schedulerSettings(settings);

@@ -1,6 +1,6 @@
 import { appendFile } from 'node:fs/promises';
 import { type LoggerOptions, pino, stdSerializers, stdTimeFunctions } from 'pino';
-import { describeThrown, escapeLines, fieldOf, type Logger } from '../../base/index.js';
+import { escapeLines, guardedLogger, type Logger } from '../../base/index.js';
 import type { AuditEntry } from '../../node/index.js';
 import { type LogLevel, standardLogger } from '../../system/index.js';
 
@@ -31,7 +31,7 @@ export function createLogger(options: LogOptions): SwitchableLogger {
     warn: (fields, message) => current.warn(fields, message),
     error: (fields, message) => current.error(fields, message),
     redirect: (target) => {
-      current = withFields(target, options.base);
+      current = withFields(guardedLogger(target), options.base);
       isRedirected = true;
     },
     switchLevel: () => {
@@ -60,23 +60,14 @@ function loggerAt({ level, base }: LogOptions): Logger {
     formatters: { level: (label) => ({ level: label }) },
     // JSON escapes only ASCII control characters.
     hooks: { streamWrite: escapeLines },
-    serializers: { error: serializeError, err: serializeError },
+    serializers: { error: stdSerializers.err, err: stdSerializers.err },
   };
   if (process.stderr.isTTY) {
     const who = [base.role, base.id].filter((part) => part !== undefined).join(' ');
     return standardLogger({ level: STANDARD_LEVELS[level] ?? (level as LogLevel), who: () => who });
   }
   // Synchronous writes, so that the last lines before the process ends are not lost.
-  return pino(options, pino.destination({ fd: 2, sync: true }));
-}
-
-/** pino's serializer throws for a frozen error, a getter that throws, and an `AggregateError` that contains itself. */
-function serializeError(error: Error): unknown {
-  try {
-    return stdSerializers.err(error);
-  } catch {
-    return { message: describeThrown(error), stack: fieldOf(error, 'stack') };
-  }
+  return guardedLogger(pino(options, pino.destination({ fd: 2, sync: true })));
 }
 
 /**

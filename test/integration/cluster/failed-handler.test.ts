@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { expect } from 'chai';
+import { pino } from 'pino';
 import { Cluster, defineService, implement, serverStream, silentLogger, unary } from '../../../src/index.js';
 import { errorOf, until } from './support.js';
 
@@ -32,6 +33,29 @@ describe('a handler that fails, in a program without a logger', () => {
       / error flotilla worker w1: handler failed \(method=shop\.buy, caller=client:[\w-]+, failureId=\w+\)\n/,
     );
     expect(written).to.match(/^ {2}TypeError: no row for rope\n +at .*failed-handler\.test/m);
+  });
+});
+
+describe("an exception that makes the application's logger throw", () => {
+  it('fails only its call, and is logged under its id', async () => {
+    const circular = new AggregateError([], 'circular');
+    circular.errors.push(circular);
+    const errors = [Object.freeze(new Error('frozen')), circular];
+    const Shop = defineService('shop', { buy: unary<number, void>() });
+    const shop = implement(Shop, {
+      buy(index) {
+        throw errors[index];
+      },
+    });
+    const lines: string[] = [];
+    const logger = pino({ level: 'error' }, { write: (line: string) => void lines.push(line) });
+    await using cluster = await Cluster.local({ workers: 1, services: [shop], logger });
+    const client = await cluster.client();
+    for (const [index, { message }] of errors.entries()) {
+      const { reason, failureId } = await errorOf(client.service(Shop).buy(index));
+      expect(reason).to.equal('HANDLER_FAILED');
+      expect(lines.find((line) => line.includes(`"${failureId}"`))).to.include(`"message":"${message}"`);
+    }
   });
 });
 
