@@ -636,6 +636,8 @@ export class ServerCall implements CallContext {
   onFinish: (() => void) | undefined = undefined;
   /** Set for a call with a stream whose client accepts heartbeats. */
   heartbeats: Heartbeats | undefined = undefined;
+  /** Makes it a `PropagatingContext`. Not a getter, which an interceptor's copy would lose. @internal */
+  readonly propagateHeaders: readonly string[] | undefined;
   private readonly connectionCalls: ConnectionCalls;
   private controller: AbortController | undefined = undefined;
   /** The async context in which the signal was first used. An abort comes from a shared one, or from another call's. */
@@ -658,6 +660,7 @@ export class ServerCall implements CallContext {
     this.trafficClass = trafficClass;
     this.deadlineMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : nowMs + timeoutMs;
     this.headers = headers ?? NO_HEADERS;
+    this.propagateHeaders = calls.server.limits.propagateHeaders;
     this.peer = calls.peer;
     this.startedMs = nowMs;
     this.earlyData = calls.origin.earlyData;
@@ -684,11 +687,6 @@ export class ServerCall implements CallContext {
   get unsentBytes(): number {
     const { origin, peerCalls } = this.connectionCalls;
     return origin.unsentBytes + peerCalls.compressedBytes;
-  }
-
-  /** Makes it a `PropagatingContext`. @internal */
-  get propagateHeaders(): readonly string[] | undefined {
-    return this.connectionCalls.server.limits.propagateHeaders;
   }
 
   get client(): CallContext['client'] {

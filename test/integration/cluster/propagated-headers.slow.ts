@@ -33,6 +33,7 @@ describe('rpc.propagateHeaders', () => {
   const other = implement(Other, {
     ownClient: async (_input, context) => ({
       withContext: await client.service(Echo).one(undefined, { context }),
+      withCopy: await client.service(Echo).one(undefined, { context: { ...context } }),
       withParent: await (await jobs(client).service(Echo).one(undefined, { parent: context })).result(),
       unrelated: await client.service(Echo).one(),
     }),
@@ -82,7 +83,12 @@ describe('rpc.propagateHeaders', () => {
     const reply = await gateway(
       new Request('http://localhost/other/ownClient', { method: 'POST', headers, body: '{}' }),
     );
-    expect(await reply.json()).to.deep.equal({ withContext: id('http'), withParent: id('http'), unrelated: {} });
+    expect(await reply.json()).to.deep.equal({
+      withContext: id('http'),
+      withCopy: id('http'),
+      withParent: id('http'),
+      unrelated: {},
+    });
   });
 
   it('keeps the callers of a batch apart', async () => {
