@@ -37,7 +37,7 @@ export function deathOfThread(cause: unknown): Death {
 
 const NATIVE_CRASH = 'probably after a crash in native code';
 /** Not every process can write a `FatalReport`, so the lack of one proves nothing. */
-const FATAL_ERROR = 'after an abort or a fatal error: see the stderr of the worker';
+const FATAL_ERROR = 'probably at the heap limit or after a fatal error in native code';
 const SIGNAL_HINTS: Partial<Record<NodeJS.Signals, string>> = {
   SIGKILL: 'possibly by the OOM killer',
   SIGABRT: FATAL_ERROR,

@@ -49,8 +49,9 @@ export class FatalReport {
 export function reportFatalErrorsTo(path: string): void {
   const { report } = process;
   if (SETTINGS.some((name) => report[name])) return;
-  const members = Object.getOwnPropertyDescriptors(report);
-  const before = { filename: '', reportOnFatalError: false, excludeNetwork: Reflect.get(report, 'excludeNetwork') };
+  const members: PropertyDescriptorMap = Object.getOwnPropertyDescriptors(report);
+  // The settings as the application sees them.
+  const visible = { filename: '', reportOnFatalError: false, excludeNetwork: Reflect.get(report, 'excludeNetwork') };
   // Without `excludeNetwork`, a dying process would wait for a reverse DNS lookup of each socket.
   Object.assign(report, { filename: path, reportOnFatalError: true, excludeNetwork: true });
 
@@ -58,17 +59,35 @@ export function reportFatalErrorsTo(path: string): void {
   const restore = (): void => {
     if (isRestored) return;
     isRestored = true;
-    Object.assign(Object.defineProperties(report, members), before);
+    Object.assign(Object.defineProperties(report, members), visible);
   };
   for (const name of SETTINGS) {
     Object.defineProperty(report, name, {
+      get: () => (name === 'directory' || name === 'filename' ? '' : false),
       set(value: unknown): void {
         restore();
         Reflect.set(report, name, value);
       },
     });
   }
-  const { writeReport } = report;
+  // Libraries such as sharp use these two to detect the C library, which is no reason to give up the report.
+  Object.defineProperty(report, 'excludeNetwork', {
+    get: () => visible.excludeNetwork,
+    set(value: unknown): void {
+      visible.excludeNetwork = value;
+    },
+  });
+  const { getReport, writeReport } = report;
+  report.getReport = (error?: Error): object => {
+    if (isRestored) return getReport.call(report, error);
+    const setExcludeNetwork = members.excludeNetwork?.set;
+    setExcludeNetwork?.call(report, visible.excludeNetwork);
+    try {
+      return getReport.call(report, error);
+    } finally {
+      setExcludeNetwork?.call(report, true);
+    }
+  };
   report.writeReport = (...args: unknown[]): string => {
     restore();
     return Reflect.apply(writeReport, report, args);

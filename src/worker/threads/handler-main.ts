@@ -45,7 +45,9 @@ let isExiting = false;
 let readiness: ReadinessMonitor | undefined;
 const exit = isMainThread ? exitProcess : prepareThreadExit(workerData, () => tasks > 0);
 
-if (isMainThread && process.argv[4] !== undefined) reportFatalErrorsTo(process.argv[4]);
+// Removed, because the application's module may parse the arguments.
+const [reportPath] = isMainThread ? process.argv.splice(4, 1) : [];
+if (reportPath !== undefined) reportFatalErrorsTo(reportPath);
 process.on('uncaughtException', (error, origin) => {
   // The module may have its own listener.
   if (process.listenerCount('uncaughtException') === 1) crash(error, origin);

@@ -7,6 +7,7 @@ export const Failing = defineService('failing', {
   becomeUnready: unary<void, void>(),
   fillHeap: unary<void, void>(),
   abort: unary<void, void>(),
+  readReport: unary<void, unknown>(),
   configureReports: unary<string, unknown>(),
 });
 
@@ -25,6 +26,11 @@ export const failing = implement(Failing, {
     for (;;) kept.push(new Array(100_000).fill(1));
   },
   abort: () => process.abort(),
+  readReport() {
+    const { report } = process;
+    const hasNetwork = 'networkInterfaces' in Reflect.get(report.getReport(), 'header');
+    return [hasNetwork, report.filename, report.reportOnFatalError];
+  },
   configureReports(directory) {
     const { report } = process;
     report.directory = directory;

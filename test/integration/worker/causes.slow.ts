@@ -84,6 +84,7 @@ describe('the cause of a failure', () => {
     it("is the heap limit only if it was reached, and the application's report settings take precedence", async () => {
       await using _worker = await cluster.addWorker({ services: [inProcesses(Failing, HANDLERS, { processes: 1 })] });
       const client = await cluster.client({ timeoutMs: 120_000 });
+      expect(await client.service(Failing).readReport()).to.deep.equal([true, '', false]);
       const job = await jobs(client).service(Failing).fillHeap(undefined);
       const advice = /SIGABRT, because it reached the heap limit: .*--max-old-space-size/;
       expect(await job.result().catch(String)).to.match(advice);
@@ -91,8 +92,8 @@ describe('the cause of a failure', () => {
 
       const { abort, configureReports } = client.service(Failing);
       expect(await abort().catch(String))
-        .to.include('SIGABRT')
-        .and.not.to.include('heap');
+        .to.include('SIGABRT, probably at the heap limit or after a fatal error')
+        .and.not.to.include('reached the heap limit');
       expect(await configureReports('reports')).to.deep.equal(['reports', '', false]);
     });
   });
