@@ -1,6 +1,6 @@
 import { AccessControl, AccessFollower } from '../access/index.js';
 import { DirectorClient } from '../admin/index.js';
-import { LIMITS, type SocketAddress } from '../base/index.js';
+import { LIMITS, Quota, type SocketAddress } from '../base/index.js';
 import {
   type ClientSettings,
   classTimeoutsMs,
@@ -32,7 +32,6 @@ import { createStrategy } from './balancing/strategy.js';
 import type { SubsetOptions } from './balancing/subset/policy.js';
 import type { CallEnvironment } from './calls/environment.js';
 import { CallQueue } from './calls/queue/call-queue.js';
-import { UploadMemory } from './calls/upload-memory.js';
 import { WaitingCalls } from './calls/waiting-calls.js';
 import { ClientReporter } from './client-reporter.js';
 import type { CheckedClientOptions } from './options.js';
@@ -135,7 +134,7 @@ export function assembleClient(
     silenceMs: settings.rpc.silenceMs,
     waiting,
     queue,
-    uploadMemory: new UploadMemory(),
+    uploadMemory: new Quota(LIMITS.allBufferedUploadBytesMax),
     interrupted: { count: 0, countMax: settings.rpc.queuedCallsMax },
     budget: new RetryBudget(settings.retry.budget),
     clock,

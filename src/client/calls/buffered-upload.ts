@@ -105,7 +105,8 @@ export class BufferedUpload {
         `the input of ${method.name} exceeds its bufferBytesMax of ${this.bytesMax}`,
       );
     }
-    if (!this.env.uploadMemory.take(this.key, bytes + ENTRY_BYTES, this.heldBytes)) {
+    // Uploads must not wait for memory: incomplete ones could hold all of it, and wait for each other.
+    if (!this.env.uploadMemory.take(this.key, bytes + ENTRY_BYTES)) {
       const why = `the client has no memory left to buffer the input of ${method.name}, see allBufferedUploadBytesMax`;
       throw operationError('OVERLOADED', why, { retryAfterMs: RETRY_AFTER_MS });
     }

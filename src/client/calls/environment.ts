@@ -1,4 +1,4 @@
-import type { Clock, NodeId, Random } from '../../base/index.js';
+import type { Clock, NodeId, Quota, Random } from '../../base/index.js';
 import type { BackoffOptions, ChannelOptions, MethodCalls, RetryBudget } from '../../rpc/index.js';
 import type { TrafficClass } from '../../transport/index.js';
 import type { Router } from '../balancing/router.js';
@@ -6,7 +6,6 @@ import type { ClientReporter } from '../client-reporter.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
 import type { WorkerSet } from '../workers/worker-set.js';
 import type { CallQueue } from './queue/call-queue.js';
-import type { UploadMemory } from './upload-memory.js';
 import type { WaitingCalls } from './waiting-calls.js';
 
 /** Dependencies and settings shared by all calls of one client. */
@@ -17,8 +16,8 @@ export interface CallEnvironment {
   readonly silenceMs: number;
   readonly waiting: WaitingCalls;
   readonly queue: CallQueue;
-  /** @internal */
-  readonly uploadMemory: UploadMemory;
+  /** The bytes of buffered uploads, by fairness key. @internal */
+  readonly uploadMemory: Quota;
   /** The idempotent calls that wait for a connection, and their limit. */
   readonly interrupted: { count: number; readonly countMax: number };
   readonly budget: RetryBudget;

@@ -108,7 +108,7 @@ describe('an upload with bufferBytesMax', () => {
     }
   });
 
-  it('limits the memory of a tenant, leaves some for small uploads and other tenants, and frees it', async () => {
+  it('limits the memory of a tenant, leaves some for other tenants, and frees it', async () => {
     const { cluster, photos } = await photoCluster(1, BUFFERED);
     const store = (fairnessKey: string, messages: Readable | Iterable<Uint8Array>): Promise<string> =>
       photos
@@ -123,7 +123,6 @@ describe('an upload with bufferBytesMax', () => {
     });
     await cluster.pass(100);
     expect(await cluster.run(store('red', chunks(1, MiB)))).to.equal('OVERLOADED');
-    expect(await cluster.run(store('red', chunks(1, 12_000)))).to.equal('a: 12000');
     expect(await cluster.run(store('blue', chunks(1, MiB)))).to.equal(`a: ${MiB}`);
     expect((await cluster.run(Promise.all(flood))).filter((reason) => reason === 'OVERLOADED')).to.have.length(10);
     expect(await cluster.run(store('red', chunks(1, MiB)))).to.equal(`a: ${MiB}`);
