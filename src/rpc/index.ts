@@ -7,6 +7,7 @@ export {
   forbidden,
   withRequiredPermissions,
 } from './access-policy.js';
+export { bufferLimitProblem } from './buffer-limit.js';
 export {
   type Caller,
   type CallOptions,

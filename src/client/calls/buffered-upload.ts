@@ -1,5 +1,6 @@
 import { Attempts, adoptError, atCaller, LIMITS, operationError, pause, RpcError } from '../../base/index.js';
 import {
+  bufferLimitProblem,
   type ClientRequest,
   type ClusterCallOptions,
   capturedBytes,
@@ -35,7 +36,7 @@ export class BufferedUpload {
   constructor(env: CallEnvironment, request: StreamRequest, bytesMax: number) {
     this.env = env;
     this.request = request;
-    this.bytesMax = Math.min(bytesMax, LIMITS.bufferedUploadBytesMax);
+    this.bytesMax = bytesMax;
     this.key = fairnessKeyOf(request.method.name, request.options);
     this.source = new MessageSource(messagesOf(request.input));
   }
@@ -83,12 +84,16 @@ export class BufferedUpload {
   }
 
   private async readAll(): Promise<void> {
+    let pausedAtBytes = 0;
     for await (const message of this.source) {
       // A generator delivers one more message after it was closed.
       if (this.isReleased) return;
       this.hasRead = true;
       this.add(message);
-      if (this.messages.length % MESSAGES_PER_ITERATION === 0) await pause(this.env.clock, 0);
+      if (this.heldBytes - pausedAtBytes >= BYTES_PER_ITERATION) {
+        pausedAtBytes = this.heldBytes;
+        await pause(this.env.clock, 0);
+      }
     }
   }
 
@@ -96,13 +101,20 @@ export class BufferedUpload {
   private add(value: unknown): void {
     const { method } = this.request;
     const message = captureUnshared(value, method);
-    const bytes = typeof message === 'string' ? Buffer.byteLength(message) : capturedBytes(message);
+    const bytes = bytesOf(message);
     // A file of exactly the limit fits, however its stream divides it.
     this.inputBytes += ArrayBuffer.isView(value) ? value.byteLength : bytes;
     if (this.inputBytes > this.bytesMax) {
       throw operationError(
         'MESSAGE_TOO_LARGE',
         `the input of ${method.name} exceeds its bufferBytesMax of ${this.bytesMax}`,
+      );
+    }
+    // No key gets more than half of the memory, so a retry could not succeed.
+    if (this.heldBytes + bytes + ENTRY_BYTES > LIMITS.allBufferedUploadBytesMax / 2) {
+      throw operationError(
+        'MESSAGE_TOO_LARGE',
+        `the input of ${method.name} has too many messages to buffer: send fewer, larger ones`,
       );
     }
     // Uploads must not wait for memory: incomplete ones could hold all of it, and wait for each other.
@@ -121,13 +133,24 @@ export class BufferedUpload {
   }
 }
 
-/** The `bufferBytesMax` of the caller's definition, or else of the workers' one. */
+/**
+ * The `bufferBytesMax` of the caller's definition, or else of the workers' one.
+ *
+ * @throws RpcError `INPUT_INVALID` if the caller's is invalid
+ */
 export function bufferLimitOf({ router }: CallEnvironment, { name, definition }: MethodRef): number | undefined {
+  const problem = bufferLimitProblem(name, definition);
+  if (problem !== undefined) throw operationError('INPUT_INVALID', problem);
   return definition.bufferBytesMax ?? router.advertised(name)?.definition.bufferBytesMax;
+}
+
+/** A number or another primitive has at least one byte when it is encoded. */
+function bytesOf(message: unknown): number {
+  return Math.max(1, typeof message === 'string' ? Buffer.byteLength(message) : capturedBytes(message));
 }
 
 /** The approximate memory that a message with its own `Buffer` needs in addition to its bytes. */
 const ENTRY_BYTES = 512;
 /** A producer that never waits must not block the event loop. */
-const MESSAGES_PER_ITERATION = 256;
+const BYTES_PER_ITERATION = 128 * 1024;
 const RETRY_AFTER_MS = 1_000;

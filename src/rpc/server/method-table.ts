@@ -2,12 +2,12 @@ import {
   FlotillaError,
   isPromise,
   type LatencyHistogram,
-  LIMITS,
   RpcError,
   schemaMismatch,
   setOrigin,
 } from '../../base/index.js';
 import type { CallPeer } from '../access-policy.js';
+import { bufferLimitProblem } from '../buffer-limit.js';
 import type { MethodRef } from '../caller.js';
 import { earlierNamesOf } from '../earlier-names.js';
 import { chainServer, type ServerInterceptor } from '../interceptor.js';
@@ -180,12 +180,9 @@ export class MethodTable {
   }
 }
 
-/** Servers check it instead of `defineService`, so that browsers do not load this code. */
-function checkBufferLimit(method: string, { kind, bufferBytesMax: bytes }: AnyMethod): void {
-  if (bytes === undefined) return;
-  if (kind === 'clientStream' && Number.isInteger(bytes) && bytes > 0 && bytes <= LIMITS.bufferedUploadBytesMax) return;
-  const expected = `a client stream and an integer from 1 to ${LIMITS.bufferedUploadBytesMax}`;
-  throw new FlotillaError('SERVICE_INVALID', `bufferBytesMax of ${method} needs ${expected}`);
+function checkBufferLimit(method: string, definition: AnyMethod): void {
+  const problem = bufferLimitProblem(method, definition);
+  if (problem !== undefined) throw new FlotillaError('SERVICE_INVALID', problem);
 }
 
 /** To keep their calls in order, the methods of an actor type share a part, and so do all methods without load shedding. */

@@ -1,11 +1,13 @@
 import { Readable } from 'node:stream';
 import { expect } from 'chai';
 import { LIMITS, type RpcError } from '../../../src/base/index.js';
+import { clientStream } from '../../../src/rpc/index.js';
 import { errorOf } from '../../unit/client/fake-cluster.js';
 import { chunks, photoCluster, stalled } from './photo-cluster.js';
 
 const MiB = 2 ** 20;
 const BUFFERED = { concurrency: 2, bufferBytesMax: MiB };
+const storeWith = (bufferBytesMax: number) => ({ name: 'photos.store', definition: clientStream({ bufferBytesMax }) });
 
 describe('an upload without bufferBytesMax', () => {
   it('waits while slow senders hold the slots', async () => {
@@ -126,6 +128,38 @@ describe('an upload with bufferBytesMax', () => {
     expect(await cluster.run(store('blue', chunks(1, MiB)))).to.equal(`a: ${MiB}`);
     expect((await cluster.run(Promise.all(flood))).filter((reason) => reason === 'OVERLOADED')).to.have.length(10);
     expect(await cluster.run(store('red', chunks(1, MiB)))).to.equal(`a: ${MiB}`);
+  });
+
+  it('yields to the event loop between large messages', async () => {
+    const { cluster, photos } = await photoCluster(1, BUFFERED);
+    let hasTimerFired = false;
+    function* messages(): Generator<Uint8Array> {
+      void cluster.sleep(0).then(() => {
+        hasTimerFired = true;
+      });
+      yield* chunks(4, MiB / 4);
+      expect(hasTimerFired).to.equal(true);
+    }
+    expect(await cluster.run(photos.store({ request: 'a', messages: messages() }))).to.equal(`a: ${MiB}`);
+  });
+
+  it('counts numbers, and invites no retry of more messages than can ever fit', async () => {
+    const { cluster, client } = await photoCluster(1, BUFFERED);
+    for (const [limit, count] of [
+      [8, 9],
+      [MiB, 300_000],
+    ] as const) {
+      const error = await cluster.run(errorOf(client.clientStream(storeWith(limit), Array(count).fill(1))));
+      expect(error).to.include({ reason: 'MESSAGE_TOO_LARGE', retryable: false });
+    }
+  });
+
+  it('rejects an invalid limit that only the caller has', async () => {
+    const { cluster, client } = await photoCluster(1, BUFFERED);
+    for (const limit of [0, Number.NaN, 65 * MiB]) {
+      const error = await cluster.run(errorOf(client.clientStream(storeWith(limit), ['a'])));
+      expect(error.message).to.include('bufferBytesMax of photos.store needs');
+    }
   });
 
   it('needs a limit that the client can hold', async () => {
