@@ -3,6 +3,7 @@ import type { Readable } from 'node:stream';
 import { types } from 'node:util';
 import { operationError, RpcError, typeOf } from '../../base/index.js';
 import type { Messages } from '../stream-input.js';
+import { MessageQueue } from './queue.js';
 
 /**
  * Reads the messages that an application provides: the input of a call, or the output of a handler. Unlike a `for await` loop,
@@ -89,11 +90,7 @@ export class MessageSource implements AsyncIterableIterator<unknown> {
 
   /** Records that no handler got the messages that were read. An iterator would seem complete to the retry that this invites. */
   markLost(): void {
-    const { messages } = this;
-    // A hand-written iterator may start again, unlike a built-in one such as `array.values()`.
-    const isOneShot = types.isGeneratorObject(messages) || BUILT_IN_ITERATOR.test(typeOf(messages));
-    const isSpent = isNodeStream(messages) ? this.hasEnded || isHttpRequest(messages) : isWebStream(messages);
-    if (isOneShot || isSpent) lostIterators.add(messages);
+    markLost(this.messages);
   }
 
   private async end(last: IteratorResult<unknown>): Promise<IteratorResult<unknown>> {
@@ -103,9 +100,7 @@ export class MessageSource implements AsyncIterableIterator<unknown> {
 
   private open(): AsyncIterator<unknown> {
     const { messages } = this;
-    if (lostIterators.has(messages)) {
-      throw operationError('INPUT_INVALID', 'an earlier call has read this iterator: create a new one for each call');
-    }
+    throwIfLost(messages);
     this.iterator = iteratorOf(messages);
     // The library's own feeds replace `return` with one that interrupts them.
     this.isGenerator = types.isGeneratorObject(this.iterator) && !Object.hasOwn(this.iterator, 'return');
@@ -125,6 +120,21 @@ export class MessageSource implements AsyncIterableIterator<unknown> {
     } finally {
       this.endRead?.(END);
     }
+  }
+}
+
+/** Makes later calls reject messages that a failed call has used up, unless they can start again. */
+export function markLost(messages: Messages): void {
+  // A hand-written iterator may start again, unlike a built-in one such as `array.values()`, or the library's own.
+  const isOneShot = BUILT_IN_ITERATOR.test(typeOf(messages)) || messages instanceof MessageQueue;
+  const isSpent = isNodeStream(messages) ? messages.readableEnded || isHttpRequest(messages) : isWebStream(messages);
+  if (isOneShot || isSpent) lostIterators.add(messages);
+}
+
+/** @throws RpcError `INPUT_INVALID` after {@link markLost} */
+export function throwIfLost(messages: Messages): void {
+  if (lostIterators.has(messages)) {
+    throw operationError('INPUT_INVALID', 'an earlier call has read this iterator: create a new one for each call');
   }
 }
 
@@ -202,6 +212,6 @@ function hasMethod(value: unknown, name: PropertyKey): boolean {
 function ignore(): void {}
 
 const readers = new WeakMap<object, MessageSource>();
-const BUILT_IN_ITERATOR = /^((Array|Map|Set) Iterator|Iterator Helper)$/;
+const BUILT_IN_ITERATOR = /^((Array|Map|Set) Iterator|Iterator Helper|(Async)?Generator)$/;
 const lostIterators = new WeakSet<object>();
 const END: IteratorReturnResult<undefined> = Object.freeze({ done: true, value: undefined });

@@ -111,9 +111,16 @@ function threadClient(client: ContextClient, lifetime: CallerLifetime): ContextC
     serverStream: (method, input, options = {}) =>
       replies(lifetime, { method, input, options }, (owned) => serverStream(withoutSchemas(method), input, owned)),
     clientStream: async (method, input, options = {}) =>
-      await ownStream(lifetime, { method, input, options }, (owned) =>
-        clientStream(withoutSchemas(method), forMainThread(input), owned.options),
-      ),
+      await ownStream(lifetime, { method, input, options }, async (owned) => {
+        const sent = forMainThread(input);
+        try {
+          return await clientStream(withoutSchemas(method), sent, owned.options);
+        } catch (error) {
+          const source = messagesOf(sent);
+          if (source instanceof RunnerSource && source.hasDelivered) source.markLost();
+          throw error;
+        }
+      }),
     bidiStream: (method, input, options = {}) =>
       replies(lifetime, { method, input, options }, (owned) =>
         bidiStream(withoutSchemas(method), forMainThread(input), owned),
@@ -158,7 +165,18 @@ function replies(
 function forMainThread(input: Messages): Messages {
   const messages = messagesOf(input);
   if (Array.isArray(messages) || isReopenable(messages)) return input;
-  return withMessages(input, new MessageSource(messages)) as Messages;
+  return withMessages(input, new RunnerSource(messages)) as Messages;
+}
+
+/** The main thread reads a new proxy in each call, so only the runner can recognise an input that is used up. */
+class RunnerSource extends MessageSource {
+  hasDelivered = false;
+
+  override async next(): Promise<IteratorResult<unknown>> {
+    const result = await super.next();
+    this.hasDelivered ||= result.done !== true;
+    return result;
+  }
 }
 
 async function* asStream(inputs: Messages): AsyncGenerator<unknown> {

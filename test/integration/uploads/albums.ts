@@ -32,6 +32,8 @@ export const Albums = defineService('albums', {
   /** Uploads to `fragile`, which fails once. */
   retry: unary<null, { reply: string; areClosed: boolean[] }>(),
   buffered: clientStream<Uint8Array, string>({ bufferBytesMax: 8 }),
+  /** Passes inputs to a buffered call that fails, and then to another. Returns the outcomes of the latter. */
+  reuse: clientStream<Uint8Array, unknown[]>(),
   plain: clientStream<Uint8Array, string>(),
 });
 
@@ -64,6 +66,17 @@ export const albums = implement(Albums, {
     return { reply, areClosed: streams.map(({ destroyed }) => destroyed) };
   },
   buffered: textOf,
+  async reuse(chunks, { client }) {
+    const byName = { name: 'albums.buffered', definition: clientStream() };
+    const tooLarge = Buffer.alloc(9);
+    const outcomes: unknown[] = [];
+    for (const input of [chunks, [tooLarge].values(), new Blob([tooLarge]).stream()]) {
+      const upload = () => client.clientStream(byName, input).catch(({ reason }: RpcError) => reason);
+      await upload();
+      outcomes.push(await upload());
+    }
+    return outcomes;
+  },
   plain: textOf,
 });
 

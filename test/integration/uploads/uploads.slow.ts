@@ -90,6 +90,23 @@ for (const [place, implementation] of Object.entries(PLACES)) {
       expect(await service().retry(null)).to.deep.equal({ reply: 'abc', areClosed: [true, true] });
     });
 
+    it('rejects an input that a failed nested call has buffered', async () => {
+      expect(await service().reuse([Buffer.alloc(9)])).to.deep.equal(Array(3).fill('INPUT_INVALID'));
+    });
+
+    it('rejects an input that a failed call has buffered through an interceptor', async () => {
+      async function* wrap(input: unknown): AsyncGenerator<Uint8Array> {
+        yield* input as Iterable<Uint8Array>;
+      }
+      const wrapping = await cluster.client({
+        interceptors: [(next) => (call) => next({ ...call, input: wrap(call.input) })],
+      });
+      const input = [Buffer.alloc(9), Buffer.from('rest')].values();
+      for (const reason of ['MESSAGE_TOO_LARGE', 'INPUT_INVALID']) {
+        expect(await errorOf(wrapping.service(Albums).buffered(input))).to.include({ reason });
+      }
+    });
+
     it('fails with the error of a file that cannot be opened', async () => {
       const messages = reopenable(() => createReadStream(new URL('./missing', import.meta.url)));
       expect((await errorOf(service().fragile(messages))).cause).to.include({ code: 'ENOENT' });
