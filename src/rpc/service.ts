@@ -374,9 +374,12 @@ export type Handler<D> =
           ? (inputs: ReceivedStream<D, In>, context: CallContext) => AsyncIterable<Accepted<RawOut, Out>>
           : never;
 
-type ReceivedStream<D, Message> = D extends { readonly streamRequest: infer Schema extends StandardSchemaV1 }
-  ? { readonly request: StandardSchemaV1.InferOutput<Schema>; readonly messages: AsyncIterable<Message> }
-  : AsyncIterable<Message>;
+/** The first condition holds for `any`, which would otherwise require a handler that accepts both forms. */
+type ReceivedStream<D, Message> = [D] extends [{ readonly kind: 'unary' }]
+  ? AsyncIterable<Message>
+  : D extends { readonly streamRequest: infer Schema extends StandardSchemaV1 }
+    ? { readonly request: StandardSchemaV1.InferOutput<Schema>; readonly messages: AsyncIterable<Message> }
+    : AsyncIterable<Message>;
 
 export type Handlers<M extends Methods> = { readonly [Name in keyof M]: Handler<M[Name]> };
 

@@ -8,6 +8,7 @@ import {
   Cluster,
   type ClusterClient,
   clientStream,
+  type Handler,
   inProcesses,
   inThreads,
   reopenable,
@@ -167,6 +168,9 @@ for (const [place, implementation] of Object.entries(PLACES)) {
     });
   });
 }
+
+// biome-ignore lint/suspicious/noExplicitAny: a plain upload handler must compile for a method of any type
+((chunks: AsyncIterable<unknown>) => all(chunks)) satisfies Handler<any>;
 
 describe('withRequest', () => {
   it('needs a method with an input stream, and a schema', () => {
