@@ -40,6 +40,8 @@ const commonJs = await addCommonJs(root);
 await typesWritten;
 
 const inputs = [...modules, ...commonJs].flatMap(({ moduleIds }) => moduleIds);
+// The declarations include this package's types.
+inputs.push(fileURLToPath(import.meta.resolve('@standard-schema/spec')));
 writeFileSync(join(lib, 'LICENSES.txt'), `${noticesOf(inputs)}\n`);
 for (const loader of ['msgpackr.cjs', 'tweetnacl.cjs']) {
   copyFileSync(join(root, 'scripts/package', loader), join(lib, loader));

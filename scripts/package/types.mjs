@@ -1,5 +1,7 @@
 /**
- * Adds the type declarations to `lib`: one file for each entry point and one that they share, for `import` and for `require`.
+ * Adds the type declarations to `lib`: one file for each entry point and one that they share. They exist once, as CommonJS,
+ * which both module systems can import. A class with private members that was declared twice would be two incompatible types.
+ *
  * It runs in a thread while the code is bundled, and then receives the names of the values that each entry point exports.
  */
 import { once } from 'node:events';
@@ -10,6 +12,12 @@ import { rollup } from 'rollup';
 import dts from 'rollup-plugin-dts';
 import { ENTRIES } from './entries.mjs';
 
+/**
+ * These types are included, because a project may have to name them. It cannot name a dependency's types under pnpm, nor their
+ * CommonJS version from an ES module before TypeScript 5.3. The dependency remains for declarations that projects have emitted.
+ */
+const SCHEMA_TYPES = '@standard-schema/spec';
+
 await bundleTypes(workerData);
 
 async function bundleTypes(root) {
@@ -17,8 +25,8 @@ async function bundleTypes(root) {
     input: Object.fromEntries(
       Object.entries(ENTRIES).map(([name, path]) => [name, join(root, 'dist', `${path}.d.ts`)]),
     ),
-    external: (id) => /^[@\w]/.test(id) && !/^[A-Za-z]:/.test(id),
-    plugins: [dts()],
+    external: (id) => id !== SCHEMA_TYPES && /^[@\w]/.test(id) && !/^[A-Za-z]:/.test(id),
+    plugins: [dts({ includeExternal: [SCHEMA_TYPES] })],
     onwarn: (warning) => {
       // Types that the API mentions without exporting them get their names from `exportAll`.
       if (!warning.message.includes('private shared type exports')) console.warn(warning.message);
@@ -39,12 +47,24 @@ async function bundleTypes(root) {
   const [values] = await once(parentPort, 'message');
   for (const { name, fileName, code, isEntry } of output) {
     const file = join(root, 'lib', fileName);
-    const text = isEntry
-      ? annotate(code, values.get(name), name === 'index' ? deprecations(root) : new Map())
-      : exportAll(code);
-    writeFileSync(file, text);
-    writeFileSync(file.replace(/\.ts$/, '.cts'), text.replaceAll(/(['"])(\.\/\w+)\.js\1/g, '$1$2.cjs$1'));
+    const comments = name === 'index' ? deprecations(root) : new Map();
+    const finish = (text) => (isEntry ? annotate(text, values.get(name), comments) : text);
+    const declarations = isEntry ? code : exportAll(code);
+    const commonJs = declarations.replaceAll(/(['"])(\.\/\w+)\.js\1/g, '$1$2.cjs$1');
+    writeFileSync(file.replace(/\.ts$/, '.cts'), finish(commonJs));
+    writeFileSync(file, finish(reExport(name, declarations)));
   }
+}
+
+/**
+ * The ES module for a file of declarations. It lists the names, so that a module augmentation merges with what they refer to.
+ * It also loads the ES modules of the files that the declarations load, because a compiler names inferred types by those.
+ */
+function reExport(name, code) {
+  const loaded = new Set(code.match(/(?<=^(?:import|export) .*)'\.\/\w+\.js'/gm));
+  const imports = [...loaded].map((path) => `import ${path};\n`);
+  const names = exportsOf(code).map(exportedName);
+  return `${imports.join('')}export { ${names.join(', ')} } from './${name}.cjs';\n`;
 }
 
 /**
@@ -53,8 +73,7 @@ async function bundleTypes(root) {
  * segments, so the file loads the root, and its own path is longer than that of any entry point.
  */
 function exportAll(code) {
-  const lists = [...code.matchAll(/^export (?:type )?\{([^}]*)\}/gm)];
-  const exported = lists.flatMap(([, list]) => specifiersOf(list));
+  const exported = exportsOf(code);
   const localNames = new Set(exported.map((specifier) => specifier.split(' ')[0]));
   const takenNames = new Set(exported.map(exportedName));
   const declarations = code.matchAll(/^(?:declare )?(?:abstract )?(?:class|interface|type|const|function) ([\w$]+)/gm);
@@ -86,6 +105,10 @@ function annotate(code, values, comments) {
     });
     return `${keywords}{\n  ${lines.join('\n  ')}\n}`;
   });
+}
+
+function exportsOf(code) {
+  return [...code.matchAll(/^export (?:type )?\{([^}]*)\}/gm)].flatMap(([, list]) => specifiersOf(list));
 }
 
 function specifiersOf(list) {

@@ -18,6 +18,7 @@ import {
   NPX,
   read,
 } from './installation.js';
+import { compareModuleSystems } from './module-systems.js';
 import { Project, removeProjects } from './project.js';
 import { makeSources, type Sources } from './sources.js';
 
@@ -374,6 +375,36 @@ describe('the npm package', () => {
       types: ['node'],
     };
     installed.write('tsconfig.json', JSON.stringify({ compilerOptions: options, files: ['types.mts', 'types.cts'] }));
+    expect(await installed.node(join(ROOT, 'node_modules/@typescript/native/bin/tsc'), '-p', '.')).to.equal('');
+  });
+
+  it('declares each type and value once for modules and CommonJS', () => {
+    const subpaths = Object.keys(JSON.parse(read('package.json')).typesVersions['*']);
+    const entries = ['flotilla-rpc', ...subpaths.map((name) => `flotilla-rpc/${name}`)];
+    const { same, different } = compareModuleSystems(installed.folder, entries);
+    expect(different).to.deep.equal([]);
+    expect(same).to.include.members(['flotilla-rpc/actors: ActorType', 'flotilla-rpc/testing: SimulatedClock']);
+  });
+
+  it('compiles a module that uses the actor and the augmentation of a CommonJS contract', async () => {
+    installed.write(
+      'contract.cts',
+      `import { unary } from 'flotilla-rpc';
+      import { defineActor } from 'flotilla-rpc/actors';
+      declare module 'flotilla-rpc' { interface CallContext { user?: string } }
+      export const Cart = defineActor('cart', { add: unary<string, number>() });`,
+    );
+    installed.write(
+      'worker.mts',
+      `import { defineService, implement, unary } from 'flotilla-rpc';
+      import { implementActor } from 'flotilla-rpc/actors';
+      import { Cart } from './contract.cjs';
+      declare module 'flotilla-rpc' { interface CallContext { tenant?: string } }
+      export const carts = implementActor(Cart, { state: () => 0, handlers: { add: (_, item) => item.length } });
+      export const who = implement(defineService('who', { ask: unary() }), { ask: (_, { user, tenant }) => [user, tenant] });`,
+    );
+    const compilerOptions = { module: 'node16', strict: true, declaration: true, noEmit: true, types: ['node'] };
+    installed.write('tsconfig.json', JSON.stringify({ compilerOptions, files: ['worker.mts'] }));
     expect(await installed.node(join(ROOT, 'node_modules/@typescript/native/bin/tsc'), '-p', '.')).to.equal('');
   });
 
