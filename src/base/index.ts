@@ -127,6 +127,7 @@ export {
 export { Rotation } from './rotation.js';
 export { Tally } from './tally.js';
 export type { Clock, LoopDelay, LoopMeter, SchedulerTimes, Timer } from './time/clock.js';
+export { LIVENESS_TIMER } from './time/clock.js';
 export { type Deadline, DeadlineHeap } from './time/deadline-heap.js';
 export { DeadlineTimer } from './time/deadline-timer.js';
 export { IdleTimer } from './time/idle-timer.js';

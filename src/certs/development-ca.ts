@@ -1,6 +1,7 @@
 import { generateKeyPairSync, type KeyObject, type X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
 import { FlotillaError, type NodeId, type NodeRole, nodeId } from '../base/index.js';
+import { realDateMs } from '../system/index.js';
 import { CERTIFICATE_MODE, KEY_MODE, readIfPresent, readRequired, replaceFile, writeOnce } from './files.js';
 import { parseCertificates, parseKey } from './pem.js';
 import { type CertificateTemplate, keyIdentifier, signCertificate } from './sign-certificate.js';
@@ -107,8 +108,8 @@ export class DevelopmentCa {
   static async ephemeral(days = CA_DAYS, keyPem = newKeyPem()): Promise<DevelopmentCa> {
     const key = parseKey(keyPem, 'ca.key');
     const subject = authorityName(key);
-    const notBeforeMs = Date.now() - BACKDATE_MS;
-    const notAfterMs = Date.now() + days * DAY_MS;
+    const notBeforeMs = realDateMs() - BACKDATE_MS;
+    const notAfterMs = realDateMs() + days * DAY_MS;
     const template = { subject, key, notBeforeMs, notAfterMs, names: [], authority: true };
     const certPem = await signCertificate(template, { subject, key });
     return new DevelopmentCa(certPem, keyPem, key, parseCertificates(certPem, 'ca.crt')[0]);
@@ -132,15 +133,15 @@ export class DevelopmentCa {
   async issue(options: IssueOptions): Promise<IssuedCertificate> {
     const id = certifiableId(options.id);
     const key = options.key ?? parseKey(newKeyPem(), `${id}.key`);
-    const latestMs = Math.min(Date.now() + (options.days ?? NODE_DAYS) * DAY_MS, this.notAfterMs);
-    if (this.notAfterMs <= Date.now()) {
+    const latestMs = Math.min(realDateMs() + (options.days ?? NODE_DAYS) * DAY_MS, this.notAfterMs);
+    if (this.notAfterMs <= realDateMs()) {
       throw new FlotillaError('CERT_INVALID', 'the authority has expired; run `flotilla certs init --force`');
     }
     const certPem = await this.sign({
       subject: id,
       organizations: options.organizations ?? [],
       key,
-      notBeforeMs: options.notBefore?.getTime() ?? Date.now() - BACKDATE_MS,
+      notBeforeMs: options.notBefore?.getTime() ?? realDateMs() - BACKDATE_MS,
       notAfterMs: options.notAfter?.getTime() ?? latestMs,
       names: nodeNames(options.role, id, options.hosts ?? []),
       authority: false,

@@ -1,5 +1,6 @@
 import { Attempts, type Clock, LIMITS, type RpcCode, RpcError, type Wait } from '../base/index.js';
 import { type CallOptions, type MethodRef, watchSignals } from '../rpc/index.js';
+import { nextTick } from '../system/index.js';
 import type { CallEnvironment } from './calls/environment.js';
 import type { CurrentDirector } from './current-director.js';
 
@@ -37,7 +38,7 @@ export class JobPolls {
   private enqueue(waiter: Waiter): void {
     if (waiter.isSettled) return;
     // The waits that begin together share a poll.
-    if (this.unsent.length === 0) process.nextTick(() => this.send());
+    if (this.unsent.length === 0) nextTick(() => this.send());
     waiter.poll = undefined;
     this.unsent.push(waiter);
   }

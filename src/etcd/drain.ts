@@ -1,4 +1,5 @@
 import type { MetadataUser } from '../metadata/index.js';
+import { queueMicrotask } from '../system/index.js';
 import { etcdError } from './errors.js';
 import type { GrpcError } from './grpc/status.js';
 

@@ -16,7 +16,7 @@ import {
 import type { MetadataUser } from '../metadata/index.js';
 import type { ReplicatedGroup } from '../raft/index.js';
 import type { AccessPolicy, ForbiddenCall } from '../rpc/index.js';
-import { ChunkScheduler, HttpScheduler, isOwnHost, PacedSocket } from '../system/index.js';
+import { ChunkScheduler, certificateDateMs, HttpScheduler, isOwnHost, PacedSocket } from '../system/index.js';
 import type { TlsOptions } from '../transport/index.js';
 import { ANONYMOUS, Callers, EtcdCaller } from './auth/callers.js';
 import { authMethods } from './auth/service.js';
@@ -181,7 +181,7 @@ export class EtcdGateway {
 
   /** Closes the connections of clients whose certificates have expired, or were revoked. */
   closeDenied(): void {
-    const nowMs = this.options.host.clock.wallMs();
+    const nowMs = certificateDateMs(this.options.host.clock);
     for (const socket of this.connections.keys()) {
       const client = this.users.get(socket)?.certified;
       if (client === undefined) continue;

@@ -17,7 +17,7 @@ import {
   type Timer,
 } from '../base/index.js';
 import { chainProblem, PEM_FORMAT, parseCredentials } from '../certs/index.js';
-import { readText } from '../system/index.js';
+import { certificateDateMs, readText } from '../system/index.js';
 import { loadTlsMaterial, readPeerCertificate, type TlsOptions } from '../transport/index.js';
 import { ANONYMOUS } from './auth/callers.js';
 import { type RejectionLog, remoteOf } from './rejections.js';
@@ -130,7 +130,7 @@ export class TlsAcceptor {
     }
     // The handshake has checked the chain against all authorities together. Only the cluster's can vouch for a node.
     const chain = chainOf(peer);
-    const wallMs = this.options.clock.wallMs();
+    const wallMs = certificateDateMs(this.options.clock);
     const isSignedBy = (authorities: readonly X509Certificate[]): boolean =>
       chainProblem({ ...forUsers, chain, authorities }, wallMs) === undefined;
     if (typeof facts !== 'string' && isSignedBy(node.authorities)) return facts.identity;
@@ -173,7 +173,7 @@ async function loadCredentials(
     key: keyFile ?? node.names.key,
   };
   const own = (ca ?? certFile) === undefined ? undefined : parseCredentials({ ca: ca ?? node.ca, cert, key }, names);
-  if (own !== undefined && Date.parse(own.chain[0].validTo) < clock.wallMs()) {
+  if (own !== undefined && Date.parse(own.chain[0].validTo) < certificateDateMs(clock)) {
     throw new FlotillaError('CERT_INVALID', `${names.cert} expired at ${own.chain[0].validTo}; issue it again`);
   }
   const forUsers = ca === undefined ? undefined : own;

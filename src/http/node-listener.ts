@@ -4,6 +4,7 @@ import type { Http2ServerRequest, Http2ServerResponse } from 'node:http2';
 import type { Writable } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import { RpcError } from '../base/index.js';
+import { setTimeout } from '../system/index.js';
 import { errorResponse } from './errors.js';
 import type { FetchHandler } from './gateway.js';
 import { ResponseBody, type Sink } from './response-body.js';

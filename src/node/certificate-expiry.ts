@@ -1,4 +1,5 @@
 import { type Clock, formatDuration, type Logger, type Timer } from '../base/index.js';
+import { certificateDateMs } from '../system/index.js';
 import type { Endpoint } from '../transport/index.js';
 
 export interface ExpiryWarningsOptions {
@@ -21,7 +22,7 @@ export function startExpiryWarnings({ notAfterMs, clock, logger }: ExpiryWarning
   const check = (): void => {
     const endMs = notAfterMs();
     if (endMs !== undefined) {
-      const leftMs = endMs - clock.wallMs();
+      const leftMs = endMs - certificateDateMs(clock);
       const steps = STEPS_MS.filter((stepMs) => leftMs <= stepMs).length;
       if (steps > (warned.endMs === endMs ? warned.steps : 0)) {
         const when = leftMs <= 0 ? 'has expired' : `expires in ${formatDuration(leftMs)}`;
@@ -49,5 +50,7 @@ export function certificateProblem({
   readonly clock: Clock;
 }): string | undefined {
   const notAfterMs = endpoint.identity?.notAfterMs ?? Number.POSITIVE_INFINITY;
-  return clock.wallMs() <= notAfterMs ? undefined : `the certificate expired at ${new Date(notAfterMs).toISOString()}`;
+  return certificateDateMs(clock) <= notAfterMs
+    ? undefined
+    : `the certificate expired at ${new Date(notAfterMs).toISOString()}`;
 }

@@ -1,5 +1,5 @@
 import { FlotillaError, formatAddress, loopBudget, messageOf } from '../base/index.js';
-import { openFilesMax } from '../system/index.js';
+import { loadWithRealTimers, openFilesMax } from '../system/index.js';
 import { FallbackEndpoint, probeTcp } from '../transport/fallback/index.js';
 import { EndpointCounters, isQuicByte } from '../transport/index.js';
 import {
@@ -91,6 +91,7 @@ async function openTcp(options: OpenEndpointOptions) {
     const problem = `the TCP port of ${formatAddress(listen)} is also used by http or etcd; choose another port`;
     throw new FlotillaError('ADDRESS_IN_USE', problem);
   }
+  loadWithRealTimers('node:http2');
   const { createTcpEndpoint } = await import('../transport/tcp/index.js');
   return await createTcpEndpoint({ ...options, openFilesMax: openFilesMax() });
 }

@@ -1,5 +1,5 @@
-import { setImmediate } from 'node:timers/promises';
 import type { Metric as RegisteredMetric, Registry } from 'prom-client';
+import { nextIteration } from '../system/index.js';
 import { type Metric, type Sample, single } from './metric.js';
 
 /** A node that reports metrics: a `Director`, `Worker` or `ClusterClient`. */
@@ -30,7 +30,7 @@ export async function formatMetrics(...nodes: readonly MeasuredNode[]): Promise<
     if (metric.samples.length === 0) continue;
     samplesSinceYield += metric.samples.length;
     if (samplesSinceYield > SAMPLES_PER_YIELD) {
-      await setImmediate();
+      await nextIteration();
       samplesSinceYield = metric.samples.length;
     }
     texts.push(await registry.getSingleMetricAsString(register(registry, metric)));

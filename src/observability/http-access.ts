@@ -1,9 +1,11 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
-import { type PeerCertificate, TLSSocket } from 'node:tls';
+import type { PeerCertificate } from 'node:tls';
 import type { SocketAddress } from '../base/index.js';
-import { isOwnHost, PacedSocket } from '../system/index.js';
+import { isOwnHost, loadWithRealTimers, PacedSocket } from '../system/index.js';
+
+const { TLSSocket } = loadWithRealTimers<typeof import('node:tls')>('node:tls');
 
 /** Who may read the HTTP endpoint. */
 export interface HttpAccess {

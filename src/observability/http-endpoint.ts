@@ -1,12 +1,22 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
-import { createServer as createTlsServer, Server as TlsServer } from 'node:https';
+import type { Server as HttpsServer } from 'node:https';
 import type { Socket } from 'node:net';
-import { setImmediate, setTimeout } from 'node:timers/promises';
 import { FairTable, FlotillaError, formatAddress, type Logger, parseAddress } from '../base/index.js';
-import { listenOn, paceServer } from '../system/index.js';
+import {
+  clearInterval,
+  listenOn,
+  loadWithRealTimers,
+  nextIteration,
+  paceServer,
+  setInterval,
+  sleep,
+} from '../system/index.js';
 import { deprecatedMetrics, formatMetrics, formatProcessMetrics, type MeasuredNode } from './format-metrics.js';
 import { type HttpAccess, httpRejection } from './http-access.js';
 import { toJson } from './json.js';
+
+const { createServer: createTlsServer, Server: TlsServer } =
+  loadWithRealTimers<typeof import('node:https')>('node:https');
 
 /** The information about a node that the HTTP endpoint serves. */
 export interface NodeView extends MeasuredNode {
@@ -92,7 +102,7 @@ async function serverFor(
     handshakeTimeout: 5_000,
     minVersion: 'TLSv1.3',
   } as const;
-  const server: TlsServer = createTlsServer({ ...TIMEOUTS, ...verify, ...(await material()) }, onRequest);
+  const server: HttpsServer = createTlsServer({ ...TIMEOUTS, ...verify, ...(await material()) }, onRequest);
   const renew = async (): Promise<void> => {
     try {
       server.setSecureContext({ ...(await material()), minVersion: 'TLSv1.3' });
@@ -180,7 +190,7 @@ async function answerTo(options: AnswerContext, request: IncomingMessage): Promi
 async function metricsOf(node: NodeView): Promise<string> {
   const current = node.metrics();
   const own = await formatMetrics({ metrics: () => [...current, ...deprecatedMetrics(current)] });
-  await setImmediate();
+  await nextIteration();
   return own + (await formatProcessMetrics());
 }
 
@@ -219,12 +229,12 @@ export class SharedAnswers<T> {
     const waiting = this.waiting.get(name);
     if (waiting !== undefined) return waiting;
     const answer = this.last.then(async () => {
-      await setImmediate();
+      await nextIteration();
       this.waiting.delete(name);
       return await make();
     });
     this.waiting.set(name, answer);
-    this.last = answer.catch(() => undefined).then(() => setTimeout(PAUSE_MS, undefined, { ref: false }));
+    this.last = answer.catch(() => undefined).then(() => sleep(PAUSE_MS, { ref: false }));
     return answer;
   }
 }

@@ -1,5 +1,6 @@
 import type { FlotillaError } from '../base/index.js';
 import type { HardState, LogBatch, LogEntry, LogIndex, LogStore, StoredLog } from '../raft/index.js';
+import { queueMicrotask } from '../system/index.js';
 
 /**
  * A log for directors without a data directory. It is lost when the process exits. The director must then join again as

@@ -1,4 +1,5 @@
 import { type Clock, SlicedQueue } from '../base/index.js';
+import { setImmediate } from './time/real-timers.js';
 
 /**
  * Processes the large received chunks of a server's connections round-robin, within a time budget. A 64 KB chunk can

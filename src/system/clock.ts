@@ -1,27 +1,51 @@
+import { performance as nodePerformance } from 'node:perf_hooks';
 import type { Clock, Timer } from '../base/index.js';
 import { readSchedulerTimes } from './scheduler-times.js';
+import { WallTime } from './time/readings.js';
+import { clearTimeout, performance, realDateMs, setImmediate, setTimeout } from './time/real-timers.js';
+import { monotonicTime, SystemTimer } from './time/system-timer.js';
 
-/** The clocks of the operating system and the timers of Node.js. */
+const { nodeTiming } = nodePerformance;
+
+/** The clocks of the operating system and the timers of Node.js. A test's fake timers can advance it, but cannot stop it. */
 export const systemClock: Clock = {
-  nowMs: () => performance.now(),
-  wallMs: () => Date.now(),
-  defer: (run) => void setImmediate(run),
-  idleMs: () => performance.nodeTiming.idleTime,
+  nowMs: monotonicTime.nowMs,
+  wallMs: new WallTime().wallMs,
+  defer(run): void {
+    if (globalThis.setImmediate === setImmediate) setImmediate(run);
+    else deferOnBoth(run);
+  },
+  idleMs: () => nodeTiming.idleTime,
   schedulerTimes: readSchedulerTimes,
   setTimer(delayMs, fire, options): Timer {
-    let handle: NodeJS.Timeout;
-    const arm = (leftMs: number) => {
-      // Node.js fires a timer immediately if its delay exceeds the maximum, so such a delay is split.
-      if (leftMs > DELAY_MS_MAX) handle = setTimeout(arm, DELAY_MS_MAX, leftMs - DELAY_MS_MAX);
-      else handle = setTimeout(fire, leftMs);
-      if (options?.unref === true) handle.unref();
-    };
-    // Newer versions of Node.js print a warning for a negative delay.
-    // All versions drop the fraction, so the timer would fire before its deadline, and its owner would need a second one.
-    arm(Math.max(0, Math.ceil(delayMs)));
-    return { cancel: () => clearTimeout(handle) };
+    // Node.js drops the fraction, so the timer would fire before its deadline, and its owner would need a second one.
+    const timer = new SystemTimer(Math.max(0, Math.ceil(delayMs)), fire, options);
+    return { cancel: () => timer.cancel() };
   },
 };
 
-/** The longest delay of a timer in Node.js, which is 24.8 days. */
-const DELAY_MS_MAX = 0x7fff_ffff;
+/** A clock for measuring this process, which a test's fake timers do not affect. Its timers do not keep the process alive. */
+export const measuringClock: Pick<Clock, 'nowMs' | 'setTimer'> = {
+  nowMs: () => performance.now(),
+  setTimer(delayMs, fire): Timer {
+    const timer = setTimeout(fire, delayMs).unref();
+    return { cancel: () => clearTimeout(timer) };
+  },
+};
+
+/** The date against which certificates are checked. It ignores a test's fake date, as the TLS libraries do. */
+export function certificateDateMs(clock: Pick<Clock, 'wallMs'>): number {
+  return clock === systemClock ? realDateMs() : clock.wallMs();
+}
+
+/** Calls `run` from a real immediate or a test's fake one, whichever comes first. */
+function deferOnBoth(run: () => void): void {
+  let hasRun = false;
+  const runOnce = (): void => {
+    if (hasRun) return;
+    hasRun = true;
+    run();
+  };
+  setImmediate(runOnce);
+  globalThis.setImmediate?.(runOnce);
+}

@@ -4,7 +4,7 @@ export type { BlockedPeriod, WatchedWorker } from './busy-detector.js';
 export { BUSY_NOTICE_BYTE, isAuthenticNotice, readBusyNotice } from './busy-notice.js';
 export { cgroupCores, type ReadFile } from './cgroup.js';
 export { ChunkScheduler } from './chunk-scheduler.js';
-export { systemClock } from './clock.js';
+export { certificateDateMs, systemClock } from './clock.js';
 export { listenOn } from './listen.js';
 export { systemBusyMs, systemLoopMeter } from './loop-meter.js';
 export { heapBytesMax, letHeapGrow, systemMemoryBytes } from './memory.js';
@@ -22,4 +22,18 @@ export {
 } from './standard-logger.js';
 export { syncFile, syncFileData, syncNameOf, syncNameOfSync } from './sync-directory.js';
 export { isMissingFile, readLines, readText, readTextSync, type TextFormat } from './text-file.js';
+export {
+  clearInterval,
+  clearTimeout,
+  loadWithRealTimers,
+  nextIteration,
+  nextTick,
+  performance,
+  queueMicrotask,
+  realDateMs,
+  setImmediate,
+  setInterval,
+  setTimeout,
+  sleep,
+} from './time/real-timers.js';
 export { type StartHandlerWatch, startWatchdog, type Watch, type WatchdogOptions, watchHandlers } from './watchdog.js';

@@ -1,6 +1,6 @@
 import { createHistogram, performance } from 'node:perf_hooks';
 import type { Clock, LoopDelay, LoopMeter } from '../base/index.js';
-import { systemClock } from './clock.js';
+import { measuringClock } from './clock.js';
 
 /**
  * Measures event-loop delay as the lateness of a timer, from the first call of `delayMs` on. The timer fires every 20 ms
@@ -32,7 +32,7 @@ export class TimerLoopMeter implements LoopMeter {
     if (delaysUs === undefined) {
       this.delaysUs = createHistogram({ figures: 2 });
       this.windowSinceMs = nowMs;
-      this.loadCheck = { atMs: nowMs, busyMs: this.busyMs(), cpuMs: this.cpuMs() };
+      this.loadCheck = { atMs: this.clock.nowMs(), busyMs: this.busyMs(), cpuMs: this.cpuMs() };
       this.sampleAfter(INTERVAL_MS, this.loadCheck.busyMs);
       return undefined;
     }
@@ -85,11 +85,14 @@ export class TimerLoopMeter implements LoopMeter {
 }
 
 /** Nodes in the same process share it, so its window restarts for all of them together. */
-export const systemLoopMeter: LoopMeter = new TimerLoopMeter(systemClock, systemBusyMs, systemCpuMs);
+export const systemLoopMeter: LoopMeter = new TimerLoopMeter(measuringClock, systemBusyMs, systemCpuMs);
+
+/** Fake timers may replace it later. */
+const eventLoopUtilization = performance.eventLoopUtilization.bind(performance);
 
 /** How long the event loop of this process has been busy since its start, in milliseconds. */
 export function systemBusyMs(): number {
-  return performance.eventLoopUtilization().active;
+  return eventLoopUtilization().active;
 }
 
 function systemCpuMs(): number {

@@ -1,9 +1,11 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
-import { Server as TlsServer } from 'node:https';
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { type Clock, SlicedQueue, withoutStackTraces } from '../base/index.js';
 import { systemClock } from './clock.js';
+import { loadWithRealTimers } from './time/real-timers.js';
+
+const { Server: TlsServer } = loadWithRealTimers<typeof import('node:https')>('node:https');
 
 /**
  * Limits the load that one client can put on a `node:http` server: it reads requests in parts ({@link PacedSocket}),

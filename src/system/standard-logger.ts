@@ -9,6 +9,7 @@ import {
   messageOrCause,
   Quota,
 } from '../base/index.js';
+import { setTimeout } from './time/real-timers.js';
 
 /** The lowest level that is logged. */
 export type LogLevel = (typeof LOG_LEVELS)[number];

@@ -3,6 +3,7 @@ import { Worker } from 'node:worker_threads';
 import { transportMark } from '../base/index.js';
 import { archivedSource } from './archived-source.js';
 import { type BlockedPeriod, BUSY_CHECK_MS, type WatchedWorker } from './busy-detector.js';
+import { clearInterval, setInterval } from './time/real-timers.js';
 
 export interface WatchdogOptions {
   /** CPU time without an event-loop iteration after which the process is killed, in milliseconds. At least 500. */

@@ -1,4 +1,5 @@
 import { DeadlineHeap } from '../base/index.js';
+import { clearTimeout, performance, setImmediate, setTimeout } from '../system/index.js';
 
 /**
  * Runs functions after a delay that is accurate to about 0.1 ms while the event loop is not busy. `setTimeout` takes

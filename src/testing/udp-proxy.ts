@@ -1,5 +1,6 @@
 import { createSocket, type Socket } from 'node:dgram';
 import { formatAddress, Prng, type SocketAddress } from '../base/index.js';
+import { performance } from '../system/index.js';
 import { PreciseQueue } from './precise-queue.js';
 
 /** The properties of one direction through the proxy. Each rate is a probability that applies to every datagram. */

@@ -1,4 +1,4 @@
-import { type Clock, loopBudget, READ_GRACE_MS, STALL_MS, type Timer } from '../base/index.js';
+import { type Clock, LIVENESS_TIMER, loopBudget, READ_GRACE_MS, STALL_MS, type Timer } from '../base/index.js';
 
 /**
  * Runs periodic maintenance on an endpoint's connections, while it has any. A connection whose peer has opened and
@@ -94,7 +94,7 @@ export class EndpointTimers {
         this.timers.delete(timer);
         run();
       },
-      { unref: true },
+      LIVENESS_TIMER,
     );
     this.timers.add(timer);
   }

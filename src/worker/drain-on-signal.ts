@@ -1,3 +1,5 @@
+import { nextTick } from '../system/index.js';
+
 /** The option `drainOnSignal`. Signals belong to the process, so all its workers share one listener. */
 
 /**
@@ -24,7 +26,7 @@ function addDrain(drain: () => Promise<unknown>): () => void {
 
 function onSignal(name: NodeJS.Signals): void {
   // Deferred, because the widely used signal-exit package kills the process if its listener is the only one.
-  process.nextTick(stopListening);
+  nextTick(stopListening);
   const programListens = process.listenerCount(name) > 1;
   const draining = [...drains].map((drain) => drain());
   drains.clear();

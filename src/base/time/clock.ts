@@ -27,6 +27,12 @@ export interface Clock {
   schedulerTimes?(): SchedulerTimes | undefined;
 }
 
+/**
+ * The options of a timer that detects an unresponsive peer or disk. When a test's fake time jumps past it, the system clock
+ * first leaves real time for the response.
+ */
+export const LIVENESS_TIMER = { unref: true } as const;
+
 /** How long the thread of the event loop has run so far, and how long it has waited for a core although it had work. */
 export interface SchedulerTimes {
   readonly runMs: number;

@@ -7,6 +7,7 @@ import type { Clock, Timer } from './clock.js';
 export class DeadlineTimer {
   private readonly clock: Clock;
   private readonly onDue: (nowMs: number, lateMs: number) => void;
+  private readonly options: { readonly unref: boolean };
   private timer: Timer | undefined;
   private armedForMs = Number.POSITIVE_INFINITY;
   /** When the timer should fire: its deadline, or the time at which it was armed if that was later. */
@@ -16,8 +17,9 @@ export class DeadlineTimer {
    * `onDue` may be called although nothing is due any more. It schedules the next call with `fireBy` or `fireAt`.
    * `lateMs` is how much later than expected the timer has fired.
    */
-  constructor(clock: Clock, onDue: (nowMs: number, lateMs: number) => void) {
+  constructor(clock: Clock, onDue: (nowMs: number, lateMs: number) => void, options = { unref: true }) {
     this.clock = clock;
+    this.options = options;
     this.onDue = onDue;
   }
 
@@ -28,7 +30,7 @@ export class DeadlineTimer {
     this.armedForMs = deadlineMs;
     const startMs = nowMs ?? this.clock.nowMs();
     this.expectedMs = Math.max(startMs, deadlineMs);
-    this.timer = this.clock.setTimer(this.expectedMs - startMs, this.fire, { unref: true });
+    this.timer = this.clock.setTimer(this.expectedMs - startMs, this.fire, this.options);
   }
 
   /**

@@ -1,4 +1,4 @@
-import type { Clock } from './clock.js';
+import { type Clock, LIVENESS_TIMER } from './clock.js';
 import { DeadlineTimer } from './deadline-timer.js';
 
 /**
@@ -29,7 +29,7 @@ export class IdleTimer {
     this.onTimeout = onTimeout;
     this.lastActivityMs = lastActivityMs;
     this.restartedMs = clock.nowMs();
-    this.timer = new DeadlineTimer(clock, (nowMs) => this.check(nowMs));
+    this.timer = new DeadlineTimer(clock, (nowMs) => this.check(nowMs), LIVENESS_TIMER);
     this.schedule(this.restartedMs);
   }
 

@@ -1,6 +1,6 @@
 import { deferred } from '../deferred.js';
 import { type AbortSource, offAbort, onAbort } from '../linked-signals.js';
-import type { Clock, Timer } from './clock.js';
+import { type Clock, LIVENESS_TIMER, type Timer } from './clock.js';
 
 /** Resolves after `delayMs`, or immediately when `signal` is aborted. Does not keep the process alive. */
 export function pause(clock: Clock, delayMs: number, signal?: AbortSource): Promise<void> {
@@ -64,7 +64,7 @@ export function stallTolerantTimer(clock: Clock, delayMs: number, onTimeout: () 
       if (clock.nowMs() - dueMs <= STALL_MS) onTimeout();
       else timer = clock.setTimer(READ_GRACE_MS, onTimeout, { unref: true });
     },
-    { unref: true },
+    LIVENESS_TIMER,
   );
   return { cancel: () => timer.cancel() };
 }

@@ -1,5 +1,4 @@
 import { createHash } from 'node:crypto';
-import { setImmediate } from 'node:timers/promises';
 import { type Clock, FlotillaError, unsupportedFormat } from '../../base/index.js';
 import {
   type Checksum,
@@ -11,6 +10,7 @@ import {
   RESERVED_PREFIX,
 } from '../../metadata/index.js';
 import { VERSION } from '../../node/index.js';
+import { nextIteration } from '../../system/index.js';
 import { ACCESS_KEYS } from '../access/records.js';
 import { inBackground } from './in-background.js';
 
@@ -131,7 +131,7 @@ export function bufferSource(bytes: Buffer): BackupSource {
     read: async function* (from, to) {
       for (let at = from; at < to; at += PART_BYTES) {
         yield bytes.subarray(at, Math.min(to, at + PART_BYTES));
-        await setImmediate(); // Yield to the event loop.
+        await nextIteration(); // Yield to the event loop.
       }
     },
   };

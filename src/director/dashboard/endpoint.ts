@@ -5,6 +5,7 @@ import { Dashboard, type DashboardSource, type JobAction } from '../../dashboard
 import { type AuditLog, type NodeReporter, type NodeRuntime, serveHttp } from '../../node/index.js';
 import type { HttpEndpoint } from '../../observability/index.js';
 import { CallingPeer, type ChannelPool } from '../../rpc/index.js';
+import { certificateDateMs } from '../../system/index.js';
 import { readPeerCertificate, type TlsOptions } from '../../transport/index.js';
 import { type ClusterHandlersDependencies, membersOf } from '../cluster-handlers.js';
 import { type DirectorHttpOption, dashboardOptionsOf } from './http-option.js';
@@ -58,7 +59,7 @@ export async function openDirectorHttp(
       const facts = readPeerCertificate(certificate);
       if (typeof facts === 'string') return false;
       const { notAfterMs, fingerprint } = facts.identity;
-      return clock.wallMs() <= notAfterMs && !director.isDenied(fingerprint);
+      return certificateDateMs(clock) <= notAfterMs && !director.isDenied(fingerprint);
     },
     onForbidden: (certificate, call) => {
       const facts = certificate === undefined ? undefined : readPeerCertificate(certificate);

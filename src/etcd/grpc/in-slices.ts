@@ -1,5 +1,5 @@
-import { setImmediate } from 'node:timers/promises';
 import { type Clock, loopBudget } from '../../base/index.js';
+import { nextIteration } from '../../system/index.js';
 
 /**
  * Passes on the requests of a stream, and yields to other clients whenever decoding and handling them has used up a
@@ -25,7 +25,7 @@ export async function* inSlices<Request>(
       if (spentMs < budget.sliceMs('etcdRequests')) continue;
       budget.spend('etcdRequests', spentMs);
       spentMs = 0;
-      await setImmediate();
+      await nextIteration();
     }
   } finally {
     await requests.return();

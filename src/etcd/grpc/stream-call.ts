@@ -1,5 +1,5 @@
-import { setTimeout } from 'node:timers/promises';
 import { FixedQueue } from '../../base/index.js';
+import { sleep } from '../../system/index.js';
 import { encodeHeaders } from '../http2/header-encoder.js';
 import type { Http2StreamReader, ServerStream } from '../http2/stream.js';
 import { decodeMessage } from '../protobuf/decode.js';
@@ -61,7 +61,7 @@ export class StreamCall<User> implements Http2StreamReader, MessageStream<Schema
   async drained(): Promise<void> {
     await this.stream.drained();
     // Other clients may have exhausted the reply budget.
-    while (this.memory.isFull() && !this.signal.aborted) await setTimeout(FULL_PAUSE_MS);
+    while (this.memory.isFull() && !this.signal.aborted) await sleep(FULL_PAUSE_MS);
   }
 
   async *requests(): AsyncGenerator<Message<Schema>, void, undefined> {

@@ -1,6 +1,6 @@
-import { setImmediate } from 'node:timers/promises';
 import { MalformedBytes } from '../../base/index.js';
 import type { MetadataUser } from '../../metadata/index.js';
+import { nextIteration } from '../../system/index.js';
 import { etcdErrorOf } from '../errors.js';
 import { inSlices } from '../grpc/in-slices.js';
 import { LargeResponse, type MessageStream, type Method, type StreamMethod, type UnaryMethod } from '../grpc/method.js';
@@ -89,7 +89,7 @@ async function sendInParts(
       exchange.write(text);
       await exchange.drained();
       if (exchange.signal.aborted) return;
-      await setImmediate(); // Yields to other clients.
+      await nextIteration(); // Yields to other clients.
     }
     exchange.end();
   } finally {

@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
 import type { Clock } from '../../base/index.js';
 import type { ChunkScheduler } from '../../system/index.js';
+import { nextTick } from '../../system/index.js';
 import {
   ConnectionError,
   ERROR,
@@ -98,7 +99,7 @@ export class Http2Connection implements Http2StreamHost {
     this.outgoingBytes += frame.length;
     if (this.isFlushDue) return;
     this.isFlushDue = true;
-    process.nextTick(this.flush);
+    nextTick(this.flush);
   }
 
   /** The client is reading its replies. */

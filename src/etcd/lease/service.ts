@@ -1,5 +1,5 @@
-import { setImmediate } from 'node:timers/promises';
 import type { MetadataUser } from '../../metadata/index.js';
+import { nextIteration } from '../../system/index.js';
 import type { EtcdContext, RequestOrigin } from '../context.js';
 import { etcdError, etcdErrorOf, isEtcdError } from '../errors.js';
 import {
@@ -32,7 +32,7 @@ export function leaseMethods(context: EtcdContext): GrpcMethods<MetadataUser> {
     }),
     '/etcdserverpb.Lease/LeaseRevoke': unary(pb.LeaseRevokeRequest, pb.LeaseRevokeResponse, async ({ ID }, call) => {
       // A renewal that arrived just before is still in its stream. It goes first, as in etcd.
-      await setImmediate();
+      await nextIteration();
       const { revision } = await context.execute({ type: 'revokeLease', lease: checkedLease(context, ID) }, call);
       return { header: context.header(revision) };
     }),
@@ -160,9 +160,9 @@ async function keepAlive(
   };
   const endAfterRenewals = async (error: GrpcError): Promise<void> => {
     // The renewals that have arrived are answered, and a call that has no others ends normally.
-    await setImmediate();
+    await nextIteration();
     await Promise.allSettled(running);
-    await setImmediate();
+    await nextIteration();
     stream.finish(error);
   };
   const forgetDrain = context.drain.onStart((error) => void endAfterRenewals(error));

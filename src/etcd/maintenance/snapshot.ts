@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
-import { setImmediate } from 'node:timers/promises';
 import { ALL_KEYS, type MetadataUser } from '../../metadata/index.js';
+import { nextIteration } from '../../system/index.js';
 import type { EtcdContext, RequestOrigin } from '../context.js';
 import { etcdError } from '../errors.js';
 import type { MessageStream } from '../grpc/method.js';
@@ -54,7 +54,7 @@ async function send(
     stream.send({ header: context.header(), remaining_bytes: left, blob: part, version });
     await stream.drained();
     // With a fast client nothing else would yield to the event loop.
-    await setImmediate();
+    await nextIteration();
     if (stream.signal.aborted) return;
   }
   stream.send({ header: context.header(), blob: hash.digest(), version });

@@ -1,5 +1,6 @@
 import type { Timer } from '../../base/index.js';
 import { demandRange, isLongerThanKeys, type KeyRange, type MetadataUser } from '../../metadata/index.js';
+import { nextTick } from '../../system/index.js';
 import type { EtcdContext } from '../context.js';
 import { etcdError, etcdErrorOf } from '../errors.js';
 import { inSlices } from '../grpc/in-slices.js';
@@ -143,7 +144,7 @@ class WatchStream {
     if (this.isSending) return;
     this.isSending = true;
     // The store wakes watches while it applies an entry, and may only be read afterwards.
-    process.nextTick(() => {
+    nextTick(() => {
       this.sendAll()
         .catch((thrown: unknown) => this.stream.finish(etcdErrorOf(thrown)))
         .finally(() => {

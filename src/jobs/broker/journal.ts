@@ -21,6 +21,7 @@ import {
   singleKey,
   type TxnStep,
 } from '../../metadata/index.js';
+import { queueMicrotask } from '../../system/index.js';
 import { JOBS_FORMAT, RESTORED_KEY } from './record.js';
 
 /** A value, or `undefined` for a deletion. */

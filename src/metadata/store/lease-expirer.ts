@@ -1,4 +1,4 @@
-import { type Clock, type Logger, RpcError, starvationFactor, type Timer } from '../../base/index.js';
+import { type Clock, LIVENESS_TIMER, type Logger, RpcError, starvationFactor, type Timer } from '../../base/index.js';
 import type { ClusterTime } from '../machine/cluster-time.js';
 import type { KvMachine } from '../machine/kv-machine.js';
 import type { KvCommand } from '../protocol/command.js';
@@ -74,7 +74,7 @@ export class LeaseExpirer {
     const maxMs = nowMs < this.expectingUntilMs ? PAUSE_MS_MAX : IDLE_PAUSE_MS_MAX;
     this.delayMs = Math.min(maxMs, Math.max(PAUSE_MS_MIN, leftMs));
     this.dueMs = nowMs + this.delayMs;
-    this.timer = clock.setTimer(this.delayMs, () => void this.endExpired(time), { unref: true });
+    this.timer = clock.setTimer(this.delayMs, () => void this.endExpired(time), LIVENESS_TIMER);
   }
 
   private skipStall(time: ClusterTime): void {

@@ -2,6 +2,7 @@ import {
   type Clock,
   DeadlineTimer,
   FlotillaError,
+  LIVENESS_TIMER,
   type Logger,
   type NodeId,
   Prng,
@@ -119,7 +120,7 @@ export class GroupEngine implements ApplierHost {
     });
     parts.store.onSpaceLevel?.(() => this.wake());
     parts.store.onProgress?.(() => this.core.reportDiskProgress(clock.nowMs()));
-    this.timer = new DeadlineTimer(clock, (nowMs, lateMs) => this.onTimer(nowMs, lateMs));
+    this.timer = new DeadlineTimer(clock, (nowMs, lateMs) => this.onTimer(nowMs, lateMs), LIVENESS_TIMER);
   }
 
   nowMs(): number {

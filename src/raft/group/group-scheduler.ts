@@ -1,4 +1,5 @@
 import { type Clock, FixedQueue, type LoopBudget, loopBudget } from '../../base/index.js';
+import { setImmediate } from '../../system/index.js';
 
 /**
  * Schedules the engine runs of all groups of a director. Due runs execute together, in request order. A

@@ -1,4 +1,12 @@
-import { type Clock, DeadlineTimer, type NodeId, type Random, READ_GRACE_MS, STALL_MS } from '../../base/index.js';
+import {
+  type Clock,
+  DeadlineTimer,
+  LIVENESS_TIMER,
+  type NodeId,
+  type Random,
+  READ_GRACE_MS,
+  STALL_MS,
+} from '../../base/index.js';
 import type { NodeLivenessView } from '../group/network.js';
 
 export interface NodeLivenessParts {
@@ -33,7 +41,7 @@ export class NodeLiveness implements NodeLivenessView {
   constructor(parts: NodeLivenessParts) {
     this.parts = parts;
     this.epoch = 1 + parts.random.int(EPOCH_START_MAX); // differs at every start
-    this.timer = new DeadlineTimer(parts.clock, this.onDue);
+    this.timer = new DeadlineTimer(parts.clock, this.onDue, LIVENESS_TIMER);
   }
 
   /** Starts sending node heartbeats. Idempotent. */

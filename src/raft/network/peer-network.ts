@@ -1,5 +1,6 @@
 import { assert, type NodeId, RpcError } from '../../base/index.js';
 import { type CallContext, type Implementation, implement } from '../../rpc/index.js';
+import { queueMicrotask } from '../../system/index.js';
 import type { InstallSnapshot, RaftMessage } from '../core/message.js';
 import { GroupScheduler } from '../group/group-scheduler.js';
 import type { GroupInbox, HandoverNote, RaftNetwork } from '../group/network.js';

@@ -7,6 +7,7 @@ import {
   type Timer,
   unmappedAddress,
 } from '../../base/index.js';
+import { queueMicrotask } from '../../system/index.js';
 import type {
   CloseReason,
   Connection,

@@ -17,6 +17,7 @@ import {
   setOrigin,
   showsConnectionLimit,
 } from '../../base/index.js';
+import { queueMicrotask } from '../../system/index.js';
 import type {
   CloseReason,
   Connection,

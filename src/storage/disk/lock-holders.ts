@@ -1,6 +1,7 @@
 import { readdir, readFile, readlink, stat, statfs } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
+import { realDateMs } from '../../system/index.js';
 import { isOpenElsewhere } from './kernel-lock.js';
 
 /** Checks whether the holder of a lock is running. A simulation has its own implementation. */
@@ -84,7 +85,7 @@ async function startTime(pid: number): Promise<string> {
  */
 async function mayUseLog(directory: string): Promise<boolean> {
   try {
-    if (Date.now() - (await stat(join(directory, 'LOCK'))).mtimeMs < STARTING_MS) return true;
+    if (realDateMs() - (await stat(join(directory, 'LOCK'))).mtimeMs < STARTING_MS) return true;
     const log = join(directory, 'groups', '0', 'log');
     for (const name of await readdir(log)) if ((await isOpenElsewhere(join(log, name))) !== false) return true;
     return false;

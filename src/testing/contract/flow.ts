@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { LIMITS, Prng } from '../../base/index.js';
+import { queueMicrotask } from '../../system/index.js';
 import { SILENT_STREAM_HANDLER } from '../../transport/index.js';
 import { type ContractHarness, defined, type OpenedStream, opened } from './harness.js';
 import { write } from './recording-handlers.js';

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import type { PeerIdentity, SocketAddress } from '../../base/index.js';
+import { performance, setTimeout } from '../../system/index.js';
 import type {
   Connection,
   ConnectTarget,

@@ -1,4 +1,5 @@
 import { assert, type Clock, DeadlineHeap, type Timer } from '../../base/index.js';
+import { nextTick, setImmediate } from '../../system/index.js';
 
 export interface SimulatedClockOptions {
   /** Initial value of `nowMs`. Default 0. */
@@ -131,7 +132,7 @@ function settleClosedWorld(): (then: () => void) => void {
   return (then) => {
     settled += 1;
     if (settled % SETTLES_PER_YIELD === 0) setImmediate(then);
-    else void SETTLED.then(() => process.nextTick(then));
+    else void SETTLED.then(() => nextTick(then));
   };
 }
 

@@ -10,6 +10,7 @@ import {
   starvationFactor,
   type Timer,
 } from '../../base/index.js';
+import { queueMicrotask } from '../../system/index.js';
 import type {
   CloseReason,
   Connection,

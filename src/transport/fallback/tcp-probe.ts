@@ -1,5 +1,6 @@
 import { Socket } from 'node:net';
 import { messageOf, type SocketAddress } from '../../base/index.js';
+import { performance } from '../../system/index.js';
 import { tcpRoute } from '../tcp-route.js';
 
 /** Finds out over TCP whether a peer's event loop is running, at a fraction of the cost of a handshake. */

@@ -1,4 +1,5 @@
 import { CLOSE_CODES, type PeerIdentity, type Reason, type SocketAddress, type Timer } from '../../base/index.js';
+import { queueMicrotask } from '../../system/index.js';
 import { APPLICATION_REASONS } from '../close-reasons.js';
 import type {
   CloseReason,

@@ -1,4 +1,5 @@
 import { type Clock, FlotillaError, formatAddress, type SocketAddress } from '../../base/index.js';
+import { setImmediate } from '../../system/index.js';
 import type { MemoryConnection } from './connection.js';
 import { MemoryEndpoint, type MemoryEndpointOptions, TICKET_KEY_BYTES } from './endpoint.js';
 import type { ClientHello } from './handshake.js';

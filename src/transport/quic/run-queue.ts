@@ -1,4 +1,5 @@
 import type { Clock, LoopBudget } from '../../base/index.js';
+import { setImmediate } from '../../system/index.js';
 import type { PeerQueue } from './socket/inbox.js';
 
 /**

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { duplexPair } from 'node:stream';
 import { FlotillaError, messageOf, serverNameOf } from '../../base/index.js';
+import { realDateMs } from '../../system/index.js';
 import type { TlsMaterial } from '../tls/key-material.js';
 import { closeReasonOf } from './connection/close-reason.js';
 import type { NativeConfig, NativeConnection } from './native.js';
@@ -17,7 +18,7 @@ export async function verifyByHandshake(
   serverConfig: NativeConfig,
 ): Promise<void> {
   // BoringSSL uses the system clock, but the material was validated against the endpoint's clock, which may differ.
-  if (Date.now() > material.identity.notAfterMs) return;
+  if (realDateMs() > material.identity.notAfterMs) return;
   const name = serverNameOf(material.identity.role);
   const client = clientConfig.connect(name, randomBytes(20));
   const server = serverConfig.accept(randomBytes(20));

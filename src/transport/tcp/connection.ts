@@ -10,6 +10,7 @@ import {
   stallTolerantTimer,
   type Timer,
 } from '../../base/index.js';
+import { queueMicrotask } from '../../system/index.js';
 import { certificateRejected, closedLocally } from '../close-reasons.js';
 import {
   type CloseReason,

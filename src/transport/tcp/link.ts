@@ -2,6 +2,7 @@ import type { Http2Session, Http2Stream, IncomingHttpHeaders, ServerHttp2Stream 
 import type { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import { CLOSE_CODES, type PeerIdentity, type Timer } from '../../base/index.js';
+import { queueMicrotask, setImmediate } from '../../system/index.js';
 import { closedLocally, printable } from '../close-reasons.js';
 import type { CloseReason } from '../connection.js';
 import type { TcpContext } from './context.js';

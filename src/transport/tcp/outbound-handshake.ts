@@ -1,6 +1,7 @@
 import http2, { type Http2Stream } from 'node:http2';
 import tls from 'node:tls';
 import { CLOSE_CODES, type PeerIdentity, SLOW_TCP_PEER, type SocketAddress } from '../../base/index.js';
+import { certificateDateMs } from '../../system/index.js';
 import { certificateRejected, closedLocally } from '../close-reasons.js';
 import type { CloseReason } from '../connection.js';
 import type { ConnectTarget } from '../endpoint.js';
@@ -88,7 +89,7 @@ export class OutboundHandshake {
     notices.on('error', ignoreError).once('response', (headers) => {
       const greeting = readGreeting(headers);
       // The deny list may have changed while the peer delayed its response.
-      const why = reasonToDisconnect(peer, credentials.trust.denied, context.clock.wallMs());
+      const why = reasonToDisconnect(peer, credentials.trust.denied, certificateDateMs(context.clock));
       if (greeting?.token === undefined) link.closeForViolation('the peer’s response is not a greeting');
       else if (why !== undefined) link.close(certificateRejected(why, false));
       else if (!link.isEnded) this.handler.onGreeted(link, notices, peer, greeting);

@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { type LoopBudget, loopBudget } from '../../base/index.js';
+import { setImmediate } from '../../system/index.js';
 import type { TcpContext } from './context.js';
 
 /**

@@ -1,5 +1,6 @@
 import type { ClientHttp2Session, IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
 import { LIMITS, loopBudget } from '../../base/index.js';
+import { setImmediate } from '../../system/index.js';
 import { firstStreamIds, isOwnStream, type StreamKind, streamKind } from '../base-stream.js';
 import type { BufferAccount, BufferOwner } from '../buffer-budget.js';
 import { overloaded, UNSENT_LIMIT_MESSAGE } from '../close-reasons.js';

@@ -9,6 +9,7 @@ import {
   type PeerIdentity,
   serverNameOf,
 } from '../../base/index.js';
+import { certificateDateMs, realDateMs } from '../../system/index.js';
 import { certificateRejected } from '../close-reasons.js';
 import type { CloseReason } from '../connection.js';
 import type { ConnectTarget } from '../endpoint.js';
@@ -34,7 +35,7 @@ export class TcpTls extends EndpointCredentials {
 
   private constructor(source: TlsOptions, { clock, logger, sessions, ticketKey }: TlsParts, material: TlsMaterial) {
     super(source, clock, logger, material, ticketKey);
-    this.wallMs = () => clock.wallMs();
+    this.wallMs = () => certificateDateMs(clock);
     this.sessions = new SessionCache(sessions, this.sessionOwner);
     // The listener rejects certificates itself, because Node.js would close the socket without giving a reason.
     this.server = tls.createServer({
@@ -120,7 +121,7 @@ export class TcpTls extends EndpointCredentials {
     const { trustProblem, usage, identity, names } = material;
     let cause = trustProblem ?? usage.asServer ?? usage.asClient;
     // OpenSSL uses the system clock, but the material was validated against the endpoint's clock, which may differ.
-    const isCurrent = Date.now() <= identity.notAfterMs;
+    const isCurrent = realDateMs() <= identity.notAfterMs;
     // Skip this when a client starts: it is about to do a real handshake, and may be a short-lived command.
     if (cause === undefined && isCurrent && (identity.role !== 'client' || material !== this.material)) {
       const { asServer, asClient } = await selfHandshake(material, context);

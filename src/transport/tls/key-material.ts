@@ -11,7 +11,7 @@ import {
   type UsageProblems,
   usageProblems,
 } from '../../certs/index.js';
-import { isMissingFile, readText } from '../../system/index.js';
+import { certificateDateMs, isMissingFile, readText } from '../../system/index.js';
 import { readCertificate, validityProblem } from './peer-certificate.js';
 
 /** Key material in PEM files. Changed files are reloaded, so that certificates can be renewed without a restart. */
@@ -79,7 +79,7 @@ export async function loadTlsMaterial(options: TlsOptions, clock: Clock, previou
   const fields = readCertificate(chain[0]);
   if (typeof fields === 'string') throw invalid(`${names.cert} cannot be used: ${fields}`);
   const { identity } = fields;
-  const problem = validityProblem(fields, NONE, clock.wallMs());
+  const problem = validityProblem(fields, NONE, certificateDateMs(clock));
   if (problem !== undefined) {
     throw invalid(`${names.cert} ${problem}: issue it again with \`flotilla certs init --renew\``);
   }
@@ -88,7 +88,7 @@ export async function loadTlsMaterial(options: TlsOptions, clock: Clock, previou
     throw invalid(`${names.cert} is the certificate of ${identity.role} ${identity.id}, not of ${own.role} ${own.id}`);
   }
   const usage = usageProblems(credentials, identity.role);
-  const trustProblem = chainProblem(credentials, clock.wallMs());
+  const trustProblem = chainProblem(credentials, certificateDateMs(clock));
   if (previous !== undefined && (source.cert !== previous.source.cert || source.key !== previous.source.key)) {
     rejectNewProblems({ usage, trustProblem }, previous);
   }

@@ -9,6 +9,7 @@ import {
   type Random,
   type SocketAddress,
 } from '../../base/index.js';
+import { certificateDateMs } from '../../system/index.js';
 import type { BufferBudget } from '../buffer-budget.js';
 import { closedLocally } from '../close-reasons.js';
 import type { CloseReason, Connection, ConnectionHandler } from '../connection.js';
@@ -111,7 +112,7 @@ export abstract class TlsEndpoint<Tls extends EndpointCredentials, Live extends 
   }
 
   protected checkCertificates(): void {
-    const wallMs = this.clock.wallMs();
+    const wallMs = certificateDateMs(this.clock);
     for (const connection of this.live) connection.recheckPeer(this.trust.denied, wallMs);
   }
 

@@ -1,9 +1,9 @@
 /** The two ways to start a runner. */
 import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_threads';
+import { clearTimeout, performance, setTimeout, sleep } from '../../system/index.js';
 import { releaseFlagLock } from './addon-stack.js';
 import { type Death, deathAtHeapLimit, deathByExit, deathBySignal, deathOfThread } from './death.js';
 import { FatalReport } from './fatal-report.js';

@@ -1,7 +1,7 @@
 import type { Debugger } from 'node:inspector';
-import { setImmediate as nextIteration, setTimeout as sleep } from 'node:timers/promises';
 import type { Worker } from 'node:worker_threads';
 import { deferred } from '../../base/index.js';
+import { nextIteration, sleep } from '../../system/index.js';
 import { ThreadSessions } from './thread-sessions.js';
 
 /**
@@ -87,7 +87,7 @@ export class ThreadInspector {
     this.paused = deferred();
     await this.request(`Debugger.${kind}`);
     // A step can be endless.
-    const timeout = sleep(STEP_TIMEOUT_MS, 'timeout', { ref: false });
+    const timeout = sleep(STEP_TIMEOUT_MS, { ref: false }).then(() => 'timeout');
     if ((await Promise.race([this.paused.promise, timeout])) === 'timeout') await this.pause();
   }
 

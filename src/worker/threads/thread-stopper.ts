@@ -1,5 +1,5 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Worker } from 'node:worker_threads';
+import { sleep } from '../../system/index.js';
 import { CAN_INTERRUPT, PHASE, SHARED } from './messages.js';
 import { ThreadInspector } from './thread-inspector.js';
 
@@ -25,7 +25,7 @@ export class ThreadStopper {
     if (!this.hasAddon) return true;
     const isSafe = this.terminateWithAddons && (await this.inspect(askIsSafe));
     // A handler whose native call has just returned can still finish, and keep its thread.
-    await sleep(RETRY_MS, undefined, { ref: false });
+    await sleep(RETRY_MS, { ref: false });
     return isSafe;
   }
 
@@ -40,7 +40,7 @@ export class ThreadStopper {
     if (!this.terminateWithAddons) return;
     for (let delayMs = RETRY_MS; !this.hasExited; delayMs = Math.min(delayMs + RETRY_MS, RETRY_MAX_MS)) {
       const checks = Atomics.load(shared, SHARED.exitChecks);
-      await sleep(delayMs, undefined, { ref: false });
+      await sleep(delayMs, { ref: false });
       const isBlocked = !this.hasExited && Atomics.load(shared, SHARED.exitChecks) === checks;
       if (isBlocked && (await this.inspect(this.terminateIfSafe))) return;
     }
@@ -89,7 +89,7 @@ async function askIsSafe(inspector: ThreadInspector): Promise<boolean> {
   for (let attempts = 0; attempts < BUSY_ATTEMPTS_MAX; attempts++) {
     const verdict = await inspector.evaluate(IS_SAFE);
     if (verdict !== 'busy') return verdict === 'safe';
-    await sleep(RETRY_MS, undefined, { ref: false });
+    await sleep(RETRY_MS, { ref: false });
   }
   // This ends the session, and so resumes a thread that was paused while it had the lock itself.
   throw new Error('the flags of V8 are locked');

@@ -9,6 +9,7 @@ import type { Command, Project } from './project.js';
 /** An installation from git installs the development dependencies and builds. */
 export const INSTALL_TIMEOUT_MS = 900_000;
 export const NODE: Command = [process.execPath];
+export const JEST = 'jest@30.5.2';
 export const NPX: Command = ['npx', '--no', '--', 'flotilla'];
 
 /** Runs the README's program, `flotilla up` and `flotilla call`. */

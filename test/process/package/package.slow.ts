@@ -8,11 +8,13 @@ import { temporaryDirectory } from '../../support/certs.js';
 import { PRINT_LOADED_ETCD } from '../etcd/loaded-code.js';
 import { ROOT } from '../examples/program.js';
 import { deprecatedNames } from './deprecated-names.js';
+import { passedWithFakeTimers } from './fake-timers/run.js';
 import {
   expectListed,
   expectSeparateMsgpackr,
   expectWorking,
   INSTALL_TIMEOUT_MS,
+  JEST,
   locked,
   NODE,
   NPX,
@@ -21,8 +23,6 @@ import {
 import { compareModuleSystems } from './module-systems.js';
 import { Project, removeProjects } from './project.js';
 import { makeSources, type Sources } from './sources.js';
-
-const JEST = 'jest@30.5.2';
 
 const SUBPATHS = ['admin', 'balancing', 'certs', 'config', 'system', 'transport'];
 const PAGE = 'src/dashboard/page';
@@ -314,6 +314,10 @@ describe('the npm package', () => {
       console.log(values.length > 0, JSON.stringify(renamed.map(([, { name }]) => name)));`,
     );
     expect(await installed.node('own-names.cjs')).to.equal('true []\n');
+  });
+
+  it("works during and after Jest's fake timers, which can advance its own", async () => {
+    expect(await passedWithFakeTimers(installed, 'jest', 'call', 'quic')).to.equal(13);
   });
 
   it('serves the dashboard', async () => {

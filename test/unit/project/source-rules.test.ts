@@ -35,6 +35,20 @@ describe('the code that Jest loads', () => {
     const check = /\binstanceof (?:(?:Range|Type|Syntax)?Error|Promise|Date|RegExp|Map|Set|Array)\b/;
     expect(sources.filter((path) => !exempt.test(path) && check.test(readProjectFile(path)))).to.deep.equal([]);
   });
+
+  it('imports its timers from src/system, because a test may fake the global ones', () => {
+    // This code owns the timers, or runs outside a test's thread.
+    const exempt =
+      /^src\/(?:cli|dashboard\/page|http\/browser|system\/time)\/|\/(?:watchdog-thread|addon-\w+|thread-exit|worker-link)\.ts$/;
+    const use =
+      /(?<![.\w`])(?:(?:set|clear)(?:Timeout|Interval|Immediate)|queueMicrotask)(?=\((?!\w+:))|process\.nextTick(?=\()|node:timers/g;
+    const globalsOf = (path: string): string[] => {
+      const text = readProjectFile(path);
+      const isImported = (name: string): boolean => new RegExp(`import \\{[^}]*\\b${name}\\b`).test(text);
+      return (text.match(use) ?? []).filter((name) => !isImported(name)).map((name) => `${path}: ${name}`);
+    };
+    expect(sources.filter((path) => !exempt.test(path)).flatMap(globalsOf)).to.deep.equal([]);
+  });
 });
 
 describe('the tests', () => {

@@ -23,6 +23,7 @@ import {
   type MethodRef,
   methodRef,
 } from '../../../rpc/index.js';
+import { queueMicrotask } from '../../../system/index.js';
 import type { MetadataBackend, MetadataWatchRequest, SharedPut } from '../../backend.js';
 import type { WatchMessage } from '../../protocol/watch-codec.js';
 import type { AskedConsistency } from '../../read-policy.js';

@@ -1,7 +1,7 @@
 import { constants, fsync, write } from 'node:fs';
 import { type FileHandle, link, mkdir, open, readdir, readFile, rename, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import { syncFile, syncFileData, syncNameOf } from '../../../system/index.js';
+import { nextTick, syncFile, syncFileData, syncNameOf } from '../../../system/index.js';
 import { isMissing } from '../errors.js';
 import type { DiskFile, Done, FileSystem, ReadableDirectory, ReadableFile } from './file-system.js';
 
@@ -148,7 +148,7 @@ class NodeFile implements DiskFile {
 /** Writes all bytes, also when a call writes only some of them, as happens on a disk that is nearly full. */
 function writeAll(handle: FileHandle, bytes: Uint8Array, position: number, done: Done): void {
   if (handle.fd < 0) {
-    process.nextTick(done, Object.assign(new Error('EBADF: the file is closed'), { code: 'EBADF' }));
+    nextTick(done, Object.assign(new Error('EBADF: the file is closed'), { code: 'EBADF' }));
     return;
   }
   write(handle.fd, bytes, 0, bytes.length, position, (error, written) => {

@@ -16,7 +16,7 @@ import {
   type SpaceLevel,
   type StoredLog,
 } from '../../../raft/index.js';
-import { systemCrc32 } from '../../../system/index.js';
+import { queueMicrotask, systemCrc32 } from '../../../system/index.js';
 import { RECORD_HEAD_BYTES } from '../../wal/record.js';
 import type { SegmentCatalog } from '../../wal/segment-catalog.js';
 import { segmentName } from '../../wal/segment-header.js';

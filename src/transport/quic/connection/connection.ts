@@ -9,6 +9,7 @@ import {
   type PeerIdentity,
   type SocketAddress,
 } from '../../../base/index.js';
+import { queueMicrotask } from '../../../system/index.js';
 import type { BufferAccount, BufferBudget } from '../../buffer-budget.js';
 import { certificateRejected, closedLocally, peerText } from '../../close-reasons.js';
 import {

@@ -1,4 +1,5 @@
 import type { Clock, PeerIdentity } from '../../../base/index.js';
+import { certificateDateMs } from '../../../system/index.js';
 import { certificateRejected } from '../../close-reasons.js';
 import type { CloseReason } from '../../connection.js';
 import type { ConnectTarget } from '../../endpoint.js';
@@ -107,7 +108,7 @@ export class QuicHandshake {
   private checkCertificate(native: NativeConnection): PeerCheck {
     const { certificates, trust, clock } = this.context;
     const purpose = this.target === undefined ? 'client' : 'server';
-    return certificates.check(native.peerCertChain(), purpose, this.target ?? {}, trust, clock.wallMs());
+    return certificates.check(native.peerCertChain(), purpose, this.target ?? {}, trust, certificateDateMs(clock));
   }
 }
 

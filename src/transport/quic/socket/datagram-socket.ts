@@ -9,6 +9,7 @@ import {
   type SocketAddress,
   unmapIpv4,
 } from '../../../base/index.js';
+import { performance, setImmediate } from '../../../system/index.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
 import type { TransportOptions } from '../options.js';
 import { COALESCED_BYTES_MAX, CoalescedDatagrams } from './coalesced-datagrams.js';

@@ -1,4 +1,5 @@
 import { type Clock, FixedQueue, type LoopBudget } from '../../../base/index.js';
+import { setImmediate } from '../../../system/index.js';
 import { DatagramBacklog, SOCKET_BATCH } from './backlog.js';
 import { MessageMemory } from './message-memory.js';
 

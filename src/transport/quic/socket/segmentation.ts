@@ -1,3 +1,4 @@
+import { performance } from '../../../system/index.js';
 import type { SocketOptions } from './socket-options.js';
 
 /**

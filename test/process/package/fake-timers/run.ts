@@ -1,0 +1,31 @@
+import { cpSync } from 'node:fs';
+import { join } from 'node:path';
+import { ROOT } from '../../examples/program.js';
+import type { Project } from '../project.js';
+
+/**
+ * Runs the tests in this folder in a project that has the package and Jest. Resolves to their number if all pass.
+ *
+ * @param from the step before which the timers are faked
+ */
+export async function passedWithFakeTimers(
+  project: Project,
+  runner: keyof typeof RUNNERS,
+  from: 'import' | 'start' | 'call',
+  protocol: 'quic' | 'tcp',
+): Promise<number> {
+  cpSync(join(ROOT, 'test/process/package/fake-timers'), join(project.folder, 'fake-timers'), { recursive: true });
+  project.write(
+    'fake-env.cjs',
+    `Object.assign(process.env, { FAKE_FROM: '${from}', FLOTILLA_PROTOCOL: '${protocol}' });`,
+  );
+  const output = await project.node('--require=./fake-env.cjs', ...RUNNERS[runner]);
+  return Number(/(?:"numPassedTests":|# pass )(\d+)/.exec(output)?.[1]);
+}
+
+const TIMEOUT = '--testTimeout=120000';
+const RUNNERS = {
+  jest: ['node_modules/jest/bin/jest.js', '--testRegex=with-jest', '--json', '--transform={}', TIMEOUT],
+  vitest: [join(ROOT, 'node_modules/vitest/vitest.mjs'), 'run', 'with-vitest', '--globals', '--reporter=json', TIMEOUT],
+  'node:test': ['--test-reporter=tap', 'fake-timers/with-node.cjs'],
+};
