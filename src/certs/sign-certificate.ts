@@ -28,7 +28,8 @@ export interface Issuer {
 
 /** Returns the signed certificate as PEM. */
 export async function signCertificate(template: CertificateTemplate, issuer: Issuer): Promise<string> {
-  const x509 = await loadLibrary();
+  library ??= loadLibrary();
+  const x509 = await library;
   const certificate = await x509.X509CertificateGenerator.create({
     serialNumber: randomSerial(),
     subject: [...(template.organizations ?? []).map((name) => ({ O: [name] })), { CN: [template.subject] }],
@@ -51,11 +52,19 @@ export function keyIdentifier(key: KeyObject): Buffer {
 
 type Library = typeof import('@peculiar/x509');
 
+let library: Promise<Library> | undefined;
+
 /** Loads the X.509 library. It takes 0.1 s and 24 MB, so it is loaded only when a certificate is issued. */
 async function loadLibrary(): Promise<Library> {
-  // The library needs this polyfill for its decorators, but does not import it.
-  await import('reflect-metadata');
-  return import('@peculiar/x509');
+  // The library's decorators need a polyfill that adds to `Reflect`. If that is frozen, they get a stand-in while they run.
+  const original = Reflect;
+  if (!Object.isExtensible(original)) original.set(globalThis, 'Reflect', Object.create(original));
+  try {
+    await import('reflect-metadata');
+    return await import('@peculiar/x509');
+  } finally {
+    original.set(globalThis, 'Reflect', original);
+  }
 }
 
 async function extensions(x509: Library, template: CertificateTemplate, issuer: Issuer) {

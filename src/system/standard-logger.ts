@@ -70,7 +70,9 @@ function errorText(error: Error): string {
 
 function inspectSafely(value: unknown, options: InspectOptions): string {
   try {
-    return inspect(value, options);
+    const text = inspect(value, options);
+    // With `--frozen-intrinsics`, Node.js takes a plain `Error` for an ordinary object, and omits its message and stack.
+    return isError(value) && text.startsWith('{') ? `${value.stack} ${text}` : text;
   } catch {
     return describeThrown(value);
   }

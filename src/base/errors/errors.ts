@@ -289,7 +289,8 @@ export async function rejectAtCaller(error: unknown): Promise<never> {
  */
 export function atCaller(error: unknown, from: (...args: never[]) => unknown): unknown {
   if (!(error instanceof RpcError)) return error;
-  const own = traced.has(error) ? error.copy() : error;
+  const writable = Object.isExtensible(error) ? error : cloneOf(error);
+  const own = traced.has(writable) ? writable.copy() : writable;
   traced.add(own);
   Error.captureStackTrace(own, from);
   return asOperationError(own);
