@@ -17,7 +17,20 @@ export function guardedLogger(logger: Logger): Logger {
   const methodFor = (level: keyof Logger) => (fields: object, message: string) => {
     if (!tryToLog(level, fields, message)) tryToLog(level, withPlainErrors(fields), message);
   };
-  return { debug: methodFor('debug'), info: methodFor('info'), warn: methodFor('warn'), error: methodFor('error') };
+  const guarded = {
+    debug: methodFor('debug'),
+    info: methodFor('info'),
+    warn: methodFor('warn'),
+    error: methodFor('error'),
+  };
+  // An attached service gets this logger, and may use other members of the application's, such as `child`.
+  return new Proxy(guarded, {
+    get(target, key): unknown {
+      if (Object.hasOwn(target, key)) return Reflect.get(target, key);
+      const member: unknown = Reflect.get(logger, key);
+      return typeof member === 'function' ? member.bind(logger) : member;
+    },
+  });
 }
 
 function withPlainErrors(fields: object): object {
