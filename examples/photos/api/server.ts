@@ -19,14 +19,15 @@ app.post('/albums/:album/photos', async (req, res) => {
     res.status(201).json(await photos.add(upload, { headers: { 'x-request-id': requestId }, timeoutMs: 120_000 }));
   } catch (caught) {
     const error = RpcError.from(caught);
-    if (isDeclaredError(Photos.methods.add, error)) {
+    if (isDeclaredError(Photos.methods.add, error) && error.code === 'NOT_FOUND') {
       res.status(404).json({ error: `choose one of these albums: ${error.details.albums.join(', ')}` });
     } else if (error.reason === 'MESSAGE_TOO_LARGE') {
       res.status(413).json({ error: 'the photo is too large' });
     } else {
       const { reason, message, failureId, failedNode } = error;
       console.error(JSON.stringify({ requestId, reason, message, failureId, failedNode }));
-      res.status(500).json({ error: 'the photo could not be added', requestId, failureId });
+      const status = error.code === 'UNAVAILABLE' || reason === 'OVERLOADED' ? 503 : 500;
+      res.status(status).json({ error: 'the photo could not be added', requestId, failureId });
     }
   }
 });

@@ -45,7 +45,7 @@ describe('the photo example', () => {
 
   it('has no type errors, and the command that the book shows', async () => {
     expect(await project.run('npm', 'run', '-s', 'check')).to.equal('');
-    expect(read('book/src/guide/photo-service.md')).to.include(`npx ${scripts.start}\n`);
+    expect(read('book/src/guide/photo-service.md')).to.include(`npx ${scripts.start} 2>&1`);
   });
 
   it('stores a smaller copy of a photo', async () => {

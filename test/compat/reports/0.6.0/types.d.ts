@@ -491,12 +491,17 @@ declare namespace browser {
         GatewayError,
         parseMessage,
         stringifyMessage,
+        ErrorOf,
+        isDeclaredError,
+        withErrors,
         batched,
         bidiStream,
         clientStream,
         defineService,
         serverStream,
-        unary
+        unary,
+        unchecked,
+        withRequest
     }
 }
 export { browser }
@@ -830,11 +835,17 @@ declare namespace client {
         ClusterCallOptions,
         clientStream,
         defineService,
+        ErrorOf,
         InputOf,
+        isDeclaredError,
         OutputOf,
+        reopenable,
         ServiceClient,
         serverStream,
-        unary
+        unary,
+        unchecked,
+        withErrors,
+        withRequest
     }
 }
 export { client }
@@ -856,7 +867,7 @@ type ClientInterceptor<Options extends CallOptions = CallOptions> = (next: Clien
 
 type ClientInvoke<Options extends CallOptions = CallOptions> = (request: ClientRequest<Options>) => Promise<unknown> | AsyncIterable<unknown>;
 
-type ClientMethod<D, Options> = D extends MethodDefinition<'unary', infer In, infer Out, infer RawIn> ? (input: Accepted<RawIn, In>, options?: Options) => Promise<Out> : D extends MethodDefinition<'serverStream', infer In, infer Out, infer RawIn> ? (input: Accepted<RawIn, In>, options?: Options) => AsyncIterable<Out> : D extends MethodDefinition<'clientStream', infer In, infer Out, infer RawIn> ? (inputs: Inputs<Accepted<RawIn, In>>, options?: Options) => Promise<Out> : D extends MethodDefinition<'bidiStream', infer In, infer Out, infer RawIn> ? (inputs: Inputs<Accepted<RawIn, In>>, options?: Options) => AsyncIterable<Out> : never;
+type ClientMethod<D, Options> = D extends MethodDefinition<'unary', infer In, infer Out, infer RawIn> ? (input: Accepted<RawIn, In>, options?: Options) => Promise<Out> : D extends MethodDefinition<'serverStream', infer In, infer Out, infer RawIn> ? (input: Accepted<RawIn, In>, options?: Options) => AsyncIterable<Out> : D extends MethodDefinition<'clientStream', infer In, infer Out, infer RawIn> ? (inputs: SentStream<D, Accepted<RawIn, In>>, options?: Options) => Promise<Out> : D extends MethodDefinition<'bidiStream', infer In, infer Out, infer RawIn> ? (inputs: SentStream<D, Accepted<RawIn, In>>, options?: Options) => AsyncIterable<Out> : never;
 
 interface ClientOfNode {
     readonly client: ClusterClient;
@@ -877,7 +888,9 @@ interface ClientStats extends CallCounters {
     readonly workers: readonly WorkerStats[];
 }
 
-function clientStream<In, Out, RawIn = unknown, RawOut = unknown>(options?: MethodOptions<In, Out, RawIn, RawOut>): MethodDefinition<'clientStream', In, Out, RawIn, RawOut>;
+function clientStream<In, Out, RawIn = unknown, RawOut = unknown>(options?: MethodOptions<In, Out, RawIn, RawOut> & {
+    readonly bufferBytesMax?: number;
+}): MethodDefinition<'clientStream', In, Out, RawIn, RawOut>;
 
 interface Clock {
     defer?(run: () => void): void;
@@ -1401,6 +1414,10 @@ class DatagramSocket {
     unref(): void;
 }
 
+function declaredError<D extends MethodErrors, Code extends keyof D['declaredErrors'] & RpcCode>(method: D, code: Code, message: string, options: Omit<RpcErrorOptions, 'reason' | 'details'> & {
+    readonly details: DetailsOf<D['declaredErrors'][Code]>;
+}): RpcError;
+
 type DeepReadonly<T> = unknown extends T ? T : T extends (...parameters: never[]) => unknown ? T : {
     readonly [Key in keyof T]: DeepReadonly<T[Key]>;
 };
@@ -1442,6 +1459,8 @@ const deniedSchema: v.ObjectSchema<{
     readonly fingerprint: v.SchemaWithPipe<readonly [v.StringSchema<undefined>, v.RegexAction<string, "a SHA-256 fingerprint in lower case">]>;
     readonly note: v.SchemaWithPipe<readonly [v.StringSchema<undefined>, v.MaxLengthAction<string, 1024, undefined>]>;
 }, undefined>;
+
+type DetailsOf<Schema> = Schema extends StandardSchemaV1<infer Details, unknown> ? Exclude<Details, undefined> : never;
 
 class DevelopmentCa {
     readonly certPem: string;
@@ -1719,11 +1738,27 @@ interface EntryRange {
 
 interface ErrorFields {
     readonly details?: unknown;
+    readonly failureId?: string | undefined;
     readonly maybeExecuted: boolean;
     readonly reason: RpcReason;
     readonly retryable: boolean;
     readonly retryAfterMs?: number | undefined;
 }
+
+type ErrorOf<D extends MethodErrors> = {
+    [Code in keyof D['declaredErrors']]-?: {
+        readonly code: Code;
+        readonly reason: 'APPLICATION';
+        readonly message: string;
+        readonly details: DetailsOf<D['declaredErrors'][Code]>;
+    };
+}[keyof D['declaredErrors']];
+
+type ErrorSchemas = {
+    readonly [Code in RpcCode]?: StandardSchemaV1;
+};
+
+type ErrorsOf<D> = D extends MethodErrors<infer Schemas> ? MethodErrors<Schemas> : unknown;
 
 interface EtcdTlsOptions {
     readonly allowsAnonymous?: boolean | undefined;
@@ -1912,6 +1947,7 @@ class GatewayError extends Error {
     constructor(code: RpcCode, message: string, fields: ErrorFields, options?: ErrorOptions);
     readonly code: RpcCode;
     readonly details?: unknown;
+    readonly failureId?: string | undefined;
     readonly maybeExecuted: boolean;
     readonly name = "GatewayError";
     readonly reason: RpcReason;
@@ -2103,7 +2139,7 @@ interface GroupStatus {
 
 type Handler<D> = D extends MethodDefinition<'unary', infer In, infer Out, unknown, infer RawOut> ? D extends {
     readonly batch: BatchSettings;
-} ? (inputs: In[], context: BatchContext) => BatchResults<Accepted<RawOut, Out>> | PromiseLike<BatchResults<Accepted<RawOut, Out>>> : (input: In, context: CallContext) => Accepted<RawOut, Out> | PromiseLike<Accepted<RawOut, Out>> : D extends MethodDefinition<'serverStream', infer In, infer Out, unknown, infer RawOut> ? (input: In, context: CallContext) => AsyncIterable<Accepted<RawOut, Out>> | Iterable<Accepted<RawOut, Out>> : D extends MethodDefinition<'clientStream', infer In, infer Out, unknown, infer RawOut> ? (inputs: AsyncIterable<In>, context: CallContext) => Accepted<RawOut, Out> | Promise<Accepted<RawOut, Out>> : D extends MethodDefinition<'bidiStream', infer In, infer Out, unknown, infer RawOut> ? (inputs: AsyncIterable<In>, context: CallContext) => AsyncIterable<Accepted<RawOut, Out>> : never;
+} ? (inputs: In[], context: BatchContext) => BatchResults<Accepted<RawOut, Out>> | PromiseLike<BatchResults<Accepted<RawOut, Out>>> : (input: In, context: CallContext) => Accepted<RawOut, Out> | PromiseLike<Accepted<RawOut, Out>> : D extends MethodDefinition<'serverStream', infer In, infer Out, unknown, infer RawOut> ? (input: In, context: CallContext) => AsyncIterable<Accepted<RawOut, Out>> | Iterable<Accepted<RawOut, Out>> : D extends MethodDefinition<'clientStream', infer In, infer Out, unknown, infer RawOut> ? (inputs: ReceivedStream<D, In>, context: CallContext) => Accepted<RawOut, Out> | Promise<Accepted<RawOut, Out>> : D extends MethodDefinition<'bidiStream', infer In, infer Out, unknown, infer RawOut> ? (inputs: ReceivedStream<D, In>, context: CallContext) => AsyncIterable<Accepted<RawOut, Out>> : never;
 
 type Handlers<M extends Methods> = {
     readonly [Name in keyof M]: Handler<M[Name]>;
@@ -2211,6 +2247,9 @@ declare namespace index {
         CallPeer,
         ClientMethod,
         clientStream,
+        reopenable,
+        unchecked,
+        withRequest,
         defineService,
         Handler,
         Handlers,
@@ -2227,6 +2266,11 @@ declare namespace index {
         ServiceClient,
         serverStream,
         unary,
+        declaredError,
+        ErrorOf,
+        isDeclaredError,
+        MethodErrors,
+        withErrors,
         Cluster,
         LocalClusterOptions,
         Director,
@@ -2491,6 +2535,8 @@ function inspectLog(dir: string): Promise<LogInspection>;
 
 function inThreads(service: Service, module: URL | string, options?: ThreadOptions): Implementation;
 
+function isDeclaredError<D extends MethodErrors>(method: D, error: unknown): error is ErrorOf<D>;
+
 type IsSame<A, B> = (<T>() => T extends A ? 1 : 0) extends <T>() => (T extends B ? 1 : 0) ? true : false;
 
 interface IssuedCertificate {
@@ -2534,7 +2580,7 @@ interface JobAttempt {
     readonly worker: string;
 }
 
-interface JobAttemptError extends Pick<JobError, 'code' | 'reason' | 'message' | 'cause'> {
+interface JobAttemptError extends Pick<JobError, 'code' | 'reason' | 'message' | 'cause' | 'failureId'> {
     readonly stack?: string | undefined;
 }
 
@@ -2559,7 +2605,7 @@ interface JobContext {
     readonly signal: AbortSignal;
 }
 
-interface JobError {
+interface JobError extends LoggedFailure {
     readonly cause?: string | undefined;
     readonly child?: {
         readonly method: string;
@@ -2728,7 +2774,7 @@ interface KeyedInput<In = unknown> {
 }
 
 type KeyedMethods<M extends ActorMethods> = {
-    readonly [Name in keyof M]: M[Name] extends MethodDefinition<infer Kind, infer _In, infer Out> ? MethodDefinition<Kind, KeyedInput<SentInput<M[Name]>>, Out> : never;
+    readonly [Name in keyof M]: M[Name] extends MethodDefinition<infer Kind, infer _In, infer Out> ? MethodDefinition<Kind, KeyedInput<SentInput<M[Name]>>, Out> & ErrorsOf<M[Name]> : never;
 };
 
 interface KeyLimitUse {
@@ -3020,6 +3066,11 @@ interface LockOptions {
 
 const LOG_LEVELS: readonly ['debug', 'info', 'warn', 'error', 'silent'];
 
+interface LoggedFailure {
+    readonly failedNode?: string | undefined;
+    readonly failureId?: string | undefined;
+}
+
 interface Logger {
     debug(fields: object, message: string): void;
     error(fields: object, message: string): void;
@@ -3260,6 +3311,9 @@ type MessageHandler<T> = (payload: T, from: string) => void;
 
 type Messages = AsyncIterable<unknown> | Iterable<unknown>;
 
+interface MessageSchema<Raw, Parsed> extends StandardSchemaV1<Raw, Parsed> {
+}
+
 class Metadata implements MetadataApi, AsyncDisposable {
     [Symbol.asyncDispose](): Promise<void>;
     constructor(deps: MetadataDependencies, within?: {
@@ -3429,6 +3483,10 @@ interface MethodDefinition<Kind extends MethodKind = MethodKind, In = unknown, O
         readonly input: In;
         readonly output: Out;
     };
+}
+
+interface MethodErrors<Schemas extends ErrorSchemas = ErrorSchemas> {
+    readonly declaredErrors: Schemas;
 }
 
 interface MethodHost extends BatchHost {
@@ -4172,6 +4230,14 @@ const optionsSchema: v.StrictObjectSchema<{
             kind: "duration" | "integer" | "ratio" | "size";
             allowed: string;
         }>]>, 4>;
+        readonly propagateHeaders: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<readonly string[], v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<readonly string[], readonly string[]>, v.MetadataAction<readonly string[], {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "text";
+            allowed: string;
+        }>]>, undefined>;
     }, undefined>, {}>;
     readonly retry: v.OptionalSchema<v.StrictObjectSchema<{
         readonly attemptsMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
@@ -5558,6 +5624,15 @@ interface ReasonRow {
 
 const REASONS: Readonly<Record<Reason, ReasonRow>>;
 
+type ReceivedStream<D, Message> = [D] extends [{
+    readonly kind: 'unary';
+}] ? AsyncIterable<Message> : D extends {
+    readonly streamRequest: infer Schema extends StandardSchemaV1;
+} ? {
+    readonly request: StandardSchemaV1.InferOutput<Schema>;
+    readonly messages: AsyncIterable<Message>;
+} : AsyncIterable<Message>;
+
 class RecordingConnection implements ConnectionHandler {
     readonly closes: CloseReason[];
     connection: Connection | undefined;
@@ -5664,6 +5739,8 @@ type RemovalCause = 'deregistered' | 'expired' | 'replaced';
 function removeFromDenyList(dir: string, fingerprint: string): boolean;
 
 function removeSchedule(metadata: Metadata, name: string): Promise<void>;
+
+function reopenable<Message>(open: () => AsyncIterable<Message> | Iterable<Message> | PromiseLike<AsyncIterable<Message> | Iterable<Message>>): AsyncIterable<Message>;
 
 function repairLog(dir: string, options?: RepairOptions): Promise<RepairReport>;
 
@@ -6159,7 +6236,7 @@ const RPC_REASONS: {
         readonly againstPeer: true;
         readonly passing: 'unknown';
         readonly meaning: 'the handler threw an error that is not an RpcError, or its thread or process crashed';
-        readonly remedy: 'see the server log; the error text is not sent to callers';
+        readonly remedy: "search the server log for the error's failureId; the error text is not sent to callers";
     };
     readonly CANCELLED_BY_CALLER: {
         readonly code: 'CANCELLED';
@@ -6436,6 +6513,8 @@ class RpcError extends Error {
     readonly code: RpcCode;
     copy(changes?: RpcErrorOptions, message?: string): RpcError;
     readonly details: unknown;
+    readonly failedNode?: string | undefined;
+    readonly failureId?: string | undefined;
     static from(error: unknown): RpcError;
     readonly maybeExecuted: boolean;
     readonly name = "RpcError";
@@ -6445,7 +6524,7 @@ class RpcError extends Error {
     readonly retryAfterMs: number | undefined;
 }
 
-interface RpcErrorOptions {
+interface RpcErrorOptions extends LoggedFailure {
     readonly attempts?: readonly FailedAttempt[] | undefined;
     readonly cause?: unknown;
     readonly details?: unknown;
@@ -6599,6 +6678,13 @@ type SendSchedulerFactory = () => SendScheduler;
 
 type SentInput<D> = D extends MethodDefinition<infer _Kind, infer _In, infer _Out, infer Raw> ? Accepted<Raw, InputOf<D>> : never;
 
+type SentStream<D, Message> = D extends {
+    readonly streamRequest: infer Schema extends StandardSchemaV1;
+} ? {
+    readonly request: Accepted<StandardSchemaV1.InferInput<Schema>, StandardSchemaV1.InferOutput<Schema>>;
+    readonly messages: Inputs<Message>;
+} : Inputs<Message>;
+
 interface SequentialModel<State, Input, Output> {
     readonly initial: State;
     keyOf(state: State): string;
@@ -6685,7 +6771,6 @@ interface ServerOptions {
     readonly interceptors?: readonly ServerInterceptor[] | undefined;
     readonly limits: ServerLimits;
     readonly logger: Logger;
-    // @deprecated (undocumented)
     readonly random?: Random | undefined;
     readonly requestMemory?: RequestMemory | undefined;
     readonly runningOf?: ((method: string) => {
@@ -7532,6 +7617,8 @@ interface UdpProxyOptions {
 
 function unary<In, Out, RawIn = unknown, RawOut = unknown>(options?: MethodOptions<In, Out, RawIn, RawOut>): MethodDefinition<'unary', In, Out, RawIn, RawOut>;
 
+function unchecked<Value>(): MessageSchema<Value, Value>;
+
 function uniformLatency(minMs: number, maxMs: number): Latency;
 
 type UnreachableCause = 'cut' | 'standstill' | 'gone';
@@ -7631,6 +7718,12 @@ type WatchMessage =
     readonly oldestRevision: number;
 };
 
+function withErrors<D extends AnyMethod, Schemas extends ErrorSchemas>(method: D, schemas: Schemas & Record<Exclude<keyof Schemas, RpcCode>, never>): D & MethodErrors<Schemas>;
+
+function withRequest<D extends MethodDefinition<'clientStream' | 'bidiStream'>, Raw, Parsed>(method: D, schema: StandardSchemaV1<Raw, Parsed>): D & {
+    readonly streamRequest: MessageSchema<Raw, Parsed>;
+};
+
 class Worker implements AsyncDisposable {
     [Symbol.asyncDispose](): Promise<void>;
     get address(): SocketAddress;
@@ -7703,6 +7796,7 @@ interface WorkerKey {
 }
 
 interface WorkerMethod {
+    readonly bufferBytesMax?: number;
     readonly concurrency?: number;
     readonly currentName?: string;
     readonly idempotent: boolean;
