@@ -1,22 +1,28 @@
 import { describeThrown, fieldOf } from './errors/causes.js';
 import type { Logger } from './logger.js';
 
+type Entry = [fields: object, message: string];
+
 /**
  * Keeps the exceptions of an application's logger from the code that logs. For example, pino throws for a frozen error and for
  * one that contains itself. Such an entry is written again with a plain copy of its error.
  */
 export function guardedLogger(logger: Logger): Logger {
-  const tryToLog = (level: keyof Logger, fields: object, message: string): boolean => {
+  const tryToLog = (level: keyof Logger, ...entry: Entry): boolean => {
     try {
-      logger[level](fields, message);
+      logger[level](...entry);
       return true;
     } catch {
       return false;
     }
   };
-  const methodFor = (level: keyof Logger) => (fields: object, message: string) => {
-    if (!tryToLog(level, fields, message)) tryToLog(level, withPlainErrors(fields), message);
-  };
+  const methodFor =
+    (level: keyof Logger) =>
+    (...entry: Entry) => {
+      if (tryToLog(level, ...entry)) return;
+      const [fields, message] = entry;
+      tryToLog(level, withPlainErrors(fields), message);
+    };
   const guarded = {
     debug: methodFor('debug'),
     info: methodFor('info'),
@@ -30,6 +36,9 @@ export function guardedLogger(logger: Logger): Logger {
       const member: unknown = Reflect.get(logger, key);
       return typeof member === 'function' ? member.bind(logger) : member;
     },
+    set: (target, key, value) => Reflect.set(Object.hasOwn(target, key) ? target : logger, key, value),
+    has: (_, key) => key in logger,
+    getPrototypeOf: () => Reflect.getPrototypeOf(logger),
   });
 }
 
