@@ -58,6 +58,14 @@ export function publicError(thrown: unknown, method: string | undefined): RpcErr
   return new RpcError('UNAVAILABLE', 'the gateway is shutting down', { reason, retryable: true, maybeExecuted });
 }
 
+/** Gives an upload that is too large to buffer the status 413, and rethrows any other error. */
+export function rejectLargeUpload(error: unknown): never {
+  // If a handler has run, the limit is that of a nested call.
+  if (!(error instanceof RpcError) || error.reason !== 'MESSAGE_TOO_LARGE' || error.maybeExecuted) throw error;
+  if (!isRecord(error.details) || error.details.bufferBytesMax === undefined) throw error;
+  throw new Rejection('MESSAGE_TOO_LARGE', error.message, 413);
+}
+
 export function errorJson(error: RpcError): ErrorJson {
   const { code, message, reason, retryable, maybeExecuted, retryAfterMs } = error;
   // An application's subclass may have its own field with this name.

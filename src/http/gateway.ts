@@ -4,7 +4,7 @@ import type { ClusterClient } from '../client/index.js';
 import { type CallContext, type Messages, type MethodRef, RESUME_HEADER, USER_HEADER } from '../rpc/index.js';
 import { ENVELOPES_TYPE } from './browser/envelope.js';
 import { stringifyMessage } from './browser/json-form.js';
-import { errorResponse, Rejection, statusOf } from './errors.js';
+import { errorResponse, Rejection, rejectLargeUpload, statusOf } from './errors.js';
 import { END_ID, EventIds, lastEventId } from './event-id.js';
 import { HttpExchange } from './exchange.js';
 import { Exposure } from './exposure.js';
@@ -94,7 +94,9 @@ async function respond(
     input: isUpload ? await readUpload(exchange, format, method, isDefined) : await readInput(exchange, format),
   }));
   const reply = isUpload
-    ? await client.clientStream(method, input as Messages, exchange.uploadOptions(headers, client.timeoutMs))
+    ? await client
+        .clientStream(method, input as Messages, exchange.uploadOptions(headers, client.timeoutMs))
+        .catch(rejectLargeUpload)
     : await client.unary(method, input, exchange.callOptions(headers));
   exchange.release();
   if (format === 'connect') return endedResponse(exchange, [reply]);

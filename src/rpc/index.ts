@@ -54,6 +54,7 @@ export {
   capturedBytes,
   captureMessage,
   captureUnshared,
+  contentBytes,
   encodeFor,
   endCapture,
   isSmallMessage,
@@ -61,7 +62,7 @@ export {
 export { BackgroundCompressor, type CompressionPolicy, readPayload } from './messages/payload.js';
 export { isReopenable, reopenable } from './messages/reopenable.js';
 export { ResendableSource } from './messages/resendable-source.js';
-export { MessageSource } from './messages/source.js';
+export { MessageSource, markLost, throwIfLost } from './messages/source.js';
 export { CallGroup, CallGroups } from './overload/call-groups.js';
 export { expiredError, isQueueTimeout, isShed, shedError } from './overload/errors.js';
 export { hasWaited, isExemptFromShedding, type TimedCall } from './overload/load-shedder.js';

@@ -5,6 +5,7 @@ import {
   type ClusterCallOptions,
   capturedBytes,
   captureUnshared,
+  contentBytes,
   fairnessKeyOf,
   MessageSource,
   type MethodRef,
@@ -103,19 +104,13 @@ export class BufferedUpload {
     const message = captureUnshared(value, method);
     const bytes = bytesOf(message);
     // A file of exactly the limit fits, however its stream divides it.
-    this.inputBytes += ArrayBuffer.isView(value) ? value.byteLength : bytes;
+    this.inputBytes += contentBytes(value) ?? bytes;
     if (this.inputBytes > this.bytesMax) {
-      throw operationError(
-        'MESSAGE_TOO_LARGE',
-        `the input of ${method.name} exceeds its bufferBytesMax of ${this.bytesMax}`,
-      );
+      throw this.tooLarge(`exceeds its bufferBytesMax of ${this.bytesMax}`);
     }
     // No key gets more than half of the memory, so a retry could not succeed.
     if (this.heldBytes + bytes + ENTRY_BYTES > LIMITS.allBufferedUploadBytesMax / 2) {
-      throw operationError(
-        'MESSAGE_TOO_LARGE',
-        `the input of ${method.name} has too many messages to buffer: send fewer, larger ones`,
-      );
+      throw this.tooLarge('has too many messages to buffer: send fewer, larger ones');
     }
     // Uploads must not wait for memory: incomplete ones could hold all of it, and wait for each other.
     if (!this.env.uploadMemory.take(this.key, bytes + ENTRY_BYTES)) {
@@ -124,6 +119,12 @@ export class BufferedUpload {
     }
     this.heldBytes += bytes + ENTRY_BYTES;
     this.messages.push(message);
+  }
+
+  /** The gateway recognises this error by its details, and shows its message to the HTTP client. */
+  private tooLarge(problem: string): RpcError {
+    const details = { bufferBytesMax: this.bytesMax };
+    return operationError('MESSAGE_TOO_LARGE', `the input of ${this.request.method.name} ${problem}`, { details });
   }
 
   private release(): void {

@@ -85,6 +85,21 @@ export function capturedBytes(message: unknown): number {
   return typeof message === 'string' ? message.length : 0;
 }
 
+/** The size of binary data without its encoding, whether or not it has been captured. `undefined` for other messages. */
+export function contentBytes(message: unknown): number | undefined {
+  if (ArrayBuffer.isView(message)) return message.byteLength;
+  if (!(message instanceof CapturedMessage) || message.needs === DIALECT.PACKED) return undefined;
+  const headerBytes = BINARY_HEADER_BYTES.get(message.bytes.readUInt8(message.start));
+  return headerBytes === undefined ? undefined : countedBytes(message) - headerBytes;
+}
+
+/** By the first byte of MessagePack's bin 8, bin 16 and bin 32. */
+const BINARY_HEADER_BYTES: ReadonlyMap<number, number> = new Map([
+  [0xc4, 2],
+  [0xc5, 3],
+  [0xc6, 5],
+]);
+
 /** Whether a result of {@link captureMessage} has at most about `bytesMax` bytes. */
 export function isSmallMessage(message: unknown, bytesMax: number): boolean {
   return capturedBytes(message) <= bytesMax;

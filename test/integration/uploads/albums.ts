@@ -32,6 +32,8 @@ export const Albums = defineService('albums', {
   /** Uploads to `fragile`, which fails once. */
   retry: unary<null, { reply: string; areClosed: boolean[] }>(),
   buffered: clientStream<Uint8Array, string>({ bufferBytesMax: 8 }),
+  /** Passes its input on to `buffered`. */
+  relay: clientStream<Uint8Array, string>(),
   /** Passes inputs to a buffered call that fails, and then to another. Returns the outcomes of the latter. */
   reuse: clientStream<Uint8Array, unknown[]>(),
   plain: clientStream<Uint8Array, string>(),
@@ -66,6 +68,7 @@ export const albums = implement(Albums, {
     return { reply, areClosed: streams.map(({ destroyed }) => destroyed) };
   },
   buffered: textOf,
+  relay: (chunks, { client }) => client.service(Albums).buffered(chunks),
   async reuse(chunks, { client }) {
     const byName = { name: 'albums.buffered', definition: clientStream() };
     const tooLarge = Buffer.alloc(9);

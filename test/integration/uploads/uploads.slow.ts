@@ -150,7 +150,14 @@ for (const [place, implementation] of Object.entries(PLACES)) {
       expect(await post('buffered', BYTES, 'quick', serve)).to.deep.equal([200, 'quick']);
       for (const sender of senders) sender.end('b');
       expect(await Promise.all(slow)).to.deep.equal(senders.map(() => [200, 'ab']));
-      expect((await post('buffered', BYTES, 'far too large', serve))[0]).to.equal(400);
+    });
+
+    it('answers 413 beyond its own bufferBytesMax, but not beyond that of a nested call', async () => {
+      const message = 'the input of albums.buffered exceeds its bufferBytesMax of 8';
+      for (const serve of [gateway(), gateway(['albums.*'])]) {
+        expect(await post('buffered', BYTES, 'far too large', serve)).to.deep.equal([413, message]);
+        expect((await post('relay', BYTES, 'far too large', serve))[0]).to.equal(400);
+      }
     });
 
     it('rejects a missing, unreadable, invalid or unexpected request over HTTP', async () => {

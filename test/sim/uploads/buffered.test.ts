@@ -42,6 +42,17 @@ describe('an upload with bufferBytesMax', () => {
     expect(starts).to.have.length(1);
   });
 
+  it('counts the chunks of an array without their encoding', async () => {
+    const { cluster, client } = await photoCluster(1, BUFFERED);
+    for (const limit of [8, 256, 65_536]) {
+      const store = (chunk: Uint8Array) => client.clientStream(storeWith(limit + 1), ['a', chunk]);
+      for (const chunk of [Buffer.alloc(limit), new Uint8Array(limit)]) {
+        expect(await cluster.run(store(chunk))).to.equal(`a: ${limit}`);
+      }
+      expect((await cluster.run(errorOf(store(Buffer.alloc(limit + 1))))).reason).to.equal('MESSAGE_TOO_LARGE');
+    }
+  });
+
   it('ends at its deadline, on cancellation and with its client, and closes its input', async () => {
     const { cluster, client, photos } = await photoCluster(1, BUFFERED);
     const controller = new AbortController();
