@@ -10,7 +10,7 @@ import {
 } from '../../base/index.js';
 import type { CallOptions } from '../caller.js';
 import { type ClientInvoke, type ClientRequest, hasStreamInput, hasStreamResult } from '../interceptor.js';
-import { iteratorOf, markLost, throwIfLost } from '../messages/source.js';
+import { iteratorOf } from '../messages/source.js';
 import { INTERNAL_PREFIX } from '../service.js';
 import { messagesOf } from '../stream-input.js';
 import { watchSignals } from './call.js';
@@ -23,32 +23,6 @@ import type { CallerLifetime } from './retry-wait.js';
  * Its input is closed however it ends, unless a retry or the program takes it over.
  */
 export function ownStream<Options extends CallOptions>(
-  caller: CallerLifetime,
-  request: ClientRequest<Options>,
-  start: ClientInvoke<Options>,
-): Promise<unknown> | AsyncIterable<unknown> {
-  const { kind, bufferBytesMax } = request.method.definition;
-  if (kind === 'clientStream' && bufferBytesMax !== undefined) return ownBufferedUpload(caller, request, start);
-  return startOwned(caller, request, start);
-}
-
-/** A buffered upload uses up its input even if it reaches no worker. Its reader may see only an interceptor's wrapper. */
-async function ownBufferedUpload<Options extends CallOptions>(
-  caller: CallerLifetime,
-  request: ClientRequest<Options>,
-  start: ClientInvoke<Options>,
-): Promise<unknown> {
-  const messages = messagesOf(request.input);
-  throwIfLost(messages);
-  try {
-    return await startOwned(caller, request, start);
-  } catch (error) {
-    markLost(messages);
-    throw error;
-  }
-}
-
-function startOwned<Options extends CallOptions>(
   caller: CallerLifetime,
   request: ClientRequest<Options>,
   start: ClientInvoke<Options>,
