@@ -1,11 +1,12 @@
 /** The readings of the system clock. They follow a test's fake time while it advances, and real time while it stands still. */
-import { performance, realNow, setImmediate } from './real-timers.js';
+import { type SinonClock, sinonClockOf } from './fake-libraries.js';
+import { performance, setImmediate } from './real-timers.js';
 
 /** Never goes backwards, so it keeps the time that a test has skipped when the real clock is restored. */
 export class MonotonicTime {
   private readonly onSkip: () => void;
-  /** The `performance.now` of the latest reading. */
-  private source = realNow;
+  /** The fake clock of the latest reading. Any other replacement of `performance.now`, such as a wrapper, counts as real. */
+  private source: SinonClock | undefined;
   private fake: FakeTime | undefined;
   private offsetMs = 0;
   private latestMs = 0;
@@ -24,7 +25,8 @@ export class MonotonicTime {
   readonly nowMs = (): number => {
     const current = globalThis.performance;
     const readingMs = current.now();
-    if (current.now !== this.source) this.switchTo(current.now, readingMs);
+    const source = sinonClockOf(current);
+    if (source !== this.source) this.switchTo(source, readingMs);
     return this.fake === undefined ? readingMs + this.offsetMs : this.follow(this.fake, readingMs);
   };
 
@@ -37,7 +39,7 @@ export class MonotonicTime {
     return this.latestMs;
   }
 
-  /** A replacement that runs at the speed of real time, such as a spy, skips nothing. */
+  /** A fake clock that runs at the speed of real time skips nothing. */
   private noticeSkip(): void {
     const leadMs = this.latestMs - performance.now();
     const hasSkipped = leadMs > this.leadMs + SKIP_MS_MIN;
@@ -45,11 +47,11 @@ export class MonotonicTime {
     if (hasSkipped) this.onSkip();
   }
 
-  private switchTo(source: () => number, readingMs: number): void {
+  private switchTo(source: SinonClock | undefined, readingMs: number): void {
     // With whole numbers, advancing by exactly a timeout reaches its deadline without a rounding error.
     this.latestMs = Math.ceil(this.fake === undefined ? performance.now() + this.offsetMs : this.latestMs);
     this.source = source;
-    this.fake = source === realNow ? undefined : new FakeTime();
+    this.fake = source === undefined ? undefined : new FakeTime();
     this.offsetMs = this.latestMs - readingMs;
   }
 }

@@ -2,7 +2,6 @@
  * The timers of Node.js, even while a test has replaced the global ones with fake timers. The library imports these instead of using
  * the globals: a callback that a test drops would stall a connection for good.
  */
-import { createRequire } from 'node:module';
 import { performance as nodePerformance } from 'node:perf_hooks';
 import timers from 'node:timers';
 import { runInNewContext } from 'node:vm';
@@ -24,7 +23,7 @@ export const setImmediate: (run: () => void) => void = isNodeMock(timers.setImme
 export const queueMicrotask = originalOf(globalThis, 'queueMicrotask');
 export const nextTick = originalOf(process, 'nextTick');
 /** Some fake timers replace the global object, and others its methods. */
-export const realNow: () => number = Object.getPrototypeOf(nodePerformance).now ?? nodePerformance.now;
+const realNow: () => number = Object.getPrototypeOf(nodePerformance).now ?? nodePerformance.now;
 export const performance = { now: realNow.bind(nodePerformance) };
 
 /** The real `Date.now`. A new context has one that no test has replaced. */
@@ -34,7 +33,7 @@ export const realDateMs: () => number = /^function now\(\) \{\s*\[native code\]/
 
 /** Loads a module of Node.js that keeps the timer functions which it finds at that time, and could otherwise keep fake ones. */
 export function loadWithRealTimers<Module>(name: `node:${string}`): Module {
-  const load = (): Module => createRequire(process.execPath)(name);
+  const load = (): Module => process.getBuiltinModule(name) as Module;
   const real = { setTimeout, clearTimeout, setImmediate };
   const current = {
     setTimeout: timers.setTimeout,

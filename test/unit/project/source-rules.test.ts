@@ -51,6 +51,12 @@ describe('the code that Jest loads', () => {
   });
 });
 
+describe('the code that webpack bundles', () => {
+  it('loads the real timers without createRequire, which webpack replaces with undefined', () => {
+    expect(readProjectFile('src/system/time/real-timers.ts')).not.to.include('createRequire');
+  });
+});
+
 describe('the tests', () => {
   it('are all run: none is marked only or skip', () => {
     const marked = tests.filter((path) =>
