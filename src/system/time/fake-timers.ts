@@ -20,9 +20,12 @@ export function setFakeTimer(delayMs: number, fire: () => void): Timer | undefin
   }, delayMs);
   if (Object.hasOwn(Object(handle), '_onTimeout')) {
     realWrapper = set;
-    handle.close();
+    // A wrapper may track its timers, as zone.js does, so it has to see this one end.
+    clear(handle);
     return undefined;
   }
+  // A wrapper may hide a real timer behind its handle, which must not keep the process alive.
+  handle?.unref?.();
   // `node:test` clears a timer by its position in a queue, which after a reset is that of another timer.
   return { cancel: () => (isNodeMock(set) ? undefined : clear(handle)) };
 }

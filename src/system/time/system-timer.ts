@@ -1,7 +1,7 @@
 import { LIVENESS_TIMER, STALL_MS, type Timer } from '../../base/index.js';
 import { hasFakeTimers, setFakeTimer } from './fake-timers.js';
 import { HOLD_MS, MonotonicTime } from './readings.js';
-import { clearTimeout, queueMicrotask, setTimeout } from './real-timers.js';
+import { clearTimeout, queueMicrotask, setImmediate, setTimeout } from './real-timers.js';
 
 /** A real timer. Under a test's fake timers it has a fake one too, and fires with the first of the two. */
 export class SystemTimer {
@@ -24,8 +24,9 @@ export class SystemTimer {
     this.setReal(delayMs);
     if (!hasFakeTimers()) return;
     // No packet arrives during a synchronous advance. If background timers repeated in it, each node would take its peers for
-    // dead. So they wait for its end, and it looks like a pause of the process.
-    if (isInFakeTimer && this.unref) queueMicrotask(() => this.resume());
+    // dead. So they wait for its end, and it looks like a pause of the process. A test that leaves `setImmediate` real
+    // may rely on every repetition.
+    if (isInFakeTimer && this.unref && globalThis.setImmediate !== setImmediate) queueMicrotask(() => this.resume());
     else this.setFake(delayMs);
   }
 
