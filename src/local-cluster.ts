@@ -4,6 +4,7 @@ import { ClusterClient, type ClusterClientOptions } from './client/index.js';
 import { checkOptionTypes, type Options, type OwnOptions, optionGroups } from './config/index.js';
 import { Director, type DirectorOptions, type UserGroup } from './director/index.js';
 import type { Implementation } from './rpc/index.js';
+import { realDateMs } from './system/index.js';
 import { grantToWorkers, requiredPermissions, Worker, type WorkerOptions } from './worker/index.js';
 
 /** Options of a cluster within one process. The groups of `Options` apply to all its nodes. */
@@ -72,7 +73,7 @@ export class Cluster implements AsyncDisposable {
       throw new FlotillaError('OPTION_INVALID', `option directors is ${count}; allowed: 1..${DIRECTORS_MAX}`);
     }
     optionGroups(options, OWN);
-    const ca = await DevelopmentCa.ephemeral();
+    const ca = await DevelopmentCa.timeless();
     const directors: Director[] = [];
     const cluster = new Cluster(options, ca, directors);
     try {
@@ -197,7 +198,10 @@ export class Cluster implements AsyncDisposable {
 
   private async nodeOptions(role: NodeRole, id: string): Promise<Options & Pick<DirectorOptions, 'tls' | 'logger'>> {
     const { logger } = this.options;
-    return { ...optionGroups(this.options, OWN), tls: await this.tls(role, id), logger };
+    // The TLS libraries use the real date, so the certificate has to cover both that and a test's fake date.
+    const notAfter = new Date(Math.max(realDateMs(), Date.now()) + CERTIFICATE_LIFETIME_MS);
+    const { certPem, keyPem } = await this.ca.issue({ role, id, notBefore: new Date(0), notAfter });
+    return { ...optionGroups(this.options, OWN), tls: { ca: this.ca.certPem, cert: certPem, key: keyPem }, logger };
   }
 }
 
@@ -213,3 +217,5 @@ const OWN: OwnOptions<LocalClusterOptions> = {
   tags: true,
   logger: true,
 };
+
+const CERTIFICATE_LIFETIME_MS = 365 * 86_400_000;

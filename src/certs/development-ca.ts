@@ -1,7 +1,6 @@
 import { generateKeyPairSync, type KeyObject, type X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
 import { FlotillaError, type NodeId, type NodeRole, nodeId } from '../base/index.js';
-import { realDateMs } from '../system/index.js';
 import { CERTIFICATE_MODE, KEY_MODE, readIfPresent, readRequired, replaceFile, writeOnce } from './files.js';
 import { parseCertificates, parseKey } from './pem.js';
 import { type CertificateTemplate, keyIdentifier, signCertificate } from './sign-certificate.js';
@@ -106,10 +105,17 @@ export class DevelopmentCa {
 
   /** Creates an authority in memory only, with the given key or a new one. */
   static async ephemeral(days = CA_DAYS, keyPem = newKeyPem()): Promise<DevelopmentCa> {
+    return DevelopmentCa.selfSigned(keyPem, Date.now() - BACKDATE_MS, Date.now() + days * DAY_MS);
+  }
+
+  /** @internal Creates an authority in memory that remains valid when a test fakes the date. */
+  static timeless(): Promise<DevelopmentCa> {
+    return DevelopmentCa.selfSigned(newKeyPem(), 0, Date.UTC(9999));
+  }
+
+  private static async selfSigned(keyPem: string, notBeforeMs: number, notAfterMs: number): Promise<DevelopmentCa> {
     const key = parseKey(keyPem, 'ca.key');
     const subject = authorityName(key);
-    const notBeforeMs = realDateMs() - BACKDATE_MS;
-    const notAfterMs = realDateMs() + days * DAY_MS;
     const template = { subject, key, notBeforeMs, notAfterMs, names: [], authority: true };
     const certPem = await signCertificate(template, { subject, key });
     return new DevelopmentCa(certPem, keyPem, key, parseCertificates(certPem, 'ca.crt')[0]);
@@ -133,15 +139,15 @@ export class DevelopmentCa {
   async issue(options: IssueOptions): Promise<IssuedCertificate> {
     const id = certifiableId(options.id);
     const key = options.key ?? parseKey(newKeyPem(), `${id}.key`);
-    const latestMs = Math.min(realDateMs() + (options.days ?? NODE_DAYS) * DAY_MS, this.notAfterMs);
-    if (this.notAfterMs <= realDateMs()) {
+    const latestMs = Math.min(Date.now() + (options.days ?? NODE_DAYS) * DAY_MS, this.notAfterMs);
+    if (this.notAfterMs <= Date.now()) {
       throw new FlotillaError('CERT_INVALID', 'the authority has expired; run `flotilla certs init --force`');
     }
     const certPem = await this.sign({
       subject: id,
       organizations: options.organizations ?? [],
       key,
-      notBeforeMs: options.notBefore?.getTime() ?? realDateMs() - BACKDATE_MS,
+      notBeforeMs: options.notBefore?.getTime() ?? Date.now() - BACKDATE_MS,
       notAfterMs: options.notAfter?.getTime() ?? latestMs,
       names: nodeNames(options.role, id, options.hosts ?? []),
       authority: false,

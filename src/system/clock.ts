@@ -33,9 +33,13 @@ export const measuringClock: Pick<Clock, 'nowMs' | 'setTimer'> = {
   },
 };
 
-/** The date against which certificates are checked. It ignores a test's fake date, as the TLS libraries do. */
+/**
+ * The date against which certificates are checked. A test that leaves `setImmediate` real has chosen what to fake, and can advance
+ * the date to expire them. Any other fake date is ignored, as it is by the TLS libraries.
+ */
 export function certificateDateMs(clock: Pick<Clock, 'wallMs'>): number {
-  return clock === systemClock ? realDateMs() : clock.wallMs();
+  if (clock !== systemClock) return clock.wallMs();
+  return globalThis.setImmediate === setImmediate ? Math.max(realDateMs(), clock.wallMs()) : realDateMs();
 }
 
 /** Calls `run` from a real immediate or a test's fake one, whichever comes first. */

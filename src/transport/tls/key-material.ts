@@ -79,7 +79,8 @@ export async function loadTlsMaterial(options: TlsOptions, clock: Clock, previou
   const fields = readCertificate(chain[0]);
   if (typeof fields === 'string') throw invalid(`${names.cert} cannot be used: ${fields}`);
   const { identity } = fields;
-  const problem = validityProblem(fields, NONE, certificateDateMs(clock));
+  // Under any fake timers, a test can check that an expired certificate is rejected when it is loaded.
+  const problem = validityProblem(fields, NONE, Math.max(certificateDateMs(clock), clock.wallMs()));
   if (problem !== undefined) {
     throw invalid(`${names.cert} ${problem}: issue it again with \`flotilla certs init --renew\``);
   }
