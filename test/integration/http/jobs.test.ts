@@ -78,7 +78,8 @@ describe('durable jobs through the gateway', () => {
 
   it('reports errors as for calls', async () => {
     const crashed = await readWhen(await submit(`${url}/fail`), 'error');
-    expect(crashed.error).to.deep.equal(await (await post(`${url}/fail`, '{}', ADA)).json());
+    const withoutId = (error: unknown) => JSON.stringify(error).replace(/"[0-9a-f]{16}"/, 'ID');
+    expect(withoutId(crashed.error)).to.equal(withoutId(await (await post(`${url}/fail`, '{}', ADA)).json()));
     expect(JSON.stringify(crashed)).to.not.include('hunter2');
     const { error } = await readWhen(await submit(`${url}/fail`, '{"code":"NOT_FOUND"}'), 'error');
     expect(error).to.nested.include({ code: 'not_found', message: 'as requested', 'flotilla.details.id.$bigint': '7' });

@@ -25,7 +25,15 @@ export async function passedWithFakeTimers(
 
 const TIMEOUT = '--testTimeout=120000';
 const RUNNERS = {
-  jest: ['node_modules/jest/bin/jest.js', '--testRegex=with-jest', '--json', '--transform={}', TIMEOUT],
+  // Outside that folder, Jest would take the `.snap` files of directors for obsolete snapshots.
+  jest: [
+    'node_modules/jest/bin/jest.js',
+    '--roots=fake-timers',
+    '--testRegex=with-jest',
+    '--json',
+    '--transform={}',
+    TIMEOUT,
+  ],
   vitest: [join(ROOT, 'node_modules/vitest/vitest.mjs'), 'run', 'with-vitest', '--globals', '--reporter=json', TIMEOUT],
   'node:test': ['--test-reporter=tap', 'fake-timers/with-node.cjs'],
 };
