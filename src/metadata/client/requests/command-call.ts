@@ -253,7 +253,8 @@ export class CommandCall implements SharedPut, QueuedWrite {
     const { retry, priority } = this.request;
     if (retry === 'inSession') this.sessions.enter(this, priority, nowMs);
     else this.queue.enter(this, nowMs);
-    if (this.admission === undefined && !this.ended) this.armDeadline();
+    // Without a connection, the first attempt has already failed, and the timer of its retry must stay.
+    if (this.admission === undefined && !this.isBackingOff && !this.ended) this.armDeadline();
   }
 
   private armDeadline(): void {

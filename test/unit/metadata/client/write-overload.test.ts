@@ -78,6 +78,20 @@ describe('metadata/client: writes to a slow store', () => {
     expect([...new Set(during.map(({ error }) => error?.reason))]).to.deep.equal(['NOT_CONNECTED']);
   });
 
+  for (const retry of ['inSession', 'ifNotExecuted'] as const) {
+    it(`are retried in order if the first attempt fails synchronously (${retry})`, async () => {
+      const { store, put, clock } = start(1, retry);
+      put();
+      await clock.advance(100);
+      Object.assign(store, { isDown: true, downReason: 'NOT_CONNECTED' });
+      put();
+      store.isDown = false;
+      put();
+      await clock.advance(100);
+      expect(store.writes.map(({ revision }) => revision)).to.deep.equal([1, 2, 3]);
+    });
+  }
+
   it('succeed if they have enough time left at the end of a stall', async () => {
     const { store, offer, clock } = start(100);
     await offer(0.5, 2);
