@@ -72,6 +72,14 @@ export const ACCEPTED_DIFFERENCES: readonly AcceptedDifference[] = [
     ],
   },
   {
+    reason: 'Reworded: the log line of a failed handler also has the id of the failure.',
+    tests: ['0.4.0', '0.5.0'].map((release) => ({
+      file: `${release}/test/integration/cluster/failed-handler.test.ts`,
+      title: 'writes its error and stack',
+      error: 'handler failed \\(method=shop',
+    })),
+  },
+  {
     reason: 'Reworded: the command that the error for a missing permission suggests.',
     tests: [
       {
@@ -177,7 +185,6 @@ export const ACCEPTED_DIFFERENCES: readonly AcceptedDifference[] = [
     reason: 'Not promised: the size of the browser client. A current test has its limit.',
     tests: [
       { file: '0.3.0/test/unit/http/browser/bundle.test.ts', title: 'under 5 KB gzipped', error: 'to be below 5000' },
-      { file: '0.4.0/test/unit/http/browser/bundle.test.ts', title: 'under 7 KB gzipped', error: 'to be below 7000' },
     ],
   },
   {
