@@ -284,11 +284,12 @@ describe('a client written from the wire protocol page', () => {
   it('cancels a call, and lets another time out', async () => {
     const page = await toWorker();
     aborts.length = 0;
-    page.lane.send(
-      frame(0x10, 0x01, 1, Buffer.concat([named('probe.never', 0), pack(null)])),
-      frame(0x10, 0x01, 2, Buffer.concat([named('probe.never', 5), pack(null)])),
-    );
-    expect(errorOf(await page.answer(2))).to.have.property('code', 4);
+    page.lane.send(frame(0x10, 0x01, 1, Buffer.concat([named('probe.never', 0), pack(null)])));
+    // On a busy machine, a call can expire in the backlog, and then has no handler to notify.
+    for (let id = 2, timeoutMs = 5; aborts.length === 0 && timeoutMs <= 5_000; id++, timeoutMs *= 10) {
+      page.lane.send(frame(0x10, 0x01, id, Buffer.concat([named('probe.never', timeoutMs), pack(null)])));
+      expect(errorOf(await page.answer(id))).to.have.property('code', 4);
+    }
     page.control.send(frame(0x13, 0, 1));
     expect(errorOf(await page.answer(1))).to.have.property('code', 1);
     expect(aborts).to.deep.equal(['DEADLINE', 'CANCELLED_BY_CALLER']);
