@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
-import { describeThrown, type Logger } from '../../base/index.js';
+import { describeThrown, errorFields, type Logger } from '../../base/index.js';
 import type { ServerInterceptor } from '../../rpc/index.js';
 import { addLocation, importSetup, shareSetupWithRunners } from '../../worker/index.js';
 import { CommandFailure } from '../failure.js';
@@ -37,6 +37,7 @@ export async function loadSetup(file: string | undefined): Promise<Setup> {
 export async function tearDown({ teardown }: Setup, logger: Logger): Promise<void> {
   if (teardown === undefined) return;
   const overdue = Symbol('overdue');
+  // Unlike that of `waitAtMost`, this timer keeps the process alive after the worker has closed.
   const timeout = new AbortController();
   try {
     const result = await Promise.race([
@@ -45,7 +46,7 @@ export async function tearDown({ teardown }: Setup, logger: Logger): Promise<voi
     ]);
     if (result === overdue) logger.warn({ timeoutMs: TEARDOWN_TIMEOUT_MS }, 'the teardown of --setup has timed out');
   } catch (err) {
-    logger.error({ err }, 'the teardown of --setup has failed');
+    logger.error(errorFields(err), 'the teardown of --setup has failed');
   } finally {
     timeout.abort();
   }

@@ -1,4 +1,4 @@
-/** The readings of the system clock. They follow a test's fake time while it advances, and real time while it stands still. */
+/** The readings of the system clock. They follow a test's fake time while it advances, and real time while it is paused. */
 import { type SinonClock, sinonClockOf } from './fake-libraries.js';
 import { performance, setImmediate } from './real-timers.js';
 
@@ -76,7 +76,7 @@ class FakeTime {
   /** The real time from which more is added. */
   private runsFromMs = 0;
 
-  /** Adds to a reading the real time for which the fake clock has stood still. */
+  /** Adds to a reading the real time for which the fake clock has been paused. */
   runningMs(readingMs: number): number {
     const realMs = Math.floor(performance.now());
     if (readingMs !== this.readingMs) {

@@ -25,7 +25,7 @@ export const Albums = defineService('albums', {
   scale: withRequest(bidiStream<number, number>(), unchecked<{ factor: number }>()),
   /** Passes its input on to `store`. */
   forward: withRequest(clientStream<Uint8Array, string>(), target),
-  /** Uploads a stream of its own to `store`. */
+  /** Uploads a new stream to `store`. */
   create: unary<string, string>(),
   /** Fails after the first chunk if that is `!`. */
   fragile: clientStream<Uint8Array, string>({ idempotent: true }),
