@@ -48,4 +48,5 @@ export function queueTimeoutError(method: string, limitMs: number, why: string, 
 }
 
 const RETRY_AFTER_MS = 1_000;
+/** While newer calls wait, a call with less of its limit left fails, because it could expire on its way to a slot. */
 const RESERVE_SHARE = 0.1;

@@ -30,6 +30,7 @@ export function clientSizes(
 
 /** The default of `balancing.subsetSize`. */
 const SUBSET_SIZE = 16;
+/** The workers that one step of a search for a free slot asks. Each may cost a handshake. */
 const SEARCH_SIZE = 5;
 /** For directors, for connections that are being replaced, and for the callers of a worker's own socket. */
 const RESERVED_SHARE = 1 / 8;

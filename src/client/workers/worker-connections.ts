@@ -152,8 +152,12 @@ function lastUseMs({ usedMs, answeredMs }: RemoteWorker): number {
   return Math.max(usedMs, answeredMs);
 }
 
+/** In a large cluster, an unused connection is closed after this time. The next one resumes its TLS session. */
 const IDLE_MS = 60_000;
 /** A subset in use marks its workers as used more often than this. */
 const URGENT_MS = 1_000;
-/** A handshake may take as long as a connected worker may be silent before it is suspected. */
+/**
+ * A handshake may take as long as a connected worker may be silent before it is suspected: about a second. The unary
+ * calls that wait for it then move to a worker that is already connected.
+ */
 const DIAL_CHECKS_MAX = 8;

@@ -168,5 +168,6 @@ const READ_MS_MAX = 10;
 /** A paced method is due earlier when its last handler ends, and a congested connection may close. */
 const RECHECK_MS = 10;
 const STEPS_MIN = 2;
+/** Once a backlog has lasted this long, each method gets equal time, so that a flood of one does not starve others. */
 const BRIEF_MS = 100;
 const SAVED_SHARE_MS = 10;

@@ -110,8 +110,11 @@ export class SubsetPolicy<L extends RoutedWorker> {
 
 /** The interval between the steps of a long search. */
 export const SLOW_STEP_MS = 5_000;
+/** All searches of a client together slow down after this many quick steps, which ask about 250 workers. */
 const FAST_STEPS = 50;
+/** A subset remembers the peak load of two periods, so it shrinks within a minute. */
 const PERIOD_MS = 30_000;
+/** Each worker draws a new rank every 5 minutes, so a subset changes gradually over that time. */
 const PERIODS_PER_DRAW = 10;
 const SKIP_MS = 60_000;
 /** Each replacement costs a handshake. */
