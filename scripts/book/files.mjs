@@ -6,10 +6,14 @@ import { retryTable } from './retry-table.mjs';
 export function generatedFiles({ base, config, units, retryRules, read }) {
   return {
     ...chaptersWithCode(read),
-    'book/src/guide/errors.md': fillIn(read('book/src/guide/errors.md'), 'retry-table', retryTable(retryRules)),
     'book/src/reference/errors.md': errorsPage(base),
     'book/src/reference/limits.md': limitsPage(base.LIMITS, read('src/base/limits.ts')),
     'book/src/reference/options.md': optionsPage(config),
+    'book/src/reference/retries.md': fillIn(
+      read('book/src/reference/retries.md'),
+      'retry-table',
+      retryTable(retryRules),
+    ),
     'book/src/reference/wire-protocol.md': fillIn(
       read('book/src/reference/wire-protocol.md'),
       'close-codes',

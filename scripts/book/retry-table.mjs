@@ -1,11 +1,11 @@
 import { table } from './pages.mjs';
 
-/** The rules of `src/client/calls/retry-rules.ts` as a table for the guide to errors. */
+/** The rules of `src/client/calls/retry-rules.ts` as a table for `book/src/reference/retries.md`. */
 export function retryTable(rules) {
   const rows = Object.entries(rules).map(([failure, { balanced, queued, owner }]) => [
     wording(FAILURES, failure),
     ...[balanced, queued, owner].map(ruleCell),
-    interruptedCell({ Ordinary: balanced, Queued: queued, Actor: owner }),
+    interruptedCell(failure, { Ordinary: balanced, Queued: queued, Actor: owner }),
   ]);
   return table(['The attempt failed because', 'Ordinary call', 'Queued call', 'Actor call', 'If interrupted'], rows);
 }
@@ -15,15 +15,21 @@ function ruleCell({ next, cost }) {
 }
 
 /** Names the modes only where they differ. */
-function interruptedCell(rulesByMode) {
+function interruptedCell(failure, rulesByMode) {
   const modesByText = new Map();
   for (const [mode, { ifInterrupted }] of Object.entries(rulesByMode)) {
     if (ifInterrupted === undefined) continue;
-    const text = wording(INTERRUPTED_STEPS, ifInterrupted.next) + (ifInterrupted.needsToken ? '; token' : '');
+    const text = `${wording(INTERRUPTED_STEPS, ifInterrupted.next)}; ${interruptedCost(failure, ifInterrupted)}`;
     modesByText.set(text, [...(modesByText.get(text) ?? []), mode]);
   }
   const cells = [...modesByText].map(([text, modes]) => (modes.length === 3 ? text : `${modes.join(', ')}: ${text}`));
   return cells.join('. ');
+}
+
+/** An interrupted call counts only attempts that may have run, and of its rows only `lost` has those. */
+function interruptedCost(failure, { needsToken }) {
+  if (failure === 'lost') return needsToken ? 'attempt, token' : 'attempt';
+  return needsToken ? 'token' : 'free';
 }
 
 function wording(texts, key) {
@@ -35,22 +41,22 @@ const FAILURES = {
   notSent: 'It could not be sent (`CONNECT_FAILED`, `NOT_CONNECTED`)',
   starting: 'The worker has no access rules yet (`STARTING`)',
   draining: 'The worker is draining (`DRAINING`)',
-  unready: 'The worker is [not ready](readiness.md)',
-  earlyData: 'The worker did not accept it as 0-RTT data',
+  unready: 'The worker is [not ready](../guide/readiness.md) (`DRAINING` with `details.unready`)',
+  earlyData: 'The worker did not accept it as 0-RTT data (`EARLY_DATA_REFUSED`)',
   noCallId: 'A burst uses all call ids of the connection (`CALLS_EXHAUSTED`)',
   noStream: 'The connection has no free stream (`STREAM_LIMIT`), or abandoned calls hold its ids',
-  atLimit: 'The worker is at a limit (`OVERLOADED`)',
-  noSlot: "All slots of the method's `concurrency` are taken",
-  mailboxFull: "The actor's mailbox is full",
-  shed: 'The worker has [shed](overload.md#retries) it',
-  redirect: 'Another worker owns the actor',
-  outdated: 'The worker lacks a method that others serve',
-  notStarted: 'The handler could not start for another transient cause',
-  lost: 'The connection was lost after it was sent (`CONNECTION_LOST`)',
-  nestedLimit: "The handler's own call met a limit",
-  nestedShed: "The handler's own call was shed",
-  retryable: 'The handler threw a `retryable` error',
-  final: 'Its error is not `retryable`',
+  atLimit: 'The worker is at a limit, such as `rpc.concurrentCallsMax` or `rpc.callsPerPeerMax` (`OVERLOADED`)',
+  noSlot: "All slots of the method's `concurrency` are taken (`OVERLOADED`)",
+  mailboxFull: "The actor's mailbox is full (`OVERLOADED`)",
+  shed: 'The worker has [shed](#shed-calls) it because of its deadline (`OVERLOADED`)',
+  redirect: 'Another worker owns the actor (`ACTOR_MOVED`)',
+  outdated: 'The worker lacks a method that others serve (`METHOD_UNKNOWN`)',
+  notStarted: 'The handler could not start for another transient cause, such as a premature `DEADLINE`',
+  lost: '† The connection was lost after it was sent (`CONNECTION_LOST`)',
+  nestedLimit: '† The handler passed on the `OVERLOADED` of a nested call that met a limit',
+  nestedShed: '† The handler passed on the `OVERLOADED` of a nested call that was shed',
+  retryable: '† The handler threw or passed on another `retryable` error, or its actor was lost (`ACTOR_LOST`)',
+  final: 'Its error is not `retryable`, such as `HANDLER_FAILED`, `INPUT_INVALID` or, by default, `APPLICATION`',
 };
 const STEPS = {
   fail: 'fail',
@@ -63,5 +69,5 @@ const STEPS = {
   awaitSlot: 'wait for a slot',
   findOwner: 'find the owner',
 };
-const COSTS = { token: 'attempt, token', free: 'attempt', unlimited: 'free', uncounted: 'free' };
-const INTERRUPTED_STEPS = { pick: 'wait for a worker', backOff: 'back off' };
+const COSTS = { token: 'attempt, token', free: 'attempt', unlimited: 'attempt if left', uncounted: 'free' };
+const INTERRUPTED_STEPS = { pick: 'find a live worker', backOff: 'back off' };

@@ -1,4 +1,7 @@
-/** What follows a failed attempt. `CallLoop` applies these rules, and the guide to errors is generated from them. */
+/**
+ * What follows a failed attempt. `CallLoop` applies these rules, and the table in `book/src/reference/retries.md` is
+ * generated from them.
+ */
 import { isRecord, type RetryCost, type RpcError } from '../../base/index.js';
 import { isMailboxFull, isRedirect, isShed, unreadyReasonOf } from '../../rpc/index.js';
 
