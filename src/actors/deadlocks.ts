@@ -142,6 +142,7 @@ function serviceOf(type: string) {
   return defineService(`flotilla.actors.t${createHash('sha256').update(type).digest('hex').slice(0, 16)}`, { waiters });
 }
 
+/** Short enough to detect a deadlock within a second. */
 const CHECK_MS = 200;
 const ASK_TIMEOUT_MS = 2_000;
 /** Callers can forge the ids in their headers, so the work of a search is bounded. */

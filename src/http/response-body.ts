@@ -178,5 +178,6 @@ export function withoutBody({ status, headers, body }: Response): Response {
 const unreadBodies = new WeakMap<ReadableStream, ResponseBody>();
 /** The largest send buffer of a TCP socket on Linux, by default. */
 const BUFFERED_BYTES_MAX = 4 * 2 ** 20;
+/** A reader gets one `stallTimeoutMs` for each such part of what the socket may have buffered. */
 const BYTES_PER_TIMEOUT = 512 * 1024;
 const PIECE_BYTES = 32 * 1024;

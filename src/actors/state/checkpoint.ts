@@ -169,6 +169,7 @@ export function copyOf(value: unknown): unknown {
 }
 
 const DEPTH_MAX = 200;
+/** A field with this many values gets a read barrier, so that only the calls that read it pay for recording it. */
 const LARGE_FIELD_VALUES = 1_000;
 /** Copying this many bytes takes about as long as recording one value. */
 const BYTES_PER_VALUE = 128;

@@ -134,6 +134,7 @@ function marginMs(ttlMs: number): number {
   return ttlMs * 0.05;
 }
 
+/** Renewing after a third of the TTL leaves the rest of it for retries. */
 const RENEWALS_PER_TTL = 3;
 const RETRIES_PER_TTL = 20;
 const REVOKE_TIMEOUT_MS = 5_000;

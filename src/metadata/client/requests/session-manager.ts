@@ -208,6 +208,7 @@ export class ClientSession {
 /** A client that is disconnected for longer can no longer find out whether its unanswered writes were executed. */
 const TTL_MS = 60_000;
 const GRANT_TIMEOUT_MS = 10_000;
+/** A session without writes for this long is revoked, because each renewal is a write to the log. */
 const IDLE_MS = 600_000;
 
 /** Maximum number of in-flight commands. The store accepts no more unacknowledged ones. */
