@@ -150,6 +150,7 @@ export class JobQuota {
   }
 }
 
+/** Of the space that other submitters leave, so that one of them cannot lock out the rest. */
 const SUBMITS_SHARE = 3 / 4;
 /** Larger than the share for submits, so that a full backlog has space for its children and for whole errors. */
 const ACCEPTED_WORK_SHARE = 15 / 16;
@@ -158,6 +159,7 @@ const SPARE_SHARE = 1 / 2;
 /** An ended job frees about this much of its index. */
 const ALLOWANCE_BYTES = 64;
 const NEARLY_FULL = 0.95;
+/** What remains of an error's message once its submitter is beyond {@link ACCEPTED_WORK_SHARE}. */
 const SHORT_ERROR_CHARS = 60;
 /** Jobs whose results exceed their share keep starting until all jobs use this multiple of the quota. */
 const OVER_QUOTA_FACTOR = 2;

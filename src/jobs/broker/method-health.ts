@@ -164,6 +164,7 @@ interface WorkerHealth {
   triedMs: number;
 }
 
+/** A worker is failing once this many different jobs have failed there in a row, or fewer if the option says so. */
 const STREAK_MIN = 5;
 /** A streak is put down to the worker if it is less likely than this at the failure rate of the others. */
 const CHANCE_MAX = 1e-6;
@@ -175,6 +176,7 @@ const RATE_WEIGHT = 0.1;
 const COMPARED_MAX = 32;
 /** Leaves the other workers time to report their jobs and the first retries. */
 const CONFIRMATION_MS = 2_000;
+/** How often an outlier gets a retry to show that it has recovered. That is never a job's last attempt. */
 const PROBE_INTERVAL_MS = 5_000;
 
 /** An error that is final, or that asks for a later retry, is the answer of a handler that works. */

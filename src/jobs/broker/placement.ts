@@ -231,4 +231,5 @@ interface MethodWorkers {
 
 const ORDINARY: JobKind = { filter: '', depth: 0 };
 const WAKE_INTERVAL_MS = 900;
+/** A retry accepts an unhealthy worker once it has waited this long for each job that has failed there in a row. */
 const WAIT_PER_FAILURE_MS = 30_000;

@@ -45,6 +45,7 @@ export async function checkInput(
   }
 }
 
+/** After this many, only the newest and the oldest worker are asked. */
 export const REJECTIONS_MAX = 8;
 const ACCEPTS = methodRef(JobWorkerService, 'accepts');
 const TIMEOUT_MS = 10_000;
