@@ -47,6 +47,9 @@ export interface RaceContext {
  * 3. A new QUIC handshake starts. Steps 2 and 3 run `QUIC_RETRIES` times, so that a single loss does not decide.
  * 4. A TLS handshake over TCP completes.
  *
+ * In total, that takes 400 ms, six round trips and a TLS handshake. The 400 ms become 175 ms once another peer has
+ * fallen back, and up to 2.3 s more if peers were slow recently.
+ *
  * For a peer that is known to need the fallback, both protocols start together and the first to open wins.
  */
 export class ProtocolRace implements Connection {

@@ -25,6 +25,7 @@ const PAGES = [
   'book/src/guide/storage.md',
   'book/src/guide/transports.md',
   'book/src/guide/tuning.md',
+  'book/src/reference/storage.md',
 ];
 
 describe('the metrics of a cluster', () => {

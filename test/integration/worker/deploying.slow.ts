@@ -1,4 +1,4 @@
-/** The advice of `book/src/guide/deploying.md`. */
+/** The advice of `book/src/guide/deploying.md` and `book/src/guide/changing-services.md`. */
 import { getEventListeners, once } from 'node:events';
 import { expect } from 'chai';
 import * as v from 'valibot';

@@ -69,7 +69,7 @@ describe('the option compatibility', () => {
   });
 
   it('has the table that the book shows', () => {
-    const page = readFileSync(new URL('../../../../book/src/guide/upgrading.md', import.meta.url), 'utf8');
+    const page = readFileSync(new URL('../../../../book/src/reference/compatibility.md', import.meta.url), 'utf8');
     const lines = /^\| Option of .*\n.*\n((?:\|.*\n)+)/m.exec(page)![1]!.trimEnd().split('\n');
     const rows = lines.map((line) => line.replaceAll('`', '').split(/ *\| */));
     for (const [release, column] of [

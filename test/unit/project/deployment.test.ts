@@ -64,6 +64,13 @@ describe('the examples of deployments', () => {
     }
   });
 
+  it('allow as many open files as the book recommends', () => {
+    const [, recommended = ''] = /([\d,]+) open files/.exec(readProjectFile('book/src/guide/deploying.md')) ?? [];
+    for (const [path = ''] of Object.values(FILES)) {
+      expect(/^LimitNOFILE=(\d+)$/m.exec(readProjectFile(path))?.[1], path).to.equal(recommended.replaceAll(',', ''));
+    }
+  });
+
   it('install an init in the image, and do not replace it', () => {
     const lastStage = readProjectFile('Dockerfile')
       .split(/^FROM /m)

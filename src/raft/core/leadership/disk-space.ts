@@ -86,4 +86,5 @@ function voterWithMostSpace(node: RaftNode, leadership: Leadership): MemberId | 
 }
 
 const PAUSE_ELECTIONS = 10;
+/** A follower with a full disk gets snapshots at most this far apart: 5 minutes with the default election timeout. */
 const PAUSE_ELECTIONS_MAX = 500;

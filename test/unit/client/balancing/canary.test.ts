@@ -1,4 +1,4 @@
-/** The figures of "Canaries" in `book/src/guide/deploying.md`. */
+/** The figures for canaries in `book/src/guide/changing-services.md`. */
 import { expect } from 'chai';
 import { LeastConnections, RandomChoice, RoundRobin } from '../../../../src/client/balancing/strategy.js';
 import type { Strategy } from '../../../../src/client/index.js';
