@@ -26,6 +26,7 @@ const PAGES = [
   'book/src/guide/transports.md',
   'book/src/guide/tuning.md',
   'book/src/reference/storage.md',
+  'book/src/reference/metrics.md',
 ];
 
 describe('the metrics of a cluster', () => {

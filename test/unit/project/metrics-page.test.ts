@@ -60,7 +60,7 @@ describe('the book', () => {
     ];
     const metrics = new Set(all.map(({ name }) => `flotilla_${name}`));
     const chapters = ['guide/storage.md', 'reference/storage.md', 'guide/failures.md', 'concepts/consistency.md'];
-    const [, raft = ''] = /^### Raft metrics$(.*)/ms.exec(readProjectFile('book/src/guide/monitoring.md')) ?? [];
+    const [, raft = ''] = /^## Raft metrics$(.*)/ms.exec(readProjectFile('book/src/reference/metrics.md')) ?? [];
     const pages = [raft, ...chapters.map((path) => readProjectFile(`book/src/${path}`))];
     const named = pages.flatMap((page) => [...page.matchAll(/`(flotilla_[a-z_]+)`/g)].map((match) => match[1] ?? ''));
     expect(named).to.include('flotilla_raft_has_leader');
