@@ -27,8 +27,13 @@ if (error instanceof RpcError && error.reason === 'OVERLOADED') console.log(erro
 | --- | --- |
 | R | Retryable: a later attempt may succeed. The default of \`error.retryable\`. |
 | R* | Retryable, but the cause is not transient and must be fixed first. |
-| E | May have been executed. The default of \`error.maybeExecuted\`. Without it, a retry is safe for every method. |
+| E | May have been executed. The default of \`error.maybeExecuted\`. |
 | N | Counts against the node that was called, so clients prefer other nodes. |
+
+**To find out whether a call may have run, read \`error.maybeExecuted\`, not the flag E.** The reason says why the call ended, whereas
+\`maybeExecuted\` covers all its attempts. For example, an idempotent call can lose its worker and find no other one. If it then fails with
+\`NO_WORKER\`, its \`maybeExecuted\` is true. Conversely, it is false for the \`DEADLINE\` of a call that was never sent.
+[Retries](retries.md) has the rules by which the client itself retries.
 
 ## Call errors
 
@@ -63,14 +68,28 @@ const LIMIT_SECTIONS = [
   ['Key-value store', /^kv/],
   ['Raft', /^(?:wal|group|bootstrap|measured)/],
   ['Workers and permissions', /^(?:worker|tag|rule|right|sharedCertificate)/],
-  ['Connections', /^(?:initialDatagram|amplification|handshake|datagram|stream|connection|reassembly)/],
+  ['Connections', /^(?:initialDatagram|amplification|handshake|datagram|connection|reassembly)/],
+  ['Jobs', /^job/],
   ['Calls and messages', /^/],
+];
+
+/** Limits that no program has to plan for. The page only names them. */
+const INTERNAL_LIMITS = [
+  'backlogBytesMax',
+  'lapsedWorkersBytesMax',
+  'handshakeGraceMs',
+  'streamBufferHighWaterBytes',
+  'streamBufferLowWaterBytes',
+  'walRecordBytes',
+  'walFlushBytes',
+  'kvSnapshotChunkBytes',
 ];
 
 /** `reference/limits.md` from `src/base/limits.ts`: values from the object, meanings from its comments. */
 export function limitsPage(limits, source) {
   const sections = LIMIT_SECTIONS.map((section) => {
     const rows = Object.entries(limits)
+      .filter(([name]) => !INTERNAL_LIMITS.includes(name))
       .filter(([name]) => LIMIT_SECTIONS.find(([, names]) => names.test(name)) === section)
       .map(([name, value]) => [`\`${name}\``, amount(name, value), commentOn(name, source)]);
     return `## ${section[0]}\n\n${table(['Limit', 'Value', 'Meaning'], rows)}`;
@@ -88,45 +107,62 @@ ${sections.reverse().join('\n\n')}
 | Feature | Limit |
 |---|---|
 | [Messages](../guide/services.md) | Within \`messageElementsMax\`, a date or \`Map\` entry counts as 4 values. A byte array counts as 10, as does each key of an object with more than 1,024 keys. |
-| [Worker pools](../guide/worker-pools.md) | 1,024 threads per pool. A slot stays reserved for a client for 2 s. Queue metrics cover 256 methods. |
-| [Retries](../guide/errors.md) | One call may take down 2 workers, or 50 % of those that serve its method, before retries stop. \`RpcError.attempts\` lists 10 attempts. |
-| [Draining](../guide/deploying.md) | A draining node waits 3 s for its locks to be released; then they expire. |
+| [Worker pools](../guide/worker-pools.md) | 1,024 threads per pool. Queue metrics cover 256 methods. |
+| [Retries](retries.md) | \`RpcError.attempts\` lists 10 attempts. |
+| [Draining](../guide/deploying.md) | If the directors do not confirm within 3 s that a draining node has released its locks, the node lets them expire. |
 | [Connections](../internals/transport.md) | A call or stream that outlasts the packet limit of its connection's keys (about 300 GB in 1,350-byte packets) fails with \`CONNECTION_LOST\`. |
+| Duration of a call or stream | A node closes a connection that is 10 % older than \`transport.connectionAgeMsMax\`, and its remaining calls end with \`CONNECTION_LOST\`. By default, new calls use a connection for up to 60 minutes, and it is closed after 66. So a call or stream can be interrupted after 6 minutes. For longer ones, raise the option or set it to 0, on both sides. |
 | [Certificates](../guide/certificates.md) | 4 intermediates per chain. |
 | [etcd API](../guide/etcd.md) | See its page. |
+
+The remaining values in \`src/base/limits.ts\` are internal thresholds:
+${INTERNAL_LIMITS.map((name) => `\`${name}\``).join(', ')}.
 `;
 }
 
-/** The options that the page lists first, instead of in their groups. */
-const COMMON_OPTIONS = [
-  'compatibility',
-  'rpc.timeoutMs',
-  'rpc.silenceMs',
-  'rpc.messageBytesMax',
-  'rpc.concurrentCallsMax',
-  'rpc.callsPerPeerMax',
-  'rpc.serverStreamsMax',
-  'rpc.queuedCallsMax',
-  'retry.attemptsMax',
-  'balancing.strategy',
-  'balancing.zone',
-  'lease.ttlMs',
-  'transport.protocol',
-  'transport.engine',
-  'network.isolation',
-  'raft.electionTimeoutMs',
-  'raft.read.defaultConsistency',
-  'raft.history.ageMs',
-  'metadata.memoryBytesMax',
-  'metadata.jobBytesMax',
-  'backup.folder',
+/** The options that the guides and examples set, by purpose. The page lists them first, instead of in their groups. */
+const COMMON_OPTIONS = {
+  Calls: ['rpc.timeoutMs', 'retry.attemptsMax', 'rpc.messageBytesMax', 'rpc.propagateHeaders'],
+  'Choosing a worker': ['balancing.strategy', 'balancing.zone'],
+  'Concurrency limits': [
+    'rpc.concurrentCallsMax',
+    'rpc.callsPerPeerMax',
+    'rpc.serverStreamsMax',
+    'network.bulk.concurrentCallsMax',
+  ],
+  'Space for jobs and keys': ['metadata.jobBytesMax', 'metadata.memoryBytesMax', 'raft.history.ageMs'],
+  'Scheduled backups': ['backup.folder', 'backup.command', 'backup.intervalMs', 'backup.keepCount'],
+  'Failures and partitions': ['rpc.silenceMs', 'lease.ttlMs', 'raft.electionTimeoutMs', 'lease.staleRulesMsMax'],
+  'QUIC and TCP': ['transport.protocol', 'transport.engine'],
+  Upgrading: ['compatibility'],
+};
+
+/** The top-level groups of options, from application-level to low-level. */
+const GROUP_ORDER = [
+  'rpc',
+  'retry',
+  'balancing',
+  'outlier',
+  'compression',
+  'metadata',
+  'backup',
+  'lease',
+  'reconnect',
+  'network',
+  'transport',
+  'raft',
+  'gossip',
 ];
 
 /** `reference/options.md` from the schema in `src/config`. */
 export function optionsPage({ OPTION_DOCS, PRESET_NAMES, PRESET_TEXTS }) {
   // An option outside of all groups is among the common ones.
   const groups = [...new Set(OPTION_DOCS.map(groupOf))].filter((group) => group !== '');
-  const sections = groups.map((group) => optionSection(group, OPTION_DOCS));
+  const sections = groups.sort((a, b) => rankOf(a) - rankOf(b)).map((group) => optionSection(group, OPTION_DOCS));
+  const commonSections = Object.entries(COMMON_OPTIONS).map(([purpose, keys]) => {
+    const rows = keys.map((key) => commonOptionRow(key, OPTION_DOCS));
+    return `### ${purpose}\n\n${table(OPTION_COLUMNS, rows)}`;
+  });
   const presetRows = OPTION_DOCS.filter((doc) => Object.keys(doc.presets).length > 0).map((doc) => [
     `\`${doc.key}\``,
     ...PRESET_NAMES.map((name) => withUnits(doc.presets[name] ?? '', doc.kind)),
@@ -134,13 +170,14 @@ export function optionsPage({ OPTION_DOCS, PRESET_NAMES, PRESET_TEXTS }) {
   return `${NOTICE}
 # Options
 
-Set options in code, as in \`{ transport: { idleTimeoutMs: '10s' } }\`, or in a TOML file passed with \`--config\`:
+These options configure a director, worker or client. Most clusters need only a [preset](#presets) and a few of the
+[common options](#common-options). Set them in code, as in \`{ rpc: { timeoutMs: '10s' } }\`, or in a TOML file passed with \`--config\`:
 
 \`\`\`toml
 preset = "cloud"
 
-[transport]
-idle_timeout_ms = "10s"
+[rpc]
+timeout_ms = "10s"
 \`\`\`
 
 - A duration is a number of milliseconds or a string such as \`'250ms'\`, \`'1m30s'\` or \`'30d'\`. A size is a number of
@@ -149,22 +186,26 @@ idle_timeout_ms = "10s"
 - One file can serve a whole cluster: each node ignores the options of other roles. Workers and directors apply the
   client options to \`context.client\`.
 - All nodes read an option unless roles are named.
-- Your options override those of a [preset](#presets).
 
-## Common options
-
-Most clusters need only a preset and a few of these ${COMMON_OPTIONS.length}. The other options follow by group.
-
-${table(
-  OPTION_COLUMNS,
-  COMMON_OPTIONS.map((key) => commonOptionRow(key, OPTION_DOCS)),
-)}
-
-${sections.join('\n\n')}
+Other pages have the options of [methods](services.md#method-options), [calls](services.md#call-options),
+[worker pools](worker-pools.md#options), [jobs](jobs.md#options-of-a-submit), [actors](actors.md#options-of-implementactor) and the
+[HTTP gateway](http.md#options). The [API reference](api.md) has those that a file cannot set, such as \`tls\`, \`services\` and \`logger\`.
 
 ## Presets
 
+A preset sets [timeouts, windows and limits](#values-of-the-presets) that fit together. Your own options override it.
+
 ${PRESET_NAMES.map((name) => `- \`${name}\`: ${PRESET_TEXTS[name]}`).join('\n')}
+
+## Common options
+
+The remaining options follow these by group, from application-level to low-level.
+
+${commonSections.join('\n\n')}
+
+${sections.join('\n\n')}
+
+## Values of the presets
 
 ${table(['Option', ...PRESET_NAMES], presetRows)}
 `;
@@ -172,6 +213,12 @@ ${table(['Option', ...PRESET_NAMES], presetRows)}
 
 const OPTION_COLUMNS = ['Option', 'Default', 'Allowed', 'Description'];
 const READ_BY_ALL = 'Read by all nodes.';
+
+function rankOf(group) {
+  const rank = GROUP_ORDER.indexOf(group.split('.')[0]);
+  if (rank < 0) throw new Error(`GROUP_ORDER lacks the group of ${group}`);
+  return rank;
+}
 
 function commonOptionRow(key, allDocs) {
   const doc = allDocs.find((each) => each.key === key);
@@ -193,7 +240,7 @@ function optionSection(group, allDocs) {
 }
 
 function describedElsewhere(doc, allDocs) {
-  if (COMMON_OPTIONS.includes(doc.key)) return '[Described above](#common-options)';
+  if (Object.values(COMMON_OPTIONS).flat().includes(doc.key)) return '[Described above](#common-options)';
   const first = allDocs.find((each) => each.what === doc.what && optionRow(each).join() === optionRow(doc).join());
   return first === doc ? undefined : `As in \`${groupOf(first)}\``;
 }
