@@ -149,6 +149,13 @@ describe('stored jobs', () => {
       expect(record).to.deep.include({ trial: { groupSize: 4, durationMs: 3_000 }, batchSizeMax: 8 });
     });
 
+    it("have the ids of their exceptions' log entries", async () => {
+      const { work, run } = await withKeys(JSON.parse(readProjectFile('test/compat/formats/jobs-3-failed.json')));
+      const { error, attempts = [] } = (await run(work.safe.get('bad').status()))!;
+      expect(error).to.include({ failureId: '4aab5acab0a4a7dd', failedNode: 'w1' });
+      expect(attempts.map((each) => each.error?.failureId)).to.deep.equal(['b49e876496777d39', '4aab5acab0a4a7dd']);
+    });
+
     it('stay in the family of a cancelled parent after a retry, and finish', async () => {
       const { work, run, start } = await open();
       start();
