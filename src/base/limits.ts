@@ -57,7 +57,7 @@ export const LIMITS = {
   followingCallsMax: 64,
   /** Calls that wait for a worker's event loop. Each counts 1 KiB plus its request. Further ones wait in their lanes. */
   backlogBytesMax: 16 * MiB,
-  /** Calls in all mailboxes of one actor type per worker. Each counts at least 2 KiB. */
+  /** Calls in all mailboxes of one actor type per worker; more if `mailboxMax` exceeds 8,192. Each counts at least 2 KiB. */
   actorMailboxesBytesMax: 32 * MiB,
   /** Time without progress on an incoming message after which its call is rejected. */
   messageStallMsMax: 10_000,

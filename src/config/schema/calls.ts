@@ -137,7 +137,7 @@ export const retrySchema = v.strictObject({
     integer(
       { min: 1, max: 10 },
       {
-        what: 'Maximum number of attempts per call, including the first, hedged attempts and failovers from silent workers.',
+        what: 'Maximum number of attempts per call, including the first, hedged attempts and failovers from silent workers. Waiting for a slot or a worker uses none.',
       },
     ),
     3,

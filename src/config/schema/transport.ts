@@ -161,7 +161,9 @@ export const transportSchema = v.strictObject({
   connectionAgeMsMax: v.optional(
     duration(
       { min: 1_000, max: 30 * 24 * HOUR_MS, zero: 'off' },
-      { what: 'Age at which a connection is replaced, to bound its native memory. No calls are lost.' },
+      {
+        what: 'Age at which a connection is replaced, to bound its native memory. In-flight calls get another 10 % of this time, and then lose their connection.',
+      },
     ),
     HOUR_MS,
   ),
