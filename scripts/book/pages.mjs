@@ -109,7 +109,7 @@ ${sections.reverse().join('\n\n')}
 | [Messages](services.md#message-types) | Within \`messageElementsMax\`, a date or \`Map\` entry counts as 4 values. A byte array counts as 10, as does each key of an object with more than 1,024 keys. |
 | [Worker pools](../guide/worker-pools.md) | 1,024 threads per pool. Queue metrics cover 256 methods. |
 | [Retries](retries.md) | \`RpcError.attempts\` lists 10 attempts. |
-| [Draining](../guide/deploying.md) | If the directors do not confirm within 3 s that a draining node has released its locks, the node lets them expire. |
+| [Draining](../guide/deploying.md#draining-a-worker) | If the directors do not confirm within 3 s that a draining node has released its locks, the node lets them expire. |
 | [Connections](../internals/transport.md) | A call or stream that outlasts the packet limit of its connection's keys (about 300 GB in 1,350-byte packets) fails with \`CONNECTION_LOST\`. |
 | Duration of a call or stream | A node closes a connection that is 10 % older than \`transport.connectionAgeMsMax\`, and its remaining calls end with \`CONNECTION_LOST\`. By default, new calls use a connection for up to 60 minutes, and it is closed after 66. So a call or stream can be interrupted after 6 minutes. For longer work, use a job or a stream with \`resume\`, or set the option to 0 on clients and workers. With 0, a connection also outlasts the removal of its CA, and keeps its [native state](denial-of-service.md). |
 | [Certificates](../guide/certificates.md) | 4 intermediates per chain. |
