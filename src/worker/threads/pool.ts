@@ -329,6 +329,7 @@ export class Pool implements RunnerHost, CallPool {
   }
 }
 
+/** The pause after a failed load, which would otherwise occupy a core. Also the longest wait for an old runner. */
 const RETRY_MS = 1_000;
 /** After this many early exits, a replacement counts only when it has run for `PROBATION_MS`. */
 const EARLY_EXITS_MAX = 2;
