@@ -82,5 +82,6 @@ const TLS_HANDSHAKE = 22;
 /** Longer than each method of HTTP/1.1. */
 const WORD_BYTES = 16;
 const FIRST_BYTES_MS = 10_000;
+/** Connections that have not shown their protocol yet. Anyone can open them, and each takes a file descriptor. */
 const UNKNOWN_MAX = 1_000;
 const LOOPBACK = /^(?:localhost$|127\.|::1$)/;

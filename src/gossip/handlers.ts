@@ -97,7 +97,7 @@ function checkMember({ peer }: CallContext): void {
 /** Estimated throughput per millisecond: members listed for a reply, and bytes merged from a push. */
 const MEMBERS_PER_MS = 1_000;
 const PUSHED_BYTES_PER_MS = 2_048;
-/** Time budget for exchanges in milliseconds per second, per certificate and in total. */
+/** Milliseconds per second for exchanges, per certificate and in total, so that a flood leaves time for calls. */
 const PEER_MS_PER_SECOND = 200;
 const ALL_MS_PER_SECOND = 500;
 const LIMITERS_MAX = 4_096;

@@ -147,6 +147,7 @@ export class AuditLog {
 const SECOND_MS = 1_000;
 /** Beyond this many distinct denied calls per second, the server only counts them. */
 const LINES_PER_SECOND_MAX = 1_000;
+/** Per second, so that one certificate cannot crowd the denials of the others out of the log. */
 const LINES_PER_PEER_MAX = 10;
 /** A permission can contain a key of 4 KiB. */
 const PERMISSION_LENGTH_MAX = 256;
