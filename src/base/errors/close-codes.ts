@@ -1,4 +1,4 @@
-/** Application error codes of CONNECTION_CLOSE, RESET_STREAM and STOP_SENDING (book: wire protocol, codes). */
+/** Application error codes of CONNECTION_CLOSE, RESET_STREAM and STOP_SENDING (book: wire protocol, "Closing"). */
 export const CLOSE_CODES = {
   /** No error. */
   NONE: 0,

@@ -1,5 +1,5 @@
 /**
- * The JSON form of messages (book: HTTP, "JSON"). A value that JSON cannot represent is an object whose only key is a
+ * The JSON form of messages (book: "JSON encoding"). A value that JSON cannot represent is an object whose only key is a
  * tag, such as `{ "$bigint": "1" }`. A user's object that looks like that is wrapped in `$object`, so no key is
  * reserved.
  */

@@ -1,6 +1,6 @@
 /**
- * The message model (book: services, "Messages"). msgpackr writes plain data unchanged. Any other message is first translated by
- * {@link Translation}, which rejects what cannot be sent, with its path.
+ * The message model (book: services reference, "Message types"). msgpackr writes plain data unchanged. Any other message
+ * is first translated by {@link Translation}, which rejects what cannot be sent, with its path.
  */
 
 import { isDate, isError, LIMITS, operationError, type RpcError, typeOf } from '../../base/index.js';
