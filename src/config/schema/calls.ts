@@ -29,7 +29,7 @@ export const rpcSchema = v.strictObject({
     integer(
       { min: 1, max: LIMITS.outstandingCallsMax },
       {
-        what: 'Concurrency limit for service and key-value calls. Further calls are rejected with `OVERLOADED`, and the client tries another worker.',
+        what: 'Concurrency limit for service and key-value calls. Further calls are rejected with `OVERLOADED`, and the client can retry them.',
       },
     ),
     CONCURRENT_CALLS_DEFAULT,
@@ -137,7 +137,7 @@ export const retrySchema = v.strictObject({
     integer(
       { min: 1, max: 10 },
       {
-        what: 'Maximum number of attempts per call, including the first, hedged attempts and failovers from silent workers. Waiting for a slot or a worker uses none.',
+        what: 'Maximum number of attempts per call, including the first, hedged attempts and failovers from silent workers. Calls that wait for a slot or a worker can be sent more often.',
       },
     ),
     3,
