@@ -3,7 +3,7 @@ import type { Clock, Timer } from '../base/index.js';
 import { readSchedulerTimes } from './scheduler-times.js';
 import { WallTime } from './time/readings.js';
 import { clearTimeout, performance, realDateMs, setImmediate, setTimeout } from './time/real-timers.js';
-import { monotonicTime, SystemTimer } from './time/system-timer.js';
+import { DELAY_MS_MAX, monotonicTime, SystemTimer } from './time/system-timer.js';
 
 const { nodeTiming } = nodePerformance;
 
@@ -28,7 +28,7 @@ export const systemClock: Clock = {
 export const measuringClock: Pick<Clock, 'nowMs' | 'setTimer'> = {
   nowMs: () => performance.now(),
   setTimer(delayMs, fire): Timer {
-    const timer = setTimeout(fire, delayMs).unref();
+    const timer = setTimeout(fire, Math.min(delayMs, DELAY_MS_MAX)).unref();
     return { cancel: () => clearTimeout(timer) };
   },
 };
@@ -40,6 +40,14 @@ export const measuringClock: Pick<Clock, 'nowMs' | 'setTimer'> = {
 export function certificateDateMs(clock: Pick<Clock, 'wallMs'>): number {
   if (clock !== systemClock) return clock.wallMs();
   return globalThis.setImmediate === setImmediate ? Math.max(realDateMs(), clock.wallMs()) : realDateMs();
+}
+
+/**
+ * The clock for timing a peer that is in the middle of connecting. QUIC retransmits in real time, so time that a test skips must not
+ * count against the peer. A test that leaves `setImmediate` real has chosen what to fake, and can advance to the timeout.
+ */
+export function handshakeClock(clock: Clock): Pick<Clock, 'nowMs' | 'setTimer'> {
+  return clock === systemClock && globalThis.setImmediate !== setImmediate ? measuringClock : clock;
 }
 
 /** Calls `run` from a real immediate or a test's fake one, whichever comes first. */

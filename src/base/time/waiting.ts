@@ -56,7 +56,11 @@ export async function pollUntil(clock: Clock, everyMs: number, isDone: () => boo
  * the awaited data may have arrived but be unread, so `onTimeout` is delayed briefly and can still be cancelled.
  * The timer does not keep the process alive.
  */
-export function stallTolerantTimer(clock: Clock, delayMs: number, onTimeout: () => void): Timer {
+export function stallTolerantTimer(
+  clock: Pick<Clock, 'nowMs' | 'setTimer'>,
+  delayMs: number,
+  onTimeout: () => void,
+): Timer {
   const dueMs = clock.nowMs() + delayMs;
   let timer = clock.setTimer(
     delayMs,

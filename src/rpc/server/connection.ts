@@ -8,6 +8,7 @@ import {
   starvationFactor,
   type Timer,
 } from '../../base/index.js';
+import { handshakeClock } from '../../system/index.js';
 import {
   type CloseReason,
   type Connection,
@@ -69,7 +70,7 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
     this.heartbeats = new Heartbeats(server.clock, () => this.sendEmpty(FRAME.HEARTBEAT));
     this.probes = new DelayProbes(server.clock);
     const helloTimeoutMs = server.limits.helloTimeoutMs * starvationFactor(server.clock);
-    this.helloTimer = stallTolerantTimer(server.clock, helloTimeoutMs, () =>
+    this.helloTimer = stallTolerantTimer(handshakeClock(server.clock), helloTimeoutMs, () =>
       connection.close(CLOSE_CODES.PROTOCOL_VIOLATION, 'timed out waiting for the hello'),
     );
   }

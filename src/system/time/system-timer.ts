@@ -134,4 +134,4 @@ function catchUpSoon(): void {
 
 const INPUT_WAIT_MS = 500;
 /** The longest delay of a timer in Node.js, which is 24.8 days. */
-const DELAY_MS_MAX = 0x7fff_ffff;
+export const DELAY_MS_MAX = 0x7fff_ffff;
