@@ -17,6 +17,10 @@ export const systemClock: Clock = {
   },
   idleMs: () => nodeTiming.idleTime,
   schedulerTimes: readSchedulerTimes,
+  forHandshakes(): Pick<Clock, 'nowMs' | 'setTimer'> {
+    // A test that leaves `setImmediate` real, or derives its own clock from this one, has chosen what to fake.
+    return this === systemClock && globalThis.setImmediate !== setImmediate ? measuringClock : this;
+  },
   setTimer(delayMs, fire, options): Timer {
     // Node.js drops the fraction, so the timer would fire before its deadline, and its owner would need a second one.
     const timer = new SystemTimer(Math.max(0, Math.ceil(delayMs)), fire, options);
@@ -40,14 +44,6 @@ export const measuringClock: Pick<Clock, 'nowMs' | 'setTimer'> = {
 export function certificateDateMs(clock: Pick<Clock, 'wallMs'>): number {
   if (clock !== systemClock) return clock.wallMs();
   return globalThis.setImmediate === setImmediate ? Math.max(realDateMs(), clock.wallMs()) : realDateMs();
-}
-
-/**
- * The clock for timing a peer that is in the middle of connecting. QUIC retransmits in real time, so time that a test skips must not
- * count against the peer. A test that leaves `setImmediate` real has chosen what to fake, and can advance to the timeout.
- */
-export function handshakeClock(clock: Clock): Pick<Clock, 'nowMs' | 'setTimer'> {
-  return clock === systemClock && globalThis.setImmediate !== setImmediate ? measuringClock : clock;
 }
 
 /** Calls `run` from a real immediate or a test's fake one, whichever comes first. */

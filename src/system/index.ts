@@ -4,7 +4,7 @@ export type { BlockedPeriod, WatchedWorker } from './busy-detector.js';
 export { BUSY_NOTICE_BYTE, isAuthenticNotice, readBusyNotice } from './busy-notice.js';
 export { cgroupCores, type ReadFile } from './cgroup.js';
 export { ChunkScheduler } from './chunk-scheduler.js';
-export { certificateDateMs, handshakeClock, systemClock } from './clock.js';
+export { certificateDateMs, systemClock } from './clock.js';
 export { listenOn } from './listen.js';
 export { systemBusyMs, systemLoopMeter } from './loop-meter.js';
 export { heapBytesMax, letHeapGrow, systemMemoryBytes } from './memory.js';

@@ -25,6 +25,13 @@ export interface Clock {
   idleMs?(): number;
   /** `undefined` if the system does not report them. @internal */
   schedulerTimes?(): SchedulerTimes | undefined;
+  /**
+   * The clock for timing a peer that is in the middle of connecting. QUIC retransmits in real time, so time that a test skips must
+   * not count against the peer.
+   *
+   * @internal
+   */
+  forHandshakes?(): Pick<Clock, 'nowMs' | 'setTimer'>;
 }
 
 /**

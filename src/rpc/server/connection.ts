@@ -8,7 +8,6 @@ import {
   starvationFactor,
   type Timer,
 } from '../../base/index.js';
-import { handshakeClock } from '../../system/index.js';
 import {
   type CloseReason,
   type Connection,
@@ -70,7 +69,7 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
     this.heartbeats = new Heartbeats(server.clock, () => this.sendEmpty(FRAME.HEARTBEAT));
     this.probes = new DelayProbes(server.clock);
     const helloTimeoutMs = server.limits.helloTimeoutMs * starvationFactor(server.clock);
-    this.helloTimer = stallTolerantTimer(handshakeClock(server.clock), helloTimeoutMs, () =>
+    this.helloTimer = stallTolerantTimer(server.clock.forHandshakes?.() ?? server.clock, helloTimeoutMs, () =>
       connection.close(CLOSE_CODES.PROTOCOL_VIOLATION, 'timed out waiting for the hello'),
     );
   }
