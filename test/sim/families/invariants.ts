@@ -69,7 +69,9 @@ export const INVARIANTS = {
 
 /** Whether only a root that `bob` may not access has ever asked for this job. */
 export function isProtectedChild(history: History, job: JobName): boolean {
-  return isPrivate(job) && !isRoot(job) && hasOneFamily(history, job);
+  // The id is not enough, because a public family may take the id of a child that the private one never submits.
+  const hasPrivateRoot = history.lineageOf(job).filter(isRoot).some(isPrivate);
+  return isPrivate(job) && !isRoot(job) && hasPrivateRoot && hasOneFamily(history, job);
 }
 
 function hasOneFamily(history: History, job: JobName): boolean {

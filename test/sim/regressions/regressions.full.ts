@@ -2,6 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { PROJECT_ROOT } from '../../unit/project/project-root.js';
+import { simulateFamilies } from '../families/simulate.js';
 import { simulate } from '../raft/simulate.js';
 import { simulateWhole } from '../whole/simulate.js';
 
@@ -18,6 +19,7 @@ interface Regression {
 const SIMULATIONS = {
   raft: async (seed: number) => (await simulate({ seed })).events,
   clusters: async (seed: number) => (await simulateWhole({ seed })).calls,
+  families: async (seed: number) => (await simulateFamilies(seed)).runs,
 };
 
 describe('simulations: regression seeds', () => {
