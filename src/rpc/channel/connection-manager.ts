@@ -516,7 +516,7 @@ export class ConnectionManager implements ConnectionOwner {
     const nowMs = clock.nowMs();
     // Only the hello is missing, which the transport's handshake timeout does not cover.
     if (state === 'open') return nowMs - heardMs >= silenceMs + this.dialer.patienceMs(target.address);
-    if (dial === undefined || dial.isAnswered || nowMs < dial.overdueMs) return false;
+    if (dial === undefined || !dial.mayBeLost(nowMs)) return false;
     const longestMs = Math.max(HANDSHAKE_MS, reconnect.maxMs);
     return nowMs - heardMs >= Math.min(HANDSHAKE_MS * 2 ** this.attempt, longestMs) * starvationFactor(clock);
   }

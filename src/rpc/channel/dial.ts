@@ -1,4 +1,11 @@
-import { type Clock, isStarved, type SocketAddress } from '../../base/index.js';
+import {
+  type Clock,
+  isStarved,
+  type SocketAddress,
+  STALL_MS,
+  stallTolerantTimer,
+  type Timer,
+} from '../../base/index.js';
 import type { Connection, ConnectTarget } from '../../transport/index.js';
 import type { PeerPace } from './peer-pace.js';
 
@@ -11,6 +18,8 @@ export class Dial {
   isEnded = false;
   private readonly startHandshake: StartHandshake;
   private handshake: Connection | undefined;
+  private pauseTimer: Timer | undefined;
+  private pauseTimerDueMs = Number.POSITIVE_INFINITY;
 
   constructor(address: SocketAddress, startHandshake: StartHandshake) {
     this.address = address;
@@ -30,14 +39,32 @@ export class Dial {
   start(clock: Clock, { patienceMs, isBehind }: PeerPace): void {
     this.startedMs = clock.nowMs();
     this.overdueMs = this.startedMs + patienceMs + OVERDUE_MS;
+    this.watchForPauses(clock);
     const isWorthWaiting = (): boolean =>
       (isBehind || isStarved(clock)) && this.isAnswered && clock.nowMs() - this.startedMs < WAIT_MS_MAX;
     this.handshake = this.startHandshake({ patienceMs, isWorthWaiting });
   }
 
+  end(): void {
+    this.isEnded = true;
+    this.pauseTimer?.cancel();
+  }
+
+  /** Whether an answer is overdue. That is unknown just after a pause of this process, because timers run before sockets are read. */
+  mayBeLost(nowMs: number): boolean {
+    const hasJustResumed = nowMs - this.pauseTimerDueMs > STALL_MS;
+    return !this.isAnswered && nowMs >= this.overdueMs && !hasJustResumed;
+  }
+
   /** Until when other dials to the peer wait. An answered handshake is checked again then, because the peer may die. */
   blocksPeerUntilMs(nowMs: number): number {
     return this.isAnswered ? nowMs + OVERDUE_MS : this.overdueMs;
+  }
+
+  private watchForPauses(clock: Clock): void {
+    const intervalMs = OVERDUE_MS / 2;
+    this.pauseTimerDueMs = clock.nowMs() + intervalMs;
+    this.pauseTimer = stallTolerantTimer(clock, intervalMs, () => this.watchForPauses(clock));
   }
 }
 

@@ -91,7 +91,7 @@ export class Dialer {
   /** Returns whether the dial's handshake was running. */
   private end(dial: Dial): boolean {
     if (dial.isEnded) return false;
-    dial.isEnded = true;
+    dial.end();
     if (this.waiting.delete(dial)) return false;
     const peer = this.peerAt(dial.address);
     if (peer.latest === dial) peer.latest = undefined;
