@@ -62,6 +62,11 @@ export class Dial {
   }
 
   private watchForPauses(clock: Clock): void {
+    // The dial of a simulated endpoint that has vanished never ends.
+    if (clock.nowMs() - this.startedMs >= WAIT_MS_MAX) {
+      this.pauseTimerDueMs = Number.POSITIVE_INFINITY;
+      return;
+    }
     const intervalMs = OVERDUE_MS / 2;
     this.pauseTimerDueMs = clock.nowMs() + intervalMs;
     this.pauseTimer = stallTolerantTimer(clock, intervalMs, () => this.watchForPauses(clock));

@@ -55,6 +55,16 @@ describe('the dialer of a node', () => {
     expect(areKept()).to.deep.equal([false, false]);
   });
 
+  it('leaves no timer behind, even if a handshake never ends', async () => {
+    dialer.onOpen(dial(1));
+    dialer.onClosed(dial(2), REFUSED);
+    expect(clock.timersPending).to.equal(0);
+    const endless = dial(3);
+    await clock.advance(20_000);
+    expect(clock.timersPending).to.equal(0);
+    expect(endless.mayBeLost(clock.nowMs())).to.equal(true);
+  });
+
   it('never starts a dial that has ended while it waited', async () => {
     const [first, second] = [dial(1), dial(1)];
     dialer.onClosed(second, REFUSED);
