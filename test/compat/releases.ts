@@ -14,6 +14,7 @@ export const RELEASES: Readonly<Record<string, string>> = {
   '0.3.0': 'b18a4fde',
   '0.4.0': '4d692bc8',
   '0.5.0': '2f98bca8',
+  '0.6.0': '613d12f6',
 };
 
 /**

@@ -12,7 +12,14 @@ const DIRECTORS = ['d1', 'd2', 'd3'];
 const WORKERS = ['w1', 'w2'];
 const PROGRAM = fileURLToPath(new URL('client-program.js', import.meta.url));
 /** The command level of each release. */
-const LEVELS: Readonly<Record<string, number>> = { '0.1.0': 1, '0.2.0': 4, '0.3.0': 5, '0.4.0': 5, '0.5.0': 5 };
+const LEVELS: Readonly<Record<string, number>> = {
+  '0.1.0': 1,
+  '0.2.0': 4,
+  '0.3.0': 5,
+  '0.4.0': 5,
+  '0.5.0': 5,
+  '0.6.0': 5,
+};
 
 export function describeUpgrade(
   [release, commit]: readonly [string, string],
