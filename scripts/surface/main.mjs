@@ -101,7 +101,8 @@ function findProblems() {
     }
     return findings.map((finding) => `breaks ${release}: ${finding}`);
   });
-  const advice = 'run `npm run surface -- --write`';
+  const write = 'run `npm run surface -- --write`';
+  const advice = version in RELEASES ? `raise the version, then ${write}` : write;
   if (!releases().includes(version)) return [...breaks, `${version} has no report: ${advice}`];
   const added = missing(build, join(REPORTS, version)).filter((finding) => finding.endsWith(' is gone'));
   const stale = added.map((finding) => `the report of ${version} lacks ${finding.replace(/ is gone$/, '')}: ${advice}`);
