@@ -1,10 +1,11 @@
-export { BufferBudget } from './buffer-budget.js';
+export { type BufferAccount, BufferBudget } from './buffer-budget.js';
 export {
   type CloseReason,
   type Connection,
   type ConnectionHandler,
   type ConnectionState,
   type DatagramSize,
+  type SendObserver,
   SILENT_STREAM_HANDLER,
   type Stream,
   type StreamHandler,

@@ -91,6 +91,11 @@ export class MemoryConnection implements Connection, MemoryStreamCarrier {
     return this.state === 'open' || this.state === 'early';
   }
 
+  /** @internal */
+  get streamWindowBytes(): number {
+    return this.streams.context.options.streamWindowBytes;
+  }
+
   get unsentBytes(): number {
     return this.streams.unsentBytes;
   }

@@ -103,6 +103,16 @@ export class TcpConnection implements Connection, TcpLinkOwner, TcpStreamCarrier
     return this.expiry.hasPassed;
   }
 
+  /** @internal */
+  get buffers(): Connection['buffers'] {
+    return this.streams.buffers;
+  }
+
+  /** @internal */
+  get streamWindowBytes(): number {
+    return this.host.options.streamWindowBytes;
+  }
+
   get unsentBytes(): number {
     return this.streams.unsentBytes;
   }

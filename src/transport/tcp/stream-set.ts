@@ -134,7 +134,7 @@ export class TcpStreamSet implements TcpStreamHost {
   countUnsent(changeBytes: number): void {
     if (!this.isOpen) return;
     this.unsentBytes += changeBytes;
-    this.buffers.change(changeBytes);
+    this.buffers.changeUnsent(changeBytes);
     if (changeBytes > 0 && this.unsentBytes > LIMITS.connectionBufferBytesMax) {
       this.carrier.closeWith(overloaded(UNSENT_LIMIT_MESSAGE));
     }
