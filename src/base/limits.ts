@@ -89,11 +89,18 @@ export const LIMITS = {
   datagramBytesWan: 1_350,
   /** UDP payload size on IPv4 loopback. */
   datagramBytesLoopback: 65_507,
-  /** Unsent bytes per stream at which the writer waits. */
+  /** Minimum window of a streaming call: its sender may always be this far, plus one message, ahead of its reader. */
+  streamWindowBytesMin: 64 * KiB,
+  /**
+   * Unread replies per connection, or the client's buffer memory if that is more. Beyond this, the stream that has been unread
+   * for longest fails with `OVERLOADED`.
+   */
+  unreadBytesMax: 256 * MiB,
+  /** Unsent bytes per stream at which the writer waits; less while many streams are sending. */
   streamBufferHighWaterBytes: 1 * MiB,
   /** Unsent bytes per stream at which the writer resumes. */
   streamBufferLowWaterBytes: 256 * KiB,
-  /** Unsent bytes per connection. Beyond this, the connection is closed. */
+  /** Unsent bytes per connection. Calls wait or fail below this, and a connection that exceeds it is closed. */
   connectionBufferBytesMax: 128 * MiB,
   /** Streams over the lifetime of a connection, which is then closed: quiche 0.18 keeps state for each. */
   connectionStreamsMax: 1_048_576,

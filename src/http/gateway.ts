@@ -129,7 +129,7 @@ async function respondWithStream(call: GatewayCall, isDefined: boolean): Promise
   if (isResumed) headers[RESUME_HEADER] = needsPositions ? method.name : '';
   // Without workers, a subscription waits in the queue, where an autoscaler sees it. At capacity it fails instead.
   const waitForReady = framing.reconnects && client.advertised(method.name) === undefined;
-  const options = Object.assign(exchange.callOptions(headers), { waitForReady, pausesHandler: true });
+  const options = Object.assign(exchange.callOptions(headers), { waitForReady });
   return streamResponse(exchange, framing, client.serverStream(method, resumed(input), options));
 }
 

@@ -68,13 +68,6 @@ export interface CallOptions {
   /** An error with this reason answers the caller's question, so the channel does not retry it. @internal */
   readonly expectedReason?: string | undefined;
   /**
-   * For a stream whose reader may stall: pauses the handler instead of leaving its replies unread. Those would fill the QUIC
-   * connection's window and block its other streams. Each pause costs a round trip.
-   *
-   * @internal
-   */
-  readonly pausesHandler?: boolean | undefined;
-  /**
    * Whether someone outside the cluster has chosen the timeout. It then does not count against the worker, or an HTTP client
    * could have healthy workers ejected by sending short ones.
    *

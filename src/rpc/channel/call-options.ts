@@ -33,7 +33,6 @@ export const CALL_OPTIONS = new OptionReader('INPUT_INVALID', {
   onHeaders: { expected: OPTION.callback.expected, parse: parseHeadersCallback },
   onCarrier: OPTION.callback,
   expectedReason: { expected: 'a reason', parse: (value) => (typeof value === 'string' ? value : undefined) },
-  pausesHandler: OPTION.flag,
   isTimeoutUntrusted: OPTION.flag,
   ownerSignal: { expected: OPTION.signal.expected, parse: (value) => value },
   filter: { expected: 'a string such as "zone=a"', parse: (value) => (typeof value === 'string' ? value : undefined) },

@@ -6,6 +6,7 @@ import {
   deniedIn,
   formatAddress,
   LIMITS,
+  LimitLog,
   operationErrorFrom,
   READ_GRACE_MS,
   RPC_REASONS,
@@ -31,9 +32,9 @@ import type {
 import type { CallOptions, MethodRef } from '../caller.js';
 import { DelayProbes } from '../messages/delay-probes.js';
 import { encodeFor } from '../messages/encoding.js';
+import { SMALL_MESSAGE_BYTES } from '../messages/flow/connection-memory.js';
+import { FlowControl } from '../messages/flow/flow-control.js';
 import { appendMessage } from '../messages/payload.js';
-import { UnreadStreams } from '../messages/queue.js';
-import type { MessageWriter } from '../messages/writer.js';
 import type { QueueBudget } from '../queue-budget.js';
 import { readErrorBody } from '../wire/error-body.js';
 import {
@@ -47,24 +48,18 @@ import {
   writeTimestamp,
 } from '../wire/frame.js';
 import type { FrameFault } from '../wire/frame-reader.js';
-import {
-  dialectOf,
-  FEATURES,
-  type HelloAck,
-  isSameWorker,
-  PAUSE_FEATURE,
-  PROTOCOL_VERSIONS,
-  parseHelloAck,
-} from '../wire/hello.js';
+import { dialectOf, FEATURES, type HelloAck, isSameWorker, PROTOCOL_VERSIONS, parseHelloAck } from '../wire/hello.js';
 import { DIALECT, type Dialect } from '../wire/marks.js';
 import { countedBytes, decodeMessage, type EncodedMessage, encodeMessage } from '../wire/message.js';
 import { messageSize } from '../wire/packed-format.js';
 import { CallTable, ClientCall, type InFlightCall, watchSignals } from './call.js';
 import { Dial, type StartHandshake } from './dial.js';
 import type { Dialer } from './dialer.js';
-import { type ClientLane, type ClientLaneOwner, ClientLanes, ReplyStream } from './lane.js';
+import { type ClientLane, type ClientLaneOwner, ClientLanes } from './lane.js';
 import type { ChannelOptions } from './options.js';
+import { ReplyStream } from './reply-stream.js';
 import { TimestampClock } from './timestamp-clock.js';
+import { UnreadStreams } from './unread-streams.js';
 
 /**
  * The client's side of one connection: the hello, the lanes and the in-flight calls. It does not reconnect; that is the
@@ -75,20 +70,19 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
   readonly options: ChannelOptions;
   /** Names the peer in error messages. */
   readonly name: string;
-  /** The streams whose replies are currently not being read. */
+  /** The streams that are paused in the transport. */
   readonly unread: UnreadStreams;
   readonly probes: DelayProbes;
   /** Set by {@link connect}. */
   dial: Dial | undefined;
   /** Set when the handshake starts. */
   connection: Connection | undefined;
-  /** Set when calls can be sent. */
+  /** Both are set when calls can be sent. */
   lanes: ClientLanes | undefined;
+  flow: FlowControl | undefined;
   ack: HelloAck | undefined;
   /** Which marks the server decodes; `undefined` until its hello has arrived. */
   dialect: Dialect | undefined;
-  /** The writers of streams that were opened before the server's hello. */
-  readonly awaitingHello: MessageWriter[] = [];
   state: 'connecting' | 'early' | 'open' | 'closed' = 'connecting';
   /** The arrival time of the frames that are being read. */
   readMs: number;
@@ -188,9 +182,15 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
       this.hasWaitingCalls ||= encoded.needs !== DIALECT.PLAIN;
       if (this.hasWaitingCalls) return 'needsHello';
     }
-    if (countedBytes(encoded) > LANE_PAYLOAD_MAX) return 'needsStream';
+    const sizeBytes = countedBytes(encoded);
+    if (sizeBytes > LANE_PAYLOAD_MAX) return 'needsStream';
     if (options?.priority === undefined && this.owner.divertsToBulk(method.name)) return 'largeReplyLikely';
-    this.send(method, encoded, options, deadlineMs, settle);
+    const { memory } = this.flow as FlowControl;
+    // Thousands of small requests add up, but one that finds the connection nearly idle always passes.
+    const isSmall = sizeBytes + (this.connection as Connection).unsentBytes <= SMALL_MESSAGE_BYTES;
+    if (isSmall || options?.priority === 'control' || memory.fits(sizeBytes))
+      this.send(method, encoded, options, deadlineMs, settle);
+    else settle.reject(memory.reject('unsent requests'));
     return undefined;
   }
 
@@ -291,13 +291,19 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
       }
       lanes.isOwn = isSameWorker(this.options.identity, this.options.target);
       this.lanes = lanes;
-      this.sendHello(lanes.control);
+      const { identity, clock, logger } = this.options;
+      this.flow = new FlowControl(
+        { identity, clock, limitLog: new LimitLog(clock, logger) },
+        connection,
+        lanes.control,
+      );
+      this.sendHello(lanes.control, this.flow.windows.wideBytes);
     }
     this.owner.onReady(this, early);
   }
 
   onStream(_connection: Connection, stream: Stream): StreamHandler {
-    return new ReplyStream(this, stream, this.options.messageBytesMax);
+    return new ReplyStream(this, stream, this.options.messageBytesMax, this.flow?.memory);
   }
 
   onWornOut(): void {
@@ -309,6 +315,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     if (this.dial !== undefined) this.owner.dialer.onClosed(this.dial, reason);
     this.deadlines.stop();
     this.probes.close();
+    this.flow?.close();
     const hasHelloAck = this.ack !== undefined;
     this.calls.clear((call) => call.fail(lostCallError(reason, this.name, call.withdraw(), hasHelloAck)));
     this.owner.onClosed(this, reason);
@@ -337,6 +344,9 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
         return true;
       case FRAME.PONG:
         return this.probes.onPong(bytes, start, end) || this.violation('a truncated pong');
+      case FRAME.CREDIT:
+      case FRAME.WINDOW:
+        return this.flow?.onFrame(type, callId, bytes, start, end) || this.violation('a truncated flow-control frame');
       case FRAME.CLOCK:
         this.sendClock();
         return true;
@@ -348,6 +358,14 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
 
   onLaneFault(fault: FrameFault | 'reset' | 'ended'): void {
     this.close(CLOSE_CODES.PROTOCOL_VIOLATION, `a lane is ${fault}`);
+  }
+
+  /** There is no memory for the rest of a call's reply. */
+  onReplyDropped(callId: number): void {
+    const call = this.calls.remove(callId);
+    if (call === undefined) return;
+    call.fail((this.flow as FlowControl).memory.reject('partially received messages', { maybeExecuted: true }));
+    if (this.calls.size === 0) this.owner.onIdle(this);
   }
 
   // Private
@@ -400,7 +418,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     }
     this.ack = ack;
     this.dialect = dialectOf(ack);
-    for (const writer of this.awaitingHello.splice(0)) writer.onDrained();
+    this.flow?.onHello(ack);
     this.lanes?.onHello(ack);
     if (this.lanes !== undefined) this.probes.onHello(ack.features, this.lanes.control);
     this.owner.onHello(this, ack);
@@ -412,11 +430,11 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     return false;
   }
 
-  private sendHello(lane: ClientLane): void {
+  private sendHello(lane: ClientLane, windowBytes: number): void {
     const mark = beginFrame(lane.out, FRAME.HELLO, 0, 0);
     const { id, role } = this.options.identity;
     const { messageBytesMax } = this.options;
-    const hello = { versions: PROTOCOL_VERSIONS, features: FEATURES, id, role, messageBytesMax };
+    const hello = { versions: PROTOCOL_VERSIONS, features: FEATURES, id, role, messageBytesMax, windowBytes };
     appendMessage(lane.out, encodeMessage(hello));
     endFrame(lane.out, mark);
     lane.written(mark, false);
@@ -458,13 +476,6 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
       call.fail(budget.error(`it was waiting to be sent to ${this.name}`));
       if (this.calls.size === 0) this.owner.onIdle(this);
     });
-  }
-
-  /** Asks the server to stop or restart the replies of a stream. Returns false if it does not support that. */
-  setPaused(id: number, isPaused: boolean): boolean {
-    if (this.ack?.features.includes(PAUSE_FEATURE) !== true) return false;
-    this.sendEmpty(this.lanes?.control, isPaused ? FRAME.PAUSE : FRAME.CONTINUE, 0, id);
-    return true;
   }
 
   /** Notifies the peer that the call was cancelled. `hasTimedOut` means that the deadline of its parent call has passed. */

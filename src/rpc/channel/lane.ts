@@ -1,4 +1,4 @@
-import { CLOSE_CODES, type SendBuffer } from '../../base/index.js';
+import type { SendBuffer } from '../../base/index.js';
 import {
   type Connection,
   SILENT_STREAM_HANDLER,
@@ -8,7 +8,6 @@ import {
 } from '../../transport/index.js';
 import type { CallOptions, MethodRef } from '../caller.js';
 import { headersWithKey } from '../fairness-key.js';
-import type { DelayProbes } from '../messages/delay-probes.js';
 import {
   appendMessage,
   type Compression,
@@ -25,9 +24,7 @@ import {
   FRAME,
   LANE_LENGTH_MAX,
   LANES_MAX,
-  PREAMBLE_BYTES,
   STREAM_KIND,
-  streamLengthMax,
   wireTimeout,
   withdrawFrame,
   writeCallHead,
@@ -133,7 +130,6 @@ const BATCH_MIN = 16;
 
 /** The part of a connection that receives the frames of its lanes and reply streams. */
 export interface ClientLaneOwner extends FrameSink {
-  readonly probes: Pick<DelayProbes, 'onData'>;
   /** Called before each batch of frames. */
   onBatch(): void;
   onLaneFault(fault: FrameFault | 'reset' | 'ended'): void;
@@ -372,43 +368,4 @@ function compressAboveBytes(options: CallOptions | undefined, defaultBytes: numb
   if (compress === undefined) return defaultBytes;
   if (typeof compress === 'number') return compress;
   return compress ? 0 : Number.POSITIVE_INFINITY;
-}
-
-/** A unidirectional stream from the server. It carries one reply that is too large for a lane. */
-export class ReplyStream implements StreamHandler {
-  private readonly sink: ClientLaneOwner;
-  private readonly stream: Stream;
-  private readonly reader: RpcFrameReader;
-  private preambleBytes = 0;
-
-  constructor(sink: ClientLaneOwner, stream: Stream, messageBytesMax: number) {
-    this.sink = sink;
-    this.stream = stream;
-    this.reader = new RpcFrameReader(stream, sink, streamLengthMax(messageBytesMax));
-    stream.setClass('bulk');
-  }
-
-  onData(data: Buffer, fin: boolean): void {
-    let rest = data;
-    if (this.preambleBytes < PREAMBLE_BYTES) {
-      if (this.preambleBytes === 0 && data.length > 0 && data[0] !== STREAM_KIND.REPLY) {
-        // A kind of stream from a later version.
-        this.stream.stop(CLOSE_CODES.PROTOCOL_VIOLATION);
-        return;
-      }
-      const preambleRest = Math.min(PREAMBLE_BYTES - this.preambleBytes, data.length);
-      this.preambleBytes += preambleRest;
-      rest = data.subarray(preambleRest);
-    }
-    this.sink.onBatch();
-    this.sink.probes.onData(this.stream, data.length);
-    const fault = this.reader.push(rest, fin);
-    if (fault !== undefined && fault !== 'later') this.sink.onLaneFault(fault);
-  }
-
-  onReset(): void {}
-
-  onStopped(): void {}
-
-  onDrained(): void {}
 }

@@ -20,6 +20,9 @@ import {
   type TrafficClass,
 } from '../../transport/index.js';
 import type { CallOptions, MethodRef } from '../caller.js';
+import { hasStreamResult } from '../interceptor.js';
+import type { FlowControl } from '../messages/flow/flow-control.js';
+import { ReceiveWindow } from '../messages/flow/receive-window.js';
 import { messageBytes, readPayload } from '../messages/payload.js';
 import { MessageQueue } from '../messages/queue.js';
 import { ResendableSource } from '../messages/resendable-source.js';
@@ -51,6 +54,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
   /** The server's load, from its END frame. */
   load: number | undefined;
   private readonly connection: ClientConnection;
+  private readonly flow: FlowControl;
   private readonly stream: Stream;
   private readonly reader: RpcFrameReader;
   private readonly onHeaders: ((headers: Headers) => void) | undefined;
@@ -80,38 +84,34 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
     const trafficClass = options?.priority ?? defaultClass;
     const mayBecomeBulk = options?.priority === undefined;
     const stream = connection.connection?.openStream(trafficClass, SILENT_STREAM_HANDLER, { mayBecomeBulk });
-    const { lanes } = connection;
-    if (stream === undefined || lanes === undefined) {
+    const { lanes, flow } = connection;
+    if (stream === undefined || lanes === undefined || flow === undefined) {
       throw RpcError.of('STREAM_LIMIT', `${connection.name} allows no more streams at the moment`);
     }
     this.connection = connection;
+    this.flow = flow;
     this.stream = stream;
     this.deadlineMs = deadlineMs;
     this.openedMs = connection.options.clock.nowMs();
     this.isOpenEnded = mayBecomeBulk && trafficClass === 'data';
     this.onHeaders = options?.onHeaders;
-    this.reader = new RpcFrameReader(stream, this, streamLengthMax(connection.options.messageBytesMax));
-    this.replies = new MessageQueue(stream, () => this.abandon(CLOSE_CODES.CANCELLED), connection.unread);
-    if (options?.pausesHandler === true) {
-      this.replies.setSenderPaused = (isPaused) => !this.ended && connection.setPaused(this.id, isPaused);
-    }
-    stream.setHandler(this);
+    this.reader = new RpcFrameReader(stream, this, streamLengthMax(connection.options.messageBytesMax), flow.memory);
     connection.probes.govern(stream);
     this.id = connection.addCall(this);
-    this.writer = new MessageWriter(
-      'input',
-      method,
-      stream,
-      this.id,
-      connection,
-      lanes.compressionOf(method, options),
-      connection.options.clock,
-      mayBecomeBulk,
-    );
     if (this.id < 0) {
       stream.reset(CLOSE_CODES.CANCELLED);
       throw RpcError.of('CALLS_EXHAUSTED', `too many calls to ${connection.name} are in flight`);
     }
+    stream.setHandler(this);
+    this.replies = this.newQueue(method);
+    this.writer = new MessageWriter(flow, stream, {
+      id: this.id,
+      method,
+      name: 'input',
+      receiver: connection,
+      compression: lanes.compressionOf(method, options),
+      mayBecomeBulk,
+    });
     try {
       writePreamble(
         stream.out,
@@ -122,10 +122,9 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
       stream.flush();
     } catch (error) {
       connection.removeCall(this.id);
-      this.abandon(CLOSE_CODES.CANCELLED);
+      void this.replies.return();
       throw error;
     }
-    if (connection.ack === undefined) connection.awaitingHello.push(this.writer);
     options?.onCarrier?.(connection);
     this.signal = watchSignals(options);
     if (connection.options.discardOnAbort !== false) {
@@ -152,14 +151,17 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
 
   /** Sends the only message and ends this side of the stream. A message that cannot be sent fails the call. */
   sendOnly(message: unknown): void {
+    const { writer } = this;
     try {
-      if (this.writer.write(message)) this.endSide();
-      else void this.writer.drained().then(() => this.writer.isClosed || this.sendOnly(message));
+      if (!writer.write(message)) void writer.drained().then(() => writer.isClosed || this.sendOnly(message));
+      else if (writer.written === undefined) this.endSide();
+      else
+        writer.written.then(
+          () => writer.isClosed || this.endSide(),
+          (error: unknown) => this.failUnsent(error),
+        );
     } catch (error) {
-      const failure = adoptError(error);
-      const { code, message: why, reason } = failure;
-      const unsent = asOperationError(new RpcError(code, why, { reason, maybeExecuted: false, cause: error }));
-      this.end(setOrigin(unsent, originOf(failure)));
+      this.failUnsent(error);
     }
   }
 
@@ -182,7 +184,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
   }
 
   get unsentBytes(): number {
-    return this.stream.out.length;
+    return this.stream.out.length + this.writer.queuedBytes;
   }
 
   get isBlocked(): boolean {
@@ -221,8 +223,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
     const fault = this.reader.push(data, fin);
     if (fault === 'later') return;
     if (fault === 'overBudget') {
-      const why = `this node has no memory left for partially received messages from ${this.connection.name}`;
-      this.end(RpcError.of('OVERLOADED', why, { maybeExecuted: true }));
+      this.end(this.flow.memory.reject('partially received messages', { maybeExecuted: true }));
     } else if (fault !== undefined) this.end(RpcError.of('PEER_VIOLATION', `the reply stream is ${fault}`));
     else if (fin && !this.ended) this.end(RpcError.of('PEER_VIOLATION', 'the reply stream ended without END'));
   }
@@ -291,6 +292,28 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
 
   // Private
 
+  private newQueue({ definition }: MethodRef): MessageQueue {
+    const { connection, stream, flow } = this;
+    const onAbandoned = (): void => this.abandon(CLOSE_CODES.CANCELLED);
+    if (!hasStreamResult(definition.kind)) return new MessageQueue(undefined, onAbandoned);
+    const window = new ReceiveWindow(flow.windows, connection.unread.watch(stream), this.id, (error) =>
+      queue.evict(error),
+    );
+    const queue = new MessageQueue(window, onAbandoned);
+    queue.overdueError = () => {
+      if (flow.clock.nowMs() < this.deadlineMs) return undefined;
+      return RpcError.of('DEADLINE', `the replies from ${connection.name} were not read in time`);
+    };
+    return queue;
+  }
+
+  private failUnsent(error: unknown): void {
+    const failure = adoptError(error);
+    const { code, message, reason } = failure;
+    const unsent = asOperationError(new RpcError(code, message, { reason, maybeExecuted: false, cause: error }));
+    this.end(setOrigin(unsent, originOf(failure)));
+  }
+
   private onAccepted(): void {
     this.acceptance?.confirm();
     this.acceptance = undefined;
@@ -302,7 +325,10 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
   }
 
   private readonly onAbort = (): void => {
-    if (this.signal !== undefined) this.end(abortError(this.signal, true));
+    if (this.signal === undefined) return;
+    const error = abortError(this.signal, true);
+    this.end(error);
+    this.replies.cutShort(error);
   };
 
   /** Ends the call. If the server has not ended it, it is notified to stop. */
@@ -327,7 +353,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
     if (error === undefined) return 'succeeded';
     const { connection, unsentBytes } = this;
     const waitsForLink = error.reason === 'DEADLINE' && unsentBytes > 0 && !this.isBlocked;
-    const sharesLink = (connection.connection?.unsentBytes ?? 0) > unsentBytes;
+    const sharesLink = (connection.connection?.unsentBytes ?? 0) + this.flow.queuedBytes > unsentBytes;
     // A silent peer is an outage.
     const isResponsive = connection.heardMs > (this.openedMs + this.deadlineMs) / 2;
     return waitsForLink && sharesLink && isResponsive ? 'crowdedOut' : 'failed';
@@ -348,7 +374,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
     offAbort(this.signal, this.onAbort);
     const id = this.id;
     this.id = -1;
-    this.connection.unread.resumed(this.replies);
+    this.connection.unread.resumed(this.stream);
     if (id >= 0) this.connection.removeCall(id);
   }
 }

@@ -1,16 +1,17 @@
-import type { Clock, SendBuffer } from '../../base/index.js';
+import type { Clock } from '../../base/index.js';
 import { type Stream, TransferGate } from '../../transport/index.js';
 import { beginFrame, endFrame, FRAME, writeEmptyFrame } from '../wire/frame.js';
 import { DELAY_FEATURE } from '../wire/hello.js';
+import type { ControlLane } from './flow/flow-control.js';
 
 /** Carries the probes of a connection's {@link TransferGate} on the control lane, and answers those of the peer. */
 export class DelayProbes {
   /** Bytes that have passed the peer's gate and were read here. */
-  private receivedBytes = 0;
+  receivedBytes = 0;
   private readonly gate: TransferGate;
   private readonly clock: Clock;
   private readonly originMs: number;
-  private lane: ProbeLane | undefined;
+  private lane: ControlLane | undefined;
   /** The receivers of the outstanding pongs, which arrive in order. */
   private readonly awaiting: ((peerMs: number, receivedBytes: number) => void)[] = [];
 
@@ -30,7 +31,7 @@ export class DelayProbes {
     if (stream.trafficClass !== 'control') this.receivedBytes += bytes;
   }
 
-  onHello(features: readonly string[], lane: ProbeLane): void {
+  onHello(features: readonly string[], lane: ControlLane): void {
     if (!features.includes(DELAY_FEATURE)) {
       this.gate.disable();
       return;
@@ -74,12 +75,6 @@ export class DelayProbes {
   close(): void {
     this.gate.disable();
   }
-}
-
-interface ProbeLane {
-  readonly out: SendBuffer;
-  /** Sends the frame that begins at `mark`. */
-  written(mark: number, now: boolean): void;
 }
 
 const FIELD_BYTES = 6;

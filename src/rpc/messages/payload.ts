@@ -5,6 +5,7 @@
 import { constants, deflateRaw, deflateRawSync, gunzipSync, gzip, gzipSync, inflateRawSync } from 'node:zlib';
 import { copyBytes, RpcError, type SendBuffer } from '../../base/index.js';
 import type { MethodDefinition } from '../service.js';
+import { CapturedMessage } from '../wire/captured-message.js';
 import { undecodable } from '../wire/faults.js';
 import { FLAG } from '../wire/frame.js';
 import { decodeMessage, type EncodedMessage, encodedBytes, joinedMessage } from '../wire/message.js';
@@ -83,6 +84,22 @@ export function appendMessage(out: SendBuffer, encoded: EncodedMessage): void {
   copyBytes(bytes, start, end, out.bytes, at);
   if (tail !== undefined) out.bytes.set(tail, at + end - start);
   out.commit(size);
+}
+
+/** A message as a frame carries it. It is a buffer if it has been compressed or joined. */
+export type Payload = EncodedMessage | Buffer;
+
+export function appendPayload(out: SendBuffer, payload: Payload): void {
+  if (payload instanceof Uint8Array) out.append(payload);
+  else appendMessage(out, payload);
+}
+
+/** Returns a payload that depends neither on the encoder's buffer nor on the sender's value. */
+export function copyPayload(payload: Payload): Payload {
+  if (payload instanceof Uint8Array) return payload;
+  const copy = payload instanceof CapturedMessage ? payload : new CapturedMessage(payload);
+  copy.detach();
+  return copy;
 }
 
 /** The declared size of the message in a payload, after decompression. {@link readPayload} rejects larger ones. */

@@ -10,7 +10,7 @@ export class BacklogFlows {
   /** Returns the flow to which a call must be added. */
   flowOf({ source, flowKey: key }: BackloggedCall): Flow {
     const connections = this.byCertificate.get(source.peer.fingerprint) ?? new Rotation<ConnectionFlows>();
-    const connection = connections.get(source.id) ?? { source, flows: new Rotation<Flow>() };
+    const connection = connections.get(source.id) ?? { flows: new Rotation<Flow>() };
     const flow = connection.flows.get(key) ?? { source, key, calls: [], weightBytes: 0 };
     this.byCertificate.set(source.peer.fingerprint, connections);
     connections.set(source.id, connection);
@@ -27,7 +27,10 @@ export class BacklogFlows {
   /** The next flow whose replies can be sent. */
   next(): Flow | undefined {
     return this.byCertificate.find((connections) =>
-      connections.find(({ source, flows }) => (source.isCongested ? undefined : flows.find((flow) => flow))),
+      connections.find(({ flows }) => {
+        const flow = flows.find((first) => first);
+        return flow === undefined || isCongested(flow) ? undefined : flow;
+      }),
     );
   }
 
@@ -46,6 +49,11 @@ export class BacklogFlows {
     if (flows.size === 0) connections.delete(source.id);
     if (connections.size === 0) this.byCertificate.delete(source.peer.fingerprint);
   }
+}
+
+/** Whether the next call of a flow has to wait until earlier replies have been sent. */
+export function isCongested({ source, calls }: Flow): boolean {
+  return calls[0] !== undefined && source.isCongested(calls[0].method);
 }
 
 /** The waiting calls of one connection, traffic class and fairness key, the oldest first. */
@@ -80,10 +88,9 @@ interface CallSource {
   readonly id: string;
   readonly peer: { readonly fingerprint: string };
   /** Whether the client has to read replies before it may get more. */
-  readonly isCongested: boolean;
+  isCongested(method: string): boolean;
 }
 
 interface ConnectionFlows {
-  readonly source: CallSource;
   readonly flows: Rotation<Flow>;
 }

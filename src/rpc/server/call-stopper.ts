@@ -57,8 +57,6 @@ export interface StoppableCall {
   /** Whether a drain stops it instead of waiting for it. @internal */
   readonly isStoppedByDrain?: boolean;
   stop(error: RpcError): void;
-  /** Stops or restarts the replies of a stream. */
-  setPaused?(isPaused: boolean): void;
 }
 
 interface StoppedCalls {

@@ -16,6 +16,8 @@ import { FAIRNESS_HEADER, NO_KEY } from '../fairness-key.js';
 import { setReplyHeader } from '../headers.js';
 import type { ClassLatency } from '../latency.js';
 import type { MessageReceiver } from '../messages/encoding.js';
+import { MEMORY_WARNING } from '../messages/flow/connection-memory.js';
+import type { FlowControl } from '../messages/flow/flow-control.js';
 import { type CompressionPolicy, messageBytes, readPayload } from '../messages/payload.js';
 import { expiredError, overloaded } from '../overload/errors.js';
 import { QUEUE_HEADER } from '../queue-budget.js';
@@ -61,6 +63,7 @@ export class ConnectionCalls implements MessageReceiver {
   readonly isOwn: boolean;
   private readonly hello: Hello;
   private readonly callerClock: CallerClock | undefined;
+  private readonly flow: FlowControl | undefined;
   private readonly watched = new Map<number, StoppableCall>();
   private readonly deadlines: DeadlineTimer;
   private readonly streams = { control: 0, data: 0, bulk: 0 };
@@ -73,7 +76,14 @@ export class ConnectionCalls implements MessageReceiver {
   private pausedLanes = 0;
   private roundTrip = { ms: 0, validUntilMs: Number.NEGATIVE_INFINITY };
 
-  constructor(server: CallServer, origin: CallOrigin, peer: PeerIdentity, hello: Hello, callerClock?: CallerClock) {
+  constructor(
+    server: CallServer,
+    origin: CallOrigin,
+    peer: PeerIdentity,
+    hello: Hello,
+    callerClock?: CallerClock,
+    flow?: FlowControl,
+  ) {
     this.server = server;
     this.origin = origin;
     this.peer = new CallingPeer(peer, server.access);
@@ -83,6 +93,7 @@ export class ConnectionCalls implements MessageReceiver {
     this.isOwn = isSameWorker(server.identity, hello);
     this.hello = hello;
     this.callerClock = callerClock;
+    this.flow = flow;
     this.deadlines = new DeadlineTimer(server.clock, (nowMs) => this.expire(nowMs));
   }
 
@@ -96,9 +107,19 @@ export class ConnectionCalls implements MessageReceiver {
     return this.runningHandlers === 0 && !this.server.backlog.isInSlice;
   }
 
-  /** Whether a lane has so many unsent replies that the backlog must start no more calls. */
-  get isCongested(): boolean {
-    return this.pausedLanes > 0 && !this.hasEnded;
+  /** The bytes that the transport has not accepted yet, including the messages that wait for room. */
+  get unsentBytes(): number {
+    return this.origin.unsentBytes + (this.flow?.queuedBytes ?? 0);
+  }
+
+  /** Whether a lane or a method has so many unsent replies that the backlog must start no more calls. */
+  isCongested(method: string): boolean {
+    return (this.pausedLanes > 0 || this.hasReplyBacklog(method)) && !this.hasEnded;
+  }
+
+  /** Whether so many replies of a method wait for room that further ones might be rejected. */
+  hasReplyBacklog(method: string): boolean {
+    return this.flow?.isBacklogged(method) === true;
   }
 
   /** Counts a lane that stops (1) or resumes (-1) reading. */
@@ -317,7 +338,9 @@ export class ConnectionCalls implements MessageReceiver {
     if (change < 0) memory.give(this.peerCalls.fingerprint, -change);
     else if (change > 0 && !memory.take(this.peerCalls.fingerprint, change)) {
       counters.refusedOverload++;
-      throw overloaded(`${identity.id} has no memory left for messages from this certificate`, limits.retryAfterMs);
+      const cause = `${identity.id} has no memory left for messages from this certificate`;
+      this.server.limitLog.warn(MEMORY_WARNING, this.peer, `${cause} (see network.bufferMemoryShare)`);
+      throw overloaded(cause, limits.retryAfterMs);
     }
     call.messageBytes = heldBytes;
     call.countedBytes += change;
@@ -386,11 +409,6 @@ export class ConnectionCalls implements MessageReceiver {
   /** Ends a call that has not been answered. @internal */
   stop(callId: number, error: RpcError): void {
     this.watched.get(callId)?.stop(error);
-  }
-
-  /** Handles a PAUSE or CONTINUE frame. */
-  setPaused(callId: number, isPaused: boolean): void {
-    this.watched.get(callId)?.setPaused?.(isPaused);
   }
 
   /** Ends the streams for which the peer has lost its permission, or all if the rules have expired. Unary calls may finish. */
@@ -570,6 +588,8 @@ export interface CallServer
   readonly load: number;
   /** Counts a call that was answered with an error. */
   countFailure(trafficClass: TrafficClass): void;
+  /** Counts a call that begins (1) or ceases (-1) to wait for its first message. @internal */
+  countAwaitedMessage(by: 1 | -1): void;
   /** Counts a handler that starts (1) or has ended (-1). */
   countHandler(by: 1 | -1, trafficClass: TrafficClass): void;
 }
@@ -685,8 +705,8 @@ export class ServerCall implements CallContext {
   }
 
   get unsentBytes(): number {
-    const { origin, peerCalls } = this.connectionCalls;
-    return origin.unsentBytes + peerCalls.compressedBytes;
+    const { unsentBytes, peerCalls } = this.connectionCalls;
+    return unsentBytes + peerCalls.compressedBytes;
   }
 
   get client(): CallContext['client'] {

@@ -18,6 +18,7 @@ import {
 } from '../../transport/index.js';
 import type { CallPeer } from '../access-policy.js';
 import { DelayProbes } from '../messages/delay-probes.js';
+import { FlowControl } from '../messages/flow/flow-control.js';
 import { appendMessage } from '../messages/payload.js';
 import {
   beginFrame,
@@ -55,7 +56,8 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
   private readonly helloTimer: Timer;
   private readonly pausedStreams: Stream[] = [];
   private readonly callerClock = new CallerClock(() => this.sendEmpty(FRAME.CLOCK));
-  /** Both are created at the hello. */
+  /** These three are created at the hello. */
+  private flow: FlowControl | undefined;
   private calls: ConnectionCalls | undefined;
   private unary: UnaryCalls | undefined;
   private control: ServerLane | undefined;
@@ -103,6 +105,7 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
     this.helloTimer.cancel();
     this.heartbeats.stop();
     this.probes.close();
+    this.flow?.close();
     this.calls?.close(this.server.stopper, reason);
     this.onEnd(this);
   }
@@ -122,7 +125,7 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
     if (calls === undefined) return this.onHello(lane, type, bytes, start, end);
     if (type === FRAME.REQUEST) this.unary?.onRequest(lane, flags, callId, bytes, start, end);
     else if (type === FRAME.CANCEL) calls.cancel(callId, (flags & FLAG.LATE) !== 0);
-    else if (type === FRAME.PAUSE || type === FRAME.CONTINUE) calls.setPaused(callId, type === FRAME.PAUSE);
+    else if (FLOW_FRAMES.includes(type)) this.onFlowFrame(type, callId, bytes, start, end);
     else if (type === FRAME.HELLO) this.violation('a second hello');
     else if (type === FRAME.CLOCK) this.onClock(readTimestamp(bytes, start, end));
     else if (type === FRAME.PING) this.probes.onPing();
@@ -140,6 +143,11 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
   }
 
   // Called by the server
+
+  /** The bytes that the transport has not accepted yet, including the messages that wait for room. */
+  get unsentBytes(): number {
+    return this.calls?.unsentBytes ?? this.connection.unsentBytes;
+  }
 
   /** The peer of the worker's own client; `undefined` for any other connection. */
   get ownPeer(): CallPeer | undefined {
@@ -161,8 +169,9 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
 
   /** Returns the handler for a stream with this preamble; `undefined` if the stream is not allowed. */
   private handlerFor(stream: Stream, kind: number, classNumber: number): StreamHandler | undefined {
+    const { calls, flow } = this;
     if (kind === STREAM_KIND.CALL)
-      return this.calls && new ServerStreamCall(this.calls, this.heartbeats, this.probes, stream, classNumber);
+      return calls && flow && new ServerStreamCall(calls, flow, this.heartbeats, this.probes, stream, classNumber);
     const isControl = stream.id === CONTROL_STREAM_ID;
     if (kind !== (isControl ? STREAM_KIND.CONTROL_LANE : STREAM_KIND.DATA_LANE) || this.laneCount >= LANES_MAX)
       return undefined;
@@ -171,6 +180,10 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
     this.laneCount += 1;
     if (isControl) this.control = lane;
     return lane;
+  }
+
+  private onFlowFrame(type: number, callId: number, bytes: Buffer, start: number, end: number): void {
+    if (this.flow?.onFrame(type, callId, bytes, start, end) === false) this.violation('a truncated flow-control frame');
   }
 
   private onClock(sentMs: number | undefined): void {
@@ -211,16 +224,20 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
       this.connection.close(CLOSE_CODES.UNAUTHENTICATED, 'the node id in the hello does not match the certificate');
       return false;
     }
-    this.calls = new ConnectionCalls(this.server, this.connection, peer, hello, this.callerClock);
-    this.unary = new UnaryCalls(this.calls);
+    const control = { out: lane.out, written: (_mark: number, now: boolean): void => lane.flush(now) };
+    const flow = new FlowControl(this.server, this.connection, control);
+    this.flow = flow;
+    this.calls = new ConnectionCalls(this.server, this.connection, peer, hello, this.callerClock, flow);
+    this.unary = new UnaryCalls(this.calls, flow);
     this.helloTimer.cancel();
-    this.answerHello(lane, version, hello);
-    this.probes.onHello(hello.features, { out: lane.out, written: (_mark, now) => lane.flush(now) });
+    this.answerHello(lane, version, hello, flow.windows.wideBytes);
+    this.probes.onHello(hello.features, control);
+    flow.onHello(hello);
     for (const stream of this.pausedStreams.splice(0)) stream.resume();
     return !this.closed;
   }
 
-  private answerHello(lane: ServerLane, version: number, hello: Hello): void {
+  private answerHello(lane: ServerLane, version: number, hello: Hello, windowBytes: number): void {
     const { server } = this;
     const mark = beginFrame(lane.out, FRAME.HELLO_ACK, 0, 0);
     const bulkPort = server.bulkPort();
@@ -230,6 +247,7 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
       id: server.identity.id,
       role: server.identity.role,
       messageBytesMax: server.limits.messageBytesMax,
+      ...(hello.windowBytes === undefined ? {} : { windowBytes }),
       draining: server.draining && this.ownPeer === undefined,
       ...(bulkPort === undefined ? {} : { bulkPort }),
     };
@@ -252,6 +270,7 @@ interface ConnectionServer extends CallServer {
 }
 
 const CONTROL_STREAM_ID = 0;
+const FLOW_FRAMES: readonly number[] = [FRAME.CREDIT, FRAME.WINDOW, FRAME.PAUSE, FRAME.CONTINUE];
 
 type HandlerFor = (kind: number, classNumber: number) => StreamHandler | undefined;
 

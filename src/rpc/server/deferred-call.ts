@@ -86,14 +86,15 @@ export interface DeferredOutcome {
 }
 
 /** Returns the backlog in which a call has to wait, or `undefined` if its handler may start immediately. */
-export function backlogFor({ server }: ConnectionCalls, call: ServerCall): MethodBacklog | undefined {
+export function backlogFor(calls: ConnectionCalls, call: ServerCall): MethodBacklog | undefined {
   const { served, waitedMs, startedMs, deadlineMs } = call;
   if (served.backlog === undefined) return undefined;
   // Waiting would hold a slot of the method that was not reserved, or give up the slot of the node that was.
   if (served.capacity === undefined ? call.isGranted : !call.isGranted) return undefined;
   // More requests are probably buffered behind one that has waited, and perhaps its cancellation.
   const hasWaited = waitedMs > WAIT_MS_MAX || waitedMs > WAIT_SHARE_MAX * (deadlineMs - startedMs);
-  return server.backlog.isActive || hasWaited || !served.backlog.tryBypass(startedMs) ? served.backlog : undefined;
+  const mustWait = calls.server.backlog.isActive || hasWaited || calls.hasReplyBacklog(served.name);
+  return mustWait || !served.backlog.tryBypass(startedMs) ? served.backlog : undefined;
 }
 
 /** About the memory of a waiting call and of a header, without their contents. */

@@ -7,7 +7,7 @@ import {
   type TrafficClass,
 } from '../../transport/index.js';
 import type { DelayProbes } from '../messages/delay-probes.js';
-import { appendMessage } from '../messages/payload.js';
+import { appendPayload, type Payload } from '../messages/payload.js';
 import { writeErrorBody } from '../wire/error-writer.js';
 import {
   abandonFrame,
@@ -22,7 +22,7 @@ import {
 } from '../wire/frame.js';
 import { type FrameFault, type FrameSink, RpcFrameReader } from '../wire/frame-reader.js';
 import type { Dialect } from '../wire/marks.js';
-import { countedBytes, type EncodedMessage } from '../wire/message.js';
+import { countedBytes } from '../wire/message.js';
 import { messageSize } from '../wire/packed-format.js';
 
 /** When this many bytes of replies are waiting, they are batched until the end of the event-loop iteration. */
@@ -85,28 +85,39 @@ export class ServerLane implements StreamHandler {
   }
 
   /**
-   * Sends a reply. One that does not fit into a lane frame gets a unidirectional stream.
+   * Sends a reply. Returns false, and sends nothing, if it does not fit into a lane frame.
    *
-   * @throws RpcError `INPUT_INVALID` when the headers cannot be sent, `STREAM_LIMIT`
+   * @throws RpcError `INPUT_INVALID` when the headers cannot be sent
    */
   reply(
     callId: number,
     load: number,
-    encoded: EncodedMessage | Buffer,
+    payload: Payload,
     compressed: boolean,
     headers: Readonly<Record<string, string>> | undefined,
     now: boolean,
-  ): void {
-    if (bodyBytes(encoded) <= LIMITS.laneFrameBytesMax) {
-      const out = this.out;
-      const mark = out.length;
-      writeReplyFrame(out, callId, load, encoded, compressed, headers);
-      if (out.length - mark <= LIMITS.laneFrameBytesMax) {
-        this.flush(now);
-        return;
-      }
-      abandonFrame(out, mark);
-    }
+  ): boolean {
+    const { out } = this;
+    const mark = out.length;
+    writeReplyFrame(out, callId, load, payload, compressed, headers);
+    const fits = out.length - mark <= LIMITS.laneFrameBytesMax;
+    if (fits) this.flush(now);
+    else abandonFrame(out, mark);
+    return fits;
+  }
+
+  /**
+   * Opens a unidirectional stream and writes a reply to it. The caller ends the stream.
+   *
+   * @throws RpcError `INPUT_INVALID` when the headers cannot be sent, `STREAM_LIMIT`
+   */
+  openReply(
+    callId: number,
+    load: number,
+    payload: Payload,
+    compressed: boolean,
+    headers: Readonly<Record<string, string>> | undefined,
+  ): Stream {
     const stream = this.owner.connection.openStream('bulk', SILENT_STREAM_HANDLER, { unidirectional: true });
     if (stream === undefined) {
       const message = 'the reply needs a dedicated stream, and the caller allows no more streams';
@@ -115,10 +126,12 @@ export class ServerLane implements StreamHandler {
     this.owner.probes.govern(stream);
     try {
       writePreamble(stream.out, STREAM_KIND.REPLY, 2);
-      writeReplyFrame(stream.out, callId, load, encoded, compressed, headers);
-    } finally {
+      writeReplyFrame(stream.out, callId, load, payload, compressed, headers);
+    } catch (error) {
       stream.end();
+      throw error;
     }
+    return stream;
   }
 
   error(
@@ -160,8 +173,8 @@ export interface ServerLaneOwner {
   onLaneFault(fault: FrameFault | 'ended' | 'reset'): void;
 }
 
-/** The size of a reply's payload, which is a buffer if it is compressed or joined. */
-function bodyBytes(body: EncodedMessage | Buffer): number {
+/** The size of a reply's payload. */
+export function bodyBytes(body: Payload): number {
   return body instanceof Uint8Array ? messageSize(body, 0, body.length) : countedBytes(body);
 }
 
@@ -188,7 +201,7 @@ function writeReplyFrame(
   out: SendBuffer,
   callId: number,
   load: number,
-  encoded: EncodedMessage | Buffer,
+  payload: Payload,
   compressed: boolean,
   headers: Readonly<Record<string, string>> | undefined,
 ): void {
@@ -198,7 +211,6 @@ function writeReplyFrame(
   out.bytes.writeUInt16BE(load, at);
   out.commit(2);
   if (headers !== undefined) writeHeadersOf(out, mark, headers);
-  if (encoded instanceof Uint8Array) out.append(encoded);
-  else appendMessage(out, encoded);
+  appendPayload(out, payload);
   endFrame(out, mark);
 }

@@ -3,7 +3,7 @@ import { CallGroups } from '../overload/call-groups.js';
 import { expiredError, shedError } from '../overload/errors.js';
 import { hasWaited } from '../overload/load-shedder.js';
 import { StartPacer } from '../overload/start-pacer.js';
-import { BacklogFlows, type BackloggedCall, type Flow } from './backlog-flows.js';
+import { BacklogFlows, type BackloggedCall, type Flow, isCongested } from './backlog-flows.js';
 
 /** The part of the `Backlog` for one method, or for several whose calls keep their order. */
 export class MethodBacklog {
@@ -141,9 +141,9 @@ export class MethodBacklog {
 }
 
 /** Limits the time that one request can cost. If it is larger than this many others together, it overtakes the rest. */
-function forcedStartsMax({ calls, source }: Flow): number {
-  if (calls[0]?.keepsOrder) return ORDERED_STARTS_MAX;
-  return source.isCongested ? 0 : FORCED_STARTS_MAX;
+function forcedStartsMax(flow: Flow): number {
+  if (flow.calls[0]?.keepsOrder) return ORDERED_STARTS_MAX;
+  return isCongested(flow) ? 0 : FORCED_STARTS_MAX;
 }
 
 /** Sums over all methods of a server. */

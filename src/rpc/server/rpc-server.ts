@@ -98,6 +98,8 @@ export class CompleteRpcServer {
   unready: string | undefined = undefined;
   private readonly open = new Set<ServerConnection>();
   private readonly idleWaiters = new IdleWaiters();
+  /** Accepted calls whose request is still on its way. They have no handler yet, but a drain waits for them. */
+  private awaitedMessages = 0;
 
   /** @throws FlotillaError `SERVICE_INVALID` when two services define the same method */
   constructor(options: ServerOptions) {
@@ -213,8 +215,8 @@ export class CompleteRpcServer {
    */
   async drain(options: { readonly timeoutMs: number }): Promise<boolean> {
     this.startDraining();
-    if (this.load > 0) await this.idleWaiters.wait(this.clock, options.timeoutMs);
-    return this.load === 0;
+    if (!this.isIdle) await this.idleWaiters.wait(this.clock, options.timeoutMs);
+    return this.isIdle;
   }
 
   /**
@@ -227,7 +229,7 @@ export class CompleteRpcServer {
     await pollUntil(this.clock, LINGER_POLL_MS, () => {
       const nowMs = this.clock.nowMs();
       let unsentBytes = 0;
-      for (const { connection } of this.open) unsentBytes += connection.unsentBytes;
+      for (const connection of this.open) unsentBytes += connection.unsentBytes;
       if (unsentBytes > 0) lastSendMs = nowMs;
       if (unsentBytes > 0) return nowMs >= endMs;
       return this.open.size === 0 || nowMs >= lastSendMs + lingerMs;
@@ -276,8 +278,18 @@ export class CompleteRpcServer {
     } else this.wakeIfIdle();
   }
 
+  /** @internal */
+  countAwaitedMessage(by: 1 | -1): void {
+    this.awaitedMessages += by;
+    this.wakeIfIdle();
+  }
+
+  private get isIdle(): boolean {
+    return this.load === 0 && this.awaitedMessages === 0;
+  }
+
   private wakeIfIdle(): void {
-    if (this.idleWaiters.count > 0 && this.load === 0) this.idleWaiters.wake();
+    if (this.idleWaiters.count > 0 && this.isIdle) this.idleWaiters.wake();
   }
 
   /** @deprecated Internal. @hidden */

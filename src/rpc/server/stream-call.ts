@@ -1,13 +1,4 @@
-import {
-  CLOSE_CODES,
-  type Deferred,
-  deferred,
-  isPromise,
-  LIMITS,
-  RpcError,
-  stallTolerantTimer,
-  type Timer,
-} from '../../base/index.js';
+import { CLOSE_CODES, isPromise, LIMITS, RpcError, stallTolerantTimer, type Timer } from '../../base/index.js';
 import {
   SILENT_STREAM_HANDLER,
   type Stream,
@@ -18,8 +9,8 @@ import {
 import { RESUME_HEADER } from '../headers.js';
 import { hasStreamResult } from '../interceptor.js';
 import type { DelayProbes } from '../messages/delay-probes.js';
+import type { FlowControl } from '../messages/flow/flow-control.js';
 import { compressionOf, messageBytes, readPayload } from '../messages/payload.js';
-import { MessageQueue } from '../messages/queue.js';
 import { MessageWriter } from '../messages/writer.js';
 import { expiredError, isShed, overloaded } from '../overload/errors.js';
 import type { AnyMethod, MethodKind } from '../service.js';
@@ -38,6 +29,7 @@ import type { Heartbeats } from './heartbeats.js';
 import { writeHeadersOf } from './lane.js';
 import { validateMessage } from './method-table.js';
 import { throwIfRevoked } from './revocation.js';
+import { StreamInput } from './stream-input.js';
 
 /**
  * The server's side of a call with a dedicated stream: a streaming call, or a unary call whose message is too large for
@@ -53,6 +45,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   streamPermission: string | undefined;
   isResumable = false;
   private readonly calls: ConnectionCalls;
+  private readonly flow: FlowControl;
   private readonly heartbeats: Heartbeats;
   private readonly probes: DelayProbes;
   private readonly stream: Stream;
@@ -60,14 +53,12 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   private readonly mayBecomeBulk: boolean;
   private readonly reader: RpcFrameReader;
   private call: ServerCall | undefined;
-  private inputs: MessageQueue | undefined;
+  private inputs: StreamInput | undefined;
   private writer: MessageWriter | undefined;
   /** Times out the wait for the head, and then for the message. */
   private timer: Timer | undefined;
   /** Set if each reply is sent with the input that resumes after it. Holds the input as it was before validation. */
   private positions: { input?: unknown } | undefined;
-  /** Set while the caller has paused the replies. */
-  private continued: Deferred<void> | undefined;
   /** Set while the handler runs. */
   private execution: Promise<void> | undefined;
   private receivedBytes = 0;
@@ -80,12 +71,14 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
 
   constructor(
     calls: ConnectionCalls,
+    flow: FlowControl,
     heartbeats: Heartbeats,
     probes: DelayProbes,
     stream: Stream,
     classNumber: number,
   ) {
     this.calls = calls;
+    this.flow = flow;
     this.heartbeats = heartbeats;
     this.probes = probes;
     this.stream = stream;
@@ -94,7 +87,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     this.mayBecomeBulk = classNumber === UNDECIDED_CLASS;
     stream.setClass(this.trafficClass);
     probes.govern(stream);
-    this.reader = new RpcFrameReader(stream, this, LIMITS.laneFrameBytesMax);
+    this.reader = new RpcFrameReader(stream, this, LIMITS.laneFrameBytesMax, flow.memory);
     this.timer = clock.setTimer(
       limits.helloTimeoutMs,
       () => this.reject('timed out waiting for the head of the call'),
@@ -138,7 +131,8 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
         if (type !== FRAME.OPEN)
           throw RpcError.of('MESSAGE_UNDECODABLE', 'the first frame of a call’s stream is not its head');
         this.open(flags, callId, bytes, start, end);
-      } else if (type === FRAME.MESSAGE) this.onMessage(this.call, flags, bytes, start, end);
+      } else if (type === FRAME.MESSAGE && this.inputs?.isReleased !== true)
+        this.onMessage(this.call, flags, bytes, start, end);
     } catch (error) {
       this.rejectInput(RpcError.from(error));
     }
@@ -164,8 +158,9 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
       this.calls.forget(call.callId, this);
       this.abortHandler(call, error);
     }
-    if (this.discardsInputs(error)) this.inputs?.abort(error);
-    else this.inputs?.finish(error);
+    if (this.discardsInputs(error)) this.inputs?.queue.abort(error);
+    else if (error.reason === 'CONNECTION_LOST') this.inputs?.queue.finish(error);
+    else this.inputs?.queue.cutShort(error);
     if (error.reason === 'DEADLINE' || isShed(error)) this.answerError(error);
     else if (error.reason === 'FORBIDDEN' || error.reason === 'DRAINING') this.rejectInput(error);
     else {
@@ -174,13 +169,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
       this.stream.reset(CLOSE_CODES.CANCELLED);
       this.reader.release();
       this.writer?.close();
-      this.setPaused(false);
     }
-  }
-
-  setPaused(isPaused: boolean): void {
-    if (!isPaused) this.continued?.resolve();
-    this.continued = isPaused ? (this.continued ?? deferred()) : undefined;
   }
 
   // Private
@@ -214,6 +203,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     if (call.isGranted) this.calls.takeSlot(call);
     this.isWaiting = true;
     server.slots.countWaiting(1, peerCalls);
+    if (served.isWork) server.countAwaitedMessage(1);
     if (served.definition.kind !== 'unary') this.streamPermission = served.right;
     this.readResumeHeader(call);
     if (this.calls.supports(HEARTBEAT_FEATURE)) call.heartbeats = this.heartbeats;
@@ -222,26 +212,22 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     this.call = call;
     const policy = this.calls.compression(served);
     const compression = policy && compressionOf(policy, served.definition);
-    this.writer = new MessageWriter(
-      'output',
-      served,
-      this.stream,
-      callId,
-      this.calls,
-      compression,
-      server.clock,
-      this.mayBecomeBulk,
-    );
-    this.calls.watch(callId, this);
     const { kind } = served.definition;
+    this.calls.watch(callId, this);
+    this.writer = new MessageWriter(this.flow, this.stream, {
+      id: callId,
+      method: served,
+      name: 'output',
+      receiver: this.calls,
+      compression,
+      mayBecomeBulk: this.mayBecomeBulk,
+      replyDeadlineMs: hasStreamResult(kind) ? undefined : call.deadlineMs,
+    });
     if (kind === 'unary' || kind === 'serverStream') return;
     this.calls.startHandler(call);
-    const onAbandoned = (): void => this.stream.stop(CLOSE_CODES.CANCELLED);
-    this.inputs = new MessageQueue(this.stream, onAbandoned, undefined, (freed) => {
-      if (call.hasSlot) this.calls.hold(call, -freed);
-    });
-    if (this.calls.supports(ACCEPT_FEATURE)) this.inputs.onFirstRead = () => this.sendAccepted(call);
-    if (served.definition.streamRequest === undefined) this.start(call, kind, this.inputs);
+    this.inputs = new StreamInput(this.calls, call, this.flow, this.stream);
+    if (this.calls.supports(ACCEPT_FEATURE)) this.inputs.queue.onFirstRead = () => this.sendAccepted(call);
+    if (served.definition.streamRequest === undefined) this.start(call, kind, this.inputs.queue);
   }
 
   /** Lets the client free the input that it keeps for a retry. Before this, an interceptor or a pool may still reject the call. */
@@ -265,10 +251,15 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   private onMessage(call: ServerCall, flags: number, bytes: Buffer, start: number, end: number): void {
     const { definition } = call.served;
     this.takeSlot(call);
-    const message = this.calls.readMessage(call, flags, bytes, start, end);
+    const sizeBytes = messageBytes(flags, bytes, start, end);
+    const message =
+      this.inputs === undefined
+        ? this.calls.readMessage(call, flags, bytes, start, end)
+        : this.inputs.decode(flags, bytes, start, end);
     if (this.positions !== undefined)
       this.positions.input = readPayload(flags, bytes, start, end, this.calls.server.limits.messageBytesMax);
     if (!this.started) {
+      this.inputs?.window.onRead(sizeBytes);
       this.onRequest(call, message);
       return;
     }
@@ -277,7 +268,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     // With an asynchronous schema, a message could overtake an earlier one.
     if (isPromise(checked))
       throw RpcError.of('INPUT_INVALID', 'an asynchronous schema cannot validate the messages of a stream');
-    this.inputs.push(checked, messageBytes(flags, bytes, start, end));
+    this.inputs.queue.push(checked, sizeBytes);
   }
 
   /** Handles the message that the handler needs in order to start: the only one, or the request that precedes a stream. */
@@ -305,7 +296,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
 
   /** Starts the handler with its request, now or from the backlog. */
   private startOrDefer(call: ServerCall, request: unknown): void {
-    const input = this.inputs === undefined ? request : { request, messages: this.inputs };
+    const input = this.inputs === undefined ? request : { request, messages: this.inputs.queue };
     const { calls } = this;
     const { server } = calls;
     const start = (): void => {
@@ -342,8 +333,11 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   }
 
   private stopWaiting(): void {
-    if (this.isWaiting) this.calls.server.slots.countWaiting(-1, this.calls.peerCalls);
+    if (!this.isWaiting) return;
+    const { server, peerCalls } = this.calls;
     this.isWaiting = false;
+    server.slots.countWaiting(-1, peerCalls);
+    if (this.call?.served.isWork === true) server.countAwaitedMessage(-1);
   }
 
   /** Whether the call has no message yet, but should have: its handler needs a request, or a part of the first has arrived. */
@@ -354,10 +348,13 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   /** Rejects the call when its first message stalls, or has taken too long since `startMs`. */
   private watchProgress(startMs: number): void {
     const { clock } = this.calls.server;
-    const enoughBytes = this.receivedBytes + LIMITS.messageProgressBytesMin;
+    // A message that has not begun may be queued at the client, behind those of its other calls.
+    const mayBeQueued = this.reader.pendingBytes === 0 && !this.flow.memory.isPeerUncontrolled;
+    const receivedBytes = (): number => this.receivedBytes + (mayBeQueued ? this.probes.receivedBytes : 0);
+    const enoughBytes = receivedBytes() + LIMITS.messageProgressBytesMin;
     const check = (): void => {
       const isInTime = clock.nowMs() < startMs + LIMITS.messageMsMax;
-      if (!isInTime || this.receivedBytes < enoughBytes) this.reject('its message did not arrive in time');
+      if (!isInTime || receivedBytes() < enoughBytes) this.reject('its message did not arrive in time');
       else if (!this.yieldSlot()) this.watchProgress(startMs);
     };
     this.timer = stallTolerantTimer(clock, LIMITS.messageStallMsMax, check);
@@ -378,7 +375,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   }
 
   private onInputsEnd(): void {
-    this.inputs?.finish();
+    this.inputs?.queue.finish();
     if (!this.started && !this.answered) {
       const missing = this.inputs === undefined ? 'message' : 'request';
       this.answerError(RpcError.of('MESSAGE_UNDECODABLE', `the call’s stream ended without its ${missing}`));
@@ -395,7 +392,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
       () => {
         this.measure(call, kind);
         this.finish();
-        this.answerEnd(call);
+        this.answerWhenWritten(call);
       },
       (error: unknown) => {
         this.measure(call, kind);
@@ -461,8 +458,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     if (this.answered) return undefined;
     const { positions } = this;
     this.send(call, positions === undefined ? reply : [reply, call.served.definition.resume?.(positions.input, reply)]);
-    const pause = this.writer?.pause() ?? this.continued?.promise;
-    return pause?.then(() => this.continued?.promise);
+    return this.writer?.pause();
   }
 
   private send(call: ServerCall, message: unknown): void {
@@ -486,10 +482,23 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     endFrame(this.stream.out, mark);
   }
 
+  /** A reply that waits for room needs no slot, but its call can still be stopped. */
+  private answerWhenWritten(call: ServerCall): void {
+    const written = this.writer?.written;
+    if (written === undefined) this.answerEnd(call);
+    else {
+      written.then(
+        () => this.answerEnd(call),
+        (error: unknown) => this.answerError(outputError(error)),
+      );
+    }
+  }
+
   private answerEnd(call: ServerCall): void {
     if (this.answered) return;
     this.answered = true;
     call.done = true;
+    this.calls.forget(call.callId, this);
     this.calls.server.counters.callsSucceeded++;
     call.served.calls.succeeded(this.trafficClass, this.calls.server.clock.nowMs() - call.startedMs);
     const mark = beginFrame(this.stream.out, FRAME.END, 0, call.callId);
@@ -517,7 +526,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
       this.calls.reportForbidden(call.method, error);
       this.abortHandler(call, error);
     }
-    this.inputs?.finish(error);
+    this.inputs?.queue.finish(error);
     const mark = beginFrame(this.stream.out, FRAME.ERROR, 0, call?.callId ?? 0);
     const headers = this.headersSent ? undefined : call?.errorHeaders;
     writeErrorBody(this.stream.out, this.calls.server.load, error, this.calls.dialect, headers);
@@ -532,7 +541,6 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     this.stream.setHandler(SILENT_STREAM_HANDLER);
     this.reader.release();
     this.writer?.close();
-    this.setPaused(false);
   }
 
   private faultError(fault: FrameFault): RpcError {
@@ -541,11 +549,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
       case 'tooLong':
         return RpcError.of('MESSAGE_TOO_LARGE', `a message is larger than ${limits.messageBytesMax} bytes`);
       case 'overBudget':
-        return RpcError.of(
-          'OVERLOADED',
-          `partially received messages exceed ${LIMITS.reassemblyBytesMax} bytes on this connection`,
-          { retryAfterMs: limits.retryAfterMs },
-        );
+        return this.flow.memory.reject('partially received messages', { retryAfterMs: limits.retryAfterMs });
       default:
         return RpcError.of('MESSAGE_UNDECODABLE', `the call’s stream is ${fault}`);
     }
@@ -568,8 +572,9 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     if (call === undefined) return;
     this.execution = undefined;
     this.stopWaiting();
+    this.inputs?.release();
     this.calls.finish(call);
-    this.calls.forget(call.callId, this);
+    if (this.writer?.written === undefined) this.calls.forget(call.callId, this);
     this.heartbeats.stopFor(call.callId);
   }
 }

@@ -1,6 +1,8 @@
-import { isPromise, RpcError, type Settle } from '../../base/index.js';
+import { isPromise, LIMITS, RpcError, type Settle } from '../../base/index.js';
 import { encodeFor } from '../messages/encoding.js';
-import { type CompressionAlgorithm, compressMessage, tooLarge } from '../messages/payload.js';
+import { SMALL_MESSAGE_BYTES } from '../messages/flow/connection-memory.js';
+import type { FlowControl } from '../messages/flow/flow-control.js';
+import { type CompressionAlgorithm, compressMessage, type Payload, tooLarge } from '../messages/payload.js';
 import { expiredError, isShed } from '../overload/errors.js';
 import { isThenable, PendingAnswer } from '../pending-answer.js';
 import { isRedirect } from '../sharding.js';
@@ -10,16 +12,19 @@ import type { StoppableCall } from './call-stopper.js';
 import type { ConnectionCalls, ServerCall } from './connection-calls.js';
 import { backlogFor, DeferredCall, type DeferredOutcome } from './deferred-call.js';
 import { handlerError, outputError } from './handler-error.js';
-import type { ServerLane } from './lane.js';
+import { bodyBytes, type ServerLane } from './lane.js';
+import { LargeReply } from './large-reply.js';
 import type { MethodBacklog } from './method-backlog.js';
 import { type ServedMethod, unlessAbandoned, validateMessage } from './method-table.js';
 
 /** Runs the unary calls that arrive on a connection's lanes and answers each exactly once. */
 export class UnaryCalls {
   private readonly calls: ConnectionCalls;
+  private readonly flow: FlowControl;
 
-  constructor(calls: ConnectionCalls) {
+  constructor(calls: ConnectionCalls, flow: FlowControl) {
     this.calls = calls;
+    this.flow = flow;
   }
 
   /** Handles a REQUEST frame of a lane. */
@@ -152,7 +157,7 @@ export class UnaryCalls {
       calls.finish(call);
       return;
     }
-    let body: EncodedMessage | Buffer;
+    let body: Payload;
     let isCompressed = false;
     try {
       const encoded = encodeFor(calls, output, call.served, 'output');
@@ -199,11 +204,18 @@ export class UnaryCalls {
     calls.server.compressor?.compress(plain, algorithm).then(finish, () => finish(undefined));
   }
 
-  private reply(lane: ServerLane, call: ServerCall, body: EncodedMessage | Buffer, isCompressed: boolean): void {
-    const { calls } = this;
+  private reply(lane: ServerLane, call: ServerCall, body: Payload, isCompressed: boolean): void {
+    const { calls, flow } = this;
     calls.finish(call);
+    const sizeBytes = bodyBytes(body);
+    // Only a reply with its own stream can wait for memory.
+    const mayUseLane =
+      sizeBytes <= SMALL_MESSAGE_BYTES ||
+      (sizeBytes <= LIMITS.laneFrameBytesMax && flow.memory.hasRoomToSend(sizeBytes));
     try {
-      lane.reply(call.callId, calls.server.load, body, isCompressed, call.replyHeaders, calls.isIdle);
+      const isSent =
+        mayUseLane && lane.reply(call.callId, calls.server.load, body, isCompressed, call.replyHeaders, calls.isIdle);
+      if (!isSent) new LargeReply(calls, flow, lane, call, sizeBytes).send(body, isCompressed);
     } catch (thrown) {
       this.answerError(lane, call, outputError(thrown));
       return;

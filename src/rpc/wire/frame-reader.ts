@@ -27,6 +27,10 @@ export interface FrameSource {
   longMessageEnded?(): void;
 }
 
+export interface FrameMemory {
+  hasRoomToReceive(bytes: number): boolean;
+}
+
 /**
  * Splits the bytes of a stream into frames. A frame that arrives in one piece is not copied. One that arrives in
  * several pieces is collected in a buffer, which grows with the bytes that have arrived: a peer that announces a large
@@ -41,6 +45,7 @@ export class RpcFrameReader {
   private partial: Buffer | undefined;
   private partialBytes = 0;
   private readonly source: FrameSource;
+  private readonly memory: FrameMemory | undefined;
   /** Work done since the last time-slice check, in bytes of uncompressed frames. */
   private uncheckedBytes = 0;
   /**
@@ -50,7 +55,9 @@ export class RpcFrameReader {
   /** Whether the current data has completed a large frame. */
   private hasLargeFrame = false;
 
-  constructor(source: FrameSource, sink: FrameSink, lengthMax: number) {
+  /** @param memory is asked first, if a lack of memory should fail only this stream */
+  constructor(source: FrameSource, sink: FrameSink, lengthMax: number, memory?: FrameMemory) {
+    this.memory = memory;
     this.source = source;
     this.sink = sink;
     this.lengthMax = lengthMax;
@@ -173,6 +180,7 @@ export class RpcFrameReader {
     if (partial === undefined || partial.length < needed) {
       const presentBytes = partial?.length ?? 0;
       const grown = blockFor(needed, presentBytes, sizeHint);
+      if (needed > SMALL_BYTES && this.memory?.hasRoomToReceive(grown.length - presentBytes) === false) return false;
       if (this.source.keep?.(grown.length - presentBytes) === false) return false;
       if (partial !== undefined) {
         partial.copy(grown, 0, 0, this.partialBytes);

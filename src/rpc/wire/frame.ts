@@ -35,14 +35,18 @@ export const FRAME = {
   PONG: 0x06,
   /** With the feature `clock`. The server sends it empty, and the client answers with the time on its clock. */
   CLOCK: 0x07,
+  /** Replaces the `windowBytes` of the sender's hello. */
+  WINDOW: 0x08,
   REQUEST: 0x10,
   REPLY: 0x11,
   ERROR: 0x12,
   CANCEL: 0x13,
   // 0x14 and 0x15 are reserved: version 0.2.0 uses them for the feature `fetch`.
-  /** Stop and restart the replies of a call stream. Sent on the control lane to servers with the feature `pause`. */
+  /** Stop and restart the replies of a call stream. Sent on the control lane to servers with the feature `pause` but no credit. */
   PAUSE: 0x16,
   CONTINUE: 0x17,
+  /** The receiver may send more bytes of messages on a call stream. Sent on the control lane if both hellos have `windowBytes`. */
+  CREDIT: 0x18,
   /** Head of a call stream: the same body as REQUEST without a payload. */
   OPEN: 0x20,
   /** One message on a call stream. */

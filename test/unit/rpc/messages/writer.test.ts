@@ -1,8 +1,9 @@
 import { expect } from 'chai';
-import { type Clock, SendBuffer } from '../../../../src/base/index.js';
+import { type Clock, type LimitLog, SendBuffer } from '../../../../src/base/index.js';
+import { FlowControl } from '../../../../src/rpc/messages/flow/flow-control.js';
 import { MessageWriter } from '../../../../src/rpc/messages/writer.js';
 import { DIALECT } from '../../../../src/rpc/wire/marks.js';
-import type { Stream } from '../../../../src/transport/index.js';
+import type { Connection, Stream } from '../../../../src/transport/index.js';
 
 const RECEIVER = { messageBytesMax: 4_000_000, dialect: DIALECT.EXACT };
 
@@ -28,10 +29,28 @@ function fakeClock(): Clock & { now: number; fire: (() => void)[] } {
   };
 }
 
+function writerOn(stream: Stream, clock: Clock): MessageWriter {
+  const node = { identity: { role: 'worker' }, clock, limitLog: {} as LimitLog } as const;
+  const flow = new FlowControl(node, { unsentBytes: 0 } as Connection, {
+    out: new SendBuffer(),
+    written: () => undefined,
+  });
+  flow.onHello({ windowBytes: 4_000_000, features: [] });
+  const method = { name: 'shop.order' };
+  return new MessageWriter(flow, stream, {
+    id: 1,
+    method,
+    name: 'output',
+    receiver: RECEIVER,
+    compression: undefined,
+    mayBecomeBulk: false,
+  });
+}
+
 describe('a message writer', () => {
   it('pauses a producer that never waits once it has blocked the event loop for too long', () => {
     const clock = fakeClock();
-    const writer = new MessageWriter('output', { name: 'shop.order' }, fakeStream(), 1, RECEIVER, undefined, clock);
+    const writer = writerOn(fakeStream(), clock);
     const pauses: number[] = [];
     for (let message = 0; message < 1_000; message++) {
       clock.now += 0.1;
@@ -43,16 +62,23 @@ describe('a message writer', () => {
     expect(pauses.length).to.be.within(5, 9);
   });
 
+  it('lets each message be sent if the producer blocks the event loop between them', () => {
+    const clock = fakeClock();
+    const stream = fakeStream();
+    const writer = writerOn(stream, clock);
+    const pauses = [0, 1, 2, 3].filter((step) => {
+      clock.now += 100;
+      writer.write(step);
+      if (writer.pause() === undefined) return false;
+      stream.out.clear();
+      clock.fire.shift()?.();
+      return true;
+    });
+    expect(pauses).to.deep.equal([1, 2, 3]);
+  });
+
   it('does not pause a producer that is fast', () => {
-    const writer = new MessageWriter(
-      'output',
-      { name: 'shop.order' },
-      fakeStream(),
-      1,
-      RECEIVER,
-      undefined,
-      fakeClock(),
-    );
+    const writer = writerOn(fakeStream(), fakeClock());
     for (let message = 0; message < 10_000; message++) {
       writer.write(message);
       expect(writer.pause()).to.equal(undefined);
@@ -62,7 +88,7 @@ describe('a message writer', () => {
   it('does not pause one that writes a message per event-loop iteration, however long it continues', () => {
     const clock = fakeClock();
     const stream = fakeStream();
-    const writer = new MessageWriter('output', { name: 'shop.order' }, stream, 1, RECEIVER, undefined, clock);
+    const writer = writerOn(stream, clock);
     for (let message = 0; message < 1_000; message++) {
       clock.now += 1;
       writer.write(message);
@@ -72,18 +98,12 @@ describe('a message writer', () => {
   });
 
   it('waits for a peer that reads more slowly than the writer, until it has read enough', async () => {
-    const writer = new MessageWriter(
-      'output',
-      { name: 'shop.order' },
-      fakeStream(),
-      1,
-      RECEIVER,
-      undefined,
-      fakeClock(),
-    );
+    const stream = fakeStream();
+    const writer = writerOn(stream, fakeClock());
     writer.write('x'.repeat(2_000_000));
     const pause = writer.pause();
     expect(pause).to.be.instanceOf(Promise);
+    stream.out.clear();
     writer.onDrained();
     await pause;
   });

@@ -1,0 +1,97 @@
+import { LIMITS, type LimitLog, type NodeRole, RpcError } from '../../../base/index.js';
+import type { BufferAccount, Connection } from '../../../transport/index.js';
+
+/**
+ * Tells the calls of a connection whether a message fits into the node's buffer memory. They ask first, because the transport
+ * closes a connection that exceeds its limits.
+ */
+export class ConnectionMemory {
+  /**
+   * Set for a peer before 0.7.0. It leaves the bytes of paused streams with their sender, so a wait for room might never end.
+   * Only the transport's limits apply to it.
+   */
+  isPeerUncontrolled = false;
+  private readonly connection: Connection;
+  private readonly ownRole: NodeRole;
+  private readonly limitLog: LimitLog;
+
+  constructor(connection: Connection, ownRole: NodeRole, limitLog: LimitLog) {
+    this.connection = connection;
+    this.ownRole = ownRole;
+    this.limitLog = limitLog;
+  }
+
+  /** The node's buffer memory; `Infinity` if the transport does not limit it. */
+  get bytesMax(): number {
+    return this.connection.buffers?.budget.bytesMax ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** The unread messages of all connections that compete with this one. */
+  get nodeUnreadBytes(): number {
+    return this.account?.budget.unreadBytes ?? 0;
+  }
+
+  countUnread(bytes: number): void {
+    const budget = this.connection.buffers?.budget;
+    if (budget !== undefined) budget.unreadBytes += bytes;
+  }
+
+  /** Whether a message that cannot wait may be written. */
+  fits(bytes: number): boolean {
+    if (this.isPeerUncontrolled) return true;
+    return this.connection.unsentBytes + bytes <= UNSENT_BYTES_MAX && bytes <= (this.account?.freeBytes ?? bytes);
+  }
+
+  /** Like {@link fits}, within the share of the peer's certificate. */
+  hasRoomToSend(bytes: number): boolean {
+    return this.fits(bytes) && this.account?.hasRoomToSend(bytes) !== false;
+  }
+
+  /** Whether a wait for room can end. */
+  canEverSend(bytes: number): boolean {
+    return bytes <= (this.account?.budget.grantedBytesMax ?? bytes);
+  }
+
+  hasRoomToReceive(bytes: number): boolean {
+    return this.account?.hasRoomToReceive(bytes) !== false;
+  }
+
+  countReceived(bytes: number): void {
+    this.connection.buffers?.changeReceived(bytes);
+  }
+
+  /** Reserves memory for the copy of a message that waits. Returns the function that frees it, or `undefined` if there is none. */
+  reserveCopy(bytes: number): (() => void) | undefined {
+    const quota = this.account?.budget.queued;
+    const peer = this.connection.peer?.fingerprint ?? '';
+    return quota?.take(peer, bytes) === false ? undefined : () => quota?.give(peer, bytes);
+  }
+
+  warnOfWait(): void {
+    this.limitLog.warn('messages wait for buffer memory', this.connection.peer, this.describe('unsent messages'));
+  }
+
+  /** Logs that a call fails for lack of memory, and returns its error. @param what a plural, such as `unsent replies` */
+  reject(what: string, options: { maybeExecuted?: boolean; retryAfterMs?: number } = {}): RpcError {
+    const cause = this.describe(what);
+    this.limitLog.warn(MEMORY_WARNING, this.connection.peer, cause);
+    return RpcError.of('OVERLOADED', cause, options);
+  }
+
+  /** Traffic between directors has separate limits, and the cluster depends on it. */
+  private get account(): BufferAccount | undefined {
+    const isBetweenDirectors = this.ownRole === 'director' && this.connection.peer?.role === 'director';
+    return isBetweenDirectors || this.isPeerUncontrolled ? undefined : this.connection.buffers;
+  }
+
+  private describe(what: string): string {
+    return `the ${this.ownRole} has no memory left for ${what} (see network.bufferMemoryShare)`;
+  }
+}
+
+export const MEMORY_WARNING = 'a call was rejected for lack of buffer memory';
+
+/** Messages up to this size never ask for room, so feeds and small calls continue at the limit. */
+export const SMALL_MESSAGE_BYTES = 4 * 1024;
+/** The rest of the connection's limit is for them. */
+const UNSENT_BYTES_MAX = LIMITS.connectionBufferBytesMax - 4 * LIMITS.streamBufferHighWaterBytes;

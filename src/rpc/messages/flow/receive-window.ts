@@ -1,0 +1,135 @@
+import type { RpcError } from '../../../base/index.js';
+import type { Stream } from '../../../transport/index.js';
+import { FRAME } from '../../wire/frame.js';
+import { BACKLOG_BYTES, BACKLOG_MESSAGES, creditFor, type ReceiveWindows } from './receive-windows.js';
+
+/** Counts the unread messages of one stream, and grants its sender credit for those that were read. */
+export class ReceiveWindow {
+  unreadBytes = 0;
+  lastProgress = 0;
+  readonly evict: (error: RpcError) => void;
+  private readonly windows: ReceiveWindows;
+  private readonly stream: Pick<Stream, 'pause' | 'resume'>;
+  private readonly callId: number;
+  private unreadMessages = 0;
+  /** What was read since the last grant, and how far that grant went beyond what had been read. */
+  private readBytes = 0;
+  private advanceBytes = 0;
+  /** What was read before the last grant, decaying exponentially with its age. */
+  private recentBytes = 0;
+  private grantedMs = Number.NEGATIVE_INFINITY;
+  private isSenderPaused = false;
+  private isStreamPaused = false;
+  private hasEnded = false;
+  private isReleased = false;
+
+  /** @param evict cancels the call and discards its unread messages */
+  constructor(windows: ReceiveWindows, stream: ReceiveWindow['stream'], callId: number, evict: ReceiveWindow['evict']) {
+    this.windows = windows;
+    this.stream = stream;
+    this.callId = callId;
+    this.evict = evict;
+    windows.streams.add(this);
+  }
+
+  /** Whether the reader has fallen behind. */
+  get isBacklogged(): boolean {
+    return this.exceedsBacklog(1);
+  }
+
+  /** A message has arrived, and waits for the reader. */
+  onQueued(sizeBytes: number): void {
+    const { windows } = this;
+    const isOverrun = this.unreadBytes > windows.wideBytes + Math.max(windows.wideBytes, IN_FLIGHT_BYTES);
+    if (this.unreadMessages === 0) this.lastProgress = ++progress;
+    this.count(1, sizeBytes);
+    // A sender that does not stop is left to the transport, although that may block the other streams of its connection.
+    if (!this.isStreamPaused && (windows.throttle === 'transport' ? this.isBacklogged : isOverrun)) {
+      this.isStreamPaused = true;
+      this.stream.pause();
+    }
+    windows.resize();
+    this.update();
+    windows.enforceLimit();
+  }
+
+  /** A message that was waiting has been read or discarded. */
+  onDequeued(sizeBytes: number): void {
+    this.count(-1, sizeBytes);
+    this.lastProgress = ++progress;
+    if (this.isStreamPaused && !this.exceedsBacklog(1 / 4)) {
+      this.isStreamPaused = false;
+      this.stream.resume();
+    }
+    if (this.hasEnded) this.end();
+    else this.onRead(sizeBytes);
+  }
+
+  /** A message has been read without waiting. */
+  onRead(sizeBytes: number): void {
+    this.readBytes += creditFor(sizeBytes);
+    if (this.windows.windowBytes < this.windows.wideBytes) this.windows.resize();
+    this.update();
+  }
+
+  update(): void {
+    if (this.hasEnded) return;
+    const { throttle, windowBytes } = this.windows;
+    if (throttle === 'pause') this.pauseSenderAbove(Math.max(windowBytes, BACKLOG_BYTES));
+    else if (throttle === 'credit' && GRANTS_PER_WINDOW * this.readBytes >= windowBytes + this.advanceBytes)
+      this.grant();
+  }
+
+  /** No more messages arrive. A backlog counts until it is read, but a small rest does not, because a program may just drop it. */
+  end(): void {
+    this.hasEnded = true;
+    if (!this.isBacklogged) this.release();
+  }
+
+  release(): void {
+    if (this.isReleased) return;
+    this.hasEnded = true;
+    this.isReleased = true;
+    this.windows.streams.delete(this);
+    this.windows.countUnread(-this.unreadBytes);
+    this.windows.resize();
+  }
+
+  /** A narrow window alone would limit a stream to one window per round trip, so it also gets what it has recently read. */
+  private grant(): void {
+    const { windows, readBytes } = this;
+    const { advanceBytesMax } = windows;
+    const nowMs = windows.clock.nowMs();
+    this.recentBytes *= advanceBytesMax === 0 ? 0 : Math.exp((this.grantedMs - nowMs) / windows.advanceMs);
+    const wantedBytes = Math.floor(Math.min(this.recentBytes, advanceBytesMax));
+    const creditBytes = Math.max(0, readBytes + wantedBytes - this.advanceBytes);
+    this.advanceBytes += creditBytes - readBytes;
+    this.recentBytes += readBytes;
+    this.readBytes = 0;
+    this.grantedMs = nowMs;
+    if (creditBytes > 0) windows.sendFrame(FRAME.CREDIT, this.callId, creditBytes);
+  }
+
+  private pauseSenderAbove(bytes: number): void {
+    const isPaused = this.unreadBytes > (this.isSenderPaused ? bytes / 2 : bytes);
+    if (isPaused !== this.isSenderPaused) this.windows.sendFrame(isPaused ? FRAME.PAUSE : FRAME.CONTINUE, this.callId);
+    this.isSenderPaused = isPaused;
+  }
+
+  private count(sign: 1 | -1, sizeBytes: number): void {
+    const bytes = sign * creditFor(sizeBytes);
+    this.unreadMessages += sign;
+    this.unreadBytes += bytes;
+    if (!this.isReleased) this.windows.countUnread(bytes);
+  }
+
+  private exceedsBacklog(share: number): boolean {
+    return this.unreadBytes > share * BACKLOG_BYTES || this.unreadMessages > share * BACKLOG_MESSAGES;
+  }
+}
+
+/** A logical clock, which is cheaper than the real one. */
+let progress = 0;
+const GRANTS_PER_WINDOW = 8;
+/** What may still arrive after a PAUSE frame. */
+const IN_FLIGHT_BYTES = 8 * 2 ** 20;
