@@ -8,7 +8,8 @@ import { dirname, join } from 'node:path';
  */
 export function stampAddon(root) {
   const crate = join(root, 'src/engine');
-  const paths = ['Cargo.lock', 'Cargo.toml', 'build.rs', ...filesIn(join(crate, 'src')).map((path) => `src/${path}`)];
+  const buildFiles = ['Cargo.lock', 'Cargo.toml', 'build.rs', 'quiche-patch.json'];
+  const paths = [...buildFiles, ...filesIn(join(crate, 'src')).map((path) => `src/${path}`)];
   // Git may check out other line endings on Windows, and binaries of all platforms go into one package.
   const sources = paths.map((path) => [path, readFileSync(join(crate, path), 'utf8').replaceAll('\r\n', '\n')]);
   const digest = createHash('sha256').update(JSON.stringify(sources)).digest('hex').slice(0, 16);

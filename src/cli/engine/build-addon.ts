@@ -1,4 +1,4 @@
-import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readFile, rm } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { formatDuration } from '../../base/index.js';
@@ -7,7 +7,9 @@ import { CommandFailure, systemCode } from '../failure.js';
 import { ProgressLine } from '../output/progress-line.js';
 import { writeAtomically } from '../output/write-file.js';
 import { type CargoOptions, cargo } from './cargo.js';
+import { copyFolder } from './copy-folder.js';
 import { type Crate, noticesOf } from './notices.js';
+import { patchQuiche } from './patch-quiche.js';
 import { checkPrerequisites, type Toolchain } from './prerequisites.js';
 import { rustFlags } from './targets.js';
 
@@ -30,7 +32,9 @@ export async function buildAddon(triple: string, file: string, signal: AbortSign
     const env = { ...process.env, ...rustFlags(triple, process.env), CARGO_TARGET_DIR: targetDirectory };
     const options: CargoOptions = { cwd, env, signal, onStatus: progress.onStatus, onFailure: () => progress.end() };
     progress.setStep('downloading crates');
-    const notices = noticesOf(await linkedCrates(toolchain, options));
+    const crates = await linkedCrates(toolchain, options);
+    const notices = noticesOf(crates);
+    await patchQuiche(crates, cwd);
     const binary = await compile(toolchain, options, progress);
     await writeAtomically(file.replace(/node$/, 'LICENSES.txt'), Buffer.from(notices), 0o644);
     await writeAtomically(file, binary, 0o755);
@@ -47,16 +51,6 @@ async function makeWorkFolder(targetDirectory: string): Promise<string> {
   } catch (error) {
     const problem = `${targetDirectory} cannot be written (${systemCode(error)}); set CARGO_TARGET_DIR`;
     throw new CommandFailure(problem, 'FILE_UNUSABLE');
-  }
-}
-
-/** Unlike `cp`, this keeps neither modes nor modification times. */
-async function copyFolder(from: string, to: string): Promise<void> {
-  await mkdir(to, { recursive: true });
-  for (const entry of await readdir(from, { withFileTypes: true })) {
-    const [source, copy] = [join(from, entry.name), join(to, entry.name)];
-    if (entry.isDirectory()) await copyFolder(source, copy);
-    else await writeFile(copy, await readFile(source));
   }
 }
 

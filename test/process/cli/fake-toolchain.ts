@@ -1,6 +1,7 @@
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryDirectory } from '../../support/certs.js';
+import { PROJECT_ROOT } from '../../unit/project/project-root.js';
 
 /** Shell scripts in place of Rust and the build tools. The "binary" that they produce is the text `fake INTERFACE`. */
 export class FakeToolchain {
@@ -26,12 +27,14 @@ export class FakeToolchain {
     this.write('libclang-14.so.1', '');
     this.write('dlopen.cjs', DLOPEN);
     this.write('calls', '');
-    const packages = ['linked', 'macro'].map((name) => {
-      mkdirSync(join(this.folder, name));
+    const packages = ['quiche', 'macro'].map((name) => {
+      mkdirSync(join(this.folder, name, 'src'), { recursive: true });
       this.write(`${name}/LICENSE`, `The licence of ${name}`);
       const manifest_path = join(this.folder, name, 'Cargo.toml');
       return { name, version: '1.0.0', license: 'MIT', repository: null, source: 'registry', manifest_path };
     });
+    const patch = JSON.parse(readFileSync(join(PROJECT_ROOT, 'src/engine/quiche-patch.json'), 'utf8'));
+    for (const { file, find } of patch) appendFileSync(join(this.folder, 'quiche', file), `${find}\n`);
     this.write('metadata.json', JSON.stringify({ packages }));
     this.compileWith('');
   }
@@ -48,7 +51,7 @@ export class FakeToolchain {
       `PATH=/usr/bin:/bin
       case $1 in
         metadata) cat "${this.folder}/metadata.json" ;;
-        tree) echo 'linked v1.0.0'; case $* in *no-proc-macro*) ;; *) echo 'macro v1.0.0 (proc-macro)' ;; esac ;;
+        tree) echo 'quiche v1.0.0'; case $* in *no-proc-macro*) ;; *) echo 'macro v1.0.0 (proc-macro)' ;; esac ;;
         rustc)
           echo "$* $RUSTFLAGS" >>"${this.folder}/calls"
           echo '{"reason":"compiler-artifact","package_id":"macro","target":{"kind":["proc-macro"]}}'

@@ -1,0 +1,99 @@
+import { randomBytes } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect } from 'chai';
+import { serverNameOf } from '../../../../src/base/index.js';
+import { loadEngine } from '../../../../src/transport/quic/engines.js';
+import type { EngineName, NativeConnection } from '../../../../src/transport/quic/native.js';
+import { pemFor, until } from './support.js';
+
+/** Stream ids, in the order of their priority. */
+const [AHEAD, ACKNOWLEDGED, BEHIND] = [0, 4, 8];
+const PACKET_BYTES = 1_350;
+
+for (const engine of ['addon', 'matrixai'] as const) {
+  for (const isIncremental of [false, true]) {
+    const stream = isIncremental ? 'an incremental stream' : 'a stream';
+    describe(`${stream} whose data is acknowledged while its retransmission is queued (${engine})`, () => {
+      let client: NativeConnection;
+      let server: NativeConnection;
+
+      beforeEach(async () => {
+        [client, server] = await connected(engine);
+        for (const id of [AHEAD, ACKNOWLEDGED, BEHIND]) client.streamPriority(id, id, isIncremental);
+        client.streamSend(ACKNOWLEDGED, Buffer.from('first'), false);
+        pass(client, server);
+        // The acknowledgement is late, so the probe timeout queues the data again.
+        await until('the probe timeout', () => client.timeout() === 0);
+        await sleep(2); // `timeout` rounds down.
+        client.onTimeout();
+        // Another stream takes the probe packet, and the acknowledgement arrives before the next packet is sent.
+        client.streamSend(AHEAD, Buffer.from('ahead'), false);
+        passOne(client, server);
+        expect([read(server, ACKNOWLEDGED), read(server, AHEAD)]).to.deep.equal(['first', 'ahead']);
+        pass(server, client);
+      });
+
+      afterEach(() => {
+        client.free();
+        server.free();
+      });
+
+      it('does not block streams of lower priority', () => {
+        client.streamSend(BEHIND, Buffer.from('behind'), false);
+        pass(client, server);
+        expect(read(server, BEHIND)).to.equal('behind');
+      });
+
+      it('still sends later data', () => {
+        pass(client, server);
+        client.streamSend(ACKNOWLEDGED, Buffer.from('second'), false);
+        pass(client, server);
+        expect(read(server, ACKNOWLEDGED)).to.equal('second');
+      });
+
+      it('still sends a FIN without data', () => {
+        client.streamEnd(ACKNOWLEDGED);
+        pass(client, server);
+        expect(server.streamFinished(ACKNOWLEDGED)).to.equal(true);
+      });
+    });
+  }
+}
+
+/** A client and a server without sockets, with a complete handshake and nothing in flight. */
+async function connected(engine: EngineName): Promise<[NativeConnection, NativeConnection]> {
+  const config = (await loadEngine(engine)).configure({
+    ...(await pemFor('worker', 'w1')),
+    verifiesPeer: true,
+    signatureAlgorithms: 'ecdsa_secp256r1_sha256',
+    alpn: 'test',
+    earlyData: false,
+    congestionControl: 'cubic',
+    idleTimeoutMs: 180_000,
+    packetBytes: PACKET_BYTES,
+    connectionWindowBytes: 100_000,
+    streamWindowBytes: 100_000,
+    streamsMax: 10,
+    datagramQueueLength: 4,
+  });
+  const [client, server] = [config.connect(serverNameOf('worker'), randomBytes(20)), config.accept(randomBytes(20))];
+  while (passOne(client, server) || passOne(server, client));
+  return [client, server];
+}
+
+/** Delivers one datagram, and returns whether there was one. */
+function passOne(from: NativeConnection, to: NativeConnection): boolean {
+  const datagram = Buffer.alloc(PACKET_BYTES);
+  const size = from.send(datagram);
+  if (size > 0) to.recv(datagram.subarray(0, size));
+  return size > 0;
+}
+
+function pass(from: NativeConnection, to: NativeConnection): void {
+  while (passOne(from, to));
+}
+
+function read(connection: NativeConnection, id: number): string {
+  const out = Buffer.alloc(100);
+  return connection.streamReadable(id) ? out.toString('utf8', 0, connection.streamRecv(id, out)) : '';
+}
