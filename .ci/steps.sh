@@ -57,7 +57,7 @@ The release gate adds these, and needs root and Rust:
   long         the socket tests of the full tier: attacks, the soak test, networks, rollbacks, installations from git
   chaos        all faults from a new seed: $CHAOS
   versions     transport, HTTP, pools and the package on other Node.js versions: $VERSIONS
-  addon        networks, HTTP, pools, attacks and the package on the addon
+  addon        networks, HTTP, pools, attacks, the workload and the package on the addon
   outages      the application test with outages of 70 s: $OUTAGES
 
 Other selections:
@@ -218,6 +218,8 @@ step_addon() {
   run_tests "${RUNNER[@]}" --engine addon --tier slow test/integration/transport/quic "${HTTP_AND_POOL_TESTS[@]}" \
     test/process/package/*.engine.ts test/process/network/{fallback,paths}.full.ts test/integration/transport/quic/certificate-forms.full.ts
   run_tests "${RUNNER[@]}" --engine addon --grep @engine test/process/attack/attacks.full.ts
+  take_sample
+  SEED=$seed run_tests "${RUNNER[@]}" --engine addon --grep 'over QUIC' test/process/workload/variants.full.ts
 }
 
 step_outages() {

@@ -14,6 +14,7 @@ const GUARANTEES = [
   'test/process/soak',
   'test/process/storage',
   'test/process/upgrade',
+  'test/process/workload',
 ];
 
 describe('the list of files that may be retried', () => {

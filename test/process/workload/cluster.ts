@@ -1,0 +1,115 @@
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { fileURLToPath } from 'node:url';
+import { CLOSE_CODES, silentLogger } from '../../../src/base/index.js';
+import { mergeOptions } from '../../../src/config/index.js';
+import { ClusterClient, type ClusterClientOptions, ensureNodeCertificate, type Options } from '../../../src/index.js';
+import { ClientConnection } from '../../../src/rpc/channel/connection.js';
+import { CURRENT } from '../../compat/releases.js';
+import { Sandbox, type Started, until } from '../cli/flotilla.js';
+import { PATIENT_CLIENT_TIMEOUTS, PATIENT_TIMEOUTS } from '../cli/timeouts.js';
+import type { Progress } from './call-side.js';
+
+/** A director and workers in child processes, and a client in this one. Only their timeouts differ from the defaults. */
+export class WorkloadCluster {
+  /** The latest report of each call's handler, by the call's id. */
+  readonly handlers = new Map<string, Progress>();
+  /** Connections that were closed for load, and workers that have crashed. */
+  readonly faults: string[] = [];
+  /** In the order in which they were started. */
+  readonly workers: Started[] = [];
+  private readonly clientLog: string[] = [];
+  private readonly sandbox: Sandbox;
+  private readonly options: Options;
+  private readonly stopObserving = observeLoadCloses((fault) => this.faults.push(fault));
+  private directors = '';
+  private client: ClusterClient | undefined;
+
+  /** @param options for all nodes */
+  constructor(options: Options) {
+    this.options = options;
+    this.sandbox = new Sandbox(mergeOptions(undefined, PATIENT_TIMEOUTS, options));
+  }
+
+  /** Starts the director, one worker and the client. */
+  async start(clientOptions: Partial<ClusterClientOptions> = {}): Promise<ClusterClient> {
+    const { sandbox } = this;
+    await sandbox.run(['certs', 'init', '--directors', '1', '--workers', '2']);
+    const director = sandbox.start(['director', '--id', 'd1', ...NODE_FLAGS]);
+    this.directors = (await director.sees(/ready .*address=(\S+)\s/))[1]!;
+    const log = (fields: object, message: string) => this.clientLog.push(`${message} ${JSON.stringify(fields)}`);
+    this.client = await ClusterClient.connect({
+      ...mergeOptions(undefined, PATIENT_CLIENT_TIMEOUTS, this.options),
+      directors: this.directors,
+      connectTimeoutMs: 60_000,
+      tls: await ensureNodeCertificate({ dir: join(sandbox.dir, 'certs'), role: 'client', id: 'workload' }),
+      logger: { ...silentLogger, warn: log, error: log },
+      ...clientOptions,
+    });
+    await this.addWorker();
+    return this.client;
+  }
+
+  /** Starts a worker, and waits until the client lists it. */
+  async addWorker(): Promise<void> {
+    const id = `w${this.workers.length + 1}`;
+    const flags = ['--id', id, '--join', this.directors, '--service', HANDLERS, '--drain-timeout', '180000'];
+    // The handlers import the compiled modules, so the workers run those too.
+    this.sandbox.main = CURRENT.main;
+    const worker = this.sandbox.start(['worker', ...flags, ...NODE_FLAGS]);
+    this.workers.push(worker);
+    createInterface(worker.child.stdout).on('line', (line) => {
+      if (!line.startsWith('[')) return;
+      for (const [call, progress] of JSON.parse(line)) this.handlers.set(call, progress);
+    });
+    void worker.ended.then(({ code }) => {
+      if (code !== 0) this.faults.push(`${id} has exited with ${code ?? worker.child.signalCode}`);
+    });
+    await worker.sees(/flotilla: ready/);
+    await until(() => this.client!.workers().some((record) => record.id === id));
+  }
+
+  resumeHandler(id: string): void {
+    for (const { child } of this.workers) child.stdin.write(`${id}\n`);
+  }
+
+  /** The latest warnings and errors of the client and of each worker. */
+  logs(): string[] {
+    const latest = (node: string, lines: string[]) =>
+      lines
+        .filter(Boolean)
+        .slice(-5)
+        .map((line) => `${node}: ${line.slice(0, 400)}`);
+    const ofWorkers = this.workers.flatMap(({ stderr }, index) => latest(`w${index + 1}`, stderr.split('\n')));
+    return [...latest('client', this.clientLog), ...ofWorkers];
+  }
+
+  async close(): Promise<void> {
+    this.stopObserving();
+    await this.client?.close();
+    // A drain would wait for the stuck calls of a failed run.
+    await Promise.all(this.workers.map((worker) => worker.signal('SIGKILL')));
+    await this.sandbox.clean();
+  }
+}
+
+/**
+ * Reports each connection of this process's clients that either side closes for load, until the returned function is called.
+ * The errors of calls are not enough, because a retry or a cancellation can hide the close.
+ */
+function observeLoadCloses(report: (fault: string) => void): () => void {
+  const { prototype } = ClientConnection;
+  const { onClosed } = prototype;
+  prototype.onClosed = function (connection, reason) {
+    if (reason.code === CLOSE_CODES.EXCESSIVE_LOAD) {
+      report(`the connection to ${this.name} was closed for load (${reason.by}): ${reason.message}`);
+    }
+    onClosed.call(this, connection, reason);
+  };
+  return () => {
+    prototype.onClosed = onClosed;
+  };
+}
+
+const HANDLERS = fileURLToPath(new URL('handlers.js', import.meta.url));
+const NODE_FLAGS = ['--listen', '127.0.0.1:0', '--log-level', 'warn', '--exit-with-parent'];

@@ -1,0 +1,9 @@
+import { bidiStream, clientStream, defineService, serverStream, unary } from '../../../src/index.js';
+
+/** One method of each kind. The header `plan` has the call's `CallPlan` as JSON, so messages contain only payload. */
+export const Transfers = defineService('transfers', {
+  unary: unary<Uint8Array, Uint8Array>(),
+  serverStream: serverStream<Uint8Array, Uint8Array>(),
+  clientStream: clientStream<Uint8Array, Uint8Array>(),
+  bidiStream: bidiStream<Uint8Array, Uint8Array>(),
+});

@@ -1,0 +1,47 @@
+import type { Options } from '../../../src/index.js';
+import { sample } from '../../support/sample.js';
+import { DIRECTIONS } from './plan.js';
+import { drainRound, fastStreamsRound, largeUnaryRound, mixedRound, pausedRound } from './rounds.js';
+import { runWorkload, SEED } from './run-workload.js';
+import { TRANSPORTS } from './transports.js';
+
+/** The lowest share selects the minimum budget, which a machine with 1 GiB has by default. That holds up to 187 GiB. */
+const SMALL_NODES = { bufferMemoryShare: 0.001 };
+
+/** `sockets` is the default isolation, and `threads` is an alias of it. */
+const NETWORKS: Readonly<Record<string, NonNullable<Options['network']>>> = {
+  'default options': {},
+  'isolation by streams': { isolation: 'streams' },
+  'the buffers of 1 GiB nodes': SMALL_NODES,
+};
+
+for (const [transport, transportOptions] of Object.entries(TRANSPORTS)) {
+  const stressed = sample(Object.keys(NETWORKS));
+
+  for (const [variant, network] of Object.entries(NETWORKS)) {
+    describe(`a workload over ${transport} with ${variant} (SEED=${SEED})`, () => {
+      const options = { ...transportOptions, network };
+
+      it('completes mixed calls alongside paused readers, and through a drain', async () => {
+        await runWorkload({ options, rounds: (random) => [mixedRound(random), drainRound(random)] });
+      });
+
+      for (const direction of stressed.includes(variant) ? sample(DIRECTIONS) : []) {
+        // The paused streams must fit in the budget, because a node at its limit may delay or reject any call.
+        const paused = network === SMALL_NODES ? 100 : 1_000;
+
+        it(`completes other calls alongside ${paused} paused ${direction} streams`, async () => {
+          await runWorkload({ options, rounds: (random) => [pausedRound(random, direction, paused)] });
+        });
+
+        it(`completes 200 concurrent unary calls with a large ${direction}`, async () => {
+          await runWorkload({ options, rounds: (random) => [largeUnaryRound(random, direction, 200)] });
+        });
+
+        it(`completes 200 concurrent ${direction} streams with fast readers`, async () => {
+          await runWorkload({ options, rounds: (random) => [fastStreamsRound(random, direction, 200)] });
+        });
+      }
+    });
+  }
+}
