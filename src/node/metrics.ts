@@ -1,7 +1,7 @@
 import { type LoopMeter, starvationFactor } from '../base/index.js';
 import { countersOf, durations, type Metric, type Sample, single } from '../observability/index.js';
 import type { MethodLatency } from '../rpc/index.js';
-import type { NodeEndpoint, TrafficClass } from '../transport/index.js';
+import type { BufferBudget, NodeEndpoint, TrafficClass } from '../transport/index.js';
 import type { NodeRuntime } from './runtime.js';
 import { VERSION } from './version.js';
 
@@ -20,6 +20,7 @@ export function commonMetrics(runtime: NodeRuntime, role: string): Metric[] {
       : [single('gauge', 'certificate_expiry_timestamp_seconds', 'When the certificate expires.', notAfterMs / 1_000)]),
     ...loopMetrics(loop, clock.nowMs()),
     single('gauge', 'cpu_starvation_factor', STARVATION_HELP, starvationFactor(clock)),
+    ...bufferMetrics(runtime.buffers),
     ...transportMetrics(endpoint),
     ...endpointMetrics(endpoint, bulkEndpoint),
   ];
@@ -47,6 +48,21 @@ function loopMetrics(loop: LoopMeter | undefined, nowMs: number): Metric[] {
       help: 'Recent event-loop delay, by percentile.',
       samples: samples.map(([percentile, ms]) => ({ labels: { percentile }, value: ms / 1_000 })),
     },
+  ];
+}
+
+function bufferMetrics(buffers: BufferBudget | undefined): Metric[] {
+  if (buffers === undefined) return [];
+  const { totalBytes, bytesMax, unreadBytes, queued } = buffers;
+  return [
+    single('gauge', 'buffer_fullness_ratio', 'The used fraction of the buffer memory.', totalBytes / bytesMax),
+    single('gauge', 'unread_message_bytes', 'Received messages that wait for their readers.', unreadBytes),
+    single(
+      'gauge',
+      'queued_message_bytes',
+      'Copies of messages that wait for the link or for buffer memory.',
+      queued.total,
+    ),
   ];
 }
 

@@ -74,6 +74,8 @@ export interface NodeRuntime {
   readonly busyMs?: () => number;
   /** Resources that the calls of a node share. Missing in simulated nodes, which must not use threads. */
   readonly callResources?: Pick<ServerOptions, 'compressor' | 'requestMemory'>;
+  /** The memory that the node's connections share. Missing in simulated nodes. @internal */
+  readonly buffers?: BufferBudget;
   /** Writes pending TLS sessions to their file. */
   readonly flushSessions?: () => void;
   /** Stops the certificate expiry warnings. */
@@ -143,6 +145,7 @@ export async function openNode(options: NodeOptions): Promise<NodeRuntime> {
     loop: systemLoopMeter,
     busyMs: systemBusyMs,
     callResources: { compressor: new BackgroundCompressor(), requestMemory: buffers },
+    buffers,
   };
   try {
     const identity = ownIdentity(endpoint.identity, options.role, options.id);

@@ -66,7 +66,7 @@ export const networkSchema = v.strictObject({
     ratio(
       { min: 0.001, max: 1 },
       {
-        what: 'Fraction of the memory of the machine or container (at least 192 MiB) for unsent data, partly received messages and the messages of in-flight calls. Payload fills 33 to 50 % of it. At the limit, the peer that uses most loses a connection. A peer whose messages take more than is left for others gets `OVERLOADED`.',
+        what: 'Fraction of the memory of the machine or container (at least 192 MiB) for unsent data, partly received messages and the messages of in-flight calls. Payload fills 33 to 50 % of it. At the limit, single calls wait or fail with `OVERLOADED`.',
       },
     ),
     0.1,

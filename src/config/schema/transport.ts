@@ -69,7 +69,7 @@ export const transportSchema = v.strictObject({
     size(
       { min: 64 * KiB, max: 256 * MiB },
       {
-        what: 'Receive window of a connection. It limits both the bytes per round trip and the memory for unread data.',
+        what: 'Receive window of a connection. It limits the bytes per round trip.',
       },
     ),
     16 * MiB,
@@ -79,7 +79,7 @@ export const transportSchema = v.strictObject({
       { min: 16 * KiB, max: 256 * MiB },
       {
         what: 'Receive window of one stream; at most `connectionWindowBytes`.',
-        larger: 'one unread stream can block its connection',
+        larger: 'a paused stream holds more memory',
         defaultText: '4194304, at most 25 % of the connection window',
       },
     ),

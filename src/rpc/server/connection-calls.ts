@@ -336,7 +336,10 @@ export class ConnectionCalls implements MessageReceiver {
     const heldBytes = call.messageBytes + bytes;
     const change = heldBytes - (heldBytes % COUNTED_BYTES) - call.countedBytes;
     if (change < 0) memory.give(this.peerCalls.fingerprint, -change);
-    else if (change > 0 && !memory.take(this.peerCalls.fingerprint, change)) {
+    else if (
+      change > 0 &&
+      (this.flow?.memory.hasFree(change) === false || !memory.take(this.peerCalls.fingerprint, change))
+    ) {
       counters.refusedOverload++;
       const cause = `${identity.id} has no memory left for messages from this certificate`;
       this.server.limitLog.warn(MEMORY_WARNING, this.peer, `${cause} (see network.bufferMemoryShare)`);

@@ -36,10 +36,15 @@ export class ConnectionMemory {
     if (budget !== undefined) budget.unreadBytes += bytes;
   }
 
+  /** Whether the node can buffer this much more without closing a connection. */
+  hasFree(bytes: number): boolean {
+    return bytes <= (this.account?.freeBytes ?? bytes);
+  }
+
   /** Whether a message that cannot wait may be written. */
   fits(bytes: number): boolean {
     if (this.isPeerUncontrolled) return true;
-    return this.connection.unsentBytes + bytes <= UNSENT_BYTES_MAX && bytes <= (this.account?.freeBytes ?? bytes);
+    return this.connection.unsentBytes + bytes <= UNSENT_BYTES_MAX && this.hasFree(bytes);
   }
 
   /** Like {@link fits}, within the share of the peer's certificate. */
