@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { defineService, implement, serverStream, serviceClient, unary } from '../../../src/rpc/index.js';
 import { closeEndpoints, endpoint } from '../transport/quic/support.js';
+import { withoutCredit } from './earlier-peers.js';
 import { QuicWorld } from './world.js';
 
 const Feeds = defineService('feeds', { feed: serverStream<null, Buffer>(), echo: unary<number, number>() });
@@ -24,7 +25,8 @@ async function feedWorld(): Promise<QuicWorld> {
   return world;
 }
 
-describe('streams that nobody reads', () => {
+describe('streams that nobody reads, from a server without credit or PAUSE', () => {
+  withoutCredit([]);
   afterEach(closeEndpoints);
 
   it('do not block the replies of other calls, regardless of their number', async () => {

@@ -30,8 +30,8 @@ function* reusing(count: number, sizeBytes = 16): Generator<Uint8Array> {
   for (const number of numbers(count)) yield buffer.fill(number);
 }
 
-async function twoWorkers(options: Options = {}) {
-  const cluster = new ActorCluster('uploads', options, undefined, { latencyMs: 5 });
+async function twoWorkers(options: Options = {}, network = {}) {
+  const cluster = new ActorCluster('uploads', options, undefined, { latencyMs: 5, ...network });
   const starts: string[] = [];
   const read = async (chunks: AsyncIterable<Uint8Array>, { method }: { method: string }): Promise<number[]> => {
     starts.push(method);
@@ -102,9 +102,12 @@ for (const release of ['this release', 'a release that does not report acceptanc
       });
     }
 
-    it('stops reading an input that compression keeps within the flow-control window', async () => {
-      const { cluster, files, duringDrain } = await twoWorkers({ compression: { streams: 0 } });
-      const untilMs = cluster.clock.nowMs() + 5;
+    it('stops reading an input at the limit of kept bytes, although flow control allows more', async () => {
+      const { cluster, files, duringDrain } = await twoWorkers(
+        { compression: { streams: 0 } },
+        { latencyMs: 20, streamWindowBytes: 2 * LIMITS.resendBytesMax },
+      );
+      const untilMs = cluster.clock.nowMs() + 20;
       async function upload(): Promise<number[]> {
         let earlyBytes = 0;
         function* counted(): Generator<Uint8Array> {

@@ -49,6 +49,26 @@ describe('the memory that the connections of a node hold for their peers', () =>
     expect(closed).to.deep.equal([]);
   });
 
+  it('shares the room for sending among certificates, not connections', () => {
+    const [first, second, other] = [open('first', 'a'), open('second', 'a'), open('other', 'b')];
+    first.changeUnsent(320);
+    expect([second.hasRoomToSend(10), second.hasRoomToReceive(10), other.hasRoomToSend(10)]).to.deep.equal([
+      false,
+      true,
+      true,
+    ]);
+    first.close();
+    expect(second.hasRoomToSend(10)).to.equal(true);
+  });
+
+  it('has room for others while a peer hoards it, whose connection is then closed', () => {
+    const [hoarder, honest] = [open('hoarder', 'a'), open('honest', 'b')];
+    hoarder.change(990);
+    expect([hoarder.hasRoomToSend(1), honest.hasRoomToSend(100)]).to.deep.equal([false, true]);
+    honest.changeUnsent(100);
+    expect(closed).to.deep.equal(['hoarder']);
+  });
+
   it('closes a connection that alone holds too much', () => {
     open('one', 'a').change(1_001);
     expect(closed).to.deep.equal(['one']);

@@ -1,7 +1,16 @@
 import { transportContract } from '../../../../src/testing/index.js';
+import type { Endpoint } from '../../../../src/transport/index.js';
+import { QuicWorld } from '../../rpc/world.js';
+import { flowContract } from '../flow-contract.js';
 import { closeTcpEndpoints, tcpEndpoint } from './support.js';
 
 const LIMITS = { streamsMax: 20, streamWindowBytes: 256 * 1024 };
+
+flowContract('TCP transport', async () => {
+  // Calls need no datagrams.
+  const endpoints = [await tcpEndpoint('worker', 'w1'), await tcpEndpoint('client', 'c1')];
+  return new QuicWorld(...(endpoints as unknown as [Endpoint, Endpoint]));
+});
 
 transportContract(
   'TCP transport',

@@ -1,0 +1,122 @@
+import { expect } from 'chai';
+import { type RpcError, silentLogger } from '../../../src/base/index.js';
+import { serviceClient } from '../../../src/rpc/index.js';
+import { STREAM_KIND } from '../../../src/rpc/wire/frame.js';
+import { testIdentity } from '../../../src/testing/index.js';
+import { BufferBudget, type Endpoint } from '../../../src/transport/index.js';
+import { chunks, countChecked, KiB, Media, MiB, mediaService, times } from '../transport/flow-service.js';
+import { closeEndpoints, endpoint } from '../transport/quic/support.js';
+import { closeTcpEndpoints, tcpEndpoint } from '../transport/tcp/support.js';
+import { hello, preamble, RawClient, request } from './raw-peer.js';
+import { QuicWorld } from './world.js';
+
+const REJECTED = 'a call was rejected for lack of buffer memory';
+const outcome = (call: Promise<unknown>) =>
+  call.then(
+    () => 'ok',
+    (error: RpcError) => error.reason,
+  );
+
+for (const [name, open] of Object.entries({ QUIC: endpoint, TCP: tcpEndpoint as unknown as typeof endpoint })) {
+  describe(`a node at its memory limit, over ${name}`, () => {
+    let world: QuicWorld;
+    let budgets: BufferBudget[];
+
+    async function start(serverBytes: number, clientBytes: number) {
+      const [server, client] = [new BufferBudget(serverBytes), new BufferBudget(clientBytes)];
+      budgets = [server, client];
+      world = new QuicWorld(
+        await open('worker', 'w1', { buffers: server }),
+        await open('client', 'c1', { buffers: client }),
+      );
+      const warnings: unknown[] = [];
+      const logger = { ...silentLogger, warn: (_fields: object, message?: string) => void warnings.push(message) };
+      const { service, state } = mediaService();
+      world.serve(service, { logger, requestMemory: server });
+      const options = { logger, timeoutMs: 0, retry: { attemptsMax: 1 } };
+      const media = serviceClient(Media, world.channel(options));
+      await media.get(1);
+      return { media, state, warnings, options };
+    }
+
+    afterEach(async () => {
+      await world.close();
+      await Promise.all([closeEndpoints(), closeTcpEndpoints()]);
+      expect(
+        budgets.map(({ evictions }) => evictions),
+        'closed connections',
+      ).to.deep.equal([0, 0]);
+      await world.until('all memory is free', () =>
+        budgets.every((each) => each.usedBytes + each.unreadBytes + each.queued.total === 0),
+      );
+    });
+
+    it('lets handlers wait until earlier replies are sent', async () => {
+      const { media } = await start(8 * MiB, 64 * MiB);
+      expect(await times(60, () => outcome(media.get(MiB / 2)))).to.deep.equal(Array(60).fill('ok'));
+    });
+
+    it('lets the producers of uploads wait, and says why', async () => {
+      const { media, warnings } = await start(256 * MiB, 4 * MiB);
+      expect(await times(40, () => media.upload(chunks({ count: 2, bytes: 256 * KiB })))).to.deep.equal(
+        Array(40).fill(2),
+      );
+      expect(warnings).to.include('messages wait for buffer memory');
+    });
+
+    for (const [count, bytes] of [
+      [60, 512 * KiB],
+      [600, 40 * KiB],
+    ] as const) {
+      it(`rejects single replies of ${bytes} bytes that it cannot hold, and says why`, async () => {
+        const { media, state, warnings } = await start(8 * MiB, 64 * MiB);
+        const calls = times(count, () =>
+          media.getLater(bytes).then(
+            () => 'ok',
+            (error: RpcError) => `${error.reason} ${error.maybeExecuted}`,
+          ),
+        );
+        await world.until('all handlers run', () => world.rpc.inFlight === count);
+        state.proceed();
+        expect(new Set(await calls)).to.deep.equal(new Set(['ok', 'OVERLOADED true']));
+        expect(warnings).to.include(REJECTED);
+      });
+    }
+
+    it('rejects single small requests that it cannot hold', async () => {
+      const { media } = await start(64 * MiB, 8 * MiB);
+      expect(new Set(await times(600, () => outcome(media.put(Buffer.alloc(40 * KiB)))))).to.deep.equal(
+        new Set(['ok', 'OVERLOADED']),
+      );
+    });
+
+    it('rejects a message that is larger than all its memory, in either direction', async () => {
+      const { media } = await start(64 * MiB, 3.5 * MiB);
+      expect(await outcome(media.put(Buffer.alloc(3.9 * MiB)))).to.equal('OVERLOADED');
+      expect(await outcome(media.get(3.5 * MiB))).to.equal('OVERLOADED');
+      expect(await outcome(media.get(100 * KiB))).to.equal('ok');
+    });
+
+    it('serves another certificate beside a peer that announces credit and never reads', async () => {
+      const { options, warnings, state } = await start(16 * MiB, 256 * MiB);
+      const raw = await RawClient.connect(world);
+      raw.handler.serve = ({ stream }) => stream?.pause();
+      // Without answers to its probes, the server sends hardly anything.
+      raw.send(
+        raw.control,
+        preamble(STREAM_KIND.CONTROL_LANE, 0),
+        hello({ windowBytes: 2 ** 31, features: ['delay'] }),
+      );
+      raw.send(raw.lane(), ...Array.from({ length: 100 }, (_, at) => request('media.getLater', at + 1, MiB)));
+      await world.until('all handlers run', () => world.rpc.inFlight === 100);
+      state.proceed();
+      await world.until('a rejection', () => warnings.includes(REJECTED));
+      const other: Endpoint = await open('client', 'c2');
+      const media = serviceClient(
+        Media,
+        world.channel({ ...options, endpoint: other, identity: testIdentity('client', 'c2') }),
+      );
+      expect(await countChecked(media.download({ count: 8, bytes: MiB }))).to.equal(8);
+    });
+  });
+}

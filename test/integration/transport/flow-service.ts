@@ -1,0 +1,74 @@
+import { expect } from 'chai';
+import { deferred } from '../../../src/base/index.js';
+import { clientStream, defineService, implement, serverStream, unary } from '../../../src/rpc/index.js';
+
+export const KiB = 1024;
+export const MiB = 1024 * KiB;
+
+export interface Shape {
+  readonly count: number;
+  readonly bytes: number;
+}
+
+export const Media = defineService('media', {
+  download: serverStream<Shape, Uint8Array>(),
+  /** Returns the number of chunks. With the header `waits`, it reads only after `proceed`. */
+  upload: clientStream<Uint8Array, number>(),
+  get: unary<number, Uint8Array>(),
+  /** Like `get`, after `proceed`. */
+  getLater: unary<number, Uint8Array>(),
+  put: unary<Uint8Array, number>(),
+});
+
+export function mediaService() {
+  const gate = deferred<void>();
+  const state = { produced: 0, ended: 0, proceed: () => gate.resolve() };
+  const service = implement(Media, {
+    *download(shape) {
+      try {
+        yield* chunks(shape, state);
+      } finally {
+        state.ended += 1;
+      }
+    },
+    async upload(input, { headers }) {
+      if (headers.waits !== undefined) await gate.promise;
+      return await countChecked(input);
+    },
+    get: (bytes) => Buffer.alloc(bytes),
+    getLater: (bytes) => gate.promise.then(() => Buffer.alloc(bytes)),
+    put: ({ length }) => length,
+  });
+  return { service, state };
+}
+
+/** Each chunk is filled with its position. They share one buffer, so a chunk that is sent too late is wrong. */
+export function* chunks({ count, bytes }: Shape, state = { produced: 0 }): Generator<Uint8Array> {
+  const buffer = Buffer.alloc(bytes);
+  for (let at = 0; at < count; at += 1) {
+    state.produced += bytes;
+    yield buffer.fill(at);
+  }
+}
+
+/** Reads {@link chunks} from a position on, and returns the position of their end. */
+export async function countChecked(input: AsyncIterable<Uint8Array>, from = 0): Promise<number> {
+  let at = from;
+  for await (const chunk of input) {
+    const isIntact = chunk[0] === at % 256 && Buffer.compare(chunk.subarray(1), chunk.subarray(0, -1)) === 0;
+    if (!isIntact) expect.fail(`chunk ${at} is damaged`);
+    at += 1;
+  }
+  return at;
+}
+
+/** Reads the first chunk, and returns the function that reads the rest. */
+export async function pauseAfterFirst(input: AsyncIterable<Uint8Array>): Promise<() => Promise<number>> {
+  const iterator = input[Symbol.asyncIterator]();
+  await iterator.next();
+  return () => countChecked({ [Symbol.asyncIterator]: () => iterator }, 1);
+}
+
+export function times<T>(count: number, run: (at: number) => Promise<T>): Promise<T[]> {
+  return Promise.all(Array.from({ length: count }, (_, at) => run(at)));
+}
