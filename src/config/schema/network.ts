@@ -11,7 +11,7 @@ const windowBytes = v.optional(
   size(
     { min: 64 * KiB, max: 256 * MiB },
     {
-      what: 'Receive window of the class. Classes that share a connection add up their windows; if only data is set, control counts as 2 MiB. A bulk connection gets 4 times its value, so that one unread transfer does not block the others. For bulk, use 1.2 times the largest payload.',
+      what: 'Receive window of the class. Classes that share a connection add up their windows; if only data is set, control counts as 2 MiB. A bulk connection gets 4 times its value, for several concurrent transfers. For bulk, use 1.2 times the largest payload.',
       defaultText: '`transport.connectionWindowBytes`',
     },
   ),
@@ -66,7 +66,7 @@ export const networkSchema = v.strictObject({
     ratio(
       { min: 0.001, max: 1 },
       {
-        what: 'Fraction of the memory of the machine or container (at least 192 MiB) for unsent data, partly received messages and the messages of in-flight calls. Payload fills 33 to 50 % of it. At the limit, single calls wait or fail with `OVERLOADED`.',
+        what: 'Fraction of the memory of the machine or container (at least 192 MiB) for unsent data, partly received messages and the messages of in-flight calls. Payload fills 33 to 50 % of it, and messages that wait may take twice that in addition. At the limit, single calls wait or fail with `OVERLOADED`.',
       },
     ),
     0.1,

@@ -808,7 +808,7 @@ let lastConnectionId = 0;
 const ROUND_TRIP_VALID_MS = 1_000;
 const NO_HEADERS: Headers = Object.freeze({});
 /** Message memory is accounted in units of this size. */
-const COUNTED_BYTES = 16 * 1024;
+export const COUNTED_BYTES = 16 * 1024;
 const CALL_ID_IN_USE = 'a call has id 0, or the id of another in-flight call';
 
 /** @throws RpcError `INPUT_INVALID` */

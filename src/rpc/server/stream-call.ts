@@ -225,7 +225,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     });
     if (kind === 'unary' || kind === 'serverStream') return;
     this.calls.startHandler(call);
-    this.inputs = new StreamInput(this.calls, call, this.flow, this.stream);
+    this.inputs = new StreamInput(this.calls, call, this.flow, this.stream, (error) => this.rejectInput(error));
     if (this.calls.supports(ACCEPT_FEATURE)) this.inputs.queue.onFirstRead = () => this.sendAccepted(call);
     if (served.definition.streamRequest === undefined) this.start(call, kind, this.inputs.queue);
   }

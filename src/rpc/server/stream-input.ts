@@ -1,15 +1,14 @@
-import { CLOSE_CODES } from '../../base/index.js';
+import { CLOSE_CODES, type RpcError } from '../../base/index.js';
 import type { Stream } from '../../transport/index.js';
-import type { ConnectionMemory } from '../messages/flow/connection-memory.js';
 import type { FlowControl } from '../messages/flow/flow-control.js';
 import { ReceiveWindow } from '../messages/flow/receive-window.js';
 import { messageBytes, readPayload } from '../messages/payload.js';
 import { MessageQueue } from '../messages/queue.js';
-import type { ConnectionCalls, ServerCall } from './connection-calls.js';
+import { COUNTED_BYTES, type ConnectionCalls, type ServerCall } from './connection-calls.js';
 
 /**
- * The messages that a handler reads, and their memory. The next few count against the caller's quota for requests. Those behind
- * them count as buffers of the connection, so that a slow handler leaves that quota to the caller's other calls.
+ * The messages that a handler reads, and their memory. They use the node's memory for waiting messages, so that paused handlers
+ * leave the quota for requests to the caller's other calls.
  */
 export class StreamInput {
   readonly queue: MessageQueue;
@@ -18,14 +17,25 @@ export class StreamInput {
   isReleased = false;
   private readonly calls: ConnectionCalls;
   private readonly call: ServerCall;
-  private readonly memory: ConnectionMemory;
-  private bufferedBytes = 0;
+  private readonly flow: FlowControl;
+  /** The size of the messages that do not count against the quota for requests. */
+  private waitingBytes = 0;
 
-  constructor(calls: ConnectionCalls, call: ServerCall, flow: FlowControl, stream: Stream) {
+  /** @param reject answers the call with an error */
+  constructor(
+    calls: ConnectionCalls,
+    call: ServerCall,
+    flow: FlowControl,
+    stream: Stream,
+    reject: (error: RpcError) => void,
+  ) {
     this.calls = calls;
     this.call = call;
-    this.memory = flow.memory;
-    this.window = new ReceiveWindow(flow.windows, stream, call.callId, (error) => this.queue.evict(error));
+    this.flow = flow;
+    this.window = new ReceiveWindow(flow.windows, stream, call.callId, (error) => {
+      reject(error);
+      this.queue.evict(error);
+    });
     this.queue = new MessageQueue(
       this.window,
       () => stream.stop(CLOSE_CODES.CANCELLED),
@@ -35,30 +45,51 @@ export class StreamInput {
 
   /** @throws RpcError as {@link ConnectionCalls.readMessage} */
   decode(flags: number, bytes: Buffer, start: number, end: number): unknown {
-    const { calls, memory } = this;
+    const { memory } = this.flow;
+    const { requestMemory, limits } = this.calls.server;
     const sizeBytes = messageBytes(flags, bytes, start, end);
-    const isBuffered = this.window.isBacklogged && !memory.isPeerUncontrolled && memory.hasRoomToReceive(sizeBytes);
-    if (!isBuffered) return calls.readMessage(this.call, flags, bytes, start, end);
-    const message = readPayload(flags, bytes, start, end, calls.server.limits.messageBytesMax);
-    this.countBuffered(sizeBytes);
-    return message;
+    // An application's own `requestMemory` gets to limit the messages that a handler reads next.
+    const mayWait = !memory.isPeerUncontrolled && (memory.isBudget(requestMemory) || this.window.isBacklogged);
+    if (mayWait && sizeBytes <= limits.messageBytesMax && this.makeRoom(sizeBytes)) {
+      return readPayload(flags, bytes, start, end, limits.messageBytesMax);
+    }
+    return this.calls.readMessage(this.call, flags, bytes, start, end);
   }
 
   release(): void {
     this.isReleased = true;
     this.window.release();
-    this.countBuffered(-this.bufferedBytes);
+    this.reserve(-this.waitingBytes);
   }
 
-  /** Buffers are freed first, because a later message takes the place of the one that was read. */
+  /**
+   * Reserves memory, at the cost of the connection's paused streams. Returns false if they are not what has used it up.
+   *
+   * @throws RpcError `OVERLOADED` if this stream has been unread for longest
+   */
+  private makeRoom(bytes: number): boolean {
+    const { windows, memory } = this.flow;
+    while (!this.reserve(bytes)) {
+      const stalest = windows.stalest();
+      if (stalest === undefined || windows.unreadBytes < memory.bytesMax / 8) return false;
+      const error = windows.evictionError();
+      stalest.evict(error);
+      if (stalest === this.window) throw error;
+    }
+    return true;
+  }
+
   private free(bytes: number): void {
-    const bufferedBytes = Math.min(bytes, this.bufferedBytes);
-    if (bufferedBytes > 0) this.countBuffered(-bufferedBytes);
-    if (this.call.hasSlot) this.calls.hold(this.call, bufferedBytes - bytes);
+    const waitingBytes = Math.min(bytes, this.waitingBytes);
+    this.reserve(-waitingBytes);
+    if (this.call.hasSlot) this.calls.hold(this.call, waitingBytes - bytes);
   }
 
-  private countBuffered(bytes: number): void {
-    this.bufferedBytes += bytes;
-    this.memory.countReceived(bytes);
+  private reserve(bytes: number): boolean {
+    const units =
+      Math.floor((this.waitingBytes + bytes) / COUNTED_BYTES) - Math.floor(this.waitingBytes / COUNTED_BYTES);
+    if (units !== 0 && !this.flow.memory.reserveInput(units * COUNTED_BYTES)) return false;
+    this.waitingBytes += bytes;
+    return true;
   }
 }

@@ -47,7 +47,7 @@ for (const [name, open] of Object.entries({ QUIC: endpoint, TCP: tcpEndpoint as 
         'closed connections',
       ).to.deep.equal([0, 0]);
       await world.until('all memory is free', () =>
-        budgets.every((each) => each.usedBytes + each.unreadBytes + each.queued.total === 0),
+        budgets.every((each) => each.usedBytes + each.unreadBytes + each.queuedBytes + each.waiting.total === 0),
       );
     });
 
@@ -82,6 +82,17 @@ for (const [name, open] of Object.entries({ QUIC: endpoint, TCP: tcpEndpoint as 
         expect(warnings).to.include(REJECTED);
       });
     }
+
+    it('fails paused uploads, and not the calls whose handlers read', async () => {
+      const { media, state, warnings } = await start(16 * MiB, 256 * MiB);
+      const shape = { count: 4, bytes: 128 * KiB };
+      const paused = times(200, () => outcome(media.upload(chunks(shape), { headers: { waits: '' } })));
+      await world.until('a rejection', () => warnings.includes(REJECTED));
+      expect(await media.upload(chunks({ ...shape, count: 64 }))).to.equal(64);
+      expect(await media.put(Buffer.alloc(3 * MiB))).to.equal(3 * MiB);
+      state.proceed();
+      expect(new Set(await paused)).to.deep.equal(new Set(['ok', 'OVERLOADED']));
+    });
 
     it('rejects single small requests that it cannot hold', async () => {
       const { media } = await start(64 * MiB, 8 * MiB);

@@ -27,8 +27,8 @@ for (const [transport, transportOptions] of Object.entries(TRANSPORTS)) {
       });
 
       for (const direction of stressed.includes(variant) ? sample(DIRECTIONS) : []) {
-        // The paused streams must fit in the budget, because a node at its limit may delay or reject any call.
-        const paused = network === SMALL_NODES ? 100 : 1_000;
+        // A small worker would reject some of 1,000 paused uploads, and the workload expects every call to finish.
+        const paused = network === SMALL_NODES && direction === 'request' ? 400 : 1_000;
 
         it(`completes other calls alongside ${paused} paused ${direction} streams`, async () => {
           await runWorkload({ options, rounds: (random) => [pausedRound(random, direction, paused)] });

@@ -36,6 +36,11 @@ export class ConnectionMemory {
     if (budget !== undefined) budget.unreadBytes += bytes;
   }
 
+  countQueued(bytes: number): void {
+    const budget = this.connection.buffers?.budget;
+    if (budget !== undefined) budget.queuedBytes += bytes;
+  }
+
   /** Whether the node can buffer this much more without closing a connection. */
   hasFree(bytes: number): boolean {
     return bytes <= (this.account?.freeBytes ?? bytes);
@@ -61,15 +66,28 @@ export class ConnectionMemory {
     return this.account?.hasRoomToReceive(bytes) !== false;
   }
 
-  countReceived(bytes: number): void {
-    this.connection.buffers?.changeReceived(bytes);
+  /** Whether `memory` is the budget of this connection, and not one that the application has supplied. */
+  isBudget(memory: unknown): boolean {
+    return memory !== undefined && memory === this.account?.budget;
+  }
+
+  /**
+   * Reserves memory for the input of a handler, or frees it if `bytes` is negative. Returns false if the certificate has used its
+   * share. That is separate from its share for copies, so that paused uploads leave some for replies.
+   */
+  reserveInput(bytes: number): boolean {
+    const quota = this.account?.budget.waiting;
+    const user = `incoming ${this.connection.peer?.fingerprint}`;
+    if (bytes >= 0) return quota?.take(user, bytes) !== false;
+    quota?.give(user, -bytes);
+    return true;
   }
 
   /** Reserves memory for the copy of a message that waits. Returns the function that frees it, or `undefined` if there is none. */
   reserveCopy(bytes: number): (() => void) | undefined {
-    const quota = this.account?.budget.queued;
-    const peer = this.connection.peer?.fingerprint ?? '';
-    return quota?.take(peer, bytes) === false ? undefined : () => quota?.give(peer, bytes);
+    const quota = this.account?.budget.waiting;
+    const user = `outgoing ${this.connection.peer?.fingerprint}`;
+    return quota?.take(user, bytes) === false ? undefined : () => quota?.give(user, bytes);
   }
 
   warnOfWait(): void {

@@ -18,10 +18,10 @@ export class ReceiveWindows {
   windowBytes: number;
   /** `undefined` before the peer's hello, and after the connection's end. */
   throttle: Throttle | undefined;
+  unreadBytes = 0;
   readonly streams = new Set<ReceivingStream>();
   private readonly connection: Connection;
   private readonly memory: ConnectionMemory;
-  private unreadBytes = 0;
 
   constructor(clock: Clock, connection: Connection, memory: ConnectionMemory, sendFrame: ReceiveWindows['sendFrame']) {
     this.clock = clock;
@@ -71,18 +71,27 @@ export class ReceiveWindows {
   }
 
   /**
-   * Cancels the streams that have been unread for longest, while a client holds too much. Each stream may exceed its window by
-   * one message of any size. A server needs no such limit, because it reserves memory for each message.
+   * Bounds a client's memory, because each stream may exceed its window by one message of any size. A server reserves memory for
+   * each message instead.
    */
   enforceLimit(): void {
     if (this.unreadBytes <= LIMITS.unreadBytesMax || !this.connection.initiator) return;
     const bytesMax = Math.max(LIMITS.unreadBytesMax, this.connection.buffers?.budget.bytesMax ?? 0);
-    if (this.unreadBytes <= bytesMax) return;
-    for (const stream of [...this.streams].sort((a, b) => a.lastProgress - b.lastProgress)) {
-      if (stream.unreadBytes > 0)
-        stream.evict(this.memory.reject('the messages of slow readers', { maybeExecuted: true }));
-      if (this.unreadBytes <= bytesMax) return;
+    while (this.unreadBytes > bytesMax) this.stalest()?.evict(this.evictionError());
+  }
+
+  /** The stream that has been unread for longest. At a memory limit it fails, and not a call whose reader reads. */
+  stalest(): ReceivingStream | undefined {
+    let stalest: ReceivingStream | undefined;
+    for (const stream of this.streams) {
+      if (stream.unreadBytes > 0 && (stalest === undefined || stream.lastProgress < stalest.lastProgress))
+        stalest = stream;
     }
+    return stalest;
+  }
+
+  evictionError(): RpcError {
+    return this.memory.reject('the messages of slow readers', { maybeExecuted: true });
   }
 
   close(): void {

@@ -162,6 +162,7 @@ export class SendQueue {
 
   private countWaiting(sign: 1 | -1, { method, sizeBytes }: OutgoingMessage): void {
     this.waitingBytes += sign * sizeBytes;
+    this.memory.countQueued(sign * sizeBytes);
     this.waitingByMethod.add(method, sign * sizeBytes);
   }
 }
