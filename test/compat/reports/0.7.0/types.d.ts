@@ -7109,7 +7109,6 @@ interface StatusesOptions extends AskOptions {
 interface StoppableCall {
     readonly deadlineMs: number;
     readonly isResumable?: boolean;
-    setPaused?(isPaused: boolean): void;
     stop(error: RpcError): void;
     readonly streamPermission?: string | undefined;
 }
