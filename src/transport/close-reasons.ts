@@ -1,5 +1,17 @@
 import { CLOSE_CODES, LIMITS, type Reason } from '../base/index.js';
-import type { CloseReason } from './connection.js';
+
+export interface CloseReason {
+  /** What ended the connection: this side, the peer, an idle or handshake timeout, or a transport error. */
+  readonly by: 'local' | 'peer' | 'timeout' | 'transport';
+  /** The application error code of the close (0: none), or the QUIC transport error if `by` is `transport`. */
+  readonly code: number;
+  /** A one-line description. */
+  readonly message: string;
+  /** The matching error reason, for example `UNAUTHENTICATED` for a rejected certificate. */
+  readonly reason: Reason;
+  /** Whether the connection reached state `open`. */
+  readonly wasOpen: boolean;
+}
 
 /** The reason for a close that this node initiated or detected. */
 export function closedLocally(by: CloseReason['by'], code: number, message: string, wasOpen: boolean): CloseReason {

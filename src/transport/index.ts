@@ -1,6 +1,6 @@
 export { type BufferAccount, BufferBudget } from './buffer-budget.js';
+export type { CloseReason } from './close-reasons.js';
 export {
-  type CloseReason,
   type Connection,
   type ConnectionHandler,
   type ConnectionState,

@@ -11,8 +11,8 @@ import {
   type Timer,
 } from '../../base/index.js';
 import { queueMicrotask } from '../../system/index.js';
+import type { CloseReason } from '../close-reasons.js';
 import type {
-  CloseReason,
   Connection,
   ConnectionHandler,
   ConnectionState,

@@ -1,8 +1,7 @@
 import { CLOSE_CODES, type PeerIdentity, type Reason, type SocketAddress, type Timer } from '../../base/index.js';
 import { queueMicrotask } from '../../system/index.js';
-import { APPLICATION_REASONS } from '../close-reasons.js';
+import { APPLICATION_REASONS, type CloseReason } from '../close-reasons.js';
 import type {
-  CloseReason,
   Connection,
   ConnectionHandler,
   ConnectionState,

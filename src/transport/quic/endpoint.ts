@@ -13,7 +13,8 @@ import {
   serverNameOf,
 } from '../../base/index.js';
 import { BufferBudget } from '../buffer-budget.js';
-import type { CloseReason, Connection, ConnectionHandler } from '../connection.js';
+import type { CloseReason } from '../close-reasons.js';
+import type { Connection, ConnectionHandler } from '../connection.js';
 import {
   type ConnectTarget,
   type DatagramChannel,

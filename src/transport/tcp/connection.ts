@@ -11,9 +11,8 @@ import {
   type Timer,
 } from '../../base/index.js';
 import { queueMicrotask } from '../../system/index.js';
-import { certificateRejected, closedLocally } from '../close-reasons.js';
+import { type CloseReason, certificateRejected, closedLocally } from '../close-reasons.js';
 import {
-  type CloseReason,
   type Connection,
   type ConnectionHandler,
   type ConnectionState,

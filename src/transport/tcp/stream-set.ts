@@ -3,9 +3,8 @@ import { LIMITS, loopBudget } from '../../base/index.js';
 import { setImmediate } from '../../system/index.js';
 import { firstStreamIds, isOwnStream, type StreamKind, streamKind } from '../base-stream.js';
 import type { BufferAccount, BufferOwner } from '../buffer-budget.js';
-import { overloaded, UNSENT_LIMIT_MESSAGE } from '../close-reasons.js';
+import { type CloseReason, overloaded, UNSENT_LIMIT_MESSAGE } from '../close-reasons.js';
 import {
-  type CloseReason,
   SILENT_STREAM_HANDLER,
   type Stream,
   type StreamHandler,

@@ -10,8 +10,7 @@ import {
   serverNameOf,
 } from '../../base/index.js';
 import { certificateDateMs, realDateMs } from '../../system/index.js';
-import { certificateRejected } from '../close-reasons.js';
-import type { CloseReason } from '../connection.js';
+import { type CloseReason, certificateRejected } from '../close-reasons.js';
 import type { ConnectTarget } from '../endpoint.js';
 import type { SessionStore } from '../session-store.js';
 import { EndpointCredentials } from '../tls/credentials.js';

@@ -1,6 +1,5 @@
 import type { IncomingHttpHeaders, OutgoingHttpHeaders, SessionOptions } from 'node:http2';
-import { closedWithCode, peerText } from '../close-reasons.js';
-import type { CloseReason } from '../connection.js';
+import { type CloseReason, closedWithCode, peerText } from '../close-reasons.js';
 
 /** The ALPN id of the TCP mapping, which the book's wire protocol page describes. */
 export const ALPN = 'flotilla/1';

@@ -11,8 +11,8 @@ import {
 } from '../../base/index.js';
 import { certificateDateMs } from '../../system/index.js';
 import type { BufferBudget } from '../buffer-budget.js';
-import { closedLocally } from '../close-reasons.js';
-import type { CloseReason, Connection, ConnectionHandler } from '../connection.js';
+import { type CloseReason, closedLocally } from '../close-reasons.js';
+import type { Connection, ConnectionHandler } from '../connection.js';
 import { EndpointCounters } from '../endpoint-counters.js';
 import { EndpointTimers } from '../housekeeping.js';
 import type { SessionStore } from '../session-store.js';

@@ -1,6 +1,5 @@
 import { CLOSE_CODES, type Reason } from '../../../base/index.js';
-import { closedLocally, closedWithCode, printable } from '../../close-reasons.js';
-import type { CloseReason } from '../../connection.js';
+import { type CloseReason, closedLocally, closedWithCode, printable } from '../../close-reasons.js';
 import type { NativeConnection, NativeConnectionError } from '../native.js';
 
 /**

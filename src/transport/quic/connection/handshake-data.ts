@@ -1,7 +1,6 @@
 import { CLOSE_CODES, LIMITS } from '../../../base/index.js';
 import type { BufferAccount, BufferBudget } from '../../buffer-budget.js';
-import { closedLocally } from '../../close-reasons.js';
-import type { CloseReason } from '../../connection.js';
+import { type CloseReason, closedLocally } from '../../close-reasons.js';
 import { isOneZeroRttPacket, LONG_HEADER } from '../socket/long-header.js';
 
 /**

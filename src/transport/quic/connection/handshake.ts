@@ -1,7 +1,6 @@
 import type { Clock, PeerIdentity } from '../../../base/index.js';
 import { certificateDateMs } from '../../../system/index.js';
-import { certificateRejected } from '../../close-reasons.js';
-import type { CloseReason } from '../../connection.js';
+import { type CloseReason, certificateRejected } from '../../close-reasons.js';
 import type { ConnectTarget } from '../../endpoint.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
 import { handshakeQueue } from '../../handshake-queue.js';

@@ -1,7 +1,6 @@
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { CLOSE_CODES, type Clock, LIMITS, type Random, type SocketAddress, TokenBucket } from '../../../base/index.js';
-import { closedLocally } from '../../close-reasons.js';
-import type { CloseReason } from '../../connection.js';
+import { type CloseReason, closedLocally } from '../../close-reasons.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
 import { handshakeQueue } from '../../handshake-queue.js';
 import type { Engine } from '../native.js';
