@@ -89,7 +89,7 @@ export const LIMITS = {
   datagramBytesWan: 1_350,
   /** UDP payload size on IPv4 loopback. */
   datagramBytesLoopback: 65_507,
-  /** Minimum window of a streaming call: its sender may always be this far, plus one message, ahead of its reader. */
+  /** Minimum window of a stream whose reader has begun: its sender may be this far, plus one message, ahead. */
   streamWindowBytesMin: 64 * KiB,
   /**
    * Unread replies per connection, or the client's buffer memory if that is more. Beyond this, the stream that has been unread

@@ -188,7 +188,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
   }
 
   get isBlocked(): boolean {
-    return this.stream.isBlocked === true;
+    return this.stream.isBlocked === true || this.writer.isHeldBack;
   }
 
   get isBulk(): boolean {

@@ -65,7 +65,8 @@ export class MessageQueue implements AsyncIterableIterator<unknown> {
     if (this.ended) return;
     this.ended = true;
     this.error = error;
-    this.window?.end();
+    if (error === undefined) this.window?.end();
+    else this.window?.release();
     const waiter = this.waiter;
     if (waiter === undefined) return;
     this.waiter = undefined;

@@ -226,8 +226,13 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     if (kind === 'unary' || kind === 'serverStream') return;
     this.calls.startHandler(call);
     this.inputs = new StreamInput(this.calls, call, this.flow, this.stream, (error) => this.rejectInput(error));
-    if (this.calls.supports(ACCEPT_FEATURE)) this.inputs.queue.onFirstRead = () => this.sendAccepted(call);
-    if (served.definition.streamRequest === undefined) this.start(call, kind, this.inputs.queue);
+    const { queue, window } = this.inputs;
+    queue.onFirstRead = () => {
+      window.require(LIMITS.streamWindowBytesMin);
+      if (this.calls.supports(ACCEPT_FEATURE)) this.sendAccepted(call);
+    };
+    if (served.definition.streamRequest === undefined) this.start(call, kind, queue);
+    else window.require(1); // The handler needs one message in order to start.
   }
 
   /** Lets the client free the input that it keeps for a retry. Before this, an interceptor or a pool may still reject the call. */
@@ -259,6 +264,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     if (this.positions !== undefined)
       this.positions.input = readPayload(flags, bytes, start, end, this.calls.server.limits.messageBytesMax);
     if (!this.started) {
+      this.inputs?.window.require(0);
       this.inputs?.window.onRead(sizeBytes);
       this.onRequest(call, message);
       return;
@@ -347,15 +353,18 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
 
   /** Rejects the call when its first message stalls, or has taken too long since `startMs`. */
   private watchProgress(startMs: number): void {
-    const { clock } = this.calls.server;
+    const { clock, limits } = this.calls.server;
     // A message that has not begun may be queued at the client, behind those of its other calls.
     const mayBeQueued = this.reader.pendingBytes === 0 && !this.flow.memory.isPeerUncontrolled;
     const receivedBytes = (): number => this.receivedBytes + (mayBeQueued ? this.probes.receivedBytes : 0);
     const enoughBytes = receivedBytes() + LIMITS.messageProgressBytesMin;
     const check = (): void => {
       const isInTime = clock.nowMs() < startMs + LIMITS.messageMsMax;
-      if (!isInTime || receivedBytes() < enoughBytes) this.reject('its message did not arrive in time');
-      else if (!this.yieldSlot()) this.watchProgress(startMs);
+      if (isInTime && receivedBytes() >= enoughBytes) {
+        if (!this.yieldSlot()) this.watchProgress(startMs);
+      } else if (mayBeQueued)
+        this.rejectInput(overloaded('its message waited too long to be sent', limits.retryAfterMs));
+      else this.reject('its message did not arrive in time');
     };
     this.timer = stallTolerantTimer(clock, LIMITS.messageStallMsMax, check);
   }

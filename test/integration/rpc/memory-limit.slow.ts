@@ -1,14 +1,28 @@
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { expect } from 'chai';
 import { type RpcError, silentLogger } from '../../../src/base/index.js';
 import { serviceClient } from '../../../src/rpc/index.js';
 import { STREAM_KIND } from '../../../src/rpc/wire/frame.js';
 import { testIdentity } from '../../../src/testing/index.js';
 import { BufferBudget, type Endpoint } from '../../../src/transport/index.js';
-import { chunks, countChecked, KiB, Media, MiB, mediaService, times } from '../transport/flow-service.js';
+import {
+  chunks,
+  countChecked,
+  KiB,
+  Media,
+  MiB,
+  mediaService,
+  pauseAfterFirst,
+  times,
+} from '../transport/flow-service.js';
 import { closeEndpoints, endpoint } from '../transport/quic/support.js';
 import { closeTcpEndpoints, tcpEndpoint } from '../transport/tcp/support.js';
 import { hello, preamble, RawClient, request } from './raw-peer.js';
 import { QuicWorld } from './world.js';
+
+setFlagsFromString('--expose-gc');
+const collectGarbage: () => void = runInNewContext('gc');
 
 const REJECTED = 'a call was rejected for lack of buffer memory';
 const outcome = (call: Promise<unknown>) =>
@@ -83,10 +97,34 @@ for (const [name, open] of Object.entries({ QUIC: endpoint, TCP: tcpEndpoint as 
       });
     }
 
+    it('leaves uploads with their client until their handlers begin to read', async () => {
+      const { media, state } = await start(64 * MiB, 256 * MiB);
+      const waiting = times(90, () => media.upload(chunks({ count: 1, bytes: MiB }), { headers: { waits: '0' } }));
+      await world.until('memory is short', () => budgets[0]!.unreadBytes > 16 * MiB);
+      // The order of the queue makes this call wait until the others have had their turn.
+      expect(await media.put(Buffer.alloc(2 * MiB))).to.equal(2 * MiB);
+      expect(await media.upload(chunks({ count: 5_000, bytes: 100 }))).to.equal(5_000);
+      expect(await media.uploadNamed({ request: 'a', messages: chunks({ count: 3, bytes: MiB }) })).to.equal(3);
+      state.proceed();
+      expect(await waiting).to.deep.equal(Array(90).fill(1));
+    });
+
+    it('frees the messages of an ended stream that the program has dropped', async () => {
+      const { media, state } = await start(64 * MiB, 64 * MiB);
+      await pauseAfterFirst(media.download({ count: 48, bytes: 64 * KiB })).then(async (rest) => {
+        await world.until('all has arrived', () => state.ended === 1 && budgets[1]!.unreadBytes > 47 * 64 * KiB);
+        return rest.length;
+      });
+      await world.until('it is collected', () => {
+        collectGarbage();
+        return budgets[1]!.unreadBytes === 0;
+      });
+    });
+
     it('fails paused uploads, and not the calls whose handlers read', async () => {
       const { media, state, warnings } = await start(16 * MiB, 256 * MiB);
       const shape = { count: 4, bytes: 128 * KiB };
-      const paused = times(200, () => outcome(media.upload(chunks(shape), { headers: { waits: '' } })));
+      const paused = times(200, () => outcome(media.upload(chunks(shape), { headers: { waits: '1' } })));
       await world.until('a rejection', () => warnings.includes(REJECTED));
       expect(await media.upload(chunks({ ...shape, count: 64 }))).to.equal(64);
       expect(await media.put(Buffer.alloc(3 * MiB))).to.equal(3 * MiB);

@@ -37,7 +37,7 @@ export function flowContract(name: string, makeWorld: () => World | Promise<Worl
     it('carries other calls while uploads have more unread bytes than the window of the connection', async () => {
       const { media, state, channel } = await start();
       const shape = { count: 4, bytes: 128 * KiB };
-      const paused = times(PAUSED_STREAMS / 2, () => media.upload(chunks(shape, state), { headers: { waits: '' } }));
+      const paused = times(PAUSED_STREAMS / 2, () => media.upload(chunks(shape, state), { headers: { waits: '0' } }));
       await world.until('more than a window is unread', () => state.produced > CONNECTION_WINDOW_BYTES);
       expect(await world.run(media.upload(chunks(LONG)))).to.equal(LONG.count);
       expect(await world.run(media.put(Buffer.alloc(MiB)))).to.equal(MiB);

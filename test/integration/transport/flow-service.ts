@@ -1,6 +1,14 @@
 import { expect } from 'chai';
 import { deferred } from '../../../src/base/index.js';
-import { clientStream, defineService, implement, serverStream, unary } from '../../../src/rpc/index.js';
+import {
+  clientStream,
+  defineService,
+  implement,
+  serverStream,
+  unary,
+  unchecked,
+  withRequest,
+} from '../../../src/rpc/index.js';
 
 export const KiB = 1024;
 export const MiB = 1024 * KiB;
@@ -12,8 +20,9 @@ export interface Shape {
 
 export const Media = defineService('media', {
   download: serverStream<Shape, Uint8Array>(),
-  /** Returns the number of chunks. With the header `waits`, it reads only after `proceed`. */
+  /** Returns the number of chunks. With the header `waits`, it waits for `proceed` after that many (0 or 1). */
   upload: clientStream<Uint8Array, number>(),
+  uploadNamed: withRequest(clientStream<Uint8Array, number>(), unchecked<string>()),
   get: unary<number, Uint8Array>(),
   /** Like `get`, after `proceed`. */
   getLater: unary<number, Uint8Array>(),
@@ -32,9 +41,11 @@ export function mediaService() {
       }
     },
     async upload(input, { headers }) {
+      const rest = headers.waits === '1' ? await pauseAfterFirst(input) : () => countChecked(input);
       if (headers.waits !== undefined) await gate.promise;
-      return await countChecked(input);
+      return await rest();
     },
+    uploadNamed: ({ messages }) => countChecked(messages),
     get: (bytes) => Buffer.alloc(bytes),
     getLater: (bytes) => gate.promise.then(() => Buffer.alloc(bytes)),
     put: ({ length }) => length,

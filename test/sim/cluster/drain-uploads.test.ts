@@ -5,6 +5,7 @@ import type { Options } from '../../../src/config/index.js';
 import { bidiStream, clientStream, defineService, implement, type RpcServer } from '../../../src/rpc/index.js';
 import { ACCEPT_FEATURE, FEATURES } from '../../../src/rpc/wire/hello.js';
 import { grantToWorkers } from '../../../src/worker/index.js';
+import { withoutCredit } from '../../integration/rpc/earlier-peers.js';
 import { errorOf } from '../../unit/client/fake-cluster.js';
 import { ActorCluster } from '../actors/actor-cluster.js';
 
@@ -30,8 +31,8 @@ function* reusing(count: number, sizeBytes = 16): Generator<Uint8Array> {
   for (const number of numbers(count)) yield buffer.fill(number);
 }
 
-async function twoWorkers(options: Options = {}, network = {}) {
-  const cluster = new ActorCluster('uploads', options, undefined, { latencyMs: 5, ...network });
+async function twoWorkers(options: Options = {}) {
+  const cluster = new ActorCluster('uploads', options, undefined, { latencyMs: 5 });
   const starts: string[] = [];
   const read = async (chunks: AsyncIterable<Uint8Array>, { method }: { method: string }): Promise<number[]> => {
     starts.push(method);
@@ -102,25 +103,26 @@ for (const release of ['this release', 'a release that does not report acceptanc
       });
     }
 
-    it('stops reading an input at the limit of kept bytes, although flow control allows more', async () => {
-      const { cluster, files, duringDrain } = await twoWorkers(
-        { compression: { streams: 0 } },
-        { latencyMs: 20, streamWindowBytes: 2 * LIMITS.resendBytesMax },
-      );
-      const untilMs = cluster.clock.nowMs() + 20;
-      async function upload(): Promise<number[]> {
-        let earlyBytes = 0;
-        function* counted(): Generator<Uint8Array> {
-          for (const chunk of reusing(LARGE_COUNT, CHUNK_BYTES)) {
-            if (cluster.clock.nowMs() < untilMs) earlyBytes += chunk.length;
-            yield chunk;
+    describe('without credit', () => {
+      withoutCredit([]);
+
+      it('stops reading an input that compression keeps within the flow-control window', async () => {
+        const { cluster, files, duringDrain } = await twoWorkers({ compression: { streams: 0 } });
+        const untilMs = cluster.clock.nowMs() + 5;
+        async function upload(): Promise<number[]> {
+          let earlyBytes = 0;
+          function* counted(): Generator<Uint8Array> {
+            for (const chunk of reusing(LARGE_COUNT, CHUNK_BYTES)) {
+              if (cluster.clock.nowMs() < untilMs) earlyBytes += chunk.length;
+              yield chunk;
+            }
           }
+          const firsts = await files.store(counted());
+          expect(earlyBytes).to.equal(LIMITS.resendBytesMax);
+          return firsts;
         }
-        const firsts = await files.store(counted());
-        expect(earlyBytes).to.equal(LIMITS.resendBytesMax);
-        return firsts;
-      }
-      expect(await duringDrain(upload)).to.deep.equal([numbers(LARGE_COUNT), numbers(LARGE_COUNT)]);
+        expect(await duringDrain(upload)).to.deep.equal([numbers(LARGE_COUNT), numbers(LARGE_COUNT)]);
+      });
     });
 
     it('moves while its producer waits for a reply', async () => {

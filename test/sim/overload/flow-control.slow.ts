@@ -155,7 +155,7 @@ describe('flow control', () => {
       const { media, state } = await start();
       const shape = { ...ENDLESS, count: 400 };
       const rest = await world.run(pauseAfterFirst(media.download(shape)));
-      const upload = media.upload(chunks(shape, state), { headers: { waits: '' } });
+      const upload = media.upload(chunks(shape, state), { headers: { waits: '0' } });
       await world.pass(1_000);
       expect(state.produced).to.be.below(17 * MiB);
       state.proceed();

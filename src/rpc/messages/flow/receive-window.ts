@@ -21,7 +21,11 @@ export class ReceiveWindow {
   private isSenderPaused = false;
   private isStreamPaused = false;
   private hasEnded = false;
-  private isReleased = false;
+  /** The window that the reader needs, whatever that of the connection is. */
+  private neededBytes = 0;
+  private lastQueuedBytes = 0;
+  /** Set while the backlog of an ended stream counts. */
+  private releaseBacklog: (() => void) | undefined;
 
   /** @param evict cancels the call and discards its unread messages */
   constructor(windows: ReceiveWindows, stream: ReceiveWindow['stream'], callId: number, evict: ReceiveWindow['evict']) {
@@ -37,12 +41,19 @@ export class ReceiveWindow {
     return this.exceedsBacklog(1);
   }
 
+  /** Keeps the stream's window at least this large. */
+  require(bytes: number): void {
+    this.neededBytes = bytes;
+    this.update();
+  }
+
   /** A message has arrived, and waits for the reader. */
   onQueued(sizeBytes: number): void {
     const { windows } = this;
     const isOverrun = this.unreadBytes > windows.wideBytes + Math.max(windows.wideBytes, IN_FLIGHT_BYTES);
     if (this.unreadMessages === 0) this.lastProgress = ++progress;
     this.count(1, sizeBytes);
+    this.lastQueuedBytes = sizeBytes;
     // A sender that does not stop is left to the transport, although that may block the other streams of its connection.
     if (!this.isStreamPaused && (windows.throttle === 'transport' ? this.isBacklogged : isOverrun)) {
       this.isStreamPaused = true;
@@ -61,8 +72,8 @@ export class ReceiveWindow {
       this.isStreamPaused = false;
       this.stream.resume();
     }
-    if (this.hasEnded) this.end();
-    else this.onRead(sizeBytes);
+    if (!this.hasEnded) this.onRead(sizeBytes);
+    else if (!this.isBacklogged) this.release();
   }
 
   /** A message has been read without waiting. */
@@ -76,20 +87,29 @@ export class ReceiveWindow {
     if (this.hasEnded) return;
     const { throttle, windowBytes } = this.windows;
     if (throttle === 'pause') this.pauseSenderAbove(Math.max(windowBytes, BACKLOG_BYTES));
-    else if (throttle === 'credit' && GRANTS_PER_WINDOW * this.readBytes >= windowBytes + this.advanceBytes)
-      this.grant();
+    if (throttle !== 'credit') return;
+    const ownBytes = windowBytes + this.advanceBytes;
+    if (GRANTS_PER_WINDOW * this.readBytes > ownBytes || ownBytes < this.neededBytes) this.grant();
   }
 
-  /** No more messages arrive. A backlog counts until it is read, but a small rest does not, because a program may just drop it. */
+  /**
+   * All messages have arrived. In a server, they count until the handler has read them or has finished. A client's program may
+   * just drop them, so they count only if it took a wide window to let the last one in.
+   */
   end(): void {
-    this.hasEnded = true;
-    if (!this.isBacklogged) this.release();
+    if (this.hasEnded || !this.windows.isOfClient) return;
+    const releaseBacklog =
+      this.unreadBytes - this.lastQueuedBytes > BACKLOG_BYTES ? this.windows.retain(this) : undefined;
+    this.release();
+    this.releaseBacklog = releaseBacklog;
   }
 
+  /** Stops counting the unread messages. */
   release(): void {
-    if (this.isReleased) return;
+    this.releaseBacklog?.();
+    this.releaseBacklog = undefined;
+    if (this.hasEnded) return;
     this.hasEnded = true;
-    this.isReleased = true;
     this.windows.streams.delete(this);
     this.windows.countUnread(-this.unreadBytes);
     this.windows.resize();
@@ -101,7 +121,10 @@ export class ReceiveWindow {
     const { advanceBytesMax } = windows;
     const nowMs = windows.clock.nowMs();
     this.recentBytes *= advanceBytesMax === 0 ? 0 : Math.exp((this.grantedMs - nowMs) / windows.advanceMs);
-    const wantedBytes = Math.floor(Math.min(this.recentBytes, advanceBytesMax));
+    const wantedBytes = Math.max(
+      this.neededBytes - windows.windowBytes,
+      Math.floor(Math.min(this.recentBytes, advanceBytesMax)),
+    );
     const creditBytes = Math.max(0, readBytes + wantedBytes - this.advanceBytes);
     this.advanceBytes += creditBytes - readBytes;
     this.recentBytes += readBytes;
@@ -120,7 +143,7 @@ export class ReceiveWindow {
     const bytes = sign * creditFor(sizeBytes);
     this.unreadMessages += sign;
     this.unreadBytes += bytes;
-    if (!this.isReleased) this.windows.countUnread(bytes);
+    if (!this.hasEnded) this.windows.countUnread(bytes);
   }
 
   private exceedsBacklog(share: number): boolean {

@@ -19,9 +19,13 @@ export class ReceiveWindows {
   /** `undefined` before the peer's hello, and after the connection's end. */
   throttle: Throttle | undefined;
   unreadBytes = 0;
+  /** The open streams. */
   readonly streams = new Set<ReceivingStream>();
   private readonly connection: Connection;
   private readonly memory: ConnectionMemory;
+  /** The part of `unreadBytes` that belongs to streams that have ended. */
+  private endedBytes = 0;
+  private isClosed = false;
 
   constructor(clock: Clock, connection: Connection, memory: ConnectionMemory, sendFrame: ReceiveWindows['sendFrame']) {
     this.clock = clock;
@@ -34,10 +38,14 @@ export class ReceiveWindows {
     this.windowBytes = this.wideBytes;
   }
 
+  get isOfClient(): boolean {
+    return this.connection.initiator;
+  }
+
   /** The most credit that a stream may get in advance. It falls to 0 as the node's unread messages grow. */
   get advanceBytesMax(): number {
     const { bytesMax, nodeUnreadBytes } = this.memory;
-    return Math.max(0, Math.min(this.wideBytes - this.windowBytes, (bytesMax / 4 - nodeUnreadBytes) / 4));
+    return Math.max(0, Math.min(this.wideBytes - this.windowBytes, (bytesMax * SCARCE_SHARE - nodeUnreadBytes) / 4));
   }
 
   /** The time for which credit in advance should last: several round trips, including the delays of both event loops. */
@@ -52,19 +60,36 @@ export class ReceiveWindows {
 
   /** Records messages that begin (positive) or cease (negative) to wait for their reader. */
   countUnread(bytes: number): void {
+    if (this.isClosed) return;
     this.unreadBytes += bytes;
     this.memory.countUnread(bytes);
   }
 
-  /** Narrows the windows at the limit of the connection or the node, and widens them at half of it. */
+  /**
+   * Keeps counting the backlog of a stream that has ended, or any number of short streams could arrive in full. Returns the
+   * function that ends this, which is also called if the program drops the stream without reading it.
+   */
+  retain(stream: ReceivingStream): () => void {
+    const bytes = stream.unreadBytes;
+    const token = {};
+    const release = (): void => {
+      dropped.unregister(token);
+      this.endedBytes -= bytes;
+      this.countUnread(-bytes);
+      this.resize();
+    };
+    this.endedBytes += bytes;
+    this.countUnread(bytes);
+    dropped.register(stream, release, token);
+    return release;
+  }
+
+  /** Narrows the windows at a limit, and widens them at half of it. */
   resize(): void {
     if (this.throttle === undefined) return;
-    const { bytesMax, nodeUnreadBytes } = this.memory;
-    const nodeUsage = nodeUnreadBytes / Math.min(bytesMax / 8, NODE_WIDE_BYTES_MAX);
-    const usage = Math.max(this.unreadBytes / (WIDE_STREAMS * this.wideBytes), nodeUsage);
-    const isWide = this.windowBytes === this.wideBytes;
-    if (isWide ? usage <= 1 : usage > 1 / 2) return;
-    this.windowBytes = isWide ? LIMITS.streamWindowBytesMin : this.wideBytes;
+    const windowBytes = Math.max(this.windowAt(1 / 2), Math.min(this.windowBytes, this.windowAt(1)));
+    if (windowBytes === this.windowBytes) return;
+    this.windowBytes = windowBytes;
     if (this.throttle === 'credit') this.sendFrame(FRAME.WINDOW, 0, this.windowBytes);
     // Credit that was too little to report may be all that a sender has now.
     for (const stream of this.streams) stream.update();
@@ -75,9 +100,9 @@ export class ReceiveWindows {
    * each message instead.
    */
   enforceLimit(): void {
-    if (this.unreadBytes <= LIMITS.unreadBytesMax || !this.connection.initiator) return;
+    if (this.unreadBytes <= LIMITS.unreadBytesMax || !this.isOfClient) return;
     const bytesMax = Math.max(LIMITS.unreadBytesMax, this.connection.buffers?.budget.bytesMax ?? 0);
-    while (this.unreadBytes > bytesMax) this.stalest()?.evict(this.evictionError());
+    while (this.unreadBytes - this.endedBytes > bytesMax) this.stalest()?.evict(this.evictionError());
   }
 
   /** The stream that has been unread for longest. At a memory limit it fails, and not a call whose reader reads. */
@@ -96,7 +121,19 @@ export class ReceiveWindows {
 
   close(): void {
     this.throttle = undefined;
-    for (const stream of this.streams) stream.release();
+    this.countUnread(-this.unreadBytes);
+    this.isClosed = true;
+  }
+
+  /** The window that the unread messages allow if all limits are multiplied by `scale`. */
+  private windowAt(scale: number): number {
+    const { bytesMax, nodeUnreadBytes } = this.memory;
+    // Uploads then stay with their clients until their handlers begin to read. A client's reader begins with its call.
+    if (nodeUnreadBytes > scale * bytesMax * SCARCE_SHARE && !this.isOfClient) return 0;
+    const isNarrow =
+      nodeUnreadBytes > scale * Math.min(bytesMax * WIDE_SHARE, NODE_WIDE_BYTES_MAX) ||
+      this.unreadBytes > scale * WIDE_STREAMS * this.wideBytes;
+    return isNarrow ? LIMITS.streamWindowBytesMin : this.wideBytes;
   }
 }
 
@@ -110,8 +147,6 @@ interface ReceivingStream {
   /** Tells the sender what has changed. */
   update(): void;
   evict(error: RpcError): void;
-  /** Stops counting the stream. */
-  release(): void;
 }
 
 /** The credit that a message uses. The constant keeps empty messages from being free. */
@@ -126,4 +161,8 @@ export const BACKLOG_MESSAGES = 1_024;
 const WIDE_STREAMS = 4;
 /** Decoded objects can take 10 times their size, and the heap does not grow with the machine. */
 const NODE_WIDE_BYTES_MAX = 64 * 2 ** 20;
+/** The shares of a node's buffer memory up to which its unread messages allow wide windows, and more than readers need. */
+const WIDE_SHARE = 1 / 8;
+const SCARCE_SHARE = 1 / 4;
 const LOOP_DELAY_MS = 5;
+const dropped = new FinalizationRegistry<() => void>((release) => release());

@@ -85,7 +85,7 @@ export class SendQueue {
     const nowMs = this.clock.nowMs();
     // The caller's cancellation may arrive just before the deadline.
     const hasTimedOut = Number.isFinite(deadlineMs) && deadlineMs - nowMs <= timeoutMs / 10;
-    if (!hasTimedOut || this.sending.size + this.waiting.length === 0) return;
+    if (!hasTimedOut || this.memory.isPeerUncontrolled || this.sending.size + this.waiting.length === 0) return;
     const earlier = this.currentOverload();
     this.overload = {
       untilMs: Math.max(nowMs + timeoutMs, earlier?.untilMs ?? nowMs),
