@@ -37,6 +37,8 @@ export interface BenchOptions {
   readonly systems: readonly string[];
   /** Another checkout of Flotilla with a built package, to measure in the same rounds. */
   readonly baselineDir: string | undefined;
+  /** The emulated round-trip time between the processes; `undefined` for plain loopback. */
+  readonly roundTripMs: number | undefined;
   /** The loads to offer, as multiples of the capacity; empty for all. */
   readonly loads: readonly string[];
   /** Calls per second for an open loop; `undefined` for a closed loop. */
@@ -71,6 +73,7 @@ export interface SuiteNames {
   /** The values that `--load` accepts. */
   readonly loads?: readonly string[];
   readonly acceptsBaseline?: boolean;
+  readonly acceptsRoundTrip?: boolean;
   /** Replaces the default of `--collect`. */
   readonly collectAfterBytes?: number;
   /** Replaces the usual defaults, except with `--smoke`. */
@@ -100,6 +103,10 @@ export function parseBenchArguments(
   if (values.baseline !== undefined && names.acceptsBaseline !== true) {
     throw new UsageError(`the ${suite} suite has no --baseline`);
   }
+  const roundTrip = values['round-trip'];
+  if (roundTrip !== undefined && names.acceptsRoundTrip !== true) {
+    throw new UsageError(`the ${suite} suite has no --round-trip`);
+  }
   const smoke = values.smoke === true;
   const defaults = smoke ? undefined : names.defaults;
   const seconds = numberFlag('seconds', values.seconds, smoke ? 0.2 : (defaults?.seconds ?? 2), 0.05, 3_600);
@@ -126,6 +133,7 @@ export function parseBenchArguments(
       (name) => aliases[name] ?? name,
     ),
     baselineDir: values.baseline,
+    roundTripMs: roundTrip === undefined ? undefined : numberFlag('round-trip', roundTrip, 0, 1, 1_000),
     loads: listFlag('load', values.load, loads),
     ratePerSecond: values.rate === undefined ? undefined : numberFlag('rate', values.rate, 0, 1, 10_000_000),
     busyProcesses: integerFlag('busy', values.busy, 0, 0, 256),
@@ -165,6 +173,7 @@ options
   --system NAME  run only this system (repeat it or separate names by commas)
   --baseline DIR also run the package in DIR/lib in the application suite and in the fleet suite's recovery-100 and idle,
                  and show the ratios to it
+  --round-trip N put the application suite's processes on an emulated path with a round-trip time of N ms
   --load N       offer only this multiple of the capacity in the overload suite, after 0.5: 1.5, 3 or 10
   --rate N       start N calls per second, and measure latency from the scheduled start (open loop)
   --busy N       run N CPU-bound processes during the measurements of the snapshot suite (default 0)
@@ -211,6 +220,7 @@ function parse(argv: readonly string[]) {
         case: { type: 'string', multiple: true },
         system: { type: 'string', multiple: true },
         baseline: { type: 'string' },
+        'round-trip': { type: 'string' },
         load: { type: 'string', multiple: true },
         rate: { type: 'string' },
         busy: { type: 'string' },

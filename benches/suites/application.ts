@@ -18,6 +18,7 @@ import { Rounds } from '../systems/application/rounds.js';
 import { runnableSystems } from '../systems/flotilla/engines.js';
 import { baselineEntries, ownEntries } from '../systems/flotilla/entries.js';
 import { TRANSPORTS, useTransport } from '../systems/flotilla/transport.js';
+import { type LossyLink, startLossyLink } from '../systems/lossy-link/lossy-link.js';
 import type { TlsMaterial } from '../systems/types.js';
 
 const WORKERS = 3;
@@ -57,6 +58,7 @@ export const applicationSuite: Suite = {
   systems: ['matrixai', 'addon', ...CALL_PEERS, 'https'],
   onRequest: ['tcp'],
   acceptsBaseline: true,
+  acceptsRoundTrip: true,
   collectAfterBytes: 0,
   defaults: { seconds: 0.25, warmupSeconds: 0.03, rounds: 12 },
   charts: CASES,
@@ -91,6 +93,7 @@ function describeRun(options: BenchOptions): string {
   return (
     `one client, ${WORKERS} workers, mutual TLS 1.3; ${options.settleSeconds} s of load, then ${describe(options)}; ` +
     `cN: N callers, rN: open loop at N calls/s; cN and r300 are sustained: ${describe(timingOf('sustained', options))}` +
+    (options.roundTripMs === undefined ? '' : `; round trip ${options.roundTripMs} ms`) +
     (options.baselineDir === undefined ? '' : `; baseline ${options.baselineDir}`)
   );
 }
@@ -105,12 +108,13 @@ async function runApplication(options: BenchOptions, progress: Progress): Promis
   const cases = CASES.filter((each) => names.includes(each.case));
   const planned = await planDeployments(options, progress);
   const deployments = planned.filter((deployment) => cases.some((each) => takesPart(deployment, each)));
+  const link = await startLink(options, cases);
   const certificates = new CertificateFiles();
   const rows: Row[] = [];
   try {
     for (const deployment of deployments) {
       progress.show(`starting ${deployment.name}`);
-      await deployment.start(certificates, options.smoke ? 1 : WORKERS);
+      await deployment.start(certificates, options.smoke ? 1 : WORKERS, link?.launcher);
     }
     const { files: oneCallFiles } = await certificates.issue('client', 'one-call');
     progress.show('warming up');
@@ -122,9 +126,24 @@ async function runApplication(options: BenchOptions, progress: Progress): Promis
     }
   } finally {
     await Promise.all(deployments.map((deployment) => deployment.stop()));
+    await link?.stop();
     certificates.remove();
   }
   return rows;
+}
+
+/** Starts the emulated path that `--round-trip` asks for. */
+async function startLink(
+  { roundTripMs }: BenchOptions,
+  cases: readonly ApplicationCase[],
+): Promise<LossyLink | undefined> {
+  if (roundTripMs === undefined) return undefined;
+  if (cases.some(({ kind }) => kind === 'one-call')) {
+    throw new UsageError('the case one-call has no --round-trip; select others with --case');
+  }
+  const link = await startLossyLink({ delayMs: roundTripMs / 2, lossRate: 0 });
+  if (typeof link === 'string') throw new Error(`--round-trip needs a network namespace: ${link}`);
+  return link;
 }
 
 async function planDeployments(options: BenchOptions, progress: Progress): Promise<Deployment[]> {

@@ -1,6 +1,6 @@
 import type { Burst } from '../../harness/burst.js';
 import type { CertificateFiles } from '../../harness/certificates.js';
-import { Child } from '../../harness/child.js';
+import { Child, type Launcher } from '../../harness/child.js';
 import type { Figure } from '../../harness/row.js';
 import type { Entries } from '../flotilla/entries.js';
 import { TRANSPORTS } from '../flotilla/transport.js';
@@ -26,6 +26,7 @@ export class Deployment {
   private readonly serverPids: number[] = [];
   private client: Child | undefined;
   private hubPort = 0;
+  private launcher: Launcher = [];
 
   constructor(name: string, system: string, entries: Entries) {
     this.name = name;
@@ -45,7 +46,8 @@ export class Deployment {
     return this.system in TRANSPORTS || this.system === 'https';
   }
 
-  async start(certificates: CertificateFiles, workers: number): Promise<void> {
+  async start(certificates: CertificateFiles, workers: number, launcher: Launcher = []): Promise<void> {
+    this.launcher = launcher;
     const workerPorts: number[] = [];
     const member = async (role: 'director' | 'worker' | 'client', id: string): Promise<Member> => {
       const { tls, files } = await certificates.issue(role, id);
@@ -107,7 +109,7 @@ export class Deployment {
   }
 
   private spawn(id: string): Child {
-    const child = new Child(`${this.name} ${id}`, './node-process.js', import.meta.url, [this.system]);
+    const child = new Child(`${this.name} ${id}`, './node-process.js', import.meta.url, [this.system], this.launcher);
     this.children.push(child);
     return child;
   }

@@ -25,6 +25,7 @@ describe('the benchmark command line', () => {
       cases: [],
       systems: [],
       baselineDir: undefined,
+      roundTripMs: undefined,
       loads: [],
       ratePerSecond: undefined,
       busyProcesses: 0,
@@ -46,6 +47,13 @@ describe('the benchmark command line', () => {
     const suites = { rpc: { ...SUITES.rpc, acceptsBaseline: true } };
     expect(parseBenchArguments(argv, suites)?.baselineDir).to.equal('../other');
     expect(() => parseBenchArguments(argv, SUITES)).to.throw(UsageError, 'has no --baseline');
+  });
+
+  it('accepts a round-trip time only for a suite that emulates one', () => {
+    const argv = ['rpc', '--round-trip', '30'];
+    const suites = { rpc: { ...SUITES.rpc, acceptsRoundTrip: true } };
+    expect(parseBenchArguments(argv, suites)?.roundTripMs).to.equal(30);
+    expect(() => parseBenchArguments(argv, SUITES)).to.throw(UsageError, 'has no --round-trip');
   });
 
   it('takes loads and defaults from a suite that has them', () => {
