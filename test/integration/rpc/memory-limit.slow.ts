@@ -35,6 +35,7 @@ for (const [name, open] of Object.entries({ QUIC: endpoint, TCP: tcpEndpoint as 
   describe(`a node at its memory limit, over ${name}`, () => {
     let world: QuicWorld;
     let budgets: BufferBudget[];
+    let releaseHandlers: () => void;
 
     async function start(serverBytes: number, clientBytes: number) {
       const [server, client] = [new BufferBudget(serverBytes), new BufferBudget(clientBytes)];
@@ -46,6 +47,7 @@ for (const [name, open] of Object.entries({ QUIC: endpoint, TCP: tcpEndpoint as 
       const warnings: unknown[] = [];
       const logger = { ...silentLogger, warn: (_fields: object, message?: string) => void warnings.push(message) };
       const { service, state } = mediaService();
+      releaseHandlers = state.proceed;
       world.serve(service, { logger, requestMemory: server });
       const options = { logger, timeoutMs: 0, retry: { attemptsMax: 1 } };
       const media = serviceClient(Media, world.channel(options));
@@ -54,6 +56,7 @@ for (const [name, open] of Object.entries({ QUIC: endpoint, TCP: tcpEndpoint as 
     }
 
     afterEach(async () => {
+      releaseHandlers();
       await world.close();
       await Promise.all([closeEndpoints(), closeTcpEndpoints()]);
       expect(
@@ -125,7 +128,11 @@ for (const [name, open] of Object.entries({ QUIC: endpoint, TCP: tcpEndpoint as 
       const { media, state, warnings } = await start(16 * MiB, 256 * MiB);
       const shape = { count: 4, bytes: 128 * KiB };
       const paused = times(200, () => outcome(media.upload(chunks(shape), { headers: { waits: '1' } })));
-      await world.until('a rejection', () => warnings.includes(REJECTED));
+      // While they are still arriving, their partial messages alone can fill so small a budget.
+      await world.until(
+        'all are paused or rejected',
+        () => warnings.includes(REJECTED) && budgets[1]!.queuedBytes === 0,
+      );
       expect(await media.upload(chunks({ ...shape, count: 64 }))).to.equal(64);
       expect(await media.put(Buffer.alloc(3 * MiB))).to.equal(3 * MiB);
       state.proceed();
