@@ -188,7 +188,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
   }
 
   get isBlocked(): boolean {
-    return this.stream.isBlocked === true || this.writer.isHeldBack;
+    return this.stream.isBlocked === true;
   }
 
   get isBulk(): boolean {
@@ -258,6 +258,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
           this.replies.push(
             readPayload(flags, bytes, start, end, this.connection.options.messageBytesMax),
             messageBytes(flags, bytes, start, end),
+            end - start,
           );
           return true;
         case FRAME.END:
@@ -301,6 +302,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
     );
     const queue = new MessageQueue(window, onAbandoned);
     queue.overdueError = () => {
+      if (this.signal?.aborted === true) return abortError(this.signal, true);
       if (flow.clock.nowMs() < this.deadlineMs) return undefined;
       return RpcError.of('DEADLINE', `the replies from ${connection.name} were not read in time`);
     };

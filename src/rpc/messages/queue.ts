@@ -6,7 +6,7 @@ import { BACKLOG_BYTES, BACKLOG_MESSAGES } from './flow/receive-windows.js';
 export class MessageQueue implements AsyncIterableIterator<unknown> {
   /** `undefined` for the only reply of a call, which needs no credit. */
   readonly window: ReceiveWindow | undefined;
-  /** Returns an error if the call is past its deadline. Asked while the reader of a stream that has ended is far behind. */
+  /** Returns an error if the call is aborted or past its deadline. Asked while the reader of a stream that has ended is far behind. */
   overdueError: (() => RpcError | undefined) | undefined;
   /** When it is aborted, the reader gets its error instead of the waiting messages, even if the stream has ended. */
   signal: AbortSource | undefined;
@@ -19,6 +19,8 @@ export class MessageQueue implements AsyncIterableIterator<unknown> {
   private waitingBytes = 0;
   /** The size of the last message yielded. The consumer is assumed to hold it until it requests the next one. */
   private lastBytes = 0;
+  /** The highest of the messages that have waited. */
+  private compressionRatio = 1;
   private ended = false;
   private error: RpcError | undefined;
   private waiter: { resolve(result: IteratorResult<unknown>): void; reject(error: unknown): void } | undefined;
@@ -37,8 +39,8 @@ export class MessageQueue implements AsyncIterableIterator<unknown> {
     this.onFreed = onFreed;
   }
 
-  /** Adds a message that has `sizeBytes` after decompression. */
-  push(value: unknown, sizeBytes: number): void {
+  /** Adds a message that has `sizeBytes` after decompression, and had `wireBytes` before. */
+  push(value: unknown, sizeBytes: number, wireBytes = sizeBytes): void {
     if (this.ended) return;
     const waiter = this.waiter;
     if (waiter !== undefined) {
@@ -51,6 +53,7 @@ export class MessageQueue implements AsyncIterableIterator<unknown> {
     this.values.push(value);
     this.sizes.push(sizeBytes);
     this.waitingBytes += sizeBytes;
+    if (sizeBytes > wireBytes * this.compressionRatio) this.compressionRatio = sizeBytes / wireBytes;
     this.window?.onQueued(sizeBytes);
   }
 
@@ -89,7 +92,7 @@ export class MessageQueue implements AsyncIterableIterator<unknown> {
     for (let at = 0, count = this.values.length; at < count; at++) {
       const value = this.values.shift();
       const sizeBytes = this.sizes.shift() ?? 0;
-      if (keptBytes <= REST_BYTES && at < REST_MESSAGES) {
+      if (keptBytes <= REST_BYTES * this.compressionRatio && at < REST_MESSAGES) {
         this.values.push(value);
         this.sizes.push(sizeBytes);
         keptBytes += sizeBytes;
@@ -155,6 +158,6 @@ export class MessageQueue implements AsyncIterableIterator<unknown> {
   }
 }
 
-/** What a reader still gets after its call was given up. */
+/** What a reader still gets after its call was given up, in bytes on the wire. */
 const REST_BYTES = 2 * BACKLOG_BYTES;
 const REST_MESSAGES = 8 * BACKLOG_MESSAGES;
