@@ -53,11 +53,16 @@ function loopMetrics(loop: LoopMeter | undefined, nowMs: number): Metric[] {
 
 function bufferMetrics(buffers: BufferBudget | undefined): Metric[] {
   if (buffers === undefined) return [];
-  const { totalBytes, bytesMax, unreadBytes, queuedBytes } = buffers;
+  const { totalBytes, bytesMax, unreadBytes, queuedBytes, heldBytes } = buffers;
   return [
     single('gauge', 'buffer_fullness_ratio', 'The used fraction of the buffer memory.', totalBytes / bytesMax),
     single('gauge', 'unread_message_bytes', 'Received messages that wait for their readers.', unreadBytes),
-    single('gauge', 'queued_message_bytes', 'Messages that wait for the link or for buffer memory.', queuedBytes),
+    single(
+      'gauge',
+      'queued_message_bytes',
+      'Messages that wait for their reader, the link or buffer memory.',
+      queuedBytes + heldBytes,
+    ),
   ];
 }
 

@@ -144,9 +144,9 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
 
   // Called by the server
 
-  /** The bytes that the transport has not accepted yet, including the messages that wait for room. */
+  /** The bytes that the transport has not accepted yet, including the messages that wait for credit or room. */
   get unsentBytes(): number {
-    return this.calls?.unsentBytes ?? this.connection.unsentBytes;
+    return (this.calls?.unsentBytes ?? this.connection.unsentBytes) + (this.flow?.memory.heldBytes ?? 0);
   }
 
   /** The peer of the worker's own client; `undefined` for any other connection. */

@@ -7,7 +7,7 @@ import {
   type TrafficClass,
 } from '../../transport/index.js';
 import { RESUME_HEADER } from '../headers.js';
-import { hasStreamResult } from '../interceptor.js';
+import { hasStreamInput, hasStreamResult } from '../interceptor.js';
 import type { DelayProbes } from '../messages/delay-probes.js';
 import type { FlowControl } from '../messages/flow/flow-control.js';
 import { compressionOf, messageBytes, readPayload } from '../messages/payload.js';
@@ -200,7 +200,9 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
       this.calls.finish(call);
       throw error;
     }
-    if (call.isGranted) this.calls.takeSlot(call);
+    // An upload that a closed window keeps from sending would find no slot later, when it can no longer be retried.
+    const isHeldBack = this.flow.windows.windowBytes === 0 && hasStreamInput(served.definition.kind);
+    if (call.isGranted || isHeldBack) this.calls.takeSlot(call);
     this.isWaiting = true;
     server.slots.countWaiting(1, peerCalls);
     if (served.isWork) server.countAwaitedMessage(1);
@@ -274,7 +276,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     // With an asynchronous schema, a message could overtake an earlier one.
     if (isPromise(checked))
       throw RpcError.of('INPUT_INVALID', 'an asynchronous schema cannot validate the messages of a stream');
-    this.inputs.queue.push(checked, sizeBytes);
+    this.inputs.queue.push(checked, sizeBytes, end - start);
   }
 
   /** Handles the message that the handler needs in order to start: the only one, or the request that precedes a stream. */
@@ -401,7 +403,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
       () => {
         this.measure(call, kind);
         this.finish();
-        this.answerWhenWritten(call);
+        this.answerWhenWritten(() => this.answerEnd(call));
       },
       (error: unknown) => {
         this.measure(call, kind);
@@ -410,7 +412,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
         if (this.answered) return;
         const failure = handlerError(error, call, this.calls.server.failureLog);
         if (isShed(failure) && !failure.maybeExecuted) this.calls.server.counters.callsShed++;
-        this.answerError(failure);
+        this.answerWhenWritten(() => this.answerError(failure));
       },
     );
   }
@@ -491,15 +493,14 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     endFrame(this.stream.out, mark);
   }
 
-  /** A reply that waits for room needs no slot, but its call can still be stopped. */
-  private answerWhenWritten(call: ServerCall): void {
+  /** Replies that wait need no slot, but their call can still be stopped. */
+  private answerWhenWritten(answer: () => void): void {
     const written = this.writer?.written;
-    if (written === undefined) this.answerEnd(call);
+    if (written === undefined) answer();
     else {
-      written.then(
-        () => this.answerEnd(call),
-        (error: unknown) => this.answerError(outputError(error)),
-      );
+      // The caller may read only once it has stopped sending.
+      this.stream.stop(CLOSE_CODES.NONE);
+      written.then(answer, (error: unknown) => this.answerError(outputError(error)));
     }
   }
 

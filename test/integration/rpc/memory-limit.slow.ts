@@ -19,7 +19,7 @@ import {
 import { closeEndpoints, endpoint } from '../transport/quic/support.js';
 import { closeTcpEndpoints, tcpEndpoint } from '../transport/tcp/support.js';
 import { hello, preamble, RawClient, request } from './raw-peer.js';
-import { QuicWorld } from './world.js';
+import { failureOf, QuicWorld } from './world.js';
 
 setFlagsFromString('--expose-gc');
 const collectGarbage: () => void = runInNewContext('gc');
@@ -37,7 +37,11 @@ for (const [name, open] of Object.entries({ QUIC: endpoint, TCP: tcpEndpoint as 
     let budgets: BufferBudget[];
     let releaseHandlers: () => void;
 
-    async function start(serverBytes: number, clientBytes: number) {
+    async function start(
+      serverBytes: number,
+      clientBytes: number,
+      serverOptions: Parameters<QuicWorld['serve']>[1] = {},
+    ) {
       const [server, client] = [new BufferBudget(serverBytes), new BufferBudget(clientBytes)];
       budgets = [server, client];
       world = new QuicWorld(
@@ -48,7 +52,7 @@ for (const [name, open] of Object.entries({ QUIC: endpoint, TCP: tcpEndpoint as 
       const logger = { ...silentLogger, warn: (_fields: object, message?: string) => void warnings.push(message) };
       const { service, state } = mediaService();
       releaseHandlers = state.proceed;
-      world.serve(service, { logger, requestMemory: server });
+      world.serve(service, { logger, requestMemory: server, ...serverOptions });
       const options = { logger, timeoutMs: 0, retry: { attemptsMax: 1 } };
       const media = serviceClient(Media, world.channel(options));
       await media.get(1);
@@ -64,7 +68,9 @@ for (const [name, open] of Object.entries({ QUIC: endpoint, TCP: tcpEndpoint as 
         'closed connections',
       ).to.deep.equal([0, 0]);
       await world.until('all memory is free', () =>
-        budgets.every((each) => each.usedBytes + each.unreadBytes + each.queuedBytes + each.waiting.total === 0),
+        budgets.every(
+          (each) => each.usedBytes + each.unreadBytes + each.queuedBytes + each.heldBytes + each.waiting.total === 0,
+        ),
       );
     });
 
@@ -110,6 +116,25 @@ for (const [name, open] of Object.entries({ QUIC: endpoint, TCP: tcpEndpoint as 
       expect(await media.uploadNamed({ request: 'a', messages: chunks({ count: 3, bytes: MiB }) })).to.equal(3);
       state.proceed();
       expect(await waiting).to.deep.equal(Array(90).fill(1));
+    });
+
+    it('rejects an upload beyond its limit of calls before the handler starts, also while it accepts no messages', async () => {
+      const { media, state } = await start(16 * MiB, 256 * MiB, { limits: { callsPerPeerMax: 12 } });
+      const upload = (bytes: number) => media.upload(chunks({ count: 1, bytes }), { headers: { waits: '0' } });
+      const results = Array.from({ length: 4 }, () => upload(MiB));
+      await world.until('the window is closed', () => budgets[0]!.unreadBytes > 4 * MiB);
+      await media.get(1);
+      results.push(...Array.from({ length: 8 }, () => upload(KiB)));
+      await world.until('all have started', () => world.rpc.load === 12);
+      expect(await failureOf(upload(KiB))).to.include({ reason: 'OVERLOADED', maybeExecuted: false });
+      state.proceed();
+      expect(await Promise.all(results)).to.deep.equal(Array(12).fill(1));
+    });
+
+    it('counts waiting replies with their compressed size', async () => {
+      const { media } = await start(8 * MiB, 64 * MiB, { compression: { aboveBytes: 0 } });
+      const counts = await times(40, () => countChecked(media.download({ count: 1, bytes: MiB })));
+      expect(counts).to.deep.equal(Array(40).fill(1));
     });
 
     it('frees the messages of an ended stream that the program has dropped', async () => {

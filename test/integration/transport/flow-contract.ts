@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { pause } from '../../../src/base/index.js';
 import { serviceClient } from '../../../src/rpc/index.js';
 import type { World } from '../rpc/world.js';
 import { chunks, countChecked, KiB, Media, MiB, mediaService, pauseAfterFirst, times } from './flow-service.js';
@@ -20,6 +21,15 @@ export function flowContract(name: string, makeWorld: () => World | Promise<Worl
       return { state, channel, media: serviceClient(Media, channel) };
     }
 
+    /** Producers run ahead of what is sent, so their progress alone does not show that the receiver is full. */
+    async function untilProducersWait(state: { produced: number }): Promise<void> {
+      await world.until('more than a window is unread', () => state.produced > CONNECTION_WINDOW_BYTES);
+      for (let before = 0; state.produced > before; ) {
+        before = state.produced;
+        await world.run(pause(world.clock, 50));
+      }
+    }
+
     it('carries other calls while downloads have more unread bytes than the window of the connection', async () => {
       const { media, state, channel } = await start();
       const shape = { count: 24, bytes: 64 * KiB };
@@ -27,7 +37,7 @@ export function flowContract(name: string, makeWorld: () => World | Promise<Worl
         times(PAUSED_STREAMS, () => pauseAfterFirst(media.download({ ...shape, count: 1e6 }))),
       );
       const resumed = await world.run(pauseAfterFirst(media.download(shape)));
-      await world.until('more than a window is unread', () => state.produced > CONNECTION_WINDOW_BYTES);
+      await untilProducersWait(state);
       expect(await world.run(countChecked(media.download(LONG)))).to.equal(LONG.count);
       expect(await world.run(media.get(MiB))).to.have.length(MiB);
       expect(await world.run(resumed)).to.equal(shape.count);
@@ -38,7 +48,7 @@ export function flowContract(name: string, makeWorld: () => World | Promise<Worl
       const { media, state, channel } = await start();
       const shape = { count: 4, bytes: 128 * KiB };
       const paused = times(PAUSED_STREAMS / 2, () => media.upload(chunks(shape, state), { headers: { waits: '0' } }));
-      await world.until('more than a window is unread', () => state.produced > CONNECTION_WINDOW_BYTES);
+      await untilProducersWait(state);
       expect(await world.run(media.upload(chunks(LONG)))).to.equal(LONG.count);
       expect(await world.run(media.put(Buffer.alloc(MiB)))).to.equal(MiB);
       state.proceed();

@@ -1,6 +1,7 @@
 import { expect } from 'chai';
-import { deferred } from '../../../src/base/index.js';
+import { deferred, RpcError } from '../../../src/base/index.js';
 import {
+  bidiStream,
   clientStream,
   defineService,
   implement,
@@ -19,7 +20,10 @@ export interface Shape {
 }
 
 export const Media = defineService('media', {
+  /** With the header `fails`, it throws after its last chunk. */
   download: serverStream<Shape, Uint8Array>(),
+  /** With the header `stops`, it returns after that many chunks. */
+  echo: bidiStream<Uint8Array, Uint8Array>(),
   /** Returns the number of chunks. With the header `waits`, it waits for `proceed` after that many (0 or 1). */
   upload: clientStream<Uint8Array, number>(),
   uploadNamed: withRequest(clientStream<Uint8Array, number>(), unchecked<string>()),
@@ -33,9 +37,17 @@ export function mediaService() {
   const gate = deferred<void>();
   const state = { produced: 0, ended: 0, proceed: () => gate.resolve() };
   const service = implement(Media, {
-    *download(shape) {
+    async *echo(input, { headers }) {
+      let count = 0;
+      for await (const chunk of input) {
+        yield chunk;
+        if (++count === Number(headers.stops)) return;
+      }
+    },
+    *download(shape, { headers }) {
       try {
         yield* chunks(shape, state);
+        if (headers.fails !== undefined) throw new RpcError('DATA_LOSS', 'the rest is missing');
       } finally {
         state.ended += 1;
       }

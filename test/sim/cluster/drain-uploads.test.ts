@@ -5,7 +5,6 @@ import type { Options } from '../../../src/config/index.js';
 import { bidiStream, clientStream, defineService, implement, type RpcServer } from '../../../src/rpc/index.js';
 import { ACCEPT_FEATURE, FEATURES } from '../../../src/rpc/wire/hello.js';
 import { grantToWorkers } from '../../../src/worker/index.js';
-import { withoutCredit } from '../../integration/rpc/earlier-peers.js';
 import { errorOf } from '../../unit/client/fake-cluster.js';
 import { ActorCluster } from '../actors/actor-cluster.js';
 
@@ -103,26 +102,22 @@ for (const release of ['this release', 'a release that does not report acceptanc
       });
     }
 
-    describe('without credit', () => {
-      withoutCredit([]);
-
-      it('stops reading an input that compression keeps within the flow-control window', async () => {
-        const { cluster, files, duringDrain } = await twoWorkers({ compression: { streams: 0 } });
-        const untilMs = cluster.clock.nowMs() + 5;
-        async function upload(): Promise<number[]> {
-          let earlyBytes = 0;
-          function* counted(): Generator<Uint8Array> {
-            for (const chunk of reusing(LARGE_COUNT, CHUNK_BYTES)) {
-              if (cluster.clock.nowMs() < untilMs) earlyBytes += chunk.length;
-              yield chunk;
-            }
+    it('stops reading an input that compression keeps within the flow-control window', async () => {
+      const { cluster, files, duringDrain } = await twoWorkers({ compression: { streams: 0 } });
+      const untilMs = cluster.clock.nowMs() + 5;
+      async function upload(): Promise<number[]> {
+        let earlyBytes = 0;
+        function* counted(): Generator<Uint8Array> {
+          for (const chunk of reusing(LARGE_COUNT, CHUNK_BYTES)) {
+            if (cluster.clock.nowMs() < untilMs) earlyBytes += chunk.length;
+            yield chunk;
           }
-          const firsts = await files.store(counted());
-          expect(earlyBytes).to.equal(LIMITS.resendBytesMax);
-          return firsts;
         }
-        expect(await duringDrain(upload)).to.deep.equal([numbers(LARGE_COUNT), numbers(LARGE_COUNT)]);
-      });
+        const firsts = await files.store(counted());
+        expect(earlyBytes).to.equal(LIMITS.resendBytesMax);
+        return firsts;
+      }
+      expect(await duringDrain(upload)).to.deep.equal([numbers(LARGE_COUNT), numbers(LARGE_COUNT)]);
     });
 
     it('moves while its producer waits for a reply', async () => {

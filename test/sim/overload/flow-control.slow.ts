@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { LIMITS, pause, type RpcError } from '../../../src/base/index.js';
+import { deferred, LIMITS, pause, type RpcError } from '../../../src/base/index.js';
 import { serviceClient } from '../../../src/rpc/index.js';
 import { withoutCredit } from '../../integration/rpc/earlier-peers.js';
 import { failureOf, MemoryWorld } from '../../integration/rpc/world.js';
@@ -46,12 +46,35 @@ describe('flow control', () => {
     return world.clock.nowMs() - startMs;
   }
 
+  /** Closes the connection, and returns how many chunks each paused reader still gets. */
+  async function arrivedChunks(streams: AsyncIterable<Uint8Array>[]): Promise<number[]> {
+    world.rpc.close();
+    await world.pass(100);
+    return await world.run(
+      times(streams.length, async (at) => {
+        let count = 0;
+        try {
+          for await (const _ of streams[at]!) count += 1;
+        } catch (error) {
+          expect(error).to.include({ reason: 'CONNECTION_LOST' });
+        }
+        return count;
+      }),
+    );
+  }
+
   for (const count of [1e9, 32]) {
-    it(`holds less than 300 KiB for each of 500 paused streams of ${count} chunks that start one after another`, async () => {
+    it(`holds less than 300 KiB on each side for each of 500 paused streams of ${count} chunks that start one after another`, async () => {
       const { media, state } = await start();
-      for (let at = 0; at < 500; at += 1) await world.run(pauseAfterFirst(media.download({ ...ENDLESS, count })));
+      const streams: AsyncIterable<Uint8Array>[] = [];
+      for (let at = 0; at < 500; at += 1) {
+        streams.push(media.download({ ...ENDLESS, count }));
+        await world.run(pauseAfterFirst(streams[at]!));
+      }
       await world.pass(1_000);
-      expect(state.produced / 500).to.be.below(300 * KiB);
+      const unreadBytes = ENDLESS.bytes * (await arrivedChunks(streams)).reduce((sum, each) => sum + each);
+      expect(unreadBytes / 500, 'receiver').to.be.within(64 * KiB, 300 * KiB);
+      expect((state.produced - unreadBytes) / 500 - ENDLESS.bytes, 'sender').to.be.below(300 * KiB);
     });
   }
 
@@ -63,11 +86,97 @@ describe('flow control', () => {
   });
 
   it('counts compressed messages with their full size', async () => {
-    const { media, state } = await start({ aboveBytes: 0 });
-    const rest = await world.run(pauseAfterFirst(media.download({ ...ENDLESS, count: 300 })));
+    const { media } = await start({ aboveBytes: 0 });
+    const stream = media.download({ ...ENDLESS, count: 300 });
+    await world.run(pauseAfterFirst(stream));
     await world.pass(1_000);
-    expect(state.produced).to.be.below(6 * MiB);
-    expect(await world.run(rest)).to.equal(300);
+    expect((await arrivedChunks([stream]))[0]! * ENDLESS.bytes).to.be.within(4 * MiB, 6 * MiB);
+  });
+
+  describe('a producer without credit', () => {
+    /** Starts a call that reads its replies only when its input has ended. */
+    async function sendThenRead({ echo }: Awaited<ReturnType<typeof start>>['media'], count: number, headers = {}) {
+      const sent = deferred<void>();
+      function* input() {
+        try {
+          yield* chunks({ count, bytes: 32 * KiB });
+        } finally {
+          sent.resolve();
+        }
+      }
+      const rest = await pauseAfterFirst(echo(input(), { headers }));
+      await sent.promise;
+      return await rest();
+    }
+
+    async function withNarrowWindows() {
+      const started = await start();
+      await world.run(times(8, () => pauseAfterFirst(started.media.download(ENDLESS))));
+      await world.pass(1_000);
+      return started;
+    }
+
+    for (const [calls, count] of [
+      [100, 28],
+      [10, 96],
+    ] as const) {
+      it(`finishes in ${calls} calls that send ${count * 32} KiB before they read`, async () => {
+        const { media } = await withNarrowWindows();
+        expect(await world.run(times(calls, () => sendThenRead(media, count)))).to.deep.equal(Array(calls).fill(count));
+      });
+    }
+
+    it('counts what it holds after compression', async () => {
+      const { media, state } = await start({ aboveBytes: 0 });
+      const rest = await world.run(pauseAfterFirst(media.download({ ...ENDLESS, count: 300 })));
+      await world.until('the handler has ended', () => state.ended === 1);
+      expect(await world.run(rest)).to.equal(300);
+    });
+
+    it('ends the input of its caller when it returns', async () => {
+      const { media } = await withNarrowWindows();
+      expect(await world.run(sendThenRead(media, 1e9, { stops: '20' }))).to.equal(20);
+    });
+
+    it('delivers its messages before its error', async () => {
+      const { media, state } = await withNarrowWindows();
+      const stream = media.download({ ...ENDLESS, count: 16 }, { headers: { fails: '' } });
+      await world.run(pauseAfterFirst(stream));
+      await world.until('the handler has ended', () => state.ended === 1);
+      let count = 1;
+      const reading = async () => {
+        for await (const _ of stream) count += 1;
+      };
+      expect(await world.run(failureOf(reading()))).to.include({ code: 'DATA_LOSS' });
+      expect(count).to.equal(16);
+    });
+
+    it('keeps a drain from ending until its messages are sent', async () => {
+      const { media } = await start({ aboveBytes: 0 });
+      const rest = await world.run(pauseAfterFirst(media.download({ ...ENDLESS, count: 300 })));
+      expect(await world.run(world.rpc.drain({ timeoutMs: 60_000 }))).to.equal(true);
+      void world.rpc.linger(500, Number.POSITIVE_INFINITY).then(() => world.rpc.close());
+      await world.pass(5_000);
+      expect(await world.run(rest)).to.equal(300);
+    });
+  });
+
+  it('delivers a compressed stream that has arrived in time to a reader that passes the deadline', async () => {
+    const { media } = await start({ aboveBytes: 0 });
+    const rest = await world.run(pauseAfterFirst(media.download({ ...ENDLESS, count: 30 }, { timeoutMs: 1_000 })));
+    await world.pass(2_000);
+    expect(await world.run(rest)).to.equal(30);
+  });
+
+  it('reports an abort to a reader that is far behind, also without discardOnAbort', async () => {
+    await start();
+    const media = serviceClient(Media, world.channel({ discardOnAbort: false }));
+    const controller = new AbortController();
+    const stream = media.download({ ...ENDLESS, count: 60 }, { signal: controller.signal });
+    const rest = await world.run(pauseAfterFirst(stream));
+    await world.pass(1_000);
+    controller.abort();
+    expect(await world.run(failureOf(rest()))).to.include({ code: 'CANCELLED' });
   });
 
   it('keeps a stream over a long round trip fast beside paused ones', async () => {

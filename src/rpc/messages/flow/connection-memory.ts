@@ -11,6 +11,8 @@ export class ConnectionMemory {
    * Only the transport's limits apply to it.
    */
   isPeerUncontrolled = false;
+  /** The memory of the messages that were produced without credit. */
+  heldBytes = 0;
   private readonly connection: Connection;
   private readonly ownRole: NodeRole;
   private readonly limitLog: LimitLog;
@@ -39,6 +41,18 @@ export class ConnectionMemory {
   countQueued(bytes: number): void {
     const budget = this.connection.buffers?.budget;
     if (budget !== undefined) budget.queuedBytes += bytes;
+  }
+
+  countHeld(bytes: number): void {
+    const budget = this.connection.buffers?.budget;
+    this.heldBytes += bytes;
+    if (budget !== undefined) budget.heldBytes += bytes;
+  }
+
+  /** How much more this connection may hold without credit. */
+  get holdableBytes(): number {
+    const nodeHeldBytes = this.connection.buffers?.budget.heldBytes ?? 0;
+    return Math.min(LIMITS.connectionBufferBytesMax - this.heldBytes, this.bytesMax / 2 - nodeHeldBytes);
   }
 
   /** Whether the node can buffer this much more without closing a connection. */

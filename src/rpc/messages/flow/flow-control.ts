@@ -3,7 +3,7 @@ import type { Connection, TrafficClass } from '../../../transport/index.js';
 import { beginFrame, endFrame, FRAME } from '../../wire/frame.js';
 import { type Hello, PAUSE_FEATURE } from '../../wire/hello.js';
 import { ConnectionMemory } from './connection-memory.js';
-import { ReceiveWindows } from './receive-windows.js';
+import { BACKLOG_BYTES, ReceiveWindows } from './receive-windows.js';
 import { SendQueue } from './send-queue.js';
 
 /**
@@ -15,7 +15,7 @@ import { SendQueue } from './send-queue.js';
  *                     +------- CREDIT, WINDOW ------- ReceiveWindow
  * ```
  *
- * A producer waits for credit from its own reader. So the receiver can always read the transport, and no stream holds
+ * A message waits for credit from its own reader. So the receiver can always read the transport, and no stream holds
  * any of the window that all of them share there.
  */
 export class FlowControl {
@@ -29,6 +29,8 @@ export class FlowControl {
   private readonly queues = new Map<TrafficClass, SendQueue>();
   private readonly connection: Connection;
   private readonly lane: ControlLane;
+  /** The window of the peer's hello. */
+  private wideSendBytes: number = LIMITS.streamWindowBytesMin;
   private waking: Promise<void> | undefined;
 
   constructor(node: FlowNode, connection: Connection, lane: ControlLane) {
@@ -44,6 +46,16 @@ export class FlowControl {
     let bytes = 0;
     for (const queue of this.queues.values()) bytes += queue.waitingBytes;
     return bytes;
+  }
+
+  /**
+   * How far a producer may be ahead of its reader, if its messages wait here for credit. A program may finish sending before it
+   * reads, so a narrow window alone must not stop it. A few streams get a wide window, and many at least a send buffer.
+   */
+  get leadBytesMax(): number {
+    const { holdableBytes } = this.memory;
+    if (holdableBytes <= 0) return 0;
+    return Math.min(this.wideSendBytes, Math.max(LEAD_BYTES_MIN, holdableBytes * LEAD_SHARE));
   }
 
   /** Whether so many messages of a method wait that its handlers should produce no more. */
@@ -69,7 +81,8 @@ export class FlowControl {
       this.windows.start(this.connection.initiator && features.includes(PAUSE_FEATURE) ? 'pause' : 'transport');
       for (const queue of this.queues.values()) queue.schedule();
     }
-    this.setSendWindow(windowBytes ?? Number.POSITIVE_INFINITY);
+    this.wideSendBytes = windowBytes ?? Number.POSITIVE_INFINITY;
+    this.setSendWindow(this.wideSendBytes);
   }
 
   /** Handles a CREDIT, WINDOW, PAUSE or CONTINUE frame. Returns false if its body is truncated. */
@@ -126,3 +139,6 @@ export interface ControlLane {
 }
 
 const AMOUNT_BYTES = 4;
+const LEAD_BYTES_MIN = LIMITS.streamBufferHighWaterBytes + BACKLOG_BYTES;
+/** The part of the free memory that one stream may use. */
+const LEAD_SHARE = 1 / 16;

@@ -1,5 +1,5 @@
 import { type Clock, LIMITS, Tally, type Timer } from '../../../base/index.js';
-import type { ConnectionMemory } from './connection-memory.js';
+import { type ConnectionMemory, SMALL_MESSAGE_BYTES } from './connection-memory.js';
 
 /**
  * Decides when the large messages of one connection and traffic class are written to their streams. The transport interleaves
@@ -47,6 +47,7 @@ export class SendQueue {
 
   /** Whether a message may be written immediately. If not, pass it to {@link add}. */
   admits(message: OutgoingMessage): boolean {
+    if (message.sizeBytes <= SMALL_MESSAGE_BYTES) return true;
     if (this.waiting.length > 0 || this.isThreatened(message)) return false;
     return this.hasRoomFor(message) && this.memory.hasRoomToSend(message.sizeBytes);
   }
