@@ -33,6 +33,7 @@ export class StreamInput {
     this.call = call;
     this.flow = flow;
     this.window = new ReceiveWindow(flow.windows, stream, call.callId, (error) => {
+      calls.server.counters.refusedOverload++;
       reject(error);
       this.queue.evict(error);
     });

@@ -162,6 +162,7 @@ for (const [name, open] of Object.entries({ QUIC: endpoint, TCP: tcpEndpoint as 
       expect(await media.put(Buffer.alloc(3 * MiB))).to.equal(3 * MiB);
       state.proceed();
       expect(new Set(await paused)).to.deep.equal(new Set(['ok', 'OVERLOADED']));
+      expect(world.rpc.counters.refusedOverload).to.be.above(0);
     });
 
     it('rejects single small requests that it cannot hold', async () => {

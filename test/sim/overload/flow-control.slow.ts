@@ -78,6 +78,15 @@ describe('flow control', () => {
     });
   }
 
+  it('stops the producers of a paused download and a paused upload after one window', async () => {
+    const { media, state } = await start();
+    const uploaded = { produced: 0 };
+    await world.run(pauseAfterFirst(media.download(ENDLESS)));
+    media.upload(chunks(ENDLESS, uploaded), { headers: { waits: '1' } }).catch(() => undefined);
+    await world.pass(1_000);
+    for (const { produced } of [state, uploaded]) expect(produced).to.be.within(5 * MiB, 5.5 * MiB);
+  });
+
   it('lets the handler of a few megabytes finish while its reader is paused', async () => {
     const { media, state } = await start();
     const rest = await world.run(pauseAfterFirst(media.download({ count: 80, bytes: 64 * KiB })));
