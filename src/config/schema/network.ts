@@ -66,7 +66,7 @@ export const networkSchema = v.strictObject({
     ratio(
       { min: 0.001, max: 1 },
       {
-        what: 'Fraction of the memory of the machine or container for unsent data, partly received messages and the messages of in-flight calls. The result is at least 192 MiB. Payload fills 33 to 50 % of it, and messages that wait may take 2.5 times that in addition. At the limit, single calls wait or fail with `OVERLOADED`.',
+        what: 'Fraction of the memory of the machine or container for unsent data, partly received messages and the messages of in-flight calls. The result is at least 192 MiB. Payload fills 33 to 50 % of it, and messages that wait may take 3 times that in addition. At the limit, single calls wait or fail with `OVERLOADED`.',
       },
     ),
     0.1,

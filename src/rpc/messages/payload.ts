@@ -7,7 +7,7 @@ import { copyBytes, RpcError, type SendBuffer } from '../../base/index.js';
 import type { MethodDefinition } from '../service.js';
 import { CapturedMessage } from '../wire/captured-message.js';
 import { undecodable } from '../wire/faults.js';
-import { FLAG } from '../wire/frame.js';
+import { beginFrame, endFrame, FLAG, FRAME, FRAME_HEADER_BYTES } from '../wire/frame.js';
 import { decodeMessage, type EncodedMessage, encodedBytes, joinedMessage } from '../wire/message.js';
 import { isPacked, messageSize } from '../wire/packed-format.js';
 import { decodePacked } from './packed-decoder.js';
@@ -92,6 +92,18 @@ export type Payload = EncodedMessage | Buffer;
 export function appendPayload(out: SendBuffer, payload: Payload): void {
   if (payload instanceof Uint8Array) out.append(payload);
   else appendMessage(out, payload);
+}
+
+/** Appends a message of a call stream, which is a buffer only if it has been compressed. */
+export function appendMessageFrame(out: SendBuffer, callId: number, payload: Payload): void {
+  const mark = beginFrame(out, FRAME.MESSAGE, payload instanceof Uint8Array ? FLAG.COMPRESSED : 0, callId);
+  appendPayload(out, payload);
+  endFrame(out, mark);
+}
+
+/** The size of the frame that {@link appendMessageFrame} writes. */
+export function frameBytes(payload: Payload): number {
+  return FRAME_HEADER_BYTES + (payload instanceof Uint8Array ? payload.length : encodedBytes(payload));
 }
 
 /** Returns a payload that depends neither on the encoder's buffer nor on the sender's value. */

@@ -19,8 +19,9 @@ export class MessageQueue implements AsyncIterableIterator<unknown> {
   private waitingBytes = 0;
   /** The size of the last message yielded. The consumer is assumed to hold it until it requests the next one. */
   private lastBytes = 0;
-  /** The highest of the messages that have waited. */
-  private compressionRatio = 1;
+  /** The total size of the messages that have had to wait, and what it was on the wire. */
+  private queuedBytes = 0;
+  private queuedWireBytes = 0;
   private ended = false;
   private error: RpcError | undefined;
   private waiter: { resolve(result: IteratorResult<unknown>): void; reject(error: unknown): void } | undefined;
@@ -53,7 +54,8 @@ export class MessageQueue implements AsyncIterableIterator<unknown> {
     this.values.push(value);
     this.sizes.push(sizeBytes);
     this.waitingBytes += sizeBytes;
-    if (sizeBytes > wireBytes * this.compressionRatio) this.compressionRatio = sizeBytes / wireBytes;
+    this.queuedBytes += sizeBytes;
+    this.queuedWireBytes += wireBytes;
     this.window?.onQueued(sizeBytes);
   }
 
@@ -88,11 +90,12 @@ export class MessageQueue implements AsyncIterableIterator<unknown> {
    */
   cutShort(error: RpcError): void {
     this.finish(error);
+    const compressionRatio = Math.max(1, this.queuedBytes / (this.queuedWireBytes + 1));
     let keptBytes = 0;
     for (let at = 0, count = this.values.length; at < count; at++) {
       const value = this.values.shift();
       const sizeBytes = this.sizes.shift() ?? 0;
-      if (keptBytes <= REST_BYTES * this.compressionRatio && at < REST_MESSAGES) {
+      if (keptBytes <= REST_BYTES * compressionRatio && at < REST_MESSAGES) {
         this.values.push(value);
         this.sizes.push(sizeBytes);
         keptBytes += sizeBytes;

@@ -65,6 +65,8 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   private receivedMessages = 0;
   private started = false;
   private answered = false;
+  /** Whether the answer is decided, and follows the replies that wait. */
+  private isAnswerPending = false;
   private headersSent = false;
   /** Whether the call counts among those that wait for their first message. */
   private isWaiting = false;
@@ -103,7 +105,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     const fault = this.reader.push(data, fin);
     if (fault === 'later') return;
     if (fault !== undefined) {
-      this.rejectInput(this.faultError(fault));
+      this.rejectMessage(this.faultError(fault));
       return;
     }
     if (fin) this.onInputsEnd();
@@ -134,9 +136,9 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
       } else if (type === FRAME.MESSAGE && this.inputs?.isReleased !== true)
         this.onMessage(this.call, flags, bytes, start, end);
     } catch (error) {
-      this.rejectInput(RpcError.from(error));
+      this.rejectMessage(RpcError.from(error));
     }
-    return !this.answered;
+    return !this.answered && !this.isAnswerPending;
   }
 
   // StoppableCall
@@ -466,7 +468,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
 
   /** Sends a message of a stream. Returns a promise if the next one has to wait. */
   private deliver(call: ServerCall, reply: unknown): Promise<void> | undefined {
-    if (this.answered) return undefined;
+    if (this.answered || this.isAnswerPending) return undefined;
     const { positions } = this;
     this.send(call, positions === undefined ? reply : [reply, call.served.definition.resume?.(positions.input, reply)]);
     return this.writer?.pause();
@@ -495,11 +497,14 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
 
   /** Replies that wait need no slot, but their call can still be stopped. */
   private answerWhenWritten(answer: () => void): void {
+    if (this.isAnswerPending) return;
     const written = this.writer?.written;
     if (written === undefined) answer();
     else {
+      this.isAnswerPending = true;
       // The caller may read only once it has stopped sending.
       this.stream.stop(CLOSE_CODES.NONE);
+      this.reader.release();
       written.then(answer, (error: unknown) => this.answerError(outputError(error)));
     }
   }
@@ -568,6 +573,20 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   /** Answers invalid input with an error. The handler may have started with earlier messages. */
   private rejectInput(error: RpcError): void {
     this.answerError(this.started ? error.asMaybeExecuted() : error);
+  }
+
+  /** Like {@link rejectInput}, but the caller first gets the replies to its earlier messages. */
+  private rejectMessage(error: RpcError): void {
+    const { call } = this;
+    if (call === undefined || this.writer?.written === undefined) {
+      this.rejectInput(error);
+      return;
+    }
+    const failure = error.asMaybeExecuted();
+    this.answerWhenWritten(() => this.answerError(failure));
+    if (!call.done) this.calls.server.countFailure(this.trafficClass);
+    this.abortHandler(call, failure);
+    this.inputs?.queue.finish(failure);
   }
 
   private reject(why: string): void {

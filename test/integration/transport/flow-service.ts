@@ -19,11 +19,19 @@ export interface Shape {
   readonly bytes: number;
 }
 
+const BYTES = {
+  '~standard': {
+    version: 1,
+    vendor: 'test',
+    validate: (value: unknown) => (value instanceof Uint8Array ? { value } : { issues: [{ message: 'not bytes' }] }),
+  },
+} as const;
+
 export const Media = defineService('media', {
   /** With the header `fails`, it throws after its last chunk. */
   download: serverStream<Shape, Uint8Array>(),
   /** With the header `stops`, it returns after that many chunks. */
-  echo: bidiStream<Uint8Array, Uint8Array>(),
+  echo: bidiStream<Uint8Array, Uint8Array>({ input: BYTES }),
   /** Returns the number of chunks. With the header `waits`, it waits for `proceed` after that many (0 or 1). */
   upload: clientStream<Uint8Array, number>(),
   uploadNamed: withRequest(clientStream<Uint8Array, number>(), unchecked<string>()),

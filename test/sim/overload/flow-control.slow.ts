@@ -160,6 +160,46 @@ describe('flow control', () => {
       expect(count).to.equal(16);
     });
 
+    it('delivers its messages before the error of an invalid input', async () => {
+      const { media } = await withNarrowWindows();
+      async function* input() {
+        yield* chunks({ count: 10, bytes: 32 * KiB });
+        await pause(world.clock, 100);
+        yield 'not bytes' as never;
+      }
+      const stream = media.echo(input());
+      await world.run(pauseAfterFirst(stream));
+      await world.pass(1_000);
+      let count = 1;
+      const reading = async () => {
+        for await (const _ of stream) count += 1;
+      };
+      expect(await world.run(failureOf(reading()))).to.include({ reason: 'INPUT_INVALID' });
+      expect(count).to.equal(10);
+    });
+
+    it('keeps small messages in order', async () => {
+      const { media, state } = await withNarrowWindows();
+      const rest = await world.run(pauseAfterFirst(media.download({ count: 30_000, bytes: 1 })));
+      await world.until('the handler has ended', () => state.ended === 1);
+      expect(await world.run(rest)).to.equal(30_000);
+    });
+
+    it('continues when other streams have freed the memory for its messages', async () => {
+      const { media, state } = await start();
+      const others = new AbortController();
+      await world.run(times(130, () => pauseAfterFirst(media.download(ENDLESS, { signal: others.signal }))));
+      // These keep the windows narrow.
+      await world.run(times(30, () => pauseAfterFirst(media.download({ count: 1e9, bytes: MiB }))));
+      await world.pass(1_000);
+      const rest = await world.run(pauseAfterFirst(media.download({ ...ENDLESS, count: 16 })));
+      await world.pass(1_000);
+      expect(state.ended).to.equal(0);
+      others.abort();
+      await world.until('its handler has ended too', () => state.ended === 131);
+      expect(await world.run(rest)).to.equal(16);
+    });
+
     it('keeps a drain from ending until its messages are sent', async () => {
       const { media } = await start({ aboveBytes: 0 });
       const rest = await world.run(pauseAfterFirst(media.download({ ...ENDLESS, count: 300 })));

@@ -16,6 +16,7 @@ export class ConnectionMemory {
   private readonly connection: Connection;
   private readonly ownRole: NodeRole;
   private readonly limitLog: LimitLog;
+  private knownFingerprint: string | undefined;
 
   constructor(connection: Connection, ownRole: NodeRole, limitLog: LimitLog) {
     this.connection = connection;
@@ -44,15 +45,24 @@ export class ConnectionMemory {
   }
 
   countHeld(bytes: number): void {
-    const budget = this.connection.buffers?.budget;
     this.heldBytes += bytes;
-    if (budget !== undefined) budget.heldBytes += bytes;
+    const budget = this.connection.buffers?.budget;
+    if (budget === undefined) return;
+    budget.heldBytes += bytes;
+    budget.heldByPeer.add(this.fingerprint, bytes);
   }
 
-  /** How much more this connection may hold without credit. */
+  /** How much more this connection may hold without credit. No certificate gets more than remains for the others. */
   get holdableBytes(): number {
-    const nodeHeldBytes = this.connection.buffers?.budget.heldBytes ?? 0;
-    return Math.min(LIMITS.connectionBufferBytesMax - this.heldBytes, this.bytesMax / 2 - nodeHeldBytes);
+    const ownBytes = LIMITS.connectionBufferBytesMax - this.heldBytes;
+    const budget = this.connection.buffers?.budget;
+    if (budget === undefined) return ownBytes;
+    return Math.min(ownBytes, (budget.bytesMax - budget.heldBytes - budget.heldByPeer.of(this.fingerprint)) / 2);
+  }
+
+  /** Whether any messages compete with those that this connection would hold. */
+  get hasHeldMessages(): boolean {
+    return (this.connection.buffers?.budget.heldBytes ?? this.heldBytes) > 0;
   }
 
   /** Whether the node can buffer this much more without closing a connection. */
@@ -91,7 +101,7 @@ export class ConnectionMemory {
    */
   reserveInput(bytes: number): boolean {
     const quota = this.account?.budget.waiting;
-    const user = `incoming ${this.connection.peer?.fingerprint}`;
+    const user = `incoming ${this.fingerprint}`;
     if (bytes >= 0) return quota?.take(user, bytes) !== false;
     quota?.give(user, -bytes);
     return true;
@@ -119,6 +129,12 @@ export class ConnectionMemory {
   private get account(): BufferAccount | undefined {
     const isBetweenDirectors = this.ownRole === 'director' && this.connection.peer?.role === 'director';
     return isBetweenDirectors || this.isPeerUncontrolled ? undefined : this.connection.buffers;
+  }
+
+  /** It must not change, although a client may send before it has verified its server. */
+  private get fingerprint(): string {
+    this.knownFingerprint ??= this.connection.peer?.fingerprint ?? '';
+    return this.knownFingerprint;
   }
 
   private describe(what: string): string {

@@ -3,16 +3,17 @@ import type { Connection, TrafficClass } from '../../../transport/index.js';
 import { beginFrame, endFrame, FRAME } from '../../wire/frame.js';
 import { type Hello, PAUSE_FEATURE } from '../../wire/hello.js';
 import { ConnectionMemory } from './connection-memory.js';
-import { BACKLOG_BYTES, ReceiveWindows } from './receive-windows.js';
+import { LeadLimit } from './lead-limit.js';
+import { ReceiveWindows } from './receive-windows.js';
 import { SendQueue } from './send-queue.js';
 
 /**
  * The flow control of the calls on one connection, for both sides and all transports (book: internals, "Flow control").
  *
  * ```
- *   producer -> MessageWriter -> SendQueue -> transport -> MessageQueue -> reader
- *                     ^                                         |
- *                     +------- CREDIT, WINDOW ------- ReceiveWindow
+ *   producer -> MessageWriter -> Outbox -> SendQueue -> transport -> MessageQueue -> reader
+ *                     ^                                                   |
+ *                     +------------ CREDIT, WINDOW ------------ ReceiveWindow
  * ```
  *
  * A message waits for credit from its own reader. So the receiver can always read the transport, and no stream holds
@@ -22,6 +23,7 @@ export class FlowControl {
   readonly clock: Clock;
   readonly memory: ConnectionMemory;
   readonly windows: ReceiveWindows;
+  readonly lead: LeadLimit;
   /** How far each stream may send ahead of its credit. `Infinity` for a peer before 0.7.0, which grants none. */
   sendWindowBytes: number = LIMITS.streamWindowBytesMin;
   /** The writers of the open calls, by call id. */
@@ -29,8 +31,6 @@ export class FlowControl {
   private readonly queues = new Map<TrafficClass, SendQueue>();
   private readonly connection: Connection;
   private readonly lane: ControlLane;
-  /** The window of the peer's hello. */
-  private wideSendBytes: number = LIMITS.streamWindowBytesMin;
   private waking: Promise<void> | undefined;
 
   constructor(node: FlowNode, connection: Connection, lane: ControlLane) {
@@ -39,6 +39,7 @@ export class FlowControl {
     this.lane = lane;
     this.memory = new ConnectionMemory(connection, node.identity.role, node.limitLog);
     this.windows = new ReceiveWindows(node.clock, connection, this.memory, this.sendFrame);
+    this.lead = new LeadLimit(node.clock, this.memory, () => this.wakeWriters());
   }
 
   /** The size of the messages that wait for room in the transport. */
@@ -46,16 +47,6 @@ export class FlowControl {
     let bytes = 0;
     for (const queue of this.queues.values()) bytes += queue.waitingBytes;
     return bytes;
-  }
-
-  /**
-   * How far a producer may be ahead of its reader, if its messages wait here for credit. A program may finish sending before it
-   * reads, so a narrow window alone must not stop it. A few streams get a wide window, and many at least a send buffer.
-   */
-  get leadBytesMax(): number {
-    const { holdableBytes } = this.memory;
-    if (holdableBytes <= 0) return 0;
-    return Math.min(this.wideSendBytes, Math.max(LEAD_BYTES_MIN, holdableBytes * LEAD_SHARE));
   }
 
   /** Whether so many messages of a method wait that its handlers should produce no more. */
@@ -81,8 +72,8 @@ export class FlowControl {
       this.windows.start(this.connection.initiator && features.includes(PAUSE_FEATURE) ? 'pause' : 'transport');
       for (const queue of this.queues.values()) queue.schedule();
     }
-    this.wideSendBytes = windowBytes ?? Number.POSITIVE_INFINITY;
-    this.setSendWindow(this.wideSendBytes);
+    this.lead.wideBytes = windowBytes ?? Number.POSITIVE_INFINITY;
+    this.setSendWindow(this.lead.wideBytes);
   }
 
   /** Handles a CREDIT, WINDOW, PAUSE or CONTINUE frame. Returns false if its body is truncated. */
@@ -102,10 +93,15 @@ export class FlowControl {
   close(): void {
     for (const queue of this.queues.values()) queue.close();
     this.windows.close();
+    this.lead.close();
   }
 
   private setSendWindow(bytes: number): void {
     this.sendWindowBytes = bytes;
+    this.wakeWriters();
+  }
+
+  private wakeWriters(): void {
     // A peer must not be able to cause a pass over all writers with each frame.
     this.waking ??= Promise.resolve().then(() => {
       this.waking = undefined;
@@ -139,6 +135,3 @@ export interface ControlLane {
 }
 
 const AMOUNT_BYTES = 4;
-const LEAD_BYTES_MIN = LIMITS.streamBufferHighWaterBytes + BACKLOG_BYTES;
-/** The part of the free memory that one stream may use. */
-const LEAD_SHARE = 1 / 16;
