@@ -156,7 +156,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     if (this.answered) return;
     const { call } = this;
     if (call !== undefined) {
-      this.calls.server.counters[isShed(error) ? 'callsShed' : 'callsCancelled']++;
+      if (!call.done) this.calls.server.counters[isShed(error) ? 'callsShed' : 'callsCancelled']++;
       this.calls.forget(call.callId, this);
       this.abortHandler(call, error);
     }
@@ -411,7 +411,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
         this.measure(call, kind);
         this.finish();
         // A handler usually reacts to a cancellation by throwing, which is not a failure.
-        if (this.answered) return;
+        if (this.answered || this.isAnswerPending) return;
         const failure = handlerError(error, call, this.calls.server.failureLog);
         if (isShed(failure) && !failure.maybeExecuted) this.calls.server.counters.callsShed++;
         this.answerWhenWritten(() => this.answerError(failure));
@@ -587,6 +587,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     if (!call.done) this.calls.server.countFailure(this.trafficClass);
     this.abortHandler(call, failure);
     this.inputs?.queue.finish(failure);
+    this.writer.releaseProducer();
   }
 
   private reject(why: string): void {

@@ -16,6 +16,7 @@ export class LeadLimit {
   /** The lowest limit at which a producer waits for memory. */
   private reachedBytes = Number.POSITIVE_INFINITY;
   private timer: Timer | undefined;
+  private isClosed = false;
 
   /** @param onRaised called when producers that were stopped may be able to continue */
   constructor(clock: Clock, memory: ConnectionMemory, onRaised: () => void) {
@@ -35,6 +36,7 @@ export class LeadLimit {
   }
 
   close(): void {
+    this.isClosed = true;
     this.timer?.cancel();
   }
 
@@ -45,7 +47,7 @@ export class LeadLimit {
 
   /** Any connection of the node may free memory, and none reports that. */
   private poll(): void {
-    this.timer ??= this.clock.setTimer(POLL_MS, this.check, { unref: true });
+    if (!this.isClosed) this.timer ??= this.clock.setTimer(POLL_MS, this.check, { unref: true });
   }
 
   private readonly check = (): void => {
