@@ -65,6 +65,14 @@ export class MessageQueue implements AsyncIterableIterator<unknown> {
     this.error = error;
   }
 
+  /** Like {@link evict}, but the message that the reader holds is not reported as freed until it reads again. */
+  evictUnread(error: RpcError): void {
+    const { lastBytes } = this;
+    this.lastBytes = 0;
+    this.evict(error);
+    this.lastBytes = lastBytes;
+  }
+
   /** Call it after the last message. Waiting messages are still delivered, and then the error if there is one. */
   finish(error?: RpcError): void {
     if (this.ended) return;

@@ -35,7 +35,7 @@ export class StreamInput {
     this.window = new ReceiveWindow(flow.windows, stream, call.callId, (error) => {
       calls.server.counters.refusedOverload++;
       reject(error);
-      this.queue.evict(error);
+      this.queue.evictUnread(error);
     });
     this.queue = new MessageQueue(
       this.window,
@@ -64,16 +64,17 @@ export class StreamInput {
   }
 
   /**
-   * Reserves memory, at the cost of the connection's paused streams. Returns false if they are not what has used it up.
+   * Reserves memory, at the cost of the connection's paused streams. Returns false if other certificates have used it up.
    *
-   * @throws RpcError `OVERLOADED` if this stream has been unread for longest
+   * @throws RpcError `OVERLOADED` if this stream has been unread for longest, or the handlers themselves hold all messages
    */
   private makeRoom(bytes: number): boolean {
     const { windows, memory } = this.flow;
+    const { retryAfterMs } = this.calls.server.limits;
     while (!this.reserve(bytes)) {
-      const stalest = windows.stalest();
-      if (stalest === undefined || windows.unreadBytes < memory.bytesMax / 8) return false;
-      const error = windows.evictionError();
+      if (memory.inputBytes < memory.bytesMax / 8) return false;
+      const stalest = windows.stalest() ?? this.window;
+      const error = memory.reject('the messages of slow readers', { retryAfterMs });
       stalest.evict(error);
       if (stalest === this.window) throw error;
     }

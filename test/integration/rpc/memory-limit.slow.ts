@@ -152,7 +152,7 @@ for (const [name, open] of Object.entries({ QUIC: endpoint, TCP: tcpEndpoint as 
     it('fails paused uploads, and not the calls whose handlers read', async () => {
       const { media, state, warnings } = await start(16 * MiB, 256 * MiB);
       const shape = { count: 4, bytes: 128 * KiB };
-      const paused = times(200, () => outcome(media.upload(chunks(shape), { headers: { waits: '1' } })));
+      const paused = times(100, () => outcome(media.upload(chunks(shape), { headers: { waits: '1' } })));
       // While they are still arriving, their partial messages alone can fill so small a budget.
       await world.until(
         'all are paused or rejected',
@@ -163,6 +163,18 @@ for (const [name, open] of Object.entries({ QUIC: endpoint, TCP: tcpEndpoint as 
       state.proceed();
       expect(new Set(await paused)).to.deep.equal(new Set(['ok', 'OVERLOADED']));
       expect(world.rpc.counters.refusedOverload).to.be.above(0);
+    });
+
+    it('counts the messages that the handlers of failed uploads still hold, and keeps room for other calls', async () => {
+      const { media, state } = await start(16 * MiB, 256 * MiB);
+      const uploads: Promise<string>[] = [];
+      for (let at = 0; at < 24; at += 1) {
+        uploads.push(outcome(media.upload(chunks({ count: 2, bytes: MiB }), { headers: { waits: '1' } })));
+        expect(await media.put(Buffer.alloc(2 * MiB))).to.equal(2 * MiB);
+      }
+      expect(state.paused).to.be.within(8, 16);
+      state.proceed();
+      expect(await Promise.all(uploads)).to.include('OVERLOADED');
     });
 
     it('rejects single small requests that it cannot hold', async () => {

@@ -43,7 +43,7 @@ export const Media = defineService('media', {
 
 export function mediaService() {
   const gate = deferred<void>();
-  const state = { produced: 0, ended: 0, proceed: () => gate.resolve() };
+  const state = { produced: 0, ended: 0, paused: 0, proceed: () => gate.resolve() };
   const service = implement(Media, {
     async *echo(input, { headers }) {
       let count = 0;
@@ -62,7 +62,10 @@ export function mediaService() {
     },
     async upload(input, { headers }) {
       const rest = headers.waits === '1' ? await pauseAfterFirst(input) : () => countChecked(input);
-      if (headers.waits !== undefined) await gate.promise;
+      if (headers.waits !== undefined) {
+        state.paused += 1;
+        await gate.promise;
+      }
       return await rest();
     },
     uploadNamed: ({ messages }) => countChecked(messages),

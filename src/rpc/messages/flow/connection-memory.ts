@@ -107,6 +107,11 @@ export class ConnectionMemory {
     return true;
   }
 
+  /** What the certificate has reserved with {@link reserveInput}. */
+  get inputBytes(): number {
+    return this.account?.budget.waiting.of(`incoming ${this.fingerprint}`) ?? 0;
+  }
+
   /** Reserves memory for the copy of a message that waits. Returns the function that frees it, or `undefined` if there is none. */
   reserveCopy(bytes: number): (() => void) | undefined {
     const quota = this.account?.budget.waiting;

@@ -102,7 +102,9 @@ export class ReceiveWindows {
   enforceLimit(): void {
     if (this.unreadBytes <= LIMITS.unreadBytesMax || !this.isOfClient) return;
     const bytesMax = Math.max(LIMITS.unreadBytesMax, this.connection.buffers?.budget.bytesMax ?? 0);
-    while (this.unreadBytes - this.endedBytes > bytesMax) this.stalest()?.evict(this.evictionError());
+    while (this.unreadBytes - this.endedBytes > bytesMax) {
+      this.stalest()?.evict(this.memory.reject('the messages of slow readers', { maybeExecuted: true }));
+    }
   }
 
   /** The stream that has been unread for longest. At a memory limit it fails, and not a call whose reader reads. */
@@ -113,10 +115,6 @@ export class ReceiveWindows {
         stalest = stream;
     }
     return stalest;
-  }
-
-  evictionError(): RpcError {
-    return this.memory.reject('the messages of slow readers', { maybeExecuted: true });
   }
 
   close(): void {
