@@ -17,6 +17,7 @@ export class ConnectionMemory {
   private readonly ownRole: NodeRole;
   private readonly limitLog: LimitLog;
   private knownFingerprint: string | undefined;
+  private knownInputUser: string | undefined;
 
   constructor(connection: Connection, ownRole: NodeRole, limitLog: LimitLog) {
     this.connection = connection;
@@ -101,15 +102,14 @@ export class ConnectionMemory {
    */
   reserveInput(bytes: number): boolean {
     const quota = this.account?.budget.waiting;
-    const user = `incoming ${this.fingerprint}`;
-    if (bytes >= 0) return quota?.take(user, bytes) !== false;
-    quota?.give(user, -bytes);
+    if (bytes >= 0) return quota?.take(this.inputUser, bytes) !== false;
+    quota?.give(this.inputUser, -bytes);
     return true;
   }
 
   /** What the certificate has reserved with {@link reserveInput}. */
   get inputBytes(): number {
-    return this.account?.budget.waiting.of(`incoming ${this.fingerprint}`) ?? 0;
+    return this.account?.budget.waiting.of(this.inputUser) ?? 0;
   }
 
   /** Reserves memory for the copy of a message that waits. Returns the function that frees it, or `undefined` if there is none. */
@@ -140,6 +140,12 @@ export class ConnectionMemory {
   private get fingerprint(): string {
     this.knownFingerprint ??= this.connection.peer?.fingerprint ?? '';
     return this.knownFingerprint;
+  }
+
+  /** The certificate's name in the quota for inputs. A new string would be hashed again for each message. */
+  private get inputUser(): string {
+    this.knownInputUser ??= `incoming ${this.fingerprint}`;
+    return this.knownInputUser;
   }
 
   private describe(what: string): string {

@@ -27,7 +27,7 @@ export class FlowControl {
   /** How far each stream may send ahead of its credit. `Infinity` for a peer before 0.7.0, which grants none. */
   sendWindowBytes: number = LIMITS.streamWindowBytesMin;
   /** The writers of the open calls, by call id. */
-  readonly writers = new Map<number, { onCredit(bytes: number): void; setPaused(isPaused: boolean): void }>();
+  readonly writers = new Map<number, ControlledWriter>();
   private readonly queues = new Map<TrafficClass, SendQueue>();
   private readonly connection: Connection;
   private readonly lane: ControlLane;
@@ -105,7 +105,7 @@ export class FlowControl {
     // A peer must not be able to cause a pass over all writers with each frame.
     this.waking ??= Promise.resolve().then(() => {
       this.waking = undefined;
-      for (const writer of this.writers.values()) writer.onCredit(0);
+      for (const writer of this.writers.values()) writer.onDrained();
     });
   }
 
@@ -126,6 +126,13 @@ interface FlowNode {
   readonly identity: { readonly role: NodeRole };
   readonly clock: Clock;
   readonly limitLog: LimitLog;
+}
+
+interface ControlledWriter {
+  onCredit(bytes: number): void;
+  /** Continues if it now can. */
+  onDrained(): void;
+  setPaused(isPaused: boolean): void;
 }
 
 export interface ControlLane {

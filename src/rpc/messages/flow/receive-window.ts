@@ -153,6 +153,7 @@ export class ReceiveWindow {
 
 /** A logical clock, which is cheaper than the real one. */
 let progress = 0;
-const GRANTS_PER_WINDOW = 8;
+/** Each grant costs both sides a system call. The transports extend their own windows twice per window. */
+const GRANTS_PER_WINDOW = 4;
 /** What may still arrive after a PAUSE frame. */
 const IN_FLIGHT_BYTES = 8 * 2 ** 20;
