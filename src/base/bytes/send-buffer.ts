@@ -4,6 +4,8 @@ import { BlockPools } from './block-pool.js';
 /** A stream keeps its own block up to this size. Larger ones come from the pool, and return to it when they are empty. */
 const OWN_BYTES_MAX = 64 * 1024;
 const pools = new BlockPools([
+  // Hundreds of streams may each hold one chunk of 64 KiB and its frame header.
+  [128 * 1024, 16],
   [1024 * 1024, 8],
   [2 * 1024 * 1024, 2],
   [4 * 1024 * 1024, 2],
