@@ -32,6 +32,8 @@ export const Media = defineService('media', {
   download: serverStream<Shape, Uint8Array>(),
   /** With the header `stops`, it returns after that many chunks. */
   echo: bidiStream<Uint8Array, Uint8Array>({ input: BYTES }),
+  /** Sends chunks until its call ends, and reads no input. */
+  flood: bidiStream<Uint8Array, Uint8Array>({ input: BYTES }),
   /** Returns the number of chunks. With the header `waits`, it waits for `proceed` after that many (0 or 1). */
   upload: clientStream<Uint8Array, number>(),
   uploadNamed: withRequest(clientStream<Uint8Array, number>(), unchecked<string>()),
@@ -50,6 +52,13 @@ export function mediaService() {
       for await (const chunk of input) {
         yield chunk;
         if (++count === Number(headers.stops)) return;
+      }
+    },
+    async *flood() {
+      try {
+        yield* chunks({ count: 1e9, bytes: 64 * KiB });
+      } finally {
+        state.ended += 1;
       }
     },
     *download(shape, { headers }) {

@@ -178,6 +178,22 @@ describe('flow control', () => {
       expect(count).to.equal(10);
     });
 
+    it('ends when an input is invalid, and its call counts as one failure even if the caller cancels it later', async () => {
+      const { media, state } = await withNarrowWindows();
+      const { inFlight } = world.rpc;
+      async function* input() {
+        await pause(world.clock, 500);
+        yield 'not bytes' as never;
+      }
+      const controller = new AbortController();
+      await world.run(pauseAfterFirst(media.flood(input(), { signal: controller.signal })));
+      await world.pass(1_000);
+      expect([state.ended, world.rpc.inFlight]).to.deep.equal([1, inFlight]);
+      controller.abort();
+      await world.pass(100);
+      expect(world.rpc.counters).to.include({ callsFailed: 1, callsCancelled: 0 });
+    });
+
     it('keeps small messages in order', async () => {
       const { media, state } = await withNarrowWindows();
       const rest = await world.run(pauseAfterFirst(media.download({ count: 30_000, bytes: 1 })));
