@@ -3,7 +3,9 @@ import { sample } from '../../support/sample.js';
 import { DIRECTIONS } from './plan.js';
 import { drainRound, fastStreamsRound, largeUnaryRound, mixedRound, pausedRound } from './rounds.js';
 import { runWorkload, SEED } from './run-workload.js';
-import { TRANSPORTS } from './transports.js';
+
+/** QUIC is the default, with the engine of the test runner's `--engine`. */
+const TRANSPORTS: Readonly<Record<string, Options>> = { QUIC: {}, TCP: { transport: { protocol: 'tcp' } } };
 
 /** The lowest share selects the minimum budget, which a machine with 1 GiB has by default. That holds up to 187 GiB. */
 const SMALL_NODES = { bufferMemoryShare: 0.001 };
