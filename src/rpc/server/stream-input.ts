@@ -2,6 +2,7 @@ import { CLOSE_CODES, type RpcError } from '../../base/index.js';
 import type { Stream } from '../../transport/index.js';
 import type { FlowControl } from '../messages/flow/flow-control.js';
 import { ReceiveWindow } from '../messages/flow/receive-window.js';
+import { stalestOf } from '../messages/flow/receive-windows.js';
 import { messageBytes, readPayload } from '../messages/payload.js';
 import { MessageQueue } from '../messages/queue.js';
 import { COUNTED_BYTES, type ConnectionCalls, type ServerCall } from './connection-calls.js';
@@ -64,16 +65,16 @@ export class StreamInput {
   }
 
   /**
-   * Reserves memory, at the cost of the connection's paused streams. Returns false if other certificates have used it up.
+   * Reserves memory, at the cost of the certificate's paused streams. Returns false if other certificates have used it up.
    *
    * @throws RpcError `OVERLOADED` if this stream has been unread for longest, or the handlers themselves hold all messages
    */
   private makeRoom(bytes: number): boolean {
-    const { windows, memory } = this.flow;
+    const { memory } = this.flow;
     const { retryAfterMs } = this.calls.server.limits;
     while (!this.reserve(bytes)) {
       if (memory.inputBytes < memory.bytesMax / 8) return false;
-      const stalest = windows.stalest() ?? this.window;
+      const stalest = stalestOf(this.calls.peerCalls.windows) ?? this.window;
       const error = memory.reject('the messages of slow readers', { retryAfterMs });
       stalest.evict(error);
       if (stalest === this.window) throw error;

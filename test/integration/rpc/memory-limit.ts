@@ -166,6 +166,20 @@ export function describeMemoryLimit(name: string, open: typeof endpoint): void {
       expect(world.rpc.counters.refusedOverload).to.be.above(0);
     });
 
+    it('fails a paused upload of another connection with the same certificate, and not an upload whose handler reads', async () => {
+      const { media, state, options } = await start(16 * MiB, 256 * MiB);
+      const paused: Promise<string>[] = [];
+      // Together, these leave the certificate less than one chunk.
+      for (let at = 1; at <= 8; at += 1) {
+        paused.push(outcome(media.upload(chunks({ count: 2, bytes: MiB - KiB }), { headers: { waits: '1' } })));
+        await world.until('its second chunk is unread', () => budgets[0]!.unreadBytes > at * (MiB - KiB));
+      }
+      const replica = serviceClient(Media, world.channel(options));
+      expect(await replica.upload(chunks({ count: 3, bytes: MiB }))).to.equal(3);
+      state.proceed();
+      expect(await Promise.all(paused)).to.include('OVERLOADED');
+    });
+
     it('counts the messages that the handlers of failed uploads still hold, and keeps room for other calls', async () => {
       const { media, state } = await start(16 * MiB, 256 * MiB);
       const uploads: Promise<string>[] = [];

@@ -103,18 +103,8 @@ export class ReceiveWindows {
     if (this.unreadBytes <= LIMITS.unreadBytesMax || !this.isOfClient) return;
     const bytesMax = Math.max(LIMITS.unreadBytesMax, this.connection.buffers?.budget.bytesMax ?? 0);
     while (this.unreadBytes - this.endedBytes > bytesMax) {
-      this.stalest()?.evict(this.memory.reject('the messages of slow readers', { maybeExecuted: true }));
+      stalestOf([this])?.evict(this.memory.reject('the messages of slow readers', { maybeExecuted: true }));
     }
-  }
-
-  /** The stream that has been unread for longest. At a memory limit it fails, and not a call whose reader reads. */
-  stalest(): ReceivingStream | undefined {
-    let stalest: ReceivingStream | undefined;
-    for (const stream of this.streams) {
-      if (stream.unreadBytes > 0 && (stalest === undefined || stream.lastProgress < stalest.lastProgress))
-        stalest = stream;
-    }
-    return stalest;
   }
 
   close(): void {
@@ -145,6 +135,18 @@ interface ReceivingStream {
   /** Tells the sender what has changed. */
   update(): void;
   evict(error: RpcError): void;
+}
+
+/** The stream that has been unread for longest. At a memory limit it fails, and not a call whose reader reads. */
+export function stalestOf(connections: Iterable<ReceiveWindows>): ReceivingStream | undefined {
+  let stalest: ReceivingStream | undefined;
+  for (const { streams } of connections) {
+    for (const stream of streams) {
+      if (stream.unreadBytes > 0 && (stalest === undefined || stream.lastProgress < stalest.lastProgress))
+        stalest = stream;
+    }
+  }
+  return stalest;
 }
 
 /** The credit that a message uses. The constant keeps empty messages from being free. */
