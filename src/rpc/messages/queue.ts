@@ -40,6 +40,10 @@ export class MessageQueue implements AsyncIterableIterator<unknown> {
     this.onFreed = onFreed;
   }
 
+  get unreadBytes(): number {
+    return this.waitingBytes;
+  }
+
   /** Adds a message that has `sizeBytes` after decompression, and had `wireBytes` before. */
   push(value: unknown, sizeBytes: number, wireBytes = sizeBytes): void {
     if (this.ended) return;

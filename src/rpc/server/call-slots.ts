@@ -1,6 +1,6 @@
 import { LIMITS } from '../../base/index.js';
 import type { TrafficClass } from '../../transport/index.js';
-import type { ReceiveWindows } from '../messages/flow/receive-windows.js';
+import type { ReceivingStream } from '../messages/flow/receive-windows.js';
 import type { ServerLimits } from './options.js';
 
 /**
@@ -65,7 +65,7 @@ export class CallSlots {
         following: 0,
         withoutMessage: 0,
         compressedBytes: 0,
-        windows: new Set(),
+        inputs: new Set(),
       };
       this.byPeer.set(fingerprint, peer);
     }
@@ -171,8 +171,8 @@ export interface PeerCalls {
   withoutMessage: number;
   /** Bytes of large replies that are being compressed in the background. */
   compressedBytes: number;
-  /** The receive windows of each connection, whose streams share the certificate's memory. @internal */
-  readonly windows: Set<ReceiveWindows>;
+  /** The input streams of its handlers, which share the certificate's memory. @internal */
+  readonly inputs: Set<{ readonly window: ReceivingStream; readonly isEvictable: boolean }>;
 }
 
 /**

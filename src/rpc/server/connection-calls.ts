@@ -94,7 +94,6 @@ export class ConnectionCalls implements MessageReceiver {
     this.hello = hello;
     this.callerClock = callerClock;
     this.flow = flow;
-    if (flow !== undefined) this.peerCalls.windows.add(flow.windows);
     this.deadlines = new DeadlineTimer(server.clock, (nowMs) => this.expire(nowMs));
   }
 
@@ -438,7 +437,6 @@ export class ConnectionCalls implements MessageReceiver {
     const error = RpcError.of('CONNECTION_LOST', `the caller's connection ended (${reason.message})`);
     stopper.stop(this.watched.values(), error);
     this.watched.clear();
-    if (this.flow !== undefined) this.peerCalls.windows.delete(this.flow.windows);
     this.server.slots.leave(this.peerCalls);
   }
 

@@ -43,6 +43,12 @@ export class StreamInput {
       () => stream.stop(CLOSE_CODES.CANCELLED),
       (bytes) => this.free(bytes),
     );
+    calls.peerCalls.inputs.add(this);
+  }
+
+  /** Whether discarding the unread messages would free any of the certificate's memory for inputs. */
+  get isEvictable(): boolean {
+    return Math.min(this.queue.unreadBytes, this.waitingBytes) >= COUNTED_BYTES;
   }
 
   /** @throws RpcError as {@link ConnectionCalls.readMessage} */
@@ -60,6 +66,7 @@ export class StreamInput {
 
   release(): void {
     this.isReleased = true;
+    this.calls.peerCalls.inputs.delete(this);
     this.window.release();
     this.reserve(-this.waitingBytes);
   }
@@ -74,7 +81,8 @@ export class StreamInput {
     const { retryAfterMs } = this.calls.server.limits;
     while (!this.reserve(bytes)) {
       if (memory.inputBytes < memory.bytesMax / 8) return false;
-      const stalest = stalestOf(this.calls.peerCalls.windows) ?? this.window;
+      const evictable = [...this.calls.peerCalls.inputs].filter((input) => input.isEvictable);
+      const stalest = stalestOf(evictable.map((input) => input.window)) ?? this.window;
       const error = memory.reject('the messages of slow readers', { retryAfterMs });
       stalest.evict(error);
       if (stalest === this.window) throw error;

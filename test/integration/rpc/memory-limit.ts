@@ -166,18 +166,41 @@ export function describeMemoryLimit(name: string, open: typeof endpoint): void {
       expect(world.rpc.counters.refusedOverload).to.be.above(0);
     });
 
-    it('fails a paused upload of another connection with the same certificate, and not an upload whose handler reads', async () => {
-      const { media, state, options } = await start(16 * MiB, 256 * MiB);
-      const paused: Promise<string>[] = [];
-      // Together, these leave the certificate less than one chunk.
-      for (let at = 1; at <= 8; at += 1) {
-        paused.push(outcome(media.upload(chunks({ count: 2, bytes: MiB - KiB }), { headers: { waits: '1' } })));
-        await world.until('its second chunk is unread', () => budgets[0]!.unreadBytes > at * (MiB - KiB));
+    describe('with two connections of one certificate', () => {
+      /** Pauses uploads until the certificate has no room for another chunk. */
+      async function fillMemory({ media }: Awaited<ReturnType<typeof start>>): Promise<Promise<string>[]> {
+        const paused: Promise<string>[] = [];
+        for (let at = 1; at <= 8; at += 1) {
+          paused.push(outcome(media.upload(chunks({ count: 2, bytes: MiB - KiB }), { headers: { waits: '1' } })));
+          await world.until('its second chunk is unread', () => budgets[0]!.unreadBytes > at * (MiB - KiB));
+        }
+        return paused;
       }
-      const replica = serviceClient(Media, world.channel(options));
-      expect(await replica.upload(chunks({ count: 3, bytes: MiB }))).to.equal(3);
-      state.proceed();
-      expect(await Promise.all(paused)).to.include('OVERLOADED');
+
+      it('fails only the paused uploads that free memory, and not an upload whose handler reads', async () => {
+        const started = await start(16 * MiB, 256 * MiB);
+        const tiny = started.media.upload(chunks({ count: 3, bytes: 10 }), { headers: { waits: '1' } });
+        await world.until('it is paused', () => budgets[0]!.unreadBytes > 0);
+        const paused = await fillMemory(started);
+        const replica = serviceClient(Media, world.channel(started.options));
+        expect(await replica.upload(chunks({ count: 3, bytes: MiB }))).to.equal(3);
+        started.state.proceed();
+        expect(await Promise.all(paused)).to.include('OVERLOADED');
+        expect(await tiny).to.equal(3);
+      });
+
+      it('discards the unread messages of a lost connection for an upload whose handler reads', async () => {
+        const started = await start(16 * MiB, 256 * MiB);
+        const replica = serviceClient(
+          Media,
+          world.channel({ ...started.options, endpoint: await open('client', 'c1') }),
+        );
+        const paused = await fillMemory(started);
+        await world.clientEndpoint.close();
+        expect(await Promise.all(paused)).not.to.include('ok');
+        await world.until('the worker has noticed', () => budgets[0]!.unreadBytes === 0);
+        expect(await replica.upload(chunks({ count: 3, bytes: MiB }))).to.equal(3);
+      });
     });
 
     it('counts the messages that the handlers of failed uploads still hold, and keeps room for other calls', async () => {

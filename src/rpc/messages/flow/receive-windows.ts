@@ -103,7 +103,7 @@ export class ReceiveWindows {
     if (this.unreadBytes <= LIMITS.unreadBytesMax || !this.isOfClient) return;
     const bytesMax = Math.max(LIMITS.unreadBytesMax, this.connection.buffers?.budget.bytesMax ?? 0);
     while (this.unreadBytes - this.endedBytes > bytesMax) {
-      stalestOf([this])?.evict(this.memory.reject('the messages of slow readers', { maybeExecuted: true }));
+      stalestOf(this.streams)?.evict(this.memory.reject('the messages of slow readers', { maybeExecuted: true }));
     }
   }
 
@@ -128,7 +128,7 @@ export class ReceiveWindows {
 /** What slows the peer's producers: credit or, before 0.7.0, PAUSE frames or else the transport's flow control. */
 type Throttle = 'credit' | 'pause' | 'transport';
 
-interface ReceivingStream {
+export interface ReceivingStream {
   readonly unreadBytes: number;
   /** Orders the streams by when their reader last took a message or had none to take. */
   readonly lastProgress: number;
@@ -138,13 +138,11 @@ interface ReceivingStream {
 }
 
 /** The stream that has been unread for longest. At a memory limit it fails, and not a call whose reader reads. */
-export function stalestOf(connections: Iterable<ReceiveWindows>): ReceivingStream | undefined {
+export function stalestOf(streams: Iterable<ReceivingStream>): ReceivingStream | undefined {
   let stalest: ReceivingStream | undefined;
-  for (const { streams } of connections) {
-    for (const stream of streams) {
-      if (stream.unreadBytes > 0 && (stalest === undefined || stream.lastProgress < stalest.lastProgress))
-        stalest = stream;
-    }
+  for (const stream of streams) {
+    if (stream.unreadBytes > 0 && (stalest === undefined || stream.lastProgress < stalest.lastProgress))
+      stalest = stream;
   }
   return stalest;
 }
