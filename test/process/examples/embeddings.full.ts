@@ -78,7 +78,9 @@ describe('the embeddings example', () => {
   it('keeps serving after calls have missed their deadlines during inference', async () => {
     for (let round = 0; round < 3; round++) {
       const late = Array.from({ length: 32 }, () => outcomeOf(embed('a, '.repeat(600), 'token-a', 200)));
-      expect(await Promise.all(late)).to.include('DEADLINE_EXCEEDED');
+      // Once calls have missed their deadlines, all calls of a later round may be shed instead.
+      const failures = round === 0 ? ['DEADLINE_EXCEEDED'] : ['DEADLINE_EXCEEDED', 'UNAVAILABLE'];
+      expect(await Promise.all(late)).to.include.oneOf(failures);
       expect(similarity(await embed(CAT), cat)).to.be.closeTo(1, 0.001);
     }
   });
