@@ -14,7 +14,7 @@ import {
   type Timer,
   waitAtMost,
 } from '../base/index.js';
-import { type BackoffOptions, CallCarrier, type ChannelPool, methodRef, watchAnswer } from '../rpc/index.js';
+import { type BackoffOptions, CallCarrier, type ChannelPool, isMoved, methodRef, watchAnswer } from '../rpc/index.js';
 import type { AccessControl, AccessState } from './access-control.js';
 import { installedRules } from './rules.js';
 import { ACCESS_HEARTBEAT_MS, AccessService, decodeAccessState } from './service.js';
@@ -114,7 +114,7 @@ export class AccessFollower {
       try {
         if (this.watched !== undefined) await this.follow(this.watched, this.attempt.signal);
       } catch (thrown) {
-        if (this.attempt.signal.aborted) continue;
+        if (this.attempt.signal.aborted || isMoved(thrown)) continue;
         const error = RpcError.from(thrown);
         this.limitError = error.reason === 'OVERLOADED' || showsConnectionLimit(error.message) ? error : undefined;
         if (error.reason === 'METHOD_UNKNOWN') this.useInstalled();

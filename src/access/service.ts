@@ -33,7 +33,7 @@ export const AccessService = defineService('flotilla.access', {
    * Streams the current state, which is read linearizably, then the new one after each change. Messages without a state are
    * heartbeats.
    */
-  watch: serverStream<Record<string, never>, Partial<AccessState>>({ idempotent: true }),
+  watch: { ...serverStream<Record<string, never>, Partial<AccessState>>({ idempotent: true }), isWatch: true },
   rules: unary<Record<string, never>, Pick<AccessState, 'rules'>>({ idempotent: true }),
   /** Replaces the rule for `who`. Without `rights` the default rule applies again, or a more general one. */
   setRule: unary<{ readonly who: string; readonly rights?: readonly string[] | undefined }, Record<string, never>>({

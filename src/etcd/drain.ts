@@ -9,6 +9,15 @@ export class Drain {
   /** The callers whose streams were ended. They may have a backlog of events, which is not worth waiting for. */
   readonly interrupted = new Set<MetadataUser>();
   private readonly listeners = new Set<(error: GrpcError) => void>();
+  private readonly connections = new WeakMap<object, Drain>();
+
+  /** The drain for the streams of a caller's connection alone. It starts when the client is no longer trusted. */
+  ofConnection(user: MetadataUser & { readonly certified?: object }): Drain {
+    const connection = user.certified ?? user;
+    const drain = this.connections.get(connection) ?? new Drain();
+    this.connections.set(connection, drain);
+    return drain;
+  }
 
   /** Calls `end` when the drain starts, or in a microtask if it has started. Returns a function that unregisters it. */
   onStart(end: (error: GrpcError) => void): () => void {
@@ -17,14 +26,16 @@ export class Drain {
     return () => this.listeners.delete(end);
   }
 
-  /** Ends a stream that has no natural end when the drain starts. */
+  /** Ends a stream that has no natural end when this drain or that of its connection starts. */
   endOnStart(stream: { user: MetadataUser; signal: AbortSignal; finish(error: GrpcError): void }): void {
     if (stream.signal.aborted) return;
-    const forget = this.onStart((error) => {
-      this.interrupted.add(stream.user);
-      stream.finish(error);
-    });
-    stream.signal.addEventListener('abort', forget);
+    for (const drain of [this, this.ofConnection(stream.user)]) {
+      const forget = drain.onStart((error) => {
+        drain.interrupted.add(stream.user);
+        stream.finish(error);
+      });
+      stream.signal.addEventListener('abort', forget);
+    }
   }
 
   start(): void {

@@ -17,6 +17,7 @@ import type { MetadataUser } from '../metadata/index.js';
 import type { ReplicatedGroup } from '../raft/index.js';
 import type { AccessPolicy, ForbiddenCall } from '../rpc/index.js';
 import { ChunkScheduler, certificateDateMs, HttpScheduler, isOwnHost, PacedSocket } from '../system/index.js';
+import type { PortConnection } from '../tls-port/index.js';
 import type { TlsOptions } from '../transport/index.js';
 import { ANONYMOUS, Callers, EtcdCaller } from './auth/callers.js';
 import { authMethods } from './auth/service.js';
@@ -319,13 +320,13 @@ export class EtcdGateway {
     socket.destroy();
   }
 
-  private serve(socket: Socket, protocol: 'http2' | 'http1', client: PeerIdentity): void {
+  private serve(socket: Socket, protocol: 'http2' | 'http1', client: PeerIdentity): PortConnection | undefined {
     // One anonymous host must not use up the connections of all clients that log in with a password.
     const name = client === ANONYMOUS ? `${socket.remoteAddress}` : `${client.role}:${client.id}`;
     const isDenied = this.options.isDenied(client.fingerprint);
     if (isDenied || !this.quota.take(name)) {
       this.reject(socket, isDenied ? denied(client) : `${name} has too many connections`);
-      return;
+      return undefined;
     }
     const user = this.callers.ofConnection(client, remoteOf(socket));
     this.users.set(socket, user);
@@ -334,18 +335,27 @@ export class EtcdGateway {
       this.connections.delete(socket);
       this.quota.give(name);
     });
+    const distrust = (cause: string): void => {
+      this.rejections.add(user.remote, cause);
+      this.context.drain.ofConnection(user).start();
+    };
     if (protocol === 'http2') {
       const { clock } = this.options.host;
       const connection = new Http2Connection(socket, this.grpc.callsOf(user), clock, this.chunkScheduler);
       this.connections.set(socket, connection);
       if (this.context.drain.hasStarted) connection.drain();
-      return;
+      return { retire: () => connection.drain(), distrust, endGrace: () => connection.abortUnfinishedRequests() };
     }
     const paced = new PacedSocket(socket, this.httpScheduler);
     this.users.set(paced, user);
     socket.on('close', () => this.httpApi.forget(paced));
     this.connections.set(socket, paced);
     this.http.emit('connection', paced);
+    return {
+      retire: () => this.httpApi.retire(paced),
+      distrust,
+      endGrace: () => this.httpApi.closeUnlessExecuting(paced),
+    };
   }
 }
 

@@ -1,23 +1,11 @@
 import { constants, X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
-import {
-  createServer,
-  type DetailedPeerCertificate,
-  type SecureContextOptions,
-  type Server,
-  type TLSSocket,
-} from 'node:tls';
+import { createServer, type DetailedPeerCertificate, type Server, type TLSSocket } from 'node:tls';
 import { etcdUserId } from '../access/index.js';
-import {
-  type Clock,
-  FlotillaError,
-  type Logger,
-  type PeerIdentity,
-  type SocketAddress,
-  type Timer,
-} from '../base/index.js';
+import { type Clock, FlotillaError, type Logger, type PeerIdentity, type SocketAddress } from '../base/index.js';
 import { chainProblem, PEM_FORMAT, parseCredentials } from '../certs/index.js';
 import { certificateDateMs, readText } from '../system/index.js';
+import { type AuthorityKind, chainOf, type PortConnection, type PortCredentials, TlsPort } from '../tls-port/index.js';
 import { loadTlsMaterial, readPeerCertificate, type TlsOptions } from '../transport/index.js';
 import { ANONYMOUS } from './auth/callers.js';
 import { type RejectionLog, remoteOf } from './rejections.js';
@@ -43,33 +31,30 @@ export interface TlsAcceptorOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly rejections: Pick<RejectionLog, 'add'>;
-  /** Receives each connection, with its protocol and the identity of its client. */
-  readonly accept: (socket: TLSSocket, protocol: 'http2' | 'http1', client: PeerIdentity) => void;
+  /** Receives each connection, with its protocol and the identity of its client. Returns `undefined` if it rejects it. */
+  readonly accept: (socket: TLSSocket, protocol: 'http2' | 'http1', client: PeerIdentity) => PortConnection | undefined;
 }
 
 type TlsFiles = ReturnType<typeof parseCredentials>;
 
-interface PortCredentials {
+interface EtcdCredentials extends PortCredentials {
   readonly node: Awaited<ReturnType<typeof loadTlsMaterial>>;
-  readonly context: SecureContextOptions;
   /** With the authorities of `clientCaFile`. */
   readonly forUsers: TlsFiles | undefined;
 }
 
-/** Terminates TLS on sockets that the listener has accepted. Changed certificate files are used within a minute. */
+/** Terminates TLS on sockets that the listener has accepted. Changed certificate files are used within seconds. */
 export class TlsAcceptor {
   private readonly options: TlsAcceptorOptions;
   private readonly server: Server;
   /** Callbacks for completed handshakes, by remote address. */
   private readonly handshakes = new Map<string, () => void>();
-  private credentials: PortCredentials;
-  private timer: Timer;
+  private readonly port: TlsPort<EtcdCredentials>;
   /** By the TCP socket, because a TLS socket that has failed no longer has its address. */
   private readonly remotes = new WeakMap<object, SocketAddress>();
 
-  private constructor(options: TlsAcceptorOptions, credentials: PortCredentials) {
+  private constructor(options: TlsAcceptorOptions, credentials: EtcdCredentials) {
     this.options = options;
-    this.credentials = credentials;
     // Node.js would silently drop a client with an untrusted certificate. `identify` rejects it, and names the cause.
     const verify = { requestCert: true, rejectUnauthorized: false };
     this.server = createServer({ ...credentials.context, ...verify, ...PROTOCOLS }, (socket) => this.onSecure(socket));
@@ -78,7 +63,14 @@ export class TlsAcceptor {
       options.rejections.add(remote, `the TLS handshake failed: ${error.reason ?? error.message}`);
       socket.destroy();
     });
-    this.timer = this.arm();
+    const { tls, etcdTls, clock, logger } = options;
+    this.port = new TlsPort(this.server, credentials, {
+      tls,
+      otherFiles: [etcdTls?.clientCaFile, etcdTls?.certFile, etcdTls?.keyFile],
+      clock,
+      load: (previous) => loadCredentials(options, previous),
+      onUnusable: (error) => logger.warn({ error }, 'the etcd gateway cannot use the changed certificate files'),
+    });
   }
 
   /** @throws FlotillaError `CERT_MISSING`, `CERT_INVALID`, `FILE_UNUSABLE` */
@@ -96,7 +88,7 @@ export class TlsAcceptor {
   }
 
   close(): void {
-    this.timer.cancel();
+    this.port.close();
   }
 
   private onSecure(socket: TLSSocket): void {
@@ -108,15 +100,16 @@ export class TlsAcceptor {
       return;
     }
     this.handshakes.get(addressOf(socket))?.();
-    this.options.accept(socket, socket.alpnProtocol === 'h2' ? 'http2' : 'http1', client);
+    const connection = this.options.accept(socket, socket.alpnProtocol === 'h2' ? 'http2' : 'http1', client.identity);
+    if (connection !== undefined && client.issuer !== undefined) this.port.watch(socket, client.issuer, connection);
   }
 
-  /** Returns the identity of the client, or why it is rejected. */
-  private identify(socket: TLSSocket): PeerIdentity | string {
-    const { node, forUsers } = this.credentials;
+  /** Returns the identity of the client and the kind of CA that vouches for it, or why it is rejected. */
+  private identify(socket: TLSSocket): { readonly identity: PeerIdentity; readonly issuer?: AuthorityKind } | string {
+    const { node, forUsers } = this.port.credentials;
     const peer = socket.getPeerCertificate(forUsers !== undefined) as DetailedPeerCertificate | null;
     if (peer?.raw === undefined) {
-      return this.options.etcdTls?.allowsAnonymous === true ? ANONYMOUS : NO_CERTIFICATE;
+      return this.options.etcdTls?.allowsAnonymous === true ? { identity: ANONYMOUS } : NO_CERTIFICATE;
     }
     const name = commonName(peer.subject);
     const which = `its certificate (CN=${name.slice(0, NAME_CHARS)}, issued by CN=${commonName(peer.issuer).slice(0, NAME_CHARS)})`;
@@ -126,42 +119,34 @@ export class TlsAcceptor {
     }
     const facts = readPeerCertificate(peer.raw);
     if (forUsers === undefined) {
-      return typeof facts === 'string' ? `${which} has no flotilla:// name; ${NAME_AUTHORITY}` : facts.identity;
+      return typeof facts === 'string'
+        ? `${which} has no flotilla:// name; ${NAME_AUTHORITY}`
+        : { identity: facts.identity, issuer: 'cluster' };
     }
     // The handshake has checked the chain against all authorities together. Only the cluster's can vouch for a node.
-    const chain = chainOf(peer);
+    const [, ...issuers] = chainOf(peer);
+    const chain: TlsFiles['chain'] = [
+      new X509Certificate(peer.raw),
+      ...issuers.map(({ raw }) => new X509Certificate(raw)),
+    ];
     const wallMs = certificateDateMs(this.options.clock);
     const isSignedBy = (authorities: readonly X509Certificate[]): boolean =>
       chainProblem({ ...forUsers, chain, authorities }, wallMs) === undefined;
-    if (typeof facts !== 'string' && isSignedBy(node.authorities)) return facts.identity;
+    if (typeof facts !== 'string' && isSignedBy(node.authorities))
+      return { identity: facts.identity, issuer: 'cluster' };
     if (!isSignedBy(forUsers.authorities))
       return `${which} has no flotilla:// name, and is not from ${forUsers.names.ca}`;
     const fingerprint = peer.fingerprint256.replaceAll(':', '').toLowerCase();
     const id = name === '' ? ANONYMOUS.id : etcdUserId(name);
-    return { role: 'client', id, notAfterMs: Date.parse(peer.valid_to), fingerprint };
-  }
-
-  private arm(): Timer {
-    return this.options.clock.setTimer(RELOAD_MS, () => void this.reload(), { unref: true });
-  }
-
-  private async reload(): Promise<void> {
-    this.timer = this.arm();
-    try {
-      const credentials = await loadCredentials(this.options, this.credentials);
-      this.server.setSecureContext(credentials.context);
-      this.credentials = credentials;
-    } catch (error) {
-      this.options.logger.warn({ error }, 'the etcd gateway cannot use the changed certificate files');
-    }
+    return { identity: { role: 'client', id, notAfterMs: Date.parse(peer.valid_to), fingerprint }, issuer: 'users' };
   }
 }
 
 /** @param previous the credentials in use, against which a renewed node certificate is checked */
 async function loadCredentials(
   { tls, etcdTls = {}, clock }: TlsAcceptorOptions,
-  previous: PortCredentials | undefined,
-): Promise<PortCredentials> {
+  previous: EtcdCredentials | undefined,
+): Promise<EtcdCredentials> {
   const node = await loadTlsMaterial(tls, clock, previous?.node);
   const { certFile, keyFile, clientCaFile } = etcdTls;
   const [ca, cert = node.cert, key = node.key] = await Promise.all(
@@ -183,17 +168,7 @@ async function loadCredentials(
     key: own?.key.export({ type: 'pkcs8', format: 'pem' }) ?? node.key,
     ...SECURITY,
   };
-  return { node, context, forUsers };
-}
-
-/** The certificate of a peer, followed by its issuers. */
-function chainOf(peer: DetailedPeerCertificate): TlsFiles['chain'] {
-  // The root is its own issuer.
-  const issuers = new Set<DetailedPeerCertificate>();
-  for (let next = peer.issuerCertificate; next !== undefined && !issuers.has(next); next = next.issuerCertificate) {
-    issuers.add(next);
-  }
-  return [new X509Certificate(peer.raw), ...[...issuers].map(({ raw }) => new X509Certificate(raw))];
+  return { node, context, forUsers, authorities: { cluster: node.authorities, users: forUsers?.authorities ?? [] } };
 }
 
 /** If there are several, etcd uses the last. */
@@ -205,7 +180,6 @@ function addressOf({ remoteAddress, remotePort }: Socket): string {
   return `${remoteAddress} ${remotePort}`;
 }
 
-const RELOAD_MS = 60_000;
 const NAME_CHARS = 64;
 const PROTOCOLS = { ALPNProtocols: ['h2', 'http/1.1'], handshakeTimeout: 10_000 };
 /** TLS 1.2 only with the ciphers that HTTP/2 allows. No session is resumed, because it would come without its chain. */

@@ -47,9 +47,13 @@ export const MetadataService = defineService('flotilla.metadata', {
   execute: { ...unary<Uint8Array, Uint8Array>(), forUsers: true, keepsLane: true },
   executeAll: { ...unary<Uint8Array, Uint8Array>(), forUsers: true, keepsLane: true },
   range: { ...unary<Uint8Array, Uint8Array>({ idempotent: true }), forUsers: true },
-  watch: { ...serverStream<WatchStart, Uint8Array>({ idempotent: true, input: watchStartSchema }), forUsers: true },
+  watch: {
+    ...serverStream<WatchStart, Uint8Array>({ idempotent: true, input: watchStartSchema }),
+    forUsers: true,
+    isWatch: true,
+  },
   leader: unary<LeaderRequest, LeaderReply>({ idempotent: true }),
-  watchMany: { ...bidiStream<Uint8Array, Uint8Array>({ idempotent: true }), forUsers: true },
+  watchMany: { ...bidiStream<Uint8Array, Uint8Array>({ idempotent: true }), forUsers: true, isWatch: true },
 });
 
 export const LEADER_HEADER = 'flotilla-leader';

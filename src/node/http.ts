@@ -6,8 +6,7 @@ import {
   type NodeView,
   startHttpEndpoint,
 } from '../observability/index.js';
-import { systemClock } from '../system/index.js';
-import { loadTlsMaterial, type TlsOptions } from '../transport/index.js';
+import type { TlsOptions } from '../transport/index.js';
 
 /**
  * Where a node serves `/livez`, `/readyz`, `/metrics` and `/status`: `HOST:PORT`, with port 0 for a free one. At a
@@ -25,11 +24,6 @@ export async function serveHttp(
 ): Promise<HttpEndpoint | undefined> {
   if (http === undefined) return undefined;
   const given: Exclude<HttpOption, string> = typeof http === 'string' ? { listen: http } : http;
-  let material: Awaited<ReturnType<typeof loadTlsMaterial>> | undefined;
-  const load = async () => {
-    material = await loadTlsMaterial(tls, systemClock, material);
-    return material;
-  };
   const isDenied = (fingerprint: string): boolean =>
     node.isDenied(fingerprint) || given.isDenied?.(fingerprint) === true;
   return await startHttpEndpoint({
@@ -37,7 +31,7 @@ export async function serveHttp(
     isDenied,
     node,
     pages,
-    tls: 'certFile' in tls ? load : undefined,
+    tls: 'certFile' in tls ? tls : undefined,
     logger,
   });
 }

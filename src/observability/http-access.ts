@@ -56,7 +56,7 @@ export function remoteOf(request: IncomingMessage): SocketAddress {
   return { host: remoteAddress, port: remotePort };
 }
 
-function socketOf({ socket }: IncomingMessage): Socket {
+export function socketOf({ socket }: IncomingMessage): Socket {
   const given: unknown = socket;
   return given instanceof PacedSocket ? given.source : socket;
 }

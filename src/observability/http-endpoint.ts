@@ -1,22 +1,14 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
-import type { Server as HttpsServer } from 'node:https';
 import type { Socket } from 'node:net';
 import { FairTable, FlotillaError, formatAddress, type Logger, parseAddress } from '../base/index.js';
-import {
-  clearInterval,
-  listenOn,
-  loadWithRealTimers,
-  nextIteration,
-  paceServer,
-  setInterval,
-  sleep,
-} from '../system/index.js';
+import { listenOn, loadWithRealTimers, nextIteration, paceServer, sleep } from '../system/index.js';
+import type { TlsOptions } from '../transport/index.js';
 import { deprecatedMetrics, formatMetrics, formatProcessMetrics, type MeasuredNode } from './format-metrics.js';
 import { type HttpAccess, httpRejection } from './http-access.js';
+import { createHttpsServer } from './https-server.js';
 import { toJson } from './json.js';
 
-const { createServer: createTlsServer, Server: TlsServer } =
-  loadWithRealTimers<typeof import('node:https')>('node:https');
+const { Server: TlsServer } = loadWithRealTimers<typeof import('node:https')>('node:https');
 
 /** The information about a node that the HTTP endpoint serves. */
 export interface NodeView extends MeasuredNode {
@@ -42,10 +34,10 @@ export interface HttpEndpointOptions extends Omit<HttpAccess, 'host'> {
   readonly node: NodeView;
   readonly pages?: HttpPages | undefined;
   /**
-   * Reads the node's current certificates and key as PEM. At a non-loopback address without a token, the endpoint
+   * The node's certificates and key. At a non-loopback address without a token, the endpoint
    * serves HTTPS with them, and requires a client certificate from the same authority.
    */
-  readonly tls?: (() => Promise<{ readonly ca: string; readonly cert: string; readonly key: string }>) | undefined;
+  readonly tls?: TlsOptions | undefined;
   readonly logger: Logger;
 }
 
@@ -92,28 +84,7 @@ async function serverFor(
     const message = `--http ${text} is open to other machines, so it needs a token or certificates`;
     throw new FlotillaError('OPTION_INVALID', message);
   }
-  const material = async () => {
-    const { ca, cert, key } = await tls();
-    return { ca, cert, key };
-  };
-  const verify = {
-    requestCert: true,
-    rejectUnauthorized: true,
-    handshakeTimeout: 5_000,
-    minVersion: 'TLSv1.3',
-  } as const;
-  const server: HttpsServer = createTlsServer({ ...TIMEOUTS, ...verify, ...(await material()) }, onRequest);
-  const renew = async (): Promise<void> => {
-    try {
-      server.setSecureContext({ ...(await material()), minVersion: 'TLSv1.3' });
-    } catch (error) {
-      logger.warn({ error }, 'the HTTP endpoint cannot use the changed certificate files');
-    }
-  };
-  const renewal = setInterval(() => void renew(), RELOAD_MS);
-  renewal.unref();
-  server.on('close', () => clearInterval(renewal));
-  return server;
+  return await createHttpsServer(TIMEOUTS, tls, logger, onRequest);
 }
 
 /**
@@ -212,8 +183,6 @@ const METRICS = 'text/plain; version=0.0.4; charset=utf-8';
 const LOOPBACK = /^(?:localhost$|127\.|::1$)/;
 const CONNECTIONS_MAX = 64;
 const TIMEOUTS = { requestTimeout: 10_000, headersTimeout: 5_000, connectionsCheckingInterval: 1_000 };
-/** How often changed certificate files are read. */
-const RELOAD_MS = 3_600_000;
 
 /**
  * Builds expensive responses one at a time, each in a separate event-loop iteration and followed by a pause. Requests

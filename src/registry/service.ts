@@ -31,5 +31,5 @@ export const RegistryService = defineService('flotilla.registry', {
   ready: unary<Record<string, never>, Record<string, never>>({ idempotent: true }),
   /** A client reports what only it can see: calls that reached no worker. Directors before 0.2.0 lack this method. */
   report: unary<ClientReport, Record<string, never>>({ input: clientReportSchema }),
-  watch: serverStream<WatchRequest, EncodedWatchMessage>({ input: watchRequestSchema }),
+  watch: { ...serverStream<WatchRequest, EncodedWatchMessage>({ input: watchRequestSchema }), isWatch: true },
 });

@@ -28,6 +28,7 @@ export { watchSignals } from './channel/call.js';
 export { CALL_OPTIONS, withQueueBudget } from './channel/call-options.js';
 export { captureInput, capturingChain, copyInput } from './channel/capture.js';
 export { type ChannelLease, ChannelPool } from './channel/channel-pool.js';
+export { lossBehind } from './channel/connection-errors.js';
 export type { ChannelCounters, ChannelState } from './channel/connection-manager.js';
 export { Dialer, HANDSHAKES_MAX } from './channel/dialer.js';
 export type { ChannelOptions, RetryOptions } from './channel/options.js';
@@ -63,6 +64,7 @@ export { BackgroundCompressor, type CompressionPolicy, readPayload } from './mes
 export { isReopenable, reopenable } from './messages/reopenable.js';
 export { ResendableSource } from './messages/resendable-source.js';
 export { MessageSource, markLost, throwIfLost } from './messages/source.js';
+export { isMoved } from './moved.js';
 export { CallGroup, CallGroups } from './overload/call-groups.js';
 export { expiredError, isQueueTimeout, isShed, shedError } from './overload/errors.js';
 export { hasWaited, isExemptFromShedding, type TimedCall } from './overload/load-shedder.js';

@@ -78,6 +78,8 @@ export interface MethodDefinition<
   readonly forUsers?: boolean;
   /** Set for Flotilla's own methods whose requests share one lane, so that they arrive in order. @internal */
   readonly keepsLane?: boolean;
+  /** Set for Flotilla's own endless streams, which their callers reopen, so that they can leave a retired connection. @internal */
+  readonly isWatch?: boolean;
   /** Set if a `ClusterClient` sends the calls to its director instead of a worker. @internal */
   readonly isServedByDirectors?: boolean;
   /** Set for the long poll for one job, which a `ClusterClient` merges with others and repeats until it has news. @internal */

@@ -26,6 +26,8 @@ export type { SchedulerOptions } from './scheduling/class-scheduler.js';
 export { TrafficClassScheduler } from './scheduling/class-scheduler.js';
 export { TransferGate } from './scheduling/transfer-gate.js';
 export type { SessionStore } from './session-store.js';
+export { PeerChain } from './tls/certificate-chain.js';
+export { FileChanges } from './tls/file-changes.js';
 export { createFileSessionStore } from './tls/file-session-store.js';
 export { loadTlsMaterial, type TlsFiles, type TlsOptions, type TlsPem } from './tls/key-material.js';
 export { createMemorySessionStore, SESSION_AGE_MS_MAX } from './tls/memory-session-store.js';

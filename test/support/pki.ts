@@ -46,18 +46,25 @@ export interface NodeTemplate {
   readonly usages?: readonly ('serverAuth' | 'clientAuth')[];
   /** Adds a critical extension with this object identifier. */
   readonly criticalOid?: string;
+  readonly notAfter?: Date;
 }
 
 export async function issue(template: NodeTemplate): Promise<{ readonly cert: string; readonly key: string }> {
   const { role, id, by, key = newKey(), usages = ['serverAuth', 'clientAuth'], criticalOid } = template;
-  const cert = await sign(id, key, by, [
-    new x509.SubjectAlternativeNameExtension([
-      { type: 'url', value: template.uri ?? `flotilla://${role}/${id}` },
-      { type: 'dns', value: template.dnsName ?? `${role}.flotilla.internal` },
-    ]),
-    new x509.ExtendedKeyUsageExtension(usages.map((usage) => x509.ExtendedKeyUsage[usage])),
-    ...(criticalOid === undefined ? [] : [new x509.Extension(criticalOid, true, new Uint8Array([5, 0]))]),
-  ]);
+  const cert = await sign(
+    id,
+    key,
+    by,
+    [
+      new x509.SubjectAlternativeNameExtension([
+        { type: 'url', value: template.uri ?? `flotilla://${role}/${id}` },
+        { type: 'dns', value: template.dnsName ?? `${role}.flotilla.internal` },
+      ]),
+      new x509.ExtendedKeyUsageExtension(usages.map((usage) => x509.ExtendedKeyUsage[usage])),
+      ...(criticalOid === undefined ? [] : [new x509.Extension(criticalOid, true, new Uint8Array([5, 0]))]),
+    ],
+    template.notAfter,
+  );
   return { cert, key: key.export({ type: 'pkcs8', format: 'pem' }).toString() };
 }
 

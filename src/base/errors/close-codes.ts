@@ -2,7 +2,7 @@
 export const CLOSE_CODES = {
   /** No error. */
   NONE: 0,
-  /** The node is shutting down, or the connection has reached its maximum age. Reconnect. */
+  /** The node is shutting down, or the connection has stalled or reached a limit. Reconnect. */
   GOING_AWAY: 1,
   /** The peer violated the wire protocol. */
   PROTOCOL_VIOLATION: 2,

@@ -1,6 +1,6 @@
 /** What the outcome of an attempt says about its worker. */
 import { REASONS, type RpcError } from '../../base/index.js';
-import { isQueueTimeout, isShed, unreadyReasonOf } from '../../rpc/index.js';
+import { isQueueTimeout, isShed, lossBehind, unreadyReasonOf } from '../../rpc/index.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
 import { isAnswer } from '../workers/worker-probe.js';
 import type { CallEnvironment } from './environment.js';
@@ -28,10 +28,21 @@ export function recordFailure(env: CallEnvironment, worker: RemoteWorker, error:
   if (isShed(error) && !error.maybeExecuted && picker?.mode !== 'owner') env.workers.markOverloaded(worker);
   const isExcused = error.reason === 'DEADLINE' && isTimeoutExcused(worker, picker, env.clock.nowMs());
   if (REASONS[error.reason].againstPeer && !isExcused) {
-    if (picker?.isFailureCounted(worker) !== true) env.workers.countFailure(worker);
+    if (picker?.isFailureCounted(worker) !== true && isNewFailure(error)) env.workers.countFailure(worker);
   } else if (answered) worker.outlier.failures = 0;
   if (error.reason === 'DRAINING') worker.setUnready(unreadyReasonOf(error) ?? worker.unready);
 }
+
+/** A lost connection is one failure, however many calls it carried. */
+function isNewFailure(error: RpcError): boolean {
+  const loss = lossBehind(error);
+  if (loss === undefined) return true;
+  const isNew = !countedLosses.has(loss);
+  countedLosses.add(loss);
+  return isNew;
+}
+
+const countedLosses = new WeakSet<object>();
 
 /** A call that was in the queue, a mailbox or a backlog may have spent its time there, through no fault of the worker. */
 function isTimeoutExcused(worker: RemoteWorker, picker: Picker | undefined, nowMs: number): boolean {

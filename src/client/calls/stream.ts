@@ -13,6 +13,7 @@ import {
   type ClusterCallOptions,
   hasStreamInput,
   isIdempotent,
+  isMoved,
   isReopenable,
   type Messages,
   messagesOf,
@@ -117,9 +118,15 @@ export async function* streamReplies(
       offAbort(signal, abandon);
       if (failure === undefined) abandon();
     }
-    const isResumed = request.options.headers?.[RESUME_HEADER] !== undefined;
-    stream.failed(worker, failure, delivered || (isResumed && env.clock.nowMs() - openedMs > ESTABLISHED_MS));
+    // The metrics show no failure for a stream that only changes its connection.
+    if (isMoved(failure)) duration.end();
+    stream.failed(worker, failure, delivered || isReopened(request, failure, env.clock.nowMs() - openedMs));
   }
+}
+
+/** Whether the caller reopens a stream that has failed after `openMs` without a reply, so that it needs no retry. */
+function isReopened({ options }: StreamRequest, failure: RpcError, openMs: number): boolean {
+  return options.headers?.[RESUME_HEADER] !== undefined && (isMoved(failure) || openMs > ESTABLISHED_MS);
 }
 
 /**

@@ -162,7 +162,7 @@ export const transportSchema = v.strictObject({
     duration(
       { min: 1_000, max: 30 * 24 * HOUR_MS, zero: 'off' },
       {
-        what: 'Age at which a connection is replaced, to bound its native memory. In-flight calls get another 10 % of this time, and then lose their connection.',
+        what: 'Age at which a connection is replaced, to bound its native memory. In-flight calls finish on the old connection, and streams with `resume` move.',
       },
     ),
     HOUR_MS,

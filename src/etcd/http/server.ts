@@ -31,6 +31,7 @@ export class HttpApi {
   private readonly bodyBytesMax: number;
   /** The last response of each HTTP/1.1 connection, until it has been sent. */
   private readonly unsent = new Map<Duplex, ServerResponse>();
+  private readonly retired = new WeakSet<Duplex>();
 
   constructor(options: HttpApiOptions) {
     this.options = options;
@@ -55,6 +56,18 @@ export class HttpApi {
   /** Makes the pending response of each HTTP/1.1 connection its last one. */
   drain(): void {
     for (const response of this.unsent.values()) if (!response.headersSent) response.shouldKeepAlive = false;
+  }
+
+  /** Makes the next response of an HTTP/1.1 connection its last one. */
+  retire(socket: Duplex): void {
+    this.retired.add(socket);
+    const response = this.unsent.get(socket);
+    if (response?.headersSent === false) response.shouldKeepAlive = false;
+  }
+
+  /** Closes an HTTP/1.1 connection, unless it waits for the response to a complete request. */
+  closeUnlessExecuting(socket: Duplex): void {
+    if (this.unsent.get(socket)?.req.complete !== true) socket.destroy();
   }
 
   /** Whether an HTTP/1.1 connection has a request whose response has not been sent completely. */
@@ -100,7 +113,7 @@ export class HttpApi {
 
   /** Returns false for a request behind the last response of its connection. It must not run, because it gets no answer. */
   private track(socket: Duplex, response: ServerResponse): boolean {
-    if (this.options.context.drain.hasStarted) {
+    if (this.options.context.drain.hasStarted || this.retired.has(socket)) {
       if (this.unsent.has(socket) || socket.writableEnded) return false;
       response.shouldKeepAlive = false;
     }

@@ -132,6 +132,11 @@ export class Http2Connection implements Http2StreamHost {
     if (this.streams.size === 0) this.end();
   }
 
+  /** Resets the streams on which the client could still send a request. */
+  abortUnfinishedRequests(): void {
+    for (const stream of this.streams.values()) if (!stream.hasClientEnded) stream.abort(ERROR.cancel);
+  }
+
   destroy(): void {
     this.socket.destroy();
   }

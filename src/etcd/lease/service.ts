@@ -165,7 +165,8 @@ async function keepAlive(
     await nextIteration();
     stream.finish(error);
   };
-  const forgetDrain = context.drain.onStart((error) => void endAfterRenewals(error));
+  const drains = [context.drain, context.drain.ofConnection(stream.user)];
+  const forgetDrains = drains.map((drain) => drain.onStart((error) => void endAfterRenewals(error)));
   try {
     for await (const { ID } of stream.requests()) {
       const renewal = renew(ID);
@@ -178,7 +179,7 @@ async function keepAlive(
     }
     await Promise.all(running);
   } finally {
-    forgetDrain();
+    for (const forget of forgetDrains) forget();
   }
 }
 

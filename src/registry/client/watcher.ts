@@ -10,7 +10,14 @@ import {
   type SocketAddress,
   type Timer,
 } from '../../base/index.js';
-import { type BackoffOptions, CallCarrier, methodRef, type NodeChannel, silenceLimitMs } from '../../rpc/index.js';
+import {
+  type BackoffOptions,
+  CallCarrier,
+  isMoved,
+  methodRef,
+  type NodeChannel,
+  silenceLimitMs,
+} from '../../rpc/index.js';
 import type { WatchMessage } from '../messages.js';
 import { RegistryService } from '../service.js';
 import type { WorkerRecord } from '../worker-record.js';
@@ -140,11 +147,19 @@ export class RegistryWatcher {
     this.settling?.cancel();
   }
 
-  /** Watches one director until that fails. */
+  /** Watches one director, over one connection after another, until that fails. */
   private async follow(address: SocketAddress): Promise<void> {
-    const { channels, clock, table, directorsOnly = false } = this.deps;
-    const { channel, release } = channels.acquire(anyDirectorAt(address));
+    const { channel, release } = this.deps.channels.acquire(anyDirectorAt(address));
     channel.connect(); // The watcher has its own backoff.
+    try {
+      while (!this.ended.signal.aborted) await this.watchUntilMoved(channel, address);
+    } finally {
+      release();
+    }
+  }
+
+  private async watchUntilMoved(channel: NodeChannel, address: SocketAddress): Promise<void> {
+    const { clock, table, directorsOnly = false } = this.deps;
     const watch = new AbortController();
     const stop = (): void => watch.abort(RpcError.of('CLOSED', 'the client was closed'));
     this.ended.signal.addEventListener('abort', stop, { once: true });
@@ -166,12 +181,12 @@ export class RegistryWatcher {
       for await (const message of messages) this.onMessage(decoder.decode(message), snapshot, idle);
       throw RpcError.of('CONNECTION_LOST', `director ${formatAddress(address)} ended the watch`);
     } catch (thrown) {
-      throw watch.signal.aborted ? watch.signal.reason : thrown;
+      if (watch.signal.aborted) throw watch.signal.reason;
+      if (!isMoved(thrown)) throw thrown;
     } finally {
       idle.stop();
       this.channel = undefined;
       this.ended.signal.removeEventListener('abort', stop);
-      release();
     }
   }
 

@@ -32,7 +32,7 @@ export interface ChannelCounters {
   /** Established connections that were resumed with a session ticket, and those that offered 0-RTT data. */
   resumed: number;
   earlyData: number;
-  /** Connections that were replaced because of their age, the number of their streams, or a long pause of this process. */
+  /** Connections that were replaced because of their age, a changed certificate, the number of their streams, or a long pause of this process. */
   rotations: number;
   /** Calls that were retried after a failure. */
   retries: number;
@@ -58,7 +58,7 @@ export interface ConnectionListener {
 
 /**
  * Maintains a connection to one node. When it breaks, the manager reconnects with exponential backoff and jitter. When
- * it reaches its maximum age, a new one replaces it, and the old one is closed after its last call. The {@link Dialer}
+ * it is worn out, as at its maximum age, a new one replaces it, and the old one is closed after its last call. The {@link Dialer}
  * decides when each handshake starts.
  */
 export class ConnectionManager implements ConnectionOwner {
@@ -89,8 +89,10 @@ export class ConnectionManager implements ConnectionOwner {
   /** The connection that is waiting for the dialer or performing its handshake. */
   private dialing: ClientConnection | undefined;
   private bulk: ClientConnection | undefined;
-  /** The bulk port could not be reached, so bulk streams use the main connection. */
-  private bulkFailed = false;
+  /** Why the bulk port could not be reached. While this is set, bulk streams use the main connection. */
+  private bulkFailure: CloseReason | undefined;
+  /** Whether a working bulk connection was retired. Calls then wait for the next one's hello, because the peer may still reject it. */
+  private isReplacingBulk = false;
   /** The bulk connection on which nothing has arrived in time. Calls do not wait for its handshake. */
   private overdueBulk: ClientConnection | undefined;
   /** The IP address and the id of the peer that last answered a hello. A name may resolve to several nodes. */
@@ -102,8 +104,6 @@ export class ConnectionManager implements ConnectionOwner {
   /** Whether a connection limit has been logged since the peer last accepted a hello. */
   private hasWarnedOfLimit = false;
   private timer: Timer | undefined;
-  /** When the latest connection is due for replacement. */
-  private rotateAtMs = 0;
   /** The connection that was `current` until the peer fell silent. */
   private suspect: SuspectConnection | undefined;
 
@@ -123,12 +123,12 @@ export class ConnectionManager implements ConnectionOwner {
   }
 
   /**
-   * Returns the connection for a new call. If the current one may have expired, the call has to wait for its replacement.
-   * In-flight calls stay on it, because it may also be intact.
+   * Returns the connection for a new call. If the current one may have expired or is untrusted, the call has to wait for its
+   * replacement. In-flight calls stay on it.
    */
   forNewCall(): ClientConnection | undefined {
     const { current } = this;
-    if (current?.mayHaveExpired !== true) return current;
+    if (current?.takesNoCalls !== true) return current;
     if (this.dialing === undefined) this.rotate();
     return undefined;
   }
@@ -200,12 +200,12 @@ export class ConnectionManager implements ConnectionOwner {
    */
   bulkConnection(main: ClientConnection): ClientConnection | undefined {
     const { bulkEndpoint, target } = this.options;
-    if (bulkEndpoint === undefined || this.bulkFailed) return main;
+    if (bulkEndpoint === undefined || this.bulkFailure !== undefined) return main;
     if (main.ack === undefined) return undefined;
     const { bulkPort } = main;
     const { id } = main.ack;
     if (bulkPort === undefined) return main;
-    if (this.bulk?.mayHaveExpired === true) this.onWornOut(this.bulk);
+    if (this.bulk?.takesNoCalls === true) this.onWornOut(this.bulk);
     if (this.bulk === undefined) {
       // Behind a port mapping, the same port of the same host may belong to another node.
       const address = { host: (main.remote ?? target.address).host, port: bulkPort };
@@ -214,7 +214,7 @@ export class ConnectionManager implements ConnectionOwner {
       const isBetweenDirectors = this.options.identity.role === 'director' && target.role === 'director';
       this.awaitBulk(this.bulk, Math.max(isBetweenDirectors ? SNAPSHOT_WAIT_MS_MIN : BULK_WAIT_MS_MIN, 2 * rttMs));
     }
-    if (this.bulk.state === 'open') return this.bulk;
+    if (this.bulk.state === 'open' && !this.isReplacingBulk) return this.bulk;
     return this.bulk === this.overdueBulk ? main : undefined;
   }
 
@@ -234,7 +234,7 @@ export class ConnectionManager implements ConnectionOwner {
   divertsToBulk(method: string): boolean {
     const left = this.bulkCallsLeft.size === 0 ? undefined : this.bulkCallsLeft.get(method);
     if (left === undefined || this.bulk?.ack === undefined || this.bulk.calls.size >= DIVERTED_CALLS_MAX) return false;
-    if (this.bulk.mayHaveExpired) return false;
+    if (this.bulk.takesNoCalls) return false;
     if (left > 1) this.bulkCallsLeft.set(method, left - 1);
     else this.bulkCallsLeft.delete(method);
     return true;
@@ -282,7 +282,11 @@ export class ConnectionManager implements ConnectionOwner {
       this.promote(connection);
       this.use(connection);
     }
-    if (connection === this.bulk) this.listener.onBulkSettled();
+    if (connection === this.bulk) {
+      this.isReplacingBulk = false;
+      connection.startAging();
+      this.listener.onBulkSettled();
+    }
     if (connection !== this.current) return;
     // Resetting this at the handshake would remove the backoff for a peer that rejects the hello.
     this.attempt = 0;
@@ -297,11 +301,13 @@ export class ConnectionManager implements ConnectionOwner {
   }
 
   onWornOut(connection: ClientConnection): void {
-    if (connection === this.newest) this.rotateAtMs = this.options.clock.nowMs();
-    if (connection === this.current && this.dialing === undefined) this.rotate();
-    if (connection !== this.bulk) return;
-    this.bulk = undefined;
-    this.retire(connection);
+    if (this.retiring.has(connection)) connection.releaseStreams();
+    else if (connection === this.bulk) this.retireBulk(connection);
+    else if (connection === this.newest && !connection.isWornOut) {
+      // If this handshake fails, the next one follows after a backoff, however often the connection reports its wear.
+      connection.isWornOut = true;
+      if (connection === this.current && this.dialing === undefined) this.rotate();
+    }
   }
 
   onIdle(connection: ClientConnection): void {
@@ -317,19 +323,11 @@ export class ConnectionManager implements ConnectionOwner {
       this.suspect = undefined;
       if (this.state === 'connecting' && this.dialing === undefined) this.dial();
     } else if (connection === this.bulk) {
-      this.bulk = undefined;
-      // Without a hello, the bulk port is unreachable or has rejected this node. Bulk traffic then uses the main
-      // connection.
-      this.bulkFailed = connection.ack === undefined;
-      if (this.bulkFailed && reason.by === 'timeout' && this.current !== undefined) {
-        const warning = showsSlowPeer(reason.message) ? SLOW_PEER_WARNING : BULK_PORT_WARNING;
-        this.options.logger.warn({ peer: connection.name, error: reason.message }, warning);
-      }
-      this.listener.onBulkSettled();
+      this.onBulkClosed(connection, reason);
     } else if (connection === this.dialing) {
       this.dialing = undefined;
       this.counters.connectFailures++;
-      this.retireIfExpired();
+      this.retireIfUnusable();
       if (this.current !== undefined) this.schedule(() => this.dial());
       else if (this.suspect?.hasReceived === true) this.restore(this.suspect);
       else this.unavailable(reason);
@@ -346,9 +344,21 @@ export class ConnectionManager implements ConnectionOwner {
     return this.current ?? this.suspect?.connection;
   }
 
+  private onBulkClosed(connection: ClientConnection, reason: CloseReason): void {
+    this.bulk = undefined;
+    // Without a hello, the bulk port is unreachable or has rejected this node. Bulk traffic then uses the main
+    // connection.
+    this.bulkFailure = connection.ack === undefined ? reason : undefined;
+    if (this.bulkFailure?.by === 'timeout' && this.current !== undefined) {
+      const warning = showsSlowPeer(reason.message) ? SLOW_PEER_WARNING : BULK_PORT_WARNING;
+      this.options.logger.warn({ peer: connection.name, error: reason.message }, warning);
+    }
+    this.listener.onBulkSettled();
+  }
+
   private onCurrentClosed({ mayHaveExpired }: ClientConnection, reason: CloseReason): void {
     this.current = undefined;
-    this.bulkFailed = false;
+    this.bulkFailure = undefined;
     // A connection that has expired during a pause of this process says nothing about the peer.
     if (this.dialing === undefined && mayHaveExpired) this.rotate();
     if (this.dialing === undefined) this.unavailable(reason);
@@ -408,7 +418,7 @@ export class ConnectionManager implements ConnectionOwner {
       return;
     }
     this.bulk = undefined;
-    this.bulkFailed = false;
+    this.bulkFailure = undefined;
     if (bulk !== undefined) this.retire(bulk);
   }
 
@@ -440,32 +450,41 @@ export class ConnectionManager implements ConnectionOwner {
 
   /** Uses a suspect connection for new calls again. */
   private restore(suspect: SuspectConnection): void {
-    const leftMs = this.rotateAtMs - this.options.clock.nowMs();
     suspect.stop();
     this.suspect = undefined;
     this.current = suspect.connection;
     this.lastFailure = undefined;
-    if (leftMs > 0) {
+    if (!suspect.connection.isWornOut) {
       this.dialing?.close(CLOSE_CODES.NONE, 'the connection is not needed');
       this.dialing = undefined;
       this.attempt = 0;
-      this.schedule(() => this.rotate(), leftMs);
+      this.timer?.cancel();
     } else if (this.dialing === undefined) this.schedule(() => this.dial());
     this.setState('ready');
     this.listener.onUsable(false);
   }
 
   /** Without a replacement, calls must fail or wait as they do without any connection. */
-  private retireIfExpired(): void {
+  private retireIfUnusable(): void {
     const { current } = this;
-    if (current?.mayHaveExpired !== true) return;
+    if (current?.takesNoCalls !== true) return;
     this.current = undefined;
     this.retire(current);
+  }
+
+  /** The next call that needs a bulk connection opens one. */
+  private retireBulk(bulk: ClientConnection): void {
+    this.bulk = undefined;
+    this.isReplacingBulk = true;
+    this.retire(bulk);
+    // Calls may be waiting for its hello.
+    if (bulk.ack === undefined) this.listener.onBulkSettled();
   }
 
   private retire(connection: ClientConnection): void {
     this.retiring.add(connection);
     if (connection.calls.size === 0) this.onIdle(connection);
+    else connection.releaseStreams();
   }
 
   /** Uses a connection for new calls. The one that it replaces is closed after its last call. */
@@ -477,10 +496,10 @@ export class ConnectionManager implements ConnectionOwner {
     this.setDraining(false);
     if (this.suspect !== undefined) this.suspect.decideSoon();
     else if (old !== undefined) this.retire(old);
-    // Jitter keeps connections that were opened together from being replaced together.
-    const ageMsMax = this.options.connectionAgeMsMax * (1 - 0.1 * this.options.random.float());
-    this.rotateAtMs = this.options.clock.nowMs() + ageMsMax;
-    this.schedule(() => this.rotate(), ageMsMax);
+    // A bulk port that has answered may accept this node now, as after a change of certificates.
+    if (this.bulkFailure?.by !== 'timeout') this.bulkFailure = undefined;
+    this.timer?.cancel();
+    connection.startAging();
     if (old !== undefined) this.listener.onReplaced();
   }
 
@@ -500,7 +519,7 @@ export class ConnectionManager implements ConnectionOwner {
     if (connection === this.dialing) this.dialing = undefined;
     if (connection === this.bulk) this.bulk = undefined;
     if (isMain) {
-      this.bulkFailed = false;
+      this.bulkFailure = undefined;
       if (this.dialing === undefined) this.timer?.cancel();
       if (this.current === undefined) this.setState(this.dialing === undefined ? 'idle' : 'connecting');
     }
@@ -522,7 +541,7 @@ export class ConnectionManager implements ConnectionOwner {
   }
 
   private rotate(): void {
-    this.rotateAtMs = this.options.clock.nowMs();
+    if (this.current !== undefined) this.current.isWornOut = true;
     this.counters.rotations++;
     this.dial();
   }

@@ -3,20 +3,16 @@ import {
   CLOSE_CODES,
   certifies,
   DeadlineTimer,
-  deniedIn,
   formatAddress,
   LIMITS,
   LimitLog,
   operationErrorFrom,
   READ_GRACE_MS,
-  RPC_REASONS,
   RpcError,
-  type RpcReason,
   type Settle,
   type SocketAddress,
   STALL_MS,
-  setOrigin,
-  showsConnectionLimit,
+  type Timer,
 } from '../../base/index.js';
 import { queueMicrotask } from '../../system/index.js';
 import type {
@@ -53,6 +49,7 @@ import { DIALECT, type Dialect } from '../wire/marks.js';
 import { countedBytes, decodeMessage, type EncodedMessage, encodeMessage } from '../wire/message.js';
 import { messageSize } from '../wire/packed-format.js';
 import { CallTable, ClientCall, type InFlightCall, watchSignals } from './call.js';
+import { lostCallError } from './connection-errors.js';
 import { Dial, type StartHandshake } from './dial.js';
 import type { Dialer } from './dialer.js';
 import { type ClientLane, type ClientLaneOwner, ClientLanes } from './lane.js';
@@ -86,6 +83,11 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
   state: 'connecting' | 'early' | 'open' | 'closed' = 'connecting';
   /** The arrival time of the frames that are being read. */
   readMs: number;
+  /** Set by the owner once the connection is due for replacement. */
+  isWornOut = false;
+  private ageTimer: Timer | undefined;
+  private isOld = false;
+  private hasReleasedStreams = false;
   /** Whether a call has had to wait for the server's hello. */
   private hasWaitingCalls = false;
   /** When this process last resumed after a stall. */
@@ -126,6 +128,11 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     return this.connection?.mayHaveExpired === true;
   }
 
+  /** Whether new calls must wait for its replacement. One that is merely worn out takes calls until then. */
+  get takesNoCalls(): boolean {
+    return this.mayHaveExpired || this.connection?.standing === 'untrusted';
+  }
+
   get remote(): SocketAddress | undefined {
     return this.connection?.remote;
   }
@@ -155,6 +162,28 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
       return this.connection;
     });
     this.owner.dialer.add(this.dial);
+  }
+
+  /** Reports the connection as worn out at its maximum age, which counts from now. */
+  startAging(): void {
+    const { clock, random, connectionAgeMsMax } = this.options;
+    const onOld = (): void => {
+      this.isOld = true;
+      this.onWornOut();
+    };
+    // Jitter keeps connections that were opened together from being replaced together.
+    this.ageTimer = clock.setTimer(connectionAgeMsMax * (1 - 0.1 * random.float()), onOld, { unref: true });
+  }
+
+  /**
+   * Lets the streams that can resume leave a replaced connection, if it is outdated. Moving restarts their handlers, so they stay
+   * through the replacements that can be frequent, such as for another packet size.
+   */
+  releaseStreams(): void {
+    const isOutdated = this.isOld || (this.connection?.standing ?? 'current') !== 'current';
+    if (!isOutdated || this.hasReleasedStreams) return;
+    this.hasReleasedStreams = true;
+    this.sendEmpty(this.lanes?.control, FRAME.RETIRED, 0, 0);
   }
 
   /**
@@ -313,6 +342,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
   onClosed(_connection: Connection | undefined, reason: CloseReason): void {
     this.state = 'closed';
     if (this.dial !== undefined) this.owner.dialer.onClosed(this.dial, reason);
+    this.ageTimer?.cancel();
     this.deadlines.stop();
     this.probes.close();
     this.flow?.close();
@@ -422,6 +452,11 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     this.lanes?.onHello(ack);
     if (this.lanes !== undefined) this.probes.onHello(ack.features, this.lanes.control);
     this.owner.onHello(this, ack);
+    if (ack.fingerprint !== undefined && peer !== undefined && ack.fingerprint !== peer.fingerprint) {
+      // The server has restarted with a renewed certificate, and the resumed session would expire with the old one.
+      this.connection?.discardSession?.();
+      this.onWornOut();
+    }
     return true;
   }
 
@@ -524,7 +559,7 @@ export interface ConnectionOwner {
   onReady(connection: ClientConnection, early: boolean): void;
   onHello(connection: ClientConnection, ack: HelloAck): void;
   onGoingAway(connection: ClientConnection): void;
-  /** The connection must be replaced, because it has reached its stream limit or its window is full. */
+  /** The connection should be replaced, for whatever reason. It may report that repeatedly. */
   onWornOut(connection: ClientConnection): void;
   /** The last call has ended. */
   onIdle(connection: ClientConnection): void;
@@ -568,49 +603,6 @@ class WithdrawnIds {
     return true;
   }
 }
-
-/**
- * The error of a call that was in flight when its connection ended. A call sent as 0-RTT data may have been executed
- * even if the handshake did not complete, unless the peer rejected this node's certificate. In TLS 1.3 the peer does
- * that after this side's handshake is complete, and before it reads any call. The same holds for a peer that is at a
- * connection limit.
- *
- * @param hasHelloAck whether the peer has answered the hello
- */
-function lostCallError(reason: CloseReason, target: string, maybeExecuted: boolean, hasHelloAck: boolean): RpcError {
-  const isAtLimit = reason.reason === 'OVERLOADED' && showsConnectionLimit(reason.message);
-  // This node may learn that the peer is denied after it has sent calls.
-  const isRevoked = maybeExecuted && reason.by === 'local' && deniedIn(reason.message) !== undefined;
-  const isRejected = (reason.reason === 'UNAUTHENTICATED' || isAtLimit) && !hasHelloAck && !isRevoked;
-  if (isRejected || (!reason.wasOpen && !maybeExecuted)) return connectError(reason, target);
-  const how = CLOSE_DESCRIPTIONS[reason.by];
-  return RpcError.of(
-    'CONNECTION_LOST',
-    `the connection to ${target} ${how} (${reason.message}); the call ${maybeExecuted ? 'may have been executed' : 'was not sent'}`,
-    {
-      maybeExecuted,
-      details: { by: reason.by, closeCode: reason.code },
-    },
-  );
-}
-
-/** The error of a call for which no connection could be made. */
-export function connectError(reason: CloseReason, target: string): RpcError {
-  const known = Object.hasOwn(RPC_REASONS, reason.reason) ? (reason.reason as RpcReason) : 'CONNECT_FAILED';
-  const row = known === 'UNAUTHENTICATED' ? known : 'CONNECT_FAILED';
-  // Applications use the reason `UNAUTHENTICATED` too.
-  return setOrigin(
-    RpcError.of(row, `cannot connect to ${target}: ${reason.message}`, { maybeExecuted: false }),
-    'cluster',
-  );
-}
-
-const CLOSE_DESCRIPTIONS: Readonly<Record<CloseReason['by'], string>> = {
-  local: 'was closed locally',
-  peer: 'was closed by the peer',
-  timeout: 'timed out',
-  transport: 'broke',
-};
 
 /** The size of a reply's body, including the keys that a packed payload omits. */
 function replyBytes(flags: number, bytes: Buffer, start: number, end: number): number {

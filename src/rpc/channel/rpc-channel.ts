@@ -10,7 +10,8 @@ import type { HelloAck } from '../wire/hello.js';
 import { CallAdmission, canCarry } from './call-admission.js';
 import { CALL_OPTIONS, withQueueBudget } from './call-options.js';
 import { capturingChain } from './capture.js';
-import { type ClientConnection, connectError, targetName } from './connection.js';
+import { type ClientConnection, targetName } from './connection.js';
+import { connectError } from './connection-errors.js';
 import {
   type ChannelCounters,
   type ChannelState,

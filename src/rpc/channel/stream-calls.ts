@@ -87,7 +87,7 @@ export class StreamCalls {
     const { method, input, options, settle, upload, fail } = call;
     const { deadlineMs } = upload;
     // A queued call may start long after it was admitted.
-    const carrier = main.mayHaveExpired ? connections.forNewCall() : connections.bulkConnection(main);
+    const carrier = main.takesNoCalls ? connections.forNewCall() : connections.bulkConnection(main);
     if (
       carrier === undefined ||
       carrier.state === 'connecting' ||

@@ -56,6 +56,8 @@ export interface StoppableCall {
   readonly isResumable?: boolean;
   /** Whether a drain stops it instead of waiting for it. @internal */
   readonly isStoppedByDrain?: boolean;
+  /** Whether its caller reopens it, so that it need not keep a retired connection open. @internal */
+  readonly isMovable?: boolean;
   stop(error: RpcError): void;
 }
 

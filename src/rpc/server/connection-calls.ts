@@ -19,6 +19,7 @@ import type { MessageReceiver } from '../messages/encoding.js';
 import { MEMORY_WARNING } from '../messages/flow/connection-memory.js';
 import type { FlowControl } from '../messages/flow/flow-control.js';
 import { type CompressionPolicy, messageBytes, readPayload } from '../messages/payload.js';
+import { movedError } from '../moved.js';
 import { expiredError, overloaded } from '../overload/errors.js';
 import { QUEUE_HEADER } from '../queue-budget.js';
 import type { CallContext, Headers } from '../service.js';
@@ -61,6 +62,8 @@ export class ConnectionCalls implements MessageReceiver {
   readonly dialect: Dialect;
   /** Whether the caller is this worker's own client. */
   readonly isOwn: boolean;
+  /** Whether the client has replaced the connection. @internal */
+  isRetired = false;
   private readonly hello: Hello;
   private readonly callerClock: CallerClock | undefined;
   private readonly flow: FlowControl | undefined;
@@ -163,6 +166,7 @@ export class ConnectionCalls implements MessageReceiver {
     isChild = false,
   ): ServerCall {
     const { server } = this;
+    this.requireTrust();
     const served = server.methods.find(methodName, methodNumber);
     if (served === undefined) {
       server.counters.refusedUnknownMethod++;
@@ -429,6 +433,14 @@ export class ConnectionCalls implements MessageReceiver {
       stopper.stop(unawaited, RpcError.of('DRAINING', `${this.server.identity.id} is draining`));
   }
 
+  /** Ends the streams that their callers reopen on another connection. The client closes this one after its last call. @internal */
+  retire(stopper: CallStopper): void {
+    if (this.isRetired) return;
+    this.isRetired = true;
+    const movable = [...this.watched.values()].filter(({ isMovable }) => isMovable === true);
+    stopper.stop(movable, movedError());
+  }
+
   /** Stops all calls, because the connection has ended. */
   close(stopper: CallStopper, reason: CloseReason): void {
     this.hasEnded = true;
@@ -441,6 +453,13 @@ export class ConnectionCalls implements MessageReceiver {
   }
 
   // Private
+
+  /** @throws RpcError `NOT_CONNECTED`, which clients retry, because their next connection may have a new certificate */
+  private requireTrust(): void {
+    if (this.origin.standing !== 'untrusted') return;
+    const cause = 'no longer trusts the authority of the certificate with which this connection began';
+    throw RpcError.of('NOT_CONNECTED', `${this.server.identity.id} ${cause}`);
+  }
 
   /** Whether a drain has ended new calls of the method. */
   private isClosedTo({ definition }: ServedMethod): boolean {
@@ -562,6 +581,8 @@ export class ConnectionCalls implements MessageReceiver {
 /** Where calls come from: a connection, or this process. */
 export interface CallOrigin extends Pick<Connection, 'remote' | 'protocol' | 'earlyData' | 'unsentBytes' | 'rttMs'> {
   readonly close?: Connection['close'];
+  /** @internal */
+  readonly standing?: Connection['standing'];
 }
 
 /** The part of the server that the calls of its connections use. */

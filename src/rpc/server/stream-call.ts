@@ -12,6 +12,7 @@ import type { DelayProbes } from '../messages/delay-probes.js';
 import type { FlowControl } from '../messages/flow/flow-control.js';
 import { compressionOf, messageBytes, readPayload } from '../messages/payload.js';
 import { MessageWriter } from '../messages/writer.js';
+import { movedError } from '../moved.js';
 import { expiredError, isShed, overloaded } from '../overload/errors.js';
 import type { AnyMethod, MethodKind } from '../service.js';
 import { isRedirect } from '../sharding.js';
@@ -149,6 +150,10 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     return this.isResumable || (call?.isOfBackgroundWork === true && hasStreamResult(call.served.definition.kind));
   }
 
+  get isMovable(): boolean {
+    return this.isResumable || this.call?.served.definition.isWatch === true;
+  }
+
   /** Notifies the handler that the caller has stopped waiting, and ends the stream. */
   stop(error: RpcError): void {
     this.timer?.cancel();
@@ -218,6 +223,8 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     const compression = policy && compressionOf(policy, served.definition);
     const { kind } = served.definition;
     this.calls.watch(callId, this);
+    // The RETIRED frame may have overtaken this stream.
+    if (this.calls.isRetired && this.isMovable) throw movedError();
     this.writer = new MessageWriter(this.flow, this.stream, {
       id: callId,
       method: served,

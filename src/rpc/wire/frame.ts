@@ -37,6 +37,8 @@ export const FRAME = {
   CLOCK: 0x07,
   /** Replaces the `windowBytes` of the sender's hello. */
   WINDOW: 0x08,
+  /** The client has replaced this outdated connection, so the server ends the streams that their callers reopen. */
+  RETIRED: 0x09,
   REQUEST: 0x10,
   REPLY: 0x11,
   ERROR: 0x12,

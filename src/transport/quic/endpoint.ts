@@ -28,7 +28,7 @@ import { Housekeeping, housekeepingIntervalMs } from '../housekeeping.js';
 import type { SendSchedulerFactory } from '../send-scheduler.js';
 import { firstTicketKey } from '../tls/credentials.js';
 import { createMemorySessionStore } from '../tls/memory-session-store.js';
-import { PeerCertificates } from '../tls/peer-certificate.js';
+import type { PeerCertificates } from '../tls/peer-certificate.js';
 import { SessionCache } from '../tls/session-cache.js';
 import { TlsEndpoint, type TlsEndpointOptions } from '../tls/tls-endpoint.js';
 import { DelayedAcks } from './connection/ack-delay.js';
@@ -115,7 +115,7 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
   readonly handshakeBuffers = new BufferBudget(LIMITS.handshakesSharedBytesMax);
   private readonly isBulk: boolean;
   /** @deprecated Internal. @hidden */
-  readonly certificates = new PeerCertificates();
+  readonly certificates: PeerCertificates = this.tls.certificates;
   /** @deprecated Internal. @hidden */
   readonly inbox: DatagramInbox<QuicConnection>;
   /** @deprecated Internal. @hidden */

@@ -76,8 +76,8 @@ export interface TransportOptions {
   /** Whether to accept and offer 0-RTT data. It can be replayed, so RPC uses it only for idempotent methods. */
   readonly earlyData: boolean;
   /**
-   * The age in milliseconds by which clients replace a connection. The accepting side closes it with `GOING_AWAY` when
-   * it is 10 % older. 0 means never.
+   * The age in milliseconds by which clients replace a connection. The accepting side then asks them to, through
+   * `onWornOut`. 0 means never.
    */
   readonly connectionAgeMsMax: number;
   /** The interval in milliseconds at which open connections are checked for expired and denied certificates. */

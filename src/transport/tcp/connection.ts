@@ -17,6 +17,8 @@ import {
   type ConnectionHandler,
   type ConnectionState,
   SILENT_CONNECTION_HANDLER,
+  STANDINGS,
+  type Standing,
   type Stream,
   type StreamHandler,
   type StreamsLeft,
@@ -25,12 +27,13 @@ import {
 } from '../connection.js';
 import type { ConnectTarget } from '../endpoint.js';
 import { IdleExpiry } from '../idle-expiry.js';
+import { ConnectionLifetime } from '../tls/connection-lifetime.js';
 import { reasonToDisconnect } from '../tls/peer-certificate.js';
 import type { TcpContext } from './context.js';
 import type { TcpLink, TcpLinkOwner } from './link.js';
 import { OutboundHandshake } from './outbound-handshake.js';
 import { type TcpStreamCarrier, TcpStreamSet } from './stream-set.js';
-import type { Greeting } from './wire.js';
+import { type Greeting, NOTICE } from './wire.js';
 
 /**
  * A connection over TCP. It has one link per traffic class, so that control never waits behind other bytes in a socket
@@ -50,10 +53,13 @@ export class TcpConnection implements Connection, TcpLinkOwner, TcpStreamCarrier
   resumed = false;
   /** The secret with which additional links join the connection. */
   token: string | undefined;
+  /** @internal */
+  isReplaceable = true;
   private readonly host: TcpConnectionHost;
   private readonly target: ConnectTarget | undefined;
   private readonly streams: TcpStreamSet;
   private readonly expiry: IdleExpiry;
+  private readonly lifetime: ConnectionLifetime;
   /** The open links, starting with the control link. */
   private readonly links: TcpLink[] = [];
   private readonly byClass = new Map<TrafficClass, TcpLink>();
@@ -79,6 +85,7 @@ export class TcpConnection implements Connection, TcpLinkOwner, TcpStreamCarrier
     this.startedMs = host.clock.nowMs();
     this.idleTimeoutMs = host.options.idleTimeoutMs;
     this.expiry = new IdleExpiry(host.clock);
+    this.lifetime = new ConnectionLifetime(host, this);
     this.streams = new TcpStreamSet(this, host);
   }
 
@@ -116,6 +123,24 @@ export class TcpConnection implements Connection, TcpLinkOwner, TcpStreamCarrier
     return this.streams.unsentBytes;
   }
 
+  /** @internal */
+  get standing(): Standing {
+    return this.lifetime.standing;
+  }
+
+  /** @internal */
+  get localFingerprint(): string {
+    return this.host.tls.identity.fingerprint;
+  }
+
+  /** @internal */
+  discardSession(): void {
+    if (this.target !== undefined) this.host.tls.forgetSession(this.target);
+    // The links that are still connecting have resumed that session too.
+    for (const dial of this.dials.values()) dial.savesSession = false;
+    this.lifetime.onReport('outdated');
+  }
+
   keepOpen(untilMs: number): void {
     this.keptOpenUntilMs = untilMs;
   }
@@ -151,6 +176,7 @@ export class TcpConnection implements Connection, TcpLinkOwner, TcpStreamCarrier
   /** Opens the server's side with its first link. */
   accept(link: TcpLink, notices: Http2Stream, peer: PeerIdentity, greeting: Greeting, accept: Accept): void {
     this.guarded(() => {
+      this.isReplaceable = greeting.isReplaceable === true;
       this.add(link, notices, peer, greeting);
       this.handler = accept(this);
       this.open();
@@ -171,6 +197,7 @@ export class TcpConnection implements Connection, TcpLinkOwner, TcpStreamCarrier
       this.streams.left.bidirectional = greeting.streamsMax;
       this.streams.left.unidirectional = greeting.streamsMax;
     }
+    this.lifetime.onHandshake(peer, link.ownChain);
     link.open(this, notices, peer);
   }
 
@@ -188,7 +215,11 @@ export class TcpConnection implements Connection, TcpLinkOwner, TcpStreamCarrier
   }
 
   onNotice(link: TcpLink, type: number, id: number, value: number): void {
-    if (this.state === 'open') this.guarded(() => this.streams.onNotice(link, type, id, value));
+    if (this.state !== 'open') return;
+    if (type === NOTICE.WORN_OUT && this.initiator) {
+      this.lifetime.onReport(STANDINGS[value] ?? 'outdated');
+      this.guarded(() => this.handler.onWornOut?.(this));
+    } else this.guarded(() => this.streams.onNotice(link, type, id, value));
   }
 
   onBacklog(link: TcpLink, changeBytes: number): void {
@@ -211,9 +242,9 @@ export class TcpConnection implements Connection, TcpLinkOwner, TcpStreamCarrier
     if (this.links.every(({ isEnded }) => isEnded)) this.closeWith(this.closing.reason);
   }
 
-  /** Times out handshakes, closes the connection if it is idle or too old, and sends keep-alives. */
+  /** Times out handshakes, closes the connection if it is idle, checks its wear, and sends keep-alives. */
   housekeep(nowMs: number): void {
-    const { handshakeTimeoutMs, connectionAgeMsMax } = this.host.options;
+    const { handshakeTimeoutMs } = this.host.options;
     for (const dial of this.dials.values()) {
       if (nowMs - dial.stepStartedMs <= handshakeTimeoutMs || this.target?.isWorthWaiting?.() === true) continue;
       dial.link.close(closedLocally('timeout', 0, dial.whyNotOpen(handshakeTimeoutMs), false));
@@ -223,13 +254,18 @@ export class TcpConnection implements Connection, TcpLinkOwner, TcpStreamCarrier
       this.checkLiveness(link, nowMs);
     }
     this.renewExpiry();
-    if (this.initiator && this.links.some(({ isWornOut }) => isWornOut))
-      this.guarded(() => this.handler.onWornOut?.(this));
-    if (!this.initiator && connectionAgeMsMax > 0 && nowMs - this.startedMs > connectionAgeMsMax * AGE_GRACE) {
-      this.closeWith(
-        closedLocally('local', CLOSE_CODES.GOING_AWAY, 'the connection has reached its maximum age', true),
-      );
-    }
+    if (this.state === 'open') this.guarded(() => this.checkWear(nowMs));
+  }
+
+  /** Has the connection replaced if it is worn out, and closes it only if its peer is no longer trusted. */
+  private checkWear(nowMs: number): void {
+    const before = this.standing;
+    const distrust = this.lifetime.check(nowMs);
+    const { standing, links } = this;
+    if (distrust !== undefined) this.closeWith(distrust);
+    else if (this.initiator) {
+      if (standing !== 'current' || links.some(({ isWornOut }) => isWornOut)) this.handler.onWornOut?.(this);
+    } else if (standing !== before) links[0]?.notify(NOTICE.WORN_OUT, 0, STANDINGS.indexOf(standing));
   }
 
   /** Closes the connection if a certificate of the peer has expired or was put on the deny list. */
@@ -370,4 +406,3 @@ export interface TcpConnectionHost extends TcpContext {
 
 /** How long the other links may take to deliver their remaining data after the peer has closed one. */
 const CLOSING_MS = 1_000;
-const AGE_GRACE = 1.1;

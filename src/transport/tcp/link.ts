@@ -25,6 +25,8 @@ export class TcpLink {
   session: Http2Session | undefined;
   /** The identity that the peer presented on this link. After a renewal, links may have different certificates. */
   peer: PeerIdentity | undefined;
+  /** This node's certificates when the handshake began. @internal */
+  ownChain: string;
   rttMs = 0;
   isEnded = false;
   isBulk = false;
@@ -49,6 +51,7 @@ export class TcpLink {
   constructor(context: TcpContext, socket: TLSSocket, isClient: boolean, onFailed: (reason: CloseReason) => void) {
     this.context = context;
     this.socket = socket;
+    this.ownChain = context.tls.chain;
     this.isClient = isClient;
     this.onFailed = onFailed;
     let cause = 'the peer has closed the TCP connection without a reason';

@@ -61,6 +61,7 @@ export class TcpListener {
       socket,
       host,
       startedMs: clock.nowMs(),
+      ownChain: this.context.tls.chain,
       isProbe: false,
       start: () => this.start(key, entry),
     };
@@ -149,6 +150,7 @@ export class TcpListener {
       link.close(certificateRejected(`the peer refused: ${whyUnauthorized(socket.authorizationError)}`, false));
     } else {
       entry.startedMs = this.context.clock.nowMs();
+      link.ownChain = entry.ownChain;
       const session = link.start((pipe) => http2.performServerHandshake(pipe, sessionOptions(this.context.options)));
       session.on('stream', (wire, headers) => {
         wire.on('error', ignoreError);
@@ -189,6 +191,8 @@ interface HalfOpen {
   readonly host: string;
   /** When the socket was accepted, or else when its certificate was verified. */
   startedMs: number;
+  /** This node's certificates when the socket was accepted. They may be renewed during the handshake. */
+  readonly ownChain: string;
   isProbe: boolean;
   readonly start: () => void;
 }

@@ -18,9 +18,12 @@ export class OutboundHandshake {
   stepStartedMs: number;
   /** Whether the peer's kernel has accepted the connection. */
   isAnswered = false;
+  /** Whether the server's ticket is stored for later handshakes. */
+  savesSession = true;
   private readonly context: TcpContext;
   private readonly target: ConnectTarget;
   private readonly handler: HandshakeHandler;
+  private readonly sessionOwner: string;
 
   /**
    * @param to the address of `target`, or the IP address at which an earlier link reached it
@@ -37,6 +40,7 @@ export class OutboundHandshake {
     this.context = context;
     this.target = target;
     this.handler = handler;
+    this.sessionOwner = context.tls.sessionOwner;
     this.stepStartedMs = context.clock.nowMs();
     const { socket, storedChain } = connect(context, target, to);
     this.link = new TcpLink(context, socket, true, (reason) => this.onFailed(reason));
@@ -75,9 +79,9 @@ export class OutboundHandshake {
       return;
     }
     // Servers send two tickets. Store only the first, so that a flood of them cannot keep the store busy.
-    const { sessionOwner } = credentials;
     link.socket.once('session', (ticket) => {
-      if (!link.isEnded && credentials.sessionOwner === sessionOwner) credentials.saveSession(target, ticket, chain);
+      const isCurrent = this.savesSession && credentials.sessionOwner === this.sessionOwner;
+      if (!link.isEnded && isCurrent) credentials.saveSession(target, ticket, chain);
     });
     const session = link.start((pipe) =>
       http2.connect('https://flotilla', { ...sessionOptions(options), createConnection: () => pipe }),

@@ -15,7 +15,6 @@ import type { ConnectTarget } from '../endpoint.js';
 import type { SessionStore } from '../session-store.js';
 import { EndpointCredentials } from '../tls/credentials.js';
 import { loadTlsMaterial, type TlsMaterial, type TlsOptions } from '../tls/key-material.js';
-import { PeerCertificates } from '../tls/peer-certificate.js';
 import { SessionCache, sessionKey } from '../tls/session-cache.js';
 import { ALPN } from './wire.js';
 
@@ -25,7 +24,6 @@ export class TcpTls extends EndpointCredentials {
   readonly server: tls.Server;
   /** The intermediates of this node's certificate, in DER. */
   intermediates: readonly Buffer[] = [];
-  private readonly certificates = new PeerCertificates();
   private readonly sessions: SessionCache;
   private readonly wallMs: () => number;
   private context: tls.SecureContext | undefined;

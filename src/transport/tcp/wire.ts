@@ -16,6 +16,8 @@ export interface Greeting {
   readonly intermediates: readonly Buffer[];
   /** Whether the client opens the link for bulk streams. Release 0.3.0 neither sends nor reads this. */
   readonly isBulk?: boolean;
+  /** Whether the sender knows the notice `WORN_OUT`, as releases from 0.7.0 on do. */
+  readonly isReplaceable?: boolean;
 }
 
 export const GREETING_PATH = '/link';
@@ -34,6 +36,7 @@ export function greetingHeaders({
     'flotilla-streams': streamsMax,
     'flotilla-idle': Math.ceil(idleTimeoutMs),
     'flotilla-chain': intermediates.map((der) => der.toString('base64')).join(','),
+    'flotilla-replaceable': 1,
     ...(isBulk === true ? { 'flotilla-bulk': 1 } : {}),
   };
 }
@@ -46,7 +49,8 @@ export function readGreeting(headers: IncomingHttpHeaders): Greeting | undefined
   const chain = text('chain').split(',', INTERMEDIATES_MAX).filter(Boolean);
   const intermediates = chain.map((base64) => Buffer.from(base64, 'base64'));
   const isBulk = text('bulk') === '1';
-  return { token: text('token') || undefined, port, streamsMax, idleTimeoutMs, intermediates, isBulk };
+  const isReplaceable = text('replaceable') === '1';
+  return { token: text('token') || undefined, port, streamsMax, idleTimeoutMs, intermediates, isBulk, isReplaceable };
 }
 
 /** Reads the stream id in the path of a request. */
@@ -70,6 +74,8 @@ export const NOTICE = {
   OPEN: 3,
   /** The receiver may open `value` more streams of the same kind as the id. */
   CREDIT: 4,
+  /** The server asks the client to replace the connection. The value is the index of its standing. */
+  WORN_OUT: 5,
 } as const;
 
 export const NOTICE_BYTES = 11;

@@ -1,64 +1,101 @@
-import type { X509Certificate } from 'node:crypto';
+import { X509Certificate } from 'node:crypto';
+
+/**
+ * The certificates that a peer has presented, which can be validated again for as long as its connection lasts. TLS libraries
+ * validate a chain only in a full handshake. In a resumed one they do not check the certificate in the ticket.
+ */
+export class PeerChain {
+  private readonly chain: readonly Uint8Array[];
+  private readonly purpose: CertificatePurpose;
+  /** The CAs to which `verdict` applies. */
+  private authorities: readonly X509Certificate[] | undefined;
+  private verdict: Verdict = { problem: undefined, untilMs: 0 };
+
+  /** @param chain the leaf, followed by the intermediates that the peer sent, in DER; the bytes are copied */
+  constructor(chain: readonly Uint8Array[], purpose: CertificatePurpose) {
+    this.chain = chain.slice(0, 1 + INTERMEDIATES_MAX).map((der) => Uint8Array.from(der));
+    this.purpose = purpose;
+  }
+
+  /**
+   * Validates the chain from its leaf to a trusted root (RFC 5280, section 6.1): signatures, names, the issuers' validity periods,
+   * and the leaf's purpose. It checks signatures again only if `authorities` is another array, or an issuer has expired.
+   *
+   * @returns why the chain cannot be trusted, or `undefined` if it can
+   */
+  problem(authorities: readonly X509Certificate[], wallMs: number): string | undefined {
+    if (authorities !== this.authorities || wallMs > this.verdict.untilMs) {
+      this.authorities = authorities;
+      this.verdict = this.validate(authorities, wallMs);
+    }
+    return this.verdict.problem;
+  }
+
+  private validate(authorities: readonly X509Certificate[], wallMs: number): Verdict {
+    const [leaf, ...intermediates] = this.chain.map(tryParseCertificate);
+    if (leaf === undefined) return rejected('there is no certificate');
+    // In Node.js, `keyUsage` lists the extended key usages. A certificate without any is valid for all purposes.
+    if (leaf.keyUsage?.includes(PURPOSES[this.purpose]) === false) return rejected(`it is not for a ${this.purpose}`);
+    const roots = authorities.filter(({ subject, issuer }) => subject === issuer);
+    const candidates = [...authorities, ...intermediates.filter((certificate) => certificate !== undefined)];
+    return followIssuers(leaf, candidates, roots, wallMs);
+  }
+}
 
 /** The side of the handshake on which a node presents its certificate. */
 export type CertificatePurpose = 'server' | 'client';
 
-/** The result for a chain that leads to a trusted CA. */
-export interface TrustedChain {
-  /** The earliest expiry of the leaf's issuers. */
-  readonly notAfterMs: number;
-}
-
-/**
- * Validates a certificate chain from its leaf to a trusted CA (RFC 5280, section 6.1): signatures, names, validity
- * periods, and whether the leaf may be used for `purpose`. BoringSSL does this only in a full handshake. In a resumed
- * one it does not check the certificate in the ticket.
- *
- * @param chain the leaf, followed by the intermediates that the peer sent
- * @returns a description of the problem if the chain cannot be trusted
- */
-export function followChain(
-  chain: readonly X509Certificate[],
-  authorities: readonly X509Certificate[],
-  purpose: CertificatePurpose,
-  wallMs: number,
-): TrustedChain | string {
-  const [leaf, ...intermediates] = chain;
-  if (leaf === undefined) return 'there is no certificate';
-  // In Node.js, `keyUsage` lists the extended key usages. A certificate without any is valid for all purposes.
-  if (leaf.keyUsage !== undefined && !leaf.keyUsage.includes(PURPOSES[purpose])) return `it is not for a ${purpose}`;
-  const notAfterMs = trustedUntil(leaf, intermediates.slice(0, INTERMEDIATES_MAX), authorities, wallMs);
-  return notAfterMs === undefined ? 'it was not issued by an authority that this node trusts' : { notAfterMs };
+interface Verdict {
+  readonly problem: string | undefined;
+  /** The date until which the verdict holds for the same CAs. */
+  readonly untilMs: number;
 }
 
 /** Tries every path, because a certificate may have several issuers during a CA rotation. */
-function trustedUntil(
+function followIssuers(
   certificate: X509Certificate,
-  intermediates: readonly X509Certificate[],
-  authorities: readonly X509Certificate[],
+  candidates: readonly X509Certificate[],
+  roots: readonly X509Certificate[],
   wallMs: number,
-): number | undefined {
-  const authority = authorities.find((candidate) => hasIssued(candidate, certificate, wallMs));
-  if (authority !== undefined) return Date.parse(authority.validTo);
-  for (const issuer of intermediates) {
-    if (!hasIssued(issuer, certificate, wallMs)) continue;
-    const others = intermediates.filter((other) => other !== issuer);
-    const untilMs = trustedUntil(issuer, others, authorities, wallMs);
-    if (untilMs !== undefined) return Math.min(untilMs, Date.parse(issuer.validTo));
+): Verdict {
+  if (roots.includes(certificate)) return { problem: undefined, untilMs: Number.POSITIVE_INFINITY };
+  let failure = UNKNOWN_ISSUER;
+  for (const issuer of candidates) {
+    if (!hasIssued(issuer, certificate) || wallMs < Date.parse(issuer.validFrom)) continue;
+    const others = candidates.filter((other) => other !== issuer);
+    const rest = followIssuers(issuer, others, roots, wallMs);
+    const notAfterMs = Date.parse(issuer.validTo);
+    if (rest === UNKNOWN_ISSUER) continue;
+    if (wallMs > notAfterMs) failure = expired(issuer);
+    else if (rest.problem !== undefined) failure = rest;
+    else return { problem: undefined, untilMs: Math.min(rest.untilMs, notAfterMs) };
   }
-  return undefined;
+  return failure;
 }
 
-function hasIssued(issuer: X509Certificate, certificate: X509Certificate, wallMs: number): boolean {
-  return (
-    issuer.ca &&
-    Date.parse(issuer.validFrom) <= wallMs &&
-    wallMs <= Date.parse(issuer.validTo) &&
-    certificate.checkIssued(issuer) &&
-    certificate.verify(issuer.publicKey)
-  );
+function hasIssued(issuer: X509Certificate, certificate: X509Certificate): boolean {
+  return issuer.ca && certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey);
 }
 
+function expired({ subject = '', validTo }: X509Certificate): Verdict {
+  const name = JSON.stringify(subject.replaceAll('\n', ', '));
+  return rejected(`its authority ${name} expired at ${new Date(validTo).toISOString()}`);
+}
+
+function rejected(problem: string): Verdict {
+  return { problem, untilMs: Number.POSITIVE_INFINITY };
+}
+
+/** Returns `undefined` for an unparsable certificate, which cannot be part of a chain. */
+function tryParseCertificate(der: Uint8Array): X509Certificate | undefined {
+  try {
+    return new X509Certificate(der);
+  } catch {
+    return undefined;
+  }
+}
+
+const UNKNOWN_ISSUER = rejected('it was not issued by an authority that this node trusts');
 /** Object identifiers of the extended key usages (RFC 5280, section 4.2.1.12). */
 const PURPOSES = { server: '1.3.6.1.5.5.7.3.1', client: '1.3.6.1.5.5.7.3.2' } as const;
 /** Real chains have one or two. The limit bounds the signature checks that a forged ticket can cause. */

@@ -11,7 +11,7 @@ import {
 } from '../../base/index.js';
 import { FileChanges } from './file-changes.js';
 import { loadDenyList, loadTlsMaterial, sameCredentials, type TlsMaterial, type TlsOptions } from './key-material.js';
-import type { PeerTrust } from './peer-certificate.js';
+import { PeerCertificates, type PeerTrust } from './peer-certificate.js';
 
 /**
  * The key material, deny lists and ticket key of an endpoint. All can be renewed without a restart. Each transport
@@ -20,6 +20,7 @@ import type { PeerTrust } from './peer-certificate.js';
 export abstract class EndpointCredentials {
   /** The interval in milliseconds at which `reload` should be called; 0 means never. */
   readonly reloadIntervalMs: number;
+  readonly certificates = new PeerCertificates();
   protected readonly logger: Logger;
   protected material: TlsMaterial;
   private readonly source: TlsOptions;
@@ -29,6 +30,8 @@ export abstract class EndpointCredentials {
   private deniedByCluster: readonly string[] = [];
   private currentTrust: PeerTrust;
   private ticketKey: Uint8Array;
+  /** The value of {@link chain} when the ticket key last changed. */
+  private chainAtRotation: string;
   private lastFailure: string | undefined;
 
   protected constructor(
@@ -46,12 +49,18 @@ export abstract class EndpointCredentials {
     this.clock = clock;
     this.logger = logger;
     this.material = material;
+    this.chainAtRotation = material.cert;
     this.currentTrust = material;
     this.ticketKey = ticketKey;
   }
 
   get identity(): PeerIdentity {
     return this.material.identity;
+  }
+
+  /** This node's certificate and its intermediates, as PEM. */
+  get chain(): string {
+    return this.material.cert;
   }
 
   /** A digest of what a client's session depends on: this node's certificate and its trusted CAs. */
@@ -74,6 +83,7 @@ export abstract class EndpointCredentials {
   /** @throws RangeError unless the key has 48 bytes */
   setTicketKey(key: Uint8Array): void {
     if (key.length !== TICKET_KEY_BYTES) throw new RangeError(`a ticket key has 48 bytes, not ${key.length}`);
+    if (Buffer.compare(key, this.ticketKey) !== 0) this.chainAtRotation = this.chain;
     this.ticketKey = Uint8Array.from(key);
     this.sealTicketsWith(this.effectiveTicketKey(this.material));
   }
@@ -126,9 +136,13 @@ export abstract class EndpointCredentials {
   /**
    * Binds tickets to the set of trusted CAs. When a CA is removed, its peers fall back to full handshakes, which report
    * the cause, instead of being rejected repeatedly with a session that appears valid.
+   *
+   * A renewal changes the key too, because a client that resumes a session keeps the server's old certificate and its expiry. The
+   * next rotation ends those sessions anyway, so from then on the key is again the one that a restarted node derives.
    */
-  protected effectiveTicketKey(material: TlsMaterial): Uint8Array {
-    return createHmac('sha384', this.ticketKey).update(material.authoritiesDigest).digest();
+  protected effectiveTicketKey({ authoritiesDigest, cert }: TlsMaterial): Uint8Array {
+    const renewal = cert === this.chainAtRotation ? '' : cert;
+    return createHmac('sha384', this.ticketKey).update(authoritiesDigest).update(renewal).digest();
   }
 }
 

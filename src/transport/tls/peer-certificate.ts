@@ -8,7 +8,7 @@ import {
   type PeerIdentity,
   parseIdentityUri,
 } from '../../base/index.js';
-import { type CertificatePurpose, followChain } from './certificate-chain.js';
+import { type CertificatePurpose, PeerChain } from './certificate-chain.js';
 
 /** The fields of a certificate that this node uses. */
 export interface CertificateFields {
@@ -39,10 +39,12 @@ export interface PeerTrust {
  * Verifies peer certificates after the TLS handshake: identity, role, validity period, the deny list, and the chain up
  * to a CA. The chain must be verified here because a resumed handshake skips it.
  *
- * Results are cached for the 512 most recently used certificates, so that a known peer costs no signature check.
+ * Results are cached for the 512 most recently used chains, so that a known peer costs no signature check.
  */
 export class PeerCertificates {
-  private readonly known = new Map<string, KnownCertificate>();
+  private readonly known = new Map<string, CertificateFields>();
+  /** Open connections hold their peer's identity, so its chain outlives the cache entry. */
+  private readonly chains = new WeakMap<PeerIdentity, PeerChain>();
   private readonly knownMax = 512;
 
   /** @param chain the peer's own certificate, followed by its intermediates, in DER */
@@ -55,11 +57,12 @@ export class PeerCertificates {
   ): PeerCheck {
     const [leaf] = chain;
     if (leaf === undefined) return reject('the peer presented no certificate');
-    const known = this.read(leaf, purpose);
-    if (typeof known === 'string') return reject(known);
-    const { identity } = known.fields;
+    const key = [purpose, ...chain.map((der) => Buffer.from(der).toString('base64'))].join();
+    const fields = this.known.get(key) ?? readCertificate(leaf);
+    if (typeof fields === 'string') return reject(fields);
+    const { identity } = fields;
     const name = `${identity.role} ${identity.id}`;
-    const problem = validityProblem(known.fields, trust.denied, wallMs);
+    const problem = validityProblem(fields, trust.denied, wallMs);
     if (problem !== undefined) return reject(`the certificate of ${name} ${problem}`);
     if (expected.role !== undefined && identity.role !== expected.role) {
       return reject(`the peer's certificate is for ${name}, expected a ${expected.role}`);
@@ -67,47 +70,25 @@ export class PeerCertificates {
     if (expected.id !== undefined && !certifies(identity, expected.id)) {
       return reject(`the peer's certificate is for ${name}, expected ${expected.id}`);
     }
-    if (known.authorities !== trust.authorities || wallMs > known.chainNotAfterMs) {
-      const followed = followChain(chain.flatMap(tryParseCertificate), trust.authorities, purpose, wallMs);
-      if (typeof followed === 'string') return reject(`the certificate of ${name} cannot be trusted: ${followed}`);
-      known.authorities = trust.authorities;
-      known.chainNotAfterMs = followed.notAfterMs;
-    }
+    if (!this.chains.has(identity)) this.chains.set(identity, new PeerChain(chain, purpose));
+    this.known.delete(key);
+    const distrust = this.chainProblem(identity, trust, wallMs);
+    if (distrust !== undefined) return reject(distrust);
+    this.remember(key, fields);
     return { accepted: true, identity };
   }
 
-  private read(leaf: Uint8Array, purpose: CertificatePurpose): KnownCertificate | string {
-    const key = purpose + Buffer.from(leaf.buffer, leaf.byteOffset, leaf.length).toString('latin1');
-    let known = this.known.get(key);
-    if (known === undefined) {
-      const fields = readCertificate(leaf);
-      if (typeof fields === 'string') return fields;
-      known = { fields, authorities: undefined, chainNotAfterMs: 0 };
-    }
-    this.known.delete(key);
-    this.known.set(key, known); // marks it as most recently used
-    if (this.known.size > this.knownMax) {
-      const oldest = this.known.keys().next();
-      if (oldest.done !== true) this.known.delete(oldest.value);
-    }
-    return known;
+  /** Why the chain of an identity that {@link check} has returned is not trusted now; `undefined` if it is. @internal */
+  chainProblem(peer: PeerIdentity, trust: PeerTrust, wallMs: number): string | undefined {
+    const problem = (this.chains.get(peer) as PeerChain).problem(trust.authorities, wallMs);
+    return problem && `the certificate of ${peer.role} ${peer.id} cannot be trusted: ${problem}`;
   }
-}
 
-interface KnownCertificate {
-  readonly fields: CertificateFields;
-  /** The CAs against which its chain was last verified; `undefined` before the first check. */
-  authorities: readonly X509Certificate[] | undefined;
-  /** When that result expires, which is when the first of its issuers does. */
-  chainNotAfterMs: number;
-}
-
-/** Returns an empty array for an unparsable certificate, which cannot be part of a chain. */
-function tryParseCertificate(der: Uint8Array): X509Certificate[] {
-  try {
-    return [new X509Certificate(der)];
-  } catch {
-    return [];
+  private remember(key: string, fields: CertificateFields): void {
+    this.known.set(key, fields);
+    if (this.known.size <= this.knownMax) return;
+    const oldest = this.known.keys().next();
+    if (oldest.done !== true) this.known.delete(oldest.value);
   }
 }
 

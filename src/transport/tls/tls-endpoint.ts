@@ -82,8 +82,8 @@ export abstract class TlsEndpoint<Tls extends EndpointCredentials, Live extends 
   }
 
   /**
-   * Reloads the certificate files for new connections, and closes connections whose peer is now on the deny list. If
-   * the files are unusable, the error is logged and the old ones stay in use.
+   * Reloads the certificate files, and closes connections whose peer is now on the deny list. Connections that began with another
+   * certificate or a removed CA are reported as worn out. If the files are unusable, the error is logged and the old ones stay in use.
    *
    * @returns whether anything changed
    */

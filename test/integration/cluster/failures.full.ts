@@ -212,7 +212,6 @@ describe('a director that restarts', () => {
 
 describe('connections that reach their maximum age', () => {
   it('are replaced without losing a call, resumed by ticket', async () => {
-    // The replacement has a tenth of the age for its handshake, which must be enough on a busy machine.
     await using cluster = await startCluster(2, { transport: { connectionAgeMsMax: 10_000 } });
     const client = await cluster.client();
     const probe = client.service(Probe);

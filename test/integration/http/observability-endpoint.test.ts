@@ -9,8 +9,6 @@ import { ensureNodeCertificate, initCertificates, readCertificate } from '../../
 import { silentLogger } from '../../../src/index.js';
 import { type HttpEndpoint, limitConnections, startHttpEndpoint } from '../../../src/observability/http-endpoint.js';
 import { countersOf, single } from '../../../src/observability/metric.js';
-import { systemClock } from '../../../src/system/index.js';
-import { loadTlsMaterial } from '../../../src/transport/index.js';
 import { temporaryDirectory } from '../../support/certs.js';
 import { rejects } from '../../support/rejects.js';
 
@@ -143,8 +141,7 @@ describe('the HTTP endpoint', () => {
   it('on a non-loopback address, without a token, requires a client certificate that is not denied', async () => {
     const dir = temporaryDirectory();
     await initCertificates({ dir, directors: 1, workers: 0 });
-    const files = await ensureNodeCertificate({ dir, role: 'director', id: 'd1' });
-    const tls = () => loadTlsMaterial(files, systemClock);
+    const tls = await ensureNodeCertificate({ dir, role: 'director', id: 'd1' });
     const denied = readCertificate(join(dir, 'client.crt')).fingerprint;
     const node = { status: () => 0, metrics: () => [], notReady: () => undefined };
     const common = { listen: '0.0.0.0:0', node, logger: silentLogger };

@@ -1,5 +1,5 @@
 import { type Clock, IdleTimer, type Logger, linkSignals, RpcError } from '../../../base/index.js';
-import { type CallOptions, type Carrier, methodRef, silenceLimitMs } from '../../../rpc/index.js';
+import { type CallOptions, type Carrier, isMoved, methodRef, silenceLimitMs } from '../../../rpc/index.js';
 import type { MetadataWatchRequest } from '../../backend.js';
 import { checkWatchedRange } from '../../protocol/key-value.js';
 import { decodeWatchDeliveries, type WatchDelivery } from '../../protocol/shared-watch-codec.js';
@@ -130,7 +130,7 @@ export class RemoteWatches {
       if (!signal.aborted) throw RpcError.of('CONNECTION_LOST', `director ${director.address} ended the watch`);
     } catch (thrown) {
       const error = RpcError.from(silent.signal.aborted ? silent.signal.reason : thrown);
-      if (!forbidsSharing(error)) this.onFailure(director, error);
+      if (!forbidsSharing(error) && !isMoved(error)) this.onFailure(director, error);
       throw error;
     } finally {
       ending.unlink();

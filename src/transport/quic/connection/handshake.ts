@@ -4,6 +4,7 @@ import { type CloseReason, certificateRejected } from '../../close-reasons.js';
 import type { ConnectTarget } from '../../endpoint.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
 import { handshakeQueue } from '../../handshake-queue.js';
+import type { EndpointCredentials } from '../../tls/credentials.js';
 import type { PeerCertificates, PeerCheck, PeerTrust } from '../../tls/peer-certificate.js';
 import { type SessionCache, sessionKey } from '../../tls/session-cache.js';
 import type { NativeConnection } from '../native.js';
@@ -17,8 +18,10 @@ export class QuicHandshake {
   earlyPeer: PeerIdentity | undefined;
   /** Whether the handshake resumed a TLS session. */
   resumed = false;
+  /** This node's certificates when the handshake began. */
+  readonly ownChain: string;
   private offeredSession = false;
-  private isSessionSaved = false;
+  private savesSession = true;
   private readonly context: HandshakeContext;
   private readonly target: ConnectTarget | undefined;
   /** Only a client stores its session. */
@@ -28,6 +31,7 @@ export class QuicHandshake {
   constructor(context: HandshakeContext, target: ConnectTarget | undefined) {
     this.context = context;
     this.target = target;
+    this.ownChain = context.tls.chain;
     this.sessionKey = target === undefined ? undefined : sessionKey(target.role, target.address, target.mainPort);
   }
 
@@ -93,11 +97,17 @@ export class QuicHandshake {
    * does not replace the ticket of a newer one.
    */
   saveFirstSession(native: NativeConnection): void {
-    if (this.isSessionSaved || this.sessionKey === undefined) return;
+    if (!this.savesSession || this.sessionKey === undefined) return;
     const session = native.session();
     if (session === null) return;
-    this.isSessionSaved = true;
-    this.context.sessions.save(this.sessionKey, session);
+    this.savesSession = false;
+    if (this.ownChain === this.context.tls.chain) this.context.sessions.save(this.sessionKey, session);
+  }
+
+  /** Deletes the stored session, and ignores a ticket that is still to arrive. */
+  discardSession(): void {
+    this.savesSession = false;
+    this.forgetSession();
   }
 
   forgetSession(): void {
@@ -119,5 +129,7 @@ export interface HandshakeContext {
   readonly sessions: SessionCache;
   readonly certificates: PeerCertificates;
   readonly trust: PeerTrust;
+  /** @internal */
+  readonly tls: EndpointCredentials;
   readonly peerCosts: PeerCosts;
 }

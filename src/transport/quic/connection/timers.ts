@@ -174,12 +174,6 @@ export class ConnectionMaintenance {
     return this.firstReceivedMs ?? this.startedMs;
   }
 
-  /** Whether the client should have replaced the connection by now. */
-  isTooOld(nowMs: number): boolean {
-    const { connectionAgeMsMax } = this.options;
-    return connectionAgeMsMax > 0 && nowMs - this.startedMs > connectionAgeMsMax * AGE_GRACE;
-  }
-
   /**
    * Whether it is time to scan for streams that the peer has stopped. quiche is only certain to have the code of a
    * STOP_SENDING in the event-loop iteration in which it arrived; later it may have released the stream. A scan costs
@@ -249,7 +243,6 @@ const BUSY_MS = 5;
 const BLOCKED_MS = 2_000;
 /** A shorter gap may be packet loss, whose recovery must not be delayed. */
 const POSTPONE_AFTER_MS = 1_000;
-const AGE_GRACE = 1.1;
 const LOSSES_MS = 5_000;
 const STOP_SCAN_STREAMS = 32;
 const STOP_SCAN_MS = 10;

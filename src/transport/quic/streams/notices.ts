@@ -53,7 +53,7 @@ export const NOTICE = {
   BLOCKED: 3,
   /** The response to `BLOCKED` if nothing is left to read, with the number of bytes read so far. */
   READING: 4,
-  /** The server asks the client to replace the connection. */
+  /** The server asks the client to replace the connection, with the index of its standing. */
   WORN_OUT: 5,
   /** Two random numbers that a server sends to a client's new address, and the response that echoes them. */
   PATH_CHALLENGE: 6,

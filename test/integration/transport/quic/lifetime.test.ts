@@ -104,14 +104,6 @@ describe('a connection’s lifetime', () => {
     silent.close();
   });
 
-  it('ends with its maximum age on the accepting side', async () => {
-    const server = await endpoint('worker', 'w1', { transport: { connectionAgeMsMax: 1_000 } });
-    listenEcho(server);
-    const dialled = connect(await endpoint('client', 'c1'), server);
-    await dialled.open();
-    expect(await dialled.end()).to.deep.include({ by: 'peer', code: 1, wasOpen: true });
-  });
-
   it('cannot begin on a closed endpoint', async () => {
     const server = await endpoint('worker', 'w1');
     const client = await endpoint('client', 'c1');

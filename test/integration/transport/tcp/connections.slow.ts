@@ -277,18 +277,6 @@ describe('a connection over TCP', () => {
     await until('a keep-alive', () => sockets[0]?.bytesRead !== sentBytes);
   });
 
-  it('ends with its maximum age on the accepting side', async () => {
-    const clock = skippingClock();
-    const transport = { connectionAgeMsMax: 100_000, idleTimeoutMs: 400_000, keepAliveMs };
-    const server = await tcpEndpoint('worker', 'w1', { clock, transport });
-    listen(server);
-    const dialled = connect(await tcpEndpoint('client', 'c1', { transport }), server);
-    await dialled.open();
-    clock.skippedMs = 111_000;
-    expect(await dialled.end()).to.include({ by: 'peer', code: CLOSE_CODES.GOING_AWAY });
-    expect(dialled.closed?.message).to.contain('maximum age');
-  });
-
   it('ends at the handshake timeout when the port accepts and nobody answers', async () => {
     const clock = skippingClock();
     const client = await tcpEndpoint('client', 'c1', { clock, transport: { keepAliveMs } });

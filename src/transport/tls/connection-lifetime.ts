@@ -1,0 +1,100 @@
+import type { Clock, LimitLog, PeerIdentity } from '../../base/index.js';
+import { certificateDateMs } from '../../system/index.js';
+import { type CloseReason, certificateRejected } from '../close-reasons.js';
+import { STANDINGS, type Standing } from '../connection.js';
+import type { EndpointCredentials } from './credentials.js';
+
+/**
+ * Decides what time does to an open connection, for QUIC and TCP alike. Its age and a renewed certificate only make it outdated,
+ * so that the client replaces it. It is closed only if the peer's chain is no longer trusted.
+ */
+export class ConnectionLifetime {
+  standing: Standing = 'current';
+  private readonly context: LifetimeContext;
+  private readonly connection: AgingConnection;
+  /** A connection over TCP has one for each link. */
+  private readonly handshakes: { readonly peer: PeerIdentity; readonly ownChain: string }[] = [];
+  /** On a client: the worst standing that the server has reported. */
+  private reported: Standing = 'current';
+  private distrustedSinceMs: number | undefined;
+
+  constructor(context: LifetimeContext, connection: AgingConnection) {
+    this.context = context;
+    this.connection = connection;
+  }
+
+  /** @param ownChain the `chain` of this node's credentials when the handshake began */
+  onHandshake(peer: PeerIdentity, ownChain: string): void {
+    this.handshakes.push({ peer, ownChain });
+  }
+
+  /** On a client: the server has reported the connection's standing. */
+  onReport(standing: Standing): void {
+    this.reported = worseOf(this.reported, standing);
+    this.standing = worseOf(this.standing, standing);
+  }
+
+  /**
+   * Updates {@link standing}. After a change of the CAs, it verifies signatures.
+   *
+   * @returns the reason to close the connection now, if there is one
+   */
+  check(nowMs: number): CloseReason | undefined {
+    const { tls, options, limitLog } = this.context;
+    const { initiator, startedMs, peer } = this.connection;
+    const ageMsMax = options.connectionAgeMsMax || Number.POSITIVE_INFINITY;
+    const problem = this.chainProblem();
+    if (problem === undefined) {
+      // On a client, the channel tracks the age, with jitter.
+      const isOld = !initiator && nowMs - startedMs > ageMsMax;
+      const isRenewed = this.handshakes.some(({ ownChain }) => ownChain !== tls.chain);
+      this.distrustedSinceMs = undefined;
+      this.standing = worseOf(this.reported, isOld || isRenewed ? 'outdated' : 'current');
+      return undefined;
+    }
+    if (this.distrustedSinceMs === undefined) limitLog.warn('an open connection is no longer trusted', peer, problem);
+    this.distrustedSinceMs ??= nowMs;
+    const mayBeReloading = nowMs - this.distrustedSinceMs < tls.reloadIntervalMs * RELOAD_GRACE;
+    // A client that cannot be asked to reconnect would lose its calls even if it has a new certificate.
+    const takesCalls = mayBeReloading || !this.connection.isReplaceable;
+    this.standing = worseOf(this.reported, takesCalls ? 'outdated' : 'untrusted');
+    return nowMs - startedMs > ageMsMax * UNTRUSTED_AGE_GRACE ? certificateRejected(problem, true) : undefined;
+  }
+
+  private chainProblem(): string | undefined {
+    const { tls, clock } = this.context;
+    const wallMs = certificateDateMs(clock);
+    for (const { peer } of this.handshakes) {
+      const problem = tls.certificates.chainProblem(peer, tls.trust, wallMs);
+      if (problem !== undefined) return problem;
+    }
+    return undefined;
+  }
+}
+
+interface LifetimeContext {
+  readonly clock: Clock;
+  readonly limitLog: LimitLog;
+  readonly options: { readonly connectionAgeMsMax: number };
+  readonly tls: Pick<EndpointCredentials, 'certificates' | 'chain' | 'trust' | 'reloadIntervalMs'>;
+}
+
+interface AgingConnection {
+  readonly initiator: boolean;
+  readonly startedMs: number;
+  readonly peer: PeerIdentity | undefined;
+  /** False on a server whose client is of a release that ignores requests to replace the connection. */
+  readonly isReplaceable: boolean;
+}
+
+function worseOf(a: Standing, b: Standing): Standing {
+  return STANDINGS.indexOf(a) > STANDINGS.indexOf(b) ? a : b;
+}
+
+/**
+ * For how many reload intervals a connection takes calls after its chain has failed. In a CA rotation, the peer's new certificate
+ * is on its disk before the old CA is removed here, but the peer may read it up to one interval later.
+ */
+const RELOAD_GRACE = 1.1;
+/** The in-flight calls of an untrusted connection may run until this multiple of the maximum age. */
+const UNTRUSTED_AGE_GRACE = 1.1;
