@@ -1,20 +1,25 @@
-import { fork } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { stringify } from 'smol-toml';
 import { freePorts } from '../../../src/cli/supervise/free-ports.js';
-import { ensureNodeCertificate } from '../../../src/index.js';
-import { nextMessage } from '../../support/processes.js';
+import { mergeOptions } from '../../../src/config/index.js';
+import { ensureNodeCertificate, type Options } from '../../../src/index.js';
+import { CURRENT } from '../../compat/releases.js';
 import { Sandbox, type Started } from '../cli/flotilla.js';
-import type { LoadCounts } from './load-process.js';
 import type { MeasuringPlan, Sample } from './measuring.js';
+import { type LoadCounts, runLoad } from './run-load.js';
 import { judge, SEGMENT_BYTES, type Verdict } from './verdict.js';
 
 export interface SoakOptions {
   readonly minutes: number;
+  /** Whether the load is low enough to share the machine with other work. Default false. */
+  readonly isLight?: boolean;
+  /** For all nodes and clients. Without them, workers and clients have default options. */
+  readonly options?: Options;
   /** A third worker, and the source of a module with which it serves `text.count`. */
   readonly extraWorker?: { readonly id: string; readonly source: string };
-  /** Called periodically with the state of the run. */
+  /** Called periodically with the state of the run, and immediately with each failure. */
   readonly onProgress?: (line: string) => void;
 }
 
@@ -26,11 +31,14 @@ export interface SoakReport extends LoadCounts, Verdict {
 
 /**
  * Runs `flotilla director` and `flotilla worker` as processes under a steady load, and measures them and the client
- * process. The run fails if `judge` finds a fault, a node exits or an operation fails.
+ * process. The run fails if `judge` finds a fault, a node exits, an operation fails or a worker is ejected.
  */
-export async function runSoak({ minutes, extraWorker, onProgress }: SoakOptions): Promise<SoakReport> {
-  const sandbox = new Sandbox();
-  const intervalMs = Math.min(10_000, minutes * 250);
+export async function runSoak(soak: SoakOptions): Promise<SoakReport> {
+  const { minutes, isLight = false, options = {}, extraWorker, onProgress } = soak;
+  const sandbox = new Sandbox(options);
+  // The handlers import the compiled modules, so the nodes run those too.
+  sandbox.main = CURRENT.main;
+  const intervalMs = Math.min(isLight ? 20_000 : 10_000, minutes * 250);
   const files = new Map<string, string>();
   const measured = (name: string, dataDir?: string): Record<string, string> => {
     const plan: MeasuringPlan = { file: join(sandbox.dir, `${name}.samples`), intervalMs, dataDir };
@@ -39,7 +47,8 @@ export async function runSoak({ minutes, extraWorker, onProgress }: SoakOptions)
   };
   try {
     await sandbox.run(['certs', 'init', '--directors', '3', '--workers', '2']);
-    const common = ['--log-level', 'warn', '--config', sandbox.file('soak.toml', CONFIG)];
+    const common = ['--log-level', 'warn'];
+    const config = sandbox.file('director.toml', stringify(mergeOptions(undefined, directorOptions(soak), options)));
     const addresses = (await freePorts('127.0.0.1', 3)).map((port) => `127.0.0.1:${port}`);
     const peers = addresses.map((address, index) => `d${index + 1}=${address}`).join();
     const certificates = join(sandbox.dir, 'certs');
@@ -51,10 +60,15 @@ export async function runSoak({ minutes, extraWorker, onProgress }: SoakOptions)
     for (const [index, listen] of addresses.entries()) {
       const id = `d${index + 1}`;
       const args = ['director', '--id', id, '--listen', listen, '--data', id, '--peers', peers, ...common];
-      nodes.set(id, sandbox.start(args, measured(id, join(sandbox.dir, id))));
+      nodes.set(id, sandbox.start([...args, '--config', config], measured(id, join(sandbox.dir, id))));
     }
     const worker = ['worker', '--listen', '127.0.0.1:0', '--join', addresses.join(), ...common];
-    for (const id of ['w1', 'w2']) nodes.set(id, sandbox.start([...worker, '--id', id], measured(id)));
+    for (const id of WORKERS) {
+      nodes.set(
+        id,
+        sandbox.start([...worker, '--id', id, '--tags', `name=${id}`, '--service', HANDLERS], measured(id)),
+      );
+    }
     if (extraWorker !== undefined) {
       const { id, source } = extraWorker;
       await ensureNodeCertificate({ dir: certificates, role: 'worker', id });
@@ -62,62 +76,48 @@ export async function runSoak({ minutes, extraWorker, onProgress }: SoakOptions)
       nodes.set(id, sandbox.start([...worker, '--id', id, '--service', service], measured(id)));
     }
     await Promise.all([...nodes.values()].map((node) => node.sees(/^flotilla: ready/m)));
-    const load = fork(LOAD, [certificates, addresses.join()], {
-      env: { ...process.env, ...measured('clients') },
-    });
-    await nextMessage(load);
-    const startMs = Date.now();
-    const endMs = startMs + minutes * 60_000;
-    let counts: LoadCounts = { done: 0, failed: 0, lastError: undefined };
-    while (Date.now() < endMs) {
-      await new Promise((resolve) => setTimeout(resolve, Math.min(PROGRESS_MS, endMs - Date.now())));
-      load.send('count');
-      counts = await nextMessage<LoadCounts>(load);
-      onProgress?.(`${Math.ceil((endMs - Date.now()) / 1_000)} s left, ${counts.done} done, ${counts.failed} failed`);
-    }
-    load.disconnect();
-    const verdicts = [...files].map(([name, file]) => judge(name, readSamples(file, startMs)));
+    const durationMs = minutes * 60_000;
+    const plan = { certificates, directors: addresses, workers: WORKERS, durationMs, isLight, options };
+    const { startMs, log: clientLog, ...counts } = await runLoad(plan, measured('clients'), onProgress);
+    const verdicts = [...files].map(([name, file]) => judge(name, readSamples(file, startMs, durationMs), isLight));
     const faults = verdicts.flatMap((verdict) => verdict.faults);
     for (const [id, { child }] of nodes) {
       const exit = child.exitCode ?? child.signalCode;
       if (exit !== null) faults.push(`${id}: exited with ${exit}`);
     }
-    if (counts.failed > 0)
-      faults.push(`clients: ${counts.failed} operations failed, the last with ${counts.lastError}`);
-    const log = [...nodes.values()].map(({ stderr }) => stderr).join('');
+    if (counts.failed > 0) faults.push(`clients: ${counts.failed} failures, the last: ${counts.lastError}`);
+    const log = [...nodes.values()].map(({ stderr }) => stderr).join('') + clientLog;
     return { minutes, ...counts, series: verdicts.flatMap(({ series }) => series), faults, log };
   } finally {
     await sandbox.clean();
   }
 }
 
-/** The samples since the load began, so that a slow start does not shorten the warm-up. */
-function readSamples(file: string, startMs: number): Sample[] {
+/** The samples during the load, so that a slow start does not shorten the warm-up. */
+function readSamples(file: string, startMs: number, durationMs: number): Sample[] {
   // The process may be writing the last line.
   const lines = existsSync(file) ? readFileSync(file, 'utf8').split('\n').slice(0, -1) : [];
-  return lines.map((line) => JSON.parse(line) as Sample).filter(({ atMs }) => atMs >= startMs);
+  return lines
+    .map((line) => JSON.parse(line) as Sample)
+    .filter(({ atMs }) => atMs >= startMs && atMs <= startMs + durationMs);
 }
 
 const MEASURING = new URL('./measuring.js', import.meta.url).href;
-const LOAD = fileURLToPath(new URL('./load-process.js', import.meta.url));
-const PROGRESS_MS = 30_000;
+const HANDLERS = fileURLToPath(new URL('./handlers.js', import.meta.url));
+const WORKERS = ['w1', 'w2'];
 /**
- * Timeouts are patient, because failure detection is not the subject. Snapshots, compaction and new segments happen
+ * Raft's timeouts are patient, because elections are not the subject. Snapshots, compaction and new segments happen
  * often, so that they reach a steady state during the warm-up and do not look like a trend.
  */
-const CONFIG = `
-[lease]
-ttlMs = 30000
-[rpc]
-silenceMs = 30000
-[raft]
-electionTimeoutMs = 5000
-diskStallMs = 30000
-[raft.persistence]
-segmentBytes = ${SEGMENT_BYTES}
-[raft.snapshot]
-logEntries = 200
-keepEntries = 100
-[raft.history]
-ageMs = 3000
-`;
+function directorOptions({ minutes, isLight }: SoakOptions): Options {
+  return {
+    raft: {
+      electionTimeoutMs: 5_000,
+      diskStallMs: 30_000,
+      persistence: { segmentBytes: SEGMENT_BYTES },
+      snapshot: { logEntries: isLight ? 100 : 200, keepEntries: 100 },
+      // A watch that moves to a new connection needs the history, so it is as long as the warm-up allows.
+      history: { ageMs: Math.max(3_000, Math.round(minutes * 750)) },
+    },
+  };
+}

@@ -1,17 +1,19 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
+import { CURRENT } from '../../compat/releases.js';
 import { temporaryDirectory } from '../../support/certs.js';
-import { PUBLIC_API } from '../cli/flotilla.js';
 import { runSoak, type SoakReport } from './run-soak.js';
 import { MEASURES } from './verdict.js';
 import { writeReport } from './write-report.js';
 
 const MINUTES = 4;
+/** Failure detection is not the subject. */
+const OPTIONS = { lease: { ttlMs: 30_000 }, rpc: { silenceMs: 30_000 } };
 
 /** Never removes a call from its table of in-flight calls, and so retains about 1 KB per call. */
 const LEAKING_SERVICE = `
-import { defineService, implement, unary } from '${PUBLIC_API}';
+import { defineService, implement, unary } from '${CURRENT.api}';
 const inFlight = new Set();
 function count(input) {
   const words = input.text.split(' ');
@@ -27,7 +29,11 @@ describe('a cluster of processes under a steady load', () => {
   // The leaking worker joins the same cluster, which proves that this very run was able to find a leak.
   before(async function () {
     this.timeout((MINUTES + 5) * 60_000);
-    report = await runSoak({ minutes: MINUTES, extraWorker: { id: 'leaking', source: LEAKING_SERVICE } });
+    report = await runSoak({
+      minutes: MINUTES,
+      options: OPTIONS,
+      extraWorker: { id: 'leaking', source: LEAKING_SERVICE },
+    });
   });
 
   it('serves every operation, takes several snapshots and leaks nothing', () => {

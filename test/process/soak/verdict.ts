@@ -34,10 +34,12 @@ export const SEGMENT_BYTES = 64 * 1_024;
 /**
  * Judges the samples of one process. The first third is the warm-up. After it, nothing may grow, and a director must
  * take several snapshots, or else the run says nothing about what they leave behind.
+ *
+ * @param isLight whether the load was light. Processes then warm up slowly, so they get the tolerances of a short run.
  */
-export function judge(process: string, samples: readonly Sample[]): Verdict {
+export function judge(process: string, samples: readonly Sample[], isLight = false): Verdict {
   if (samples.length < PARTS) return { series: [], faults: [`${process}: only ${samples.length} samples`] };
-  const series = MEASURES.flatMap((measure) => seriesOf(process, measure, samples));
+  const series = MEASURES.flatMap((measure) => seriesOf(process, measure, samples, isLight));
   const faults = series
     .filter((one) => !one.isFlat)
     .map(
@@ -52,13 +54,13 @@ export function judge(process: string, samples: readonly Sample[]): Verdict {
   return { series, faults: faults.map((fault) => `${process}: ${fault}`) };
 }
 
-function seriesOf(process: string, measure: Measure, samples: readonly Sample[]): Series[] {
+function seriesOf(process: string, measure: Measure, samples: readonly Sample[], isLight: boolean): Series[] {
   const points = samples.flatMap(({ atMs, [measure]: value }) => (value === undefined ? [] : [{ atMs, value }]));
   if (points.length === 0) return [];
   const parts = medians(points, PARTS);
   const trend = trendOf(afterWarmUp(measure === 'memoryBytes' ? peaks(parts) : parts));
   const runMs = (points.at(-1)?.atMs ?? 0) - (points[0]?.atMs ?? 0);
-  const tolerated = runMs < SHORT_RUN_MS ? TOLERATED_IN_SHORT_RUN : TOLERATED_RISE;
+  const tolerated = isLight || runMs < SHORT_RUN_MS ? TOLERATED_IN_SHORT_RUN : TOLERATED_RISE;
   return [{ process, measure, points, trend, isFlat: isFlat(trend, tolerated[measure]) }];
 }
 
