@@ -16,6 +16,7 @@ export {
   clientStream,
   reopenable,
   unchecked,
+  untilDraining,
   withRequest,
   defineService,
   type Handler,

@@ -4,12 +4,14 @@
  * Usage: `node dist/examples/streaming/main.js`
  */
 import { createHash } from 'node:crypto';
+import { PassThrough } from 'node:stream';
 import { setTimeout as wait } from 'node:timers/promises';
 import { gunzipSync } from 'node:zlib';
 import { Cluster, type Headers, RpcError } from 'flotilla-rpc';
 import { compressed, firstPages, sha256 } from './client.js';
 import { archive, textOf } from './handlers.js';
 import { Archive } from './service.js';
+import { Dictation, dictation } from './session.js';
 
 const print = (text: string): void => console.log(text);
 
@@ -61,3 +63,14 @@ for await (const page of client.service(Archive).pages({ from: 1 }, { onHeaders 
   expected += 1;
 }
 print(`client: read pages 1 to ${expected} from ${servedBy.join(' and then ')}, each once and in order`);
+
+print('\na session that waits for input while its worker drains');
+const worker = await cluster.addWorker({ services: [dictation] });
+const microphone = new PassThrough({ objectMode: true });
+microphone.write('hello');
+let drained: Promise<boolean> | undefined;
+for await (const reply of client.service(Dictation).session(microphone, { waitForReady: true })) {
+  print(`client: ${JSON.stringify(reply)}`);
+  drained ??= worker.drain();
+}
+print(`the drain ${(await drained) ? 'cut no call' : 'TIMED OUT'}`);

@@ -86,6 +86,7 @@ export { type QueueTimer, queueTimerOf } from './server/queue-timer.js';
 export { revocationOf, throwIfRevoked } from './server/revocation.js';
 // The public subclass has the plain name. The package's bundle would number one of two classes with the same name.
 export { CompleteRpcServer as RpcServer } from './server/rpc-server.js';
+export { untilDraining } from './server/until-draining.js';
 export {
   type AnyMethod,
   type BatchContext,

@@ -328,6 +328,11 @@ export interface CallContext {
    * (`DEADLINE`) or the connection ends (`CONNECTION_LOST`). It is created when it is first used.
    */
   readonly signal: AbortSignal;
+  /**
+   * Aborted with the `RpcError` `DRAINING` when the worker drains. It asks the handler to finish soon, and cancels nothing.
+   * `untilDraining` ends a loop with it. It is optional only so that a context which a program builds may omit it.
+   */
+  readonly drainSignal?: AbortSignal | undefined;
   /** Values that interceptors pass to handlers. */
   readonly values: Map<unknown, unknown>;
   /** Bytes of replies and messages that are queued for the caller's connection. */
@@ -348,7 +353,8 @@ export interface CallContext {
  * What the handler of a {@link batched} method knows about its batch. `deadline` is the latest of its calls, and `signal` is
  * aborted when all of them have been.
  */
-export interface BatchContext extends Pick<CallContext, 'method' | 'deadline' | 'remainingMs' | 'signal' | 'client'> {
+export interface BatchContext
+  extends Pick<CallContext, 'method' | 'deadline' | 'remainingMs' | 'signal' | 'drainSignal' | 'client'> {
   /** The context of each call, in the order of the inputs. */
   readonly calls: readonly CallContext[];
 }

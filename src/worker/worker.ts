@@ -348,6 +348,7 @@ export class Worker implements AsyncDisposable {
     const endMs = clock.nowMs() + timeoutMs;
     const { attachments } = this;
     const reporting = this.jobs.drain(timeoutMs);
+    this.server.startHandover();
     if (!attachments.isEmpty) await attachments.beginDrain(timeoutMs);
     const leftMs = attachments.isEmpty ? timeoutMs : Math.max(0, endMs - clock.nowMs());
     await this.registration.drain();

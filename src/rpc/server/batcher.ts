@@ -4,6 +4,7 @@ import {
   deferred,
   isError,
   LatencyHistogram,
+  linkSignals,
   type NodeId,
   type NodeRole,
   RpcError,
@@ -306,6 +307,7 @@ function batchContext(members: readonly Member[], { clock, clientFor }: BatchHos
   const lastMs = Math.max(...calls.map((call) => call.deadline ?? Number.POSITIVE_INFINITY));
   const deadline = Number.isFinite(lastMs) ? lastMs : undefined;
   const { method, remote } = calls[0] as CallContext;
+  let drainSignal: AbortSignal | undefined;
   return {
     calls,
     method,
@@ -320,6 +322,10 @@ function batchContext(members: readonly Member[], { clock, clientFor }: BatchHos
     remainingMs: () => (deadline === undefined ? undefined : Math.max(0, deadline - clock.nowMs())),
     heartbeat: () => false,
     setHeader: perCallOnly,
+    get drainSignal() {
+      drainSignal ??= linkSignals(...calls.map((call) => call.drainSignal)).signal;
+      return drainSignal;
+    },
     get client() {
       return clientFor(this);
     },

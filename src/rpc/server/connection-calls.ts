@@ -34,6 +34,7 @@ import type { Backlog } from './backlog.js';
 import type { CallKind, CallSlots, PeerCalls } from './call-slots.js';
 import type { CallStopper, StoppableCall } from './call-stopper.js';
 import type { CallerClock } from './caller-clock.js';
+import type { DrainSignals } from './drain-signals.js';
 import { type FailureLog, LogScope } from './failure-log.js';
 import { asRejection, endedByCaller } from './handler-error.js';
 import type { HandlerOutput } from './handler-output.js';
@@ -546,6 +547,7 @@ export class ConnectionCalls implements MessageReceiver {
       this.server.countHandler(-1, call.trafficClass);
       call.served.running?.count(-1);
     }
+    if (call.usedDrainSignal !== undefined) this.server.drainSignals.forget(call);
     call.onFinish?.();
     call.onFinish = undefined;
     call.hasStream = false;
@@ -592,6 +594,8 @@ export interface CallServer
   readonly limitLog: LimitLog;
   /** @internal */
   readonly failureLog: FailureLog;
+  /** @internal */
+  readonly drainSignals: DrainSignals<ServerCall>;
   readonly access: AccessPolicy;
   readonly methods: MethodTable;
   readonly slots: CallSlots;
@@ -682,6 +686,12 @@ export class ServerCall implements CallContext {
   heartbeats: Heartbeats | undefined = undefined;
   /** Makes it a `PropagatingContext`. Not a getter, which an interceptor's copy would lose. @internal */
   readonly propagateHeaders: readonly string[] | undefined;
+  /** Leads from an interceptor's copy of the context back to the call. @internal */
+  readonly originalCall: ServerCall = this;
+  /** Whether its caller continues the stream at another server. @internal */
+  isResumable = false;
+  /** Set once `drainSignal` has been read. @internal */
+  usedDrainSignal: AbortSignal | undefined = undefined;
   private readonly connectionCalls: ConnectionCalls;
   private controller: AbortController | undefined = undefined;
   /** The async context in which the signal was first used. An abort comes from a shared one, or from another call's. */
@@ -748,6 +758,17 @@ export class ServerCall implements CallContext {
       if (this.abortReason !== undefined) this.controller.abort(this.abortReason);
     }
     return this.controller.signal;
+  }
+
+  get drainSignal(): AbortSignal {
+    const call = this.originalCall;
+    call.usedDrainSignal ??= call.connectionCalls.server.drainSignals.create(call);
+    return call.usedDrainSignal;
+  }
+
+  /** An interceptor may assign a signal of its own. */
+  set drainSignal(value: AbortSignal) {
+    Object.defineProperty(this, 'drainSignal', { value, writable: true, enumerable: true, configurable: true });
   }
 
   get values(): Map<unknown, unknown> {

@@ -28,6 +28,7 @@ import {
 import { SlotService } from '../slot-service.js';
 import type { Backlog } from './backlog.js';
 import { Batcher, type BatchHost } from './batcher.js';
+import { keepingDrainSignal } from './drain-signals.js';
 import { capturingScope } from './failure-log.js';
 import { HandlerOutput } from './handler-output.js';
 import type { MethodBacklog } from './method-backlog.js';
@@ -201,7 +202,7 @@ function intercepted(
   ref: MethodRef,
 ): Pick<ServedMethod, 'handler' | 'isIntercepted'> {
   if (interceptors.length === 0) return { handler, isIntercepted: false };
-  const layers = interceptors.map(capturingScope);
+  const layers = interceptors.map(capturingScope).map(keepingDrainSignal);
   return { handler: chainServer(layers, unlessAbandoned(handler), ref, adoptStream), isIntercepted: true };
 }
 

@@ -11,6 +11,8 @@ import { Backlog } from './backlog.js';
 import { CallSlots } from './call-slots.js';
 import { CallStopper } from './call-stopper.js';
 import { ServerConnection } from './connection.js';
+import type { ServerCall } from './connection-calls.js';
+import { DrainSignals } from './drain-signals.js';
 import { FailureLog } from './failure-log.js';
 import { asRejection } from './handler-error.js';
 import { MethodTable } from './method-table.js';
@@ -85,6 +87,8 @@ export class CompleteRpcServer {
   readonly limitLog: LimitLog;
   /** @internal */
   readonly failureLog: FailureLog;
+  /** @internal */
+  readonly drainSignals: DrainSignals<ServerCall>;
   /** @deprecated Internal. @hidden */
   readonly stopper: CallStopper;
   /** @deprecated The server sends every reply immediately, so there is none to send later. @hidden */
@@ -110,6 +114,7 @@ export class CompleteRpcServer {
     this.slots = new CallSlots(options.limits);
     this.places = this.slots;
     this.stopper = new CallStopper(options.clock);
+    this.drainSignals = new DrainSignals(options.identity.id, this.stopper);
     this.abandoned = new AbandonedHandlers(options.clock, options.logger, options.limits.abandonHandlers);
     this.limitLog = new LimitLog(options.clock, options.logger);
     this.failureLog = new FailureLog(options);
@@ -188,14 +193,26 @@ export class CompleteRpcServer {
   }
 
   /**
-   * Rejects new calls with `DRAINING` from now on, and notifies the clients. A worker still accepts the calls that its in-flight
-   * handlers make.
+   * Aborts the `drainSignal` of jobs and actors, which leave a worker first. Other handlers get theirs from {@link startDraining},
+   * because until then a caller that reopens its session could reach this server again.
+   *
+   * @internal
+   */
+  startHandover(): void {
+    if (this.draining) return;
+    this.drainSignals.abort(({ jobCall, served }) => jobCall !== undefined || served.definition.shardOf !== undefined);
+  }
+
+  /**
+   * Rejects new calls with `DRAINING` from now on, notifies the clients, and aborts the `drainSignal` of all handlers. A worker
+   * still accepts the calls that its in-flight handlers make.
    */
   startDraining(): void {
     if (this.draining) return;
     this.draining = true;
     for (const connection of this.open) connection.sendGoingAway();
     this.grants.close(new Set([...this.open].map(({ ownPeer }) => ownPeer)));
+    this.drainSignals.abort(() => true);
   }
 
   /**

@@ -44,7 +44,6 @@ import { StreamInput } from './stream-input.js';
 export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall {
   deadlineMs = Number.POSITIVE_INFINITY;
   streamPermission: string | undefined;
-  isResumable = false;
   private readonly calls: ConnectionCalls;
   private readonly flow: FlowControl;
   private readonly heartbeats: Heartbeats;
@@ -143,6 +142,10 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   }
 
   // StoppableCall
+
+  get isResumable(): boolean {
+    return this.call?.isResumable === true;
+  }
 
   /** A stream of replies may be endless, so it must not outlast the background work for which it was accepted. */
   get isStoppedByDrain(): boolean {
@@ -258,7 +261,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     if (value === undefined) return;
     // A handler may pass its headers on to other calls.
     Reflect.deleteProperty(call.headers, RESUME_HEADER);
-    this.isResumable = call.served.definition.resume !== undefined;
+    call.isResumable = call.served.definition.resume !== undefined;
     if (!this.isResumable || value !== call.served.calledName) return;
     this.positions = {};
     call.setHeader(RESUME_HEADER, value);

@@ -83,6 +83,7 @@ class LazyMembers implements ProxyHandler<CallContext> {
         const [client, closeUnreadInput] = this.fetch<[ContextClient, CallerLifetime['closeUnreadInput']]>(name);
         return threadClient(client, { clock: systemClock, ended: channel.signal, closeUnreadInput });
       }
+      case 'drainSignal':
       case 'values':
         return this.fetch(name);
       case 'calls':
@@ -193,4 +194,4 @@ const FACTS: (keyof ContextFacts)[] = [
   'propagateHeaders',
   'peer',
 ];
-const MEMBERS = new Set<string | symbol>([...FACTS, 'signal', 'remainingMs', 'client', 'values']);
+const MEMBERS = new Set<string | symbol>([...FACTS, 'signal', 'drainSignal', 'remainingMs', 'client', 'values']);

@@ -289,6 +289,16 @@ onBothTransports('a channel', (world) => {
     await world().until('the hello', () => late.peerDraining);
   });
 
+  it('gets the reply of a handler that finishes at its drain signal', async () => {
+    const wait: Handlers<typeof Jobs.methods>['wait'] = (_, { drainSignal }) =>
+      new Promise((resolve) => drainSignal?.addEventListener('abort', () => resolve('early')));
+    world().serve([implement(defineService('jobs', { wait: Jobs.methods.wait }), { wait })]);
+    const running = serviceClient(Jobs, world().channel()).wait(null);
+    await world().until('the handler', () => world().rpc.inFlight === 1);
+    expect(await world().run(world().rpc.drain({ timeoutMs: 20_000 }))).to.equal(true);
+    expect(await world().run(running)).to.equal('early');
+  });
+
   it('abandons a drain that does not finish within its timeout', async () => {
     const { client } = setUp();
     const running = client.wait(null);

@@ -12,6 +12,7 @@ describe('the streaming example', () => {
     expect(program.output).to.match(/1600 KiB became \d+ KiB, which unpack to the same text/);
     expect(program.output).to.include('client: DEADLINE_EXCEEDED');
     expect(program.output).to.match(/read pages 1 to \d+ from (w1 and then w2|w2 and then w1), each once and in order/);
+    expect(program.output).to.include('client: {"text":"HELLO"}\nclient: {"continueFrom":1}\nthe drain cut no call');
     const ends = [...program.output.matchAll(/: generated pages \d+ to (\d+), then (\w+)/g)];
     expect(ends.map(([, , reason]) => reason)).to.include.members([
       'CANCELLED_BY_CALLER',

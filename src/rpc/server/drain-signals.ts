@@ -1,0 +1,57 @@
+import { AsyncResource } from 'node:async_hooks';
+import { RpcError } from '../../base/index.js';
+import type { ServerInterceptor } from '../interceptor.js';
+import type { CallContext } from '../service.js';
+import type { CallStopper, StoppableCall } from './call-stopper.js';
+
+/** The `drainSignal` of each call whose handler has used it. A shared signal would keep the listeners of calls that have ended. */
+export class DrainSignals<Call extends { readonly hasHandler: boolean; readonly isResumable: boolean }> {
+  private readonly nodeId: string;
+  private readonly stopper: CallStopper;
+  private readonly waiting = new Map<Call, StoppableCall>();
+  private isDue: (call: Call) => boolean = () => false;
+
+  constructor(nodeId: string, stopper: CallStopper) {
+    this.nodeId = nodeId;
+    this.stopper = stopper;
+  }
+
+  /** Creates the signal of a call. Its listeners run in the current async context. */
+  create(call: Call): AbortSignal {
+    const controller = new AbortController();
+    // A drain moves such a stream. If its handler returned first, the caller would take it for complete.
+    if (call.isResumable) return controller.signal;
+    const stop = AsyncResource.bind((reason: RpcError) => controller.abort(reason));
+    if (this.isDue(call)) stop(this.reason());
+    else if (call.hasHandler) this.waiting.set(call, { deadlineMs: Number.POSITIVE_INFINITY, stop });
+    return controller.signal;
+  }
+
+  forget(call: Call): void {
+    this.waiting.delete(call);
+  }
+
+  /** Aborts the signals of the calls that `isDue` selects, including those that are created later. */
+  abort(isDue: (call: Call) => boolean): void {
+    this.isDue = isDue;
+    const due = [...this.waiting].filter(([call]) => isDue(call)).map(([, signal]) => signal);
+    this.stopper.stop(due, this.reason());
+  }
+
+  private reason(): RpcError {
+    return RpcError.of('DRAINING', `${this.nodeId} is draining`).asMaybeExecuted();
+  }
+}
+
+/** Restores `drainSignal` if an interceptor passes on `{ ...context }`, which lacks the accessors of the call's class. */
+export function keepingDrainSignal(interceptor: ServerInterceptor): ServerInterceptor {
+  return (next, method) =>
+    interceptor((input, context: CallContext & { readonly originalCall?: CallContext }) => {
+      const call = context?.originalCall;
+      if (call !== undefined && call !== context && !Reflect.has(context, 'drainSignal')) {
+        const accessors = Object.getOwnPropertyDescriptor(Object.getPrototypeOf(call), 'drainSignal');
+        Reflect.defineProperty(context, 'drainSignal', accessors as PropertyDescriptor);
+      }
+      return next(input, context);
+    }, method);
+}
