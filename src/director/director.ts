@@ -293,6 +293,7 @@ export class Director implements AsyncDisposable {
     await this.cluster?.userMetadata.heldLeases.surrender();
     if (idle) await this.server.linger(LINGER_MS, endMs);
     const isEtcdIdle = await etcdDrained;
+    if (!idle || !isEtcdIdle) this.server.warnOfUnfinishedCalls(timeoutMs);
     await this.close();
     return idle && isEtcdIdle;
   }

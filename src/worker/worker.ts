@@ -340,7 +340,9 @@ export class Worker implements AsyncDisposable {
    * Then it releases the locks and resigns the leaderships of `client()` and `context.client`, after aborting their
    * `lost` signals, and closes.
    *
-   * @returns true when all calls had ended in time
+   * Handlers learn of the drain from `context.drainSignal`. A warning names the methods of the calls that the timeout cuts.
+   *
+   * @returns true when all handlers had ended in time
    */
   async drain(options?: DrainOptions): Promise<boolean> {
     const { clock } = this.runtime;
@@ -355,6 +357,7 @@ export class Worker implements AsyncDisposable {
     const leaving = this.gossip?.leave();
     const hasAnswered = await this.finishCalls(leftMs);
     const idle = (attachments.isEmpty || (await attachments.drained(endMs - clock.nowMs()))) && hasAnswered;
+    if (!idle) this.server.warnOfUnfinishedCalls(timeoutMs);
     await reporting;
     this.jobs.close();
     await this.registration.close();
@@ -369,6 +372,7 @@ export class Worker implements AsyncDisposable {
     await Promise.race([leaving, pause(clock, LEAVE_TIMEOUT_MS)]);
     // Clients close their connections themselves when they have the last reply and know that the worker has left.
     if (idle) await this.server.linger(LINGER_MS, endMs);
+    if (idle && this.server.unsentBytes > 0) this.server.warnOfUnfinishedCalls(timeoutMs);
     await this.close();
     return idle;
   }
@@ -426,7 +430,7 @@ export class Worker implements AsyncDisposable {
     const { logger } = this.runtime;
     this.ignoreSignals = drainOnSignal(async () => {
       try {
-        if (!(await this.drain(options))) logger.warn(options, 'calls were still in flight when the drain timed out');
+        await this.drain(options);
       } catch (err) {
         logger.error({ err }, 'the drain failed');
       }

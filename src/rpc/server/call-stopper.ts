@@ -50,6 +50,8 @@ export class CallStopper {
 /** A call that a deadline, a cancellation or the end of the connection can stop. */
 export interface StoppableCall {
   readonly deadlineMs: number;
+  /** @internal */
+  readonly call?: CallState | undefined;
   /** The permission that the call needs to keep running. `undefined` for calls that may finish without it. */
   readonly streamPermission?: string | undefined;
   /** Whether its caller continues it at another server when it is stopped. */
@@ -59,6 +61,11 @@ export interface StoppableCall {
   /** Whether its caller reopens it, so that it need not keep a retired connection open. @internal */
   readonly isMovable?: boolean;
   stop(error: RpcError): void;
+}
+
+interface CallState {
+  readonly hasHandler: boolean;
+  readonly served: { readonly name: string; readonly isWork: boolean };
 }
 
 interface StoppedCalls {

@@ -99,6 +99,7 @@ export class ConnectionCalls implements MessageReceiver {
     this.callerClock = callerClock;
     this.flow = flow;
     this.deadlines = new DeadlineTimer(server.clock, (nowMs) => this.expire(nowMs));
+    server.callers.add(this);
   }
 
   /** Whether the connection has ended, so that no answer can be sent. */
@@ -149,6 +150,11 @@ export class ConnectionCalls implements MessageReceiver {
   /** The compression of a method's replies to this client. */
   compression({ compression: policy }: ServedMethod): CompressionPolicy | undefined {
     return this.supports(policy.algorithm) ? policy : undefined;
+  }
+
+  /** Yields the method of each call that waits for its handler to start, or for its replies to be sent. @internal */
+  *waitingMethods(): Iterable<string> {
+    for (const { call } of this.watched.values()) if (call?.served.isWork && !call.hasHandler) yield call.served.name;
   }
 
   // Starting and finishing
@@ -296,6 +302,7 @@ export class ConnectionCalls implements MessageReceiver {
     call.hasHandler = true;
     this.runningHandlers += 1;
     this.server.countHandler(1, call.trafficClass);
+    call.served.handlers.running += 1;
     call.served.running?.count(1);
   }
 
@@ -450,6 +457,7 @@ export class ConnectionCalls implements MessageReceiver {
     const error = RpcError.of('CONNECTION_LOST', `the caller's connection ended (${reason.message})`);
     stopper.stop(this.watched.values(), error);
     this.watched.clear();
+    this.server.callers.delete(this);
     this.server.slots.leave(this.peerCalls);
   }
 
@@ -545,6 +553,7 @@ export class ConnectionCalls implements MessageReceiver {
     if (call.hasHandler) {
       this.runningHandlers -= 1;
       this.server.countHandler(-1, call.trafficClass);
+      call.served.handlers.running -= 1;
       call.served.running?.count(-1);
     }
     if (call.usedDrainSignal !== undefined) this.server.drainSignals.forget(call);
@@ -596,6 +605,8 @@ export interface CallServer
   readonly failureLog: FailureLog;
   /** @internal */
   readonly drainSignals: DrainSignals<ServerCall>;
+  /** The calls of each open connection. @internal */
+  readonly callers: Set<ConnectionCalls>;
   readonly access: AccessPolicy;
   readonly methods: MethodTable;
   readonly slots: CallSlots;

@@ -16,13 +16,13 @@ import type { ServerLane } from './lane.js';
 export class LargeReply implements OutgoingMessage, StoppableCall {
   readonly method: string;
   readonly sizeBytes: number;
+  readonly call: ServerCall;
   readonly deadlineMs: number;
   readonly timeoutMs: number;
   private readonly calls: ConnectionCalls;
   private readonly flow: FlowControl;
   private readonly queue: SendQueue;
   private readonly lane: ServerLane;
-  private readonly call: ServerCall;
   private stream: Stream | undefined;
   /** Set while the reply waits. */
   private freeCopy: (() => void) | undefined;

@@ -66,6 +66,8 @@ export interface ServedMethod {
   /** Statistics of its calls. */
   readonly calls: MethodCalls;
   readonly timer: HandlerTimer;
+  /** Shared by all names of the method. @internal */
+  readonly handlers: { running: number };
   /** Counts its running handlers for the watchdog thread. */
   readonly running: { count(by: 1 | -1): void } | undefined;
   /** The handler. For application services it is wrapped in all interceptors. */
@@ -118,6 +120,7 @@ export class MethodTable {
           isWork: service !== SlotService,
           calls: new MethodCalls(fullName),
           timer: new HandlerTimer(),
+          handlers: { running: 0 },
           running: runningOf?.(fullName),
           compression: policy,
           isOfUsers: !isInternal || definition.forUsers === true,

@@ -11,7 +11,7 @@ import { Backlog } from './backlog.js';
 import { CallSlots } from './call-slots.js';
 import { CallStopper } from './call-stopper.js';
 import { ServerConnection } from './connection.js';
-import type { ServerCall } from './connection-calls.js';
+import type { ConnectionCalls, ServerCall } from './connection-calls.js';
 import { DrainSignals } from './drain-signals.js';
 import { FailureLog } from './failure-log.js';
 import { asRejection } from './handler-error.js';
@@ -19,6 +19,7 @@ import { MethodTable } from './method-table.js';
 import { misspeltOptions } from './misspelt-options.js';
 import type { ServerCounters, ServerLimits, ServerOptions } from './options.js';
 import { SlotGrants } from './slot-grants.js';
+import { unfinishedCalls } from './unfinished-calls.js';
 
 /** Serves methods on accepted connections. Pass `(connection) => server.accept(connection)` to an endpoint's `listen`. */
 export class CompleteRpcServer {
@@ -89,6 +90,8 @@ export class CompleteRpcServer {
   readonly failureLog: FailureLog;
   /** @internal */
   readonly drainSignals: DrainSignals<ServerCall>;
+  /** @internal */
+  readonly callers = new Set<ConnectionCalls>();
   /** @deprecated Internal. @hidden */
   readonly stopper: CallStopper;
   /** @deprecated The server sends every reply immediately, so there is none to send later. @hidden */
@@ -245,12 +248,24 @@ export class CompleteRpcServer {
     let lastSendMs = this.clock.nowMs();
     await pollUntil(this.clock, LINGER_POLL_MS, () => {
       const nowMs = this.clock.nowMs();
-      let unsentBytes = 0;
-      for (const connection of this.open) unsentBytes += connection.unsentBytes;
+      const { unsentBytes } = this;
       if (unsentBytes > 0) lastSendMs = nowMs;
       if (unsentBytes > 0) return nowMs >= endMs;
       return this.open.size === 0 || nowMs >= lastSendMs + lingerMs;
     });
+  }
+
+  /** The bytes of replies that wait for their readers or for the network. @internal */
+  get unsentBytes(): number {
+    let bytes = 0;
+    for (const connection of this.open) bytes += connection.unsentBytes;
+    return bytes;
+  }
+
+  /** Logs what a drain that has timed out is about to cut. @internal */
+  warnOfUnfinishedCalls(timeoutMs: number): void {
+    const fields = { timeoutMs, ...unfinishedCalls(this.methods, this.callers), unsentBytes: this.unsentBytes };
+    this.logger.warn(fields, 'calls were still in flight when the drain timed out');
   }
 
   /** Closes all connections. In-flight calls are lost, so drain first. */

@@ -44,6 +44,7 @@ import { StreamInput } from './stream-input.js';
 export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall {
   deadlineMs = Number.POSITIVE_INFINITY;
   streamPermission: string | undefined;
+  call: ServerCall | undefined;
   private readonly calls: ConnectionCalls;
   private readonly flow: FlowControl;
   private readonly heartbeats: Heartbeats;
@@ -52,7 +53,6 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   private readonly trafficClass: TrafficClass;
   private readonly mayBecomeBulk: boolean;
   private readonly reader: RpcFrameReader;
-  private call: ServerCall | undefined;
   private inputs: StreamInput | undefined;
   private writer: MessageWriter | undefined;
   /** Times out the wait for the head, and then for the message. */

@@ -53,6 +53,7 @@ export class UnaryCalls {
   private defer(backlog: MethodBacklog, lane: ServerLane, call: ServerCall, flags: number, message: Buffer): void {
     const { calls } = this;
     const waiting: DeferredOutcome & StoppableCall = {
+      call,
       deadlineMs: call.deadlineMs,
       start: () => {
         calls.forget(call.callId, waiting);
@@ -256,10 +257,10 @@ export class UnaryCalls {
 
 /** A unary call whose handler has not answered yet. */
 class AsyncUnaryCall implements StoppableCall, Settle {
+  readonly call: ServerCall;
   readonly deadlineMs: number;
   private readonly unary: UnaryCalls;
   private readonly lane: ServerLane;
-  private readonly call: ServerCall;
 
   constructor(unary: UnaryCalls, lane: ServerLane, call: ServerCall) {
     this.unary = unary;
