@@ -65,7 +65,6 @@ export async function serveNode<Node extends ServingNode>(options: ServeOptions<
     logger.info({ cause }, 'draining');
     const idle = await node.drain({ timeoutMs: flags.drainTimeout });
     if (idle) logger.info({}, 'drained');
-    else logger.warn({ drainTimeoutMs: flags.drainTimeout }, 'calls were still in flight when the drain timed out');
     return EXIT_OK;
   } finally {
     ending.abort();
