@@ -763,12 +763,13 @@ export class ServerCall implements CallContext {
   }
 
   get signal(): AbortSignal {
-    if (this.controller === undefined) {
-      this.controller = new AbortController();
-      this.signalScope = new AsyncResource('FlotillaSignal');
-      if (this.abortReason !== undefined) this.controller.abort(this.abortReason);
+    const call = this.originalCall;
+    if (call.controller === undefined) {
+      call.controller = new AbortController();
+      call.signalScope = new AsyncResource('FlotillaSignal');
+      if (call.abortReason !== undefined) call.controller.abort(call.abortReason);
     }
-    return this.controller.signal;
+    return call.controller.signal;
   }
 
   get drainSignal(): AbortSignal {
@@ -793,8 +794,9 @@ export class ServerCall implements CallContext {
   }
 
   setHeader(name: string, value: string): void {
-    this.replyHeaders ??= {};
-    setReplyHeader(this.replyHeaders, name.toLowerCase(), value);
+    const call = this.originalCall;
+    call.replyHeaders ??= {};
+    setReplyHeader(call.replyHeaders, name.toLowerCase(), value);
   }
 
   heartbeat(intervalMs: number): boolean {
