@@ -110,8 +110,8 @@ ${sections.reverse().join('\n\n')}
 | [Worker pools](../guide/worker-pools.md) | 1,024 threads per pool. Queue metrics cover 256 methods. |
 | [Retries](retries.md) | \`RpcError.attempts\` lists 10 attempts. |
 | [Draining](../guide/deploying.md#draining-a-worker) | If the directors do not confirm within 3 s that a draining node has released its locks, the node lets them expire. |
-| [Connections](../internals/transport.md) | A call or stream that outlasts the packet limit of its connection's keys (about 300 GB in 1,350-byte packets) fails with \`CONNECTION_LOST\`. |
-| Duration of a call or stream | A node closes a connection that is 10 % older than \`transport.connectionAgeMsMax\`, and its remaining calls end with \`CONNECTION_LOST\`. By default, new calls use a connection for up to 60 minutes, and it is closed after 66. So a call or stream can be interrupted after 6 minutes. For longer work, use a job or a stream with \`resume\`, or set the option to 0 on clients and workers. With 0, a connection also outlasts the removal of its CA, and keeps its [native state](denial-of-service.md). |
+| Duration of a call or stream | It fails with \`CONNECTION_LOST\` when a certificate with which its connection began expires, even if that certificate has been renewed since. The connection's [age](networking.md#replacing-connections) is no limit. |
+| Size of a call or stream | Over QUIC, it fails with \`CONNECTION_LOST\` if it outlasts the packet limit of its connection's keys (about 300 GB in 1,350-byte packets). |
 | [Certificates](../guide/certificates.md) | 4 intermediates per chain. |
 | [etcd API](etcd.md) | See its page. |
 
