@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { FlotillaError, type NodeId, type NodeRole, nodeId } from '../base/index.js';
 import { CERTIFICATE_MODE, KEY_MODE, readIfPresent, readRequired, replaceFile, writeOnce } from './files.js';
 import { parseCertificates, parseKey } from './pem.js';
-import { type CertificateTemplate, keyIdentifier, signCertificate } from './sign-certificate.js';
+import { type CertificateTemplate, keyIdentifier, reissueCertificate, signCertificate } from './sign-certificate.js';
 import { nodeNames } from './subject-names.js';
 
 export interface IssueOptions {
@@ -139,16 +139,13 @@ export class DevelopmentCa {
   async issue(options: IssueOptions): Promise<IssuedCertificate> {
     const id = certifiableId(options.id);
     const key = options.key ?? parseKey(newKeyPem(), `${id}.key`);
-    const latestMs = Math.min(Date.now() + (options.days ?? NODE_DAYS) * DAY_MS, this.notAfterMs);
-    if (this.notAfterMs <= Date.now()) {
-      throw new FlotillaError('CERT_INVALID', 'the authority has expired; run `flotilla certs init --force`');
-    }
+    const { notBeforeMs, notAfterMs } = this.validityFor(options.days);
     const certPem = await this.sign({
       subject: id,
       organizations: options.organizations ?? [],
       key,
-      notBeforeMs: options.notBefore?.getTime() ?? Date.now() - BACKDATE_MS,
-      notAfterMs: options.notAfter?.getTime() ?? latestMs,
+      notBeforeMs: options.notBefore?.getTime() ?? notBeforeMs,
+      notAfterMs: options.notAfter?.getTime() ?? notAfterMs,
       names: nodeNames(options.role, id, options.hosts ?? []),
       authority: false,
     });
@@ -158,6 +155,20 @@ export class DevelopmentCa {
   /** Signs an arbitrary certificate. Tests use it for invalid ones, which `issue` would not create. */
   sign(template: CertificateTemplate): Promise<string> {
     return signCertificate(template, { subject: authorityName(this.key), key: this.key });
+  }
+
+  /** @internal Renews a certificate that this authority has {@link issued}, changing only its dates and serial number. */
+  reissue(certificate: X509Certificate, days: number | undefined): Promise<string> {
+    return reissueCertificate(certificate.raw, this.validityFor(days), this.key);
+  }
+
+  private validityFor(days: number | undefined): Pick<CertificateTemplate, 'notBeforeMs' | 'notAfterMs'> {
+    if (this.notAfterMs <= Date.now()) {
+      const advice = `run \`flotilla certs init --force\` for a new one; ${RENEW_CA_ADVICE}`;
+      throw new FlotillaError('CERT_INVALID', `the authority has expired; ${advice}`);
+    }
+    const notAfterMs = Math.min(Date.now() + (days ?? NODE_DAYS) * DAY_MS, this.notAfterMs);
+    return { notBeforeMs: Date.now() - BACKDATE_MS, notAfterMs };
   }
 }
 
@@ -191,6 +202,7 @@ function authorityName(key: KeyObject): string {
   return `Flotilla development CA ${keyIdentifier(key).toString('hex', 0, 4)}`;
 }
 
+export const RENEW_CA_ADVICE = 'to renew it, delete ca.crt but not ca.key, and run `flotilla certs init --renew`';
 export const DAY_MS = 86_400_000;
 const CA_DAYS = 3_650;
 const NODE_DAYS = 365;

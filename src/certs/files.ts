@@ -3,8 +3,8 @@
  * hard-linked (the first writer wins) or renamed to its final name. Several processes may write concurrently.
  */
 import { randomBytes } from 'node:crypto';
-import { existsSync, linkSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname } from 'node:path';
+import { existsSync, linkSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { FlotillaError, isError } from '../base/index.js';
 import { isMissingFile, readTextSync, syncNameOfSync } from '../system/index.js';
 import { PEM_FORMAT } from './pem.js';
@@ -50,6 +50,20 @@ export function readRequired(file: string, advice: string): string {
   const text = readIfPresent(file);
   if (text === undefined) throw new FlotillaError('CERT_MISSING', `${file} does not exist: ${advice}`);
   return text;
+}
+
+/** The paths of the `.crt` files in a directory, sorted by name. @throws FlotillaError `CERT_MISSING` */
+export function certificatesIn(dir: string): string[] {
+  if (!existsSync(dir)) {
+    throw new FlotillaError(
+      'CERT_MISSING',
+      `directory ${dir} does not exist; run \`flotilla certs init --dir ${dir}\``,
+    );
+  }
+  return readdirSync(dir)
+    .filter((name) => name.endsWith('.crt'))
+    .sort(new Intl.Collator('en', { numeric: true }).compare)
+    .map((name) => join(dir, name));
 }
 
 export function makeDirectory(dir: string): void {

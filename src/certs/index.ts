@@ -12,6 +12,7 @@ export {
   parseFingerprint,
 } from './deny-list.js';
 export { DevelopmentCa } from './development-ca.js';
+export { certificatesIn } from './files.js';
 export {
   formatInitializedFile,
   type InitCertificatesOptions,

@@ -1,12 +1,14 @@
+import { realpathSync } from 'node:fs';
 import { basename } from 'node:path';
-import { FlotillaError, type NodeRole } from '../base/index.js';
+import { escapeText, FlotillaError, messageOf, type NodeRole } from '../base/index.js';
 import { DENY_LIST_HEADER, denyFileOf } from './deny-file.js';
-import { caFiles, DevelopmentCa } from './development-ca.js';
-import { CERTIFICATE_MODE, readIfPresent, writeOnce } from './files.js';
+import { caFiles, DevelopmentCa, RENEW_CA_ADVICE } from './development-ca.js';
+import { CERTIFICATE_MODE, certificatesIn, readIfPresent, readRequired, replaceFile, writeOnce } from './files.js';
 import {
   checkNodeCertificate,
   hostsOf,
   isNearExpiry,
+  isRevoked,
   issueOnce,
   type NodeCertificateFiles,
   type NodeCertificateOptions,
@@ -15,6 +17,7 @@ import {
   renew,
   replaceKeyAndCertificate,
 } from './node-certificate.js';
+import { parseCertificates } from './pem.js';
 import { hostNames, normalizeHosts } from './subject-names.js';
 
 export interface InitCertificatesOptions {
@@ -35,7 +38,10 @@ export interface InitCertificatesOptions {
   readonly clients?: number;
   /** Validity of node certificates in days. Default 365. */
   readonly days?: number;
-  /** Renews certificates that expire within 30 days or name other hosts, keeping their keys. Default false. */
+  /**
+   * Renews the authority's certificates in `dir` that expire within 30 days, and those with the ids above that name other
+   * hosts. Keys are kept, and revoked certificates are skipped. Default false.
+   */
   readonly renew?: boolean;
   /** Replaces everything, including the authority. Nodes with old certificates are then rejected. Default false. */
   readonly force?: boolean;
@@ -45,7 +51,7 @@ export interface InitCertificatesOptions {
 export interface InitializedFile {
   readonly file: string;
   readonly action: 'created' | 'kept' | 'renewed' | 'replaced';
-  /** Why a kept certificate may need to be renewed, such as `expires 2027-01-31`. */
+  /** Why a kept certificate may need to be renewed, such as `expires 2027-01-31`, or why it was skipped. */
   readonly note?: string;
 }
 
@@ -62,6 +68,11 @@ export async function initCertificates(options: InitCertificatesOptions): Promis
   const [ca, authorityFiles] = await initAuthority(options);
   const results = [...authorityFiles, initDenyList(options.dir)];
   for (const node of nodes) results.push(...(await initNode(ca, { ...options, ...node })));
+  if (options.renew !== true) return results;
+  const handled = new Set(results.map(({ file }) => file));
+  for (const file of certificatesIn(options.dir).filter((each) => !handled.has(each))) {
+    results.push(await renewOther(ca, file, options).catch((error: unknown) => skipped(file, messageOf(error))));
+  }
   return results;
 }
 
@@ -70,7 +81,8 @@ async function initAuthority(options: InitCertificatesOptions): Promise<[Develop
   const before = [certFile, keyFile].map((file) => readIfPresent(file) !== undefined);
   const ca = await DevelopmentCa.create({ dir: options.dir, replace: options.force === true });
   const expiresSoon = ca.notAfterMs - Date.now() < RENEW_BEFORE_MS;
-  const end = expiresSoon ? { note: `expires ${dateText(ca.notAfterMs)}; --force creates a new authority` } : {};
+  const advice = options.renew === true ? RENEW_CA_ADVICE : '--force creates a new authority';
+  const end = expiresSoon ? { note: `expires ${dateText(ca.notAfterMs)}; ${advice}` } : {};
   const files = [certFile, keyFile].map((file, index): InitializedFile => {
     if (before[index] !== true) return { file, action: 'created' };
     return options.force === true ? { file, action: 'replaced' } : { file, action: 'kept', ...end };
@@ -94,6 +106,8 @@ async function initNode(
   const hosts = hostsOf(certificate, node.role);
   const otherHosts = node.hosts !== undefined && !sameHosts(node.hosts, hosts);
   if (node.renew === true && (otherHosts || isNearExpiry(certificate))) {
+    if (isRevoked(certificate, node.dir))
+      return [skipped(files.certFile, REVOKED), { file: files.keyFile, action: 'kept' }];
     await renew(ca, files, { ...node, hosts: node.hosts ?? hosts });
     return [
       { file: files.certFile, action: 'renewed' },
@@ -101,6 +115,27 @@ async function initNode(
     ];
   }
   return resultsFor(files, 'kept', note(isNearExpiry(certificate), otherHosts, certificate.validTo));
+}
+
+/** Renews a certificate whose id is not among those of the options. Its private key may be on another machine. */
+async function renewOther(ca: DevelopmentCa, file: string, options: InitCertificatesOptions): Promise<InitializedFile> {
+  const pem = readRequired(file, 'it may be a broken link');
+  const certificates = parseCertificates(pem, file);
+  const [leaf, ...otherLeaves] = certificates.filter((certificate) => !certificate.ca);
+  if (leaf === undefined) return skipped(file, 'it is the certificate of an authority');
+  if (otherLeaves.length > 0) return skipped(file, 'it has several node certificates');
+  if (!ca.issued(leaf)) return skipped(file, 'another authority has issued it');
+  if (!isNearExpiry(leaf)) return { file, action: 'kept' };
+  if (isRevoked(leaf, options.dir)) return skipped(file, REVOKED);
+  if (pem.includes('PRIVATE KEY-----')) return skipped(file, 'it also has a private key; move that to a separate file');
+  const renewed = await ca.reissue(leaf, options.days);
+  const chain = certificates.map((certificate) => (certificate === leaf ? renewed : certificate.toString()));
+  replaceFile(realpathSync(file), chain.join(''), CERTIFICATE_MODE);
+  return { file, action: 'renewed' };
+}
+
+function skipped(file: string, why: string): InitializedFile {
+  return { file, action: 'kept', note: `skipped: ${why}` };
 }
 
 function sameHosts(a: readonly string[], b: readonly string[]): boolean {
@@ -151,8 +186,9 @@ function numbered<T>(count: number, make: (n: number) => T): T[] {
 /** One line for a terminal, such as `kept     w1.crt (names other hosts; --renew reissues it)`. */
 export function formatInitializedFile(result: InitializedFile): string {
   const text = `${result.action.padEnd(8)} ${basename(result.file)}`;
-  return result.note === undefined ? text : `${text} (${result.note})`;
+  return escapeText(result.note === undefined ? text : `${text} (${result.note})`);
 }
 
 const DEFAULT_HOSTS = ['localhost', '127.0.0.1', '::1'];
+const REVOKED = 'it is revoked; delete it and its key, and issue a new pair';
 const NODES_MAX = 1_000;

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { FlotillaError, identityUri, type NodeRole } from '../base/index.js';
 import { chainProblem, parseCredentials } from './credentials.js';
-import { denyFileOf } from './deny-file.js';
+import { denyFileOf, readDenyList } from './deny-file.js';
 import { caFiles, certifiableId, DAY_MS, DevelopmentCa, newKeyPem } from './development-ca.js';
 import { CERTIFICATE_MODE, KEY_MODE, readIfPresent, readRequired, replaceFile, writeOnce } from './files.js';
 import { parseKey } from './pem.js';
@@ -68,7 +68,7 @@ async function renewIfPossible(
   const expired = Date.parse(certificate.validTo) <= Date.now();
   try {
     const ca = DevelopmentCa.load(options.dir);
-    if (ca.issued(certificate)) await renew(ca, files, options);
+    if (ca.issued(certificate) && !isRevoked(certificate, options.dir)) await renew(ca, files, options);
     else if (expired) throw expiredError(files.certFile, certificate);
   } catch (error) {
     if (expired) throw error;
@@ -158,6 +158,11 @@ export function checkNodeCertificate(
     throw expiredError(files.certFile, certificate);
   }
   return certificate;
+}
+
+/** A revoked certificate is never renewed: its key would get a new fingerprint, which no deny list has. */
+export function isRevoked(certificate: X509Certificate, dir: string): boolean {
+  return readDenyList(dir).includes(describeCertificate(certificate).fingerprint);
 }
 
 /** Whether a certificate expires within 30 days. */

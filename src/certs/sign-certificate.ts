@@ -44,6 +44,29 @@ export async function signCertificate(template: CertificateTemplate, issuer: Iss
   return `${certificate.toString('pem')}\n`;
 }
 
+/** Returns a copy of a certificate as PEM, with another validity period. Its subject, key and extensions stay the same. */
+export async function reissueCertificate(
+  der: Uint8Array,
+  validity: Pick<CertificateTemplate, 'notBeforeMs' | 'notAfterMs'>,
+  issuerKey: KeyObject,
+): Promise<string> {
+  library ??= loadLibrary();
+  const x509 = await library;
+  const original = new x509.X509Certificate(der);
+  const certificate = await x509.X509CertificateGenerator.create({
+    serialNumber: randomSerial(),
+    subject: original.subjectName,
+    issuer: original.issuerName,
+    notBefore: wholeSeconds(validity.notBeforeMs),
+    notAfter: wholeSeconds(validity.notAfterMs),
+    publicKey: original.publicKey,
+    signingKey: await signingKey(issuerKey),
+    signingAlgorithm: { name: 'ECDSA', hash: 'SHA-256' },
+    extensions: original.extensions,
+  });
+  return `${certificate.toString('pem')}\n`;
+}
+
 /** Identifies a key when a chain is built: the SHA-1 of its public part (RFC 5280, section 4.2.1.2, method 1). */
 export function keyIdentifier(key: KeyObject): Buffer {
   // The last 65 bytes of a P-256 SubjectPublicKeyInfo are the uncompressed point.

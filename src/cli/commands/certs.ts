@@ -1,4 +1,4 @@
-import { existsSync, readdirSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Command } from 'commander';
 import type { DeniedCertificate } from '../../access/index.js';
@@ -6,6 +6,7 @@ import { FlotillaError, RpcError } from '../../base/index.js';
 import {
   addToDenyList,
   type CertificateInfo,
+  certificatesIn,
   formatInitializedFile,
   initCertificates,
   readCertificate,
@@ -83,7 +84,11 @@ function addInit(certs: Command, finish: Finish): void {
       1,
     )
     .option('--days <N>', 'validity of node certificates in days', duration('days', 0.00001, 3_650), 365)
-    .option('--renew', 'renew certificates that expire within 30 days or name other hosts; keys are kept', false)
+    .option(
+      '--renew',
+      'renew all certificates in the directory that expire within 30 days, and apply --hosts; keys are kept',
+      false,
+    )
     .option('--force', 'replace everything, including the authority: nodes with old certificates are rejected', false)
     .action((flags: InitFlags) => finish(init(flags)));
 }
@@ -183,19 +188,6 @@ async function updateCluster(flags: DenyFlags, fingerprint: string, note: string
     const what = `the file in ${flags.certs} was changed (--local does only that), but the cluster was not, or only partly; run this again: `;
     throw RpcError.of(error.reason, `${what}${error.message}`, { cause: error });
   }
-}
-
-function certificatesIn(dir: string): string[] {
-  if (!existsSync(dir)) {
-    throw new FlotillaError(
-      'CERT_MISSING',
-      `directory ${dir} does not exist; run \`flotilla certs init --dir ${dir}\``,
-    );
-  }
-  return readdirSync(dir)
-    .filter((name) => name.endsWith('.crt'))
-    .sort(new Intl.Collator('en', { numeric: true }).compare)
-    .map((name) => join(dir, name));
 }
 
 function holderOf({ identity, authority, subject }: CertificateInfo): string {
