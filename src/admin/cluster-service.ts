@@ -54,7 +54,7 @@ export interface ClusterStatus {
   readonly queues?: readonly QueueStatus[] | undefined;
   /** The same for each worker tag that the filter of a waiting or running call requires. */
   readonly tagQueues?: readonly QueueStatus[] | undefined;
-  /** Jobs without a worker, and full shares of the job quota. Only a leader of 0.6.0 or later has it, and only if there are any. */
+  /** Jobs without a worker, and tight shares of the job quota. Only a leader of 0.6.0 or later has it, and only if there are any. */
   readonly jobObstacles?: JobObstacles | undefined;
   /** Workers that this director's clients have temporarily ejected after consecutive failed calls. */
   readonly ejections?:

@@ -39,4 +39,12 @@ export {
 export { sampleOfNodes } from './many-nodes.js';
 export { isSilence, type Reach, reachAll, reasonForSilence } from './reach.js';
 export { fallbacksOf, formatTransports, transportName } from './transports.js';
-export { formatVerdict, isStarved, type Problem, partitionedPairs, problemsOf, summarizeProblems } from './verdict.js';
+export {
+  formatVerdict,
+  isStarved,
+  type Problem,
+  partitionedPairs,
+  problemsOf,
+  summarizeProblems,
+  warningsOf,
+} from './verdict.js';

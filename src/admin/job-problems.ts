@@ -1,12 +1,19 @@
 import { formatDuration } from '../base/index.js';
-import type { FullShare, UnservedJobs } from '../jobs/protocol/index.js';
+import { type FullShare, quotaAdvice, type UnservedJobs } from '../jobs/protocol/index.js';
 import type { Survey } from './ask-directors.js';
 
 /** What an operator has to do for durable jobs. Only the leader reports on them. */
 export function jobProblems({ answering }: Survey): JobProblem[] {
   const obstacles = answering.find(({ status }) => status.jobObstacles !== undefined)?.status.jobObstacles;
   if (obstacles === undefined) return [];
-  return [...obstacles.unserved.filter(isOverdue).map(unservedProblem), ...obstacles.fullShares.map(quotaProblem)];
+  const full = obstacles.fullShares.map((share) => quotaProblem(share, 'has little or no space'));
+  return [...obstacles.unserved.filter(isOverdue).map(unservedProblem), ...full];
+}
+
+/** The shares of the job quota that still have space, but are mostly used. */
+export function jobWarnings({ answering }: Survey): JobProblem[] {
+  const shares = answering.flatMap(({ status }) => status.jobObstacles?.fillingShares ?? []);
+  return shares.map((share) => quotaProblem(share, 'is running out'));
 }
 
 interface JobProblem {
@@ -34,11 +41,12 @@ function unservedProblem({ method, filter, waiting, missing, unservedMs }: Unser
   };
 }
 
-function quotaProblem({ submitter, bytes, shareBytes }: FullShare): JobProblem {
+function quotaProblem(share: FullShare, state: string): JobProblem {
+  const { submitter, bytes, shareBytes } = share;
   const mebibytes = (size: number): string => `${(size / 2 ** 20).toFixed(1)} MiB`;
   return {
-    what: `the job quota has little or no space for ${submitter}, whose jobs use ${mebibytes(bytes)} of its ${mebibytes(shareBytes)}`,
-    todo: 'see `flotilla jobs list`, then add workers or cancel jobs, keep fewer ended jobs (`flotilla jobs configure METHOD --keep 1h`), or raise `metadata.jobBytesMax`',
+    what: `the job quota ${state} for ${submitter}, whose jobs use ${mebibytes(bytes)} of its ${mebibytes(shareBytes)}`,
+    todo: quotaAdvice(share),
   };
 }
 

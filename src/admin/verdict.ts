@@ -3,7 +3,7 @@ import type { NodeActivity } from '../node/index.js';
 import { type GroupView, groupViews, type Survey } from './ask-directors.js';
 import type { ClusterMember, ClusterStatus, GroupMember } from './cluster-service.js';
 import type { NodeReport } from './director-client.js';
-import { jobProblems } from './job-problems.js';
+import { jobProblems, jobWarnings } from './job-problems.js';
 
 /** Something that is wrong with a cluster, and what to do about it. */
 export interface Problem {
@@ -43,6 +43,11 @@ export function problemsOf(
     ...jobProblems(survey).map((problem): Problem => ({ state: 'degraded', ...problem })),
   ];
   return problems.sort((a, b) => Number(b.state === 'down') - Number(a.state === 'down'));
+}
+
+/** What will become a problem unless an operator acts. Warnings do not affect the verdict. */
+export function warningsOf(survey: Survey): Omit<Problem, 'state'>[] {
+  return jobWarnings(survey);
 }
 
 /** The first lines of `flotilla status`: whether the cluster is healthy and, if not, what to do. */

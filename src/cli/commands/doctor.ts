@@ -15,6 +15,7 @@ import {
   type Reach,
   type Survey,
   summarizeProblems,
+  warningsOf,
 } from '../../admin/index.js';
 import { escapeText, formatDuration, messageOf, RpcError, showsSlowPeer } from '../../base/index.js';
 import { syncFileData } from '../../system/index.js';
@@ -66,6 +67,7 @@ async function clusterFindings(flags: DoctorFlags): Promise<Finding[]> {
       return [
         ...sampleSize(queried, members),
         ...problemFindings(flags.json ? problems : summarizeProblems(problems)),
+        ...warningsOf(survey).map(({ what, todo }) => warning('cluster', what, todo)),
         ...checkCluster(survey, members, wallMs, reports),
         ...access,
         ...links,

@@ -17,6 +17,7 @@ import {
   type Survey,
   transportName,
   type WaitingGroup,
+  warningsOf,
 } from '../../admin/index.js';
 import { escapeText, formatDuration } from '../../base/index.js';
 import { surveyCluster, withDirectors } from '../connect-client.js';
@@ -51,11 +52,15 @@ async function runStatus(flags: StatusFlags): Promise<number> {
   const asked = flags.connect.map((named) => survey.answering.find(({ address }) => address === named)).find(Boolean);
   const status = (asked ?? survey.answering[0])?.status;
   if (status === undefined) return EXIT_OK;
+  const warnings = warningsOf(survey);
   const fallbacks = fallbacksOf(reports);
-  if (flags.json) printJson({ ...status, problems, fallbacks, directors: directorsJson(survey) });
+  if (flags.json) printJson({ ...status, problems, warnings, fallbacks, directors: directorsJson(survey) });
   else {
     const details = flags.verbose ? counters(status) : [];
-    const notes = fallbacks.map(({ what, todo }) => escapeText(`FALLBACK: ${what}: ${todo}`));
+    const notes = [
+      ...warnings.map(({ what, todo }) => escapeText(`WARNING: ${what}: ${todo}`)),
+      ...fallbacks.map(({ what, todo }) => escapeText(`FALLBACK: ${what}: ${todo}`)),
+    ];
     if (nodesLeftOut > 0) {
       notes.push(
         `NOTE: CPU starvation, certificates and transports were checked on ${queried.length} of ${formatCount(members.length)} nodes: --all checks every node`,

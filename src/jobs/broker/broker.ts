@@ -20,6 +20,7 @@ import { Journal } from './journal.js';
 import { Placement } from './placement.js';
 import { Queries } from './queries.js';
 import { queueRows } from './queue-rows.js';
+import { QuotaWatch } from './quota-watch.js';
 import { type CheckedRequest, checkRequest } from './requests.js';
 import { Submissions } from './submissions.js';
 import { UnsentClaims } from './unsent-claims.js';
@@ -33,6 +34,7 @@ export class JobBroker {
   private readonly ended: AbortSignal;
   private readonly table: JobTable;
   private readonly quota: JobQuota;
+  private readonly quotaWatch: QuotaWatch;
   private readonly unserved: UnservedWatch;
   private readonly links: WorkerLinks;
   private readonly placement: Placement;
@@ -54,6 +56,7 @@ export class JobBroker {
     const { clock } = deps;
     this.table = new JobTable(new Journal(deps.metadata, clock, ending), clock);
     this.quota = new JobQuota(deps, this.table);
+    this.quotaWatch = new QuotaWatch(deps, this.table, this.quota);
     this.unserved = new UnservedWatch(deps);
     this.links = new WorkerLinks(deps);
     this.placement = new Placement(deps, this.links);
@@ -123,8 +126,10 @@ export class JobBroker {
   /** `undefined` if there are none. */
   obstacles(): JobObstacles | undefined {
     const unserved = this.unserved.list().slice(0, OBSTACLES_MAX);
-    const fullShares = this.quota.fullShares().slice(0, OBSTACLES_MAX);
-    return unserved.length + fullShares.length === 0 ? undefined : { unserved, fullShares };
+    const fullShares = this.quotaWatch.list('full');
+    const fillingShares = this.quotaWatch.list('filling');
+    if (unserved.length + fullShares.length + fillingShares.length === 0) return undefined;
+    return { unserved, fullShares, fillingShares };
   }
 
   metrics(): Metric[] {
@@ -212,6 +217,7 @@ export class JobBroker {
       this.sweptMs = deps.clock.nowMs();
       this.workers.expire();
       this.unserved.update(table.queues.values());
+      this.quotaWatch.update();
       deps.reportQueues(queueRows(table.queues.values(), this.claims, this.links, wallMs));
       if (journal.outOfSpace !== undefined) journal.probe().catch(() => undefined);
     }

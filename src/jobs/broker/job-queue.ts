@@ -38,6 +38,7 @@ export class JobQueue {
   settings = DEFAULT_SETTINGS;
   rate: TokenBucket | undefined;
   bytes = 0;
+  readonly bytesBySubmitter = new Tally();
   lastSequence = 0;
   readonly retention = new Retention<JobEntry>({
     keepMs: DEFAULT_SETTINGS.keepMs,

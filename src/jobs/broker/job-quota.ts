@@ -105,19 +105,25 @@ export class JobQuota {
     throw RpcError.of('JOBS_FULL', 'the jobs of this user have their share of the quota');
   }
 
-  /** The submitters that are at their share, or still have no space for a recently rejected submit. The largest come first. */
-  fullShares(): FullShare[] {
+  /**
+   * The submitters that are running out of space, the largest first. A share is also `full` while it has no space for a
+   * recently rejected submit.
+   */
+  tightShares(): Record<'full' | 'filling', FullShare[]> {
     const { rejected } = this;
     const isRecent = rejected !== undefined && this.deps.clock.nowMs() - rejected.atMs < WARNING_INTERVAL_MS;
     const usage = new Map(this.table.bytesBySubmitter.entries());
     if (isRecent && !usage.has(rejected.submitter)) usage.set(rejected.submitter, 0);
     const full: FullShare[] = [];
+    const filling: FullShare[] = [];
     for (const [submitter, bytes] of usage) {
       const shareBytes = Math.floor(this.shareOf(submitter, SUBMITS_SHARE));
       const wantedBytes = isRecent && rejected.submitter === submitter ? rejected.bytes : 0;
       if (bytes + wantedBytes > NEARLY_FULL * shareBytes) full.push({ submitter, bytes, shareBytes });
+      else if (bytes > FILLING * shareBytes) filling.push({ submitter, bytes, shareBytes });
     }
-    return full.sort((a, b) => b.bytes - a.bytes);
+    const largestFirst = (a: FullShare, b: FullShare): number => b.bytes - a.bytes;
+    return { full: full.sort(largestFirst), filling: filling.sort(largestFirst) };
   }
 
   private hasSpaceInStore(fullnessMax: number): boolean {
@@ -158,6 +164,8 @@ const ACCEPTED_WORK_SHARE = 15 / 16;
 const SPARE_SHARE = 1 / 2;
 /** An ended job frees about this much of its index. */
 const ALLOWANCE_BYTES = 64;
+/** With a single submitter, this is the 60 % of the quota at which the alert `FlotillaJobsFull` fires. */
+const FILLING = 0.8;
 const NEARLY_FULL = 0.95;
 /** What remains of an error's message once its submitter is beyond {@link ACCEPTED_WORK_SHARE}. */
 const SHORT_ERROR_CHARS = 60;

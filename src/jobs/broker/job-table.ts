@@ -209,6 +209,7 @@ export class JobTable {
   /** Adds to what an account uses of the quota for a job. */
   charge({ queue }: JobEntry, [owner, user]: Account, bytes: number): void {
     queue.bytes += bytes;
+    queue.bytesBySubmitter.add(owner, bytes);
     this.bytes += bytes;
     this.bytesBySubmitter.add(owner, bytes);
     if (user !== undefined) this.bytesByUser.add(`${owner} ${user}`, bytes);

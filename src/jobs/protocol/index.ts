@@ -7,7 +7,7 @@ export {
   type JobUpdate,
   JobWorkerService,
 } from './messages.js';
-export type { FullShare, JobObstacles, UnservedJobs } from './obstacles.js';
+export { type FullShare, type JobObstacles, quotaAdvice, type UnservedJobs } from './obstacles.js';
 export { childrenNeedUpgrade, explainOldDirector, upgradeNeeded } from './old-directors.js';
 export {
   hasEnded,

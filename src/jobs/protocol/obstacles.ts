@@ -2,6 +2,8 @@
 export interface JobObstacles {
   readonly unserved: readonly UnservedJobs[];
   readonly fullShares: readonly FullShare[];
+  /** Shares that are mostly used, but not full. Missing before 0.7.0. */
+  readonly fillingShares?: readonly FullShare[] | undefined;
 }
 
 /** Due jobs that no active worker could run. Those of a paused method do not count. */
@@ -23,4 +25,30 @@ export interface FullShare {
   readonly bytes: number;
   /** Its share of what the other submitters leave. */
   readonly shareBytes: number;
+  /** The method for which it uses the most space. Missing if it has no jobs, and before 0.7.0. */
+  readonly largest?: MethodJobs | undefined;
+}
+
+/** The numbers of a method's stored jobs, from all submitters. */
+export interface MethodJobs {
+  readonly method: string;
+  readonly unfinished: number;
+  readonly succeeded: number;
+  readonly unsuccessful: number;
+}
+
+/** What an operator can do to make space in a share. */
+export function quotaAdvice({ largest }: FullShare): string {
+  const raise = 'raise `metadata.jobBytesMax`';
+  if (largest === undefined) {
+    return `see \`flotilla jobs list\`, then add workers or cancel jobs, keep fewer ended jobs (\`flotilla jobs configure METHOD --keep 1h\`), or ${raise}`;
+  }
+  const { method, unfinished, succeeded, unsuccessful } = largest;
+  // Unlike a duration, a count frees space however fast the jobs have arrived. It applies to each kind of outcome.
+  const keepCount = Math.floor(Math.max(succeeded, unsuccessful) / 2);
+  const command = `flotilla jobs configure ${method} --keep-count ${keepCount}`;
+  const retention = keepCount > 0 ? [`keep half as many ended jobs (\`${command}\`)`] : [];
+  const backlog = unfinished > 0 ? [`add workers for \`${method}\` or remove its unfinished jobs (${unfinished})`] : [];
+  const remedies = unfinished > keepCount ? [...backlog, ...retention] : [...retention, ...backlog];
+  return [...remedies, raise].join(', or ');
 }

@@ -1,21 +1,24 @@
 import { expect } from 'chai';
-import { problemsOf } from '../../../src/admin/index.js';
+import { problemsOf, type Survey, warningsOf } from '../../../src/admin/index.js';
 import { defineService, implement, type Options, unary } from '../../../src/index.js';
 import { jobs } from '../../../src/jobs/index.js';
-import { itemsOf, jobCluster } from './job-cluster.js';
+import { itemsOf, jobCluster, outcomesOf } from './job-cluster.js';
 
 async function observed(directorCount = 1, options: Options = {}) {
   const sim = await jobCluster('status', directorCount, options);
-  async function problemsAfter(ms: number): Promise<string> {
-    await sim.advance(ms);
+  function survey(): Survey {
     const answering = sim.directors
       .map((director) => director.status())
       .map((status) => ({ ok: true as const, address: status.address, status }));
-    return problemsOf({ answering, silent: [] }, [], 0)
+    return { answering, silent: [] };
+  }
+  async function problemsAfter(ms: number): Promise<string> {
+    await sim.advance(ms);
+    return problemsOf(survey(), [], 0)
       .map(({ state, what, todo }) => `${state}: ${what}: ${todo}`)
       .join('\n');
   }
-  return { ...sim, problemsAfter };
+  return { ...sim, problemsAfter, statusWarnings: () => warningsOf(survey()) };
 }
 
 describe('the status of a cluster with jobs', () => {
@@ -45,6 +48,38 @@ describe('the status of a cluster with jobs', () => {
     await run(Promise.all(stuck.map((job) => job.cancel())));
     await run(worker.drain({ timeoutMs: 1_000 }));
     expect(await problemsAfter(20_000)).to.equal('');
+  });
+
+  it('warns before ended jobs fill a share, with a command that frees space', async () => {
+    const sim = await observed(1, { metadata: { jobBytesMax: 2 ** 20 } });
+    const { operator, work, run, warnings, statusWarnings, problemsAfter } = sim;
+    const finish = async (count: number) =>
+      run(outcomesOf(await run(work.once.all(itemsOf(count, { resultBytes: 10_000 })))));
+    sim.start();
+    await run(work.safe({}));
+    await finish(56);
+    await sim.advance(2_000);
+    expect([...warnings, ...statusWarnings()]).to.deep.equal([]);
+    await finish(8);
+    expect(await problemsAfter(40_000)).to.equal('');
+    const command = '`flotilla jobs configure work.once --keep-count 32`';
+    expect(warnings).to.have.lengthOf(1);
+    expect(warnings[0]).to.include('client:c1').and.include(command);
+    expect(statusWarnings()[0]?.todo).to.include(command);
+    await run(jobs(operator).method('work.once').configure({ keepCount: 32 }));
+    await sim.advance(2_000);
+    expect(statusWarnings()).to.deep.equal([]);
+  });
+
+  it('advises more workers for a backlog, and logs again when the share is full', async () => {
+    const { work, run, advance, warnings } = await observed(1, { metadata: { jobBytesMax: 2 ** 20 } });
+    for (const count of [7, 1]) {
+      await run(work.once.all(itemsOf(count, { data: new Uint8Array(96_000) })));
+      await advance(3_000);
+    }
+    expect(warnings.join('\n'))
+      .to.match(/^.*most of its share.*add workers for `work.once`.*\n.*little or no space.*$/)
+      .and.not.include('--keep');
   });
 
   it('names a submitter whose first job has no space', async () => {
