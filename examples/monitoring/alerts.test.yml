@@ -10,6 +10,15 @@ tests:
       - { series: 'flotilla_raft_disk_full{group="metadata",instance="a"}', values: "0x4 1x20" }
       - { series: 'flotilla_certificate_expiry_timestamp_seconds{instance="a"}', values: "604900x30" }
       - {
+          series: 'flotilla_ca_expiry_timestamp_seconds{instance="a",kind="root",subject="CN=New"}',
+          values: "9000000x30",
+        }
+      - { series: 'flotilla_certificate_expiry_timestamp_seconds{instance="b"}', values: "259800x30" }
+      - {
+          series: 'flotilla_ca_expiry_timestamp_seconds{instance="b",kind="root",subject="CN=Old"}',
+          values: "259800x30",
+        }
+      - {
           series: 'flotilla_raft_leaderships_won_total{group="metadata",instance="a",reason="silence"}',
           values: "0+1x30",
         }
@@ -55,6 +64,11 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, instance: a }
             exp_annotations: { summary: "the certificate of a expires in 6d 23h 51m 40s" }
+      - eval_time: 10m
+        alertname: FlotillaCaExpires
+        exp_alerts:
+          - exp_labels: { severity: warning, kind: root, subject: CN=Old }
+            exp_annotations: { summary: "the root CA CN=Old expires in 3d 0h 0m 0s" }
       - eval_time: 10m
         alertname: FlotillaLeaderChanges
         exp_alerts:

@@ -52,9 +52,17 @@ groups:
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk left" }
       - alert: FlotillaCertificateExpires
-        expr: flotilla_certificate_expiry_timestamp_seconds - time() < 7 * 86400
+        expr: >
+          flotilla_certificate_expiry_timestamp_seconds - time() < 7 * 86400
+          unless ignoring (kind, subject)
+          flotilla_ca_expiry_timestamp_seconds == ignoring (kind, subject) group_left flotilla_certificate_expiry_timestamp_seconds
         labels: { severity: warning }
         annotations: { summary: "the certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}" }
+      - alert: FlotillaCaExpires
+        expr: min by (kind, subject) (flotilla_ca_expiry_timestamp_seconds) - time() < 30 * 86400
+        labels: { severity: warning }
+        annotations:
+          { summary: "the {{ $labels.kind }} CA {{ $labels.subject }} expires in {{ $value | humanizeDuration }}" }
       - alert: FlotillaBackupMissing
         expr: >
           max(flotilla_backup_failed) == 1

@@ -22,6 +22,8 @@ export interface ClusterStatus {
   /** The director's wall clock and the expiry of its certificate, in milliseconds since the epoch. */
   readonly wallMs?: number | undefined;
   readonly certificateNotAfterMs?: number | undefined;
+  /** The CA in the director's chain that expires first. Missing before 0.7.0. */
+  readonly issuerExpiry?: NodeActivity['issuerExpiry'];
   readonly leaseMs: number;
   /** `true` if this director was started with the option `etcd`. */
   readonly servesEtcd?: boolean | undefined;

@@ -48,7 +48,7 @@ export type NodeAnswer = { readonly member: ClusterMember } & (
 /** One node's report about itself. */
 export interface NodeReport {
   readonly member: Pick<ClusterMember, 'id' | 'role' | 'liveness'>;
-  readonly activity: Pick<NodeActivity, 'stats' | 'paths' | 'certificateNotAfterMs' | 'transport'>;
+  readonly activity: Pick<NodeActivity, 'stats' | 'paths' | 'certificateNotAfterMs' | 'issuerExpiry' | 'transport'>;
 }
 
 type AskOptions = Pick<CallOptions, 'timeoutMs' | 'signal'>;

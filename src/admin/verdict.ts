@@ -1,4 +1,12 @@
-import { escapeText, formatDuration, showsSlowPeer } from '../base/index.js';
+import {
+  certificateName,
+  chainExpiry,
+  escapeText,
+  formatDuration,
+  type IssuerExpiry,
+  issuerAdvice,
+  showsSlowPeer,
+} from '../base/index.js';
 import type { NodeActivity } from '../node/index.js';
 import { type GroupView, groupViews, type Survey } from './ask-directors.js';
 import type { ClusterMember, ClusterStatus, GroupMember } from './cluster-service.js';
@@ -12,6 +20,8 @@ export interface Problem {
   readonly what: string;
   readonly todo: string;
 }
+
+type Warning = Omit<Problem, 'state'>;
 
 /**
  * The cluster's problems, worst first. An empty list means that it is healthy.
@@ -46,8 +56,8 @@ export function problemsOf(
 }
 
 /** What will become a problem unless an operator acts. Warnings do not affect the verdict. */
-export function warningsOf(survey: Survey): Omit<Problem, 'state'>[] {
-  return jobWarnings(survey);
+export function warningsOf(survey: Survey, wallMs: number, reports: readonly NodeReport[] = []): Warning[] {
+  return [...expiringIssuers(survey, wallMs, reports), ...jobWarnings(survey)];
 }
 
 /** The first lines of `flotilla status`: whether the cluster is healthy and, if not, what to do. */
@@ -135,13 +145,45 @@ function fullMemories({ answering }: Survey): Problem[] {
 }
 
 function certificates({ answering }: Survey, wallMs: number): Problem[] {
-  return answering.flatMap(({ status: { id, certificateNotAfterMs: endMs } }): Problem[] => {
-    if (endMs === undefined || endMs - wallMs > WARN_BEFORE_MS) return [];
-    const isOver = endMs <= wallMs;
-    const isDown = isOver && answering.length < 3;
-    const when = isOver ? 'has expired' : `expires in ${formatDuration(endMs - wallMs)}`;
-    const todo = RENEW;
-    return [{ state: isDown ? 'down' : 'degraded', what: `the certificate of director ${id} ${when}`, todo }];
+  const stateOnceExpired = answering.length < 3 ? 'down' : 'degraded';
+  return answering.flatMap(({ status }) => certificate(`director ${status.id}`, status, wallMs, stateOnceExpired));
+}
+
+/** Until a CA has expired, it is only a warning. But a problem names it if renewing the node's certificate would not help. */
+function certificate(
+  node: string,
+  { certificateNotAfterMs: leafMs, issuerExpiry }: Pick<NodeActivity, 'certificateNotAfterMs' | 'issuerExpiry'>,
+  wallMs: number,
+  stateOnceExpired: Problem['state'],
+): Problem[] {
+  if (leafMs === undefined) return [];
+  const { notAfterMs, issuer } = chainExpiry(leafMs, issuerExpiry);
+  const isOver = notAfterMs <= wallMs;
+  if (!isOver && leafMs - wallMs > WARN_BEFORE_MS) return [];
+  const state = isOver ? stateOnceExpired : 'degraded';
+  const when = isOver ? 'has expired' : `expires in ${formatDuration(notAfterMs - wallMs)}`;
+  if (issuer === undefined) return [{ state, what: `the certificate of ${node} ${when}`, todo: RENEW }];
+  return [{ state, what: `${certificateName(issuer)} of ${node} ${when}`, todo: issuerAdvice(issuer) }];
+}
+
+/** Many nodes have the same CA, so they share one line. */
+function expiringIssuers({ answering }: Survey, wallMs: number, reports: readonly NodeReport[]): Warning[] {
+  const issuerByNode = new Map([
+    ...answering.map(({ status }) => [`director ${status.id}`, status.issuerExpiry] as const),
+    ...reports.map(({ member, activity }) => [`${member.role} ${member.id}`, activity.issuerExpiry] as const),
+  ]);
+  const groups = new Map<string, { issuer: IssuerExpiry; node: string; others: number }>();
+  for (const [node, issuer] of issuerByNode) {
+    if (issuer === undefined || issuer.notAfterMs <= wallMs || issuer.notAfterMs - wallMs > CA_WARN_BEFORE_MS) continue;
+    const key = `${issuer.notAfterMs} ${issuer.subject}`;
+    const group = groups.get(key);
+    if (group === undefined) groups.set(key, { issuer, node, others: 0 });
+    else group.others += 1;
+  }
+  return [...groups.values()].map(({ issuer, node, others }) => {
+    const nodes = others === 0 ? node : `${node} and ${count(others, 'other node')}`;
+    const what = `${certificateName(issuer)} of ${nodes} expires in ${formatDuration(issuer.notAfterMs - wallMs)}`;
+    return { what, todo: issuerAdvice(issuer) };
   });
 }
 
@@ -304,7 +346,7 @@ export function problemsOfNodes(reports: readonly NodeReport[], wallMs: number):
   return [
     ...reports.flatMap(starvationProblems),
     ...partitionedPaths(reports),
-    ...reports.flatMap((report) => certificate(report, wallMs)),
+    ...reports.flatMap((report) => workerCertificate(report, wallMs)),
   ];
 }
 
@@ -364,12 +406,8 @@ function partitionedPaths(reports: readonly NodeReport[]): Problem[] {
 }
 
 /** Workers only: directors report their certificates in their status. */
-function certificate({ member: { id, role }, activity }: NodeReport, wallMs: number): Problem[] {
-  const { certificateNotAfterMs: endMs } = activity;
-  if (role === 'director' || endMs === undefined || endMs - wallMs > WARN_BEFORE_MS) return [];
-  const when = endMs <= wallMs ? 'has expired' : `expires in ${formatDuration(endMs - wallMs)}`;
-  const todo = 'replace its files, which are reloaded without a restart: `flotilla certs init --renew`';
-  return [{ state: 'degraded', what: `the certificate of worker ${id} ${when}`, todo }];
+function workerCertificate({ member: { id, role }, activity }: NodeReport, wallMs: number): Problem[] {
+  return role === 'director' ? [] : certificate(`worker ${id}`, activity, wallMs, 'degraded');
 }
 
 const CHECK_LOAD = 'check whether it is paused or short of CPU';
@@ -379,6 +417,8 @@ const NEARLY_FULL = 0.85;
 const FREE_BYTES_MIN = 512 * 2 ** 20;
 const FREE_SHARE_MIN = 0.025;
 const WARN_BEFORE_MS = 7 * 24 * 3_600_000;
+/** Replacing a CA involves every node and client, so it needs more notice. */
+const CA_WARN_BEFORE_MS = 30 * 24 * 3_600_000;
 /** Allows for another director to take over the backup of a failed one and complete it. */
 const BACKUP_GRACE_MS = 600_000;
 /** Members exchange heartbeats several times a second. */

@@ -95,6 +95,14 @@ export {
 } from './identity.js';
 export { interruptible } from './interruptible.js';
 export { isRecord } from './is-record.js';
+export {
+  type ChainExpiry,
+  certificateName,
+  chainExpiry,
+  ISSUER_SUBJECT_CHARS_MAX,
+  type IssuerExpiry,
+  issuerAdvice,
+} from './issuer-expiry.js';
 export { KeyedSemaphore } from './keyed-semaphore.js';
 export { LatencyHistogram, type LatencySummary } from './latency-histogram.js';
 export { LimitLog } from './limit-log.js';

@@ -1,5 +1,13 @@
 import type { KeyObject, X509Certificate } from 'node:crypto';
-import { FlotillaError, type NodeRole, serverNameOf } from '../base/index.js';
+import {
+  certificateName,
+  FlotillaError,
+  ISSUER_SUBJECT_CHARS_MAX,
+  type IssuerExpiry,
+  issuerAdvice,
+  type NodeRole,
+  serverNameOf,
+} from '../base/index.js';
 import { parseCertificates, parseKey } from './pem.js';
 
 /** The certificate of a node, its key, and the authorities that the node trusts. */
@@ -25,7 +33,8 @@ export interface CredentialTexts {
  * @throws FlotillaError `CERT_INVALID`, naming the file
  */
 export function parseCredentials(pem: CredentialTexts, names: CredentialTexts): ParsedCredentials {
-  const authorities = distinct(parseCertificates(pem.ca, names.ca));
+  const trusted = distinct(parseCertificates(pem.ca, names.ca));
+  const authorities = renewalsFirst(trusted, trusted);
   const given = distinct(parseCertificates(pem.cert, names.cert));
   const key = parseKey(pem.key, names.key);
   const leaf = given.find((certificate) => certificate.checkPrivateKey(key));
@@ -42,7 +51,8 @@ export function parseCredentials(pem: CredentialTexts, names: CredentialTexts): 
     const problem = intermediate && missingRoot(intermediate, names);
     throw new FlotillaError('CERT_INVALID', problem ?? `${names.ca} has no certificate of an authority (CA:TRUE)`);
   }
-  const intermediates = [...given, ...authorities].filter((certificate) => !isRoot(certificate));
+  const all = [...given, ...authorities];
+  const intermediates = renewalsFirst(all, all).filter((certificate) => !isRoot(certificate));
   const path = [leaf];
   for (const certificate of path) {
     const issuer = intermediates.find((other) => !path.includes(other) && certificate.checkIssued(other));
@@ -81,9 +91,7 @@ export function chainProblem({ chain, authorities, names }: ParsedCredentials, w
     if (isRoot(certificate) && authorities.includes(certificate)) return undefined;
     // A certificate may have several issuers while an authority is being replaced.
     const problems: string[] = [];
-    for (const issuer of candidates.filter(
-      (other) => certificate.checkIssued(other) && certificate.verify(other.publicKey),
-    )) {
+    for (const issuer of issuersOf(certificate, candidates)) {
       const issuerProblem = problemOfIssuer(issuer, wallMs);
       const others = candidates.filter((other) => other !== issuer);
       const file = authorities.includes(issuer) ? names.ca : names.cert;
@@ -103,6 +111,59 @@ export function chainProblem({ chain, authorities, names }: ParsedCredentials, w
     );
   };
   return follow(chain[0], distinct([...authorities, ...chain.slice(1)]));
+}
+
+/**
+ * Finds the CA whose expiry ends the trust in a certificate; on equal dates, the one nearest to the root. It follows the path
+ * that the TLS libraries take: the first matching issuer, from the CA file if possible. They try no other when that expires.
+ */
+export function issuerExpiryOf({ chain, authorities }: ParsedCredentials): IssuerExpiry | undefined {
+  const path = [chain[0]];
+  for (const certificate of path) {
+    const [issuer] = issuersOf(certificate, [...authorities, ...chain]);
+    if (issuer !== undefined && !isRoot(certificate) && !path.includes(issuer)) path.push(issuer);
+  }
+  const rootFirst = path.slice(1).reverse().map(describeIssuer);
+  return rootFirst.sort((a, b) => a.notAfterMs - b.notAfterMs)[0];
+}
+
+function describeIssuer(issuer: X509Certificate): IssuerExpiry {
+  return {
+    kind: isRoot(issuer) ? 'root' : 'intermediate',
+    subject: (issuer.subject ?? '').replaceAll('\n', ', ').slice(-ISSUER_SUBJECT_CHARS_MAX),
+    notAfterMs: Date.parse(issuer.validTo),
+  };
+}
+
+/** Says which CA has expired, when, and what to do; `undefined` if it is still valid. */
+export function expiredIssuerProblem(issuer: IssuerExpiry | undefined, wallMs: number): string | undefined {
+  if (issuer === undefined || wallMs < issuer.notAfterMs) return undefined;
+  return `${certificateName(issuer)} expired at ${new Date(issuer.notAfterMs).toISOString()}: ${issuerAdvice(issuer)}`;
+}
+
+/**
+ * Moves a CA's old certificate behind its renewal, so that handshakes use the longer-lived one. Certificates from different
+ * issuers keep their order, because a peer may trust only the first one's root.
+ */
+function renewalsFirst(
+  certificates: readonly X509Certificate[],
+  issuers: readonly X509Certificate[],
+): X509Certificate[] {
+  const renews = (next: X509Certificate, old: X509Certificate): boolean =>
+    next.subject === old.subject &&
+    Date.parse(next.validTo) > Date.parse(old.validTo) &&
+    Date.parse(next.validFrom) <= Date.now() &&
+    next.publicKey.equals(old.publicKey) &&
+    issuersOf(next, issuersOf(old, issuers)).length > 0;
+  const withRenewals = (old: X509Certificate): X509Certificate[] => {
+    const next = certificates.find((other) => other.ca && renews(other, old));
+    return next === undefined ? [old] : [...withRenewals(next), old];
+  };
+  return [...new Set(certificates.flatMap(withRenewals))];
+}
+
+function issuersOf(certificate: X509Certificate, candidates: readonly X509Certificate[]): X509Certificate[] {
+  return candidates.filter((other) => certificate.checkIssued(other) && certificate.verify(other.publicKey));
 }
 
 function problemOfIssuer(issuer: X509Certificate, wallMs: number | undefined): string | undefined {

@@ -1,6 +1,8 @@
 export {
   type CredentialTexts,
   chainProblem,
+  expiredIssuerProblem,
+  issuerExpiryOf,
   parseCredentials,
   type UsageProblems,
   usageProblems,

@@ -2,7 +2,7 @@ import type { KeyObject, X509Certificate } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { FlotillaError, identityUri, type NodeRole } from '../base/index.js';
-import { chainProblem, parseCredentials } from './credentials.js';
+import { chainProblem, expiredIssuerProblem, issuerExpiryOf, parseCredentials } from './credentials.js';
 import { denyFileOf, readDenyList } from './deny-file.js';
 import { caFiles, certifiableId, DAY_MS, DevelopmentCa, newKeyPem } from './development-ca.js';
 import { CERTIFICATE_MODE, KEY_MODE, readIfPresent, readRequired, replaceFile, writeOnce } from './files.js';
@@ -155,7 +155,7 @@ export function checkNodeCertificate(
   const problem = chainProblem(credentials);
   if (problem !== undefined) throw new FlotillaError('CERT_INVALID', problem);
   if (!allow.expired && info.notAfterMs <= Date.now()) {
-    throw expiredError(files.certFile, certificate);
+    throw expiredError(files.certFile, certificate, expiredIssuerProblem(issuerExpiryOf(credentials), Date.now()));
   }
   return certificate;
 }
@@ -188,8 +188,8 @@ function missingError(file: string, dir: string, role: NodeRole, id: string): Fl
   );
 }
 
-function expiredError(file: string, certificate: X509Certificate): FlotillaError {
-  return invalidError(file, `expired on ${new Date(certificate.validTo).toISOString()}; issue it again`);
+function expiredError(file: string, certificate: X509Certificate, advice = 'issue it again'): FlotillaError {
+  return invalidError(file, `expired on ${new Date(certificate.validTo).toISOString()}; ${advice}`);
 }
 
 function invalidError(file: string, what: string): FlotillaError {

@@ -56,6 +56,7 @@ export function statusOf(deps: ClusterHandlersDependencies): ClusterStatus {
     uptimeMs: nowMs - startedAtMs,
     wallMs: clock.wallMs(),
     certificateNotAfterMs: endpoint.identity?.notAfterMs,
+    ...(endpoint.issuerExpiry === undefined ? {} : { issuerExpiry: endpoint.issuerExpiry }),
     leaseMs,
     ...(deps.etcd === undefined ? {} : { servesEtcd: true }),
     workers: { active: workers.length - draining, draining },

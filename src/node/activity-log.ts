@@ -7,7 +7,7 @@ export interface ActivitySources {
   readonly server: () => Pick<RpcServer, 'counters' | 'handlerLatency'> & {
     readonly methods: Pick<RpcServer['methods'], 'latencies'>;
   };
-  readonly endpoint: Pick<NodeEndpoint, 'counters' | 'identity' | 'transportStatus'>;
+  readonly endpoint: Pick<NodeEndpoint, 'counters' | 'identity' | 'issuerExpiry' | 'transportStatus'>;
   readonly bulkEndpoint: Pick<NodeEndpoint, 'counters'> | undefined;
   readonly clock: Pick<Clock, 'nowMs' | 'wallMs' | 'setTimer'>;
   readonly loop?: LoopMeter | undefined;
@@ -60,6 +60,7 @@ export class ActivityLog {
     return {
       startedWallMs: this.startedWallMs,
       ...(notAfterMs === undefined ? {} : { certificateNotAfterMs: notAfterMs }),
+      ...(endpoint.issuerExpiry === undefined ? {} : { issuerExpiry: endpoint.issuerExpiry }),
       ...(transport === undefined ? {} : { transport }),
       history: { stepMs: STEP_MS, ageMs: Math.max(0, clock.nowMs() - this.lastMs), ...this.columns },
       methods: this.methodsOf(server().methods.latencies()),

@@ -1,4 +1,5 @@
 import * as v from 'valibot';
+import { ISSUER_SUBJECT_CHARS_MAX } from '../base/index.js';
 import { checkReply } from '../rpc/index.js';
 import { statsSchema } from './stats.js';
 
@@ -51,11 +52,19 @@ const transportSchema = v.object({
   tcpPeers: v.pipe(v.array(id), v.maxLength(64), v.readonly()),
 });
 
+const issuerExpirySchema = v.object({
+  kind: v.picklist(['root', 'intermediate']),
+  subject: v.pipe(v.string(), v.maxLength(ISSUER_SUBJECT_CHARS_MAX)),
+  notAfterMs: v.number(),
+});
+
 const activitySchema = v.object({
   stats: statsSchema,
   /** Differs after each start of the node. */
   startedWallMs: number,
   certificateNotAfterMs: v.optional(v.number()),
+  /** See `IssuerExpiry`. Missing before 0.7.0. */
+  issuerExpiry: v.optional(issuerExpirySchema),
   /** See `TransportStatus`. Missing before 0.3.0. */
   transport: v.optional(transportSchema),
   history: historySchema,

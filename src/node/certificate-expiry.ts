@@ -1,37 +1,45 @@
-import { type Clock, formatDuration, type Logger, type Timer } from '../base/index.js';
+import {
+  type ChainExpiry,
+  type Clock,
+  certificateName,
+  chainExpiry,
+  formatDuration,
+  issuerAdvice,
+  type Logger,
+  type Timer,
+} from '../base/index.js';
 import { certificateDateMs } from '../system/index.js';
-import type { Endpoint } from '../transport/index.js';
+import type { NodeEndpoint } from '../transport/index.js';
 
 export interface ExpiryWarningsOptions {
-  /**
-   * The expiry of the node's certificate, in milliseconds since the epoch. It changes when the certificate is replaced.
-   */
-  readonly notAfterMs: () => number | undefined;
+  /** The expiry of the node's chain. It changes when the files are replaced. */
+  readonly expiry: () => ChainExpiry;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
 /**
- * Logs a warning 30, 7 and 1 days before the node's certificate expires, and an error once it has. Returns a function
- * that stops the checks.
+ * Logs a warning 30, 7 and 1 days before the first certificate of the node's chain expires, and an error once it has.
+ * Returns a function that stops the checks.
  */
-export function startExpiryWarnings({ notAfterMs, clock, logger }: ExpiryWarningsOptions): () => void {
+export function startExpiryWarnings({ expiry, clock, logger }: ExpiryWarningsOptions): () => void {
   let timer: Timer | undefined;
-  /** The expiry time at the last check, and how many thresholds of {@link STEPS_MS} had passed. */
-  let warned = { endMs: 0, steps: 0 };
+  /** The certificate at the last check, and how many thresholds of {@link STEPS_MS} had passed. */
+  let warned = { name: '', notAfterMs: 0, steps: 0 };
   const check = (): void => {
-    const endMs = notAfterMs();
-    if (endMs !== undefined) {
-      const leftMs = endMs - certificateDateMs(clock);
-      const steps = STEPS_MS.filter((stepMs) => leftMs <= stepMs).length;
-      if (steps > (warned.endMs === endMs ? warned.steps : 0)) {
-        const when = leftMs <= 0 ? 'has expired' : `expires in ${formatDuration(leftMs)}`;
-        const notAfter = new Date(endMs).toISOString();
-        logger[leftMs <= 0 ? 'error' : 'warn']({ notAfter }, `the certificate of this node ${when}: replace its files`);
-      }
-      warned = { endMs, steps };
+    const { notAfterMs, issuer } = expiry();
+    const name = certificateName(issuer);
+    const leftMs = notAfterMs - certificateDateMs(clock);
+    const steps = STEPS_MS.filter((stepMs) => leftMs <= stepMs).length;
+    if (steps > (warned.name === name && warned.notAfterMs === notAfterMs ? warned.steps : 0)) {
+      const when = leftMs <= 0 ? 'has expired' : `expires in ${formatDuration(leftMs)}`;
+      const todo = issuer === undefined ? 'replace its files' : issuerAdvice(issuer);
+      const notAfter = new Date(notAfterMs).toISOString();
+      logger[leftMs <= 0 ? 'error' : 'warn']({ notAfter }, `${name} of this node ${when}: ${todo}`);
     }
-    timer = clock.setTimer(CHECK_MS, check, { unref: true });
+    warned = { name, notAfterMs, steps };
+    // The error belongs next to the first failures in the log.
+    timer = clock.setTimer(leftMs > 0 ? Math.min(leftMs, CHECK_MS) : CHECK_MS, check, { unref: true });
   };
   check();
   return () => timer?.cancel();
@@ -41,16 +49,18 @@ const DAY_MS = 86_400_000;
 const STEPS_MS = [30 * DAY_MS, 7 * DAY_MS, DAY_MS, 0];
 const CHECK_MS = 600_000;
 
-/** The reason why a node of any role is not ready when its certificate has expired; otherwise `undefined`. */
+/** The reason why a node of any role is not ready when its certificate or one of its CAs has expired; otherwise `undefined`. */
 export function certificateProblem({
   endpoint,
   clock,
 }: {
-  readonly endpoint: Pick<Endpoint, 'identity'>;
+  readonly endpoint: Pick<NodeEndpoint, 'identity' | 'issuerExpiry'>;
   readonly clock: Clock;
 }): string | undefined {
-  const notAfterMs = endpoint.identity?.notAfterMs ?? Number.POSITIVE_INFINITY;
-  return certificateDateMs(clock) <= notAfterMs
-    ? undefined
-    : `the certificate expired at ${new Date(notAfterMs).toISOString()}`;
+  const { notAfterMs, issuer } = chainExpiry(
+    endpoint.identity?.notAfterMs ?? Number.POSITIVE_INFINITY,
+    endpoint.issuerExpiry,
+  );
+  if (certificateDateMs(clock) <= notAfterMs) return undefined;
+  return `${certificateName(issuer)} expired at ${new Date(notAfterMs).toISOString()}`;
 }

@@ -1,4 +1,4 @@
-import { type LoopMeter, starvationFactor } from '../base/index.js';
+import { chainExpiry, type LoopMeter, starvationFactor } from '../base/index.js';
 import { countersOf, durations, type Metric, type Sample, single } from '../observability/index.js';
 import type { MethodLatency } from '../rpc/index.js';
 import type { BufferBudget, NodeEndpoint, TrafficClass } from '../transport/index.js';
@@ -8,22 +8,35 @@ import { VERSION } from './version.js';
 /** The metrics of every node: version, certificate, event loop and sockets. */
 export function commonMetrics(runtime: NodeRuntime, role: string): Metric[] {
   const { endpoint, bulkEndpoint, loop, clock, identity } = runtime;
-  const notAfterMs = endpoint.identity?.notAfterMs;
   return [
     info('build_info', 'Always 1; the labels give the version and role of the node.', {
       version: VERSION,
       role,
       id: identity.id,
     }),
-    ...(notAfterMs === undefined
-      ? []
-      : [single('gauge', 'certificate_expiry_timestamp_seconds', 'When the certificate expires.', notAfterMs / 1_000)]),
+    ...certificateMetrics(endpoint),
     ...loopMetrics(loop, clock.nowMs()),
     single('gauge', 'cpu_starvation_factor', STARVATION_HELP, starvationFactor(clock)),
     ...bufferMetrics(runtime.buffers),
     ...transportMetrics(endpoint),
     ...endpointMetrics(endpoint, bulkEndpoint),
   ];
+}
+
+function certificateMetrics({ identity, issuerExpiry }: NodeEndpoint): Metric[] {
+  if (identity === undefined) return [];
+  const seconds = chainExpiry(identity.notAfterMs, issuerExpiry).notAfterMs / 1_000;
+  const chain = single(
+    'gauge',
+    'certificate_expiry_timestamp_seconds',
+    'When the certificate or a CA expires.',
+    seconds,
+  );
+  if (issuerExpiry === undefined) return [chain];
+  const { kind, subject, notAfterMs } = issuerExpiry;
+  const samples = [{ labels: { kind, subject }, value: notAfterMs / 1_000 }];
+  const help = 'When the first CA of the certificate expires.';
+  return [chain, { name: 'ca_expiry_timestamp_seconds', type: 'gauge', help, samples }];
 }
 
 export function callDurations(name: string, help: string, calls: readonly MethodLatency[]): Metric {

@@ -1,6 +1,8 @@
 import {
+  type ChainExpiry,
   type Clock,
   certifies,
+  chainExpiry,
   FlotillaError,
   guardedLogger,
   isIp,
@@ -160,7 +162,8 @@ export async function openNode(options: NodeOptions): Promise<NodeRuntime> {
       longPackets: quic?.longPackets,
     };
     checkListenAddress(runtime, listen);
-    const warnings = { notAfterMs: () => endpoint.identity.notAfterMs, clock: systemClock, logger };
+    const expiry = (): ChainExpiry => chainExpiry(endpoint.identity.notAfterMs, endpoint.issuerExpiry);
+    const warnings = { expiry, clock: systemClock, logger };
     const bulkListen = { host: listen.host, port: options.bulkPort };
     const bulkEndpoint =
       quic === undefined || settings.network.isolation === 'streams'

@@ -1,4 +1,4 @@
-import type { NodeId, NodeRole, PeerIdentity, SocketAddress } from '../base/index.js';
+import type { IssuerExpiry, NodeId, NodeRole, PeerIdentity, SocketAddress } from '../base/index.js';
 import type { Connection, ConnectionHandler } from './connection.js';
 import type { EndpointCounters, OptionalCounter } from './endpoint-counters.js';
 
@@ -26,6 +26,8 @@ export interface NodeEndpoint extends Endpoint {
   readonly counters: Readonly<EndpointCounters>;
   readonly trust: { readonly denied: ReadonlySet<string> };
   denyCertificates(fingerprints: readonly string[]): void;
+  /** The CA in this node's chain that expires first. Absent if it knows none. */
+  readonly issuerExpiry?: IssuerExpiry | undefined;
   /** Absent if the endpoint supports only one protocol. */
   transportStatus?(): TransportStatus;
 }

@@ -17,7 +17,15 @@ import {
   summarizeProblems,
   warningsOf,
 } from '../../admin/index.js';
-import { escapeText, formatDuration, messageOf, RpcError, showsSlowPeer } from '../../base/index.js';
+import {
+  certificateName,
+  chainExpiry,
+  escapeText,
+  formatDuration,
+  messageOf,
+  RpcError,
+  showsSlowPeer,
+} from '../../base/index.js';
 import { syncFileData } from '../../system/index.js';
 import { surveyCluster, withDirectors } from '../connect-client.js';
 import { engineInUse } from '../engine/engine-in-use.js';
@@ -67,7 +75,7 @@ async function clusterFindings(flags: DoctorFlags): Promise<Finding[]> {
       return [
         ...sampleSize(queried, members),
         ...problemFindings(flags.json ? problems : summarizeProblems(problems)),
-        ...warningsOf(survey).map(({ what, todo }) => warning('cluster', what, todo)),
+        ...warningsOf(survey, wallMs, reports).map(({ what, todo }) => warning('cluster', what, todo)),
         ...checkCluster(survey, members, wallMs, reports),
         ...access,
         ...links,
@@ -206,14 +214,14 @@ function checkCluster(
   ];
 }
 
-/** Reports the first certificate to expire. `problemsOf` warns about those that expire soon. */
+/** Reports the first certificate to expire. `problemsOf` and `warningsOf` report those that expire soon. */
 function certificates(reports: readonly NodeReport[], wallMs: number): Finding[] {
-  const ends = reports.flatMap(({ member, activity: { certificateNotAfterMs: endMs } }) => {
-    return endMs === undefined ? [] : [{ id: member.id, leftMs: endMs - wallMs }];
+  const ends = reports.flatMap(({ member, activity: { certificateNotAfterMs: endMs, issuerExpiry } }) => {
+    return endMs === undefined ? [] : [{ id: member.id, ...chainExpiry(endMs, issuerExpiry) }];
   });
-  const [first] = ends.sort((a, b) => a.leftMs - b.leftMs);
-  if (first === undefined || first.leftMs <= 0) return [];
-  const found = `${ends.length} nodes have valid certificates; the certificate of ${first.id} expires first, in ${formatDuration(first.leftMs)}`;
+  const [first] = ends.sort((a, b) => a.notAfterMs - b.notAfterMs);
+  if (first === undefined || first.notAfterMs <= wallMs) return [];
+  const found = `${ends.length} nodes have valid certificates; ${certificateName(first.issuer)} of ${first.id} expires first, in ${formatDuration(first.notAfterMs - wallMs)}`;
   return [ok('certificates', found)];
 }
 

@@ -52,7 +52,7 @@ async function runStatus(flags: StatusFlags): Promise<number> {
   const asked = flags.connect.map((named) => survey.answering.find(({ address }) => address === named)).find(Boolean);
   const status = (asked ?? survey.answering[0])?.status;
   if (status === undefined) return EXIT_OK;
-  const warnings = warningsOf(survey);
+  const warnings = warningsOf(survey, Date.now(), reports);
   const fallbacks = fallbacksOf(reports);
   if (flags.json) printJson({ ...status, problems, warnings, fallbacks, directors: directorsJson(survey) });
   else {

@@ -1,6 +1,7 @@
 import {
   type Clock,
   formatAddress,
+  type IssuerExpiry,
   type Logger,
   type PeerIdentity,
   type SocketAddress,
@@ -82,6 +83,10 @@ export class FallbackEndpoint implements NodeEndpoint {
 
   get identity(): PeerIdentity {
     return this.preferred.identity;
+  }
+
+  get issuerExpiry(): IssuerExpiry | undefined {
+    return this.preferred.issuerExpiry;
   }
 
   get trust(): NodeEndpoint['trust'] {

@@ -24,6 +24,7 @@ export class OutboundHandshake {
   private readonly target: ConnectTarget;
   private readonly handler: HandshakeHandler;
   private readonly sessionOwner: string;
+  private serverChain: readonly Buffer[] = [];
 
   /**
    * @param to the address of `target`, or the IP address at which an earlier link reached it
@@ -48,14 +49,16 @@ export class OutboundHandshake {
       this.isAnswered = true;
       this.stepStartedMs = context.clock.nowMs();
     });
+    // Node.js verifies the chain in its own listener, and destroys the socket if that fails.
+    socket.prependOnceListener('secure', () =>
+      this.guarded(() => {
+        this.serverChain = socket.isSessionReused() ? storedChain : chainOf(socket);
+      }),
+    );
     socket.once('secureConnect', () => {
       if (this.link.isEnded) return;
       this.stepStartedMs = context.clock.nowMs();
-      try {
-        this.greet(socket.isSessionReused() ? storedChain : chainOf(socket), purpose);
-      } catch (error) {
-        this.link.close(closedLocally('transport', CLOSE_CODES.INTERNAL, `internal error: ${String(error)}`, false));
-      }
+      this.guarded(() => this.greet(this.serverChain, purpose));
     });
   }
 
@@ -64,6 +67,14 @@ export class OutboundHandshake {
     const late = `no connection within ${waitedMs} ms`;
     if (this.isAnswered) return `${late}: ${SLOW_TCP_PEER}`;
     return `no answer: ${late}; check the address, that the node is running, and that TCP is not blocked`;
+  }
+
+  private guarded(step: () => void): void {
+    try {
+      step();
+    } catch (error) {
+      this.link.close(closedLocally('transport', CLOSE_CODES.INTERNAL, `internal error: ${String(error)}`, false));
+    }
   }
 
   private greet(chain: readonly Buffer[], purpose: LinkPurpose): void {
@@ -105,7 +116,7 @@ export class OutboundHandshake {
       ? { ...certificateRejected(`this node refused: ${whyUnauthorized(authorizationError)}`, false), by: 'transport' }
       : closed;
     if (reason.reason === 'UNAUTHENTICATED') this.context.tls.forgetSession(this.target);
-    this.handler.onFailed(reason);
+    this.handler.onFailed(this.context.tls.explainExpiry(reason, () => this.serverChain));
   }
 }
 

@@ -2,6 +2,7 @@ import { createHash, createHmac } from 'node:crypto';
 import {
   type Clock,
   FlotillaError,
+  type IssuerExpiry,
   type Logger,
   messageOf,
   OPTION,
@@ -9,6 +10,9 @@ import {
   type PeerIdentity,
   type Random,
 } from '../../base/index.js';
+import { expiredIssuerProblem } from '../../certs/index.js';
+import { certificateDateMs } from '../../system/index.js';
+import type { CloseReason } from '../close-reasons.js';
 import { FileChanges } from './file-changes.js';
 import { loadDenyList, loadTlsMaterial, sameCredentials, type TlsMaterial, type TlsOptions } from './key-material.js';
 import { PeerCertificates, type PeerTrust } from './peer-certificate.js';
@@ -58,6 +62,10 @@ export abstract class EndpointCredentials {
     return this.material.identity;
   }
 
+  get issuerExpiry(): IssuerExpiry | undefined {
+    return this.material.issuerExpiry;
+  }
+
   /** This node's certificate and its intermediates, as PEM. */
   get chain(): string {
     return this.material.cert;
@@ -72,6 +80,27 @@ export abstract class EndpointCredentials {
   /** What peer certificates are verified against. Each change creates a new object. */
   get trust(): PeerTrust {
     return this.currentTrust;
+  }
+
+  /**
+   * Adds to the failure of an outbound handshake which certificate has expired, because TLS libraries do not report that.
+   *
+   * @param serverChain returns the certificates that the server has presented, in DER
+   * @internal
+   */
+  explainExpiry(reason: CloseReason, serverChain: () => readonly Uint8Array[]): CloseReason {
+    if (!/\((certificate_expired|CERT_HAS_EXPIRED)\)$/.test(reason.message)) return reason;
+    return { ...reason, message: `${reason.message}; ${this.causeOfExpiry(serverChain())}` };
+  }
+
+  private causeOfExpiry(serverChain: readonly Uint8Array[]): string {
+    const wallMs = certificateDateMs(this.clock);
+    const ownIssuer = expiredIssuerProblem(this.issuerExpiry, wallMs);
+    if (ownIssuer !== undefined) return `in the chain of this node, ${ownIssuer}`;
+    const { notAfterMs } = this.identity;
+    if (wallMs >= notAfterMs) return `the certificate of this node expired at ${new Date(notAfterMs).toISOString()}`;
+    const server = this.certificates.check(serverChain, 'server', {}, this.trust, wallMs);
+    return server.accepted || serverChain.length === 0 ? 'check the CA files and the clocks of both nodes' : server.why;
   }
 
   /** Replaces the list of certificates that are denied in addition to those in the files. */

@@ -1,9 +1,18 @@
 import { createHash, type X509Certificate } from 'node:crypto';
-import { type Clock, certifies, FlotillaError, messageOf, type PeerIdentity } from '../../base/index.js';
+import {
+  type Clock,
+  certifies,
+  FlotillaError,
+  type IssuerExpiry,
+  messageOf,
+  type PeerIdentity,
+} from '../../base/index.js';
 import {
   type CredentialTexts,
   chainProblem,
   DENY_LIST_FORMAT,
+  expiredIssuerProblem,
+  issuerExpiryOf,
   PEM_FORMAT,
   parseCredentials,
   parseDenyList,
@@ -46,6 +55,7 @@ export interface TlsMaterial {
   readonly key: string;
   readonly denied: ReadonlySet<string>;
   readonly identity: PeerIdentity;
+  readonly issuerExpiry: IssuerExpiry | undefined;
   readonly authorities: readonly X509Certificate[];
   /** A digest of the set of CAs. It is equal for nodes that trust the same ones. */
   readonly authoritiesDigest: string;
@@ -79,10 +89,14 @@ export async function loadTlsMaterial(options: TlsOptions, clock: Clock, previou
   const fields = readCertificate(chain[0]);
   if (typeof fields === 'string') throw invalid(`${names.cert} cannot be used: ${fields}`);
   const { identity } = fields;
+  const issuerExpiry = issuerExpiryOf(credentials);
   // Under any fake timers, a test can check that an expired certificate is rejected when it is loaded.
   const problem = validityProblem(fields, NONE, Math.max(certificateDateMs(clock), clock.wallMs()));
   if (problem !== undefined) {
-    throw invalid(`${names.cert} ${problem}: issue it again with \`flotilla certs init --renew\``);
+    const advice =
+      expiredIssuerProblem(issuerExpiry, certificateDateMs(clock)) ??
+      'issue it again with `flotilla certs init --renew`';
+    throw invalid(`${names.cert} ${problem}: ${advice}`);
   }
   const own = previous?.identity ?? identity;
   if (identity.role !== own.role || !(certifies(identity, own.id) || certifies(own, identity.id))) {
@@ -100,6 +114,7 @@ export async function loadTlsMaterial(options: TlsOptions, clock: Clock, previou
     key: credentials.key.export({ type: 'pkcs8', format: 'pem' }).toString(),
     denied,
     identity,
+    issuerExpiry,
     authorities,
     authoritiesDigest: createHash('sha256').update(fingerprints.sort().join()).digest('hex'),
     source,

@@ -1,6 +1,7 @@
 import {
   CLOSE_CODES,
   type Clock,
+  type IssuerExpiry,
   LimitLog,
   type Logger,
   type LoopBudget,
@@ -55,6 +56,10 @@ export abstract class TlsEndpoint<Tls extends EndpointCredentials, Live extends 
   /** The identity in this node's certificate. */
   get identity(): PeerIdentity {
     return this.tls.identity;
+  }
+
+  get issuerExpiry(): IssuerExpiry | undefined {
+    return this.tls.issuerExpiry;
   }
 
   /** What peer certificates are verified against. */

@@ -18,7 +18,7 @@ async function observed(directorCount = 1, options: Options = {}) {
       .map(({ state, what, todo }) => `${state}: ${what}: ${todo}`)
       .join('\n');
   }
-  return { ...sim, problemsAfter, statusWarnings: () => warningsOf(survey()) };
+  return { ...sim, problemsAfter, statusWarnings: () => warningsOf(survey(), 0) };
 }
 
 describe('the status of a cluster with jobs', () => {

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import type { Survey } from '../../../src/admin/index.js';
-import { formatVerdict, problemsOf } from '../../../src/admin/index.js';
+import { formatVerdict, problemsOf, warningsOf } from '../../../src/admin/index.js';
 import { RpcError } from '../../../src/base/index.js';
 import type { ClusterMember, ClusterStatus, GroupMember, GroupStatus } from '../../../src/index.js';
 
@@ -26,6 +26,33 @@ function verdict(answering: Survey['answering'], members: readonly ClusterMember
 
 describe('the verdict of flotilla status', () => {
   const healthy = IDS.map((id) => director(id, group(id === 'd1' ? { role: 'leader' } : {})));
+
+  function withCa(caDays: number, leafDays: number): Survey['answering'] {
+    const issuerExpiry = { kind: 'root', subject: 'CN=A\u001b', notAfterMs: WALL_MS + caDays * DAY_MS } as const;
+    const certificateNotAfterMs = WALL_MS + leafDays * DAY_MS;
+    return healthy.map(({ address, status }) => ({
+      address,
+      status: { ...status, issuerExpiry, certificateNotAfterMs },
+    }));
+  }
+
+  it('stays healthy before a CA expires, with one warning for all its nodes', () => {
+    const warnings = (days: number) =>
+      warningsOf({ answering: withCa(days, 90), silent: [] }, WALL_MS).map(({ what }) => what);
+    expect(verdict(withCa(3, 90))).to.match(/^WELL/);
+    expect(warnings(3)).to.deep.equal([
+      'the root CA "CN=A\\u001b" of director d1 and 2 other nodes expires in 3 d 0 h',
+    ]);
+    expect(warnings(31)).to.deep.equal([]);
+  });
+
+  it('names the CA if it has expired, or if renewing an expiring certificate would not help', () => {
+    expect(verdict(withCa(-1, 90))).to.match(/^DEGRADED: the root CA .* d1 has expired: renew or replace that CA/);
+    expect(verdict(withCa(3, 3)))
+      .to.match(/^DEGRADED: the root CA .* expires in 3 d/)
+      .and.not.include('--renew');
+    expect(verdict(withCa(50, 3))).to.match(/^DEGRADED: the certificate of director d1 expires in 3 d/);
+  });
 
   it('is one line when the cluster is healthy', () => {
     expect(verdict(healthy)).to.equal('WELL: 3 directors and 1 worker');

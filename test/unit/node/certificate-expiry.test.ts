@@ -12,7 +12,7 @@ describe('certificate expiry warnings', () => {
     const lines: string[] = [];
     const write = (_fields: object, message: string): void => void lines.push(message);
     const logger: Logger = { ...silentLogger, warn: write, error: write };
-    const stop = startExpiryWarnings({ notAfterMs: () => notAfterMs, clock, logger });
+    const stop = startExpiryWarnings({ expiry: () => ({ notAfterMs }), clock, logger });
     await clock.advance(32 * DAY_MS);
     const said = (when: string): string => `the certificate of this node ${when}: replace its files`;
     expect(lines).to.deep.equal([

@@ -114,6 +114,11 @@ export class QuicHandshake {
     if (this.sessionKey !== undefined) this.context.sessions.delete(this.sessionKey);
   }
 
+  /** Adds to the reason for a failed handshake what only its certificates show. */
+  explain(reason: CloseReason, native: NativeConnection): CloseReason {
+    return this.target === undefined ? reason : this.context.tls.explainExpiry(reason, () => native.peerCertChain());
+  }
+
   private checkCertificate(native: NativeConnection): PeerCheck {
     const { certificates, trust, clock } = this.context;
     const purpose = this.target === undefined ? 'client' : 'server';
