@@ -3,7 +3,18 @@ import { expect } from 'chai';
 import { Prng } from '../../../../src/base/index.js';
 import type { QuicEndpoint } from '../../../../src/transport/quic/index.js';
 import { RawClient, RawPeer } from './raw-peer.js';
-import { ca, closeEndpoints, connect, echo, endpoint, listenEcho, pause, pemFor, until } from './support.js';
+import {
+  ca,
+  closeEndpoints,
+  connect,
+  echo,
+  endpoint,
+  listenEcho,
+  pause,
+  pemFor,
+  unstarvedClock,
+  until,
+} from './support.js';
 
 function mutate(datagram: Buffer, random: Prng): Buffer {
   const copy = Buffer.from(datagram);
@@ -229,7 +240,10 @@ describe('address validation by Retry', () => {
   });
 
   it('locks no client out when unknown peers answer it and then go silent', async () => {
-    const server = await endpoint('worker', 'w1', { transport: { retryAboveHalfOpen: 0, halfOpenMax: 16 } });
+    const server = await endpoint('worker', 'w1', {
+      clock: unstarvedClock(),
+      transport: { retryAboveHalfOpen: 0, halfOpenMax: 16 },
+    });
     listenEcho(server);
     const tls = await pemFor('client', 'c1');
     const unauthenticated: RawClient[] = [];

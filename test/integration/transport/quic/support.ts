@@ -1,4 +1,4 @@
-import { type NodeRole, silentLogger } from '../../../../src/base/index.js';
+import { type Clock, type NodeRole, silentLogger } from '../../../../src/base/index.js';
 import { DevelopmentCa } from '../../../../src/certs/index.js';
 import { freePorts } from '../../../../src/cli/supervise/free-ports.js';
 import { ClassScheduler, createQuicEndpoint, type QuicEndpointOptions } from '../../../../src/node/standalone.js';
@@ -27,6 +27,12 @@ export async function pemFor(
   const { authority = ca, ...validity } = options;
   const issued = await authority.issue({ role, id, ...validity });
   return { ca: ca.certPem, cert: issued.certPem, key: issued.keyPem };
+}
+
+/** A node with this clock never considers itself starved of CPU, so a busy machine does not extend the grace of its handshakes. */
+export function unstarvedClock(): Clock {
+  const { schedulerTimes: _schedulerTimes, ...clock } = systemClock;
+  return clock;
 }
 
 const opened: QuicEndpoint[] = [];

@@ -6,7 +6,18 @@ import { expect } from 'chai';
 import { CLOSE_CODES, type SocketAddress } from '../../../../src/base/index.js';
 import { BufferBudget, type CloseReason } from '../../../../src/transport/index.js';
 import { ALPN, encodeNotice, greetingHeaders, NOTICE, readClose } from '../../../../src/transport/tcp/wire.js';
-import { ca, connect, echo, listen, listenEcho, openStream, pemFor, until, write } from '../quic/support.js';
+import {
+  ca,
+  connect,
+  echo,
+  listen,
+  listenEcho,
+  openStream,
+  pemFor,
+  unstarvedClock,
+  until,
+  write,
+} from '../quic/support.js';
 import { closedLater, closeTcpEndpoints, skippingClock, tcpEndpoint, tcpServer } from './support.js';
 
 const MiB = 1024 * 1024;
@@ -128,7 +139,7 @@ describe('a TCP endpoint', () => {
   });
 
   it('keeps at most halfOpenMax handshakes, and admits a client when silent ones fill them', async () => {
-    const server = await tcpEndpoint('worker', 'w1', { transport: { halfOpenMax: 4 } });
+    const server = await tcpEndpoint('worker', 'w1', { clock: unstarvedClock(), transport: { halfOpenMax: 4 } });
     listenEcho(server);
     const sockets = Array.from({ length: 10 }, () => closedLater(net.connect(server.address)).resume());
     await until('six to be closed', () => sockets.filter(({ closed }) => closed).length === 6);
