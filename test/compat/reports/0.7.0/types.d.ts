@@ -103,6 +103,11 @@ const activitySchema: v.ObjectSchema<{
     }, undefined>;
     readonly startedWallMs: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
     readonly certificateNotAfterMs: v.OptionalSchema<v.NumberSchema<undefined>, undefined>;
+    readonly issuerExpiry: v.OptionalSchema<v.ObjectSchema<{
+        readonly kind: v.PicklistSchema<["root", "intermediate"], undefined>;
+        readonly subject: v.SchemaWithPipe<readonly [v.StringSchema<undefined>, v.MaxLengthAction<string, 256, undefined>]>;
+        readonly notAfterMs: v.NumberSchema<undefined>;
+    }, undefined>, undefined>;
     readonly transport: v.OptionalSchema<v.ObjectSchema<{
         readonly engine: v.OptionalSchema<v.SchemaWithPipe<readonly [v.StringSchema<undefined>, v.MaxLengthAction<string, 64, undefined>]>, undefined>;
         readonly whyNoQuic: v.OptionalSchema<v.SchemaWithPipe<readonly [v.StringSchema<undefined>, v.MaxLengthAction<string, 4096, undefined>]>, undefined>;
@@ -449,7 +454,7 @@ declare namespace balancing {
 }
 export { balancing }
 
-interface BatchContext extends Pick<CallContext, 'method' | 'deadline' | 'remainingMs' | 'signal' | 'client'> {
+interface BatchContext extends Pick<CallContext, 'method' | 'deadline' | 'remainingMs' | 'signal' | 'drainSignal' | 'client'> {
     readonly calls: readonly CallContext[];
 }
 
@@ -576,6 +581,7 @@ class ByteWriter {
 
 interface CallContext {
     readonly deadline: number | undefined;
+    readonly drainSignal?: AbortSignal | undefined;
     readonly earlyData: boolean;
     readonly fairnessKey?: string | undefined;
     readonly headers: Headers_2;
@@ -1041,6 +1047,7 @@ interface ClusterStatus {
     readonly groups: readonly GroupStatus[];
     readonly id: string;
     readonly inFlight: number;
+    readonly issuerExpiry?: NodeActivity['issuerExpiry'];
     readonly jobObstacles?: JobObstacles | undefined;
     readonly leaseMs: number;
     readonly longPackets?: LongPacketsStatus | undefined;
@@ -1677,9 +1684,12 @@ class EndpointCounters {
 abstract class EndpointCredentials {
     protected constructor(source: TlsOptions, clock: Clock, logger: Logger, material: TlsMaterial, ticketKey: Uint8Array);
     protected abstract adopt(material: TlsMaterial): Promise<void>;
+    readonly certificates: PeerCertificates;
+    get chain(): string;
     denyAlso(fingerprints: readonly string[]): void;
-    protected effectiveTicketKey(material: TlsMaterial): Uint8Array;
+    protected effectiveTicketKey(input: TlsMaterial): Uint8Array;
     get identity(): PeerIdentity;
+    get issuerExpiry(): IssuerExpiry | undefined;
     protected readonly logger: Logger;
     protected material: TlsMaterial;
     reload(): Promise<boolean>;
@@ -1939,6 +1949,7 @@ type Frame =
 
 interface FullShare {
     readonly bytes: number;
+    readonly largest?: MethodJobs | undefined;
     readonly shareBytes: number;
     readonly submitter: string;
 }
@@ -2213,11 +2224,7 @@ interface HttpEndpointOptions extends Omit<HttpAccess, 'host'> {
     readonly logger: Logger;
     readonly node: NodeView;
     readonly pages?: HttpPages | undefined;
-    readonly tls?: (() => Promise<{
-        readonly ca: string;
-        readonly cert: string;
-        readonly key: string;
-    }>) | undefined;
+    readonly tls?: TlsOptions | undefined;
 }
 
 type HttpOption = string | Pick<HttpEndpointOptions, 'listen' | 'token' | 'isDenied'>;
@@ -2249,6 +2256,7 @@ declare namespace index {
         clientStream,
         reopenable,
         unchecked,
+        untilDraining,
         withRequest,
         defineService,
         Handler,
@@ -2555,6 +2563,12 @@ interface IssueOptions {
     readonly role: NodeRole;
 }
 
+interface IssuerExpiry {
+    readonly kind: 'root' | 'intermediate';
+    readonly notAfterMs: number;
+    readonly subject: string;
+}
+
 interface Job<Out = unknown> {
     cancel(): Promise<boolean>;
     readonly id: string;
@@ -2641,6 +2655,7 @@ interface JobMethod<In = unknown, Out = unknown> {
 }
 
 interface JobObstacles {
+    readonly fillingShares?: readonly FullShare[] | undefined;
     readonly fullShares: readonly FullShare[];
     readonly unserved: readonly UnservedJobs[];
 }
@@ -3492,6 +3507,13 @@ interface MethodErrors<Schemas extends ErrorSchemas = ErrorSchemas> {
 interface MethodHost extends BatchHost {
 }
 
+interface MethodJobs {
+    readonly method: string;
+    readonly succeeded: number;
+    readonly unfinished: number;
+    readonly unsuccessful: number;
+}
+
 type MethodKind = 'unary' | 'serverStream' | 'clientStream' | 'bidiStream';
 
 interface MethodLatency {
@@ -3696,6 +3718,7 @@ type NodeChannelState = 'idle' | 'connecting' | 'ready' | 'unavailable' | 'close
 interface NodeEndpoint extends Endpoint {
     readonly counters: Readonly<EndpointCounters>;
     denyCertificates(fingerprints: readonly string[]): void;
+    readonly issuerExpiry?: IssuerExpiry | undefined;
     transportStatus?(): TransportStatus;
     readonly trust: {
         readonly denied: ReadonlySet<string>;
@@ -3707,7 +3730,7 @@ type NodeId = Brand<string, 'NodeId'>;
 function nodeId(value: string): NodeId;
 
 interface NodeReport {
-    readonly activity: Pick<NodeActivity, 'stats' | 'paths' | 'certificateNotAfterMs' | 'transport'>;
+    readonly activity: Pick<NodeActivity, 'stats' | 'paths' | 'certificateNotAfterMs' | 'issuerExpiry' | 'transport'>;
     readonly member: Pick<ClusterMember_2, 'id' | 'role' | 'liveness'>;
 }
 
@@ -5513,7 +5536,6 @@ interface QuicStreamCarrier {
     onStalled(): void;
     onStream(stream: Stream): StreamHandler;
     onWholeMessage(): void;
-    onWornOut(): void;
     readonly path: {
         onResponse(native: NativeConnection, first: number, second: number): void;
     };
@@ -7310,6 +7332,7 @@ abstract class TlsEndpoint<Tls extends EndpointCredentials, Live extends Verifie
     readonly counters: EndpointCounters;
     denyCertificates(fingerprints: readonly string[]): void;
     get identity(): PeerIdentity;
+    get issuerExpiry(): IssuerExpiry | undefined;
     listen(accept: (connection: Connection) => ConnectionHandler): void;
     protected readonly live: Set<Live>;
     readonly logger: Logger;
@@ -7348,6 +7371,7 @@ interface TlsMaterial {
     readonly cert: string;
     readonly denied: ReadonlySet<string>;
     readonly identity: PeerIdentity;
+    readonly issuerExpiry: IssuerExpiry | undefined;
     readonly key: string;
     readonly names: CredentialTexts;
     readonly source: CredentialTexts;
@@ -7629,6 +7653,8 @@ interface UnservedJobs {
     readonly unservedMs: number;
     readonly waiting: number;
 }
+
+function untilDraining<Message>(messages: AsyncIterable<Message>, input: Pick<CallContext, 'drainSignal'>): AsyncGenerator<Message, void, undefined>;
 
 type UntypedHandler = (input: unknown, context: CallContext) => unknown;
 
